@@ -59,7 +59,7 @@ export async function defaultsInCode(): Promise<string[]> {
     const anyName = `(${names.join("|")})`;
     const value = `(?!"")(?=["'\\d[{]|true|false)`;
     const pattern = new RegExp(
-      `\\b${anyName} \\?\\? ${value}|(?<=[{,] )${anyName} = ${value}`,
+      `\\b${anyName} \\?\\?\\s+${value}|(?<=[{,]\\s+)${anyName} = ${value}`,
       "g",
     );
     const [, pkg] = table.split("/");

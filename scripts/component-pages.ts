@@ -40,7 +40,7 @@ function withPrefix(source: string): string {
   if (!prefix) return source;
   // biome-ignore lint/suspicious/noTemplateCurlyInString: it is looked for in a source
   const rows = source.includes("${PREFIX}_${name}")
-    ? source.replaceAll(/\["([a-z]+_)/g, `["${prefix}_$1`)
+    ? source.replaceAll(/\[\s*"([a-z]+_)/g, `["${prefix}_$1`)
     : source;
   return rows.replaceAll(/`\$\{PREFIX\}_(\w+)`/g, `"${prefix}_$1"`);
 }
