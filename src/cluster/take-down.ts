@@ -22,11 +22,11 @@ import {
   proxyTable,
 } from "./model/node-layout.ts";
 import { isInClusterNamespaces, isRoot } from "./model/user.ts";
+import { stopNamespacedCluster } from "./namespaces/namespaces.ts";
 import { stopNodes } from "./node/stop-nodes.ts";
 import type { PodStopOptions } from "./node/stop-pods.ts";
 import { terminateGroup } from "./processes/process-group.ts";
 import { terminateMainProcess } from "./processes/supervisor.ts";
-import { stopNamespacedCluster } from "./rootless/namespaces.ts";
 
 /**
  * Removes the links, rules, cgroups and mounts of a cluster whose processes and containers have

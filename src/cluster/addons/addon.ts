@@ -4,7 +4,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import type { ControlPlane, ControlPlaneStartOptions } from "../control-plane/single.ts";
 import type { ClusterSpec } from "../model/spec.ts";
-import type { HostPorts } from "../rootless/host-ports.ts";
+import type { HostPorts } from "../namespaces/host-ports.ts";
 
 export interface ControlPlaneContext extends ControlPlaneStartOptions {
   plane: ControlPlane;

@@ -10,8 +10,8 @@ import {
   controllersOf,
   hasUserManager,
   userManagerCgroup,
-} from "../rootless/delegation.ts";
-import { subordinateIds, userName } from "../rootless/id-map.ts";
+} from "../namespaces/delegation.ts";
+import { subordinateIds, userName } from "../namespaces/id-map.ts";
 import { applyRules, type Check, missing, ok, type Rule } from "./finding.ts";
 import { findPackageManager } from "./package-managers.ts";
 import { findMissingPackages, installCommand, type SystemPackage } from "./packages.ts";

@@ -22,6 +22,6 @@ export async function clearLayerCache(): Promise<void> {
   if (!isLinux || !existsSync(layerCacheDir())) return;
   const dir = openCacheDir(layerCacheDir());
   if (isRoot()) return await new LayerCache({ dir, maxSize: 0 }).shrink(0);
-  const { removeAsMappedRoot } = await import("../rootless/id-map.ts");
+  const { removeAsMappedRoot } = await import("../namespaces/id-map.ts");
   await removeAsMappedRoot([...listCache(dir).map((entry) => entry.dir), join(dir, "tmp")]);
 }

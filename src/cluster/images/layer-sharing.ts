@@ -7,7 +7,7 @@ import type { SharingOptions } from "../../runtime/images/sharing.ts";
 import { isNodeDir } from "../model/layout.ts";
 import type { NodeHome } from "../model/node-layout.ts";
 import { tryReadDir } from "../model/state-dir.ts";
-import { isMachineRoot } from "../model/user.ts";
+import { isRealRoot } from "../model/user.ts";
 
 const DEFAULT_CACHE_SIZE = 10 * GIB;
 
@@ -18,7 +18,7 @@ const DEFAULT_CACHE_SIZE = 10 * GIB;
 export function layerCacheDir(): string {
   const { KUBUN_HOME, XDG_CACHE_HOME = "" } = process.env;
   if (KUBUN_HOME) return resolve(KUBUN_HOME, "cache/images");
-  if (isMachineRoot()) return "/var/cache/kubun/images";
+  if (isRealRoot()) return "/var/cache/kubun/images";
   return join(
     isAbsolute(XDG_CACHE_HOME) ? XDG_CACHE_HOME : join(homedir(), ".cache"),
     "kubun/images",

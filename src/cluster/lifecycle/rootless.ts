@@ -18,15 +18,15 @@ import { nodeHomes } from "../model/node-layout.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
 import { needsRoot } from "../model/sudo.ts";
 import { isRoot, type Owner, sudoUser } from "../model/user.ts";
-import { cancelRestart } from "../processes/supervisor.ts";
 import {
   canUseNamespaces,
   createNamespaces,
-  hasNamespaces,
+  namespacesExist,
   removeNamespaces,
   runInNamespaces,
   stopNamespacedCluster,
-} from "../rootless/namespaces.ts";
+} from "../namespaces/namespaces.ts";
+import { cancelRestart } from "../processes/supervisor.ts";
 import { pathsOf } from "../spec/files.ts";
 import { checkPortChange, reserveCidrsAndPort } from "./allocate.ts";
 import type { LaunchOptions } from "./launch-options.ts";
@@ -42,7 +42,7 @@ function checkRootless(spec: ResolvedSpec, stored: ClusterFile | undefined): voi
   if (spec.etcd) throw needsRootError("a node with an external etcd");
   if (spec.nodeIp || (boundAddress(spec) && !spec.isolateNodes))
     throw needsRootError("a node on one address of this machine");
-  if (stored && hasNamespaces(stored)) return;
+  if (stored && namespacesExist(stored)) return;
   const problems = rootlessProblems(gatherRootlessFacts(packagesByRuntime.embedded));
   if (problems.length === 0) return;
   const list = renderChecks(problems);
@@ -62,7 +62,7 @@ async function prepare(
   request: SpecValues,
   owner?: Owner,
 ): Promise<number> {
-  if (stored && hasOutdatedNamespaces(stored) && hasNamespaces(stored)) {
+  if (stored && hasOutdatedNamespaces(stored) && namespacesExist(stored)) {
     process.stdout.write(
       "restarting the cluster and its pods, because an earlier release started it\n",
     );

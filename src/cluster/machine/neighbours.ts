@@ -20,7 +20,7 @@ import { which } from "../../platform/runtime/which.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { CidrsV6 } from "../model/dual-stack.ts";
 import { tryMakeStateDir } from "../model/state-index.ts";
-import { isMachineRoot } from "../model/user.ts";
+import { isRealRoot } from "../model/user.ts";
 
 const SHARED_DIR = "/run/kubun";
 
@@ -75,7 +75,7 @@ const stillExists = ({ id, dataDir }: ClusterAllocation) =>
 
 /** Clusters that run here, or crashed and were not taken down. */
 export function localClusterAllocations(): ClusterAllocation[] {
-  if (!isMachineRoot() || !existsSync(SHARED_DIR)) return [];
+  if (!isRealRoot() || !existsSync(SHARED_DIR)) return [];
   return readdirSync(SHARED_DIR, { withFileTypes: true })
     .filter((e) => e.isDirectory())
     .map(({ name: id }) => {
@@ -92,7 +92,7 @@ const LOCK_FILE = "lock";
 
 /** The directory of the lock file. Returns undefined for a user without a home directory. */
 function lockedDir(): string | undefined {
-  if (!isMachineRoot()) return tryMakeStateDir();
+  if (!isRealRoot()) return tryMakeStateDir();
   mkdirSync(SHARED_DIR, { recursive: true });
   // Whatever the umask, the owner of a cluster has to reach its run directory.
   chmodSync(SHARED_DIR, 0o755);

@@ -30,18 +30,19 @@ export interface ClusterSettings
    */
   firstNode: string;
   hostCidr?: string | undefined;
-  /** Whether nodes or control planes run in those network namespaces. */
+  /** The key is published and stored, so it keeps its name. Read it with `hasSeveralHosts`. */
   hasNamespaces?: boolean;
 }
+
+/** Whether the first machine runs several nodes or control planes, in network namespaces. */
+export const hasSeveralHosts = (settings: Pick<ClusterSettings, "hasNamespaces">): boolean =>
+  settings.hasNamespaces === true;
 
 /**
  * Why no other machine can be part of this cluster. Non-default pod networks need every node's
  * address to be routable.
  */
-export const multiMachineConflict = ({
-  network,
-  hasNamespaces,
-}: ClusterSettings): string | undefined =>
-  network && hasNamespaces
-    ? `with --network ${network.name}, a cluster has either other machines or the network namespaces of --nodes and --control-planes; the default network can have both`
+export const multiMachineConflict = (settings: ClusterSettings): string | undefined =>
+  settings.network && hasSeveralHosts(settings)
+    ? `with --network ${settings.network.name}, a cluster has either other machines or the network namespaces of --nodes and --control-planes; the default network can have both`
     : undefined;

@@ -34,7 +34,7 @@ import {
   Access,
   grantAccess,
   grantAccessToFd,
-  isMachineRoot,
+  isRealRoot,
   isRoot,
   makeDirectories,
 } from "./owner.ts";
@@ -327,7 +327,7 @@ export function newIdentity(): Pick<ClusterFile, "format" | "id" | "runDir" | "c
 
 /** A short directory for sockets, whose paths the kernel limits to 107 bytes. */
 export function runDirOf(id: string): string {
-  if (isMachineRoot()) return `/run/kubun/${id}`;
+  if (isRealRoot()) return `/run/kubun/${id}`;
   return join(
     chooseSocketDir([process.env.XDG_RUNTIME_DIR ?? "", tmpdir(), "/tmp"]),
     `kubun-${id}`,

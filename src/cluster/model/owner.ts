@@ -8,7 +8,7 @@ import { mustRun, runSync } from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { isRoot, type Owner, sudoUser } from "./user.ts";
 
-export { invokingHome, isMachineRoot, isRoot, isRootless, type Owner, sudoUser } from "./user.ts";
+export { invokingHome, isRealRoot, isRoot, isRootless, type Owner, sudoUser } from "./user.ts";
 
 /** Reads a user name, UID or UID:GID. Throws for a name that the machine does not have. */
 export function parseOwner(text: string): Owner {

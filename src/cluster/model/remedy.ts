@@ -13,7 +13,7 @@ import type { ClusterFile } from "./cluster-file.ts";
 import { roleOf } from "./cluster-file.ts";
 import { VERSION_VARIABLE } from "./default-version.ts";
 import { namedClusterDir, stateDirs, tryReadJson } from "./state-dir.ts";
-import { isMachineRoot, sudoUser } from "./user.ts";
+import { isRealRoot, sudoUser } from "./user.ts";
 
 /** The cluster that a command is about. */
 export interface TargetCluster {
@@ -92,9 +92,9 @@ export function commandLine(args: readonly string[], withSudo: boolean): string 
 function needsSudo(command: string, cluster: ClusterFile | undefined): boolean {
   // A system service runs as root without SUDO_UID, but its messages are read by the cluster's
   // owner, who needs sudo.
-  const readerIsRoot = isMachineRoot() && !sudoUser() && !(cluster?.owner && which("sudo"));
+  const readerIsRoot = isRealRoot() && !sudoUser() && !(cluster?.owner && which("sudo"));
   if (readerIsRoot) return false;
-  if (!cluster) return isMachineRoot();
+  if (!cluster) return isRealRoot();
   return runsAsRoot(cluster) && !(cluster.owner && OWNER_COMMANDS.test(command));
 }
 

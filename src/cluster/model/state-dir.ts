@@ -3,7 +3,7 @@
 import { readdirSync } from "node:fs";
 import { isAbsolute, join, resolve } from "node:path";
 import { readText } from "../../platform/files.ts";
-import { invokingHome, isMachineRoot, sudoUser } from "./user.ts";
+import { invokingHome, isRealRoot, sudoUser } from "./user.ts";
 
 export const SYSTEM_STATE_DIR = "/var/lib/kubun";
 
@@ -20,7 +20,7 @@ function userStateDir(): string {
 /** Where this user's new clusters go. */
 export function stateDir(): string {
   const { KUBUN_HOME } = process.env;
-  return KUBUN_HOME ? resolve(KUBUN_HOME) : isMachineRoot() ? SYSTEM_STATE_DIR : userStateDir();
+  return KUBUN_HOME ? resolve(KUBUN_HOME) : isRealRoot() ? SYSTEM_STATE_DIR : userStateDir();
 }
 
 /**
@@ -29,7 +29,7 @@ export function stateDir(): string {
  */
 export function stateDirs(): string[] {
   if (process.env.KUBUN_HOME) return [stateDir()];
-  return isMachineRoot()
+  return isRealRoot()
     ? [SYSTEM_STATE_DIR, ...(sudoUser() ? [userStateDir()] : [])]
     : [userStateDir(), SYSTEM_STATE_DIR];
 }

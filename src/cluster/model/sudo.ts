@@ -2,7 +2,7 @@
 
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { ClusterFile } from "./cluster-file.ts";
-import { isMachineRoot, isRoot } from "./owner.ts";
+import { isRealRoot, isRoot } from "./owner.ts";
 import {
   clusterSelectorFlag,
   commandLine,
@@ -46,7 +46,7 @@ export function needsRoot(reason: string): UsageError {
 export function checkMayChange(cluster: ClusterFile | undefined): void {
   if (cluster?.owner && !isRoot()) throw needsRoot("this cluster runs as root");
   // A rootless cluster's images and volumes belong to its user's subordinate IDs.
-  if (cluster?.rootless && isMachineRoot())
+  if (cluster?.rootless && isRealRoot())
     throw new UsageError(
       `this cluster runs without root: run this command as its user, without sudo:\n  ${commandLine(argsWithSelector(), false)}`,
     );

@@ -27,15 +27,18 @@ export const ISOLATED_VARIABLE = "KUBUN_ISOLATED";
 export const isInClusterNamespaces = (): boolean =>
   isRootless() || (isRoot() && process.env[ISOLATED_VARIABLE] === "1");
 
-/** Whether this process is root of the machine, whose clusters are in /var/lib and /run. */
-export const isMachineRoot = (): boolean => isRoot() && !isRootless();
+/**
+ * Whether this process is root, and not only in a rootless cluster. Root's clusters are in /var/lib
+ * and /run.
+ */
+export const isRealRoot = (): boolean => isRoot() && !isRootless();
 
 /** The user who became root with sudo, if any. */
 export function sudoUser(
   { SUDO_UID = "", SUDO_GID = SUDO_UID }: NodeJS.ProcessEnv = process.env,
 ): Owner | undefined {
   if (
-    !isMachineRoot() ||
+    !isRealRoot() ||
     ![SUDO_UID, SUDO_GID].every((id) => /^\d+$/.test(id)) ||
     Number(SUDO_UID) === 0
   )

@@ -15,7 +15,7 @@ import { type MachineUplink, nodeUplink, uplinkTo } from "../machine/uplink.ts";
 import { type ClusterFile, DEFAULT_MTU } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { firstNodeAddress, firstPodCidrs, type NodeHome, nodeHome } from "../model/node-layout.ts";
-import { forwarderSocket } from "../rootless/port-protocol.ts";
+import { forwarderSocket } from "../namespaces/port-protocol.ts";
 import {
   type RegistryRoute,
   routeThroughForwarder,

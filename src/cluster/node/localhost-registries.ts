@@ -8,7 +8,7 @@ import { nodes, resource } from "../../client/resources.ts";
 import { connectLoopback } from "../../platform/linux/netns.ts";
 import { logger } from "../../platform/log.ts";
 import { publishedRegistryPort } from "../addons/registry-hosting.ts";
-import { jsonLine, type LoopbackRequest, readJsonLine } from "../rootless/port-protocol.ts";
+import { jsonLine, type LoopbackRequest, readJsonLine } from "../namespaces/port-protocol.ts";
 import type { NodeCredentials } from "./credentials.ts";
 
 type Dial = () => Promise<net.Socket>;

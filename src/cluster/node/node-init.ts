@@ -12,7 +12,6 @@ import { hostNamespace } from "../hosts/namespaces.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { type NodeHome, nodeHome, nodeName } from "../model/node-layout.ts";
-import { WAITING_SHELL } from "../processes/launch.ts";
 import {
   createOpenCgroup,
   execLine,
@@ -20,7 +19,8 @@ import {
   mountCgroupsCommands,
   passOnControllers,
   removeClusterCgroup,
-} from "../rootless/delegation.ts";
+} from "../namespaces/delegation.ts";
+import { WAITING_SHELL } from "../processes/launch.ts";
 import type { EnterOptions } from "./node-hosts.ts";
 import { mountNodeRoot, type NodeRoot, unmountNodeRoot } from "./node-root.ts";
 import { containerdPaths, embeddedPaths } from "./runtime.ts";

@@ -13,7 +13,7 @@ import {
 import { MACHINE_ADDRESS_ANNOTATION } from "../../api/rules/node-join.ts";
 import { formatInputMatch } from "../../network/firewall/chains.ts";
 import type { PeerMachine, UnderlayRequirements } from "../../network/pod-network.ts";
-import type { ClusterSettings } from "../model/cluster-settings.ts";
+import { type ClusterSettings, hasSeveralHosts } from "../model/cluster-settings.ts";
 import { cidrsOf, isIPv6Only } from "../model/dual-stack.ts";
 import { podCidrsOf } from "./registration.ts";
 
@@ -70,7 +70,7 @@ export function peersOf(
     // Nodes in network namespaces are reached by routing the whole pod CIDR to the first machine.
     // Other machines have more specific routes.
     const routedCidrs =
-      name === cluster.firstNode && cluster.hasNamespaces && cluster.hostCidr
+      name === cluster.firstNode && hasSeveralHosts(cluster) && cluster.hostCidr
         ? [cluster.hostCidr, ...ranges]
         : [];
     return [

@@ -4,12 +4,12 @@ import { boundAddress, isWildcard } from "../model/bind-address.ts";
 import { nodeName, nodeNames } from "../model/node-layout.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { isInClusterNamespaces } from "../model/user.ts";
-import type { HostPorts } from "../rootless/host-ports.ts";
-import { type Forward, PORT_MAPPINGS_HOLDER } from "../rootless/port-protocol.ts";
+import type { HostPorts } from "../namespaces/host-ports.ts";
+import { type Forward, PORT_MAPPINGS_HOLDER } from "../namespaces/port-protocol.ts";
 import type { PreparedMachine } from "./prepared-machine.ts";
 import type { StartupContext } from "./start.ts";
 
-const loadHostPorts = () => import("../rootless/host-ports.ts");
+const loadHostPorts = () => import("../namespaces/host-ports.ts");
 
 async function publishMappings(
   { cluster }: StartupContext,

@@ -18,9 +18,9 @@ import { BIND_LOCAL, boundAddress, listenHosts } from "../model/bind-address.ts"
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { firstNodeAddress, firstPodCidrs, nodeName, nodeNames } from "../model/node-layout.ts";
+import { nodeHostsFile } from "../namespaces/port-protocol.ts";
 import { IsolatedHosts } from "../node/isolated-hosts.ts";
 import type { NodeHosts } from "../node/node-hosts.ts";
-import { nodeHostsFile } from "../rootless/port-protocol.ts";
 import type { PreparedMachine } from "./prepared-machine.ts";
 import type { StartupContext } from "./start.ts";
 

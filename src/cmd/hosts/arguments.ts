@@ -7,7 +7,7 @@ import { remedy, startRemedy } from "../../cluster/model/remedy.ts";
 import { checkMayChange, needsRoot } from "../../cluster/model/sudo.ts";
 import { clusterTitle } from "../../cluster/model/title.ts";
 import { isInClusterNamespaces, isRoot } from "../../cluster/model/user.ts";
-import { hasNamespaces, runInNamespaces } from "../../cluster/rootless/namespaces.ts";
+import { namespacesExist, runInNamespaces } from "../../cluster/namespaces/namespaces.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { type ClusterSelector, findCluster } from "../model/find-cluster.ts";
 import { UsageError } from "../model/flags.ts";
@@ -37,7 +37,7 @@ export async function findHosts(choice: ClusterSelector): Promise<ReturnType<typ
     checkMayChange(cluster);
     const [lost] = namespaceProblems(cluster);
     if (lost) throw new UsageError(`${lost.message}: ${lost.remedy}`);
-    if (!hasNamespaces(cluster))
+    if (!namespacesExist(cluster))
       throw new UsageError(
         `${clusterTitle(dir)} is not running; start it with ${startRemedy(dir)}`,
       );

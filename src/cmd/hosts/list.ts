@@ -10,7 +10,7 @@ import {
   type ForwardRequest,
   forwardsFile,
   PORT_MAPPINGS_HOLDER,
-} from "../../cluster/rootless/port-protocol.ts";
+} from "../../cluster/namespaces/port-protocol.ts";
 import { readJson } from "../../platform/files.ts";
 import { formatColumns } from "../../platform/text-table.ts";
 import { clusterFlags } from "../model/find-cluster.ts";

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { DataDir } from "../../cluster/model/data-dir.ts";
-import { isMachineRoot } from "../../cluster/model/user.ts";
+import { isRealRoot } from "../../cluster/model/user.ts";
 import { initSystems } from "../../cluster/service/init.ts";
 import {
   commandsWithDataDir,
@@ -14,7 +14,7 @@ import { installedDataDir } from "./settings-file.ts";
  * program that exited normally.
  */
 export async function stopService(dir: DataDir): Promise<void> {
-  if (!isMachineRoot() || !existsSync("/run/openrc")) return;
+  if (!isRealRoot() || !existsSync("/run/openrc")) return;
   for (const { name } of findInstalledServices(
     commandsWithDataDir.map((name) => ({ name })),
     "",

@@ -17,7 +17,7 @@ import { currentContext } from "../../cluster/kubeconfig/user-config.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { parseClusterName } from "../../cluster/model/cluster-name.ts";
 import { DataDir, isRunning } from "../../cluster/model/data-dir.ts";
-import { isMachineRoot } from "../../cluster/model/owner.ts";
+import { isRealRoot } from "../../cluster/model/owner.ts";
 import {
   remedy,
   setTargetCluster,
@@ -211,7 +211,7 @@ export function clusterToStart(selector: ClusterSelector): LocatedCluster {
     throw new UsageError(
       `${dir.path} holds a worker node of another cluster: ${startRemedy()} starts it`,
     );
-  if (isMachineRoot() && name && isUsersCluster(dir.read()))
+  if (isRealRoot() && name && isUsersCluster(dir.read()))
     throw new UsageError(
       `the cluster ${name} was created without root: start it without sudo (${startRemedy()}), or choose another --name`,
     );

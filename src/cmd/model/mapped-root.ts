@@ -1,6 +1,6 @@
 import { ROOTLESS_VARIABLE } from "../../cluster/model/user.ts";
+import { openUserNamespace } from "../../cluster/namespaces/id-map.ts";
 import { runForwardingSignals } from "../../cluster/processes/foreground.ts";
-import { openUserNamespace } from "../../cluster/rootless/id-map.ts";
 import { selfCommand } from "../../platform/program.ts";
 
 /**

@@ -3,7 +3,7 @@
 import { statSync } from "node:fs";
 import { dirname } from "node:path";
 import { repairStore } from "../../cluster/backup/repair.ts";
-import { chownTree, isMachineRoot } from "../../cluster/model/owner.ts";
+import { chownTree, isRealRoot } from "../../cluster/model/owner.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { checkMayChange } from "../../cluster/model/sudo.ts";
 import { DirectoryLocked } from "../../store/wal/lock.ts";
@@ -56,7 +56,7 @@ export default command({
       ...backupDirs.map((copy) => dirname(copy)),
       ...(options.walDir ? [options.walDir] : []),
     ])
-      if (isMachineRoot() && statSync(dir).uid !== 0) await chownTree(dir, statSync(dir));
+      if (isRealRoot() && statSync(dir).uid !== 0) await chownTree(dir, statSync(dir));
     const lost =
       losses.length > 0
         ? ["Damaged or lost:", ...losses.map((line) => `  ${line}`)]

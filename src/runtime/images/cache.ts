@@ -104,12 +104,12 @@ const isRootOnly = (stats: Stats): boolean =>
  */
 export function openCacheDir(path: string): string {
   const root = machineRoot();
-  const isMachineRoot = process.geteuid!() === 0 && !isInUserNamespace();
+  const isRootOfInitialUserNamespace = process.geteuid!() === 0 && !isInUserNamespace();
   const resolved = resolveSymlinks(toByteString(path), (at) => {
     const component = bytesOf(root + at);
     if (lstatSync(component, { throwIfNoEntry: false }) === undefined)
       mkdirSync(component, { recursive: true, mode: at === toByteString(path) ? 0o700 : 0o755 });
-    if (isMachineRoot && !isRootOnly(lstatSync(component)))
+    if (isRootOfInitialUserNamespace && !isRootOnly(lstatSync(component)))
       throw new Error(`users other than root can change ${bytesOf(at)}`);
     return linkTarget(root + at);
   });

@@ -153,7 +153,7 @@ function holderScript(dir: DataDir, cluster: ClusterFile, userPaths: readonly st
 }
 
 /** Whether the cluster's namespaces exist. */
-export function hasNamespaces(cluster: ClusterFile): boolean {
+export function namespacesExist(cluster: ClusterFile): boolean {
   const { holder, cgroup } = namespacesOf(cluster);
   return (
     holder !== undefined &&
@@ -169,7 +169,7 @@ export function hasNamespaces(cluster: ClusterFile): boolean {
  * or removing them.
  */
 export const canUseNamespaces = (cluster: ClusterFile): boolean =>
-  hasNamespaces(cluster) &&
+  namespacesExist(cluster) &&
   !hasOutdatedNamespaces(cluster) &&
   (isRunning(cluster) ||
     existsSync(rootOfNamespaces(cluster) + realPath(forwarderSocket(cluster.runDir))));
@@ -328,7 +328,7 @@ export async function stopNamespacedCluster(
   cluster: ClusterFile,
   gracePeriod: number | undefined,
 ): Promise<void> {
-  if (hasNamespaces(cluster)) {
+  if (namespacesExist(cluster)) {
     const down = selfCommand(
       "down",
       `--data-dir=${dir.path}`,

@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
 import { readText } from "../../platform/files.ts";
 import { mustRun, runSync } from "../../platform/process.ts";
-import { isMachineRoot } from "../model/user.ts";
+import { isRealRoot } from "../model/user.ts";
 import type { SpawnCommand } from "./delegation.ts";
 
 export type IdKind = "uid" | "gid";
@@ -67,7 +67,7 @@ export class UserNamespaceProcess {
     launch = (argv: string[]): SpawnCommand => ({ argv, env: {} }),
   ) {
     const { argv, env } = launch([
-      ...(isMachineRoot() ? [] : ["unshare", "--user"]),
+      ...(isRealRoot() ? [] : ["unshare", "--user"]),
       "sh",
       "-c",
       'echo; read -r _ && exec "$@"',
@@ -111,7 +111,7 @@ export class UserNamespaceProcess {
         `new${kind}map`,
         ...[this.pid, ...mapArguments(own[kind], subordinateIds(kind, name))].map(String),
       ]);
-    if (!isMachineRoot()) await Promise.all([map("uid"), map("gid")]);
+    if (!isRealRoot()) await Promise.all([map("uid"), map("gid")]);
     this.#child.stdin.write("\n");
   }
 
