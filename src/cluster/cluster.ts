@@ -6,6 +6,7 @@ import type { DataDir } from "./model/data-dir.ts";
 import { terminateLeftovers } from "./processes/process-group.ts";
 import type { ClusterStatus } from "./processes/status-socket.ts";
 import type { Progress } from "./progress/progress.ts";
+import { providerOf } from "./providers/choose.ts";
 import { rewriteSecrets } from "./spec/encryption.ts";
 import { saveStorageSettings } from "./spec/save.ts";
 import { clusterStatus, type StatusSources } from "./status.ts";
@@ -16,8 +17,6 @@ import {
   startMembership,
   startRotationParticipant,
 } from "./steps/control-plane.ts";
-import { publishPorts } from "./steps/host-ports.ts";
-import { prepareMachine } from "./steps/machine.ts";
 import {
   prepareNodes,
   runtimeEndpointOf,
@@ -57,10 +56,10 @@ export async function startComponents(
 
 async function runSteps(start: StartupContext): Promise<StatusSources> {
   await startFetchThread();
-  const machine = await prepareMachine(start);
+  const machine = await providerOf(start.cluster).prepare(start);
   const plane = await startControlPlaneStep(start, machine);
   await saveStorageSettings(start.dir, start.previous, start.cluster);
-  const addons = addonContext(start, machine, plane, await publishPorts(start, machine, plane));
+  const addons = addonContext(start, machine, plane, await machine.publishPorts?.(plane));
   await revokeControlPlaneTokens(start, addons);
   await prepareNodes(start, machine, plane, addons.runSetupTask);
   const firstNodeStarted = Promise.all([

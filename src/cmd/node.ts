@@ -8,12 +8,12 @@ import { SERVERS_FILE, ServerList } from "../cluster/control-plane/machines/serv
 import { ClusterConnection } from "../cluster/join/connection.ts";
 import { NodeIdentity } from "../cluster/join/identity.ts";
 import { nodeName } from "../cluster/model/node-layout.ts";
-import { hostOf } from "../cluster/node/choose-host.ts";
 import { issuedCredentials } from "../cluster/node/credentials.ts";
 import { type RunningNode, startNode } from "../cluster/node/node.ts";
 import { type NodeProcessFile, nodeFile, processDir } from "../cluster/node/process-file.ts";
 import { restartRequested } from "../cluster/processes/restart.ts";
 import { componentStatuses, serveStatusSocket } from "../cluster/processes/status-socket.ts";
+import { providerOf } from "../cluster/providers/choose.ts";
 import { currentSettings } from "../cluster/tokens/published.ts";
 import { skipDefaultCAs } from "../platform/default-cas.ts";
 import { type SubprocessContext, subprocessCommand } from "./subprocess.ts";
@@ -48,7 +48,12 @@ async function startFirst(
   };
   const credentials = issuedCredentials(node, watchCertificate, servers.pool);
   servers.watchRecords(credentials.agent);
-  return startNode(credentials, await hostOf(dir, cluster, 0, file), file.settings, progress);
+  return startNode(
+    credentials,
+    await providerOf(cluster).hostOf(dir, cluster, 0, file),
+    file.settings,
+    progress,
+  );
 }
 
 /** Starts an additional node, which joins as another machine would. */
@@ -57,7 +62,7 @@ async function startWorker(
   file: NodeProcessFile,
   cleanup: AsyncDisposableStack,
 ): Promise<RunningNode> {
-  const host = await hostOf(dir, cluster, index, file);
+  const host = await providerOf(cluster).hostOf(dir, cluster, index, file);
   const connection = new ClusterConnection(
     cleanup.use(new ServerPool({ servers: [file.server] })),
     read(dir.file("pki/ca.crt")),

@@ -6,7 +6,17 @@ import type { ControlPlane, ControlPlaneStartOptions } from "../control-plane/si
 import type { ClusterSpec } from "../model/spec.ts";
 import type { HostPorts } from "../namespaces/host-ports.ts";
 
-export interface ControlPlaneContext extends ControlPlaneStartOptions {
+/** How add-ons are reached from the machine. Empty for a cluster in the machine's own network. */
+export interface PublishedPorts {
+  /** Opens ports on the machine. */
+  hostPorts?: HostPorts | undefined;
+  /** The same, if the ports of Ingresses and Gateways are opened there too. */
+  gatewayPorts?: HostPorts | undefined;
+  /** Replaces the addresses of --ingress-address. */
+  ingressAddress?: readonly string[] | undefined;
+}
+
+export interface ControlPlaneContext extends ControlPlaneStartOptions, PublishedPorts {
   plane: ControlPlane;
   /** The API, with administrator credentials. */
   api: ApiTransport;
@@ -16,11 +26,6 @@ export interface ControlPlaneContext extends ControlPlaneStartOptions {
   nodeIp: string | undefined;
   /** Returns the command that enters that node, which is empty if the node is the machine. */
   enterNode(): string[];
-  /**
-   * Opens ports on the machine for a rootless cluster. Undefined if the cluster runs in the host's
-   * network namespace.
-   */
-  hostPorts?: HostPorts | undefined;
   /** The CRI socket of this machine's first node, unless its runtime is external. */
   runtimeSocket: string | undefined;
   /** The components of this process that `status` lists. */

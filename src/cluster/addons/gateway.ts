@@ -28,7 +28,7 @@ export async function startGateway(
   const settings = {
     ...withDefaults(gatewayOptions, cluster),
     ...overrides,
-    ...(cluster.isolateNodes && { ingressAddress: [nodeIp] }),
+    ...(context.ingressAddress && { ingressAddress: context.ingressAddress }),
   };
   const gateway = new OnDemandGateway({
     dir,
@@ -37,8 +37,7 @@ export async function startGateway(
     verbosity,
     commandPrefix: context.enterNode,
     transport: api,
-    // Isolated nodes are reachable from the host only through their port mappings.
-    hostPorts: cluster.isolateNodes ? undefined : context.hostPorts,
+    hostPorts: context.gatewayPorts,
     settings: { ...settings, advertiseAddress: nodeIp, nodeName: nodeName(cluster, 0) },
     credentials: () =>
       apiAccess(

@@ -1,17 +1,11 @@
 // Chooses the networks and the port that a cluster gets on this machine, and creates the record of
 // a new one.
 
-import { existsSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
-import { familyOf, overlaps, parseNetwork } from "../../api/rules/ip.ts";
-import { bridgeName } from "../../network/bridge.ts";
 import { isLinux } from "../../platform/system.ts";
 import { clustersToAvoid } from "../catalog/catalog.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
-import type { ChosenCidrs } from "../machine/choose-networks.ts";
-import { checkNetworks, chooseNetworks } from "../machine/choose-networks.ts";
 import { choosePort } from "../machine/choose-port.ts";
-import { cidrsUsedByClusters, cidrsUsedOnMachine, type UsedCidr } from "../machine/claims.ts";
 import { canListen, conflictingListener, listeners, processOf } from "../machine/listeners.ts";
 import {
   type ClusterAllocation,
@@ -19,16 +13,16 @@ import {
   lockNetworkAllocation,
   recordClusterAllocation,
 } from "../machine/neighbours.ts";
-import { type ClusterFile, isRoutedOnMachine } from "../model/cluster-file.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { alreadyStartingError, isRunning } from "../model/data-dir.ts";
-import { checkIPv6 } from "../model/dual-stack.ts";
 import { podCidrOf } from "../model/node-layout.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
 import { apiServerPortOf, pickSpec } from "../model/spec-values.ts";
 import { otherClusterTitle } from "../model/title.ts";
 import type { Owner } from "../model/user.ts";
 import { isSupervised } from "../processes/supervisor.ts";
+import { providerForStart, providerOf } from "../providers/choose.ts";
 
 /**
  * Describes what holds a port, or returns undefined if it is free. `clusterId` is the caller's
@@ -55,47 +49,6 @@ function portHolder(
   };
 }
 
-function allocateNetworks(
-  stored: ClusterFile | undefined,
-  spec: ResolvedSpec,
-  request: SpecValues,
-  reserved: readonly ClusterAllocation[],
-): ChosenCidrs {
-  const { podCidr, serviceCidr, runtime } = spec;
-  // The machine has no route to isolated nodes. Default CIDRs still avoid its networks, so that
-  // pods can reach those.
-  if (spec.isolateNodes && stored) return { podCidr, serviceCidr, notes: [] };
-  const isRequested = ({ cidr }: UsedCidr) =>
-    (["podCidr", "serviceCidr"] as const).some(
-      (kind) => request[kind] && overlaps(cidr, parseNetwork(spec[kind])),
-    );
-  const usedCidrs = cidrsUsedOnMachine(stored?.id).filter(
-    (used) => !(spec.isolateNodes && (used.cluster || isRequested(used))),
-  );
-  if (!stored) {
-    const fixed = {
-      podCidr: request.podCidr && podCidr,
-      serviceCidr: request.serviceCidr && serviceCidr,
-    };
-    const avoided =
-      fixed.podCidr || fixed.serviceCidr || !isRoutedOnMachine(spec)
-        ? []
-        : cidrsUsedByClusters(reserved);
-    return chooseNetworks(fixed, [...usedCidrs, ...avoided], familyOf(podCidr));
-  }
-  const nodePodCidrs = Array.from({ length: spec.nodes }, (_, i) => podCidrOf(podCidr, i));
-  // While the bridge exists, so do the routes to other machines' pods, which would be mistaken for
-  // conflicting routes.
-  const bridgeExists = existsSync(`/proc/sys/net/ipv4/conf/${bridgeName(stored.id)}`);
-  // A cluster without a node does not route its CIDRs, so they cannot conflict.
-  return {
-    podCidr,
-    serviceCidr,
-    notes:
-      runtime === "none" ? [] : checkNetworks(spec, bridgeExists ? [] : nodePodCidrs, usedCidrs),
-  };
-}
-
 function allocatePort(
   dir: DataDir,
   stored: ClusterFile | undefined,
@@ -104,9 +57,10 @@ function allocatePort(
   reserved: readonly ClusterAllocation[],
 ): { port: number; notes: string[] } {
   if (stored && spec.port === apiServerPortOf(stored)) {
-    // A load balancer, or the control plane in an isolated node, outlives the main process, and
+    // A load balancer, or a control plane in a process of its own, outlives the main process, and
     // keeps its port.
-    if ((stored.controlPlanes ?? 1) > 1 || (stored.isolateNodes && stored.pid !== undefined))
+    const mayStillServe = providerOf(stored).hasControlPlaneProcess && stored.pid !== undefined;
+    if ((stored.controlPlanes ?? 1) > 1 || mayStillServe)
       return { port: request.port ?? spec.port, notes: [] };
     if (stored.pid !== undefined && (isSupervised(stored) || isRunning(stored)))
       return { port: spec.port, notes: [] };
@@ -145,14 +99,9 @@ export function allocateCidrsAndPort(
   request: SpecValues,
 ): { spec: ResolvedSpec; notes: string[] } {
   const reserved = stored ? [] : clustersToAvoid(spec.name);
-  const { notes, ...networks } = allocateNetworks(stored, spec, request, reserved);
+  const provider = providerForStart(stored, spec);
+  const { notes, ...networks } = provider.allocateCidrs({ stored, spec, request, reserved });
   podCidrOf(networks.podCidr, spec.nodes - 1);
-  checkIPv6(
-    spec.ipv6 ?? {},
-    localClusterAllocations().flatMap((other) =>
-      other.id === stored?.id || spec.isolateNodes ? [] : (other.ipv6 ?? other),
-    ),
-  );
   const { port, notes: portNotes } = allocatePort(dir, stored, spec, request, reserved);
   return {
     spec: { ...spec, ...networks, port },

@@ -32,8 +32,15 @@ import { checkNetwork } from "../model/network-choice.ts";
 import type { Problem } from "../model/problems.ts";
 import { isError, preventsStart } from "../model/problems.ts";
 import { remedy } from "../model/remedy.ts";
-import type { ClusterSpec, ResolvedSpec, SettingKey, SpecValues } from "../model/spec.ts";
-import { fieldPlaceholder, hasComponentArguments } from "../model/spec.ts";
+import {
+  type ClusterSpec,
+  fieldPlaceholder,
+  hasComponentArguments,
+  type ResolvedSpec,
+  type SettingKey,
+  type SpecSettings,
+  type SpecValues,
+} from "../model/spec.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { specToValues } from "../model/spec-values.ts";
 import { needsRoot } from "../model/sudo.ts";
@@ -42,6 +49,7 @@ import { versionOf } from "../model/upgrade.ts";
 import type { Owner } from "../model/user.ts";
 import { isInClusterNamespaces, isRoot } from "../model/user.ts";
 import { fetchStatus } from "../processes/status-socket.ts";
+import { providerOf } from "../providers/choose.ts";
 import { checkArguments } from "../spec/check.ts";
 import { checkEncryption } from "../spec/encryption.ts";
 import { droppedItemWarnings } from "../spec/resolve.ts";
@@ -70,15 +78,10 @@ export function checkPlatform(spec: ResolvedSpec, owner: Owner | undefined): voi
     );
 }
 
-/**
- * Rejects isolated nodes for a system service: their processes leave the service's cgroup, so the
- * init system cannot supervise them.
- */
-export function checkServiceSpec({ isolateNodes }: Pick<ClusterSpec, "isolateNodes">): void {
-  if (isolateNodes)
-    throw new SpecError(
-      "{nodes.isolated}: such a cluster cannot be a system service: start it with 'kubun up --detach'",
-    );
+/** Throws a SpecError for a cluster that cannot be a system service. */
+export function checkServiceSpec(spec: SpecSettings): void {
+  const refusal = providerOf(spec).refusals.service;
+  if (refusal) throw new SpecError(refusal);
 }
 
 async function checkGates(spec: ResolvedSpec, request: SpecValues): Promise<string[]> {

@@ -8,20 +8,22 @@ import { addKubeconfig, checkKubeconfig } from "../kubeconfig/kubeconfig.ts";
 import { enableRuntimeFs } from "../machine/runtime-fs.ts";
 import type { PreloadedProcess } from "../main-process.ts";
 import { preloadDetached } from "../main-process.ts";
-import { type ClusterFile, namespacesOf, type RunState } from "../model/cluster-file.ts";
+import type { ClusterFile, RunState } from "../model/cluster-file.ts";
 import { ConcurrentStartError, type DataDir, isRunning } from "../model/data-dir.ts";
 import { podCidrOf } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
-import type { SpecValues } from "../model/spec.ts";
+import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
 import { storedPath } from "../model/stored-path.ts";
 import { checkMayChange } from "../model/sudo.ts";
 import { clusterTitle } from "../model/title.ts";
 import { checkUpgrade, versionOf } from "../model/upgrade.ts";
-import { isInClusterNamespaces, isRoot, sudoUser } from "../model/user.ts";
+import { sudoUser } from "../model/user.ts";
+import { providerForStart, providerOf } from "../providers/choose.ts";
+import type { PendingUp } from "../providers/provider.ts";
 import { checkWritable } from "../spec/check.ts";
 import { mapSpecPaths } from "../spec/files.ts";
 import { resolveSpec } from "../spec/resolve.ts";
-import { allocateCidrsAndPort, reserveCidrsAndPort } from "./allocate.ts";
+import { allocateCidrsAndPort, checkPortChange, reserveCidrsAndPort } from "./allocate.ts";
 import {
   checkData,
   checkNode,
@@ -32,7 +34,7 @@ import {
   checkSpecForAnyMachine,
 } from "./checks.ts";
 import { lastKubeconfig, launch, resolveLocalSpec } from "./launch.ts";
-import type { LaunchOptions } from "./launch-options.ts";
+import { type LaunchOptions, upCommand } from "./launch-options.ts";
 import {
   fetchPeerVersions,
   isRunningAndResponsive,
@@ -97,6 +99,22 @@ export async function up(
   }
 }
 
+const pendingUp = (
+  dir: DataDir,
+  spec: ResolvedSpec,
+  request: SpecValues,
+  options: LaunchOptions,
+): PendingUp => ({
+  dir,
+  spec,
+  request,
+  kubeconfig: options.kubeconfig,
+  checkPortChange: (stored) => checkPortChange(dir, stored, spec, request),
+  reserve: (desired) =>
+    reserveCidrsAndPort(dir, dir.read(), desired, request, options.owner ?? sudoUser()),
+  commandFor: (settings) => upCommand(dir.path, settings, options),
+});
+
 async function tryUp(
   dir: DataDir,
   request: SpecValues,
@@ -108,15 +126,10 @@ async function tryUp(
   const stored = await readAfterStart(dir);
   if (stored && readMembership(dir))
     await (await import("../control-plane/machines/fence.ts")).checkNotSuperseded(dir, stored);
-  // The main process of a rootless or isolated cluster can be checked only from inside its
-  // namespaces, where `up` runs again.
-  const isOutsideNamespaces = !isInClusterNamespaces() && namespacesOf(stored).cgroup !== undefined;
+  const reachesMainProcess =
+    stored !== undefined && providerOf(stored).access.reachesMainProcess(stored);
   const upgrade = stored && (await upgradeTargetVersion(dir, stored, request.kubernetesVersion));
-  const staysRunning =
-    stored !== undefined &&
-    !upgrade &&
-    !isOutsideNamespaces &&
-    (await isRunningAndResponsive(stored));
+  const staysRunning = reachesMainProcess && !upgrade && (await isRunningAndResponsive(stored));
   const changes = {
     ...(await withStoredPaths(request, dir)),
     ...(upgrade && { kubernetesVersion: upgrade }),
@@ -127,18 +140,16 @@ async function tryUp(
   if (options.kubeconfig) await checkKubeconfig(options.kubeconfig);
   if (staysRunning) return useRunning(dir, dir.read() as ClusterFile & RunState, options, report);
   const warnings = await checkSpec(dir, stored, desired, changes);
-  if (
-    isOutsideNamespaces ||
-    (!isRoot() && desired.runtime !== "none") ||
-    (desired.isolateNodes && !isInClusterNamespaces())
-  )
-    return (await import("./rootless.ts")).upInNamespaces(dir, desired, request, options);
+  const provider = providerForStart(stored, desired);
+  const exitCode = await provider.access.delegateUp(pendingUp(dir, desired, request, options));
+  if (exitCode !== undefined) return exitCode;
   warnings.forEach(report.warn);
   const restartsForUpgrade = upgrade !== undefined && isRunning(stored);
   const detaches = options.detach || restartsForUpgrade;
   // Preloading overlaps module loading with the node's preflight checks. It gains nothing without a
-  // node, or with replicas or isolated nodes, which load the control plane in their own processes.
-  const preloads = detaches && desired.runtime !== "none" && !desired.etcd && !desired.isolateNodes;
+  // node, or if the control plane is loaded in processes of its own.
+  const preloads =
+    detaches && desired.runtime !== "none" && !desired.etcd && !provider.hasControlPlaneProcess;
   using preloaded =
     desired.controlPlanes > 1
       ? undefined

@@ -17,7 +17,7 @@ import { checkSyscall, libc } from "../../platform/ffi.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
-import type { ClusterFile } from "../model/cluster-file.ts";
+import { type ClusterFile, isRoutedOnMachine } from "../model/cluster-file.ts";
 import type { CidrsV6 } from "../model/dual-stack.ts";
 import { tryMakeStateDir } from "../model/state-index.ts";
 import { isRealRoot } from "../model/user.ts";
@@ -43,16 +43,11 @@ export function writeClusterAllocation(runDir: string, self: ClusterAllocation):
   writeAtomic(networksFile(runDir), JSON.stringify(self));
 }
 
-export const recordClusterAllocation = (
-  dataDir: string,
-  { id, runDir, podCidr, serviceCidr, ipv6, port, isolateNodes }: ClusterFile,
-): void =>
-  writeClusterAllocation(runDir, {
-    id,
-    dataDir,
-    ...(isolateNodes ? {} : { podCidr, serviceCidr, ipv6 }),
-    port,
-  });
+export function recordClusterAllocation(dataDir: string, cluster: ClusterFile): void {
+  const { id, runDir, podCidr, serviceCidr, ipv6, port } = cluster;
+  const cidrs = isRoutedOnMachine(cluster) ? { podCidr, serviceCidr, ipv6 } : {};
+  writeClusterAllocation(runDir, { id, dataDir, ...cidrs, port });
+}
 
 /** Reads the CIDRs from the proxy's nftables table, for versions that wrote no networks.json. */
 export function networksOfTable(table: string): Pick<ClusterAllocation, "podCidr" | "serviceCidr"> {

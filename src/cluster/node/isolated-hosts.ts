@@ -49,6 +49,10 @@ export class IsolatedHosts implements NodeHosts {
     return enterNodeCommand(this.#cluster, index, options);
   }
 
+  stop(homes: readonly NodeHome[]): Promise<void> {
+    return shutDownNodes(this.#dir, this.#cluster, homes, {});
+  }
+
   /** Resolves when no node is booting. */
   async settled(): Promise<void> {
     await Promise.allSettled(this.#booting.values());

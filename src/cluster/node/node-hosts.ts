@@ -1,6 +1,9 @@
 // Where the processes of this machine's nodes run.
 import { enterHostCommand } from "../hosts/namespaces.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
+import type { NodeHome } from "../model/node-layout.ts";
+import { removeContainers } from "./remove-containers.ts";
+import { type PodStopOptions, stopPods } from "./stop-pods.ts";
 
 export interface EnterOptions {
   /** The node's cgroup in which the command runs. Each has a CPU share of its own. */
@@ -18,11 +21,24 @@ export interface NodeHosts {
   boot(index: number): Promise<void>;
   /** Wraps a command so that it runs on a node. Throws while its host is down. */
   enterCommand(index: number, options?: EnterOptions): string[];
+  /** Stops the pods of nodes whose processes have exited, and kills what is left of them. */
+  stop(homes: readonly NodeHome[]): Promise<void>;
+}
+
+/** `NodeHosts.stop` of `sharedHosts`. */
+export async function stopSharedNodes(
+  cluster: ClusterFile,
+  homes: readonly NodeHome[],
+  options: PodStopOptions,
+): Promise<void> {
+  await stopPods(homes, cluster, options);
+  for (const home of homes) await removeContainers(home, cluster);
 }
 
 /** The first node is the machine, and the others are network namespaces of it. */
-export const sharedHosts = ({ id }: ClusterFile): NodeHosts => ({
+export const sharedHosts = (cluster: ClusterFile): NodeHosts => ({
   sharesMounts: true,
   boot: async () => {},
-  enterCommand: (index) => (index === 0 ? [] : enterHostCommand(id, index)),
+  enterCommand: (index) => (index === 0 ? [] : enterHostCommand(cluster.id, index)),
+  stop: (homes) => stopSharedNodes(cluster, homes, {}),
 });

@@ -12,17 +12,18 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { type NodeHome, nodeName } from "../model/node-layout.ts";
 import { listTokens, revokeToken } from "../tokens/secrets.ts";
+import type { NodeHosts } from "./node-hosts.ts";
 import { terminateNodeProcesses } from "./processes.ts";
-import { stopNodes } from "./stop-nodes.ts";
 
 /** Removes nodes from the machine: their processes, containers, network namespaces and data. */
 export async function removeNodes(
   dir: DataDir,
   cluster: ClusterFile,
+  hosts: NodeHosts,
   homes: readonly NodeHome[],
 ): Promise<void> {
   await terminateNodeProcesses(dir, Math.min(...homes.map((h) => h.index)));
-  await stopNodes(dir, cluster, homes);
+  await hosts.stop(homes);
   for (const home of homes) {
     await clearHostFaults(cluster, home.index);
     await removeHost(

@@ -1,12 +1,11 @@
 // Starts the control plane's part of the add-ons.
 
 import type { Component } from "../../platform/component.ts";
-import type { ControlPlaneContext } from "../addons/addon.ts";
+import type { ControlPlaneContext, PublishedPorts } from "../addons/addon.ts";
 import { addons } from "../addons/table.ts";
 import type { ControlPlane } from "../control-plane/single.ts";
 import { nodeHome } from "../model/node-layout.ts";
 import { isAddonEnabled } from "../model/spec.ts";
-import type { HostPorts } from "../namespaces/host-ports.ts";
 import { runtimeSocket } from "../node/runtime.ts";
 import type { PreparedMachine } from "./prepared-machine.ts";
 import { createSetupRunner } from "./setup-step.ts";
@@ -16,7 +15,7 @@ export function addonContext(
   start: StartupContext,
   { nodeIp, nodeHosts }: PreparedMachine,
   plane: ControlPlane,
-  hostPorts?: HostPorts,
+  ports: PublishedPorts = {},
 ): ControlPlaneContext {
   const { dir, cluster, progress } = start;
   const { runtime } = cluster;
@@ -36,7 +35,7 @@ export function addonContext(
     api,
     nodeIp,
     enterNode: () => nodeHosts.enterCommand(0, { cgroup: "addons" }),
-    hostPorts,
+    ...ports,
     runtimeSocket: socket,
     addComponent,
     addHiddenComponent,

@@ -1,15 +1,13 @@
+// Forwards ports from the machine to a cluster that has a network of its own.
 import { urlPort } from "../../platform/url-port.ts";
+import type { PublishedPorts } from "../addons/addon.ts";
 import type { ControlPlane } from "../control-plane/single.ts";
 import { boundAddress, isWildcard } from "../model/bind-address.ts";
 import { nodeName, nodeNames } from "../model/node-layout.ts";
 import { SpecError } from "../model/spec-error.ts";
-import { isInClusterNamespaces } from "../model/user.ts";
-import type { HostPorts } from "../namespaces/host-ports.ts";
+import { describeListenErrors, HostPorts } from "../namespaces/host-ports.ts";
 import { type Forward, PORT_MAPPINGS_HOLDER } from "../namespaces/port-protocol.ts";
-import type { PreparedMachine } from "./prepared-machine.ts";
 import type { StartupContext } from "./start.ts";
-
-const loadHostPorts = () => import("../namespaces/host-ports.ts");
 
 async function publishMappings(
   { cluster }: StartupContext,
@@ -26,7 +24,6 @@ async function publishMappings(
       };
     },
   );
-  const { describeListenErrors } = await loadHostPorts();
   const problem = describeListenErrors(await ports.publish(PORT_MAPPINGS_HOLDER, forwards));
   if (problem)
     throw new SpecError(
@@ -34,18 +31,8 @@ async function publishMappings(
     );
 }
 
-/**
- * Forwards ports from the machine to a cluster that has its own network. Returns undefined for any
- * other cluster.
- */
-export async function publishPorts(
-  context: StartupContext,
-  { nodeIp, hosts }: PreparedMachine,
-  plane: ControlPlane,
-): Promise<HostPorts | undefined> {
-  if (!isInClusterNamespaces()) return undefined;
+async function publishApiServer(context: StartupContext, plane: ControlPlane): Promise<HostPorts> {
   const { runDir, bindAddress = "" } = context.cluster;
-  const { HostPorts } = await loadHostPorts();
   const ports = new HostPorts(runDir, isWildcard(bindAddress) ? bindAddress : "127.0.0.1");
   context.group.adopt(ports);
   context.statusComponents.push(ports);
@@ -60,15 +47,31 @@ export async function publishPorts(
     throw new SpecError(
       `{apiServer.port} ${port} is in use by another process, or needs root: choose another port`,
     );
-  if (context.cluster.isolateNodes)
-    await publishMappings(context, ports, (index) =>
-      index === 0 ? nodeIp! : hosts!.address(index),
-    );
-  else if (nodeIp)
-    ports.watchWorkloadPorts(
-      plane.transport("system:kubun", "system:masters"),
-      nodeName(context.cluster, 0),
-      nodeIp,
-    );
   return ports;
+}
+
+/** Publishes the API server, and every port that pods and Services open on the first node. */
+export async function publishNodePorts(
+  context: StartupContext,
+  plane: ControlPlane,
+  nodeIp: string | undefined,
+): Promise<PublishedPorts> {
+  const hostPorts = await publishApiServer(context, plane);
+  const api = plane.transport("system:kubun", "system:masters");
+  if (nodeIp) hostPorts.watchWorkloadPorts(api, nodeName(context.cluster, 0), nodeIp);
+  return { hostPorts, gatewayPorts: hostPorts };
+}
+
+/**
+ * Publishes the API server and the spec's port mappings. Ingresses are served on the first node,
+ * where only a mapping leads.
+ */
+export async function publishMappedPorts(
+  context: StartupContext,
+  plane: ControlPlane,
+  addressOf: (index: number) => string,
+): Promise<PublishedPorts> {
+  const hostPorts = await publishApiServer(context, plane);
+  await publishMappings(context, hostPorts, addressOf);
+  return { hostPorts, ingressAddress: [addressOf(0)] };
 }

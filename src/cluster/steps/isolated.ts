@@ -21,6 +21,7 @@ import { firstNodeAddress, firstPodCidrs, nodeName, nodeNames } from "../model/n
 import { nodeHostsFile } from "../namespaces/port-protocol.ts";
 import { IsolatedHosts } from "../node/isolated-hosts.ts";
 import type { NodeHosts } from "../node/node-hosts.ts";
+import { publishMappedPorts } from "./host-ports.ts";
 import type { PreparedMachine } from "./prepared-machine.ts";
 import type { StartupContext } from "./start.ts";
 
@@ -107,7 +108,8 @@ export async function prepareIsolatedNodes(context: StartupContext): Promise<Pre
   await prepareForPods(dir, cluster, network, progress);
   const net = hostNetworkOf(cluster, cluster.hostCidr!);
   publishNodeNames(cluster, net);
-  const nodeHosts = new IsolatedHosts(dir, cluster, (index) => addressOf(cluster, net, index));
+  const nodeAddress = (index: number) => addressOf(cluster, net, index);
+  const nodeHosts = new IsolatedHosts(dir, cluster, nodeAddress);
   group.adopt(backgroundComponent("isolated nodes", () => nodeHosts.settled()));
   await Promise.all([connectFirstNode(cluster, net), nodeHosts.boot(0)]);
   return {
@@ -117,6 +119,7 @@ export async function prepareIsolatedNodes(context: StartupContext): Promise<Pre
     nodeHosts,
     firewallOpened: undefined,
     startControlPlane: () => startControlPlane(context, net, nodeHosts),
+    publishPorts: (plane) => publishMappedPorts(context, plane, nodeAddress),
     furnishNodes: async (addons) =>
       cluster.kindAddons &&
       (await import("../kind/contents/furnish.ts")).furnishKindCluster(addons),

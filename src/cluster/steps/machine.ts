@@ -10,11 +10,9 @@ import { ensureHostNamespaces, hostBridge } from "../hosts/namespaces.ts";
 import { type BridgedNode, ensurePodBridge } from "../machine/bridge.ts";
 import { firewallReconciler, prepareForPods } from "../machine/prepare.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import { hasOutdatedNamespaces, joinedAddress, roleOf } from "../model/cluster-file.ts";
+import { joinedAddress, roleOf } from "../model/cluster-file.ts";
 import { offersKindnet, podNetwork } from "../model/network-choice.ts";
 import { firstNodeIp, firstPodCidrs } from "../model/node-layout.ts";
-import { remedy } from "../model/remedy.ts";
-import { isInClusterNamespaces } from "../model/user.ts";
 import { sharedHosts } from "../node/node-hosts.ts";
 import type { PreparedMachine } from "./prepared-machine.ts";
 import type { StartupContext } from "./start.ts";
@@ -30,13 +28,6 @@ const firstNode = (cluster: ClusterFile): BridgedNode =>
 
 export async function prepareMachine(context: StartupContext): Promise<PreparedMachine> {
   const { cluster } = context;
-  if (cluster.isolateNodes && !isInClusterNamespaces())
-    throw new Error(`only ${remedy("up")} can start a cluster with isolated nodes`);
-  if (hasOutdatedNamespaces(cluster))
-    throw new Error(
-      `an earlier release started this cluster: ${remedy("up")} restarts it and its pods`,
-    );
-  if (cluster.isolateNodes) return (await import("./isolated.ts")).prepareIsolatedNodes(context);
   const nodeHosts = sharedHosts(cluster);
   const network = cluster.runtime === "none" ? undefined : await podNetwork(cluster);
   if (network) await prepareForPods(context.dir, cluster, network, context.progress);

@@ -52,7 +52,7 @@ export async function prepareNodes(
       `port ${context.takenPort} is in use by another process, and the machines that joined connect to it: free it, or set {apiServer.port} and join them to the new URL`,
     );
   // A start with --control-plane-only leaves the nodes unchanged.
-  if (network) await removeSurplusNodes(context, api, setup);
+  if (network) await removeSurplusNodes(context, machine, api, setup);
   if (roleOf(cluster) === "control-plane") {
     machine.publishedSettings = await readThroughFailover(() => fetchSettings(api));
     // The first machine publishes the settings for as long as it belongs to the cluster.
@@ -88,12 +88,13 @@ export async function prepareNodes(
  */
 async function removeSurplusNodes(
   { dir, cluster, progress }: StartupContext,
+  { nodeHosts }: PreparedMachine,
   api: ApiTransport,
   setup: RunSetupStep,
 ): Promise<void> {
   const surplus = nodeHomes(dir, cluster).filter(({ index }) => index >= cluster.nodes);
   if (surplus.length === 0) return;
-  await progress.run("removing nodes", () => removeNodes(dir, cluster, surplus));
+  await progress.run("removing nodes", () => removeNodes(dir, cluster, nodeHosts, surplus));
   await setup("node-removal", () => deleteNodeObjects(api, cluster, surplus));
 }
 

@@ -1,6 +1,6 @@
 import type { FirewallReconciler } from "../../network/firewall/reconciler.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
-import type { ControlPlaneContext } from "../addons/addon.ts";
+import type { ControlPlaneContext, PublishedPorts } from "../addons/addon.ts";
 import type { ControlPlane } from "../control-plane/single.ts";
 import type { HostNetwork } from "../hosts/addresses.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
@@ -26,6 +26,8 @@ export interface PreparedMachine {
   nodeHosts: NodeHosts;
   /** Replaces the start of the control plane on the machine itself. */
   startControlPlane?(): Promise<ControlPlane>;
+  /** Forwards ports from the machine to a cluster that has a network of its own. */
+  publishPorts?(plane: ControlPlane): Promise<PublishedPorts>;
   /** Adds the files and objects that a node image would bring, once the nodes have booted. */
   furnishNodes?(addons: ControlPlaneContext): Promise<unknown>;
 }

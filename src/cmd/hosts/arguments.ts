@@ -1,14 +1,8 @@
 // What the commands of `kubun hosts` share.
 
-import { namespaceProblems } from "../../cluster/health/namespaces.ts";
 import { type ClusterHost, findHost, openHosts } from "../../cluster/hosts/hosts.ts";
-import { hasOutdatedNamespaces } from "../../cluster/model/cluster-file.ts";
-import { remedy, startRemedy } from "../../cluster/model/remedy.ts";
-import { checkMayChange, needsRoot } from "../../cluster/model/sudo.ts";
-import { clusterTitle } from "../../cluster/model/title.ts";
-import { isInClusterNamespaces, isRoot } from "../../cluster/model/user.ts";
-import { namespacesExist, runInNamespaces } from "../../cluster/namespaces/namespaces.ts";
-import { selfCommand } from "../../platform/program.ts";
+import { remedy } from "../../cluster/model/remedy.ts";
+import { providerOf } from "../../cluster/providers/choose.ts";
 import { type ClusterSelector, findCluster } from "../model/find-cluster.ts";
 import { UsageError } from "../model/flags.ts";
 
@@ -24,30 +18,12 @@ export function parseHostList(list: string, hosts: readonly ClusterHost[]): Clus
 export const hostNames = async (choice: ClusterSelector): Promise<string[]> =>
   openHosts(await findCluster(choice)).hosts.map(({ name }) => name);
 
-/**
- * Returns the cluster and its hosts. For a rootless or isolated cluster, reruns this command in the
- * cluster's namespaces and exits.
- */
+/** Returns the cluster and its hosts, or exits once this command has run where they are. */
 export async function findHosts(choice: ClusterSelector): Promise<ReturnType<typeof openHosts>> {
   const found = await findCluster(choice);
   const { dir, cluster } = found;
-  if (!isRoot() && !cluster.rootless)
-    throw needsRoot("hosts are network namespaces, which only root can enter");
-  if ((cluster.isolateNodes || cluster.rootless) && !isInClusterNamespaces()) {
-    checkMayChange(cluster);
-    const [lost] = namespaceProblems(cluster);
-    if (lost) throw new UsageError(`${lost.message}: ${lost.remedy}`);
-    if (!namespacesExist(cluster))
-      throw new UsageError(
-        `${clusterTitle(dir)} is not running; start it with ${startRemedy(dir)}`,
-      );
-    if (hasOutdatedNamespaces(cluster))
-      throw new UsageError(
-        `an earlier release started ${clusterTitle(dir)}: ${startRemedy(dir)} restarts it and its pods`,
-      );
-    // Ignore Ctrl-C here, so that the child process handles it.
-    process.on("SIGINT", () => {});
-    process.exit(await runInNamespaces(cluster, selfCommand(...process.argv.slice(2))));
-  }
+  const { access } = providerOf(cluster);
+  const exitCode = await access.delegateHostCommand(dir, cluster, process.argv.slice(2));
+  if (exitCode !== undefined) process.exit(exitCode);
   return openHosts(found);
 }

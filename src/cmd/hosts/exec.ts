@@ -5,9 +5,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { constants } from "node:os";
 import { findHost } from "../../cluster/hosts/hosts.ts";
-import { FIRST_CONTROL_PLANE_INDEX, hostNamespace } from "../../cluster/hosts/namespaces.ts";
-import { enterNodeCommand } from "../../cluster/node/node-init.ts";
-import { allPids, parentPidOf } from "../../platform/process-table.ts";
+import { providerOf } from "../../cluster/providers/choose.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command, UsageError } from "../model/flags.ts";
@@ -28,26 +26,14 @@ export default command({
       throw new UsageError("a command is required: kubun hosts exec HOST -- COMMAND");
     const { cluster, hosts } = await findHosts(values);
     const { index } = findHost(name, hosts);
-    // Unlike nsenter, `ip netns exec` shows the host's links in /sys.
-    const netnsPrefix =
-      index === 0 ? [] : ["ip", "netns", "exec", hostNamespace(cluster.id, index)];
-    const entersNode = cluster.isolateNodes && index < FIRST_CONTROL_PLANE_INDEX;
-    const commandPrefix = entersNode
-      ? enterNodeCommand(cluster, index, { isUsers: true })
-      : netnsPrefix;
-    if (commandPrefix.length === 0 && which(program[0]!) === undefined)
+    const { prefix, programPid } = await providerOf(cluster).execOn(cluster, index);
+    if (prefix.length === 0 && which(program[0]!) === undefined)
       throw new UsageError(`${program[0]}: no such program`);
-    const [file, ...args] = [...commandPrefix, ...program] as [string, ...string[]];
+    const [file, ...args] = [...prefix, ...program] as [string, ...string[]];
     const child = spawn(file, args, { stdio: "inherit" });
     // Ctrl-C is left to the program to handle.
     process.on("SIGINT", () => {});
-    process.on("SIGTERM", () => {
-      // In a node, the program is the child of a shell.
-      const inNode = entersNode
-        ? allPids().find((pid) => parentPidOf(pid) === child.pid)
-        : undefined;
-      process.kill(inNode ?? child.pid!, "SIGTERM");
-    });
+    process.on("SIGTERM", () => process.kill(programPid(child.pid!), "SIGTERM"));
     const [code, signal] = (await once(child, "exit")) as [number, null] | [null, NodeJS.Signals];
     return signal === null ? code : 128 + constants.signals[signal];
   },

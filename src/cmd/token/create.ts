@@ -25,6 +25,7 @@ import { multiMachineConflict } from "../../cluster/model/cluster-settings.ts";
 import { isRoot } from "../../cluster/model/owner.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { checkMayChange } from "../../cluster/model/sudo.ts";
+import { providerOf } from "../../cluster/providers/choose.ts";
 import {
   clusterInfo,
   fetchSettings,
@@ -161,14 +162,8 @@ export default command({
       );
     const serverOverride = values.server === undefined ? undefined : parseServer(values.server);
     const { dir, cluster, config, api } = await openAdminSession(values);
-    if (cluster.isolateNodes)
-      throw new UsageError(
-        "other machines cannot join a cluster with isolated nodes: create one without --isolate-nodes",
-      );
-    if (cluster.rootless)
-      throw new UsageError(
-        "other machines cannot join a cluster that runs without root: create one with sudo",
-      );
+    const refusal = providerOf(cluster).refusals.join;
+    if (refusal) throw new UsageError(refusal);
     if (isControlPlane) {
       checkMayChange(cluster);
       checkCanAddControlPlane(cluster);

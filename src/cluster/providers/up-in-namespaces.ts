@@ -15,9 +15,9 @@ import { type ClusterFile, hasOutdatedNamespaces } from "../model/cluster-file.t
 import type { DataDir } from "../model/data-dir.ts";
 import { alreadyStartingError } from "../model/data-dir.ts";
 import { nodeHomes } from "../model/node-layout.ts";
-import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
+import type { ResolvedSpec } from "../model/spec.ts";
 import { needsRoot } from "../model/sudo.ts";
-import { isRoot, type Owner, sudoUser } from "../model/user.ts";
+import { isRoot } from "../model/user.ts";
 import {
   canUseNamespaces,
   createNamespaces,
@@ -28,9 +28,7 @@ import {
 } from "../namespaces/namespaces.ts";
 import { cancelRestart } from "../processes/supervisor.ts";
 import { pathsOf } from "../spec/files.ts";
-import { checkPortChange, reserveCidrsAndPort } from "./allocate.ts";
-import type { LaunchOptions } from "./launch-options.ts";
-import { upCommand } from "./launch-options.ts";
+import type { PendingUp } from "./provider.ts";
 
 const USAGE_EXIT_CODE = 2;
 
@@ -55,13 +53,8 @@ function checkRootless(spec: ResolvedSpec, stored: ClusterFile | undefined): voi
  * Chooses the CIDRs and the port outside the namespaces, where the host's routes and listening
  * ports are visible. Returns the port.
  */
-async function prepare(
-  dir: DataDir,
-  stored: ClusterFile | undefined,
-  spec: ResolvedSpec,
-  request: SpecValues,
-  owner?: Owner,
-): Promise<number> {
+async function prepare(up: PendingUp, stored: ClusterFile | undefined): Promise<number> {
+  const { dir, spec } = up;
   if (stored && hasOutdatedNamespaces(stored) && namespacesExist(stored)) {
     process.stdout.write(
       "restarting the cluster and its pods, because an earlier release started it\n",
@@ -69,13 +62,8 @@ async function prepare(
     await stopNamespacedCluster(dir, stored, undefined);
   } else if (stored?.rootless || stored?.namespaces) await removeNamespaces(dir, stored);
   else if (stored) await cancelRestart(dir, stored);
-  return reserveCidrsAndPort(
-    dir,
-    dir.read(),
-    { bindAddress: BIND_LOCAL, ...spec, port: spec.port || (await freePort("127.0.0.1", 0)) },
-    request,
-    owner,
-  ).port;
+  const port = spec.port || (await freePort("127.0.0.1", 0));
+  return up.reserve({ bindAddress: BIND_LOCAL, ...spec, port }).port;
 }
 
 /**
@@ -101,11 +89,10 @@ async function prepareAsRoot(dir: DataDir): Promise<void> {
 
 /** The machine's files and directories that the control plane reads or writes. */
 async function userPaths(
+  { spec, kubeconfig }: PendingUp,
   stored: ClusterFile | undefined,
-  spec: ResolvedSpec,
-  options: LaunchOptions,
 ): Promise<string[]> {
-  const kubeconfigs = [options.kubeconfig, ...userKubeconfigs(), ...(stored?.kubeconfigs ?? [])];
+  const kubeconfigs = [kubeconfig, ...userKubeconfigs(), ...(stored?.kubeconfigs ?? [])];
   return [
     ...kubeconfigs,
     spec.backupTo,
@@ -140,12 +127,8 @@ async function cleanUpFailedStart(dir: DataDir, isNew: boolean): Promise<void> {
  * Resolves with the exit code. The namespaces stay for as long as the cluster or its containers
  * run.
  */
-export async function upInNamespaces(
-  dir: DataDir,
-  spec: ResolvedSpec,
-  request: SpecValues,
-  options: LaunchOptions,
-): Promise<number> {
+export async function upInNamespaces(up: PendingUp): Promise<number> {
+  const { dir, spec, request } = up;
   const stored = dir.read();
   if (isRoot())
     installPackages([
@@ -156,22 +139,20 @@ export async function upInNamespaces(
   const needsNewNamespaces = !stored || !canUseNamespaces(stored);
   // Inside the namespaces, a busy port of the machine would show only after the control plane has
   // started, and perhaps upgraded.
-  if (!needsNewNamespaces) checkPortChange(dir, stored, spec, request);
+  if (!needsNewNamespaces) up.checkPortChange(stored);
   using locks = new DisposableStack();
   if (needsNewNamespaces && stored) locks.use(lockCreation(dir));
   const innerRequest = needsNewNamespaces
-    ? { ...request, port: await prepare(dir, stored, spec, request, options.owner ?? sudoUser()) }
+    ? { ...request, port: await prepare(up, stored) }
     : request;
   if (!stored) locks.use(lockCreation(dir));
   let code: number | undefined;
   try {
     if (needsNewNamespaces && spec.isolateNodes) allocateNodeAddresses(dir);
     if (needsNewNamespaces)
-      await createNamespaces(dir, await userPaths(stored, spec, options)).finally(() =>
-        locks.dispose(),
-      );
+      await createNamespaces(dir, await userPaths(up, stored)).finally(() => locks.dispose());
     if (isRoot()) await prepareAsRoot(dir);
-    code = await runInNamespaces(dir.read()!, upCommand(dir.path, innerRequest, options));
+    code = await runInNamespaces(dir.read()!, up.commandFor(innerRequest));
     return code;
   } finally {
     const cluster = dir.read();

@@ -1,0 +1,80 @@
+// How commands reach a cluster: directly, or by running again in its namespaces.
+import { UsageError } from "../../api/options/usage-error.ts";
+import { selfCommand } from "../../platform/program.ts";
+import { namespaceProblems } from "../health/namespaces.ts";
+import { type ClusterFile, hasOutdatedNamespaces, namespacesOf } from "../model/cluster-file.ts";
+import { remedy, startRemedy } from "../model/remedy.ts";
+import { checkMayChange, needsRoot } from "../model/sudo.ts";
+import { clusterTitle } from "../model/title.ts";
+import { isInClusterNamespaces, isRoot } from "../model/user.ts";
+import {
+  namespacesExist,
+  runInNamespaces,
+  stopNamespacedCluster,
+} from "../namespaces/namespaces.ts";
+import type { ClusterAccess } from "./provider.ts";
+
+function checkMayEnterHosts(): void {
+  if (!isRoot()) throw needsRoot("hosts are network namespaces, which only root can enter");
+}
+
+export const directAccess: ClusterAccess = {
+  reachesMainProcess: () => true,
+  delegateUp: async () => undefined,
+  delegateDown: async () => false,
+
+  async delegateHostCommand() {
+    checkMayEnterHosts();
+    return undefined;
+  },
+};
+
+/** Whether namespaces are recorded. They may be half made, or gone since a reboot. */
+const hasRecordedNamespaces = (cluster: ClusterFile | undefined): boolean =>
+  namespacesOf(cluster).cgroup !== undefined;
+
+export const namespaceAccess: ClusterAccess = {
+  reachesMainProcess: (cluster) => isInClusterNamespaces() || !hasRecordedNamespaces(cluster),
+
+  async delegateUp(up) {
+    if (isInClusterNamespaces()) return undefined;
+    if (up.spec.runtime === "none" && !hasRecordedNamespaces(up.dir.read())) return undefined;
+    const { upInNamespaces } = await import("./up-in-namespaces.ts");
+    return upInNamespaces(up);
+  },
+
+  async delegateDown(dir, cluster, { gracePeriod }) {
+    if (isInClusterNamespaces()) return false;
+    // A rootless cluster that was started without its node runs on the machine.
+    if (!hasRecordedNamespaces(cluster) && !cluster.isolateNodes) return false;
+    await stopNamespacedCluster(dir, cluster, gracePeriod);
+    return true;
+  },
+
+  async delegateHostCommand(dir, cluster, args) {
+    if (!cluster.rootless) checkMayEnterHosts();
+    if (isInClusterNamespaces()) return undefined;
+    checkMayChange(cluster);
+    const [lost] = namespaceProblems(cluster);
+    if (lost) throw new UsageError(`${lost.message}: ${lost.remedy}`);
+    if (!namespacesExist(cluster))
+      throw new UsageError(
+        `${clusterTitle(dir)} is not running; start it with ${startRemedy(dir)}`,
+      );
+    if (hasOutdatedNamespaces(cluster))
+      throw new UsageError(
+        `an earlier release started ${clusterTitle(dir)}: ${startRemedy(dir)} restarts it and its pods`,
+      );
+    // Ignore Ctrl-C here, so that the child process handles it.
+    process.on("SIGINT", () => {});
+    return runInNamespaces(cluster, selfCommand(...args));
+  },
+};
+
+/** Throws in a main process that its supervisor restarted in the namespaces of an older release. */
+export function checkNamespacesAreCurrent(cluster: ClusterFile): void {
+  if (hasOutdatedNamespaces(cluster))
+    throw new Error(
+      `an earlier release started this cluster: ${remedy("up")} restarts it and its pods`,
+    );
+}
