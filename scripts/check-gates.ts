@@ -4,13 +4,13 @@ import { join, resolve } from "node:path";
 import { versionChanges } from "../src/api/features/changes.ts";
 import { fieldName, keptFields } from "../src/api/features/fields.ts";
 import { featureGateTable, gatesByComponent } from "../src/api/features/table.ts";
-import { kinds } from "../src/api/kinds/mod.ts";
 import {
   allMessages,
   type FieldSchema,
   type MessageSchema,
   reachableMessages,
 } from "../src/api/schema.ts";
+import { kinds } from "../src/testing/default-version.ts";
 
 const root = resolve(import.meta.dirname, "..");
 

@@ -2,6 +2,7 @@
 // kubeconfig's path when ready.
 import { startApiServer } from "../../src/testing/api-server.ts";
 import "../../src/controllers/all.ts";
+import { DEFAULT_VERSION } from "../../src/api/version.ts";
 import { ControllerManager } from "../../src/controllers/mod.ts";
 import { Scheduler } from "../../src/scheduler/mod.ts";
 import { Simulation } from "../../src/simulation/mod.ts";
@@ -15,12 +16,17 @@ const as = (name: string, ...groups: string[]) =>
   server.api.transport({ name, groups: [...groups, "system:authenticated"] });
 const parts = [
   new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: as("system:kube-controller-manager"),
     transportAs: (account) =>
       as(`system:serviceaccount:kube-system:${account}`, "system:serviceaccounts"),
   }),
-  new Scheduler({ transport: as("system:kube-scheduler") }),
-  new Simulation({ transport: as("simulation", "system:masters"), simulatedNodes: Number(nodes) }),
+  new Scheduler({ kubernetesVersion: DEFAULT_VERSION, transport: as("system:kube-scheduler") }),
+  new Simulation({
+    kubernetesVersion: DEFAULT_VERSION,
+    transport: as("simulation", "system:masters"),
+    simulatedNodes: Number(nodes),
+  }),
 ];
 await Promise.all(parts.map((part) => part.start()));
 process.on("SIGTERM", async () => {

@@ -8,6 +8,7 @@ import { diagnose } from "../../src/scheduler/diagnosis.ts";
 import { type PodInfo, podInfo } from "../../src/scheduler/pod-info.ts";
 import { findCandidates, pickOneNodeForPreemption } from "../../src/scheduler/preemption.ts";
 import { SchedulingQueue } from "../../src/scheduler/queue.ts";
+import { defaultProfile } from "../../src/scheduler/testing.ts";
 import { Topology } from "../../src/scheduler/topology.ts";
 import { gatedPod, nodeOf, otherPod, pauseOf, podOf, serviceOf } from "./objects.ts";
 import type { Workload } from "./workloads.ts";
@@ -57,7 +58,7 @@ export class Bare {
   }
 
   #enqueue(pod: coreV1.Pod): void {
-    this.#queue.add(podInfo(pod, this.#cache.columns), performance.now());
+    this.#queue.add(podInfo(pod, this.#cache.columns, defaultProfile), performance.now());
   }
 
   /** Clones each pod, as if it had been decoded from the API server. */
@@ -123,7 +124,7 @@ export class Bare {
       this.#cache.removeNode(extra.metadata.name!);
     }
     if (meanwhile === undefined || meanwhile === "gated") return;
-    const info = podInfo(otherPod(name, meanwhile), this.#cache.columns);
+    const info = podInfo(otherPod(name, meanwhile), this.#cache.columns, defaultProfile);
     const [at] = this.#cycle.run([info], false);
     if (at) return this.#cache.assumePod(info, at.name);
     const { preemptionCandidates } = diagnose(info, this.#cache, {

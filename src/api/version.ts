@@ -8,7 +8,10 @@ export type KubernetesVersion = keyof typeof patches;
 
 export const kubernetesVersions = Object.keys(patches) as readonly KubernetesVersion[];
 
-/** The version that runs when none is given. */
+/**
+ * The version that runs when the user names none. Only entry points read it: flags, and the
+ * library's options. Everywhere else the version is a required parameter.
+ */
 export const DEFAULT_VERSION: KubernetesVersion = "1.35";
 
 /**
@@ -52,10 +55,8 @@ export const nearestVersion = (version: string): KubernetesVersion =>
   kubernetesVersions[0]!;
 
 /** "kubelet/v1.36.8" */
-export const userAgentOf = (
-  program: string,
-  version: KubernetesVersion = DEFAULT_VERSION,
-): string => `${program}/${releaseOf(version)}`;
+export const userAgentOf = (program: string, version: KubernetesVersion): string =>
+  `${program}/${releaseOf(version)}`;
 
 export const isKubernetesVersion = (text: string): text is KubernetesVersion =>
   Object.hasOwn(patches, text);

@@ -10,6 +10,7 @@ import { connectServices } from "../client/services.ts";
 import { GetRequestSchema } from "../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
 import { TUNNEL_PATH, TUNNEL_PROTOCOL } from "../rpc/tunnel.ts";
 import { startApiServer } from "../testing/api-server.ts";
+import { defaultGates } from "../testing/default-version.ts";
 import { rounds } from "../testing/seed.ts";
 import { eventually } from "../testing/until.ts";
 import { parsePolicy } from "./audit/policy.ts";
@@ -19,6 +20,7 @@ const auditLog = join(directory, "audit.log");
 const policy = parsePolicy(
   "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}",
   () => {},
+  defaultGates,
 );
 const server = await startApiServer({
   audit: {

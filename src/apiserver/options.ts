@@ -1,4 +1,5 @@
 import type { FlagValues } from "../api/options/settings.ts";
+import type { KubernetesVersion } from "../api/version.ts";
 import type { StoreClient } from "../client/etcd.ts";
 import type { TlsClientOptions } from "../rpc/model/types.ts";
 import type { PluginConfigurations } from "./admission/model/configuration.ts";
@@ -18,6 +19,7 @@ import type { StorageMediaType } from "./storage/codec.ts";
 
 /** The API server's options. Omitted settings have upstream's defaults. */
 export interface ApiServerOptions extends Partial<ApiServerSettings> {
+  kubernetesVersion: KubernetesVersion;
   store: StoreClient;
   /** Separate stores by "group/resource". Not supported for Services and IPAddresses. */
   storeOverrides?: ReadonlyMap<string, StoreClient>;

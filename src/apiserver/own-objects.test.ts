@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import type * as coordination from "../api/gen/coordination/v1.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { issueCertificate } from "../platform/crypto/certificate.ts";
 import { MemoryStore } from "../store/memory.ts";
 import { until } from "../testing/until.ts";
@@ -20,6 +21,7 @@ const newCa = (commonName: string, days = 1) =>
 
 async function started(options: Partial<ApiServerOptions> = {}) {
   const api = new ApiServer({
+    kubernetesVersion: DEFAULT_VERSION,
     store: new MemoryStore(),
     listen: [],
     tls: { cert: "", key: "", clientCa: newCa("clients") },

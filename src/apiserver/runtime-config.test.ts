@@ -1,14 +1,19 @@
 // The effect of --runtime-config on API clients.
 
 import { expect, test } from "bun:test";
-import { defaultGates, FeatureGates, gatesOf } from "../api/features/gates.ts";
+import { FeatureGates, gatesOf } from "../api/features/gates.ts";
 import { resourceKinds } from "../api/kinds/mod.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { MemoryStore } from "../store/memory.ts";
 import { startApiServer } from "../testing/api-server.ts";
+import { defaultGates } from "../testing/default-version.ts";
 import { lacks } from "../testing/needs.ts";
 import { isServed, runtimeConfig, runtimeConfigWarnings } from "./model/runtime-config.ts";
 
-const gated = new FeatureGates({ MutatingAdmissionPolicy: true, StorageVersionMigrator: true });
+const gated = new FeatureGates(
+  { MutatingAdmissionPolicy: true, StorageVersionMigrator: true },
+  DEFAULT_VERSION,
+);
 const { parse } = runtimeConfig;
 const left = (text: string) =>
   new Set(

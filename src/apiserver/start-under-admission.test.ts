@@ -3,6 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { createServer, type Socket } from "node:net";
 import type { KubeObject } from "../api/object.ts";
 import { isNotFound } from "../api/status.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import type { ApiTransport, Target } from "../client/transport.ts";
 import { MemoryStore } from "../store/memory.ts";
 import { until } from "../testing/until.ts";
@@ -73,6 +74,7 @@ const obstacles: [string, Obstacle[]][] = [
 
 async function started(store: MemoryStore, advertiseAddress: string) {
   const api = new ApiServer({
+    kubernetesVersion: DEFAULT_VERSION,
     store,
     listen: [],
     tls: { cert: "", key: "", clientCa: "" },

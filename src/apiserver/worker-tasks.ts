@@ -2,12 +2,13 @@
 
 import { parseJson } from "../api/codec/exact.ts";
 import { withTypedNumbers } from "../api/codec/typed-numbers.ts";
-import { defaultGates, gatesOf } from "../api/features/gates.ts";
+import { type FeatureGates, gatesOf } from "../api/features/gates.ts";
 import type { CustomResourceDefinition } from "../api/gen/apiextensions/v1.ts";
 import { kindOf } from "../api/kinds/mod.ts";
 import { fieldCount, jsonSize, MAX_OBJECT_BYTES, MAX_OBJECT_FIELDS } from "../api/limits.ts";
 import { nameOfKind } from "../api/object.ts";
 import { badRequest, entityTooLarge, StatusError } from "../api/status.ts";
+import type { KubernetesVersion } from "../api/version.ts";
 import { type CodecMessage, codecTasks } from "./offload/codec.ts";
 import type { TaskOutcome } from "./offload/thread.ts";
 import type { ValidationScope } from "./registry/checks.ts";
@@ -22,25 +23,30 @@ const MAX_WARNINGS = 1000;
 type KindAndStrategy = Pick<ValidationScope, "info" | "strategy">;
 
 /** Caches the last CRD's kinds, so that the steps of one write compile its CEL rules only once. */
-let cachedCrd: { definition: string; kinds: readonly KindAndStrategy[] } | undefined;
+let cachedCrd:
+  | { definition: string; version: KubernetesVersion; kinds: readonly KindAndStrategy[] }
+  | undefined;
 
-async function resolveKind({ kind, definition }: TaskMessage): Promise<KindAndStrategy> {
+async function resolveKind(
+  { kind, definition }: TaskMessage,
+  gates: FeatureGates,
+): Promise<KindAndStrategy> {
   if (definition === undefined) {
     const strategies: Readonly<Record<string, Strategy | undefined>> = (
       await import("./gen/strategies.ts")
     ).strategies;
     return { info: kindOf(kind)!, strategy: strategies[nameOfKind(kind)] ?? {} };
   }
-  if (cachedCrd?.definition !== definition) {
+  if (cachedCrd?.definition !== definition || cachedCrd.version !== gates.version) {
     const { kindsOf } = await import("./customresources/kind/kind.ts");
-    // The host's feature gates matter only for OpenAPI, which no task builds.
     const host = {
-      gates: defaultGates,
+      gates,
       isTerminating: () => false,
       sendReview: () => Promise.reject(new Error("tasks do not convert objects")),
     };
     cachedCrd = {
       definition,
+      version: gates.version,
       kinds: kindsOf(withTypedNumbers(parseJson(definition) as CustomResourceDefinition), host),
     };
   }
@@ -48,15 +54,16 @@ async function resolveKind({ kind, definition }: TaskMessage): Promise<KindAndSt
 }
 
 async function runTask(message: TaskMessage): Promise<TaskResult> {
+  const gates = gatesOf(message.features);
   const [{ tasks }, rules] = await Promise.all([
     import("./registry/tasks.ts"),
-    resolveKind(message),
+    resolveKind(message, gates),
   ]);
   const warnings: string[] = [];
   const warn = (text: string) => void (warnings.length < MAX_WARNINGS && warnings.push(text));
   const scope: ValidationScope = {
     ...rules,
-    gates: gatesOf(message.features),
+    gates,
     context: { ...message.context, warn },
   };
   const input = "json" in message.input ? JSON.parse(message.input.json) : message.input.value;

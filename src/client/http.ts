@@ -6,7 +6,6 @@ import { jsonSerializer } from "../api/codec/serializer.ts";
 import { deepFreeze } from "../api/equal.ts";
 import { apiVersion, type KubeList, type KubeObject } from "../api/object.ts";
 import { isForbidden, isNotFound, type Status, StatusError } from "../api/status.ts";
-import { userAgentOf } from "../api/version.ts";
 import { Buffer } from "../platform/buffer.ts";
 import { readFile } from "../platform/file-system.ts";
 import { portableFetch } from "../platform/runtime/direct-fetch.ts";
@@ -14,6 +13,7 @@ import { FETCH_BUDGET } from "../platform/runtime/fetch-budget.ts";
 import { isBun } from "../platform/runtime/name.ts";
 import { MAX_TIMER_DELAY, realClock, wait } from "../platform/time/clock.ts";
 import { tlsTrustOptions } from "../platform/tls-trust.ts";
+import { VERSION } from "../platform/version.ts";
 import { pathOf, queryOf } from "./path.ts";
 import { InFlightLimiter } from "./request-window.ts";
 import { withTypeMeta } from "./resources.ts";
@@ -132,7 +132,7 @@ export class HttpTransport implements ApiTransport {
     this.#fetch = options.fetch ?? portableFetch;
     this.#headers = {
       accept: "application/json",
-      "user-agent": options.userAgent ?? userAgentOf("kubun"),
+      "user-agent": options.userAgent ?? `kubun/v${VERSION}`,
     };
     if (config.username !== undefined)
       this.#headers.authorization = `Basic ${Buffer.from(`${config.username}:${config.password ?? ""}`).toString("base64")}`;

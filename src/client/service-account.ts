@@ -4,7 +4,7 @@
 import type * as authentication from "../api/gen/authentication/v1.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import { isAlreadyExists, isNotFound } from "../api/status.ts";
-import { userAgentOf } from "../api/version.ts";
+import { type KubernetesVersion, userAgentOf } from "../api/version.ts";
 import { HttpTransport, type RestConfig } from "./http.ts";
 import { serviceAccounts } from "./resources.ts";
 import type { ApiTransport } from "./transport.ts";
@@ -49,10 +49,17 @@ async function requestServiceAccountToken(
 export class ServiceAccountTransports {
   readonly #config: RestConfig;
   readonly #transport: ApiTransport;
+  readonly #userAgent: string;
   readonly #namespace: string;
   readonly #transports = new Map<string, HttpTransport>();
 
-  constructor(config: RestConfig, transport: ApiTransport, namespace = "kube-system") {
+  constructor(
+    config: RestConfig,
+    transport: ApiTransport,
+    version: KubernetesVersion,
+    namespace = "kube-system",
+  ) {
+    this.#userAgent = userAgentOf("kube-controller-manager", version);
     this.#config = config;
     this.#transport = transport;
     this.#namespace = namespace;
@@ -72,7 +79,7 @@ export class ServiceAccountTransports {
           fetchToken: () => requestServiceAccountToken(this.#transport, this.#namespace, name),
         },
         {
-          userAgent: `${userAgentOf("kube-controller-manager")} system:serviceaccount:${this.#namespace}:${name}`,
+          userAgent: `${this.#userAgent} system:serviceaccount:${this.#namespace}:${name}`,
         },
       );
       this.#transports.set(name, transport);

@@ -14,7 +14,7 @@ import {
   readFlagFile,
 } from "../cluster/components/apiserver/flags.ts";
 import { unusedApiserverFlags } from "../cluster/components/upstream/apiserver.ts";
-import { explainers } from "../cluster/model/explainers.ts";
+import { explainersFor } from "../cluster/model/explainers.ts";
 import { serveConsole } from "../console/mod.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
 import type { ApiServerLifecycle } from "./apiserver/lifecycle.ts";
@@ -239,7 +239,7 @@ export const apiServerCommand = (lifecycle: ApiServerLifecycle): AnyCommand =>
           warn,
           gates,
         )),
-        explainers,
+        explainers: explainersFor(gates.features),
         flags,
         console: serveConsole,
       };

@@ -107,6 +107,6 @@ export function componentCommand<F extends FlagTable>({
 }
 
 const featuresIn = (values: Record<string, unknown>): Features => ({
-  kubernetesVersion: values["kubernetes-version"] as KubernetesVersion | undefined,
+  kubernetesVersion: values["kubernetes-version"] as KubernetesVersion,
   featureGates: values["feature-gates"] as GateOverrides | undefined,
 });

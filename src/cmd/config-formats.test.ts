@@ -27,6 +27,7 @@ import { loadConfig } from "../runtime/cni/config.ts";
 import { hostsOf } from "../runtime/images/registry-hosts.ts";
 import { injectDevices } from "../runtime/oci/cdi.ts";
 import type { OciSpec } from "../runtime/oci/types.ts";
+import { defaultGates } from "../testing/default-version.ts";
 import { readResources } from "./calicoctl/common.ts";
 import kubelet from "./kubelet.ts";
 import { mergeConfigFile, withConfigFlag } from "./model/flag-file.ts";
@@ -180,6 +181,7 @@ spec:
       const { promise, resolve, reject } = Promise.withResolvers<unknown>();
       const log = { error: (_: string, error: unknown) => reject(error) } as unknown as Logger;
       const pods = new StaticPods({
+        gates: defaultGates,
         path,
         nodeName: "n",
         put: resolve,
@@ -232,8 +234,10 @@ rules:
         file,
         "--audit-log-path=-",
       ]);
-      return auditOptions(values as FlagValues<typeof auditFlags>, (warning) =>
-        expect.unreachable(warning),
+      return auditOptions(
+        values as FlagValues<typeof auditFlags>,
+        (warning) => expect.unreachable(warning),
+        defaultGates,
       );
     },
     expected: {
@@ -288,7 +292,7 @@ plugins:
       kubeConfigFile: ${save(KUBECONFIG)}
       defaultAllow: no
 `,
-    read: (file) => readAdmissionConfig(file, readTextFile),
+    read: (file) => readAdmissionConfig(file, readTextFile, defaultGates),
     expected: { ImagePolicyWebhook: { defaultAllow: false } },
   },
   CredentialProviderConfig: {

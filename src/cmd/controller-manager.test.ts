@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as coordinationV1 from "../api/gen/coordination/v1.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { ApiServer } from "../apiserver/mod.ts";
 import { configMaps, leases, namespaces, resource, serviceAccounts } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
@@ -26,6 +27,7 @@ beforeAll(async () => {
   ]);
   const keys = generateKeyPairSync("ec", { namedCurve: "P-256" });
   api = new ApiServer({
+    kubernetesVersion: DEFAULT_VERSION,
     store: new MemoryStore(),
     listen: [{ host: "127.0.0.1", port: 0 }],
     tls: { ...serving, clientCa: pki.ca },

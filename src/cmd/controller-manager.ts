@@ -84,7 +84,7 @@ export default componentCommand({
       userAgent: userAgentOf("kube-controller-manager", settings.kubernetesVersion),
       stripManagedFields: true,
     });
-    const accounts = new ServiceAccountTransports(config, transport);
+    const accounts = new ServiceAccountTransports(config, transport, gates.version);
     const manager = new ControllerManager({
       transport,
       ...(o["use-service-account-credentials"]

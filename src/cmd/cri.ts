@@ -5,6 +5,7 @@ import { createHash } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { settingsOf } from "../api/options/settings.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
 import type { Component } from "../platform/component.ts";
 import { setDefaultUmask } from "../platform/files.ts";
@@ -54,7 +55,7 @@ async function stopPods(runtime: Component): Promise<void> {
   try {
     await runtime.start();
     const { terminatePods } = await import("../kubelet/mod.ts");
-    await terminatePods({ runtimeEndpoint: runtime.address! });
+    await terminatePods({ kubernetesVersion: DEFAULT_VERSION, runtimeEndpoint: runtime.address! });
   } catch (error) {
     logger("kubun").warn("Failed to stop pods gracefully; killing them", { err: error });
   } finally {

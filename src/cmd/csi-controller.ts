@@ -1,8 +1,7 @@
-// `kubun csi-controller`: the controller sidecars of a CSI driver.
-import { userAgentOf } from "../api/version.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { setVerbosity } from "../platform/log.ts";
+import { VERSION } from "../platform/version.ts";
 import { command, text, verbosity } from "./model/flags.ts";
 import { clientFlags } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";
@@ -28,7 +27,7 @@ export default command({
       o.kubeconfig || undefined,
       o.master ? { server: o.master } : {},
     );
-    const transport = new HttpTransport(config, { userAgent: userAgentOf("csi-controller") });
+    const transport = new HttpTransport(config, { userAgent: `csi-controller/v${VERSION}` });
     return runComponent(
       new CsiController({ transport, endpoint: o["csi-address"].replace(/^unix:(\/\/)?/, "") }),
     );

@@ -1,6 +1,7 @@
 // `kubun explain-scheduling POD`: explains which node a pod gets, or why it gets none.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { isNotFound } from "../api/status.ts";
+import { nearestVersion } from "../api/version.ts";
 import { HttpTransport } from "../client/http.ts";
 import { pods } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
@@ -129,7 +130,9 @@ export default command({
     const { explainPod } = await import("../scheduler/explain-pod.ts");
     const configuration = o.config ? await parseConfig(o.config, schedulerConfig) : {};
     try {
+      const { gitVersion } = (await api.raw("/version")) as { gitVersion: string };
       const explanation = await explainPod(pod, {
+        kubernetesVersion: nearestVersion(gitVersion),
         configuration,
         plugins: await loadPlugins(o.plugin),
         transport: api,

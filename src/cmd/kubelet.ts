@@ -45,12 +45,19 @@ const readPem = (flag: string, file: string): string => {
  * first.
  */
 async function removePods(
-  o: Required<Omit<RemoveAllOptions, "runtimeEndpoint">> & { containerRuntimeEndpoint: string },
+  o: Required<Omit<RemoveAllOptions, "runtimeEndpoint">> & {
+    containerRuntimeEndpoint: string;
+    kubernetesVersion: KubernetesVersion;
+  },
 ): Promise<void> {
   const { terminatePods, removeAllPods } = await import("../kubelet/mod.ts");
   let runtimeEndpoint: string | undefined = o.containerRuntimeEndpoint;
   try {
-    await terminatePods({ rootDir: o.rootDir, runtimeEndpoint });
+    await terminatePods({
+      kubernetesVersion: o.kubernetesVersion,
+      rootDir: o.rootDir,
+      runtimeEndpoint,
+    });
   } catch (error) {
     logger("kubelet").warn(
       "Failed to stop pods through the container runtime; its containers and sandboxes are not removed",
@@ -64,11 +71,7 @@ async function removePods(
   await removeAllPods({ ...o, runtimeEndpoint });
 }
 
-async function connect(
-  shouldRotate: boolean,
-  version: KubernetesVersion,
-  o: ClientCertificateOptions,
-): Promise<HttpTransport> {
+async function connect(shouldRotate: boolean, o: ClientCertificateOptions): Promise<HttpTransport> {
   if (o.bootstrapKubeconfig && !o.kubeconfig)
     throw new UsageError(
       "--bootstrap-kubeconfig requires --kubeconfig, the path to write the new kubeconfig to",
@@ -77,7 +80,9 @@ async function connect(
   const config = await (shouldRotate || o.bootstrapKubeconfig
     ? certificate.loadOrBootstrap()
     : defaultConfig(o.kubeconfig || undefined));
-  const transport = new HttpTransport(config, { userAgent: userAgentOf("kubelet", version) });
+  const transport = new HttpTransport(config, {
+    userAgent: userAgentOf("kubelet", o.kubernetesVersion),
+  });
   if (shouldRotate) void certificate.rotate((pair) => transport.useCertificate(pair));
   return transport;
 }
@@ -166,7 +171,8 @@ export default componentCommand({
     const nodeName = o["hostname-override"].toLowerCase() || nodeNameOf();
     const abort = new AbortController();
     const pki = o["cert-dir"] || join(settings.rootDir, "pki");
-    const transport = await connect(o["rotate-certificates"], settings.kubernetesVersion, {
+    const transport = await connect(o["rotate-certificates"], {
+      kubernetesVersion: settings.kubernetesVersion,
       nodeName,
       kubeconfig: o.kubeconfig,
       bootstrapKubeconfig: o["bootstrap-kubeconfig"],

@@ -4,11 +4,10 @@
 import { mkdirSync } from "node:fs";
 import { resolve } from "node:path";
 import { nodeNameOf } from "../api/rules/node-name.ts";
-import { userAgentOf } from "../api/version.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { setVerbosity } from "../platform/log.ts";
-
+import { VERSION } from "../platform/version.ts";
 import { command, text, verbosity } from "./model/flags.ts";
 import { clientFlags, hostnameOverride } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";
@@ -37,7 +36,7 @@ export default command({
       o.kubeconfig || undefined,
       o.master ? { server: o.master } : {},
     );
-    const transport = new HttpTransport(config, { userAgent: userAgentOf("kubun-provisioner") });
+    const transport = new HttpTransport(config, { userAgent: `kubun-provisioner/v${VERSION}` });
     return runComponent(
       new Provisioner({ transport, nodeName: o["hostname-override"] || nodeNameOf(), root }),
     );

@@ -5,7 +5,6 @@ import type { Connection, PodName } from "../api/rules/connection.ts";
 import { parseAddress } from "../api/rules/ip.ts";
 import { StatusError } from "../api/status.ts";
 import { HttpTransport } from "../client/http.ts";
-import { explainers } from "../cluster/model/explainers.ts";
 import { anyClusterConfig } from "./model/api-config.ts";
 import { clusterFlags } from "./model/find-cluster.ts";
 import { choice, command, UsageError } from "./model/flags.ts";
@@ -61,7 +60,8 @@ export default command({
       port,
     };
     const api = new HttpTransport(config);
-    const verdict = await explainers.reachability(api, connection).catch((error: unknown) => {
+    const { reachability } = await import("../calico/felix/reachability.ts");
+    const verdict = await reachability(api, connection).catch((error: unknown) => {
       const isUsageError =
         error instanceof StatusError && (error.code === 400 || error.code === 404);
       throw isUsageError ? new UsageError(error.message) : error;

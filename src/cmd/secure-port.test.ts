@@ -1,6 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { dirname, join } from "node:path";
 import { componentInfo } from "../api/features/z-pages.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { startApiServer } from "../testing/api-server.ts";
 import { freePort } from "../testing/ports.ts";
 import { parseFlags } from "./model/flags.ts";
@@ -28,7 +29,12 @@ async function serve(...flags: string[]): Promise<Port> {
   const served = await serveSecurePort("kube-scheduler", values as never, given, {
     transport: s.api.transport({ name: "system:kube-scheduler", groups: [] }),
     componentInfo: () =>
-      componentInfo("kube-scheduler", {}, { featureGates: { ComponentFlagz: true } }, []),
+      componentInfo(
+        "kube-scheduler",
+        {},
+        { kubernetesVersion: DEFAULT_VERSION, featureGates: { ComponentFlagz: true } },
+        [],
+      ),
     component: { notReady: () => undefined, metrics: () => "up 1\n" },
   });
   return {

@@ -2,6 +2,7 @@
 import { parseDocuments } from "../api/config/documents.ts";
 import { validateShape } from "../api/config/shape.ts";
 import { settingsOf } from "../api/options/settings.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
@@ -76,6 +77,7 @@ export default command({
     let simulation: Simulation;
     try {
       simulation = new Simulation({
+        kubernetesVersion: DEFAULT_VERSION,
         transport,
         stages,
         allNodes: o["all-nodes"],

@@ -26,10 +26,7 @@ export const versionFlag: Flag<string> = {
 };
 
 /** Prints a line such as "Kubernetes v1.35.12", which installers read. */
-export function printKubernetesVersion(
-  kind: string,
-  version: KubernetesVersion = DEFAULT_VERSION,
-): void {
+export function printKubernetesVersion(kind: string, version: KubernetesVersion): void {
   const { major, minor, gitVersion, platform } = versionInfo(version);
   const raw = `version.Info{Major:"${major}", Minor:"${minor}", GitVersion:"${gitVersion}-${VERSION}", Platform:"${platform}"}`;
   process.stdout.write(kind === "raw" ? `${raw}\n` : `Kubernetes ${releaseOf(version)}\n`);

@@ -3,6 +3,7 @@ import { afterEach, describe, expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
 import { isNotFound } from "../api/status.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import {
   type Collection,
   configMaps,
@@ -30,6 +31,7 @@ async function cluster(...controllers: string[]) {
   for (const of of [configMaps, secrets, pods, replicaSets, deployments, jobs, namespaces, nodes])
     api.resources.push(of);
   const manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers,
     mayEmptyNamespaceEarly: () => true,
@@ -284,6 +286,7 @@ describe("a namespace", () => {
       return { ...found, items: [{ ...old, status: { phase: "Terminating" } }] as T[] };
     };
     const manager = new ControllerManager({
+      kubernetesVersion: DEFAULT_VERSION,
       transport: api,
       controllers: ["namespace-controller"],
       mayEmptyNamespaceEarly: () => true,
@@ -353,6 +356,7 @@ test.each([
   async (clusterCidr, nodeCidrMaskSize, wanted) => {
     const api = new MemoryApi();
     const manager = new ControllerManager({
+      kubernetesVersion: DEFAULT_VERSION,
       transport: api,
       controllers: ["node-ipam-controller"],
       clusterCidr,

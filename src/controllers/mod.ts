@@ -9,6 +9,7 @@ import { gatesOf } from "../api/features/gates.ts";
 import { type ComponentInfo, componentInfo } from "../api/features/z-pages.ts";
 import type { KubeObject } from "../api/object.ts";
 import { withDefaults } from "../api/options/settings.ts";
+import type { KubernetesVersion } from "../api/version.ts";
 import { EventRecorder, type EventSink } from "../client/events.ts";
 import { type Informer, InformerFactory } from "../client/informer.ts";
 import type { ApiTransport } from "../client/transport.ts";
@@ -22,6 +23,7 @@ import { Metrics } from "./metrics.ts";
 import { controllerDescriptors, enabledControllers } from "./table.ts";
 
 export interface ControllerManagerOptions extends Partial<ManagerSettings> {
+  kubernetesVersion: KubernetesVersion;
   transport: ApiTransport;
   /**
    * Returns a transport that acts as a controller's service account. Without it, all controllers

@@ -3,6 +3,7 @@ import { afterEach, describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { formatNetwork, type Network, parseNetwork } from "../api/rules/ip.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { nodes, resource } from "../client/resources.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
@@ -145,6 +146,7 @@ describe("the node controller", () => {
       await resource(api, nodes).updateStatus({ ...created, status: node(status).status });
     }
     const manager = new ControllerManager({
+      kubernetesVersion: DEFAULT_VERSION,
       transport: api,
       controllers: ["node-lifecycle-controller"],
       clock,

@@ -3,6 +3,7 @@
 import { afterEach, describe, expect, test } from "bun:test";
 import type * as appsV1 from "../api/gen/apps/v1.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { deployments, pods, replicaSets, resource } from "../client/resources.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { until } from "../testing/until.ts";
@@ -16,6 +17,7 @@ afterEach(async () => {
 async function cluster() {
   const api = new MemoryApi();
   const manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers: ["deployment-controller", "replicaset-controller"],
   });

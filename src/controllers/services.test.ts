@@ -2,6 +2,7 @@
 import { afterEach, expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import {
   collection,
   coreEvents,
@@ -25,7 +26,11 @@ afterEach(async () => {
 
 async function cluster(controller: string) {
   const api = new MemoryApi();
-  const manager = new ControllerManager({ transport: api, controllers: [controller] });
+  const manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
+    transport: api,
+    controllers: [controller],
+  });
   running.push(manager);
   await manager.start();
   return api;
@@ -205,6 +210,7 @@ test("a PDB reports an unknown scale, and a pod with two PDBs gets a warning", a
 test("LoadBalancer Services get unique addresses, which are reused after their deletion", async () => {
   const api = new MemoryApi();
   const manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers: ["service-lb-controller"],
     loadBalancerCidr: "192.0.2.0/30",

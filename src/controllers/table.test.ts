@@ -1,5 +1,7 @@
 import { expect, test } from "bun:test";
 import { FeatureGates } from "../api/features/gates.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
+import { defaultGates } from "../testing/default-version.ts";
 import { controllerDescriptors, enabledControllers, unimplementedWarnings } from "./table.ts";
 import { unimplementedControllers } from "./unimplemented.ts";
 
@@ -27,7 +29,7 @@ const upstream = (
 
 test("every upstream controller name is accepted, and either runs or has a reason not to", () => {
   for (const name of upstream) {
-    const summary = unimplementedWarnings([name], new FeatureGates());
+    const summary = unimplementedWarnings([name], defaultGates);
     expect([name, enabledControllers([name]).length + summary.length]).toEqual([name, 1]);
     expect(enabledControllers(["*", `-${name}`])).not.toContain(name);
   }
@@ -44,17 +46,17 @@ test("kubeadm's bootstrap controllers run when named, and are off by default", (
   expect(
     enabledControllers(kubeadm).filter((name) => !enabledControllers(["*"]).includes(name)),
   ).toEqual(["bootstrap-signer-controller", "token-cleaner-controller"]);
-  expect(unimplementedWarnings(kubeadm, new FeatureGates())).toEqual([]);
+  expect(unimplementedWarnings(kubeadm, defaultGates)).toEqual([]);
 });
 
 test("an unimplemented controller is reported when its feature gate is enabled", () => {
-  const gates = new FeatureGates({ GenericWorkload: true });
+  const gates = new FeatureGates({ GenericWorkload: true }, DEFAULT_VERSION);
   const reason = "podgroup-protection-controller is not running: PodGroups are not served";
   expect([unimplementedWarnings(["*"], gates), unimplementedWarnings(["job"], gates)]).toEqual([
     [reason],
     [],
   ]);
-  expect(unimplementedWarnings(["podgroup-protection-controller"], new FeatureGates())).toEqual([
+  expect(unimplementedWarnings(["podgroup-protection-controller"], defaultGates)).toEqual([
     "podgroup-protection-controller is not running: feature gate GenericWorkload is disabled",
   ]);
 });

@@ -5,6 +5,7 @@ import type * as core from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { isNotFound } from "../api/status.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { type Collection, pods, resource } from "../client/resources.ts";
 import type { ApiTransport, Target } from "../client/transport.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
@@ -58,6 +59,7 @@ export class Cluster {
     const incarnation = ++this.#incarnation;
     const transport = this.#transport(incarnation);
     this.#manager = new ControllerManager({
+      kubernetesVersion: DEFAULT_VERSION,
       transport,
       clock: this.clock,
       controllers: this.#controllers,

@@ -3,6 +3,7 @@ import { afterEach, describe, expect, test } from "bun:test";
 import type * as appsV1 from "../api/gen/apps/v1.ts";
 import type * as batchV1 from "../api/gen/batch/v1.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import {
   type Collection,
   controllerRevisions,
@@ -28,6 +29,7 @@ afterEach(async () => {
 async function cluster(...controllers: string[]) {
   const api = new MemoryApi();
   const manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers,
     log: { info() {}, warn() {}, error: console.error },

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as core from "../api/gen/core/v1.ts";
 import { formatNetwork } from "../api/rules/ip.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { ApiServer } from "../apiserver/mod.ts";
 import { nodes, pods, resource, services } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
@@ -62,6 +63,7 @@ describe.skipIf(lacks(...hosts, "nft", "curl", "conntrack"))("Services between h
       await server.stdout.getReader().read();
     }
     const server = new ApiServer({
+      kubernetesVersion: DEFAULT_VERSION,
       store: new MemoryStore(),
       listen: [],
       tls: { cert: "", key: "", clientCa: "" },
@@ -73,6 +75,7 @@ describe.skipIf(lacks(...hosts, "nft", "curl", "conntrack"))("Services between h
     api = server.transport({ name: "admin", groups: ["system:masters"] });
     await start(
       new ControllerManager({
+        kubernetesVersion: DEFAULT_VERSION,
         transport: api,
         controllers: ["endpointslice-controller"],
         rootCaPem: "",
@@ -82,6 +85,7 @@ describe.skipIf(lacks(...hosts, "nft", "curl", "conntrack"))("Services between h
     for (const host of network.hosts)
       await start(
         new KubeProxy({
+          kubernetesVersion: DEFAULT_VERSION,
           transport: api,
           nodeName: `host-${host.n}`,
           tableName: "kube-proxy",

@@ -3,6 +3,7 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import { isNotFound } from "../api/status.ts";
 import { pods } from "../client/resources.ts";
 import { logger } from "../platform/log.ts";
+import { defaultGates } from "../testing/default-version.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { RunningClock } from "../testing/running-clock.ts";
 import { until } from "../testing/until.ts";
@@ -20,6 +21,7 @@ const pod = staticPod(
   },
   "n1",
   "s.yaml",
+  defaultGates,
 );
 const target = { ...pods, namespace: "default", name: "s-n1" };
 

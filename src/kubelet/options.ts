@@ -10,7 +10,7 @@ import type { ComponentLogs } from "./server/logs.ts";
 import type { ServingOptions } from "./server/serving.ts";
 import type { KubeletSettings } from "./settings.ts";
 
-type RequiredSetting = "containerRuntimeEndpoint" | "rootDir";
+type RequiredSetting = "containerRuntimeEndpoint" | "rootDir" | "kubernetesVersion";
 
 /** Options of a kubelet. Omitted settings have upstream's defaults. */
 export interface KubeletOptions

@@ -74,7 +74,7 @@ const sysctls: Option<readonly string[]> = {
     const names = s.split(",").filter((x) => x !== "");
     // Validate against the newest Kubernetes version, because the configured version is not known
     // yet. The kubelet rechecks at startup.
-    new SysctlAllowlist(names, new FeatureGates({}, kubernetesVersions.at(-1)));
+    new SysctlAllowlist(names, new FeatureGates({}, kubernetesVersions.at(-1)!));
     return names;
   },
 };

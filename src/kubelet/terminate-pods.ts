@@ -1,6 +1,7 @@
 // Gracefully stops a node's containers for `kubun down`, after the kubelet has exited. The pods
 // stay in the API.
 import { constants } from "node:os";
+import type { KubernetesVersion } from "../api/version.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { reactsToSignal } from "../platform/process.ts";
 import { realClock } from "../platform/time/clock.ts";
@@ -15,6 +16,8 @@ export interface TerminatePodsOptions {
   /** Selects the pods of the kubelet with this root directory. Defaults to all pods. */
   rootDir?: string;
   runtimeEndpoint: string;
+  /** For the User-Agent of preStop hooks. */
+  kubernetesVersion: KubernetesVersion;
   /** Caps each pod's grace period, in seconds. */
   maxGraceSeconds?: number;
   /** Aborting it shortens all grace periods to two seconds. */
@@ -70,6 +73,7 @@ export async function terminatePods(options: TerminatePodsOptions): Promise<void
       cri,
       log,
       hostIPs: [],
+      version: options.kubernetesVersion,
       clock: realClock,
       events: { event: () => {} },
       handlesStopSignal: (id: string) => handlesStopSignal(cri, id, log),

@@ -1,3 +1,4 @@
+import type { Features } from "../api/features/gates.ts";
 import { ApiServer, type ApiServerOptions } from "../apiserver/mod.ts";
 import type { StoreClient } from "../client/etcd.ts";
 import { generateEcKeys, publicPem } from "../platform/crypto/certificate.ts";
@@ -8,7 +9,7 @@ import { generateEcKeys, publicPem } from "../platform/crypto/certificate.ts";
  */
 export async function startStandaloneApiServer(
   store: StoreClient,
-  options: Partial<ApiServerOptions>,
+  options: Partial<ApiServerOptions> & Features,
 ): Promise<ApiServer> {
   const keys = generateEcKeys();
   const api = new ApiServer({

@@ -1,6 +1,7 @@
 import { kindOf } from "../api/kinds/mod.ts";
 import { type KubeObject, parseApiVersion } from "../api/object.ts";
 import { StatusError } from "../api/status.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import type { ApiServer } from "../apiserver/mod.ts";
 import { checkArgument } from "../client/check-arguments.ts";
 import { stringifyJson } from "../platform/bigint-json.ts";
@@ -49,7 +50,10 @@ async function start(objects: ReadonlyMap<string, Buffer>): Promise<ApiServer> {
   for (const [key, value] of objects)
     await store.txn([], [{ type: "put", key: Buffer.from(key), value }]);
   // The view must not add a Lease to the objects, and an edge function may not read its host name.
-  return startStandaloneApiServer(store, { featureGates: { APIServerIdentity: false } });
+  return startStandaloneApiServer(store, {
+    kubernetesVersion: DEFAULT_VERSION,
+    featureGates: { APIServerIdentity: false },
+  });
 }
 
 function encode(object: KubeObject): Buffer {

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import { defaultGates } from "../testing/default-version.ts";
 import { type AdmissionContext, admissionFailure } from "./admission.ts";
 import { CONFIG_SOURCE_ANNOTATION } from "./labels.ts";
 import { SysctlAllowlist } from "./sysctls.ts";
@@ -16,7 +17,7 @@ const place: AdmissionContext = {
       ],
     },
   },
-  sysctls: new SysctlAllowlist(),
+  sysctls: new SysctlAllowlist([], defaultGates),
   apparmor: false,
   pressureConditions: () => [],
 };

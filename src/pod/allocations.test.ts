@@ -2,6 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { resizeEvaluatedCondition } from "../api/rules/deferred-resize.ts";
+import { defaultGates } from "../testing/default-version.ts";
 import type { AdmissionContext } from "./admission.ts";
 import { Allocations, resizeMessage } from "./allocations.ts";
 import { SysctlAllowlist } from "./sysctls.ts";
@@ -10,7 +11,7 @@ import { makePod } from "./testing.ts";
 const place: AdmissionContext = {
   allocatable: { pods: 10, cpu: "2", memory: "1Gi", "ephemeral-storage": "10Gi" },
   node: { metadata: { name: "n1" }, spec: {} },
-  sysctls: new SysctlAllowlist(),
+  sysctls: new SysctlAllowlist([], defaultGates),
   apparmor: false,
   pressureConditions: () => [],
 };
@@ -93,7 +94,7 @@ describe("a pod that is resized to more resources", () => {
 test("resize events format resources as upstream does", () => {
   const pod = podRequesting("1");
   pod.metadata.generation = 2;
-  expect(resizeMessage("Deferred", pod, "full")).toBe(
+  expect(resizeMessage("Deferred", pod, "full", defaultGates)).toBe(
     'Pod resize Deferred: {"containers":[{"name":"a","resources":{"requests":{"cpu":"1"}}}],"generation":2,"error":"full"}',
   );
 });
@@ -214,6 +215,8 @@ describe("a new sizeLimit of a memory-backed volume", () => {
     expect(
       resizeMessage("started", sized("2Mi"), undefined, new FeatureGates({}, "1.38")),
     ).toContain(volumes);
-    expect(resizeMessage("started", sized("2Mi"))).not.toContain("volumes");
+    expect(resizeMessage("started", sized("2Mi"), undefined, defaultGates)).not.toContain(
+      "volumes",
+    );
   });
 });

@@ -1,7 +1,7 @@
 // Tracks the resources allocated to pods. A resized pod keeps its allocation until the new one fits
 // (KEP-1287; upstream's pkg/kubelet/allocation). Pure.
 import { deepEqual } from "../api/equal.ts";
-import { defaultGates, type FeatureGates } from "../api/features/gates.ts";
+import type { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { resizeEvaluationOf } from "../api/rules/deferred-resize.ts";
 import { memoryVolumesOf, resizesMemoryVolume } from "../api/rules/memory-volumes.ts";
@@ -264,8 +264,8 @@ export class Allocations {
 export function resizeMessage(
   what: string,
   { metadata, spec }: coreV1.Pod,
-  error?: string,
-  gates: FeatureGates = defaultGates,
+  error: string | undefined,
+  gates: FeatureGates,
 ): string {
   const sorted = (list: Record<string, string> | undefined) =>
     list && Object.keys(list).length > 0

@@ -1,7 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { defaultGates, FeatureGates } from "../api/features/gates.ts";
+import { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import { defaultGates } from "../testing/default-version.ts";
 import type { WaitReason } from "./container-status.ts";
 import { podResourcesStatus } from "./pod-resources-status.ts";
 import type { RuntimePod } from "./runtime-pod.ts";

@@ -1,11 +1,12 @@
 import { expect, test } from "bun:test";
 import { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import { defaultGates } from "../testing/default-version.ts";
 import { parseDefaultSysctls, podSysctls, SysctlAllowlist } from "./sysctls.ts";
 import { makePod } from "./testing.ts";
 
 const refusal = (name: string, more: Partial<coreV1.PodSpec> = {}, patterns: string[] = []) =>
-  new SysctlAllowlist(patterns).forbiddenReason(
+  new SysctlAllowlist(patterns, defaultGates).forbiddenReason(
     makePod({ securityContext: { sysctls: [{ name, value: "1" }] }, ...more }).spec,
   );
 
@@ -55,16 +56,16 @@ test("a pod may not set sysctls of a host namespace", () => {
 });
 
 test("sysctls that are not namespaced cannot be allowed", () => {
-  expect(() => new SysctlAllowlist(["vm.*"])).toThrow(
+  expect(() => new SysctlAllowlist(["vm.*"], defaultGates)).toThrow(
     'the sysctls "vm.*" are not known to be namespaced',
   );
-  expect(() => new SysctlAllowlist(["kernel.panic"])).toThrow(
+  expect(() => new SysctlAllowlist(["kernel.panic"], defaultGates)).toThrow(
     'the sysctl "kernel.panic" are not known to be namespaced',
   );
-  expect(() => new SysctlAllowlist(["*"])).toThrow(
+  expect(() => new SysctlAllowlist(["*"], defaultGates)).toThrow(
     'the sysctls "*" are not known to be namespaced',
   );
-  expect(() => new SysctlAllowlist(["net.*.x"])).toThrow(
+  expect(() => new SysctlAllowlist(["net.*.x"], defaultGates)).toThrow(
     'sysctl "net.*.x" must have at most 253 characters and match regex ',
   );
 });
@@ -98,7 +99,7 @@ test("a default domain name is for pods with their own network, and user.* for t
 
 test("from 1.38 on a node may allow pods to set these themselves", () => {
   const patterns = ["kernel.domainname", "user.*"];
-  expect(() => new SysctlAllowlist(patterns)).toThrow("not known to be namespaced");
+  expect(() => new SysctlAllowlist(patterns, defaultGates)).toThrow("not known to be namespaced");
   const allowlist = new SysctlAllowlist(patterns, new FeatureGates({}, "1.38"));
   const securityContext = {
     sysctls: ["kernel.domainname", "user.max_user_namespaces"].map((name) => ({

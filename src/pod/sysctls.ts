@@ -1,6 +1,6 @@
 // Which kernel parameters pods may set on a node (Kubernetes documentation,
 // "Using sysctls in a Kubernetes Cluster"; upstream's pkg/kubelet/sysctl).
-import { defaultGates, type FeatureGates } from "../api/features/gates.ts";
+import type { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { sysctlNamespace as ipcOrNet } from "../api/rules/sysctls.ts";
 import { dottedSysctl } from "../platform/sysctl-name.ts";
@@ -42,7 +42,7 @@ export class SysctlAllowlist {
    * `patterns` are the allowed unsafe sysctls; a trailing "*" matches a prefix. Throws upstream's
    * message for an invalid pattern.
    */
-  constructor(patterns: readonly string[] = [], gates: FeatureGates = defaultGates) {
+  constructor(patterns: readonly string[], gates: FeatureGates) {
     const namespaceOf = gates.enabled("DefaultPodSysctls") ? sysctlNamespace : ipcOrNet;
     for (const raw of [
       ...safe,

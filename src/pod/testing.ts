@@ -1,8 +1,8 @@
 // Builders of pods and runtime states for unit tests.
 
-import { defaultGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { kindNamed } from "../api/kinds/mod.ts";
+import { defaultGates } from "../testing/default-version.ts";
 import { containerHash } from "./labels.ts";
 import type { ProbeResults } from "./probe-results.ts";
 import type { RuntimeContainer, RuntimePod, RuntimeSandbox } from "./runtime-pod.ts";

@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as core from "../api/gen/core/v1.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import {
   coreEvents,
   nodes,
@@ -42,6 +43,7 @@ async function cluster() {
     allowVolumeExpansion: true,
   });
   const manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers: ["persistentvolume-binder-controller"],
   });

@@ -1,6 +1,7 @@
 // Services of IPv6 and of both families, in the kernel.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { endpointSlices, services } from "../client/resources.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { lacks } from "../testing/needs.ts";
@@ -63,6 +64,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))(
       await Promise.all([0, 1].map((i) => node.serve(i, 8080, `pod${i}`)));
       api = new MemoryApi();
       proxy = new KubeProxy({
+        kubernetesVersion: DEFAULT_VERSION,
         transport: api,
         nodeName: "n1",
         tableName,

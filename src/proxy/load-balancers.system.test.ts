@@ -1,6 +1,7 @@
 // Load balancer IPs, topology hints, Service CIDRs and SCTP, in the kernel.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { endpointSlices, nodes, serviceCidrs, services } from "../client/resources.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { lacks } from "../testing/needs.ts";
@@ -57,6 +58,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack", "perl"))(
         spec: { cidrs: ["10.96.0.0/16"] },
       });
       proxy = new KubeProxy({
+        kubernetesVersion: DEFAULT_VERSION,
         transport: api,
         nodeName: "n1",
         tableName: "kubun-balancer-test",

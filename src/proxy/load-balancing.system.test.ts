@@ -1,6 +1,7 @@
 // Two hosts with the same Services: the kernel of each must pick the same endpoint for a flow.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { coreEvents, endpointSlices, services } from "../client/resources.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { lacks } from "../testing/needs.ts";
@@ -118,6 +119,7 @@ describe.skipIf(lacks("root", "ip", "nft", "conntrack", "perl"))(
         );
         proxies.push(
           new KubeProxy({
+            kubernetesVersion: DEFAULT_VERSION,
             transport: api,
             nodeName,
             tableName: "t",

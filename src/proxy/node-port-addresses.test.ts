@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { defaultGates, FeatureGates } from "../api/features/gates.ts";
+import { FeatureGates } from "../api/features/gates.ts";
+import { defaultGates } from "../testing/default-version.ts";
 import {
   checkNodePortAddresses,
   includesLocalhostExplicitly,

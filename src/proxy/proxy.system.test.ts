@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { endpointSlices, services } from "../client/resources.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { lacks } from "../testing/needs.ts";
@@ -94,6 +95,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Proxy in the k
     api = new MemoryApi();
     await api.create({ ...services, ...inDefault }, sentinel);
     proxy = new KubeProxy({
+      kubernetesVersion: DEFAULT_VERSION,
       transport: api,
       nodeName: "n1",
       tableName,

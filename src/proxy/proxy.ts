@@ -9,6 +9,7 @@ import type { FlagValues } from "../api/options/settings.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { serviceKeyOf } from "../api/rules/endpoint-slices.ts";
 import { ZONE_LABEL } from "../api/rules/well-known.ts";
+import type { KubernetesVersion } from "../api/version.ts";
 import { EventRecorder, referenceTo } from "../client/events.ts";
 import { InformerFactory } from "../client/informer.ts";
 import { endpointSlices, keyOf, nodes, serviceCidrs, services } from "../client/resources.ts";
@@ -50,6 +51,7 @@ import type { LocalNode } from "./topology.ts";
 type ProxySettings = Settings<typeof proxyOptions>;
 
 export interface ProxyOptions extends Partial<ProxySettings> {
+  kubernetesVersion: KubernetesVersion;
   transport: ApiTransport;
   /** Informers that other components share. Their owner starts and stops them. */
   informers?: InformerFactory;

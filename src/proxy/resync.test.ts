@@ -3,6 +3,7 @@ import { afterEach, beforeEach, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { InformerFactory } from "../client/informer.ts";
 import { endpointSlices, services } from "../client/resources.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
@@ -41,6 +42,7 @@ beforeEach(async () => {
   informers = new InformerFactory(api);
   clock = new SimulatedClock();
   proxy = new KubeProxy({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     informers,
     nodeName: "n1",
@@ -159,6 +161,7 @@ test.each([
   const spec = { clusterIP: "10.96.0.7", externalIPs: ["192.0.2.7"], ports: [{ port: 80 }] };
   await api.create({ ...services, ...inDefault }, service("outer", spec));
   proxy = new KubeProxy({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     nodeName: "n1",
     tableName: "t",

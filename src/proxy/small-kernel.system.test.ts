@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { endpointSlices, services } from "../client/resources.ts";
 import { prefixWithout } from "../network/testing.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
@@ -48,6 +49,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl"))(
       async (first, second) => {
         const commandPrefix = [...node.prefix("node"), ...prefixWithout([first, second])];
         const proxy = new KubeProxy({
+          kubernetesVersion: DEFAULT_VERSION,
           transport: api,
           nodeName: "n1",
           tableName: "t",

@@ -5,7 +5,7 @@ import { Store } from "../client/store.ts";
 import { Cache } from "./cache.ts";
 import { Cycle } from "./cycle.ts";
 import { podInfo } from "./pod-info.ts";
-import { node, pod } from "./testing.ts";
+import { defaultProfile, node, pod } from "./testing.ts";
 import { Topology } from "./topology.ts";
 
 const seed = Number(process.env.KUBUN_SEED ?? 1);
@@ -106,7 +106,11 @@ test("a batch of identical pods gets the same nodes as when scheduled one by one
             new Topology(cache, { defaultSelectorListers: empty as never }),
           );
           const batch = Array.from({ length: count }, (_, i) =>
-            podInfo(makePod(`new${i}`, isWeb ? "web" : "db", constraint), cache.columns),
+            podInfo(
+              makePod(`new${i}`, isWeb ? "web" : "db", constraint),
+              cache.columns,
+              defaultProfile,
+            ),
           );
           let found: (string | undefined)[];
           if (batched) {

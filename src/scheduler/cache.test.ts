@@ -1,14 +1,14 @@
 import { expect, test } from "bun:test";
 import { Cache } from "./cache.ts";
 import { podInfo } from "./pod-info.ts";
-import { node, pod } from "./testing.ts";
+import { defaultProfile, node, pod } from "./testing.ts";
 
 test("assumed pods expire if their binding is never confirmed", () => {
   const cache = new Cache();
   cache.setNode(node("a"));
   const [one, two, three, four] = ["one", "two", "three", "four"].map((name) => pod(name));
   for (const assumed of [one, two, three, four])
-    cache.assumePod(podInfo(assumed!, cache.columns), "a");
+    cache.assumePod(podInfo(assumed!, cache.columns, defaultProfile), "a");
   cache.finishBinding("default/two", 100);
   cache.finishBinding("default/one", 200);
   cache.finishBinding("default/three", 300);

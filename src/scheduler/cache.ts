@@ -8,10 +8,10 @@ import { resourceAmount } from "../api/rules/resources.ts";
 import { Columns } from "./columns.ts";
 import type { NodeInfo } from "./node-info.ts";
 import { PodCounts } from "./pod-counts.ts";
-import { type PodInfo, podInfo, podKey } from "./pod-info.ts";
+import { type PodFootprint, podFootprint, podKey } from "./pod-info.ts";
 
 interface PodState {
-  info: PodInfo;
+  info: PodFootprint;
   nodeInfo: NodeInfo;
   /** The informer has not confirmed the binding yet. */
   isAssumed: boolean;
@@ -97,7 +97,7 @@ export class Cache {
     if (podState && podState.info.pod === pod && !podState.isAssumed) return;
     if (podState) this.#removePod(podState);
     if (isTerminal(pod) || !pod.spec.nodeName) return;
-    this.#addPod(podInfo(pod, this.columns), pod.spec.nodeName, false, true);
+    this.#addPod(podFootprint(pod, this.columns), pod.spec.nodeName, false, true);
   }
 
   removePod(key: string): void {
@@ -109,7 +109,7 @@ export class Cache {
    * Adds a pod to a node ahead of its binding. `counted` means that the WebAssembly kernel has
    * already added its requests.
    */
-  assumePod(info: PodInfo, node: string, counted = false): void {
+  assumePod(info: PodFootprint, node: string, counted = false): void {
     if (this.#pods.has(info.key)) throw new Error(`pod ${info.key} is in the cache already`);
     this.#addPod(info, node, true, !counted);
   }
@@ -152,7 +152,7 @@ export class Cache {
    * Temporarily adds a pod to a node (1) or removes it (-1). The caller must undo this before it
    * yields. A `nominated` pod does not satisfy other pods' required affinity.
    */
-  simulatePod(info: PodInfo, nodeInfo: NodeInfo, sign: 1 | -1, nominated = false): void {
+  simulatePod(info: PodFootprint, nodeInfo: NodeInfo, sign: 1 | -1, nominated = false): void {
     if (sign === 1) nodeInfo.pods.set(info.key, info);
     else nodeInfo.pods.delete(info.key);
     this.columns.addUsage(nodeInfo.row, info.usage, sign);
@@ -176,7 +176,7 @@ export class Cache {
     return info;
   }
 
-  #addPod(info: PodInfo, node: string, isAssumed: boolean, count: boolean): void {
+  #addPod(info: PodFootprint, node: string, isAssumed: boolean, count: boolean): void {
     const nodeInfo = this.#nodeInfo(node);
     nodeInfo.pods.set(info.key, info);
     this.#pods.set(info.key, { info, nodeInfo, isAssumed });

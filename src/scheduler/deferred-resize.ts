@@ -14,7 +14,7 @@ import {
 } from "./diagnosis.ts";
 import type { Profile } from "./framework/profile.ts";
 import type { NodeInfo } from "./node-info.ts";
-import { type PodInfo, podInfo } from "./pod-info.ts";
+import { type PodFootprint, type PodInfo, podFootprint, podInfo } from "./pod-info.ts";
 
 const NAME = "DeferredPodScheduling";
 
@@ -35,13 +35,13 @@ export function resizeInfo(pod: coreV1.Pod, columns: Columns, profile: Profile):
 }
 
 /** Counts the pod with its allocated resources, as if its resize were infeasible. */
-function withoutResize(info: PodInfo, columns: Columns): PodInfo {
+function withoutResize(info: PodFootprint, columns: Columns): PodFootprint {
   const conditions: coreV1.PodCondition[] = [
     { type: "PodResizePending", status: "True", reason: "Infeasible" },
   ];
   return {
     ...info,
-    usage: podInfo({ ...info.pod, status: { ...info.pod.status, conditions } }, columns).usage,
+    usage: podFootprint({ ...info.pod, status: { ...info.pod.status, conditions } }, columns).usage,
   };
 }
 
@@ -61,7 +61,7 @@ export function withKubeletNodeView<R>(
   const allocated = deferred
     .filter((p) => p.key !== info.key)
     .map((p) => withoutResize(p, cache.columns));
-  const swap = (out: readonly PodInfo[], into: readonly PodInfo[]) => {
+  const swap = (out: readonly PodFootprint[], into: readonly PodFootprint[]) => {
     for (const p of out) cache.simulatePod(p, nodeInfo, -1);
     for (const p of into) cache.simulatePod(p, nodeInfo, 1);
   };

@@ -4,8 +4,7 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import { Store } from "../client/store.ts";
 import { Cache } from "./cache.ts";
 import { explain } from "./explain.ts";
-import { defaultProfile } from "./framework/profile.ts";
-import { node, pod } from "./testing.ts";
+import { defaultProfile, node, pod } from "./testing.ts";
 import { Topology } from "./topology.ts";
 import { Volumes } from "./volumes.ts";
 

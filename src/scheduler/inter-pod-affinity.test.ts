@@ -7,7 +7,7 @@ import { until } from "../testing/until.ts";
 import { Cache } from "./cache.ts";
 import { Namespaces } from "./namespaces.ts";
 import { podInfo } from "./pod-info.ts";
-import { cluster, node, pod } from "./testing.ts";
+import { cluster, defaultProfile, node, pod } from "./testing.ts";
 import { Topology, topologyRejection } from "./topology.ts";
 
 type Term = coreV1.PodAffinityTerm;
@@ -192,7 +192,7 @@ describe("InterPodAffinity", () => {
             return { ...p, metadata: { name, namespace, ...(labels ? { labels } : {}) } };
           };
           const incoming = makePod("incoming", own);
-          const info = podInfo(incoming, cache.columns);
+          const info = podInfo(incoming, cache.columns, defaultProfile);
           known.set({ metadata: { name: "other", labels: { team: "b" } } });
           topology.rules(info);
           known.set({ metadata: { name: "other", labels: { team } } });

@@ -4,7 +4,7 @@
 import type { Label } from "../api/rules/label-matcher.ts";
 import { labelOf } from "../api/rules/selectors.ts";
 import type { NodeInfo } from "./node-info.ts";
-import type { PodInfo } from "./pod-info.ts";
+import type { PodFootprint } from "./pod-info.ts";
 
 interface LabelEntry<T> {
   /** The number of pods with the label on each node. */
@@ -51,7 +51,12 @@ export class LabelIndex<T> {
    * Records that a pod was added to a node (1) or removed (-1), and notifies the subscribers that
    * may match it.
    */
-  add({ pod }: PodInfo, nodeInfo: NodeInfo, sign: 1 | -1, notify: (subscriber: T) => void): void {
+  add(
+    { pod }: PodFootprint,
+    nodeInfo: NodeInfo,
+    sign: 1 | -1,
+    notify: (subscriber: T) => void,
+  ): void {
     for (const [key, values] of this.#keys) {
       const value = labelOf(pod.metadata.labels, key);
       if (value !== undefined) count(values, value, nodeInfo, sign).forEach(notify);

@@ -6,7 +6,7 @@ import { requiredLabels } from "../api/rules/label-matcher.ts";
 import type { ExistingPodTerm } from "./affinity-terms.ts";
 import { LabelIndex } from "./label-index.ts";
 import type { NodeInfo } from "./node-info.ts";
-import type { PodInfo } from "./pod-info.ts";
+import type { PodFootprint } from "./pod-info.ts";
 
 const MAX_MATCHERS = 1024;
 
@@ -92,7 +92,7 @@ export class PodCounts {
   readonly #byNamespace = new Map<string | undefined, MatcherCount[]>();
   readonly #existingTerms = new Map<string, { existing: ExistingPodTerm; count: PodCount }>();
   /** Nominated pods that are currently counted. */
-  readonly #nominated = new Set<PodInfo>();
+  readonly #nominated = new Set<PodFootprint>();
   /** Keys of terms whose count has dropped to zero. `trim` removes them. */
   readonly #unusedTerms = new Set<string>();
 
@@ -107,7 +107,7 @@ export class PodCounts {
   }
 
   /** Records that a pod was added to a node (1) or removed (-1). */
-  add(info: PodInfo, nodeInfo: NodeInfo, sign: 1 | -1, nominated = false): void {
+  add(info: PodFootprint, nodeInfo: NodeInfo, sign: 1 | -1, nominated = false): void {
     this.version++;
     if (nominated && sign === 1) this.#nominated.add(info);
     else if (nominated) this.#nominated.delete(info);

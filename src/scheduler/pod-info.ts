@@ -5,10 +5,11 @@ import { pvcNamesOf } from "../api/rules/pod-references.ts";
 import { effectiveRequests } from "../api/rules/resources.ts";
 import { type AffinityTerms, affinityTerms } from "./affinity-terms.ts";
 import type { Columns, Usage } from "./columns.ts";
-import { defaultProfile, type Profile } from "./framework/profile.ts";
+import type { Profile } from "./framework/profile.ts";
 import { ignoredVerdicts } from "./verdicts.ts";
 
-export interface PodInfo {
+/** What a pod takes up on a node. A bound pod needs no more, and may have another scheduler. */
+export interface PodFootprint {
   readonly pod: coreV1.Pod;
   /** "namespace/name" */
   readonly key: string;
@@ -19,6 +20,10 @@ export interface PodInfo {
   readonly ports: readonly HostPort[];
   readonly hasPvcs: boolean;
   readonly affinityTerms: AffinityTerms | undefined;
+}
+
+/** A pod that this scheduler is to place. */
+export interface PodInfo extends PodFootprint {
   readonly profile: Profile;
   /** The kernel's verdict bits that the profile ignores. */
   readonly ignoredVerdictBits: number;
@@ -33,9 +38,9 @@ export const podKey = (pod: coreV1.Pod) => `${pod.metadata.namespace}/${pod.meta
  * Whether the pod is queued for a deferred resize. That is the only reason for a bound pod to be in
  * the queue.
  */
-export const isResize = ({ pod }: PodInfo): boolean => !!pod.spec.nodeName;
+export const isResize = ({ pod }: PodFootprint): boolean => !!pod.spec.nodeName;
 
-export function podInfo(pod: coreV1.Pod, columns: Columns, profile = defaultProfile): PodInfo {
+export function podFootprint(pod: coreV1.Pod, columns: Columns): PodFootprint {
   const requests = effectiveRequests(pod);
   requests.set("pods", 1);
   const slots: [number, number][] = [];
@@ -61,8 +66,12 @@ export function podInfo(pod: coreV1.Pod, columns: Columns, profile = defaultProf
     ports: hostPorts(pod.spec),
     hasPvcs: pvcNamesOf(pod).size > 0,
     affinityTerms: affinityTerms(pod),
-    profile,
-    ignoredVerdictBits:
-      profile === defaultProfile ? 0 : ignoredVerdicts(profile, columns.resources),
   };
+}
+
+export function podInfo(pod: coreV1.Pod, columns: Columns, profile: Profile): PodInfo {
+  // This comes first, because it gives new resources their columns.
+  const footprint = podFootprint(pod, columns);
+  const ignoredVerdictBits = ignoredVerdicts(profile, columns.resources);
+  return { ...footprint, profile, ignoredVerdictBits };
 }

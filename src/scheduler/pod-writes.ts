@@ -9,7 +9,7 @@ import { pods } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Logger } from "../platform/log.ts";
 import type { Clock } from "../platform/time/clock.ts";
-import type { PodInfo } from "./pod-info.ts";
+import type { PodFootprint, PodInfo } from "./pod-info.ts";
 
 export const podKind = { group: "", version: "v1", kind: "Pod" };
 
@@ -91,7 +91,7 @@ export class PodWrites {
   }
 
   /** Returns whether the victim is terminating or deleted. */
-  async evict(victim: PodInfo, preemptor: PodInfo, node: string): Promise<boolean> {
+  async evict(victim: PodFootprint, preemptor: PodInfo, node: string): Promise<boolean> {
     const { metadata } = victim.pod;
     if (metadata.deletionTimestamp) return true;
     const { transport, clock, recorder } = this.#options;
@@ -113,7 +113,7 @@ export class PodWrites {
   }
 
   /** The patch includes the UID, because the pod may have been recreated. */
-  #patchStatus(what: string, info: PodInfo, status: object): Promise<boolean> {
+  #patchStatus(what: string, info: PodFootprint, status: object): Promise<boolean> {
     const { uid } = info.pod.metadata;
     const body = { ...(uid ? { metadata: { uid } } : {}), status };
     return this.#try(what, info, () =>
@@ -125,7 +125,7 @@ export class PodWrites {
     );
   }
 
-  async #try(what: string, info: PodInfo, write: () => Promise<unknown>): Promise<boolean> {
+  async #try(what: string, info: PodFootprint, write: () => Promise<unknown>): Promise<boolean> {
     try {
       await write();
       return true;
@@ -138,7 +138,7 @@ export class PodWrites {
   }
 }
 
-const targetOf = ({ pod }: PodInfo) => ({
+const targetOf = ({ pod }: PodFootprint) => ({
   ...pods,
   namespace: pod.metadata.namespace,
   name: pod.metadata.name ?? "",

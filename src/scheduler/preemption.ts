@@ -8,15 +8,15 @@ import type { Cache } from "./cache.ts";
 import { conflictMask } from "./cycle.ts";
 import { fitErrorMessage, insufficientResources, REASON_NODE_PORTS } from "./diagnosis.ts";
 import type { NodeInfo } from "./node-info.ts";
-import { isResize, type PodInfo } from "./pod-info.ts";
+import { isResize, type PodFootprint, type PodInfo } from "./pod-info.ts";
 import { MASK_PORTS } from "./verdicts.ts";
 
 /** Returns the pods that would exceed a PodDisruptionBudget if all were preempted in this order. */
 function filterPodsWithPdbViolation(
-  pods: readonly PodInfo[],
+  pods: readonly PodFootprint[],
   budgets: readonly policyV1.PodDisruptionBudget[],
-): Set<PodInfo> {
-  const found = new Set<PodInfo>();
+): Set<PodFootprint> {
+  const found = new Set<PodFootprint>();
   const disruptionsAllowed = new Map(budgets.map((b) => [b, b.status?.disruptionsAllowed ?? 0]));
   for (const info of pods) {
     const { namespace, name = "", labels } = info.pod.metadata;
@@ -35,7 +35,7 @@ function filterPodsWithPdbViolation(
 export interface Candidate {
   nodeInfo: NodeInfo;
   /** The pods to preempt, the most important first. */
-  victims: PodInfo[];
+  victims: PodFootprint[];
   /** The number of victims whose eviction violates a PodDisruptionBudget. */
   numPdbViolations: number;
 }
@@ -47,11 +47,11 @@ export interface Candidate {
 export type OtherFilters = (nodeInfo: NodeInfo) => string | undefined;
 
 /** More important first: higher priority, then longer running. */
-function byImportance(a: PodInfo, b: PodInfo): number {
+function byImportance(a: PodFootprint, b: PodFootprint): number {
   if (a.priority !== b.priority) return b.priority - a.priority;
   return startOf(a).localeCompare(startOf(b));
 }
-const startOf = (info: PodInfo) =>
+const startOf = (info: PodFootprint) =>
   info.pod.status?.startTime ?? info.pod.metadata.creationTimestamp ?? "9999";
 
 /** Whether the pod fits alongside the pods that the cache currently has on the node. */
@@ -102,12 +102,12 @@ function selectVictimsOnNode(
     .sort(byImportance);
   if (potentialVictims.length === 0)
     return [`No preemption victims found for ${isResize(info) ? "pod resize" : "incoming pod"}`];
-  const removed = new Set<PodInfo>();
-  const removePod = (pod: PodInfo) => {
+  const removed = new Set<PodFootprint>();
+  const removePod = (pod: PodFootprint) => {
     cache.simulatePod(pod, nodeInfo, -1);
     removed.add(pod);
   };
-  const addPod = (pod: PodInfo) => {
+  const addPod = (pod: PodFootprint) => {
     cache.simulatePod(pod, nodeInfo, 1);
     removed.delete(pod);
   };

@@ -1,13 +1,18 @@
 import { describe, expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { services } from "../client/resources.ts";
+import { defaultGates } from "../testing/default-version.ts";
 import { until } from "../testing/until.ts";
 import type { ProfileConfig, SchedulerConfiguration } from "./config/types.ts";
 import type { PluginFactory, SchedulerPlugin } from "./framework/plugin.ts";
 import { profilesOf } from "./framework/profile.ts";
 import { clusterWith, node, pod } from "./testing.ts";
 
-const parts = { plugins: [], handle: { transport: undefined as never, nodes: () => [] } };
+const parts = {
+  gates: defaultGates,
+  plugins: [],
+  handle: { transport: undefined as never, nodes: () => [] },
+};
 const errorOf = (config: object, plugins: readonly PluginFactory[] = []): string => {
   try {
     profilesOf(config as SchedulerConfiguration, { ...parts, plugins });

@@ -3,11 +3,11 @@ import { Columns } from "./columns.ts";
 import type { Plugin } from "./hints.ts";
 import { podInfo } from "./pod-info.ts";
 import { SchedulingQueue } from "./queue.ts";
-import { node, pod } from "./testing.ts";
+import { defaultProfile, node, pod } from "./testing.ts";
 
 const columns = new Columns();
 const info = (name: string, priority = 0) =>
-  podInfo(pod(name, { requests: { cpu: "2" }, spec: { priority } }), columns);
+  podInfo(pod(name, { requests: { cpu: "2" }, spec: { priority } }), columns, defaultProfile);
 const rejectedBy = (...plugins: Plugin[]) => new Set(plugins);
 
 describe("SchedulingQueue", () => {

@@ -2,6 +2,7 @@
 // their bindings.
 import { type ComponentInfo, componentInfo } from "../api/features/z-pages.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
+import type { KubernetesVersion } from "../api/version.ts";
 import { type EventSink, referenceTo, SeriesRecorder } from "../client/events.ts";
 import { InformerFactory } from "../client/informer.ts";
 import type { ApiTransport } from "../client/transport.ts";
@@ -39,6 +40,7 @@ import { Volumes } from "./volumes.ts";
 
 /** The options of a `Scheduler`. */
 export interface SchedulerOptions extends Partial<Settings<typeof schedulerOptions>> {
+  kubernetesVersion: KubernetesVersion;
   transport: ApiTransport;
   /** Informers that other components share. Their owner starts and stops them. */
   informers?: InformerFactory;

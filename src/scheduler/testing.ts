@@ -2,10 +2,14 @@
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as eventsV1 from "../api/gen/events/v1.ts";
 import { conflict } from "../api/status.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { events, nodes, pods } from "../client/resources.ts";
 import type { Target } from "../client/transport.ts";
+import { defaultGates } from "../testing/default-version.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { until } from "../testing/until.ts";
+import type { Handle } from "./framework/plugin.ts";
+import { type Profile, profilesOf } from "./framework/profile.ts";
 import { Scheduler, type SchedulerOptions } from "./scheduler.ts";
 
 export function node(
@@ -104,6 +108,7 @@ export async function clusterWith(options: Partial<SchedulerOptions>, ...at: cor
   const api = new BindingApi();
   for (const n of at) await api.create(nodes, n);
   const scheduler = new Scheduler({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     random: () => 0,
     backoff: { initialBackoff: 20, maxBackoff: 100 },
@@ -134,3 +139,9 @@ export async function clusterWith(options: Partial<SchedulerOptions>, ...at: cor
     [Symbol.asyncDispose]: () => scheduler.stop(),
   };
 }
+
+/** The profile of a scheduler that has no configuration. */
+export const defaultProfile: Profile = profilesOf(
+  {},
+  { plugins: [], handle: {} as Handle, gates: defaultGates },
+).get("default-scheduler")!;

@@ -8,7 +8,7 @@ import { nodes, replicaSets, services } from "../client/resources.ts";
 import { until } from "../testing/until.ts";
 import { Cache } from "./cache.ts";
 import { podInfo } from "./pod-info.ts";
-import { cluster, node, pod } from "./testing.ts";
+import { cluster, defaultProfile, node, pod } from "./testing.ts";
 import { Topology, topologyRejection } from "./topology.ts";
 
 const [HOST, ZONE] = ["kubernetes.io/hostname", "zone"];
@@ -177,7 +177,7 @@ describe("PodTopologySpread", () => {
             },
           });
           incoming.metadata.labels = own;
-          const info = podInfo(incoming, cache.columns);
+          const info = podInfo(incoming, cache.columns, defaultProfile);
           // This starts the incremental counting.
           topology.rules(info);
           const existing = pods.flatMap((p, i) => {

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import type { KubernetesVersion } from "../api/version.ts";
+import { DEFAULT_VERSION, type KubernetesVersion } from "../api/version.ts";
 import {
   csiDrivers,
   csiNodes,
@@ -19,7 +19,7 @@ import { BindingApi, node, pod } from "./testing.ts";
 import { inZoneOf } from "./volume-zone.ts";
 
 /** An apiserver with nodes `a` and `b`, the scheduler, and the controller that binds claims. */
-async function cluster(kubernetesVersion?: KubernetesVersion) {
+async function cluster(kubernetesVersion: KubernetesVersion = DEFAULT_VERSION) {
   const api = new BindingApi();
   for (const name of ["a", "b"]) await api.create(nodes, node(name));
   const scheduler = new Scheduler({
@@ -29,6 +29,7 @@ async function cluster(kubernetesVersion?: KubernetesVersion) {
     backoff: { initialBackoff: 20, maxBackoff: 100 },
   });
   const manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers: ["persistentvolume-binder-controller"],
   });

@@ -17,7 +17,7 @@ const FIRST_NETWORK = 248 << 16;
 
 export interface NodeTemplate {
   /** The version that the node's kubelet reports. */
-  version?: KubernetesVersion;
+  version: KubernetesVersion;
   /** "cpu=32,memory=256Gi" */
   capacity: string;
   zones: number;

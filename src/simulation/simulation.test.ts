@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
 import type * as core from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { coreEvents, leases, nodes, pods } from "../client/resources.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
@@ -14,7 +15,12 @@ import type { Stage } from "./stage/types.ts";
 
 async function simulated(options: Partial<SimulationOptions> = {}) {
   const api = new MemoryApi();
-  const simulation = new Simulation({ transport: api, simulatedNodes: 2, ...options });
+  const simulation = new Simulation({
+    kubernetesVersion: DEFAULT_VERSION,
+    transport: api,
+    simulatedNodes: 2,
+    ...options,
+  });
   await simulation.start();
   const pod = (name: string) => api.get<core.Pod>({ ...pods, namespace: "default", name });
   return {
@@ -115,7 +121,11 @@ test("other nodes are simulated only if they have KWOK's annotation", async () =
 test("a restart adjusts the number of nodes", async () => {
   const s = await simulated({ simulatedNodes: 3 });
   await s.simulation.stop();
-  const next = new Simulation({ transport: s.api, simulatedNodes: 1 });
+  const next = new Simulation({
+    kubernetesVersion: DEFAULT_VERSION,
+    transport: s.api,
+    simulatedNodes: 1,
+  });
   await next.start();
   expect((await s.api.list<core.Node>(nodes)).items.map((n) => n.metadata.name)).toEqual([
     "simulated-0",
@@ -235,6 +245,7 @@ test("an unsupported stage is rejected by name", () => {
   const errorOf = (spec: Partial<Stage["spec"]>) => {
     try {
       new Simulation({
+        kubernetesVersion: DEFAULT_VERSION,
         transport: new MemoryApi(),
         stages: [stage("bad", { resourceRef: ofPods, selector: {}, ...spec })],
       });

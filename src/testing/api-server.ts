@@ -4,10 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isObject } from "../api/equal.ts";
 import { resourceKinds } from "../api/kinds/mod.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { ApiServer, type ApiServerOptions } from "../apiserver/mod.ts";
 import type { StoreClient } from "../client/etcd.ts";
 import { type KeyPair, Pki } from "../cluster/certificates/pki.ts";
-import { explainers } from "../cluster/model/explainers.ts";
+import { explainersFor } from "../cluster/model/explainers.ts";
 import { serveConsole } from "../console/mod.ts";
 import { stringifyJson } from "../platform/bigint-json.ts";
 import { MemoryStore } from "../store/memory.ts";
@@ -45,6 +46,7 @@ export interface TestApiServer extends AsyncDisposable {
 
 export async function startApiServer({
   certificateHosts = [],
+  kubernetesVersion = DEFAULT_VERSION,
   ...options
 }: Partial<ApiServerOptions> & {
   store?: StoreClient;
@@ -64,6 +66,7 @@ export async function startApiServer({
     organizations: ["system:masters"],
   });
   const api = new ApiServer({
+    kubernetesVersion,
     store: new MemoryStore(),
     listen: [{ host: "127.0.0.1", port: 0 }],
     tls: { cert: serving.cert, key: serving.key, clientCa: pki.ca.cert },
@@ -74,7 +77,7 @@ export async function startApiServer({
     },
     serviceCidr: "10.96.0.0/16",
     advertiseAddress: "192.0.2.1",
-    explainers,
+    explainers: explainersFor({ kubernetesVersion, ...options }),
     console: serveConsole,
     kubeletClient: { ca: pki.ca.cert, cert: admin.cert, key: admin.key },
     ...options,

@@ -2,6 +2,7 @@
 // server, which the controller queries as its own service account.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type * as autoscaling from "../api/gen/autoscaling/v2.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import type { Incoming } from "../apiserver/http/incoming.ts";
 import { Listener } from "../apiserver/http/listener.ts";
 import { jsonReply } from "../apiserver/http/reply.ts";
@@ -105,6 +106,7 @@ beforeAll(async () => {
   admin = server.api.transport({ name: "admin", groups: ["system:masters"] });
   const as = (name: string) => server.api.transport({ name, groups: ["system:authenticated"] });
   manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: as("system:kube-controller-manager"),
     transportAs: (account) => as(`system:serviceaccount:kube-system:${account}`),
     controllers: ["horizontalpodautoscaling"],

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import type * as appsV1 from "../api/gen/apps/v1.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { isConflict, isNotFound } from "../api/status.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { ApiServer } from "../apiserver/mod.ts";
 import { HttpTransport } from "../client/http.ts";
 import { InformerFactory } from "../client/informer.ts";
@@ -47,6 +48,7 @@ async function cluster(over: "direct" | "http"): Promise<TestCluster> {
     pki.issue("admin", "system:masters"),
   ]);
   const api = new ApiServer({
+    kubernetesVersion: DEFAULT_VERSION,
     store: new MemoryStore(),
     listen: [{ host: "127.0.0.1", port: 0 }],
     tls: { ...serving, clientCa: pki.ca },
@@ -61,7 +63,7 @@ async function cluster(over: "direct" | "http"): Promise<TestCluster> {
   const server = `https://127.0.0.1:${new URL(api.address ?? "https://127.0.0.1:1").port}`;
   const config = { server, ca: pki.ca, ...client };
   const http = new HttpTransport(config, { userAgent: "kube-controller-manager/v1.35.0" });
-  const accounts = new ServiceAccountTransports(config, http);
+  const accounts = new ServiceAccountTransports(config, http, DEFAULT_VERSION);
   const direct = api.transport({
     name: "admin",
     groups: ["system:masters", "system:authenticated"],
@@ -69,6 +71,7 @@ async function cluster(over: "direct" | "http"): Promise<TestCluster> {
   // Each controller has only its upstream RBAC permissions.
   const as = (name: string) => api.transport({ name, groups: ["system:authenticated"] });
   const manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     ...(over === "http"
       ? { transport: http, transportAs: (account) => accounts.forServiceAccount(account) }
       : {

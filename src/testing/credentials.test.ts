@@ -11,6 +11,7 @@ import {
   SERVICE_ACCOUNT_TOKEN_TYPE,
 } from "../api/rules/account-secrets.ts";
 import { isNotFound } from "../api/status.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import {
   certificateSigningRequests,
   type Resource,
@@ -39,6 +40,7 @@ beforeAll(async () => {
   const as = (name: string, ...groups: string[]) =>
     s.api.transport({ name, groups: [...groups, "system:authenticated"] });
   manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: as("system:kube-controller-manager"),
     rootCaPem: s.ca,
     tokenKeyPem: s.pki.serviceAccountKeys().privateKey,

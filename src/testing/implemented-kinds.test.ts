@@ -2,9 +2,9 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { Glob } from "bun";
-import { kinds } from "../api/kinds/mod.ts";
 import type { Kind } from "../api/kinds/model/kind.ts";
 import * as collections from "../client/resources.ts";
+import { kinds } from "./default-version.ts";
 
 /** Kinds that upstream also only stores, for users and third-party controllers. */
 const forOthers = [

@@ -6,6 +6,7 @@ import { X509Certificate } from "node:crypto";
 import { mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { HttpTransport } from "../client/http.ts";
 import { ControllerManager } from "../controllers/mod.ts";
 import { ClientCertificate } from "../kubelet/certificates/client-certificate.ts";
@@ -31,6 +32,7 @@ describe.skipIf(lacks("kubectl"))("with a real API server", () => {
       tokens: [{ token: "guest", user: "guest", groups: ["guests"] }],
     });
     manager = new ControllerManager({
+      kubernetesVersion: DEFAULT_VERSION,
       transport: s.api.transport({
         name: "system:kube-controller-manager",
         groups: ["system:authenticated"],
@@ -76,6 +78,7 @@ describe.skipIf(lacks("kubectl"))("with a real API server", () => {
 
   const certificateOf = (nodeName: string, kubeconfig = join(dir, nodeName, "kubeconfig")) =>
     new ClientCertificate({
+      kubernetesVersion: DEFAULT_VERSION,
       nodeName,
       kubeconfig,
       bootstrapKubeconfig,

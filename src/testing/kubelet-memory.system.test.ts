@@ -1,6 +1,7 @@
 // Swap, huge pages and OOM kills, against the real kernel. `scripts/machine` provides the features
 // that other machines lack.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { readMachineInfo } from "../kubelet/node/machine.ts";
 import { container, TestNode, type TestRuntime } from "../kubelet/testing/node.ts";
 import { cgroups } from "../platform/linux/cgroup.ts";
@@ -8,7 +9,7 @@ import { startEmbedded } from "./embedded-runtime.ts";
 import { containers, lacks } from "./needs.ts";
 
 const MIB = 2 ** 20;
-const { memory, hugePages, info } = readMachineInfo();
+const { memory, hugePages, info } = readMachineInfo(DEFAULT_VERSION);
 const isUnified = cgroups().version === 2;
 
 describe.skipIf(lacks(...containers))("a container", () => {

@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as core from "../api/gen/core/v1.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import {
   csiDrivers,
   nodes,
@@ -95,7 +96,11 @@ beforeAll(async () => {
     "pvc-protection",
     "pv-protection",
   ];
-  const manager = new ControllerManager({ transport: admin, controllers });
+  const manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
+    transport: admin,
+    controllers,
+  });
   const controller = new CsiController({ transport: admin, endpoint: driver.socket });
   await Promise.all([manager.start(), controller.start()]);
   undo.push(

@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { Encryption } from "../apiserver/encryption/mod.ts";
 import {
   resource,
@@ -58,6 +59,7 @@ beforeAll(async () => {
   s = await serve("new", "old");
   const as = (name: string) => s.api.transport({ name, groups: ["system:authenticated"] });
   manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: as("system:kube-controller-manager"),
     transportAs: (account) => as(`system:serviceaccount:kube-system:${account}`),
     controllers: ["svm"],

@@ -1,5 +1,6 @@
 // Controllers on an apiserver that has some of their resources switched off.
 import { expect, test } from "bun:test";
+import { DEFAULT_VERSION } from "../api/version.ts";
 import { runtimeConfig } from "../apiserver/model/runtime-config.ts";
 import { deployments, pods, resource } from "../client/resources.ts";
 import { ControllerManager } from "../controllers/mod.ts";
@@ -16,6 +17,7 @@ test("only controllers that need a disabled resource wait, and the manager is re
   const warn = (_: string, fields?: { controller?: unknown }) =>
     void (fields?.controller && waiting.push(fields.controller));
   const manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport,
     rootCaPem: s.ca,
     log: { info() {}, warn, error: console.error },
@@ -54,6 +56,7 @@ test("the manager starts although a Secret cannot be decrypted, since the KMS pl
   );
   await using s = await startApiServer({ store });
   const manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: s.api.transport({ name: "admin", groups: ["system:masters"] }),
     rootCaPem: s.ca,
   });

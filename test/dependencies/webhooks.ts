@@ -1,5 +1,6 @@
 // The HTTPS servers that the API server calls: each kind of webhook, and an aggregated API server.
 import { expect } from "bun:test";
+import { DEFAULT_VERSION } from "../../src/api/version.ts";
 import { type RawRequest, send, types } from "../../src/apiserver/testing/raw-requests.ts";
 import { configureApiServer } from "../../src/cluster/components/apiserver/configure.ts";
 import { issueCertificate } from "../../src/platform/crypto/certificate.ts";
@@ -69,6 +70,7 @@ const webhookStarter =
       users: [{ name: "a", user: { tokenFile: "token" } }],
     });
     const base = {
+      kubernetesVersion: DEFAULT_VERSION,
       serviceAccount: { issuer: "https://kubernetes.default.svc", publicKeysPem: [] },
     };
     const { serviceAccount: _, ...options } = await configureApiServer(

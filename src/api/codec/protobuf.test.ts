@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { createFileRegistry, type FileRegistry, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import fc from "fast-check";
-import { kinds } from "../kinds/mod.ts";
+import { kinds } from "../../testing/default-version.ts";
 import { microTimestamp } from "../rules/time.ts";
 import { type FieldSchema, type MessageSchema, messageSchema } from "../schema.ts";
 import { decodeJson } from "./json.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { defaultGates } from "../features/gates.ts";
+import { defaultGates } from "../../testing/default-version.ts";
 import type * as core from "../gen/core/v1.ts";
 import { setPodDefaults } from "./pod.ts";
 

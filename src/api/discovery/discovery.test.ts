@@ -1,13 +1,15 @@
 import { expect, test } from "bun:test";
-import { kinds } from "../kinds/mod.ts";
+import { kinds } from "../../testing/default-version.ts";
+import { DEFAULT_VERSION } from "../version.ts";
 import { compareVersions, Discovery, storageVersionHash } from "./discovery.ts";
 
-const discovery = new Discovery(kinds);
+const discovery = new Discovery(kinds, [], DEFAULT_VERSION);
 
 test("storage version hashes are upstream's", () => {
   const of = (group: string, version: string, resource: string) =>
     storageVersionHash(
       kinds.find((k) => k.group === group && k.version === version && k.plural === resource)!,
+      DEFAULT_VERSION,
     );
   expect(of("", "v1", "pods")).toBe("xPOwRZ+Yhw8=");
   expect(of("", "v1", "configmaps")).toBe("qFsyl6wFWjQ=");

@@ -7,7 +7,7 @@ import type { Kind } from "../kinds/model/kind.ts";
 import { storageVersionOf } from "../kinds/model/kind.ts";
 import { apiVersion, type GroupVersionKind } from "../object.ts";
 import { CALICO_V1_GROUP, STORAGE_GROUP_ANNOTATION } from "../rules/calico-groups.ts";
-import { DEFAULT_VERSION, type KubernetesVersion } from "../version.ts";
+import type { KubernetesVersion } from "../version.ts";
 import { aggregateRemote, crdPriority, type RemoteVersion } from "./remote-discovery.ts";
 
 const createOnly = ["create"];
@@ -105,10 +105,7 @@ export function compareVersions(a: string, b: string): number {
 }
 
 /** Lets clients detect whether two resources have the same storage version. */
-export function storageVersionHash(
-  info: Kind,
-  version: KubernetesVersion = DEFAULT_VERSION,
-): string {
+export function storageVersionHash(info: Kind, version: KubernetesVersion): string {
   const s = info.storedAs ?? info;
   const digest = createHash("sha256")
     .update(`${s.group}/${storageVersionOf(info, version)}/${s.kind}`)
@@ -135,8 +132,8 @@ export class Discovery {
 
   constructor(
     resources: Iterable<Kind>,
-    remote: Iterable<RemoteVersion> = [],
-    version: KubernetesVersion = DEFAULT_VERSION,
+    remote: Iterable<RemoteVersion>,
+    version: KubernetesVersion,
   ) {
     this.#version = version;
     const groups = new Map<string, Group>();

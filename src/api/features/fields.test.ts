@@ -1,7 +1,9 @@
 import { expect, test } from "bun:test";
+import { defaultGates } from "../../testing/default-version.ts";
 import { kindNamed } from "../kinds/mod.ts";
+import { DEFAULT_VERSION } from "../version.ts";
 import { dropDisabled } from "./fields.ts";
-import { defaultGates, FeatureGates } from "./gates.ts";
+import { FeatureGates } from "./gates.ts";
 
 const deployment = kindNamed("apps/v1/Deployment").schema;
 const claim = kindNamed("v1/PersistentVolumeClaim").schema;
@@ -38,7 +40,7 @@ test("a gate that is on keeps its fields, and one that is switched off drops the
   };
   dropDisabled(
     deployment,
-    new FeatureGates({ ContainerStopSignals: true, HostnameOverride: false }),
+    new FeatureGates({ ContainerStopSignals: true, HostnameOverride: false }, DEFAULT_VERSION),
     object,
   );
   expect(object).toEqual(withContainers(stopped));
@@ -58,11 +60,14 @@ test("a cross-namespace reference is dropped as a whole", () => {
 });
 
 test("a pod loses image volumes with their mounts, restart rules with their policy, and its procMount", () => {
-  const gates = new FeatureGates({
-    ImageVolume: false,
-    ContainerRestartRules: false,
-    ProcMountType: false,
-  });
+  const gates = new FeatureGates(
+    {
+      ImageVolume: false,
+      ContainerRestartRules: false,
+      ProcMountType: false,
+    },
+    DEFAULT_VERSION,
+  );
   const spec = () => ({
     volumes: [
       { name: "i", image: { reference: "r" } },
@@ -102,7 +107,7 @@ test("a pod loses image volumes with their mounts, restart rules with their poli
 test("a PVC loses a data source in another namespace, and a template of one keeps it", () => {
   const claim = () => ({ spec: { dataSourceRef: { kind: "A", name: "a", namespace: "other" } } });
   const [standalone, set] = [claim(), { spec: { volumeClaimTemplates: [claim()] } }];
-  dropDisabled(kindNamed("v1/PersistentVolumeClaim").schema, new FeatureGates(), standalone);
-  dropDisabled(kindNamed("apps/v1/StatefulSet").schema, new FeatureGates(), set);
+  dropDisabled(kindNamed("v1/PersistentVolumeClaim").schema, defaultGates, standalone);
+  dropDisabled(kindNamed("apps/v1/StatefulSet").schema, defaultGates, set);
   expect<unknown>([standalone, ...set.spec.volumeClaimTemplates]).toEqual([{ spec: {} }, claim()]);
 });

@@ -1,11 +1,13 @@
 // The expected results are those of kube-apiserver 1.35 for the same flags.
 
 import { describe, expect, test } from "bun:test";
-import { kubernetesVersions } from "../version.ts";
-import { defaultGates, FeatureGates } from "./gates.ts";
+import { defaultGates } from "../../testing/default-version.ts";
+import { DEFAULT_VERSION, kubernetesVersions } from "../version.ts";
+import { FeatureGates } from "./gates.ts";
 import { controlPlaneGatesOption, nodeGatesOption } from "./option.ts";
 
-const gatesOf = (text: string, option = nodeGatesOption) => new FeatureGates(option.parse(text));
+const gatesOf = (text: string, option = nodeGatesOption) =>
+  new FeatureGates(option.parse(text), DEFAULT_VERSION);
 
 describe("--feature-gates", () => {
   const refused: [given: string, says: string][] = [

@@ -1,7 +1,7 @@
 // Feature gates: the defaults of a Kubernetes version, overridden by --feature-gates
 // (k8s.io/component-base/featuregate).
 import { MetricSet } from "../../platform/metrics.ts";
-import { DEFAULT_VERSION, type KubernetesVersion } from "../version.ts";
+import type { KubernetesVersion } from "../version.ts";
 import { changesIn, type VersionChange } from "./changes.ts";
 import { type ComponentGate, type Feature, type Gate, gatesIn, type Stage } from "./table.ts";
 
@@ -9,7 +9,7 @@ import { type ComponentGate, type Feature, type Gate, gatesIn, type Stage } from
  * The settings that decide which features a component has. Every component's options include them.
  */
 export interface Features {
-  readonly kubernetesVersion?: KubernetesVersion | undefined;
+  readonly kubernetesVersion: KubernetesVersion;
   readonly featureGates?: Readonly<Record<string, boolean>> | undefined;
 }
 
@@ -61,10 +61,7 @@ export class FeatureGates {
   readonly #enabledGates = new Set<string>();
 
   /** Throws upstream's error for an unknown gate or a forbidden value. */
-  constructor(
-    overrides: Readonly<Record<string, boolean>> = {},
-    version: KubernetesVersion = DEFAULT_VERSION,
-  ) {
+  constructor(overrides: Readonly<Record<string, boolean>>, version: KubernetesVersion) {
     this.version = version;
     this.#changes = changesIn(version);
     if (!tables.has(version)) tables.set(version, gatesIn(version));
@@ -175,7 +172,5 @@ export class FeatureGates {
  * Creates the FeatureGates for a component's settings. Throws for an unknown gate or a forbidden
  * value.
  */
-export const gatesOf = ({ featureGates, kubernetesVersion }: Features): FeatureGates =>
+export const gatesOf = ({ featureGates = {}, kubernetesVersion }: Features): FeatureGates =>
   new FeatureGates(featureGates, kubernetesVersion);
-
-export const defaultGates = new FeatureGates();

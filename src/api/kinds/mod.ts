@@ -5,7 +5,7 @@ import type { Kinds } from "../gen/kinds.ts";
 import { kindRowKey, kindRows } from "../kind-rows.ts";
 import type { GroupVersionKind, KubeObject } from "../object.ts";
 import { messageSchema } from "../schema.ts";
-import { DEFAULT_VERSION, existsIn } from "../version.ts";
+import { existsIn, type KubernetesVersion } from "../version.ts";
 import { rules } from "./gen/rules.ts";
 import { type Kind, makeKind, type Rules } from "./model/kind.ts";
 
@@ -45,10 +45,9 @@ export const resourceKinds: readonly Kind[] = [...kindRows].flatMap(([name, { pl
   plural === "" ? [] : [lookUpKind(name)!],
 );
 
-/** The resources that the default version serves, regardless of feature gates. */
-export const kinds: readonly Kind[] = resourceKinds.filter(
-  (kind) => !kind.gate && !kind.beta && existsIn(DEFAULT_VERSION, kind),
-);
+/** The resources that a version serves, regardless of feature gates. */
+export const stableKindsIn = (version: KubernetesVersion): Kind[] =>
+  resourceKinds.filter((kind) => !kind.gate && !kind.beta && existsIn(version, kind));
 
 /** All kinds, including lists and options. */
 export const allKinds = (): Kind[] => [...kindRows.keys()].map((name) => lookUpKind(name)!);

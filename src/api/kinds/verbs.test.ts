@@ -1,8 +1,8 @@
 // Compares each kind's verbs with a client that is generated from upstream's API.
 import { expect, test } from "bun:test";
 import * as client from "@kubernetes/client-node";
+import { kinds } from "../../testing/default-version.ts";
 import { nameOfKind } from "../object.ts";
-import { kinds } from "./mod.ts";
 import type { Kind } from "./model/kind.ts";
 
 const stored = kinds.filter((k) => !k.virtual);

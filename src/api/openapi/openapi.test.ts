@@ -4,11 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createFileRegistry, fromBinary, toJson } from "@bufbuild/protobuf";
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
+import { kinds } from "../../testing/default-version.ts";
 import { lacks } from "../../testing/needs.ts";
 import { Discovery } from "../discovery/discovery.ts";
-import { kinds } from "../kinds/mod.ts";
 import { definedKind } from "../kinds/model/kind.ts";
 import { type CustomShape, MessageSchema } from "../schema.ts";
+import { DEFAULT_VERSION } from "../version.ts";
 import { v2ContentTypes, v2MediaTypes } from "./media.ts";
 import { type Document, OpenApi } from "./mod.ts";
 import type { Json } from "./schemas.ts";
@@ -194,7 +195,7 @@ const requests: string[] = [];
 /** Discovery and OpenAPI alone, over plain HTTP. */
 beforeAll(() => {
   home = mkdtempSync(join(tmpdir(), "kubun-kubectl-"));
-  const discovery = new Discovery(kinds);
+  const discovery = new Discovery(kinds, [], DEFAULT_VERSION);
   server = Bun.serve({
     port: 0,
     hostname: "127.0.0.1",

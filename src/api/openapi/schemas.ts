@@ -1,7 +1,7 @@
 // JSON schemas of the API's messages, in the dialects of OpenAPI v2 and v3, with
 // the extensions that kubectl, apply and patch read.
 
-import { allKinds, kinds } from "../kinds/mod.ts";
+import { allKinds, stableKindsIn } from "../kinds/mod.ts";
 import type { Kind } from "../kinds/model/kind.ts";
 import { apiVersion, type GroupVersionKind } from "../object.ts";
 import type { FieldSchema, MessageSchema } from "../schema.ts";
@@ -149,10 +149,14 @@ function kindLookup(served: readonly Kind[]): KindsOf {
     );
 }
 
-function groupVersionKinds(schema: MessageSchema, kindsOf: KindsOf): Json[] {
+function groupVersionKinds(
+  schema: MessageSchema,
+  kindsOf: KindsOf,
+  kubernetesVersion: KubernetesVersion,
+): Json[] {
   const short = schema.name.slice(schema.name.lastIndexOf(".") + 1);
   if (kindsOfEveryGroup.has(short) && schema.name.includes(".meta.v1.")) {
-    const groups = new Set(kinds.map((k) => apiVersion(k)));
+    const groups = new Set(stableKindsIn(kubernetesVersion).map((k) => apiVersion(k)));
     return [...groups].sort().map((gv) => {
       const [group, version] = gv.includes("/") ? gv.split("/") : ["", gv];
       return { group, kind: short, version };
@@ -172,7 +176,7 @@ function definition(
   kindsOf: KindsOf,
   version: KubernetesVersion,
 ): Json {
-  const gvks = groupVersionKinds(schema, kindsOf);
+  const gvks = groupVersionKinds(schema, kindsOf, version);
   const kinds = gvks.length > 0 ? { "x-kubernetes-group-version-kind": gvks } : {};
   if (schema.customShape) return { ...schema.customShape.openApiSchema(dialect), ...kinds };
   const description = docOf(schema.name);

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
+import { kinds } from "../../testing/default-version.ts";
 import type * as core from "../gen/core/v1.ts";
-import { kindNamed, kinds } from "../kinds/mod.ts";
+import { kindNamed } from "../kinds/mod.ts";
 import { humanDuration } from "./column.ts";
 
 describe("humanDuration", () => {

@@ -2,9 +2,8 @@
 
 import { expect, test } from "bun:test";
 import { generateCsr } from "../../platform/crypto/certificate-request.ts";
+import { defaultGates, kinds } from "../../testing/default-version.ts";
 import { copy } from "../equal.ts";
-import { defaultGates } from "../features/gates.ts";
-import { kinds } from "../kinds/mod.ts";
 import { validate } from "./mod.ts";
 
 type Loose = Record<string, unknown>;
@@ -25,7 +24,7 @@ function wrong(kind: string, object: Loose, before?: Loose): string[] {
     info.defaults?.(all, defaultGates);
     return all;
   };
-  return validate(info, build(object), before && build(before)).map(
+  return validate(info, build(object), before && build(before), "", defaultGates).map(
     (e) => `${e.field}: ${e.message}`,
   );
 }

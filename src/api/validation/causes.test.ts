@@ -4,8 +4,8 @@
 import { expect, test } from "bun:test";
 import { generateCsr } from "../../platform/crypto/certificate-request.ts";
 import { encodePem, pemBlocks } from "../../platform/crypto/x509/pem.ts";
+import { defaultGates } from "../../testing/default-version.ts";
 import { decodeJson } from "../codec/json.ts";
-import { defaultGates } from "../features/gates.ts";
 import { kindNamed } from "../kinds/mod.ts";
 import type { KubeObject } from "../object.ts";
 import { mandatoryFlowSchemas, mandatoryPriorityLevels } from "./mandatory-flow-control.ts";
@@ -25,7 +25,7 @@ function causes(name: string, object: Loose, old?: Loose, subresource = ""): str
     kind.defaults?.(decoded, defaultGates);
     return decoded as unknown as KubeObject;
   };
-  const errors = validate(kind, build(object), old && build(old), subresource);
+  const errors = validate(kind, build(object), old && build(old), subresource, defaultGates);
   return [
     ...new Set(errors.map(({ field, reason }) => `${field} ${reason.replace("FieldValue", "")}`)),
   ].sort();

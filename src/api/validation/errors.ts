@@ -1,7 +1,7 @@
 // Collects validation errors, with the messages of k8s.io/apimachinery/pkg/util/validation/field.
 
 import { stringifyJson } from "../../platform/bigint-json.ts";
-import { defaultGates, type FeatureGates } from "../features/gates.ts";
+import type { FeatureGates } from "../features/gates.ts";
 import { type FieldError, invalid, StatusError } from "../status.ts";
 
 /** How Go's field.Error prints the value: strings quoted, objects as JSON. */
@@ -35,7 +35,8 @@ export class TooManyErrors extends StatusError {
   }
 }
 
-export class Errors {
+/** The errors of checks that are the same in every Kubernetes version. */
+export class ErrorList {
   readonly list: FieldError[] = [];
   /**
    * Field paths that upstream does not validate further, because they are invalid as a whole or
@@ -43,12 +44,6 @@ export class Errors {
    */
   readonly skipped = new Set<string>();
   #length = 0;
-  /** Which features are on, for checks that depend on it. */
-  readonly gates: FeatureGates;
-
-  constructor(gates: FeatureGates = defaultGates) {
-    this.gates = gates;
-  }
 
   #add(reason: FieldError["reason"], field: string, message: string): void {
     if (this.#length > MAX_TOTAL_LENGTH) throw new TooManyErrors(this.list);
@@ -148,6 +143,16 @@ export class Errors {
     if (value === undefined || !Number.isInteger(value) || value < 1 || value > 65535) {
       this.invalid(field, value ?? 0, "must be between 1 and 65535, inclusive");
     }
+  }
+}
+
+/** The errors of checks that may depend on the Kubernetes version and its feature gates. */
+export class Errors extends ErrorList {
+  readonly gates: FeatureGates;
+
+  constructor(gates: FeatureGates) {
+    super();
+    this.gates = gates;
   }
 }
 

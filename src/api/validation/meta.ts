@@ -4,14 +4,14 @@ import { Buffer } from "../../platform/buffer.ts";
 import type { FeatureGates } from "../features/gates.ts";
 import type * as metaV1 from "../gen/meta/v1.ts";
 import { dns1123Label, labelValue, qualifiedName } from "../names.ts";
-import type { Errors } from "./errors.ts";
+import type { ErrorList, Errors } from "./errors.ts";
 
 export const MAX_ANNOTATIONS_BYTES = 256 * 1024;
 
 export function validateLabels(
   map: Record<string, string> | undefined,
   field: string,
-  errors: Errors,
+  errors: ErrorList,
 ): void {
   for (const key in map) {
     errors.invalidEach(field, key, qualifiedName(key));
@@ -22,7 +22,7 @@ export function validateLabels(
 export function validateAnnotations(
   map: Record<string, string> | undefined,
   field: string,
-  errors: Errors,
+  errors: ErrorList,
 ): void {
   let size = 0;
   for (const key in map) {
@@ -98,7 +98,7 @@ export const isQualifiedFinalizer = (finalizer: string): boolean =>
 
 export function validateQualifiedFinalizers(
   finalizers: readonly string[] | undefined,
-  errors: Errors,
+  errors: ErrorList,
 ): void {
   finalizers?.forEach((name, i) => {
     if (!isQualifiedFinalizer(name))
@@ -195,7 +195,7 @@ export function validateObjectMetaUpdate(
 export function validateLabelSelector(
   selector: metaV1.LabelSelector | undefined,
   field: string,
-  errors: Errors,
+  errors: ErrorList,
 ): void {
   if (!selector) return;
   for (const [key, value] of Object.entries(selector.matchLabels ?? {})) {

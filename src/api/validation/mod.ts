@@ -45,7 +45,7 @@ function check(
   object: KubeObject,
   old: KubeObject | undefined,
   subresource: string,
-  gates?: FeatureGates,
+  gates: FeatureGates,
 ): FieldError[] {
   const errors = new Errors(gates);
   if (old) {
@@ -70,15 +70,14 @@ const textOf = ({ field, message }: FieldError) => `${field}: ${message}`;
 /**
  * Validates a defaulted object for a create or an update. Errors that the stored object already has
  * are ignored (ratcheting), because an older version may have accepted it.
- * @param subresource the target of an update
- * @param gates defaults to the feature gates of 1.35
+ * @param subresource the target of an update, or "" for the main resource
  */
 export function validate(
   kind: ValidatedKind,
   object: KubeObject,
-  old?: KubeObject,
-  subresource = "",
-  gates?: FeatureGates,
+  old: KubeObject | undefined,
+  subresource: string,
+  gates: FeatureGates,
 ): FieldError[] {
   const found = check(kind, object, old, subresource, gates);
   if (!old || found.length === 0) return found;

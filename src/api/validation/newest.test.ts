@@ -29,7 +29,7 @@ function causes(
     info.defaults?.(object, gates);
     return object;
   };
-  const errors = validate(info, build(body), old && build(old), subresource, gates);
+  const errors = validate(info, build(body), old && build(old), subresource ?? "", gates);
   return errors.map(({ field, reason }) => `${field} ${reason.replace("FieldValue", "")}`);
 }
 

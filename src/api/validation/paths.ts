@@ -1,9 +1,9 @@
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Subdomain } from "../names.ts";
-import type { Errors } from "./errors.ts";
+import type { ErrorList, Errors } from "./errors.ts";
 
 /** Validates a relative path, which must stay inside its volume. */
-export function validateRelativePath(path: string, field: string, errors: Errors): void {
+export function validateRelativePath(path: string, field: string, errors: ErrorList): void {
   if (path.startsWith("/")) errors.invalid(field, path, "must be a relative path");
   if (path.includes("..") && path.split("/").includes(".."))
     errors.invalid(field, path, "must not contain '..'");

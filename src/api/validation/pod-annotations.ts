@@ -3,7 +3,7 @@
 import type * as core from "../gen/core/v1.ts";
 import { APP_ARMOR_ANNOTATION } from "../rules/apparmor.ts";
 import { MIRROR_ANNOTATION } from "../rules/well-known.ts";
-import type { Errors } from "./errors.ts";
+import type { ErrorList, Errors } from "./errors.ts";
 import { containersWithPaths, validateRelativePath } from "./paths.ts";
 
 type Annotations = Readonly<Record<string, string>> | undefined;
@@ -31,7 +31,7 @@ export function validatePodAnnotations(
   annotations: Annotations,
   spec: core.PodSpec,
   field: string,
-  errors: Errors,
+  errors: ErrorList,
 ): void {
   for (const key in annotations) {
     const value = annotations[key]!;
@@ -126,7 +126,7 @@ export function validateAnnotationsMatchFields(
 export function validatePodAnnotationsUpdate(
   annotations: Annotations,
   old: Annotations,
-  errors: Errors,
+  errors: ErrorList,
 ): void {
   if (annotations === old) return;
   for (const key in { ...old, ...annotations }) {

@@ -1,9 +1,8 @@
 // Bad input by kind, and the field that upstream names for each.
 
 import { expect, test } from "bun:test";
+import { defaultGates, kinds } from "../../testing/default-version.ts";
 import { copy } from "../equal.ts";
-import { defaultGates } from "../features/gates.ts";
-import { kinds } from "../kinds/mod.ts";
 import { validate } from "./mod.ts";
 
 type Loose = Record<string, unknown>;
@@ -20,7 +19,7 @@ function invalidFields(kind: string, object: Loose, group?: string): string[] {
   };
   const candidate = copy({ ...object, metadata }) as Loose & { metadata: object };
   info.defaults?.(candidate, defaultGates);
-  return [...new Set(validate(info, candidate).map((e) => e.field))];
+  return [...new Set(validate(info, candidate, undefined, "", defaultGates).map((e) => e.field))];
 }
 
 const c = (more: object = {}) => ({ name: "c", image: "i", ...more });

@@ -1,12 +1,13 @@
 // Rules whose results were compared with kube-apiserver's: the change of a valid object, and the
 // field that upstream names.
 import { expect, test } from "bun:test";
+import { defaultGates } from "../../testing/default-version.ts";
 import { decodeJson } from "../codec/json.ts";
 import { FeatureGates } from "../features/gates.ts";
 import { resourceKinds } from "../kinds/mod.ts";
 import type { KubeObject } from "../object.ts";
 import { applyMergePatch } from "../patch/merge.ts";
-import type { KubernetesVersion } from "../version.ts";
+import { DEFAULT_VERSION, type KubernetesVersion } from "../version.ts";
 import { validate } from "./mod.ts";
 
 const container = { name: "c", image: "i" };
@@ -54,7 +55,7 @@ interface Options {
   version?: KubernetesVersion;
 }
 
-function read(kind: string, patch: object, gates = new FeatureGates()): KubeObject {
+function read(kind: string, patch: object, gates = defaultGates): KubeObject {
   const info = resourceKinds.findLast((one) => one.kind === kind)!;
   const base = {
     metadata: { name: "a", ...(info.namespaced && { namespace: "default" }) },
@@ -69,7 +70,7 @@ function read(kind: string, patch: object, gates = new FeatureGates()): KubeObje
 function rejected(
   kind: string,
   patch: object,
-  { from, subresource, version }: Options = {},
+  { from, subresource = "", version = DEFAULT_VERSION }: Options = {},
 ): string[] {
   const gates = new FeatureGates({}, version);
   const info = resourceKinds.findLast((one) => one.kind === kind)!;
@@ -287,6 +288,9 @@ test("an Ingress path needs a type, and a load balancer may report any protocol"
   const errors = validate(
     info,
     read("Ingress", { spec: { rules: [{ http: { paths: [{ path: "/", backend }] } }] } }),
+    undefined,
+    "",
+    defaultGates,
   );
   expect(errors.map(({ message }) => message)).toEqual([
     "Required value: pathType must be specified",

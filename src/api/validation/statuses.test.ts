@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { defaultGates } from "../../testing/default-version.ts";
 import { kindNamed } from "../kinds/mod.ts";
 import { validate } from "./mod.ts";
 
@@ -10,7 +11,9 @@ function refused(kind: Name, before: object, status: object, spec: object = {}):
     spec,
     status,
   }));
-  return validate(kindNamed(kind), next!, old, "status").map((e) => `${e.field}: ${e.message}`);
+  return validate(kindNamed(kind), next!, old, "status", defaultGates).map(
+    (e) => `${e.field}: ${e.message}`,
+  );
 }
 
 const counters: [kind: Name, before: object, status: object, finding: string][] = [

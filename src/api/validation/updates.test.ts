@@ -2,9 +2,8 @@
 // accepted can still be updated.
 
 import { describe, expect, test } from "bun:test";
+import { defaultGates, kinds } from "../../testing/default-version.ts";
 import { copy } from "../equal.ts";
-import { defaultGates } from "../features/gates.ts";
-import { kinds } from "../kinds/mod.ts";
 import { validate } from "./mod.ts";
 
 type Loose = Record<string, unknown>;
@@ -21,7 +20,7 @@ function change(kind: string, before: Loose, after: Loose, subresource = ""): st
     info.defaults?.(object, defaultGates);
     return object;
   };
-  return validate(info, build(after), build(before), subresource).map(
+  return validate(info, build(after), build(before), subresource, defaultGates).map(
     (e) => `${e.field}: ${e.message}`,
   );
 }

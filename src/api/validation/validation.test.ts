@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
+import { defaultGates } from "../../testing/default-version.ts";
 import { copy } from "../equal.ts";
-import { defaultGates } from "../features/gates.ts";
 import { kindOf } from "../kinds/mod.ts";
 import { validate } from "./mod.ts";
 
@@ -13,7 +13,7 @@ function check(apiVersion: string, kind: string, object: Loose, old?: Loose): st
   info.defaults?.(prepared, defaultGates);
   const before = old && (copy(old) as Loose);
   if (before) info.defaults?.(before, defaultGates);
-  return validate(info, prepared, before).map((e) => `${e.field}: ${e.message}`);
+  return validate(info, prepared, before, "", defaultGates).map((e) => `${e.field}: ${e.message}`);
 }
 
 const meta = { name: "a", namespace: "default" };

@@ -3,7 +3,7 @@ import { deepEqual } from "../equal.ts";
 import type * as core from "../gen/core/v1.ts";
 import type * as metaV1 from "../gen/meta/v1.ts";
 import { labelSelectorAsSelector } from "../rules/selectors.ts";
-import { Errors, IMMUTABLE } from "./errors.ts";
+import { ErrorList, type Errors, IMMUTABLE } from "./errors.ts";
 import { validateLabelSelector } from "./meta.ts";
 import { validatePodTemplate, validatePodTemplateMetadata } from "./pod.ts";
 
@@ -19,7 +19,7 @@ interface Workload {
 
 /** Whether the label selector has any validation error. */
 function isInvalidSelector(selector: metaV1.LabelSelector): boolean {
-  const errors = new Errors();
+  const errors = new ErrorList();
   validateLabelSelector(selector, "", errors);
   return errors.list.length > 0;
 }

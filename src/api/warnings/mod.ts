@@ -1,5 +1,5 @@
 // Warnings for objects that are valid but probably mistaken. Start at `warningsOf`.
-import { defaultGates, type FeatureGates } from "../features/gates.ts";
+import type { FeatureGates } from "../features/gates.ts";
 import type { Kind } from "../kinds/model/kind.ts";
 import type { KubeObject } from "../object.ts";
 import { podWarnings } from "./pod.ts";
@@ -20,7 +20,7 @@ export function warningsOf(
   kind: Kind,
   object: KubeObject,
   old: KubeObject | undefined,
-  gates: FeatureGates = defaultGates,
+  gates: FeatureGates,
 ): string[] {
   const kindWarnings = kind.warnings?.(object, old, gates) ?? [];
   const generationOf =

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
+import { defaultGates } from "../../testing/default-version.ts";
 import { copy } from "../equal.ts";
-import { defaultGates } from "../features/gates.ts";
 import type { Kinds } from "../gen/kinds.ts";
 import { kindNamed } from "../kinds/mod.ts";
 import type { KubeObject } from "../object.ts";
@@ -11,7 +11,7 @@ function warningsOnCreate(name: keyof Kinds, object: object): string[] {
   const kind = kindNamed(name);
   const candidate = copy({ metadata: { name: "a" }, ...object }) as KubeObject;
   kind.defaults?.(candidate, defaultGates);
-  return warningsOf(kind, candidate, undefined);
+  return warningsOf(kind, candidate, undefined, defaultGates);
 }
 
 const c = (more: object) => ({ name: "c", image: "i", ...more });

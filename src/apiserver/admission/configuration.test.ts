@@ -3,6 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
+import { defaultGates } from "../../testing/default-version.ts";
 import { readAdmissionConfig } from "./configuration.ts";
 import { KeyedRateLimiter } from "./event-rate-limit.ts";
 
@@ -26,7 +27,7 @@ const config = (...plugins: string[]) => {
     path,
     `apiVersion: apiserver.config.k8s.io/v1\nkind: AdmissionConfiguration\nplugins:\n${plugins.join("\n")}`,
   );
-  return readAdmissionConfig(path, read);
+  return readAdmissionConfig(path, read, defaultGates);
 };
 
 const all = [

@@ -3,10 +3,10 @@
 
 import { dirname, isAbsolute, resolve } from "node:path";
 import type { Fields, Shape } from "../../api/config/shape.ts";
-import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { aggregateMessages } from "../../api/status.ts";
-import { Errors } from "../../api/validation/errors.ts";
+import { ErrorList } from "../../api/validation/errors.ts";
 import { ReviewClient } from "../auth/webhooks/review-client.ts";
 import { type ConfigKind, readConfig, readFields } from "../model/config-file.ts";
 import type { ManifestKind } from "./manifests.ts";
@@ -43,7 +43,7 @@ const tolerations: Shape = [
 ];
 
 /** Throws an Error that lists all validation errors. */
-function check(errors: Errors): void {
+function check(errors: ErrorList): void {
   const found = errors.list.map(({ field, message }) => `${field}: ${message}`);
   if (found.length) throw new Error(aggregateMessages(found));
 }
@@ -56,7 +56,7 @@ function eventLimits(text: string): readonly EventLimit[] {
     versions: ["v1alpha1"],
     fields: { limits: [limit] },
   });
-  const errors = new Errors();
+  const errors = new ErrorList();
   if (limits.length === 0) errors.invalid("limits", limits, "must not be empty");
   limits.forEach(({ type, qps, burst, cacheSize = 0 }, i) => {
     const types = ["Server", "Namespace", "User", "SourceAndObject"];
@@ -215,7 +215,7 @@ const manifestsReader =
       throw new Error(
         "kubeConfigFile is not supported: the API server presents no credentials to webhooks",
       );
-    const errors = new Errors();
+    const errors = new ErrorList();
     const orders = kinds[0] === "MutatingWebhookConfiguration" ? staticOrders : ["StaticFirst"];
     if (order && !orders.some((known) => known === order))
       errors.notSupported("staticOrder", order, orders);
@@ -265,7 +265,7 @@ const readers: { readonly [K in keyof PluginConfigurations]-?: Reader } = {
 export async function readAdmissionConfig(
   path: string,
   read: (path: string) => string,
-  gates: FeatureGates = defaultGates,
+  gates: FeatureGates,
 ): Promise<PluginConfigurations> {
   type Plugin = {
     readonly name?: string;

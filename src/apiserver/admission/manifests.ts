@@ -35,7 +35,7 @@ const webhookErrors = (
   { webhooks }: admission.MutatingWebhookConfiguration,
   old: undefined,
   gates: FeatureGates,
-) => checkWebhooks(webhooks, old, gates);
+) => checkWebhooks(webhooks ?? [], old, gates);
 
 const checks = {
   MutatingAdmissionPolicy: checkMutatingPolicy,
@@ -183,7 +183,7 @@ function manifestOf(value: unknown, kinds: readonly ManifestKind[], gates: Featu
   if (!name.endsWith(STATIC_SUFFIX))
     throw manifestError(`must have a name ending with "${STATIC_SUFFIX}"`);
   const errors = [
-    ...validate(info, object, undefined, "", gates),
+    ...validate(info, object ?? [], undefined, "", gates),
     ...checks[kind](object as never, undefined, gates),
   ];
   if (errors.length > 0) throw invalid(info, name, errors);

@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
+import { defaultGates } from "../../testing/default-version.ts";
 import { lacks } from "../../testing/needs.ts";
 import { eventually } from "../../testing/until.ts";
 import { parsePolicy } from "./policy.ts";
@@ -42,7 +43,9 @@ beforeAll(async () => {
     compress: false,
     strict: false,
   } as const;
-  s = await startApiServer({ audit: { ...file, policy: parsePolicy(POLICY, () => {}) } });
+  s = await startApiServer({
+    audit: { ...file, policy: parsePolicy(POLICY, () => {}, defaultGates) },
+  });
   await s.call("POST", "/api/v1/namespaces", { metadata: { name: "team" } });
   await s.call("POST", "/api/v1/namespaces/team/serviceaccounts", {
     metadata: { name: "default" },

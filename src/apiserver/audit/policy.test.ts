@@ -1,11 +1,12 @@
 import { expect, test } from "bun:test";
 import { FeatureGates } from "../../api/features/gates.ts";
+import { defaultGates } from "../../testing/default-version.ts";
 import type { Attributes } from "../model/request.ts";
 import { evaluatePolicy, parsePolicy } from "./policy.ts";
 
 const HEAD = "apiVersion: audit.k8s.io/v1\nkind: Policy\n";
 const read = (rules: string, warn: (text: string) => void = () => {}) =>
-  parsePolicy(`${HEAD}rules:\n${rules}`, warn);
+  parsePolicy(`${HEAD}rules:\n${rules}`, warn, defaultGates);
 
 /** Parses a request such as "get pods/log team/web" for a user. */
 const attributesOf = (text: string, user = "jane", ...groups: string[]): Attributes => {
@@ -48,6 +49,7 @@ test("the policy's omitted stages are added to a rule's", () => {
   const policy = parsePolicy(
     `${HEAD}omitStages: [RequestReceived]\nrules: [{ level: Metadata, omitStages: [Panic] }]`,
     () => {},
+    defaultGates,
   );
   expect(evaluatePolicy(policy, attributesOf("get pods"))).toEqual({
     ...{ level: "Metadata", omitManagedFields: false },
@@ -56,8 +58,10 @@ test("the policy's omitted stages are added to a rule's", () => {
 });
 
 test("an invalid policy is rejected with the field and reason", () => {
-  expect(() => parsePolicy("rules: []", () => {})).toThrow("must be a Policy of audit.k8s.io/v1");
-  expect(() => parsePolicy(`${HEAD}rules: []`, () => {})).toThrow("0 rules");
+  expect(() => parsePolicy("rules: []", () => {}, defaultGates)).toThrow(
+    "must be a Policy of audit.k8s.io/v1",
+  );
+  expect(() => parsePolicy(`${HEAD}rules: []`, () => {}, defaultGates)).toThrow("0 rules");
   expect(() => read("- { level: Some }")).toThrow(
     'rules[0].level: Unsupported value: "Some": supported values: "None", "Metadata"',
   );
@@ -74,7 +78,7 @@ test("an invalid policy is rejected with the field and reason", () => {
 
 test("from 1.36 the group * matches every API group", () => {
   const text = `${HEAD}rules:\n- { level: Request, resources: [{ group: "*", resources: [pods] }] }`;
-  expect(() => parsePolicy(text, () => {})).toThrow("rules[0].resources.group");
+  expect(() => parsePolicy(text, () => {}, defaultGates)).toThrow("rules[0].resources.group");
   const policy = parsePolicy(text, () => {}, new FeatureGates({}, "1.36"));
   expect([
     evaluatePolicy(policy, attributesOf("get pods"))?.level,

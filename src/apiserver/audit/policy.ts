@@ -7,7 +7,7 @@ import { isObject } from "../../api/equal.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import { dns1123Subdomain } from "../../api/names.ts";
 import { aggregateMessages } from "../../api/status.ts";
-import { Errors } from "../../api/validation/errors.ts";
+import { type ErrorList, Errors } from "../../api/validation/errors.ts";
 import { type AuditLevel, auditLevels } from "../model/audit.ts";
 import type { Attributes } from "../model/request.ts";
 
@@ -130,7 +130,7 @@ const policyShape: Shape = {
 export function parsePolicy(
   text: string,
   warn: (text: string) => void,
-  gates?: FeatureGates,
+  gates: FeatureGates,
 ): Policy {
   const value = parseDocument(text);
   if (!isObject(value) || value.kind !== "Policy" || value.apiVersion !== "audit.k8s.io/v1") {
@@ -151,7 +151,7 @@ export function parsePolicy(
   return policy;
 }
 
-function checkStages(given: readonly string[] | undefined, errors: Errors, at: string): void {
+function checkStages(given: readonly string[] | undefined, errors: ErrorList, at: string): void {
   for (const [i, stage] of (given ?? []).entries())
     if (!(stages as readonly string[]).includes(stage))
       errors.invalid(`${at}[${i}]`, stage, `allowed stages are ${stages.join(",")}`);

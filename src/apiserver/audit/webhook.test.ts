@@ -1,6 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { startApiServer } from "../../testing/api-server.ts";
 import { testPki } from "../../testing/certificates.ts";
+import { defaultGates } from "../../testing/default-version.ts";
 import { ReviewClient } from "../auth/webhooks/review-client.ts";
 import { parsePolicy } from "./policy.ts";
 import { AuditWebhook } from "./webhook.ts";
@@ -28,6 +29,7 @@ test("events are sent in batches, and large ones without their bodies", async ()
   const policy = parsePolicy(
     "{apiVersion: audit.k8s.io/v1, kind: Policy, omitStages: [RequestReceived], rules: [{level: Request}]}",
     () => {},
+    defaultGates,
   );
   const file = {
     path: "",
@@ -95,6 +97,7 @@ test("in strict mode, a request waits for the webhook and fails with it", async 
   const policy = parsePolicy(
     "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata, verbs: [create]}]}",
     () => {},
+    defaultGates,
   );
   const file = {
     path: "",

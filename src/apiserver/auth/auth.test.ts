@@ -3,6 +3,7 @@ import { X509Certificate } from "node:crypto";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 import { StatusError } from "../../api/status.ts";
 import { issueCertificate } from "../../platform/crypto/certificate.ts";
+import { defaultGates } from "../../testing/default-version.ts";
 import type { Attributes, UserInfo } from "../model/request.ts";
 import { Authenticator, parseTokenFile } from "./authenticator.ts";
 import { bootstrapRbac } from "./bootstrap-roles.ts";
@@ -167,7 +168,7 @@ describe("service account tokens", () => {
 });
 
 describe("role-based access control", () => {
-  const objects = bootstrapRbac();
+  const objects = bootstrapRbac(defaultGates);
   const roles = new Map(
     objects
       .filter((o) => o.kind === "ClusterRole")

@@ -2,7 +2,7 @@
 // (k8s.io/kubernetes/plugin/pkg/auth/authorizer/rbac/bootstrappolicy), and those of kubun's own
 // components.
 
-import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { aggregatedRules } from "../../api/rules/aggregation.ts";
@@ -294,7 +294,7 @@ const namespacedRbac = (): KubeObject[] =>
   );
 
 /** Builds the bootstrap roles and bindings from the tables above. */
-export function bootstrapRbac(gates: FeatureGates = defaultGates): KubeObject[] {
+export function bootstrapRbac(gates: FeatureGates): KubeObject[] {
   const roles = clusterRoles(gates);
   const names = roles.map((role) => role.metadata.name!);
   return [

@@ -2,9 +2,9 @@
 // of upstream's authorizer.
 
 import { expect, test } from "bun:test";
-import { defaultGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { fieldRequirements } from "../../api/rules/selectors.ts";
+import { defaultGates } from "../../testing/default-version.ts";
 import type { Attributes } from "../model/request.ts";
 import { nodeRules } from "./bootstrap-roles.ts";
 import { NodeAuthorizer } from "./node.ts";

@@ -1,5 +1,6 @@
 // Garbage collection and namespace deletion with custom resources.
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { ControllerManager } from "../../controllers/mod.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { eventually } from "../../testing/until.ts";
@@ -32,6 +33,7 @@ beforeAll(async () => {
   });
   const controllers = ["garbage-collector-controller", "namespace-controller"];
   manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport,
     controllers,
     mayEmptyNamespaceEarly: () => true,

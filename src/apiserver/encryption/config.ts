@@ -4,7 +4,7 @@
 import { parseDuration } from "../../api/codec/time.ts";
 import type { Shape } from "../../api/config/shape.ts";
 import { aggregateMessages } from "../../api/status.ts";
-import { Errors } from "../../api/validation/errors.ts";
+import { ErrorList } from "../../api/validation/errors.ts";
 import { type ConfigKind, readConfig } from "../model/config-file.ts";
 
 export interface Key {
@@ -81,7 +81,7 @@ const keyLengths: Readonly<Record<string, readonly number[]>> = {
 /** Parses and validates the file. Throws an Error that lists all problems. */
 export function parseEncryptionConfig(text: string): EncryptionConfig {
   const config = readConfig<EncryptionConfig>(text, kind);
-  const errors = new Errors();
+  const errors = new ErrorList();
   if (!config.resources?.length) errors.required("resources", "at least one resources is required");
   const kmsNames = new Set<string>();
   for (const [i, { resources = [], providers = [] }] of (config.resources ?? []).entries()) {
@@ -104,7 +104,7 @@ export function parseEncryptionConfig(text: string): EncryptionConfig {
   return config;
 }
 
-function checkOverlaps(resources: readonly string[], at: string, errors: Errors): void {
+function checkOverlaps(resources: readonly string[], at: string, errors: ErrorList): void {
   const all = resources.map(parseGroupResource);
   const isAll = (r: GroupResource) => r.group === "*" && r.resource === "*";
   const same = (a: GroupResource, b: GroupResource) =>
@@ -143,7 +143,7 @@ function nameError(name: string): string | undefined {
 }
 
 /** Reports resources that an earlier wildcard masks. */
-function checkMasked(rules: readonly ResourceRule[], errors: Errors): void {
+function checkMasked(rules: readonly ResourceRule[], errors: ErrorList): void {
   const seen = new Set<string>();
   for (const [i, { resources = [] }] of rules.entries()) {
     for (const [j, name] of resources.entries()) {
@@ -164,7 +164,7 @@ function checkProvider(
   provider: Provider,
   at: string,
   kmsNames: Set<string>,
-  errors: Errors,
+  errors: ErrorList,
 ): void {
   const given = Object.keys(provider ?? {});
   if (given.length === 0)
@@ -192,7 +192,7 @@ function checkKey(
   { name, secret }: Key,
   at: string,
   lengths: readonly number[],
-  errors: Errors,
+  errors: ErrorList,
 ): void {
   if (!name) errors.required(`${at}.name`, "name is a mandatory field for a key");
   if (!secret) return errors.required(`${at}.secret`, "secret is a mandatory field for a key");
@@ -207,7 +207,7 @@ function checkKey(
     );
 }
 
-function checkKms(kms: KmsConfig, at: string, names: Set<string>, errors: Errors): void {
+function checkKms(kms: KmsConfig, at: string, names: Set<string>, errors: ErrorList): void {
   const { name = "", endpoint = "", apiVersion = "v1", cachesize, timeout } = kms;
   if (timeout !== undefined && parseDuration(timeout) <= 0)
     errors.invalid(`${at}.timeout`, timeout, "timeout should be a positive value");

@@ -80,7 +80,7 @@ export class DiscoveryDocuments {
   get discovery(): Discovery {
     this.#discovery ??= new Discovery(
       this.#options.resources(),
-      this.#options.remote?.(),
+      this.#options.remote?.() ?? [],
       this.#options.version,
     );
     return this.#discovery;

@@ -7,7 +7,7 @@ import { responseJson, withGoKeyOrder } from "../../api/codec/key-order.ts";
 import type { Format, NegotiatedMedia } from "../../api/codec/media.ts";
 import { decodeParameters } from "../../api/codec/query.ts";
 import { jsonSerializer } from "../../api/codec/serializer.ts";
-import { kinds } from "../../api/kinds/mod.ts";
+import { resourceKinds } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { isDeeperThan, MAX_INDENTED_DEPTH } from "../../api/limits.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
@@ -225,7 +225,9 @@ const isPartial = (n: NegotiatedMedia) =>
 
 /** Kinds that embed a raw object, such as ControllerRevision. Controllers compare its bytes. */
 const kindsWithRawObjects = new Set(
-  kinds.filter(({ schema }) => schema.jsonFields.some((f) => f.message?.json === "RAW_OBJECT")),
+  resourceKinds.filter(({ schema }) =>
+    schema.jsonFields.some((f) => f.message?.json === "RAW_OBJECT"),
+  ),
 );
 
 function itemOf(

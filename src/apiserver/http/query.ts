@@ -7,7 +7,7 @@ import type { FeatureGates } from "../../api/features/gates.ts";
 import { parseFieldSelector, parseLabelSelector } from "../../api/rules/selectors.ts";
 import { messageSchema } from "../../api/schema.ts";
 import { badRequest, invalid } from "../../api/status.ts";
-import { Errors } from "../../api/validation/errors.ts";
+import { ErrorList } from "../../api/validation/errors.ts";
 import type { ListOptions, PatchType, WatchOptions } from "../../client/transport.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
@@ -16,7 +16,7 @@ import type { Body } from "../registry/body.ts";
 import { checkDryRun, type DeleteOptions } from "../registry/delete.ts";
 import { parseSelector } from "../registry/select.ts";
 
-function throwIfInvalid(kind: string, errors: Errors): void {
+function throwIfInvalid(kind: string, errors: ErrorList): void {
   if (errors.list.length) throw invalid({ group: "meta.k8s.io", kind }, "", errors.list);
 }
 
@@ -41,7 +41,7 @@ const listing = [
  * A malformed selector takes precedence, because upstream parses selectors before it validates the
  * options.
  */
-function throwIfInvalidList(q: URLSearchParams, errors: Errors): void {
+function throwIfInvalidList(q: URLSearchParams, errors: ErrorList): void {
   if (errors.list.length === 0) return;
   const { labelSelector = "", fieldSelector = "" } = decodeParameters(q, selection);
   parseSelector(parseLabelSelector, labelSelector);
@@ -51,7 +51,7 @@ function throwIfInvalidList(q: URLSearchParams, errors: Errors): void {
 
 export function listOptions(q: URLSearchParams): ListOptions {
   if (q.size === 0) return {};
-  const errors = new Errors();
+  const errors = new ErrorList();
   const selected = decodeParameters(q, selection);
   const {
     resourceVersionMatch: match,
@@ -87,7 +87,7 @@ export function listOptions(q: URLSearchParams): ListOptions {
 }
 
 export function watchOptions(q: URLSearchParams, gates: FeatureGates): WatchOptions {
-  const errors = new Errors();
+  const errors = new ErrorList();
   const {
     resourceVersionMatch: match,
     continue: token,
@@ -128,7 +128,7 @@ const MAX_MANAGER_LENGTH = 128;
 /** The complement of Go's unicode.IsPrint, whose only whitespace is the ASCII space. */
 const UNPRINTABLE = /[^\p{L}\p{M}\p{N}\p{P}\p{S} ]/u;
 
-function checkManager(manager: string, errors: Errors): void {
+function checkManager(manager: string, errors: ErrorList): void {
   if (Buffer.byteLength(manager) > MAX_MANAGER_LENGTH)
     errors.tooLong("fieldManager", MAX_MANAGER_LENGTH);
   let at = 0;
@@ -153,7 +153,7 @@ export function writeOptions(
   userAgent: string,
   patch?: PatchType,
 ): WriteOptions {
-  const errors = new Errors();
+  const errors = new ErrorList();
   const options = decodeParameters(q, ["fieldManager", "dryRun", "fieldValidation", "force"]);
   const {
     fieldManager: manager = "",

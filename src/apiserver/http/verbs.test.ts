@@ -1,8 +1,8 @@
 // Which resources allow PUT and DELETE follows upstream, and a rejected request changes nothing.
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { kinds } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
+import { kinds } from "../../testing/default-version.ts";
 import { send, types } from "../testing/raw-requests.ts";
 
 let s: TestApiServer;

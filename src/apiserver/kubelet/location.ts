@@ -4,7 +4,7 @@ import { decodeParameters } from "../../api/codec/query.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { lacksKubelet } from "../../api/rules/simulated.ts";
 import { badRequest, invalid } from "../../api/status.ts";
-import { Errors } from "../../api/validation/errors.ts";
+import { ErrorList } from "../../api/validation/errors.ts";
 
 export type PodStream = "log" | "exec" | "attach" | "portforward";
 
@@ -77,7 +77,7 @@ const connectParameters = {
 export function logQuery(query: URLSearchParams, pod: string): URLSearchParams {
   const options = decodeParameters(query, logParameters);
   const { tailLines, limitBytes, sinceSeconds, sinceTime, stream } = options;
-  const errors = new Errors();
+  const errors = new ErrorList();
   errors.nonNegative("tailLines", tailLines);
   if (limitBytes !== undefined && limitBytes < 1)
     errors.invalid("limitBytes", limitBytes, "must be greater than 0");

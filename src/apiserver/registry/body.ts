@@ -9,7 +9,7 @@ import { MAX_STRICT_ERRORS, truncated } from "../../api/limits.ts";
 import { apiVersion, parseApiVersion } from "../../api/object.ts";
 import { schemaForVersion } from "../../api/schema.ts";
 import { badRequest, invalid, MAX_CAUSE_LENGTH, StatusError } from "../../api/status.ts";
-import { Errors } from "../../api/validation/errors.ts";
+import { ErrorList } from "../../api/validation/errors.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import type { MutableObject } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
@@ -73,7 +73,7 @@ function typeOf(
  */
 export function validateCustomType(info: Kind, body: Partial<MutableObject>): void {
   const [given, kind] = typeOf(info, body);
-  const errors = new Errors();
+  const errors = new ErrorList();
   if (kind !== info.kind) errors.invalid("kind", kind, `must be ${info.kind}`);
   if (given !== apiVersion(info))
     errors.invalid("apiVersion", given, `must be ${apiVersion(info)}`);

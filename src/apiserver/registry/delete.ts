@@ -4,7 +4,7 @@
 import { MAX_INT64_DOUBLE } from "../../api/codec/exact.ts";
 import { addSeconds, timestamp } from "../../api/rules/time.ts";
 import { invalid, notFound } from "../../api/status.ts";
-import { Errors } from "../../api/validation/errors.ts";
+import { ErrorList } from "../../api/validation/errors.ts";
 import type { ListOptions } from "../../client/transport.ts";
 import type { MutableObject, Stored } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
@@ -39,7 +39,7 @@ const FOREGROUND = "foregroundDeletion";
 const policies = ["Foreground", "Background", "Orphan"];
 
 /** The only valid value is "All". */
-export function checkDryRun(values: readonly string[] | undefined, errors: Errors): void {
+export function checkDryRun(values: readonly string[] | undefined, errors: ErrorList): void {
   if (values?.some((v) => v !== "All")) errors.notSupported("dryRun", values, ["All"]);
 }
 
@@ -48,7 +48,7 @@ export function checkDeleteOptions({
   propagationPolicy,
   dryRun,
 }: DeleteOptions): void {
-  const errors = new Errors();
+  const errors = new ErrorList();
   if (orphanDependents !== undefined && propagationPolicy !== undefined)
     errors.invalid(
       "propagationPolicy",

@@ -1,6 +1,8 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { FeatureGates } from "../../api/features/gates.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { MemoryStore } from "../../store/memory.ts";
+import { defaultGates } from "../../testing/default-version.ts";
 import { ControllerMetrics } from "../model/controller-metrics.ts";
 import { loopbackUser } from "../model/request.ts";
 import { Storage } from "../storage/storage.ts";
@@ -21,10 +23,15 @@ const storages = new Storages(
   new Map(),
   (client) => new Storage(client, "/registry", protobuf),
 );
-const resources = new ResourceTable(storages, {});
+const resources = new ResourceTable(storages, {}, defaultGates);
 const registry: Registry = {
   metrics: new ControllerMetrics(),
-  ...{ storage: storages.main, resources, gates: new FeatureGates({}), now: Date.now },
+  ...{
+    storage: storages.main,
+    resources,
+    gates: new FeatureGates({}, DEFAULT_VERSION),
+    now: Date.now,
+  },
   admission: {
     admit: async (request: AdmissionRequest) => recordOutcome(request),
     validate: async () => {},

@@ -6,6 +6,7 @@ import type { KubeObject } from "../../api/object.ts";
 import type { StatusError } from "../../api/status.ts";
 import type { ListOptions } from "../../client/transport.ts";
 import { MemoryStore } from "../../store/memory.ts";
+import { defaultGates } from "../../testing/default-version.ts";
 import { objectKey } from "../storage/keys.ts";
 import { Storage } from "../storage/storage.ts";
 import { Storages } from "../storage/storages.ts";
@@ -26,6 +27,7 @@ async function cluster() {
   const resources = new ResourceTable(
     new Storages(store, new Map(), (client) => new Storage(client, "/registry", json)),
     {},
+    defaultGates,
   );
   const pods = resources.mustFind("", "v1", "pods");
   await pods.storage.start();

@@ -1,6 +1,6 @@
 // The table of served resources, each with its strategy and watch cache.
 
-import { FeatureGates } from "../../api/features/gates.ts";
+import type { FeatureGates } from "../../api/features/gates.ts";
 import { resourceKinds } from "../../api/kinds/mod.ts";
 import { type Kind, kindForVersion, storageVersionOf } from "../../api/kinds/model/kind.ts";
 import { nameOfKind } from "../../api/object.ts";
@@ -51,7 +51,7 @@ export class ResourceTable implements Resources {
   constructor(
     storages: Storages,
     strategies: Readonly<Record<string, Strategy | undefined>>,
-    gates = new FeatureGates(),
+    gates: FeatureGates,
     config: RuntimeConfig = {},
   ) {
     this.#storages = storages;

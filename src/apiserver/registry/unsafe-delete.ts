@@ -2,7 +2,7 @@
 // preconditions (KEP-3926).
 import type { FeatureGates } from "../../api/features/gates.ts";
 import { conflict, invalid, notFound, type StatusError } from "../../api/status.ts";
-import { Errors } from "../../api/validation/errors.ts";
+import { ErrorList } from "../../api/validation/errors.ts";
 import type { RequestContext } from "../model/request.ts";
 import { Entry } from "../storage/entry.ts";
 import { objectKey } from "../storage/keys.ts";
@@ -27,7 +27,7 @@ export const isUnsafeDelete = (options: DeleteOptions, gates: FeatureGates): boo
 
 /** Builds the 422 error for an invalid use of the option. */
 export function invalidUnsafeDeleteError(reasons: readonly string[]): StatusError {
-  const errors = new Errors();
+  const errors = new ErrorList();
   for (const why of reasons) errors.invalid(OPTION, true, why);
   return invalid({ group: "meta.k8s.io", kind: "DeleteOptions" }, "", errors.list);
 }

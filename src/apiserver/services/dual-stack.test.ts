@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { ApiServer } from "../mod.ts";
@@ -15,6 +16,7 @@ let single: ApiTransport;
 
 async function start(serviceCidr: string): Promise<ApiTransport> {
   const api = new ApiServer({
+    kubernetesVersion: DEFAULT_VERSION,
     store: new MemoryStore(),
     listen: [],
     tls: { cert: "", key: "", clientCa: "" },

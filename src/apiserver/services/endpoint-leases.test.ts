@@ -2,6 +2,7 @@
 import { afterEach, expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { eventually } from "../../testing/until.ts";
@@ -18,6 +19,7 @@ async function apiServer(
   options: Partial<ApiServerOptions> = {},
 ): Promise<ApiServer> {
   const api = new ApiServer({
+    kubernetesVersion: DEFAULT_VERSION,
     store,
     listen: [],
     tls: { cert: "", key: "", clientCa: "" },

@@ -4,6 +4,7 @@ import { unwrapMessage } from "../../api/codec/protobuf-decode.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
 import { isConflict, isNotFound, StatusError } from "../../api/status.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { type StoreClient, StoreError } from "../../client/etcd.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { MemoryStore } from "../../store/memory.ts";
@@ -30,6 +31,7 @@ async function apiServer(
   options: Partial<ApiServerOptions> = {},
 ): Promise<ApiTransport> {
   const api = new ApiServer({
+    kubernetesVersion: DEFAULT_VERSION,
     store,
     storePrefix: prefix,
     listen: [],

@@ -8,7 +8,7 @@ import { withPodCondition } from "../../api/rules/conditions.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { badRequest, conflict, invalid } from "../../api/status.ts";
 import { withEarlierWording } from "../../api/validation/earlier-wording.ts";
-import { Errors } from "../../api/validation/errors.ts";
+import { ErrorList } from "../../api/validation/errors.ts";
 import { validateAnnotations, validateLabels } from "../../api/validation/meta.ts";
 import {
   DELETION_COST,
@@ -30,7 +30,7 @@ function checkPodAnnotations(
   old: core.Pod,
   gates: FeatureGates,
 ): void {
-  const errors = new Errors();
+  const errors = new ErrorList();
   validatePodAnnotationsUpdate(metadata.annotations, old.metadata.annotations, errors);
   const { [DELETION_COST]: _, ...others } = metadata.annotations ?? {};
   validatePodAnnotations(
@@ -58,7 +58,7 @@ export const binding: Subresource<core.Binding> = {
       throw invalid({ kind: "Binding" }, target.name, [
         { reason: "FieldValueRequired", field: "target.name", message: "Required value" },
       ]);
-    const errors = new Errors();
+    const errors = new ErrorList();
     if (registry.gates.has("BindingNodeNameValidated"))
       errors.invalidEach("target.name", node, dns1123Subdomain(node));
     const { uid, resourceVersion, name, annotations = {} } = object.metadata;

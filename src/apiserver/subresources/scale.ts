@@ -41,7 +41,7 @@ export interface ReplicasAccessor {
 
 /** A Scale's labels and annotations are not stored, but must be valid. */
 function validateScale({ metadata, spec }: autoscaling.Scale, gates: FeatureGates): void {
-  const errors = new Errors();
+  const errors = new Errors(gates);
   validateObjectMeta({ namespaced: true, nameErrors: () => [] }, metadata, errors);
   errors.nonNegative("spec.replicas", spec?.replicas);
   if (errors.list.length > 0)

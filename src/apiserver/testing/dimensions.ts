@@ -2,10 +2,10 @@
 // size.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { kinds } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { apiVersion } from "../../api/object.ts";
 import type { FieldSchema, MessageSchema } from "../../api/schema.ts";
+import { kinds } from "../../testing/default-version.ts";
 
 export type Json = Record<string, unknown>;
 

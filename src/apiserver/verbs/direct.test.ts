@@ -4,6 +4,7 @@ import { generateKeyPairSync } from "node:crypto";
 import type * as apps from "../../api/gen/apps/v1.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type { StatusError } from "../../api/status.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import type { ApiTransport, WatchEvent } from "../../client/transport.ts";
 import { MemoryStore } from "../../store/memory.ts";
@@ -36,6 +37,7 @@ async function server(before?: Cluster): Promise<Cluster> {
   const store = before?.store ?? (onEtcd ? etcd!.client() : new MemoryStore());
   const prefix = before?.prefix ?? `/${crypto.randomUUID()}`;
   const api = new ApiServer({
+    kubernetesVersion: DEFAULT_VERSION,
     store,
     storePrefix: prefix,
     listen: [],

@@ -1,11 +1,10 @@
-// The simulation setup that `up`, envtest and the library share, so that each accepts the same pods
-// as a real cluster.
-import { featuresOf } from "../../api/features/gates.ts";
+import type { Features } from "../../api/features/gates.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { CLASS_NAME, CONTROLLER, ingressFilter } from "../../gateway/model/ownership.ts";
 import { Simulation, type SimulationOptions } from "../../simulation/mod.ts";
 import { type ClusterSpec, isAddonEnabled } from "../model/spec.ts";
+import { clusterFeatures } from "../model/upgrade.ts";
 import { createClassOnce } from "./classes.ts";
 
 const ownClass: networking.IngressClass = {
@@ -20,9 +19,12 @@ export const createClasses = (spec: ClusterSpec, api: ApiTransport): Promise<unk
     isAddonEnabled(spec, "runtime-class") && createClassOnce(api, "RuntimeClass"),
   ]);
 
-export const createSimulation = (spec: ClusterSpec, options: SimulationOptions): Simulation =>
+export const createSimulation = (
+  spec: ClusterSpec,
+  options: Omit<SimulationOptions, keyof Features>,
+): Simulation =>
   new Simulation({
-    ...featuresOf(spec),
+    ...clusterFeatures(spec),
     clusterDomain: spec.clusterDomain,
     ingressFilter: isAddonEnabled(spec, "gateway")
       ? (classes) => ingressFilter([ownClass, ...classes])

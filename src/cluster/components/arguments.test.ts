@@ -2,6 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { commands } from "../../cmd/table.ts";
 import type { ClusterSpec } from "../model/spec.ts";
 import { checkArguments } from "../spec/check.ts";
@@ -25,6 +26,7 @@ const specOf = (settings: Partial<ClusterSpec>): ClusterSpec => ({
   ...settings,
 });
 const base = {
+  kubernetesVersion: DEFAULT_VERSION,
   serviceAccount: { issuer: "https://a.test", publicKeysPem: [] },
   enabledAdmission: ["NodeRestriction"],
 };

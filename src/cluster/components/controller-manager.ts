@@ -1,6 +1,5 @@
 // The controller manager's flags that work both in its own command and inside a cluster.
 
-import type { Features } from "../../api/features/gates.ts";
 import { type FeatureGates, gatesOf } from "../../api/features/gates.ts";
 import { emulatedVersion } from "../../api/features/option.ts";
 import { bool, list } from "../../api/options/option.ts";
@@ -9,6 +8,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { managerOptions } from "../../controllers/framework/settings.ts";
 import { enabledControllers, unimplementedWarnings } from "../../controllers/table.ts";
 import { portOptions } from "../model/port-settings.ts";
+import type { FeatureSpec } from "../model/upgrade.ts";
 import {
   type ComponentFlags,
   clusterManagedFlag,
@@ -76,7 +76,7 @@ export function checkControllers(
 }
 
 /** Converts --controller-manager-arg to options. Throws a UsageError that names the argument. */
-export function configureControllers(args: readonly string[], cluster: Features, warn: Warn) {
+export function configureControllers(args: readonly string[], cluster: FeatureSpec, warn: Warn) {
   return withFieldInErrors(controllerManagerFlags, async () => {
     const { values, overrides, settings } = await resolveArguments(
       controllerManagerFlags,

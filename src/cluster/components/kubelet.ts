@@ -1,5 +1,5 @@
 // The kubelet's flags that work both in its own command and inside a cluster.
-import { type Features, gatesOf } from "../../api/features/gates.ts";
+import { gatesOf } from "../../api/features/gates.ts";
 import { integer, text } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
@@ -8,6 +8,7 @@ import { CredentialProviders } from "../../kubelet/images/providers.ts";
 import { kubeletOptions } from "../../kubelet/settings.ts";
 import { SysctlAllowlist } from "../../pod/sysctls.ts";
 import { checkNodeLabel } from "../model/node-spec.ts";
+import type { FeatureSpec } from "../model/upgrade.ts";
 import {
   type ComponentFlags,
   clusterManagedFlag,
@@ -83,7 +84,7 @@ export function credentialProvidersOf(o: Settings<typeof flags>): CredentialProv
  * @param args the result of `expandConfig`, in which a `config` argument has been replaced by
  *   individual flags
  */
-export function configureKubelet(args: readonly string[], cluster: Features, warn: Warn) {
+export function configureKubelet(args: readonly string[], cluster: FeatureSpec, warn: Warn) {
   return withFieldInErrors(kubeletFlags, async () => {
     const { values, overrides, settings } = await resolveArguments(
       kubeletFlags,
@@ -98,7 +99,7 @@ export function configureKubelet(args: readonly string[], cluster: Features, war
       throw new UsageError(`--node-labels: ${(error as Error).message}`);
     }
     try {
-      new SysctlAllowlist(settings.allowedUnsafeSysctls, gatesOf(settings));
+      new SysctlAllowlist(settings.allowedUnsafeSysctls ?? [], gatesOf(settings));
     } catch (error) {
       throw new UsageError(`--allowed-unsafe-sysctls: ${(error as Error).message}`);
     }

@@ -1,6 +1,5 @@
-// Converts a ClusterSpec's component arguments to options for the kubelet and kube-proxy.
-import type { Features } from "../../api/features/gates.ts";
 import type { ClusterSpec } from "../model/spec.ts";
+import type { FeatureSpec } from "../model/upgrade.ts";
 import { configureKubelet, kubeletFlags } from "./kubelet.ts";
 import {
   type ComponentFlags,
@@ -39,7 +38,7 @@ export async function expandNodeArguments(
  */
 export async function configureNode(
   layers: readonly NodeArguments[],
-  cluster: Features,
+  cluster: FeatureSpec,
   warn: Warn,
 ) {
   const all = (key: keyof NodeArguments) => layers.flatMap((layer) => layer[key] ?? []);

@@ -1,9 +1,10 @@
 // kube-proxy's flags that work both in its own command and inside a cluster.
-import { type Features, gatesOf } from "../../api/features/gates.ts";
+import { gatesOf } from "../../api/features/gates.ts";
 import { bool, choice, lenient, type Option, text } from "../../api/options/option.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
 import { checkNodePortAddresses } from "../../proxy/node-port-addresses.ts";
 import { proxyOptions } from "../../proxy/settings.ts";
+import type { FeatureSpec } from "../model/upgrade.ts";
 import {
   type ComponentFlags,
   clusterManagedFlag,
@@ -64,7 +65,7 @@ export type ProxyOverrides = (base: ProxyOptions) => ProxyOptions;
  */
 export function configureProxy(
   args: readonly string[],
-  cluster: Features,
+  cluster: FeatureSpec,
   warn: Warn,
 ): Promise<ProxyOverrides> {
   return withFieldInErrors(proxyFlags, async () => {

@@ -1,12 +1,12 @@
 // The scheduler's flags that work both in its own command and inside a cluster.
 
-import type { Features } from "../../api/features/gates.ts";
 import { emulatedVersion } from "../../api/features/option.ts";
 import { flagsOf } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { Scheduler, SchedulerOptions } from "../../scheduler/mod.ts";
 import { schedulerOptions } from "../../scheduler/settings.ts";
 import { portOptions } from "../model/port-settings.ts";
+import type { FeatureSpec } from "../model/upgrade.ts";
 import {
   type ComponentFlags,
   expandConfig,
@@ -69,7 +69,7 @@ export async function schedulerFactory(
 export function configureScheduler(
   args: readonly string[],
   inline: object | undefined,
-  cluster: Features,
+  cluster: FeatureSpec,
   warn: Warn,
 ): Promise<SchedulerFactory> {
   return withFieldInErrors(schedulerFlags, async () => {

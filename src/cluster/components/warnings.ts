@@ -1,5 +1,5 @@
-import type { Features } from "../../api/features/gates.ts";
 import type { SpecSettings } from "../model/spec.ts";
+import { clusterFeatures, type FeatureSpec } from "../model/upgrade.ts";
 import { apiServerFlags } from "./apiserver/flags.ts";
 import { controllerManagerFlags } from "./controller-manager.ts";
 import { kubeletFlags } from "./kubelet.ts";
@@ -14,7 +14,7 @@ import { schedulerFlags } from "./scheduler.ts";
  * configuration files.
  */
 export async function flagWarnings(
-  spec: SpecSettings & Features,
+  spec: SpecSettings & FeatureSpec,
   dataDir: string,
 ): Promise<string[]> {
   const components: [
@@ -30,7 +30,7 @@ export async function flagWarnings(
   ];
   const warnings = await gateWarnings(
     components.map(([{ name }]) => name),
-    spec,
+    clusterFeatures(spec),
   );
   for (const [flags, args = [], config] of components) {
     const warn = (warning: string): void => void warnings.push(`${flags.name}: ${warning}`);

@@ -2,7 +2,6 @@
 // in-process calls instead of HTTP. `up`, each high-availability replica, envtest and the library
 // all start their control plane through this file.
 
-import { featuresOf } from "../../api/features/gates.ts";
 import { familyOf } from "../../api/rules/ip.ts";
 import type { ApiServer, ApiServerOptions } from "../../apiserver/mod.ts";
 import { LoadBalancerClaims } from "../../calico/kube-controllers/claims.ts";
@@ -20,10 +19,11 @@ import type { Files } from "../components/plane.ts";
 import { nodeAddress } from "../machine/address.ts";
 import { describeHosts } from "../model/bind-address.ts";
 import { cidrsOf } from "../model/dual-stack.ts";
-import { explainers } from "../model/explainers.ts";
+import { explainersFor } from "../model/explainers.ts";
 import { historyOptions } from "../model/history-settings.ts";
 import { readIngressPorts } from "../model/ingress-ports.ts";
 import { type ClusterSpec, isAddonEnabled, storageOptions } from "../model/spec.ts";
+import { clusterFeatures } from "../model/upgrade.ts";
 import { LeaderElected } from "./leader-elected.ts";
 import { type MetricsProvider, Monitoring, monitoredComponents } from "./monitoring.ts";
 
@@ -174,7 +174,7 @@ export async function createApiServer(
   const base: ApiServerOptions = {
     store,
     ...storageOptions(spec),
-    ...featuresOf(spec),
+    ...clusterFeatures(spec),
     listen,
     advertiseAddress,
     tls: { cert: "", key: "", ...serving?.current, clientCa: caBundle },
@@ -196,7 +196,7 @@ export async function createApiServer(
     bootstrapTokens: true,
     generation: spec.generation,
     enabledAdmission: ["NodeRestriction"],
-    explainers,
+    explainers: explainersFor(clusterFeatures(spec)),
     history: historyOptions(spec, options.historyDir),
     console: isAddonEnabled(spec, "console")
       ? (request) => serveConsole(request, () => consoleClusterInfo(spec))
@@ -255,7 +255,7 @@ async function controllersOf(
           ? new LoadBalancerClaims(transport("system:kube-controller-manager"), options.clock)
           : undefined,
       components: monitoredComponents(spec, options),
-      ...featuresOf(spec),
+      ...clusterFeatures(spec),
       clock: options.clock,
       transportAs:
         (fromArguments?.useServiceAccountCredentials ?? options.useServiceAccountCredentials)
@@ -287,7 +287,7 @@ async function schedulerOf(
     : undefined;
   const schedulerOptions = {
     transport: transport("system:kube-scheduler"),
-    ...featuresOf(spec),
+    ...clusterFeatures(spec),
     clock: options.clock,
   };
   return () => create?.(schedulerOptions) ?? new Scheduler(schedulerOptions);

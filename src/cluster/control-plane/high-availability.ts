@@ -3,7 +3,6 @@
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { type Features, featuresOf } from "../../api/features/gates.ts";
 import type { LinkConfig } from "../../network/kernel/links.ts";
 import { enforceLinkConfig } from "../../network/watcher.ts";
 import type { Component } from "../../platform/component.ts";
@@ -24,6 +23,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { ClusterSpec } from "../model/spec.ts";
 import { pickSpec } from "../model/spec-values.ts";
+import { clusterFeatures, type FeatureSpec } from "../model/upgrade.ts";
 import { ProcessGroup } from "../processes/process-group.ts";
 import type { ComponentStatus } from "../processes/status-socket.ts";
 import { BalancerProcess } from "./balancer-process.ts";
@@ -44,7 +44,7 @@ export const replicaSettingsFile = (cluster: Pick<ClusterFile, "runDir">, index:
   join(cluster.runDir, `${replicaDir(index)}.json`);
 
 /** The settings of a replica's process. */
-export interface ReplicaSettings extends Features {
+export interface ReplicaSettings extends FeatureSpec {
   index: number;
   /** The addresses of all replicas, in order. */
   hosts: string[];
@@ -175,7 +175,7 @@ export async function startControlPlanes(
           index,
           hosts,
           port: balancer.port,
-          ...featuresOf(cluster),
+          ...clusterFeatures(cluster),
           spec: pickSpec({ ...cluster, port: balancer.port }, ({ scope }) => scope === "cluster"),
         } satisfies ReplicaSettings,
       }),

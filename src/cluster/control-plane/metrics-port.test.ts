@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { ControllerManager } from "../../controllers/mod.ts";
 import { Scheduler } from "../../scheduler/mod.ts";
 import { startApiServer } from "../../testing/api-server.ts";
@@ -31,7 +32,9 @@ test("the scheduler and the controller manager show their settings in /flagz fro
     expect((await get()).status).toBe(403);
     return await (await get(s.admin)).text();
   };
-  expect(await flagz(new Scheduler({ transport }))).toContain("404");
+  expect(await flagz(new Scheduler({ kubernetesVersion: DEFAULT_VERSION, transport }))).toContain(
+    "404",
+  );
   expect(await flagz(new Scheduler({ transport, kubernetesVersion: "1.36" }))).toContain(
     "kube-scheduler flagz",
   );

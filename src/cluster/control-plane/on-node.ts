@@ -1,12 +1,10 @@
-// Runs the only control plane of a cluster as a process in its first isolated node. The main
-// process stays outside, where it can write the user's files and start the other nodes.
-import { featuresOf } from "../../api/features/gates.ts";
 import type { Component } from "../../platform/component.ts";
 import { adminSpec, issueApiServerCertificates } from "../certificates/api-server.ts";
 import { transportWithCertificate } from "../certificates/client.ts";
 import { Pki } from "../certificates/pki.ts";
 import { maintainKubeconfigs } from "../kubeconfig/kubeconfig.ts";
 import { pickSpec } from "../model/spec-values.ts";
+import { clusterFeatures } from "../model/upgrade.ts";
 import { MAIN_LOG } from "../processes/launch.ts";
 import { ProcessGroup, type StepReceiver } from "../processes/process-group.ts";
 import { type ReplicaSettings, replicaRunDir, replicaSettingsFile } from "./high-availability.ts";
@@ -28,7 +26,7 @@ export async function startControlPlaneOnNode(
     hosts: [ips[0]!],
     listen,
     port: cluster.port,
-    ...featuresOf(cluster),
+    ...clusterFeatures(cluster),
     spec: pickSpec(cluster, ({ scope }) => scope === "cluster"),
   };
   const group = new ProcessGroup({

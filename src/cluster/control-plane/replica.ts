@@ -6,7 +6,6 @@ import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { featuresOf } from "../../api/features/gates.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import { waitForStore } from "../../client/external-etcd.ts";
 import { pingStore } from "../../client/ping-store.ts";
@@ -18,6 +17,7 @@ import { Renewal } from "../certificates/renewal.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
+import { clusterFeatures } from "../model/upgrade.ts";
 import { type ComponentStatus, componentStatuses } from "../processes/status-socket.ts";
 import { serveStore } from "../processes/store-socket.ts";
 import type { Progress } from "../progress/progress.ts";
@@ -199,7 +199,7 @@ export async function startReplica(
     if (!(await waitForStore(client, stopRequested))) return running;
     const host = plane.hosts[plane.index]!;
     const pki = watchApiServerCertificates(renewal, Pki.open(dir.file("pki")), dir);
-    await controlPlane({ ...cluster, ...featuresOf(plane) }, pki, client, {
+    await controlPlane({ ...cluster, ...clusterFeatures(plane) }, pki, client, {
       group,
       dataDir: dir.path,
       ...identityOf(dir, plane),

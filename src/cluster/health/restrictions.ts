@@ -1,11 +1,10 @@
-// Restrictions that a cluster's flags or feature gates ask for, and that kubun does not enforce.
-import type { Features } from "../../api/features/gates.ts";
 import { isNotEnforced } from "../components/model/unused-flags.ts";
 import { type Problem, problem } from "../model/problems.ts";
 import { hasComponentArguments, type SpecSettings } from "../model/spec.ts";
+import type { FeatureSpec } from "../model/upgrade.ts";
 
 export async function restrictionProblems(
-  spec: SpecSettings & Features,
+  spec: SpecSettings & FeatureSpec,
   dataDir: string,
 ): Promise<Problem[]> {
   if (!hasComponentArguments(spec) && Object.keys(spec.featureGates ?? {}).length === 0) return [];

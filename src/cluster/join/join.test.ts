@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as core from "../../api/gen/core/v1.ts";
 import { LEAVING_ANNOTATION, NODE_REQUEST_LABEL } from "../../api/rules/node-join.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { ServerPool } from "../../client/failover.ts";
 import { HttpTransport } from "../../client/http.ts";
 import {
@@ -101,6 +102,7 @@ beforeAll(async () => {
   await s.api.useCertificate(serving);
   admin = s.api.transport({ name: "admin", groups: ["system:masters"] });
   const manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: s.api.transport({
       name: "system:kube-controller-manager",
       groups: ["system:authenticated"],

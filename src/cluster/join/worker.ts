@@ -1,7 +1,6 @@
 // Starts the node of a worker machine from its data directory alone.
 
 import { join } from "node:path";
-import { featuresOf } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { familyOf } from "../../api/rules/ip.ts";
@@ -27,6 +26,7 @@ import type { DataDir } from "../model/data-dir.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { withOfflineFallback } from "../model/offline.ts";
 import { problem } from "../model/problems.ts";
+import { clusterFeatures } from "../model/upgrade.ts";
 import { machineHost } from "../node/machine-host.ts";
 import { type RunningNode, startNode } from "../node/node.ts";
 import { requestRestart } from "../processes/restart.ts";
@@ -146,7 +146,7 @@ async function statusOf(
     problems: [
       ...diskProblems(dir),
       ...(await restrictionProblems(
-        { ...cluster, ...featuresOf(cluster.worker.settings) },
+        { ...cluster, ...clusterFeatures(cluster.worker.settings) },
         dir.path,
       )),
       ...restartProblems(cluster),

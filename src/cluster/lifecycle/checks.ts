@@ -45,7 +45,7 @@ import { SpecError } from "../model/spec-error.ts";
 import { specToValues } from "../model/spec-values.ts";
 import { needsRoot } from "../model/sudo.ts";
 import { nameOrDirectory } from "../model/title.ts";
-import { versionOf } from "../model/upgrade.ts";
+import { clusterFeatures, versionOf } from "../model/upgrade.ts";
 import type { Owner } from "../model/user.ts";
 import { isInClusterNamespaces, isRoot } from "../model/user.ts";
 import { fetchStatus } from "../processes/status-socket.ts";
@@ -85,9 +85,9 @@ export function checkServiceSpec(spec: SpecSettings): void {
 }
 
 async function checkGates(spec: ResolvedSpec, request: SpecValues): Promise<string[]> {
-  if (request.featureGates) return gateWarnings(["apiserver", "kubelet"], spec);
+  if (request.featureGates) return gateWarnings(["apiserver", "kubelet"], clusterFeatures(spec));
   try {
-    if (spec.featureGates) gatesOf(spec);
+    if (spec.featureGates) gatesOf(clusterFeatures(spec));
   } catch (error) {
     throw new SpecError(
       `the cluster's feature gates are not valid in Kubernetes ${versionOf(spec)}: ${(error as Error).message}; replace them with {featureGates}`,

@@ -1,7 +1,6 @@
-// --kubelet-arg and --proxy-arg of a machine that joins.
-import type { Features } from "../../api/features/gates.ts";
 import type { NodeFlags } from "../model/node-spec.ts";
 import { hasNodeArguments } from "../model/spec.ts";
+import type { FeatureSpec } from "../model/upgrade.ts";
 
 const warn = (warning: string): void => void process.stderr.write(`${warning}\n`);
 
@@ -21,7 +20,7 @@ export async function expandArguments(flags: NodeFlags): Promise<NodeFlags> {
  * Throws a UsageError for expanded arguments that are invalid with the cluster's version and
  * feature gates.
  */
-export async function checkNodeArguments(flags: NodeFlags, cluster: Features): Promise<void> {
+export async function checkNodeArguments(flags: NodeFlags, cluster: FeatureSpec): Promise<void> {
   if (hasNodeArguments(flags))
     await (await import("../components/node.ts")).configureNode([flags], cluster, warn);
 }

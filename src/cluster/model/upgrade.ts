@@ -1,4 +1,6 @@
 // The rules for changing a cluster's Kubernetes version (Kubernetes' version skew policy).
+
+import type { Features } from "../../api/features/gates.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import {
   isKubernetesVersion,
@@ -14,6 +16,15 @@ type Versioned = Pick<ClusterSpec, "kubernetesVersion">;
 
 export const versionOf = (cluster: Versioned | undefined): KubernetesVersion =>
   cluster?.kubernetesVersion ?? UNRECORDED_VERSION;
+
+/** The part of a spec, or of the settings published for nodes, that selects features. */
+export type FeatureSpec = Pick<ClusterSpec, "kubernetesVersion" | "featureGates">;
+
+/** The version and the feature gates of a cluster's components. */
+export const clusterFeatures = (spec: FeatureSpec): Features => ({
+  kubernetesVersion: versionOf(spec),
+  featureGates: spec.featureGates,
+});
 
 /**
  * Whether a release from before --kubernetes-version would mistake this cluster for one of its own

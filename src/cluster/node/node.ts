@@ -1,7 +1,6 @@
 // One node of a cluster: runtime, kubelet, proxy, pod network and policies, on any kind of host.
 
 import { join } from "node:path";
-import { featuresOf } from "../../api/features/gates.ts";
 import { nthAddressInCidr } from "../../api/rules/ip.ts";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import { FlowsOnDemand } from "../../calico/flow-logs/on-demand.ts";
@@ -32,6 +31,7 @@ import { cniConfDirOf, flowTable, policyTable, proxyTable } from "../model/node-
 import type { NodeSettings } from "../model/node-settings.ts";
 import { Access, grantAccess } from "../model/owner.ts";
 import { hasNodeArguments, isAddonEnabled } from "../model/spec.ts";
+import { clusterFeatures } from "../model/upgrade.ts";
 import { requestRestart } from "../processes/restart.ts";
 import type { Progress } from "../progress/progress.ts";
 import type { NodeCredentials } from "./credentials.ts";
@@ -240,7 +240,7 @@ async function startComponents(
       hasOwnLoopback: host.machineNetns !== undefined,
     },
     clusterDomain: cluster.clusterDomain,
-    ...featuresOf(cluster),
+    ...clusterFeatures(cluster),
     cgroupRoot: host.cgroupRoot,
     // The user may keep the disk as full as they like, so disk pressure neither evicts pods nor
     // deletes images.
@@ -260,7 +260,7 @@ async function startComponents(
     transport: agent,
     nodeName,
     tableName: proxyTable(host.id),
-    ...featuresOf(cluster),
+    ...clusterFeatures(cluster),
     podCidrs: [...cidrsOf(cluster, "podCidr"), ...host.hostNetworks],
     hostCidrs: host.hostNetworks,
     ...(network.masquerades ? { masqueradeCidrs: host.hostNetworks } : {}),

@@ -6,6 +6,7 @@ import { logger } from "../../platform/log.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import type { NodeHome } from "../model/node-layout.ts";
+import { versionOf } from "../model/upgrade.ts";
 import { makeRuntime } from "./runtime.ts";
 
 const log = logger("kubun");
@@ -55,6 +56,7 @@ export async function stopNodePods(
     await component?.start();
     await terminatePods({
       rootDir,
+      kubernetesVersion: versionOf(cluster.worker?.settings ?? cluster),
       runtimeEndpoint: endpoint,
       maxGraceSeconds: options.gracePeriod,
       skipWait: options.skipWait,

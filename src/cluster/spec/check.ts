@@ -3,12 +3,12 @@
 
 import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { dirname } from "node:path";
-import { featuresOf } from "../../api/features/gates.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { withFieldInErrors } from "../components/model/arguments.ts";
 import { type ClusterSpec, hasNodeArguments } from "../model/spec.ts";
 import { SpecError } from "../model/spec-error.ts";
+import { clusterFeatures } from "../model/upgrade.ts";
 import { missingInputWarnings } from "./files.ts";
 
 /** Returns warnings. Throws a UsageError that names the argument. */
@@ -20,7 +20,7 @@ export async function checkArguments(spec: ClusterSpec, dataDir: string): Promis
     "../components/plane.ts"
   );
   if (spec.apiServerArgs?.length) {
-    const base = { ...featuresOf(spec), serviceAccount: { issuer: "", publicKeysPem: [] } };
+    const base = { ...clusterFeatures(spec), serviceAccount: { issuer: "", publicKeysPem: [] } };
     const opened = await apiServerOptionsOf(
       spec,
       base,
@@ -41,7 +41,9 @@ export async function checkArguments(spec: ClusterSpec, dataDir: string): Promis
     const create = await schedulerFactoryOf(spec, { dataDir }, warnOf("kube-scheduler"));
     // The scheduler validates its profiles when it is constructed, and calls the API only once it
     // is started.
-    await withFieldInErrors({ name: "scheduler" }, () => create({ transport: {} as ApiTransport }));
+    await withFieldInErrors({ name: "scheduler" }, () =>
+      create({ ...clusterFeatures(spec), transport: {} as ApiTransport }),
+    );
   }
   // An isolated node's files do not exist yet, so its kubelet checks them when it starts.
   const withoutNodeFiles = {

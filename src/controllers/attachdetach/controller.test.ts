@@ -2,6 +2,7 @@
 // kubelet.
 import { afterEach, expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import {
   csiDrivers,
   nodes,
@@ -43,7 +44,12 @@ async function cluster(attachRequired = true) {
   });
   for (const name of ["one", "two"])
     await resource(api, nodes).create({ metadata: { name }, spec: {} });
-  const manager = new ControllerManager({ transport: api, clock, controllers: ["attachdetach"] });
+  const manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
+    transport: api,
+    clock,
+    controllers: ["attachdetach"],
+  });
   running.push(manager);
   await manager.start();
   const attachments = resource(api, volumeAttachments);

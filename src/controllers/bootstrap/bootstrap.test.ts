@@ -1,6 +1,7 @@
 import { afterEach, expect, test } from "bun:test";
 import { createHmac } from "node:crypto";
 import type * as core from "../../api/gen/core/v1.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { configMaps, resource, secrets } from "../../client/resources.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
@@ -30,6 +31,7 @@ test("cluster-info is signed with each signing token until the token expires and
   const clock = new SimulatedClock();
   const api = new MemoryApi(clock);
   const manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     clock,
     controllers: ["bootstrapsigner", "tokencleaner"],

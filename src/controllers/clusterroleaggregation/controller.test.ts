@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { clusterRoles, resource } from "../../client/resources.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { untilTrue } from "../../testing/until.ts";
@@ -8,6 +9,7 @@ import { ControllerManager } from "../mod.ts";
 test("an aggregated role follows the roles that carry its label", async () => {
   const api = new MemoryApi();
   const manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers: ["clusterrole-aggregation-controller"],
   });

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as batchV1 from "../../api/gen/batch/v1.ts";
 import { timestamp } from "../../api/rules/time.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { cronJobs, jobs, resource } from "../../client/resources.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
@@ -273,6 +274,7 @@ describe("the controller", () => {
   });
   const start = async (api: MemoryApi, clock: SimulatedClock) => {
     const manager = new ControllerManager({
+      kubernetesVersion: DEFAULT_VERSION,
       transport: api,
       controllers: ["cronjob-controller"],
       clock,

@@ -4,6 +4,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
 import { isNotFound, notFound } from "../../api/status.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import {
   type Collection,
   collection,
@@ -45,6 +46,7 @@ async function start(api = new MemoryApi()) {
   for (const of of [configMaps, secrets, clusterRoles, namespaces, nodes, widgets])
     api.resources.push(of);
   const manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers: ["garbage-collector-controller"],
   });
@@ -311,6 +313,7 @@ describe("garbage collection", () => {
     const api = new MemoryApi(clock);
     for (const of of [configMaps, secrets, widgets]) api.resources.push(of);
     const manager = new ControllerManager({
+      kubernetesVersion: DEFAULT_VERSION,
       transport: api,
       controllers: ["garbage-collector-controller"],
       clock,

@@ -38,7 +38,7 @@ export interface JobInput {
   job: Job;
   pods: readonly coreV1.Pod[];
   now: number;
-  gates?: FeatureGates;
+  gates: FeatureGates;
   backoff?: BackoffRecord;
 }
 
@@ -132,7 +132,7 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
       plan.removeUncounted = active;
       if (!wasSuspended) plan.suspended = true;
       // Clearing the start time makes the template's scheduling directives mutable again.
-      if (!wasSuspended && gates?.enabled("MutableSchedulingDirectivesForSuspendedJobs"))
+      if (!wasSuspended && gates.enabled("MutableSchedulingDirectivesForSuspendedJobs"))
         startTime = undefined;
       conditions = withCondition(
         conditions,

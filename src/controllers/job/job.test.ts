@@ -4,6 +4,7 @@ import type * as batchV1 from "../../api/gen/batch/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isTerminal } from "../../api/rules/pods.ts";
 import { timestamp } from "../../api/rules/time.ts";
+import { defaultGates } from "../../testing/default-version.ts";
 import { type BackoffRecord, getRemainingTime, noBackoff } from "./backoff.ts";
 import { finishedCondition, reconcileJob } from "./core.ts";
 import { TRACKING_FINALIZER } from "./template.ts";
@@ -47,6 +48,7 @@ class Cluster {
       return;
     }
     const plan = reconcileJob({
+      gates: defaultGates,
       job: this.job,
       pods: this.pods,
       now: this.now,

@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from "bun:test";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { configMaps, namespaces, pods, resource } from "../../client/resources.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
@@ -11,6 +12,7 @@ test("each deletion of a namespace has a grace period of five seconds, which a p
   api.resources.push(configMaps, pods, namespaces);
   const clock = new SimulatedClock();
   const manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     clock,
     controllers: ["namespace-controller"],

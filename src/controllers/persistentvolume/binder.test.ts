@@ -3,6 +3,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import {
   coreEvents,
   persistentVolumeClaims,
@@ -24,6 +25,7 @@ afterEach(async () => {
 async function cluster(...controllers: string[]) {
   const api = new MemoryApi();
   const manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers,
     deleteHostPath: removeTree,

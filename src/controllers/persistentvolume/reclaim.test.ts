@@ -1,6 +1,7 @@
 import { afterEach, expect, mock, test } from "bun:test";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import type * as core from "../../api/gen/core/v1.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { persistentVolumes, resource } from "../../client/resources.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { eventually } from "../../testing/until.ts";
@@ -20,6 +21,7 @@ async function release(
 ): Promise<() => Promise<unknown[]>> {
   const transport = new MemoryApi();
   manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport,
     controllers: ["persistentvolume-binder-controller"],
     deleteHostPath,

@@ -4,6 +4,7 @@ import type * as autoscaling from "../../api/gen/autoscaling/v2.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeList } from "../../api/object.ts";
 import { conflict } from "../../api/status.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { deployments, horizontalPodAutoscalers, pods, resource } from "../../client/resources.ts";
 import type { Target } from "../../client/transport.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
@@ -114,6 +115,7 @@ async function cluster(
     },
   });
   const manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers: ["horizontal-pod-autoscaler-controller"],
   });

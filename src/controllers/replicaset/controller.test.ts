@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { forbidden } from "../../api/status.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { pods, replicaSets, resource } from "../../client/resources.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { until } from "../../testing/until.ts";
@@ -19,6 +20,7 @@ test.each([
   const api = new MemoryApi();
   const log = { info() {}, warn() {}, error() {} };
   const manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers: ["replicaset-controller"],
     log,

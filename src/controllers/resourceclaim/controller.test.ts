@@ -2,6 +2,7 @@
 import { afterEach, expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as dra from "../../api/gen/resource/v1.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { pods, resource, resourceClaims, resourceClaimTemplates } from "../../client/resources.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { until } from "../../testing/until.ts";
@@ -15,6 +16,7 @@ afterEach(async () => {
 async function cluster() {
   const api = new MemoryApi();
   const manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers: ["resourceclaim-controller"],
     log: { info() {}, warn() {}, error() {} },

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
 import { fromMilli, toMilli } from "../../api/quantity.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { seeded } from "../../testing/seed.ts";
@@ -18,6 +19,7 @@ async function startController(resourceQuotaSyncPeriod: number): Promise<Control
     groups: ["system:authenticated"],
   });
   const started = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport,
     controllers: ["resourcequota"],
     resourceQuotaSyncPeriod,

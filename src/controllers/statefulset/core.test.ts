@@ -2,6 +2,8 @@ import { describe, expect, test } from "bun:test";
 import { FeatureGates } from "../../api/features/gates.ts";
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
+import { defaultGates } from "../../testing/default-version.ts";
 import { reconcileStatefulSet } from "./core.ts";
 
 const set = (
@@ -43,7 +45,7 @@ function pod(text: string): coreV1.Pod {
 function sync(
   s: appsV1.StatefulSet,
   pods: string,
-  gates = new FeatureGates(),
+  gates = defaultGates,
   [current, update] = ["v1", "v2"],
 ) {
   const revision = (name: string) => ({
@@ -182,9 +184,12 @@ describe("a StatefulSet", () => {
     ],
   ];
   for (const [name, spec, pods, todo] of cases) {
-    const gates = new FeatureGates({
-      MaxUnavailableStatefulSet: spec.updateStrategy?.rollingUpdate?.maxUnavailable !== undefined,
-    });
+    const gates = new FeatureGates(
+      {
+        MaxUnavailableStatefulSet: spec.updateStrategy?.rollingUpdate?.maxUnavailable !== undefined,
+      },
+      DEFAULT_VERSION,
+    );
     test(name, () => expect(sync(set(spec), pods, gates).todo).toBe(todo));
   }
 

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { persistentVolumeClaims, pods, resource } from "../../client/resources.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { untilTrue } from "../../testing/until.ts";
@@ -7,6 +8,7 @@ import { ControllerManager } from "../mod.ts";
 test("a claim that is deleted stays until no pod uses it", async () => {
   const api = new MemoryApi();
   const manager = new ControllerManager({
+    kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers: ["persistentvolumeclaim-protection-controller"],
   });

@@ -3,7 +3,7 @@
 
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { userAgentOf } from "../../api/version.ts";
+import { type KubernetesVersion, userAgentOf } from "../../api/version.ts";
 import { HttpTransport, type RestConfig } from "../../client/http.ts";
 import { defaultConfig, loadKubeconfig } from "../../client/kubeconfig.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
@@ -25,6 +25,7 @@ const FIRST_RETRY = 1000;
 
 export interface ClientCertificateOptions {
   nodeName: string;
+  kubernetesVersion: KubernetesVersion;
   /** The path of the kubeconfig. It is written after bootstrapping if it does not exist. */
   kubeconfig: string;
   /**
@@ -175,7 +176,9 @@ export class ClientCertificate {
   }
 
   async #requestCertificate(credentials: RestConfig): Promise<KeyPair> {
-    const transport = new HttpTransport(credentials, { userAgent: userAgentOf("kubelet") });
+    const transport = new HttpTransport(credentials, {
+      userAgent: userAgentOf("kubelet", this.#o.kubernetesVersion),
+    });
     const pair = await requestCertificate(
       transport,
       kubeletRequest(this.#o.nodeName),

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { logger } from "../../platform/log.ts";
+import { defaultGates } from "../../testing/default-version.ts";
 import { RunningClock } from "../../testing/running-clock.ts";
 import { StaticPods, staticPod } from "./static-pods.ts";
 
@@ -24,7 +25,7 @@ const file = (metadata: object, spec: object = {}) => ({
 });
 
 test("a static pod is validated, because its names become directory names", () => {
-  expect(staticPod(file({}), "n1", "s.yaml").metadata.name).toBe("s-n1");
+  expect(staticPod(file({}), "n1", "s.yaml", defaultGates).metadata.name).toBe("s-n1");
   const refusals = [
     [
       file({ name: "../../home" }),
@@ -45,7 +46,7 @@ test("a static pod is validated, because its names become directory names", () =
     ],
   ] as const;
   for (const [pod, message] of refusals)
-    expect(() => staticPod(pod, "n1", "s.yaml")).toThrow(message);
+    expect(() => staticPod(pod, "n1", "s.yaml", defaultGates)).toThrow(message);
 });
 
 test("changes are still seen after a failed read of the manifests", async () => {
@@ -56,6 +57,7 @@ test("changes are still seen after a failed read of the manifests", async () => 
   const { promise: put, resolve: done } = Promise.withResolvers<void>();
   using clock = new RunningClock();
   const files = new StaticPods({
+    gates: defaultGates,
     path,
     nodeName: "n1",
     log: {

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { decodeJson } from "../../api/codec/json.ts";
 import { parseDocuments } from "../../api/config/documents.ts";
 import { deepFreeze } from "../../api/equal.ts";
-import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { kindNamed } from "../../api/kinds/mod.ts";
 import { apiReferenceOf } from "../../api/rules/pod-references.ts";
@@ -35,7 +35,7 @@ export function staticPod(
   object: unknown,
   nodeName: string,
   file: string,
-  gates: FeatureGates = defaultGates,
+  gates: FeatureGates,
 ): coreV1.Pod {
   const kind = kindNamed("v1/Pod");
   const manifest = object as Partial<coreV1.Pod> | null;
@@ -88,7 +88,7 @@ export function staticPod(
 export interface StaticPodsOptions {
   path: string;
   nodeName: string;
-  gates?: FeatureGates;
+  gates: FeatureGates;
   put(pod: coreV1.Pod): void;
   delete(pod: coreV1.Pod): void;
   log: Logger;

@@ -1,6 +1,6 @@
 // Checks pods against their ephemeral storage limits, regardless of disk pressure (upstream's
 // localStorageEviction). Pure.
-import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { canonicalQuantity, formatQuantity, toBytes, valueOfQuantity } from "../../api/quantity.ts";
 import { containerLimits } from "../../api/rules/resources.ts";
@@ -35,7 +35,7 @@ export interface ExceededLimit {
 export function exceededStorageLimit(
   { spec }: coreV1.Pod,
   usage: StorageUsage,
-  gates: FeatureGates = defaultGates,
+  gates: FeatureGates,
 ): ExceededLimit | undefined {
   for (const { name, emptyDir } of spec.volumes ?? []) {
     // The kernel enforces the size limit of a tmpfs, and a volume that is being shrunk may

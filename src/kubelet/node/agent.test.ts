@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { create } from "@bufbuild/protobuf";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { notFound } from "../../api/status.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { nodes } from "../../client/resources.ts";
 import { logger } from "../../platform/log.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
@@ -34,7 +35,7 @@ beforeEach(async () => {
     cri,
     events: { event() {} },
     log: logger("agent-test"),
-    machine: readMachineInfo(),
+    machine: readMachineInfo(DEFAULT_VERSION),
     name: "n1",
     ips: ["10.0.0.1"],
     findIP: () => address,

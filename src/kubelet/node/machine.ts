@@ -3,7 +3,7 @@
 import { existsSync, readdirSync, readFileSync, statfsSync } from "node:fs";
 import { availableParallelism, hostname, networkInterfaces, release, totalmem } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { DEFAULT_VERSION, type KubernetesVersion, releaseOf } from "../../api/version.ts";
+import { type KubernetesVersion, releaseOf } from "../../api/version.ts";
 import { type HugePages, hugePagesResource } from "../../pod/huge-pages.ts";
 
 function read(path: string): string | undefined {
@@ -45,7 +45,7 @@ export function hugePagesIn(directory: string): HugePages {
   );
 }
 
-export function readMachineInfo(version: KubernetesVersion = DEFAULT_VERSION): Machine {
+export function readMachineInfo(version: KubernetesVersion): Machine {
   const osRelease = read("/etc/os-release") ?? read("/usr/lib/os-release") ?? "";
   const machineID = read("/etc/machine-id") ?? read("/var/lib/dbus/machine-id") ?? "";
   const swap = Number(/^SwapTotal:\s+(\d+) kB/m.exec(read("/proc/meminfo") ?? "")?.[1] ?? 0) * 1024;

@@ -55,7 +55,7 @@ export interface PodContext {
   startCounts: StartCounts;
   node: NodeConfig;
   dns(): DnsSettings;
-  version?: KubernetesVersion;
+  version: KubernetesVersion;
   hostIPs: string[];
   allocatable(): Allocatable;
   /** "containerd" or "kubun": the scheme of container IDs. */

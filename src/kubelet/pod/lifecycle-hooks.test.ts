@@ -1,5 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import type { Cri } from "../cri/client.ts";
 import { runHook } from "./lifecycle-hooks.ts";
@@ -23,6 +24,7 @@ const run = async (handler: coreV1.LifecycleHandler, cri: unknown = {}) => {
   const container = { name: "c", ports: [{ name: "web", containerPort: server.port! }] };
   const signal = new AbortController().signal;
   await runHook(handler, {
+    version: DEFAULT_VERSION,
     cri: cri as Cri,
     container,
     containerId: "c-0",

@@ -19,7 +19,7 @@ export interface HookInput {
   container: coreV1.Container;
   containerId: string;
   podIP: string;
-  version?: KubernetesVersion;
+  version: KubernetesVersion;
   record: RecordEvent;
   /** Aborts a hook, which has no timeout of its own. */
   signal: AbortSignal;

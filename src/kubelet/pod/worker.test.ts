@@ -2,7 +2,6 @@ import { afterEach, beforeEach, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { defaultGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { logger } from "../../platform/log.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
@@ -15,6 +14,7 @@ import {
   runtimePod,
   sandbox,
 } from "../../pod/testing.ts";
+import { defaultGates } from "../../testing/default-version.ts";
 import { RunningClock } from "../../testing/running-clock.ts";
 import type { PodContext } from "./context.ts";
 import { PodWorker } from "./worker.ts";

@@ -120,7 +120,7 @@ export interface ProbeTarget {
   container: coreV1.Container;
   containerId: string;
   podIP: string;
-  version?: KubernetesVersion;
+  version: KubernetesVersion;
   /** Whether probes may use h2c. Otherwise, a probe that asks for HTTP/2 uses HTTP/1.1. */
   allowsH2c?: boolean;
   clock: Clock;

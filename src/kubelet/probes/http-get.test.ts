@@ -3,6 +3,7 @@ import { createServer as createHttp2Server, type IncomingHttpHeaders } from "nod
 import { type AddressInfo, createServer, type Server } from "node:net";
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { withDeadline } from "../../platform/time/clock.ts";
 import { freePort } from "../../testing/ports.ts";
 import { RunningClock } from "../../testing/running-clock.ts";
@@ -37,7 +38,15 @@ const ask = (
   port: number,
   action: Partial<coreV1.HTTPGetAction> = {},
   more: Partial<Parameters<typeof httpGet>[0]> = {},
-) => httpGet({ action: { port, ...action }, host: "127.0.0.1", port, purpose: "probe", ...more });
+) =>
+  httpGet({
+    version: DEFAULT_VERSION,
+    action: { port, ...action },
+    host: "127.0.0.1",
+    port,
+    purpose: "probe",
+    ...more,
+  });
 
 const OK = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
 

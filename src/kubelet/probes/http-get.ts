@@ -3,7 +3,7 @@
 
 import type { Readable } from "node:stream";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { DEFAULT_VERSION, type KubernetesVersion } from "../../api/version.ts";
+import type { KubernetesVersion } from "../../api/version.ts";
 import { lookup } from "../../platform/runtime/lookup.ts";
 import { urlPort } from "../../platform/url-port.ts";
 
@@ -52,7 +52,7 @@ const canonical = (name: string) =>
 export function requestHeaders(
   action: coreV1.HTTPGetAction,
   purpose: "probe" | "lifecycle",
-  version = DEFAULT_VERSION,
+  version: KubernetesVersion,
 ): Record<string, string | string[]> {
   const headers = new Map<string, string[]>();
   for (const { name, value } of action.httpHeaders ?? []) {
@@ -181,7 +181,7 @@ export interface HttpGet {
   /** HTTP/2 without TLS. */
   h2c?: boolean | undefined;
   /** The kubelet's version, for the User-Agent header. */
-  version?: KubernetesVersion;
+  version: KubernetesVersion;
   /** Limits the whole request, including redirects. */
   signal?: AbortSignal;
 }

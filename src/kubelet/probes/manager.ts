@@ -15,7 +15,10 @@ import type { ProbeOutcome } from "./outcome.ts";
 export type ProbeType = "Startup" | "Readiness" | "Liveness";
 
 export interface ProbeManagerOptions {
-  run(probe: coreV1.Probe, target: Omit<ProbeTarget, "cri" | "clock">): Promise<ProbeOutcome>;
+  run(
+    probe: coreV1.Probe,
+    target: Omit<ProbeTarget, "cri" | "clock" | "version">,
+  ): Promise<ProbeOutcome>;
   /** Called when a probe result of the pod changes. */
   onResultChanged(podUid: string): void;
   /** Records a Warning event for a container. */

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, mock, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { issueCertificate } from "../../platform/crypto/certificate.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
@@ -64,6 +65,7 @@ describe("probe actions", () => {
   afterAll(() => server.stop(true));
   const probe = (p: coreV1.Probe, clock = new SimulatedClock()): Promise<ProbeOutcome> =>
     runProbe(p, {
+      version: DEFAULT_VERSION,
       cri: {} as Cri,
       allowsH2c: true,
       clock,
@@ -146,7 +148,14 @@ describe("probe actions", () => {
     const cri = { runtime: { execSync } } as unknown as Cri;
     await runProbe(
       { exec: { command: ["true"] } },
-      { cri, clock: new SimulatedClock(), container: { name: "c" }, containerId: "c1", podIP: "" },
+      {
+        version: DEFAULT_VERSION,
+        cri,
+        clock: new SimulatedClock(),
+        container: { name: "c" },
+        containerId: "c1",
+        podIP: "",
+      },
     );
     expect(execSync).toHaveBeenCalledWith({ containerId: "c1", cmd: ["true"], timeout: 1n });
   });

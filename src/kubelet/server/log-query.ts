@@ -3,7 +3,7 @@
 
 // biome-ignore lint/style/noRestrictedImports: the journal is streamed
 import { spawn } from "node:child_process";
-import { Errors } from "../../api/validation/errors.ts";
+import { ErrorList } from "../../api/validation/errors.ts";
 import { HttpError } from "./http.ts";
 import { systemLogs } from "./system-logs.ts";
 
@@ -24,7 +24,7 @@ export interface LogQuery {
   readonly options: readonly string[];
 }
 
-function throwIfAny({ list }: Errors, status: number): void {
+function throwIfAny({ list }: ErrorList, status: number): void {
   const texts = list.map(({ field, message }) => `${field}: ${message}`);
   if (texts.length > 0)
     throw new HttpError(status, `${texts.length === 1 ? texts[0] : `[${texts.join(", ")}]`}\n`);
@@ -38,7 +38,7 @@ const journalTime = (ms: number) =>
  * malformed parameter, and 406 for a value that is not allowed.
  */
 export function parseLogQuery(parameters: URLSearchParams): LogQuery | undefined {
-  const errors = new Errors();
+  const errors = new ErrorList();
   const number = (name: string, format: RegExp, parse: (text: string) => number, why: string) => {
     const text = parameters.get(name);
     if (text && (!format.test(text) || Number.isNaN(parse(text)))) errors.invalid(name, text, why);

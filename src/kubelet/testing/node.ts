@@ -3,6 +3,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isNotFound } from "../../api/status.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { configMaps, coreEvents, nodes, pods, secrets } from "../../client/resources.ts";
 import { type TestPki, testPki } from "../../testing/certificates.ts";
 import { until } from "../../testing/until.ts";
@@ -57,6 +58,7 @@ export class TestNode implements AsyncDisposable {
   async restart(): Promise<void> {
     await this.kubelet?.stop();
     this.kubelet = new Kubelet({
+      kubernetesVersion: DEFAULT_VERSION,
       transport: this.api,
       nodeName: "n1",
       nodeIP: "127.0.0.1",

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { createServer } from "node:http";
 import { type AddressInfo, createServer as createTcpServer, type Socket } from "node:net";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { HttpTransport } from "../../client/http.ts";
 import { httpGet } from "../../kubelet/probes/http-get.ts";
 import { readAll, roundTrip } from "../../runtime/images/exchange.ts";
@@ -28,7 +29,13 @@ const kinds: Record<string, (server: string, api: HttpTransport) => Promise<unkn
   "HTTP probes": async (server) => {
     const port = Number(new URL(server).port);
     return (
-      await httpGet({ action: { path: "/hang", port }, host: "127.0.0.1", port, purpose: "probe" })
+      await httpGet({
+        version: DEFAULT_VERSION,
+        action: { path: "/hang", port },
+        host: "127.0.0.1",
+        port,
+        purpose: "probe",
+      })
     ).body;
   },
 };

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as core from "../../api/gen/core/v1.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import {
   coreEvents,
   csiNodes,
@@ -30,7 +31,11 @@ const controllers = [
   "persistentvolume-binder-controller",
   "persistentvolume-attach-detach-controller",
 ];
-const manager = new ControllerManager({ transport: api, controllers });
+const manager = new ControllerManager({
+  kubernetesVersion: DEFAULT_VERSION,
+  transport: api,
+  controllers,
+});
 const claims = resource(api, persistentVolumeClaims, "default");
 let driver: TestCsiDriver;
 let subject: CsiController;

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { enableNativeHistograms } from "../../api/features/component-metrics.ts";
 import { type Features, gatesOf } from "../../api/features/gates.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { METRICS_CONTENT_TYPE, MetricSet, metricFamily } from "../../platform/metrics.ts";
 import { decodeFamilies, PROTOBUF_ACCEPT } from "../../testing/prometheus.ts";
 import { MetricType } from "../gen/prometheus/metrics_pb.ts";
@@ -42,7 +43,9 @@ test("protobuf is served only with the gate, and to a scraper that prefers it", 
 });
 
 test("without the gate, nothing is counted in native buckets", () =>
-  expect(component({}).histogram.series().native).toBeUndefined());
+  expect(
+    component({ kubernetesVersion: DEFAULT_VERSION }).histogram.series().native,
+  ).toBeUndefined());
 
 test("a histogram has its classic buckets and its native ones", async () => {
   const source = component();

@@ -1,7 +1,7 @@
 // Compiles each profile of the configuration into the plugins and settings for its schedulerName.
 
 import { parseDuration } from "../../api/codec/time.ts";
-import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { isBuiltIn, resolvePluginSets } from "../config/plugins.ts";
 import {
@@ -194,12 +194,10 @@ function newProfile(
 const extendsPoint = (plugin: SchedulerPlugin | undefined, point: ExtensionPoint) =>
   plugin && typeof plugin[point] === "function";
 
-export const defaultProfile: Profile = newProfile({}, defaultGates, 0, new Map());
-
 export interface ProfileOptions {
   plugins: readonly PluginFactory[];
   handle: Handle;
-  gates?: FeatureGates;
+  gates: FeatureGates;
 }
 
 /**
@@ -209,7 +207,7 @@ export interface ProfileOptions {
  */
 export function profilesOf(
   config: SchedulerConfiguration,
-  { plugins, handle, gates = defaultGates }: ProfileOptions,
+  { plugins, handle, gates }: ProfileOptions,
 ): ReadonlyMap<string, Profile> {
   const malformed = configurationSchemaErrors(config);
   if (malformed.length > 0) throw new Error(malformed.join(", "));

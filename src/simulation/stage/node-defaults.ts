@@ -5,7 +5,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { condition, isReady } from "../../api/rules/conditions.ts";
 import { supportedFeatures } from "../../api/rules/declared-features.ts";
 import { isNativeResource } from "../../api/rules/resources.ts";
-import { DEFAULT_VERSION, type KubernetesVersion, releaseOf } from "../../api/version.ts";
+import { type KubernetesVersion, releaseOf } from "../../api/version.ts";
 import { hexDigest } from "../../platform/hash.ts";
 import { healthyNodeConditions } from "./conditions.ts";
 import type { StageContext, StageRule } from "./rule.ts";
@@ -60,8 +60,8 @@ const KUBELET_PORT = 10_250;
 export function nodeStatus(
   node: core.Node,
   now: string,
-  internalIp?: string,
-  kubernetesVersion = DEFAULT_VERSION,
+  internalIp: string | undefined,
+  kubernetesVersion: KubernetesVersion,
 ): core.NodeStatus {
   const { allocatable, capacity, nodeInfo, daemonEndpoints, addresses = [] } = node.status ?? {};
   const name = node.metadata.name!;
@@ -113,7 +113,7 @@ const pendingExtendedResources = ({
 /** @param internalIpOf the address to publish for a node that has none */
 export const nodeStages = (
   internalIpOf: (node: core.Node) => string | undefined,
-  version?: KubernetesVersion,
+  version: KubernetesVersion,
 ): StageRule[] => [
   rule(
     "node-initialize",

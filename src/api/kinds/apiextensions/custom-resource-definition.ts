@@ -28,6 +28,24 @@ const detailed: Printer<apiextensions.CustomResourceDefinition> = {
   ],
 };
 
+/** The defaults are the same in every version. */
+export function setDefinitionDefaults(definition: apiextensions.CustomResourceDefinition): void {
+  const { names } = definition.spec;
+  // Validation rejects an empty list later.
+  definition.spec.versions ??= [];
+  names.singular ||= names.kind.toLowerCase();
+  if (names.kind) names.listKind ||= `${names.kind}List`;
+  definition.spec.conversion ??= { strategy: "None" };
+  const { webhook } = definition.spec.conversion;
+  if (webhook && !webhook.clientConfig && !webhook.conversionReviewVersions?.length)
+    delete definition.spec.conversion.webhook;
+  const { service } = definition.spec.conversion.webhook?.clientConfig ?? {};
+  if (service) service.port ??= 443;
+  const stored = definition.spec.versions.find((v) => v.storage);
+  if (stored && !definition.status?.storedVersions?.length)
+    definition.status = { ...definition.status, storedVersions: [stored.name] };
+}
+
 export const customResourceDefinition: Rules<apiextensions.CustomResourceDefinition> = {
   collection: "apiextensions.k8s.io/customresourcedefinitions",
   storedAsJson: true,
@@ -41,20 +59,5 @@ export const customResourceDefinition: Rules<apiextensions.CustomResourceDefinit
     cells: (d) => [name(d), d.metadata.creationTimestamp ?? ""],
     later: [["1.37", detailed]],
   },
-  defaults(definition) {
-    const { names } = definition.spec;
-    // Validation rejects an empty list later.
-    definition.spec.versions ??= [];
-    names.singular ||= names.kind.toLowerCase();
-    if (names.kind) names.listKind ||= `${names.kind}List`;
-    definition.spec.conversion ??= { strategy: "None" };
-    const { webhook } = definition.spec.conversion;
-    if (webhook && !webhook.clientConfig && !webhook.conversionReviewVersions?.length)
-      delete definition.spec.conversion.webhook;
-    const { service } = definition.spec.conversion.webhook?.clientConfig ?? {};
-    if (service) service.port ??= 443;
-    const stored = definition.spec.versions.find((v) => v.storage);
-    if (stored && !definition.status?.storedVersions?.length)
-      definition.status = { ...definition.status, storedVersions: [stored.name] };
-  },
+  defaults: setDefinitionDefaults,
 };

@@ -1,7 +1,8 @@
 // Rules are typed by their kind. The type check fails if one of the invalid lines below compiles.
 import { expect, test } from "bun:test";
+import { kinds } from "../../../testing/default-version.ts";
 import type * as core from "../../gen/core/v1.ts";
-import { kindNamed, kindOf, kinds } from "../mod.ts";
+import { kindNamed, kindOf } from "../mod.ts";
 import type { Rules } from "./kind.ts";
 
 test("a misspelt field of a kind does not compile", () => {

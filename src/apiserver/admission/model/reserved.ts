@@ -5,7 +5,7 @@ import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { ValidatingWebhook } from "../../../api/gen/admissionregistration/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import type { FieldError } from "../../../api/status.ts";
-import { Errors } from "../../../api/validation/errors.ts";
+import { ErrorList } from "../../../api/validation/errors.ts";
 import type { RequestContext } from "../../model/request.ts";
 
 /** The name suffix of configurations that come from static manifests. */
@@ -23,7 +23,7 @@ export function checkStaticName(
 ): FieldError[] {
   if (!name.endsWith(STATIC_SUFFIX) || !gates.has("StaticNamesReserved")) return [];
   const why = `names ending with "${STATIC_SUFFIX}" are reserved for static manifest-based configurations and cannot be managed via the API`;
-  const errors = new Errors();
+  const errors = new ErrorList();
   if (!old && gates.enabled("ManifestBasedAdmissionControlConfig"))
     errors.invalid("metadata.name", name, why);
   else context.warn?.(`metadata.name: ${why}`);

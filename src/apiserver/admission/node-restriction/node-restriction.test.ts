@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { tmpdir } from "node:os";
 import type * as core from "../../../api/gen/core/v1.ts";
+import { DEFAULT_VERSION } from "../../../api/version.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
 import { ObjectCache } from "../../../kubelet/config/objects.ts";
 import { MirrorPods, staticPod } from "../../../kubelet/config/static-pods.ts";
@@ -14,6 +15,7 @@ import { logger } from "../../../platform/log.ts";
 import { realClock } from "../../../platform/time/clock.ts";
 import { startApiServer, type TestApiServer } from "../../../testing/api-server.ts";
 import { certificateRequest } from "../../../testing/certificates.ts";
+import { defaultGates } from "../../../testing/default-version.ts";
 
 const of = (resource: string, group = "") => ({ group, version: "v1", resource });
 const team = { namespace: "team" };
@@ -71,7 +73,7 @@ beforeAll(async () => {
       transport: one,
       cri,
       log,
-      machine: readMachineInfo(),
+      machine: readMachineInfo(DEFAULT_VERSION),
       name: "one",
       ips: ["192.0.2.1"],
       labels: {},
@@ -148,7 +150,9 @@ test("a kubelet creates only mirror pods", async () => {
     spec: { containers: [{ name: "c", image: "i" }] },
   };
   const mirrors = new MirrorPods(one, () => uid, log);
-  expect(await mirrors.create(staticPod(file, "one", "/static.yaml"), "one")).toBe(true);
+  expect(await mirrors.create(staticPod(file, "one", "/static.yaml", defaultGates), "one")).toBe(
+    true,
+  );
   const mirror = (await s.call("GET", "/api/v1/namespaces/default/pods/static-one")).body;
   expect(mirror.spec.nodeName).toBe("one");
   expect(await mirrors.delete(mirror)).toBe(true);

@@ -1,9 +1,9 @@
 // Pod Security admission. The expected messages are upstream's.
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { defaultGates } from "../../../api/features/gates.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { startApiServer, type TestApiServer } from "../../../testing/api-server.ts";
+import { defaultGates } from "../../../testing/default-version.ts";
 import { violations } from "./checks.ts";
 import { formatStandard, type Level, policyOf } from "./standards.ts";
 

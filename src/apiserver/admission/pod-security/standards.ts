@@ -1,6 +1,6 @@
 // The Pod Security Standards that a namespace's labels ask for
 // (https://kubernetes.io/docs/concepts/security/pod-security-standards/).
-import { Errors } from "../../../api/validation/errors.ts";
+import { ErrorList } from "../../../api/validation/errors.ts";
 
 const levels = ["privileged", "baseline", "restricted"] as const;
 export type Level = (typeof levels)[number];
@@ -39,7 +39,7 @@ type Labels = Readonly<Record<string, string>> | undefined;
 function read(
   labels: NonNullable<Labels>,
   mode: string,
-  errors: Errors,
+  errors: ErrorList,
 ): { level?: Level; minor?: number } {
   const [level, version] = [labels[PREFIX + mode], labels[`${PREFIX}${mode}-version`]];
   const at = (label: string) => `metadata.labels[${PREFIX}${label}]`;
@@ -66,8 +66,8 @@ function read(
 export function policyOf(
   labels: Labels,
   defaultPolicy = privilegedPolicy,
-): { policy: Policy; errors: Errors } {
-  const errors = new Errors();
+): { policy: Policy; errors: ErrorList } {
+  const errors = new ErrorList();
   if (!labels || !Object.keys(labels).some((key) => key.startsWith(PREFIX)))
     return { policy: defaultPolicy, errors };
   const found = read(labels, "enforce", errors);

@@ -16,7 +16,7 @@ import type {
 } from "../../../api/gen/admissionregistration/v1.ts";
 import { dns1035Label, dns1123Subdomain, pathSegment, qualifiedName } from "../../../api/names.ts";
 import type { FieldError } from "../../../api/status.ts";
-import { Errors } from "../../../api/validation/errors.ts";
+import { ErrorList, Errors } from "../../../api/validation/errors.ts";
 import { validateLabelSelector } from "../../../api/validation/meta.ts";
 import { Buffer } from "../../../platform/buffer.ts";
 import { type CompileOptions, compile, reportCompileError } from "../model/expressions.ts";
@@ -73,8 +73,8 @@ function checkCommon(
 
 export function checkPolicy(
   { metadata, spec }: ValidatingAdmissionPolicy,
-  old?: ValidatingAdmissionPolicy,
-  gates?: FeatureGates,
+  old: ValidatingAdmissionPolicy | undefined,
+  gates: FeatureGates,
 ): readonly FieldError[] {
   const errors = new Errors(gates);
   const { validations = [], auditAnnotations = [] } = spec;
@@ -114,8 +114,8 @@ export function checkPolicy(
 
 export function checkMutatingPolicy(
   { spec }: MutatingAdmissionPolicy,
-  old?: MutatingAdmissionPolicy,
-  gates?: FeatureGates,
+  old: MutatingAdmissionPolicy | undefined,
+  gates: FeatureGates,
 ): readonly FieldError[] {
   const errors = new Errors(gates);
   const { mutations = [], reinvocationPolicy } = spec;
@@ -162,7 +162,7 @@ function checkMutation(
 }
 
 /** DELETE requests cannot be mutated. */
-function checkMutable({ resourceRules = [] }: MatchResources, errors: Errors, at: string): void {
+function checkMutable({ resourceRules = [] }: MatchResources, errors: ErrorList, at: string): void {
   const supported = ["*", "CONNECT", "CREATE", "UPDATE"];
   for (const operation of resourceRules.flatMap((rule) => rule.operations ?? []))
     if (!supported.includes(operation))
@@ -235,7 +235,7 @@ function checkParamKind(
     );
 }
 
-function checkMatch(match: MatchResources, errors: Errors, at: string): void {
+function checkMatch(match: MatchResources, errors: ErrorList, at: string): void {
   const { matchPolicy } = match;
   if (matchPolicy !== undefined && !["Equivalent", "Exact"].includes(matchPolicy))
     errors.notSupported(`${at}.matchPolicy`, matchPolicy, ["Equivalent", "Exact"]);
@@ -258,8 +258,8 @@ function checkBindingSpec({
   policyName = "",
   paramRef,
   matchResources,
-}: MutatingAdmissionPolicyBinding["spec"]): Errors {
-  const errors = new Errors();
+}: MutatingAdmissionPolicyBinding["spec"]): ErrorList {
+  const errors = new ErrorList();
   if (!policyName) errors.required("spec.policyName");
   else errors.invalidEach("spec.policyName", policyName, dns1123Subdomain(policyName));
   if (paramRef) checkParamRef(paramRef, errors, "spec.paramRef");
@@ -296,7 +296,7 @@ export function checkBinding({ spec }: ValidatingAdmissionPolicyBinding): readon
 
 function checkParamRef(
   { name, selector, parameterNotFoundAction: action }: ParamRef,
-  errors: Errors,
+  errors: ErrorList,
   at: string,
 ): void {
   const both = "name and selector are mutually exclusive";

@@ -10,7 +10,7 @@ import type {
 } from "../../../api/gen/admissionregistration/v1.ts";
 import { dns1035Label, dns1123Subdomain, qualifiedName } from "../../../api/names.ts";
 import type { FieldError } from "../../../api/status.ts";
-import { Errors } from "../../../api/validation/errors.ts";
+import { ErrorList, Errors } from "../../../api/validation/errors.ts";
 import { validateLabelSelector } from "../../../api/validation/meta.ts";
 import { checkService, checkUrl } from "../../webhooks/address.ts";
 import { compile, reportCompileError } from "../model/expressions.ts";
@@ -35,7 +35,7 @@ const hasKnownReviewVersion = ({ admissionReviewVersions: versions = [] }: Webho
   versions.length === 0 || versions.some((v) => reviewVersions.includes(v));
 
 function validationOptions(
-  webhooks: readonly Webhook[],
+  webhooks: readonly Webhook[] = [],
   old: readonly Webhook[] | undefined,
 ): ValidationOptions {
   if (!old)
@@ -46,7 +46,7 @@ function validationOptions(
       requireUniqueNames: true,
       requireValidSelectors: true,
     };
-  const selectors = new Errors();
+  const selectors = new ErrorList();
   for (const w of old)
     for (const s of [w.namespaceSelector, w.objectSelector])
       validateLabelSelector(s, "", selectors);
@@ -62,9 +62,9 @@ function validationOptions(
 }
 
 export function checkWebhooks(
-  webhooks: readonly Webhook[] = [],
-  old?: readonly Webhook[],
-  gates?: FeatureGates,
+  webhooks: readonly Webhook[],
+  old: readonly Webhook[] | undefined,
+  gates: FeatureGates,
 ): readonly FieldError[] {
   const errors = new Errors(gates);
   const options = validationOptions(webhooks, old);
@@ -156,7 +156,7 @@ function checkReviewVersions(
 
 const operations = ["*", "CONNECT", "CREATE", "DELETE", "UPDATE"];
 
-export function checkRule(rule: RuleWithOperations, errors: Errors, at: string): void {
+export function checkRule(rule: RuleWithOperations, errors: ErrorList, at: string): void {
   const checkWildcardList = (field: "operations" | "apiGroups" | "apiVersions", others: string) => {
     const values: readonly string[] = rule[field] ?? [];
     if (values.length === 0) errors.required(`${at}.${field}`);
@@ -185,7 +185,7 @@ export function checkRule(rule: RuleWithOperations, errors: Errors, at: string):
  * Validates a rule's resources. As upstream, "pods/log" conflicts with a subresource wildcard only
  * if the wildcard is listed first.
  */
-function checkResources(resources: readonly string[], errors: Errors, at: string): void {
+function checkResources(resources: readonly string[], errors: ErrorList, at: string): void {
   if (resources.length === 0) errors.required(at);
   const resourcesWithWildcard = new Set<string>();
   const subresourcesWithWildcard = new Set<string>();

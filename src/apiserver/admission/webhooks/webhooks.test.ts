@@ -7,6 +7,7 @@ import type { MutatingWebhook } from "../../../api/gen/admissionregistration/v1.
 import { stringifyJson } from "../../../platform/bigint-json.ts";
 import { issueCertificate } from "../../../platform/crypto/certificate.ts";
 import { startApiServer, type TestApiServer } from "../../../testing/api-server.ts";
+import { defaultGates } from "../../../testing/default-version.ts";
 import { untilTrue } from "../../../testing/until.ts";
 import { parsePolicy } from "../../audit/mod.ts";
 import { send } from "../../testing/raw-requests.ts";
@@ -54,6 +55,7 @@ beforeAll(async () => {
   const policy = parsePolicy(
     "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{ level: Request, verbs: [create] }]",
     () => {},
+    defaultGates,
   );
   const file = {
     path: join(directory, "audit.log"),

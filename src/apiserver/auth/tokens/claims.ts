@@ -10,7 +10,7 @@ import {
   type Value,
 } from "../../../api/cel/mod.ts";
 import { List } from "../../../api/cel/model/values.ts";
-import type { Errors } from "../../../api/validation/errors.ts";
+import type { ErrorList } from "../../../api/validation/errors.ts";
 import { CREDENTIAL_ID_KEY, type UserInfo } from "../../model/request.ts";
 import type { ClaimOrExpression, JwtConfig } from "./config.ts";
 
@@ -80,7 +80,7 @@ function stringsOf(value: Value): string[] {
 }
 
 /** Compiles an authenticator's expressions, and adds compilation errors to `errors`. */
-export function claimReader(config: JwtConfig, at: string, errors: Errors): ClaimReader {
+export function claimReader(config: JwtConfig, at: string, errors: ErrorList): ClaimReader {
   const compile = (
     source: string | undefined,
     field: string,

@@ -4,7 +4,7 @@
 import { X509Certificate } from "node:crypto";
 import type { Shape } from "../../../api/config/shape.ts";
 import { aggregateMessages } from "../../../api/status.ts";
-import { Errors } from "../../../api/validation/errors.ts";
+import { ErrorList } from "../../../api/validation/errors.ts";
 import { type ConfigKind, readConfig } from "../../model/config-file.ts";
 
 export interface Issuer {
@@ -101,7 +101,7 @@ export function parseAuthenticationConfig(
   serviceAccountIssuers: readonly string[],
 ): AuthenticationConfig {
   const config = readConfig<AuthenticationConfig>(text, kind);
-  const errors = new Errors();
+  const errors = new ErrorList();
   const seen = new Set<string>();
   for (const [i, authenticator] of (config.jwt ?? []).entries()) {
     const at = `jwt[${i}]`;
@@ -121,12 +121,12 @@ export function parseAuthenticationConfig(
   return config;
 }
 
-export function throwIfInvalid(errors: Errors): void {
+export function throwIfInvalid(errors: ErrorList): void {
   const messages = errors.list.map(({ field, message }) => `${field}: ${message}`);
   if (messages.length > 0) throw new Error(aggregateMessages(messages));
 }
 
-function checkUrl(text: string, at: string, errors: Errors): void {
+function checkUrl(text: string, at: string, errors: ErrorList): void {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url?.protocol !== "https:") errors.invalid(at, text, "URL scheme must be https");
   if (url?.username || url?.password)
@@ -139,7 +139,7 @@ function checkIssuer(
   issuer: Issuer | undefined,
   at: string,
   serviceAccountIssuers: readonly string[],
-  errors: Errors,
+  errors: ErrorList,
 ): void {
   const {
     url,
@@ -208,7 +208,7 @@ function checkMapping(
   m: ClaimOrExpression | undefined,
   at: string,
   isRequired: boolean,
-  errors: Errors,
+  errors: ErrorList,
 ): void {
   if (m?.claim && m.expression) errors.invalid(at, "", "claim and expression can't both be set");
   else if (m?.expression && m.prefix !== undefined)
@@ -230,7 +230,7 @@ export function checkJwt(
   config: JwtConfig,
   at: string,
   serviceAccountIssuers: readonly string[],
-  errors: Errors,
+  errors: ErrorList,
 ): void {
   checkIssuer(config.issuer, `${at}.issuer`, serviceAccountIssuers, errors);
   const { username, groups, uid, extra = [] } = config.claimMappings ?? {};

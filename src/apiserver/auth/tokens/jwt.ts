@@ -1,7 +1,7 @@
 // Authenticates the ID tokens of one OIDC issuer
 // (k8s.io/apiserver/plugin/pkg/authenticator/token/oidc).
 import { createHash } from "node:crypto";
-import { Errors } from "../../../api/validation/errors.ts";
+import { ErrorList } from "../../../api/validation/errors.ts";
 import { LruCache } from "../../../platform/lru-cache.ts";
 import type { Histogram } from "../../../platform/metrics.ts";
 import type { Clock } from "../../../platform/time/clock.ts";
@@ -47,7 +47,7 @@ export class JwtAuthenticator implements TokenSource {
 
   /** Throws an Error for expressions that can't be compiled. */
   constructor(config: JwtConfig, at: string, clock: Clock, latency: Histogram) {
-    const errors = new Errors();
+    const errors = new ErrorList();
     this.#config = config;
     this.#clock = clock;
     this.#latency = latency;

@@ -1,7 +1,7 @@
 // Configurable authentication: JWT issuers, the token webhook and anonymous access.
 
 import { deepEqual } from "../../../api/equal.ts";
-import { Errors } from "../../../api/validation/errors.ts";
+import { ErrorList } from "../../../api/validation/errors.ts";
 import { defaultBuckets, MetricSet } from "../../../platform/metrics.ts";
 import { type Clock, realClock, wait } from "../../../platform/time/clock.ts";
 import { type ReloadOptions, readConfigText, reloadOnChange } from "../../model/config-reloader.ts";
@@ -55,7 +55,7 @@ export class Authentication {
   static async open(options: AuthenticationOptions): Promise<Authentication> {
     const { path, jwt = [], serviceAccountIssuers } = options;
     if (!path) {
-      const errors = new Errors();
+      const errors = new ErrorList();
       for (const [i, config] of jwt.entries())
         checkJwt(config, `jwt[${i}]`, serviceAccountIssuers, errors);
       throwIfInvalid(errors);

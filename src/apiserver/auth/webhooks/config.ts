@@ -5,7 +5,7 @@ import { parseDuration } from "../../../api/codec/time.ts";
 import type { Shape } from "../../../api/config/shape.ts";
 import { dns1123Subdomain } from "../../../api/names.ts";
 import { aggregateMessages } from "../../../api/status.ts";
-import { Errors } from "../../../api/validation/errors.ts";
+import { ErrorList } from "../../../api/validation/errors.ts";
 import { type ConfigKind, readConfig } from "../../model/config-file.ts";
 
 export interface WebhookConfig {
@@ -55,7 +55,7 @@ export function parseAuthorizationConfig(text: string): readonly AuthorizerConfi
     text,
     kind,
   );
-  const errors = new Errors();
+  const errors = new ErrorList();
   if (authorizers.length === 0)
     errors.required("authorizers", "at least one authorization mode must be defined");
   for (const [i, a] of authorizers.entries()) {
@@ -79,7 +79,7 @@ export function parseAuthorizationConfig(text: string): readonly AuthorizerConfi
   return authorizers;
 }
 
-function checkWebhook(c: WebhookConfig, at: string, errors: Errors): void {
+function checkWebhook(c: WebhookConfig, at: string, errors: ErrorList): void {
   for (const key of ["timeout", "authorizedTTL", "unauthorizedTTL"] as const) {
     const time = c[key] ? parseDuration(c[key]) : 0;
     if (time === 0) errors.required(`${at}.${key}`);

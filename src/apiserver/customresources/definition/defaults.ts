@@ -100,7 +100,11 @@ function checkValue(
   if (valueErrors.list.length === 0) {
     const rules = compileRules(schema, isResource, { isNew, version: errors.gates.version });
     const asUpdate = checkRules(value, rules, value, errors.gates).errors;
-    valueErrors.list.push(...(asUpdate.length > 0 ? asUpdate : checkRules(value, rules).errors));
+    valueErrors.list.push(
+      ...(asUpdate.length > 0
+        ? asUpdate
+        : checkRules(value, rules, undefined, errors.gates).errors),
+    );
   }
   for (const { reason, field, message } of valueErrors.list) {
     const path = field.replace(/^\./, "");

@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
-import { defaultGates } from "../../../api/features/gates.ts";
 import type {
   CustomResourceDefinition,
   JSONSchemaProps,
 } from "../../../api/gen/apiextensions/v1.ts";
 import { customResourceDefinition } from "../../../api/kinds/apiextensions/custom-resource-definition.ts";
+import { defaultGates } from "../../../testing/default-version.ts";
 import { acceptNames } from "./names.ts";
 import { statusOf } from "./status.ts";
 import { validateCrd } from "./validate.ts";
@@ -39,7 +39,7 @@ function define(
 }
 
 const wrong = (definition: CustomResourceDefinition, old?: CustomResourceDefinition) =>
-  validateCrd(definition, old).map(({ field, message }) => `${field}: ${message}`);
+  validateCrd(definition, old, defaultGates).map(({ field, message }) => `${field}: ${message}`);
 const WITHIN = "spec.validation.openAPIV3Schema.properties[spec]";
 
 test.each<[string, Change, string]>([
@@ -165,11 +165,17 @@ test.each<[JSONSchemaProps, string[]]>([
 
 test("an unknown format causes one warning", () => {
   const odd = define(undefined, { type: "string", format: "odd" });
-  expect([schemaWarnings(odd), schemaWarnings(odd, odd)]).toEqual([
-    ['unrecognized format "odd"'],
-    [],
-  ]);
-  expect(schemaWarnings(define(undefined, { type: "string", format: "date-time" }))).toEqual([]);
+  expect([
+    schemaWarnings(odd, undefined, defaultGates),
+    schemaWarnings(odd, odd, defaultGates),
+  ]).toEqual([['unrecognized format "odd"'], []]);
+  expect(
+    schemaWarnings(
+      define(undefined, { type: "string", format: "date-time" }),
+      undefined,
+      defaultGates,
+    ),
+  ).toEqual([]);
 });
 
 test("an update may keep existing violations, but not add any", () => {

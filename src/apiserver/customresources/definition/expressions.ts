@@ -10,7 +10,7 @@ import {
 } from "../../../api/cel/mod.ts";
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps, ValidationRule } from "../../../api/gen/apiextensions/v1.ts";
-import type { Errors } from "../../../api/validation/errors.ts";
+import type { ErrorList } from "../../../api/validation/errors.ts";
 import { checkRuleType } from "../schema/rules.ts";
 
 /** The cost limits per expression and per schema. */
@@ -37,7 +37,7 @@ class TotalCost {
     if (cost >= SCHEMA_LIMIT / 100) this.#mostExpensive.push({ at, cost });
   }
 
-  report(errors: Errors, at: string): void {
+  report(errors: ErrorList, at: string): void {
     if (this.cost <= SCHEMA_LIMIT) return;
     const costliest = this.#mostExpensive.sort((a, b) => b.cost - a.cost).slice(0, 4);
     for (const rule of costliest)
@@ -169,7 +169,7 @@ export class CelSchemaContext {
 
   /** @param lenient skips the per-rule cost limit, for rules that are already stored */
   check(
-    errors: Errors,
+    errors: ErrorList,
     at: string,
     uncorrelatablePath: string | undefined,
     lenient: boolean,
@@ -206,7 +206,7 @@ export class CelSchemaContext {
     rule: ValidationRule,
     type: types.Type,
     cardinality: number,
-    errors: Errors,
+    errors: ErrorList,
     at: string,
     uncorrelatablePath: string | undefined,
     lenient: boolean,
@@ -263,7 +263,7 @@ export class CelSchemaContext {
   }
 
   /** Reports an error if the total cost exceeds the limit. */
-  reportTotalCost(errors: Errors, at: string): void {
+  reportTotalCost(errors: ErrorList, at: string): void {
     this.#total.report(errors, at);
   }
 }

@@ -1,6 +1,6 @@
 // Validates x-kubernetes-list-type, x-kubernetes-list-map-keys and x-kubernetes-map-type.
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
-import { Errors } from "../../../api/validation/errors.ts";
+import { ErrorList } from "../../../api/validation/errors.ts";
 import { itemsOf } from "../schema/fields.ts";
 
 /** Set elements must be atomic. Returns the extension that violates this, if any. */
@@ -18,7 +18,7 @@ export const hasNonAtomicSetItems = (schema: JSONSchemaProps): boolean =>
   schema["x-kubernetes-list-type"] === "set" && notAtomic(itemsOf(schema)) !== undefined;
 
 /** Elements must not be nullable, and map keys must always be present. */
-function checkIdentity(schema: JSONSchemaProps, errors: Errors, at: string): void {
+function checkIdentity(schema: JSONSchemaProps, errors: ErrorList, at: string): void {
   const items = itemsOf(schema);
   const type = schema["x-kubernetes-list-type"];
   if (!items || (type !== "set" && type !== "map")) return;
@@ -41,7 +41,7 @@ function checkIdentity(schema: JSONSchemaProps, errors: Errors, at: string): voi
 }
 
 export function hasInvalidListKeys(schema: JSONSchemaProps): boolean {
-  const errors = new Errors();
+  const errors = new ErrorList();
   checkIdentity(schema, errors, "");
   return errors.list.length > 0;
 }
@@ -53,7 +53,7 @@ export interface ListLeniency {
 
 export function checkListTypes(
   schema: JSONSchemaProps,
-  errors: Errors,
+  errors: ErrorList,
   at: string,
   lenient: ListLeniency,
 ): void {
@@ -97,7 +97,7 @@ export function checkListTypes(
 function checkMap(
   schema: JSONSchemaProps,
   keys: readonly string[],
-  errors: Errors,
+  errors: ErrorList,
   at: string,
 ): void {
   if (keys.length === 0)

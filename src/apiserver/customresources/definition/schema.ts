@@ -3,7 +3,7 @@ import type {
   CustomResourceValidation,
   JSONSchemaProps,
 } from "../../../api/gen/apiextensions/v1.ts";
-import { Errors } from "../../../api/validation/errors.ts";
+import { ErrorList, Errors } from "../../../api/validation/errors.ts";
 import { findField } from "../schema/field-path.ts";
 import { itemsOf } from "../schema/fields.ts";
 import { checkStructural } from "../schema/structural.ts";
@@ -74,7 +74,7 @@ const structural = new WeakMap<JSONSchemaProps, boolean>();
 export function isStructural(schema: JSONSchemaProps): boolean {
   let known = structural.get(schema);
   if (known === undefined) {
-    const errors = new Errors();
+    const errors = new ErrorList();
     checkStructural(schema, errors, "");
     known = errors.list.length === 0 && structuralConversionError(schema) === undefined;
     structural.set(schema, known);
@@ -181,8 +181,8 @@ interface NodeContext {
 }
 
 interface Findings {
-  readonly schema: Errors;
-  readonly rules: Errors;
+  readonly schema: ErrorList;
+  readonly rules: ErrorList;
 }
 
 class Checker {
@@ -192,7 +192,7 @@ class Checker {
   }
 
   check(schema: JSONSchemaProps, at: string, context: NodeContext): Findings {
-    const found: Findings = { schema: new Errors(), rules: new Errors() };
+    const found: Findings = { schema: new ErrorList(), rules: new ErrorList() };
     const errors = found.schema;
     this.#checkKeywords(schema, errors, at, context);
     const checkChild = (nested: JSONSchemaProps, path: string, childContext: NodeContext) => {
@@ -226,7 +226,7 @@ class Checker {
   /** Validates the node's own keywords, without descending into subschemas. */
   #checkKeywords(
     schema: JSONSchemaProps,
-    errors: Errors,
+    errors: ErrorList,
     at: string,
     { noDefaults, inMeta }: NodeContext,
   ): void {
@@ -319,7 +319,7 @@ const reasons = [
 const hasLineBreaks = (text: string) => /[\n\r]/.test(text);
 
 /** Validates a rule's fields other than its expressions. */
-function checkRuleFields(schema: JSONSchemaProps, errors: Errors, path: string): void {
+function checkRuleFields(schema: JSONSchemaProps, errors: ErrorList, path: string): void {
   for (const [i, given] of (schema["x-kubernetes-validations"] ?? []).entries()) {
     const { rule, message = "", messageExpression = "", reason, fieldPath = "" } = given;
     const at = `${path}.x-kubernetes-validations[${i}]`;

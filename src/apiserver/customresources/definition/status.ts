@@ -7,7 +7,7 @@ import type {
   CustomResourceDefinitionStatus,
 } from "../../../api/gen/apiextensions/v1.ts";
 import { condition } from "../../../api/rules/conditions.ts";
-import { Errors } from "../../../api/validation/errors.ts";
+import { ErrorList } from "../../../api/validation/errors.ts";
 import { hasCertificates } from "../../webhooks/address.ts";
 import { checkStructural } from "../schema/structural.ts";
 import { type Approval, approvalOf } from "./approval.ts";
@@ -124,7 +124,7 @@ function nonStructuralMessage({
   preserveUnknownFields,
   versions,
 }: CustomResourceDefinitionSpec): string {
-  const errors = new Errors();
+  const errors = new ErrorList();
   if (preserveUnknownFields) errors.invalid("spec.preserveUnknownFields", true, "must be false");
   for (const [i, { schema }] of versions.entries())
     if (schema?.openAPIV3Schema && !isStructural(schema.openAPIV3Schema))

@@ -16,7 +16,7 @@ import type {
 } from "../../../api/gen/apiextensions/v1.ts";
 import { dns1035Label, dns1123Subdomain } from "../../../api/names.ts";
 import type { FieldError } from "../../../api/status.ts";
-import { Errors, IMMUTABLE } from "../../../api/validation/errors.ts";
+import { ErrorList, Errors, IMMUTABLE } from "../../../api/validation/errors.ts";
 import { Buffer } from "../../../platform/buffer.ts";
 import { checkService, checkUrl, hasCertificates } from "../../webhooks/address.ts";
 import { findField } from "../schema/field-path.ts";
@@ -63,8 +63,8 @@ const MAX_SELECTABLE_FIELDS = 8;
 
 export function validateCrd(
   definition: CustomResourceDefinition,
-  old?: CustomResourceDefinition,
-  gates?: FeatureGates,
+  old: CustomResourceDefinition | undefined,
+  gates: FeatureGates,
 ): FieldError[] {
   const errors = new Errors(gates);
   const { metadata, spec, status = {} } = definition;
@@ -94,7 +94,7 @@ export function validateCrd(
 
 /** Validates the accepted names in a status. */
 export function validateCrdStatus({ status = {} }: CustomResourceDefinition): FieldError[] {
-  const errors = new Errors();
+  const errors = new ErrorList();
   if (status.acceptedNames) checkNames(status.acceptedNames, errors, "status.acceptedNames");
   return errors.list;
 }
@@ -333,7 +333,11 @@ function checkDeprecation(
   }
 }
 
-export function checkNames(names: CustomResourceDefinitionNames, errors: Errors, at: string): void {
+export function checkNames(
+  names: CustomResourceDefinitionNames,
+  errors: ErrorList,
+  at: string,
+): void {
   const { plural, singular = "", kind, listKind = "", shortNames = [], categories = [] } = names;
   const label = (field: string, name: string, allowsMixedCase = false) => {
     const messages = name === "" ? [] : dns1035Label(allowsMixedCase ? name.toLowerCase() : name);

@@ -1,6 +1,6 @@
 // Warns about CRD schema features that are accepted but ineffective, such as an unrecognized
 // format.
-import { defaultGates, type FeatureGates } from "../../../api/features/gates.ts";
+import type { FeatureGates } from "../../../api/features/gates.ts";
 import type {
   CustomResourceDefinition,
   JSONSchemaProps,
@@ -38,8 +38,8 @@ function warningsOf({ spec }: CustomResourceDefinition, gates: FeatureGates): st
  */
 export function schemaWarnings(
   definition: CustomResourceDefinition,
-  old?: CustomResourceDefinition,
-  gates: FeatureGates = defaultGates,
+  old: CustomResourceDefinition | undefined,
+  gates: FeatureGates,
 ): string[] {
   const before = old ? warningsOf(old, gates) : [];
   return warningsOf(definition, gates).filter((text) => !before.includes(text));

@@ -8,7 +8,7 @@ import type {
 } from "../../../api/gen/apiextensions/v1.ts";
 import { type KubeObject, parseApiVersion } from "../../../api/object.ts";
 import { unknownError } from "../../../api/status.ts";
-import { Errors } from "../../../api/validation/errors.ts";
+import { ErrorList } from "../../../api/validation/errors.ts";
 import { validateAnnotations, validateLabels } from "../../../api/validation/meta.ts";
 import { stringifyJson } from "../../../platform/bigint-json.ts";
 import { randomUUID } from "../../../platform/uuid.ts";
@@ -128,7 +128,7 @@ function verifyConverted(
         reject(
           `metadata.${field}[${key}] must be a string, but is ${typeof value} in converted object`,
         );
-    const errors = new Errors();
+    const errors = new ErrorList();
     if (!deepEqual(map, original.metadata[field])) check(map, `metadata.${field}`, errors);
     const [first] = errors.list;
     if (first) reject(`${first.field}: ${first.message}`);

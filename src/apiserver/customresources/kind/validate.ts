@@ -42,8 +42,8 @@ export function validateCustomResource(
   checks: CustomResourceValidators,
   object: KubeObject,
   old: KubeObject | undefined,
-  subresource = "",
-  gates?: FeatureGates,
+  subresource: string,
+  gates: FeatureGates,
 ): ValidationResult {
   const { schema, scale } = checks;
   const errors = new Errors(gates);
@@ -62,10 +62,10 @@ export function validateCustomResource(
   if (
     schemaToCheck &&
     subresource !== "status" &&
-    !(before && fails(checkEmbedded, before, schemaToCheck))
+    !(before && fails(checkEmbedded, before, schemaToCheck, gates))
   )
     checkEmbedded(value, schemaToCheck, errors, "");
-  if (schemaToCheck && !(before && fails(checkLists, before, schemaToCheck)))
+  if (schemaToCheck && !(before && fails(checkLists, before, schemaToCheck, gates)))
     checkLists(value, schemaToCheck, errors);
   const { rules } = checks;
   if (!rules) return { errors: errors.list, warnings: [] };
@@ -80,8 +80,13 @@ export function validateCustomResource(
 }
 
 /** Whether a value fails a check. A stored object that already fails it must remain updatable. */
-function fails(check: typeof checkEmbedded, value: Json, schema: JSONSchemaProps): boolean {
-  const errors = new Errors();
+function fails(
+  check: typeof checkEmbedded,
+  value: Json,
+  schema: JSONSchemaProps,
+  gates: FeatureGates,
+): boolean {
+  const errors = new Errors(gates);
   check(value, schema, errors, "");
   return errors.list.length > 0;
 }

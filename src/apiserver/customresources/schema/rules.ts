@@ -22,7 +22,7 @@ import { isObject } from "../../../api/equal.ts";
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps, ValidationRule } from "../../../api/gen/apiextensions/v1.ts";
 import type { FieldError } from "../../../api/status.ts";
-import { Errors } from "../../../api/validation/errors.ts";
+import { ErrorList, Errors } from "../../../api/validation/errors.ts";
 import { Buffer } from "../../../platform/buffer.ts";
 import { celMetrics, secondsSince } from "../../model/admission-metrics.ts";
 import { type CorrelatedOldValue, correlateOldItems, isUnchanged } from "./check.ts";
@@ -115,8 +115,8 @@ export interface RuleResults {
 export function checkRules(
   object: Json,
   rules: CelRuleTree | undefined,
-  old?: Json,
-  gates?: FeatureGates,
+  old: Json | undefined,
+  gates: FeatureGates,
 ): RuleResults {
   const [run, started] = [new RuleEvaluator(gates), performance.now()];
   try {
@@ -133,7 +133,7 @@ class RuleEvaluator {
   readonly warnings: string[] = [];
   #remainingBudget = PER_OBJECT_COST_BUDGET;
 
-  constructor(gates?: FeatureGates) {
+  constructor(gates: FeatureGates) {
     this.errors = new Errors(gates);
   }
 
@@ -321,7 +321,7 @@ function failure(
   detail: string,
   reason: ValidationRule["reason"],
 ): FieldError {
-  const errors = new Errors();
+  const errors = new ErrorList();
   if (reason === "FieldValueForbidden") errors.forbidden(field, detail);
   else if (reason === "FieldValueRequired") errors.required(field, detail);
   else if (reason === "FieldValueDuplicate") errors.duplicate(field, value);

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { Errors } from "../../../api/validation/errors.ts";
+import { defaultGates } from "../../../testing/default-version.ts";
 import { checkSchema } from "./check.ts";
 import { dropNulls, fillDefaults, type Json, prune } from "./fields.ts";
 import { checkLists } from "./lists.ts";
@@ -125,7 +126,7 @@ test.each<[spec: Json, errors: string[]]>([
     ],
   ],
 ])("%j is validated with upstream's messages", (spec, expected) => {
-  const errors = new Errors();
+  const errors = new Errors(defaultGates);
   checkSchema(wrap(spec), schema, errors);
   expect(texts(errors.list)).toEqual(expected);
 });
@@ -139,7 +140,7 @@ test("an update is not rejected for unchanged values", () => {
     ],
   });
   const check = (spec: Json) => {
-    const errors = new Errors();
+    const errors = new Errors(defaultGates);
     checkSchema(wrap(spec), schema, errors, { value: old });
     return errors.list.map((e) => e.field);
   };
@@ -160,7 +161,7 @@ test("an update is not rejected for unchanged values", () => {
 });
 
 test("sets and maps have each element once", () => {
-  const errors = new Errors();
+  const errors = new Errors(defaultGates);
   checkLists(
     wrap({ tags: ["a", "b", "a"], ports: [{ port: 1 }, { port: 1, name: "x" }] }),
     schema,
@@ -181,6 +182,7 @@ function evaluateRules(rules: JSONSchemaProps["x-kubernetes-validations"], spec:
     wrap(spec),
     compileRules(withRules, true),
     old === undefined ? undefined : wrap(old),
+    defaultGates,
   );
   return { errors: texts(errors), warnings };
 }
@@ -328,7 +330,7 @@ test.each<[JSONSchemaProps, string[]]>([
     ],
   ],
 ])("%j is checked for being structural", (given, expected) => {
-  const errors = new Errors();
+  const errors = new Errors(defaultGates);
   checkStructural(given, errors, "s");
   expect(texts(errors.list)).toEqual(expected);
 });
@@ -345,7 +347,7 @@ const taken: [schema: JSONSchemaProps, good: Json[], bad: Json[]][] = [
 
 test.each(taken)("%j accepts what upstream accepts", (schema, good, bad) => {
   const passes = (value: Json) => {
-    const errors = new Errors();
+    const errors = new Errors(defaultGates);
     checkSchema(value, schema, errors);
     return errors.list.length === 0;
   };
@@ -362,6 +364,8 @@ test("a rule's field is named as other errors name it", () => {
   const { errors } = checkRules(
     wrap({}),
     compileRules({ type: "object", properties: { spec } }, true),
+    undefined,
+    defaultGates,
   );
   expect(errors.map(({ field }) => field)).toEqual(["spec.a-b"]);
 });

@@ -4,7 +4,7 @@ import { compileRegex } from "../../../api/cel/library/regex.ts";
 import { CelError } from "../../../api/cel/mod.ts";
 import { deepEqual } from "../../../api/equal.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
-import { Errors } from "../../../api/validation/errors.ts";
+import { ErrorList } from "../../../api/validation/errors.ts";
 import { itemsOf } from "./fields.ts";
 
 type Level = "root" | "item" | "field";
@@ -13,8 +13,8 @@ const intOrString: readonly JSONSchemaProps[] = [{ type: "integer" }, { type: "s
 const isIntOrString = (alternatives: readonly JSONSchemaProps[] | undefined) =>
   deepEqual(alternatives, intOrString);
 
-export function checkStructural(schema: JSONSchemaProps, errors: Errors, at: string): void {
-  const structuralErrors = new Errors();
+export function checkStructural(schema: JSONSchemaProps, errors: ErrorList, at: string): void {
+  const structuralErrors = new ErrorList();
   checkLevel(schema, structuralErrors, at, "root");
   checkComplete(schema, schema, structuralErrors, at);
   structuralErrors.list.sort((a, b) =>
@@ -29,7 +29,7 @@ const needsType: Readonly<Record<Level, string>> = {
   field: "must not be empty for specified object fields",
 };
 
-function checkLevel(schema: JSONSchemaProps, errors: Errors, at: string, level: Level): void {
+function checkLevel(schema: JSONSchemaProps, errors: ErrorList, at: string, level: Level): void {
   const { type = "", properties = {}, additionalProperties } = schema;
   const items = itemsOf(schema);
   const embedded = schema["x-kubernetes-embedded-resource"] === true;
@@ -86,7 +86,7 @@ function checkLevel(schema: JSONSchemaProps, errors: Errors, at: string, level: 
 /** A schema must not redefine apiVersion, kind or metadata. */
 function checkResource(
   properties: Readonly<Record<string, JSONSchemaProps>>,
-  errors: Errors,
+  errors: ErrorList,
   at: string,
   level: Level,
 ): void {
@@ -114,7 +114,7 @@ function checkResource(
 
 function checkValues(
   schema: JSONSchemaProps,
-  errors: Errors,
+  errors: ErrorList,
   at: string,
   skipAnyOf = false,
   skipFirstAnyOf = false,
@@ -159,7 +159,12 @@ const forbiddenNestedKeywords = {
   "x-kubernetes-validations": "empty",
 } as const;
 
-function checkNested(schema: JSONSchemaProps, errors: Errors, at: string, skipAnyOf = false): void {
+function checkNested(
+  schema: JSONSchemaProps,
+  errors: ErrorList,
+  at: string,
+  skipAnyOf = false,
+): void {
   checkValues(schema, errors, at, skipAnyOf);
   const items = itemsOf(schema);
   if (items) checkNested(items, errors, `${at}.items`);
@@ -187,7 +192,7 @@ function checkNested(schema: JSONSchemaProps, errors: Errors, at: string, skipAn
 function checkComplete(
   schema: JSONSchemaProps,
   structure: JSONSchemaProps,
-  errors: Errors,
+  errors: ErrorList,
   at: string,
   structurePath = at,
 ): void {
@@ -200,7 +205,7 @@ function checkComplete(
 function checkWithin(
   schema: JSONSchemaProps,
   structure: JSONSchemaProps | undefined,
-  errors: Errors,
+  errors: ErrorList,
   at: string,
   structurePath: string,
 ): void {

@@ -8,7 +8,7 @@ export const mutatingWebhookConfiguration: Strategy<MutatingWebhookConfiguration
     const { checkWebhooks } = await import("../../admission/webhooks/check.ts");
     warnOfExcludedResources(configuration.webhooks, context, gates);
     return [
-      ...checkWebhooks(configuration.webhooks, old?.webhooks, gates),
+      ...checkWebhooks(configuration.webhooks ?? [], old?.webhooks, gates),
       ...checkStaticName(configuration, old, context, gates),
     ];
   },

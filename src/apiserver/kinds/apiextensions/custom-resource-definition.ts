@@ -1,7 +1,6 @@
 import { copy, deepEqual, deepFreeze } from "../../../api/equal.ts";
-import { defaultGates } from "../../../api/features/gates.ts";
 import type * as apiextensions from "../../../api/gen/apiextensions/v1.ts";
-import { customResourceDefinition as rules } from "../../../api/kinds/apiextensions/custom-resource-definition.ts";
+import { setDefinitionDefaults } from "../../../api/kinds/apiextensions/custom-resource-definition.ts";
 import {
   ALSO_SERVED_AS_ANNOTATION,
   crdNameInOtherGroup,
@@ -10,8 +9,6 @@ import {
 import { timestamp } from "../../../api/rules/time.ts";
 import { forbidden } from "../../../api/status.ts";
 import type { Strategy } from "../../registry/registry.ts";
-
-const { defaults } = rules;
 
 type Definition = apiextensions.CustomResourceDefinition;
 
@@ -68,7 +65,7 @@ export const customResourceDefinition: Strategy<Definition> = {
     // Earlier releases stored CRDs without defaults.
     convertLocally(stored) {
       const definition = copy(stored) as Definition;
-      defaults?.(definition, defaultGates);
+      setDefinitionDefaults(definition);
       return deepEqual(definition, stored) ? stored : deepFreeze(definition);
     },
     toStorage: (definition) => definition,

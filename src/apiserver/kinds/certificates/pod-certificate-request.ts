@@ -1,7 +1,7 @@
 import { deepEqual } from "../../../api/equal.ts";
 import type * as certificates from "../../../api/gen/certificates/v1.ts";
 import { invalid } from "../../../api/status.ts";
-import { Errors } from "../../../api/validation/errors.ts";
+import { ErrorList } from "../../../api/validation/errors.ts";
 import { isAllowedForSigner } from "../../auth/signers.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
@@ -14,7 +14,7 @@ export const podCertificateRequest: Strategy<certificates.PodCertificateRequest>
       (await isAllowedForSigner(escalation.allowed, user, "sign", spec.signerName))
     )
       return;
-    const errors = new Errors();
+    const errors = new ErrorList();
     errors.forbidden(
       "spec.signerName",
       `User ${JSON.stringify(user.name)} is not permitted to "sign" for signer ${JSON.stringify(spec.signerName)}`,

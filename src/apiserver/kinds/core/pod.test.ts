@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { defaultGates } from "../../../api/features/gates.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
+import { defaultGates } from "../../../testing/default-version.ts";
 import { pod } from "./pod.ts";
 
 const container = (name: string, cpu: string, image = "i"): core.Container => ({

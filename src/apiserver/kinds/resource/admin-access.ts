@@ -1,7 +1,7 @@
 // Admin access to devices is allowed only in namespaces with this label (KEP-5018).
 import type * as resource from "../../../api/gen/resource/v1.ts";
 import type { FieldError } from "../../../api/status.ts";
-import { Errors } from "../../../api/validation/errors.ts";
+import { ErrorList } from "../../../api/validation/errors.ts";
 import type { StrategyDependencies } from "../../registry/hook.ts";
 
 const LABEL = "resource.kubernetes.io/admin-access";
@@ -21,7 +21,7 @@ function check(
 ): FieldError[] {
   if (at === undefined || getNamespaceLabels(metadata.namespace ?? "")?.[LABEL] === "true")
     return [];
-  const errors = new Errors();
+  const errors = new ErrorList();
   errors.forbidden(
     at,
     `admin access to devices requires the \`${LABEL}: true\` label on the containing namespace`,

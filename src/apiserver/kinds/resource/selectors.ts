@@ -4,7 +4,7 @@ import { deepEqual } from "../../../api/equal.ts";
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type * as resource from "../../../api/gen/resource/v1.ts";
 import type { FieldError } from "../../../api/status.ts";
-import { Errors } from "../../../api/validation/errors.ts";
+import { ErrorList } from "../../../api/validation/errors.ts";
 
 type Selectors = readonly resource.DeviceSelector[] | undefined;
 /** Lists of selectors, with their field paths. */
@@ -24,7 +24,7 @@ export function checkSelectors(
 
 async function compileAll(fields: SelectorFields): Promise<readonly FieldError[]> {
   const { compileSelector, exceedsCostLimit } = await import("../../../api/cel/devices.ts");
-  const errors = new Errors();
+  const errors = new ErrorList();
   for (const [list, field] of fields)
     (list ?? []).forEach(({ cel }, i) => {
       if (!cel) return;

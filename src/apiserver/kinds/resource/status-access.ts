@@ -3,7 +3,7 @@
 import { deepEqual } from "../../../api/equal.ts";
 import type * as resource from "../../../api/gen/resource/v1.ts";
 import { invalid } from "../../../api/status.ts";
-import { Errors } from "../../../api/validation/errors.ts";
+import { ErrorList } from "../../../api/validation/errors.ts";
 import { forbiddenFor } from "../../auth/rbac.ts";
 import type { Attributes, AuthorizationCheck, UserInfo } from "../../model/request.ts";
 
@@ -45,7 +45,7 @@ export async function checkStatusAccess(
   { user, verb }: Pick<Attributes, "user" | "verb">,
   allowed: AuthorizationCheck,
 ): Promise<void> {
-  const errors = new Errors();
+  const errors = new ErrorList();
   /** Returns the denial message, or undefined if any of the verbs is allowed. */
   const denial = async (
     verbs: readonly string[],

@@ -6,6 +6,7 @@ import { admissionPlugins } from "../../../apiserver/mod.ts";
 import { AdmissionMetrics } from "../../../apiserver/model/admission-metrics.ts";
 import { apiServerOptions } from "../../../apiserver/model/settings.ts";
 import type { AdmissionRequest } from "../../../apiserver/registry/registry.ts";
+import { defaultGates } from "../../../testing/default-version.ts";
 import { admissionFlags, openAdmission, pluginNames } from "./admission-flags.ts";
 
 test("a disabled plugin neither mutates nor rejects", async () => {
@@ -42,11 +43,13 @@ test("all of upstream's plugins exist, except those of disabled features", async
   const off = ["PodGroupProtection", "PodGroupWorkloadExists"];
   expect([...admissionPlugins, ...off].sort()).toEqual([...pluginNames].sort());
   const none = () => "";
-  expect(await openAdmission(["ServiceAccount"], [], undefined, none)).toEqual({});
-  await expect(openAdmission(["Priority"], ["Priority"], undefined, none)).rejects.toThrow(
-    "[Priority] in enable-admission-plugins and disable-",
-  );
-  await expect(openAdmission(["EventRateLimit"], [], undefined, none)).rejects.toThrow(
+  expect(await openAdmission(["ServiceAccount"], [], undefined, none, defaultGates)).toEqual({});
+  await expect(
+    openAdmission(["Priority"], ["Priority"], undefined, none, defaultGates),
+  ).rejects.toThrow("[Priority] in enable-admission-plugins and disable-");
+  await expect(
+    openAdmission(["EventRateLimit"], [], undefined, none, defaultGates),
+  ).rejects.toThrow(
     "--enable-admission-plugins=EventRateLimit: the plugin needs a configuration in --admission-control-config-file",
   );
 });

@@ -57,7 +57,7 @@ export async function openAdmission(
   disabled: readonly string[],
   path: string | undefined,
   read: (flag: string, path: string) => string,
-  gates?: FeatureGates,
+  gates: FeatureGates,
 ): Promise<PluginConfigurations> {
   const both = enabled.filter((name) => disabled.includes(name));
   if (both.length > 0)

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseFlags } from "../../../cmd/model/flags.ts";
+import { defaultGates } from "../../../testing/default-version.ts";
 import { auditFlags, auditOptions } from "./audit-flags.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-audit-flags-"));
@@ -15,6 +16,7 @@ const read = (...argv: string[]) =>
       typeof auditOptions
     >[0],
     (text) => warnings.push(text),
+    defaultGates,
   );
 
 test("the audit log takes a policy and a path, and has upstream's defaults", async () => {

@@ -106,7 +106,7 @@ export const auditFlags = {
 export async function auditOptions(
   o: Settings<typeof auditFlags>,
   warn: (text: string) => void,
-  gates?: FeatureGates,
+  gates: FeatureGates,
 ): Promise<AuditOptions | undefined> {
   const { "audit-policy-file": file, "audit-log-path": path } = o;
   let policy: AuditOptions["policy"] | undefined;

@@ -1,7 +1,7 @@
 // The flags of a component that runs inside a cluster, given as NAME=VALUE by --apiserver-arg and
 // similar flags. They are parsed and validated by the tables that the component's own command uses.
 
-import { type Features, featuresOf } from "../../../api/features/gates.ts";
+import type { Features } from "../../../api/features/gates.ts";
 import type { GateOverrides } from "../../../api/features/option.ts";
 import { closestMatch } from "../../../api/options/nearest.ts";
 import {
@@ -15,7 +15,7 @@ import { UsageError } from "../../../api/options/usage-error.ts";
 import { splitPair } from "../../model/setting-values.ts";
 import { settingRows } from "../../model/spec.ts";
 import { SpecError } from "../../model/spec-error.ts";
-import { versionOf } from "../../model/upgrade.ts";
+import { clusterFeatures, type FeatureSpec, versionOf } from "../../model/upgrade.ts";
 import {
   type ConfigKind,
   configDirFlag,
@@ -166,7 +166,7 @@ export interface ResolvedArguments<F extends Options, S extends Options> {
    */
   overrides: Partial<Settings<F>>;
   /** The arguments as the component's settings, plus the version and feature gates. */
-  settings: Partial<Settings<S>>;
+  settings: Partial<Settings<S>> & Features;
 }
 
 /**
@@ -177,7 +177,7 @@ export interface ResolvedArguments<F extends Options, S extends Options> {
 export async function resolveArguments<F extends Options, S extends Options>(
   c: ComponentFlags<F, S>,
   args: readonly string[],
-  cluster: Features,
+  cluster: FeatureSpec,
   warn: Warn,
 ): Promise<ResolvedArguments<F, S>> {
   const overrides = parse(c, args, warn);
@@ -194,7 +194,7 @@ export async function resolveArguments<F extends Options, S extends Options>(
         `--${flag}=${values[flag]}: the cluster sets it; use --kubernetes-version of 'kubun up'`,
       );
   const featureGates = { ...cluster.featureGates, ...(values["feature-gates"] as GateOverrides) };
-  const features = { ...featuresOf(cluster), featureGates };
+  const features = { ...clusterFeatures(cluster), featureGates };
   if (overrides["feature-gates"]) (await gateWarnings([c.name], features)).forEach(warn);
   const set = Object.fromEntries(
     Object.entries(overrides).filter(([name]) => !(name in c.managed)),
@@ -205,6 +205,6 @@ export async function resolveArguments<F extends Options, S extends Options>(
   return {
     values: values as Settings<F>,
     overrides: overrides as Partial<Settings<F>>,
-    settings: { ...Object.fromEntries(settings), ...features } as Partial<Settings<S>>,
+    settings: { ...Object.fromEntries(settings), ...features } as Partial<Settings<S>> & Features,
   };
 }

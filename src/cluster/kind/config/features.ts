@@ -5,6 +5,7 @@ import { gatesOf } from "../../../api/features/gates.ts";
 import type { GateOverrides } from "../../../api/features/option.ts";
 import { unimplementedGates } from "../../../api/features/table.ts";
 import { missingApis, runtimeConfig } from "../../../apiserver/model/runtime-config.ts";
+import { clusterFeatures } from "../../model/upgrade.ts";
 import type { SpecDraft } from "./draft.ts";
 import { withFieldPath } from "./field-error.ts";
 import type { KindConfig } from "./types.ts";
@@ -16,7 +17,7 @@ const pairs = (map: object): string =>
 
 export function checkGates(given: GateOverrides, { values }: SpecDraft): void {
   const { nonDefaultGates } = gatesOf({
-    ...values,
+    ...clusterFeatures(values),
     featureGates: { ...values.featureGates, ...given },
   });
   const missing = nonDefaultGates.filter((gate) => given[gate] && unimplementedGates.has(gate));
@@ -25,7 +26,11 @@ export function checkGates(given: GateOverrides, { values }: SpecDraft): void {
 
 export async function checkApis(text: string, { values }: SpecDraft): Promise<void> {
   const { resourceKinds } = await import("../../../api/kinds/mod.ts");
-  const missing = missingApis(runtimeConfig.parse(text), resourceKinds, gatesOf(values));
+  const missing = missingApis(
+    runtimeConfig.parse(text),
+    resourceKinds,
+    gatesOf(clusterFeatures(values)),
+  );
   if (missing.length > 0)
     throw new Error(
       `kubun does not serve ${missing.join(", ")} in Kubernetes ${values.kubernetesVersion}`,

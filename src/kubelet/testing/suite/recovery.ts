@@ -3,6 +3,7 @@
 import { expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { DEFAULT_VERSION } from "../../../api/version.ts";
 import { pods } from "../../../client/resources.ts";
 import { cgroupDirs, createCgroup } from "../../../platform/linux/cgroup.ts";
 import { mountsUnder } from "../../../platform/linux/mount.ts";
@@ -157,7 +158,11 @@ export function recoveryTests(subject: () => KubeletFixture): void {
     await node.run("deaf", "", { command: ["sleep", "1000"] }, volume);
     await Promise.all(["heeds", "deaf"].map((n) => node.waitForReady(n)));
     await node.kubelet.stop();
-    await terminatePods({ rootDir: node.rootDir, runtimeEndpoint: runtime.socket });
+    await terminatePods({
+      kubernetesVersion: DEFAULT_VERSION,
+      rootDir: node.rootDir,
+      runtimeEndpoint: runtime.socket,
+    });
     expect(readFileSync(join(saved, "order"), "utf8")).toBe("hook\nmain\nside\n");
     // The next kubelet restarts the pods.
     await node.restart();

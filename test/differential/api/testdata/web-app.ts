@@ -5,5 +5,5 @@ import { type AppUser, apiServerApp } from "../../../../src/library/hono-app.ts"
 import { startStandaloneApiServer } from "../../../../src/library/standalone-api-server.ts";
 import { MemoryStore } from "../../../../src/store/memory.ts";
 
-export const webApp = (options: Partial<ApiServerOptions>, user: AppUser): Hono =>
+export const webApp = (options: Partial<ApiServerOptions> & Pick<ApiServerOptions, "kubernetesVersion">, user: AppUser): Hono =>
   apiServerApp(() => startStandaloneApiServer(new MemoryStore(), options), { token: false, user: () => user });
