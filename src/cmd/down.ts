@@ -1,5 +1,6 @@
 // `kubun down`: undoes all that `up` did to the machine.
 
+import { isUnmounted, missingClusterAt, missingDirMessage } from "../cluster/catalog/missing.ts";
 import { hasData, recreateDataDir } from "../cluster/catalog/orphan.ts";
 import {
   checkDeletion,
@@ -11,7 +12,10 @@ import {
 import { removeFromKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { nodeHomes } from "../cluster/model/node-layout.ts";
-import { checkMayChange } from "../cluster/model/sudo.ts";
+import { remedy } from "../cluster/model/remedy.ts";
+import { type IndexEntry, readIndex } from "../cluster/model/state-dir.ts";
+import { addToIndex, removeFromIndex } from "../cluster/model/state-index.ts";
+import { checkMayChange, needsRoot } from "../cluster/model/sudo.ts";
 import { clusterTitle } from "../cluster/model/title.ts";
 import { removeAsMappedRoot } from "../cluster/namespaces/id-map.ts";
 import { interactiveStopOptions } from "../cluster/node/stop-pods.ts";
@@ -33,6 +37,16 @@ async function purge(dir: DataDir): Promise<string> {
   }
   const others = await dir.purge();
   return `, data deleted${others.length > 0 ? ` except for files that do not belong to the cluster: ${others.join(", ")} in ${dir.path}` : ""}`;
+}
+
+/** Drops a cluster whose data directory is absent from the index. Deletes no data. */
+async function forget(dir: DataDir, { id, name, path }: IndexEntry): Promise<void> {
+  await stopService(dir);
+  removeFromIndex(id);
+  if (missingClusterAt(path)?.id === id) throw needsRoot("only root can forget this cluster");
+  process.stdout.write(
+    `forgot the cluster ${name ?? id}; if its data directory comes back, ${remedy("up --detach", { path })} starts it\n`,
+  );
 }
 
 export default command({
@@ -62,7 +76,8 @@ export default command({
   },
   async run(values) {
     const located = await locateCluster(values, { stops: true, deletes: values.purge });
-    const { orphan, inferredSelector } = located;
+    const { orphan, missing, inferredSelector } = located;
+    if (missing && values.purge && !inferredSelector) return forget(located.dir, missing);
     const cluster = orphan ?? located.dir.read();
     if (!cluster) return void process.stdout.write(`${missingClusterMessage(located)}\n`);
     if (values.purge && inferredSelector)
@@ -75,6 +90,7 @@ export default command({
         peers: leaveAdvice(located.dir),
       });
     process.stdout.write(`stopping ${describeTarget(located.dir, cluster)}\n`);
+    const unmounted = orphan && readIndex().find((e) => e.id === orphan.id && isUnmounted(e));
     using recreatedDir = orphan && (await recreateDataDir(located.dir.path, orphan));
     const { dir } = recreatedDir ?? located;
     const seconds = values["grace-period"];
@@ -88,6 +104,10 @@ export default command({
     else if (orphan && !hasData(dir)) {
       await dir.purge();
       outcome = `; its data directory ${located.dir.path} had been deleted or moved`;
+      if (unmounted) {
+        addToIndex(unmounted);
+        outcome = `; ${missingDirMessage(unmounted)}`;
+      }
     }
     const { etcd } = cluster;
     process.stdout.write(

@@ -2,9 +2,10 @@
 // an installed one to this version.
 
 import { existsSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { join, relative, resolve } from "node:path";
 import { closestMatch } from "../api/options/nearest.ts";
 import { knownClusters } from "../cluster/catalog/catalog.ts";
+import { checkNotMissing } from "../cluster/catalog/missing.ts";
 import { WORKER_TOKEN_MESSAGE } from "../cluster/control-plane/machines/bundle.ts";
 import { installPackages, packagesByCommand } from "../cluster/doctor/packages.ts";
 import { parseServer } from "../cluster/join/discovery.ts";
@@ -162,14 +163,19 @@ export async function planUnit(
   shouldStart: boolean,
 ): Promise<Unit> {
   const { name } = service;
-  if (!commandsWithDataDir.includes(name) || !(shouldStart || settings))
-    return { ...service, settings, shouldStart };
+  if (!commandsWithDataDir.includes(name)) return { ...service, settings, shouldStart };
+  if (!shouldStart && !settings) {
+    const installed = relative(root || "/", await installedDataDir(root, name));
+    return { ...service, settings, shouldStart, dataDir: resolve("/", installed) };
+  }
   const flags = await parseSettings(root, service, settings);
-  const dir = new DataDir(underRoot(root, dataDirOf(name, flags)));
+  const dataDir = dataDirOf(name, flags);
+  const dir = new DataDir(underRoot(root, dataDir));
+  if (shouldStart) checkNotMissing(dir.path);
   if (shouldStart && settings) await checkSameDirectory(name, dir);
   if (name === "up") await checkService(flags, dir, shouldStart);
   if (name === "join") checkJoinFlags(flags);
-  return { ...service, settings, shouldStart, dir: shouldStart ? dir : undefined };
+  return { ...service, settings, shouldStart, dataDir, dir: shouldStart ? dir : undefined };
 }
 
 /** The kubeconfig that the cluster's service writes when it starts. */

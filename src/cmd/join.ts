@@ -2,6 +2,7 @@
 // plane.
 
 import { join } from "node:path";
+import { checkNotMissing, waitForDataDir } from "../cluster/catalog/missing.ts";
 import { parseServer } from "../cluster/join/discovery.ts";
 import type { JoinNodeOptions } from "../cluster/join/enroll.ts";
 import { joinWorker } from "../cluster/lifecycle/join-worker.ts";
@@ -96,6 +97,8 @@ export default command({
     delete process.env.KUBUN_TOKEN;
     const token = text === undefined ? undefined : parseToken(text);
     if (!isRoot()) throw needsRoot("a node needs root for containers and their networks");
+    await waitForDataDir(dir.path);
+    checkNotMissing(dir.path);
     if (values.v === 0) setLogWriter(() => {});
     const nodeOptions = (await expandArguments(
       await specValuesFromFlags({ values, given }),

@@ -1,6 +1,7 @@
 // `kubun up`: a whole cluster, in the foreground or detached.
 
 import { resolve } from "node:path";
+import { waitForDataDir } from "../cluster/catalog/missing.ts";
 import { runDetached } from "../cluster/lifecycle/launch.ts";
 import { specSettings } from "../cluster/model/spec.ts";
 import { setVerbosity } from "../platform/log.ts";
@@ -80,6 +81,7 @@ export default command({
       import("../cluster/lifecycle/up.ts"),
       import("./up/report.ts"),
     ]);
+    await waitForDataDir(values["data-dir"]);
     return withSpecValues({ values, given }, (request) => {
       const { dir, name } = clusterToStart({
         name: request.name,

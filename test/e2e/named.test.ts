@@ -97,6 +97,22 @@ describe.skipIf(lacks(...containers, "setpriv"))("on a machine", () => {
     expect(await host.sh(`ls -A /var/lib ${home}/.local/share`)).not.toContain("\nkubun");
   });
 
+  test("a cluster on a disk that is not mounted is not replaced, and can be forgotten", async () => {
+    const up = "kubun up --name ssd --control-plane-only --detach";
+    const run = (script: string) => host.sh(`export KUBECONFIG=$PWD/ssd.kubeconfig; ${script}`);
+    await run(`mkdir disk mnt; mount --bind disk mnt; ${up} --data-dir mnt/k`);
+    await run("kubectl create configmap kept; kubun down --name ssd; umount mnt");
+    expect(await list(run)).toEqual([["ssd", "missing", true]]);
+    expect(await run(`${up} 2>&1 || echo $?`)).toMatch(
+      /mnt\/k of the cluster ssd is missing: mount its file system at \S+mnt; .* '\S*kubun down --purge --name ssd' forgets the cluster\n2\n$/,
+    );
+    await run(`mount --bind disk mnt; ${up}; kubectl get configmap kept`);
+    await run("kubun down --name ssd; umount mnt");
+    expect(await run("kubun down --purge --name ssd")).toStartWith("forgot the cluster ssd; ");
+    expect(await list(run)).toEqual([]);
+    expect(await run("ls disk/k")).toContain("cluster.json");
+  });
+
   test("a moved data directory keeps its volumes, and a deleted one can still be stopped", async () => {
     await host.sh("git init -q project; cd project; kubun up --detach --kubeconfig ~/.kube/config");
     await applyDatabase(host);

@@ -17,6 +17,7 @@ import {
   tryReadJson,
 } from "../model/state-dir.ts";
 import { removeFromIndex } from "../model/state-index.ts";
+import { isDeleted } from "./missing.ts";
 
 /** The data directory of the cluster that `kubun install` creates. */
 export const INSTALLED_CLUSTER = `${SYSTEM_STATE_DIR}/cluster`;
@@ -28,11 +29,14 @@ export interface KnownCluster {
   id?: string;
   /**
    * "orphaned": its data directory was deleted or moved while it ran, and it has not been stopped
-   * since. "unknown": this user may not read it, or its cluster.json is damaged.
+   * since. "missing": it is stopped, and its data directory is absent but may come back. "unknown":
+   * this user may not read it, or its cluster.json is damaged.
    */
-  state: "running" | "stopped" | "orphaned" | "unknown";
-  /** The content of cluster.json. Absent if the state is "unknown". */
+  state: "running" | "stopped" | "orphaned" | "missing" | "unknown";
+  /** The content of cluster.json. Absent if the state is "missing" or "unknown". */
   cluster?: ClusterFile;
+  /** Set if the state is "missing". */
+  missing?: IndexEntry;
 }
 
 const clusterIn = (path: string): ClusterFile | undefined =>
@@ -73,11 +77,15 @@ const orphan = (path: string, cluster: ClusterFile): KnownCluster => ({
   cluster,
 });
 
-function fromIndexEntry({ id, path, runDir }: IndexEntry): KnownCluster[] {
+function fromIndexEntry(entry: IndexEntry): KnownCluster[] {
+  const { id, name, path, runDir } = entry;
   const [found] = atPath(path);
   if (found && (found.id ?? id) === id) return [{ ...found, id }];
   const copy = tryReadJson<ClusterFile>(runDirClusterFile(runDir));
   if (copy?.pid !== undefined) return [orphan(path, copy)];
+  if (!isDeleted(entry))
+    // A cluster that is hidden behind another is not listed, or commands would act on that one.
+    return found ? [] : [{ path, name, id, state: "missing", missing: entry }];
   // The cluster's next start adds it to the index again, with its new path.
   if (!existsSync(runDir)) removeFromIndex(id);
   return [];

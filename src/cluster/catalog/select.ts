@@ -22,12 +22,16 @@ const contextOf = ({ path, name, cluster }: KnownCluster): string =>
 const isUp = ({ state }: KnownCluster): boolean => state === "running" || state === "orphaned";
 
 /**
- * Finds a cluster by name or ID. A newer cluster takes precedence over an orphan with the same
- * name.
+ * Finds a cluster by name or ID. A newer cluster takes precedence over one with the same name
+ * that has lost its data directory.
  */
 export function findByName(known: readonly KnownCluster[], name: string): KnownCluster | undefined {
   const named = known.filter((c) => c.name === name);
-  return named.find((c) => c.state !== "orphaned") ?? named[0] ?? known.find((c) => c.id === name);
+  return (
+    named.find((c) => c.state !== "orphaned" && c.state !== "missing") ??
+    named[0] ??
+    known.find((c) => c.id === name)
+  );
 }
 
 /** Finds a cluster by the name of its kubeconfig context, such as "kubun-dev". */

@@ -9,6 +9,7 @@ import { type RunResult, run } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { withSudo } from "../../platform/sudo.mjs";
 import { knownClusters } from "../catalog/catalog.ts";
+import { missingDirMessage } from "../catalog/missing.ts";
 import { findByName } from "../catalog/select.ts";
 import { downCommand, upCommand } from "../lifecycle/launch-options.ts";
 import { environmentVersion } from "../model/default-version.ts";
@@ -57,8 +58,10 @@ export async function reserveName(name: string): Promise<Disposable> {
   await once(lock, "listening").catch((error: NodeJS.ErrnoException) =>
     Promise.reject(error.code === "EADDRINUSE" ? existsError : error),
   );
-  if (!findByName(knownClusters(), name)) return { [Symbol.dispose]: () => void lock.close() };
+  const known = findByName(knownClusters(), name);
+  if (!known) return { [Symbol.dispose]: () => void lock.close() };
   lock.close();
+  if (known.missing) throw new UsageError(missingDirMessage(known.missing));
   const existing = findKindCluster(name);
   if (!existing)
     throw new UsageError(`'kubun list' shows another cluster named ${name}: choose another --name`);

@@ -43,7 +43,7 @@ let current: TargetCluster | undefined;
  * Sets the one cluster that this process works on. Code that selects a cluster calls this, so that
  * every message names it.
  */
-export function setTargetCluster(subject: TargetCluster): void {
+export function setTargetCluster(subject: TargetCluster | undefined): void {
   current = subject;
 }
 

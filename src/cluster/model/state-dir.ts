@@ -44,6 +44,9 @@ export interface IndexEntry {
   id: string;
   path: string;
   runDir: string;
+  name?: string | undefined;
+  /** The mount point of the file system that has `path`. Absent in entries of earlier releases. */
+  mountPoint?: string | undefined;
 }
 
 /**

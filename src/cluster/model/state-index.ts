@@ -1,8 +1,19 @@
 // Writes kubun's own directory and the index of clusters in it. state-dir.ts reads them, also on
 // other systems than Linux.
-import { accessSync, chmodSync, constants, mkdirSync, rmdirSync, rmSync } from "node:fs";
+import {
+  accessSync,
+  chmodSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  rmdirSync,
+  rmSync,
+  statSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { readText, writeAtomic } from "../../platform/files.ts";
+import { mountOf } from "../../platform/linux/mount-table.ts";
+import { isLinux } from "../../platform/system.ts";
 import { makeDirectories } from "./owner.ts";
 import {
   type IndexEntry,
@@ -27,9 +38,21 @@ export function tryMakeStateDir(): string | undefined {
   }
 }
 
-export function addToIndex({ id, path, runDir }: IndexEntry): void {
-  const [file, text] = [entryFile(id, stateDir()), JSON.stringify({ id, path, runDir })];
+/** The mount point of the file system that has a path, or would have it if it were created now. */
+export function mountPointOf(path: string): string {
+  if (!existsSync(path)) return mountPointOf(dirname(path));
+  // Only the mount table shows a bind mount within one file system.
+  if (isLinux) return mountOf(path)?.mountPoint ?? "/";
+  const parent = dirname(path);
+  const isMountPoint = parent === path || statSync(parent).dev !== statSync(path).dev;
+  return isMountPoint ? path : mountPointOf(parent);
+}
+
+export function addToIndex({ id, path, runDir, name, mountPoint }: IndexEntry): void {
+  const file = entryFile(id, stateDir());
   try {
+    mountPoint ??= mountPointOf(path);
+    const text = JSON.stringify({ id, path, runDir, name, mountPoint });
     if (readText(file) === text) return;
     makeDirectories(stateDir());
     mkdirSync(dirname(file), { recursive: true });

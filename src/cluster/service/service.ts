@@ -8,6 +8,8 @@ export interface Service {
   readonly name: string;
   /** The description of its unit. */
   readonly service: string;
+  /** The data directory of an `up` or `join` service, as the booted machine sees it. */
+  readonly dataDir?: string | undefined;
 }
 
 /** Marks the files that `install` generates. Files without it belong to the user. */

@@ -1,4 +1,6 @@
 // The texts of systemd's units and OpenRC's scripts.
+
+import { SERVICE_VARIABLE } from "../catalog/missing.ts";
 import type { Service } from "./service.ts";
 import {
   GENERATED_MARKER,
@@ -12,18 +14,22 @@ import {
 /** Seconds that a component may take to stop. `up` stops its components one after another. */
 const STOP_TIMEOUT = 90;
 
+/** Quotes one item of a list in a unit file. */
+const systemdWord = (text: string): string =>
+  `"${text.replace(/["\\]/g, "\\$&").replaceAll("%", "%%")}"`;
+
 /** A unit for systemd 232 or later. */
-export function systemdUnit({ name: command, service }: Service): string {
+export function systemdUnit({ name: command, service, dataDir }: Service): string {
   return `${GENERATED_MARKER}
 # Flags are in ${settingsFileOf(command)}. For settings of the unit: systemctl edit ${unitNameOf(command)}
 [Unit]
 Description=kubun: ${service}
 Wants=network-online.target
 After=network-online.target${command === "up" ? " containerd.service" : ""}
-
+${dataDir ? `RequiresMountsFor=${systemdWord(dataDir)}\n` : ""}
 [Service]
 Type=notify
-ExecStart=${INSTALLED_EXECUTABLE} ${command} --config=${settingsFileOf(command)}
+${dataDir ? `Environment=${SERVICE_VARIABLE}=1\n` : ""}ExecStart=${INSTALLED_EXECUTABLE} ${command} --config=${settingsFileOf(command)}
 WorkingDirectory=${workingDirOf(command)}
 # It may wait for other components, or for images.
 TimeoutStartSec=infinity
@@ -43,7 +49,7 @@ WantedBy=multi-user.target
 }
 
 /** A script for OpenRC 0.21 or later, which has supervise-daemon. */
-export function openrcScript({ name: command, service }: Service): string {
+export function openrcScript({ name: command, service, dataDir }: Service): string {
   const unit = unitNameOf(command);
   return `#!/sbin/openrc-run
 ${GENERATED_MARKER}
@@ -60,10 +66,10 @@ respawn_delay="2"
 respawn_max="0"
 retry="TERM/${STOP_TIMEOUT}/KILL/5"
 rc_ulimit="-n 1048576"
-
+${dataDir ? `export ${SERVICE_VARIABLE}=1\n` : ""}
 depend() {
 	want net
-	after localmount net firewall
+	after localmount netmount net firewall
 }
 `;
 }

@@ -108,6 +108,11 @@ test("uninstalling removes the installed files, and keeps the user's files", () 
     "data-dir: /var/lib/kubun/cluster\nkubeconfig: /etc/kubun/admin.kubeconfig\nbackup-schedule: 0 */12 * * *\nnodes: 3\n",
   );
 
+  // The upgrades above have rewritten this unit from its settings file.
+  expect(readFileSync(join(root, "etc/systemd/system/kubun.service"), "utf8")).toContain(
+    '\nRequiresMountsFor="/var/lib/kubun/cluster"\n',
+  );
+
   if (which("systemd-analyze")) {
     // systemd-analyze checks the units' dependencies and the programs that they run.
     cpSync("/lib/systemd/system", join(root, "lib/systemd/system"), {
@@ -139,6 +144,14 @@ test("uninstalling removes the installed files, and keeps the user's files", () 
   expect(files()).toEqual(["etc/kubun/notes"]);
   expect(existsSync(join(root, "var/lib/kubun"))).toBe(false);
 }, 300_000);
+
+test("a service with a data directory starts after its mount, and waits for it", () => {
+  const service = { name: "up", service: "a cluster", dataDir: '/mnt/my "ssd"/100%' };
+  expect(systemdUnit(service)).toContain('\nRequiresMountsFor="/mnt/my \\"ssd\\"/100%%"\n');
+  expect(systemdUnit(service)).toContain("\nEnvironment=KUBUN_SERVICE=1\n");
+  expect(openrcScript(service)).toContain("\tafter localmount netmount ");
+  expect(openrcScript(service)).toContain("\nexport KUBUN_SERVICE=1\n");
+});
 
 test("a user's own unit of the same name is kept", () => {
   const own = join(root, "etc/init.d/kubun");

@@ -5,6 +5,7 @@ import {
   type KnownCluster,
   knownClusters,
 } from "../../cluster/catalog/catalog.ts";
+import { checkNotMissing, missingDirMessage } from "../../cluster/catalog/missing.ts";
 import {
   findByContextName,
   findByName,
@@ -24,7 +25,7 @@ import {
   startRemedy,
   storedCluster,
 } from "../../cluster/model/remedy.ts";
-import { namedClusterDir } from "../../cluster/model/state-dir.ts";
+import { type IndexEntry, namedClusterDir } from "../../cluster/model/state-dir.ts";
 import { isUsersCluster } from "../../cluster/model/sudo.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { type Flag, optionalText, UsageError } from "./flags.ts";
@@ -69,6 +70,8 @@ export interface LocatedCluster {
   name?: string;
   /** Set if the cluster still runs but its data directory is gone. */
   orphan?: ClusterFile;
+  /** Set if the cluster is stopped, and its data directory is absent but may come back. */
+  missing?: IndexEntry | undefined;
   /** If the cluster was inferred, the flag that would select it explicitly. */
   inferredSelector?: string;
 }
@@ -88,18 +91,18 @@ function withEnvironment(selector: ClusterSelector): ClusterSelector {
   }
 }
 
-const locatedAt = ({ path, state, cluster }: KnownCluster): LocatedCluster => ({
+const locatedAt = ({ path, state, cluster, missing }: KnownCluster): LocatedCluster => ({
   dir: new DataDir(path),
+  missing,
   ...(state === "orphaned" ? { orphan: cluster } : {}),
 });
 
 function atPath(path: string): LocatedCluster {
   const dir = new DataDir(path);
   if (existsSync(dir.file("cluster.json"))) return { dir };
-  return {
-    dir,
-    orphan: knownClusters().find((c) => c.state === "orphaned" && c.path === dir.path)?.cluster,
-  };
+  const known = knownClusters().filter((c) => c.path === dir.path);
+  const lost = known.find((c) => c.state === "orphaned") ?? known.find((c) => c.missing);
+  return lost ? locatedAt(lost) : { dir };
 }
 
 /** If both flags are given, the directory must not belong to a cluster with another name. */
@@ -112,6 +115,11 @@ function resolveChoice({ name, "data-dir": path }: ClusterSelector): LocatedClus
       name: known ? known.name : name,
     };
   const located = atPath(path);
+  // A stopped cluster's directory may be moved, and is found again by its ID.
+  if (known?.missing && located.dir.read()?.id === known.id)
+    return { ...located, name: known.name };
+  if (known?.missing && known.path !== located.dir.path)
+    throw new UsageError(missingDirMessage(known.missing));
   if (known && known.path !== located.dir.path)
     throw new UsageError(
       `--name ${name} is the cluster in ${known.path}, not the one in --data-dir ${located.dir.path}`,
@@ -165,12 +173,13 @@ export async function locateCluster(
   if (path !== undefined || chosen.orphan || chosen.dir.read()) return chosen;
   const known = knownClusters();
   if (name !== undefined) {
+    if (chosen.missing) return chosen;
     const contextCluster = deletes ? undefined : findByContextName(known, name);
     return contextCluster
       ? recordAsTarget(locatedAt(contextCluster), name !== selector.name)
       : chosen;
   }
-  if (known.length === 0) return chosen;
+  if (known.length === 0 || chosen.missing) return chosen;
   const found = (stops ? inferClusterToStop : inferCluster)(
     known,
     await currentContext(),
@@ -182,7 +191,8 @@ export async function locateCluster(
 }
 
 /** Explains why the located directory has no usable cluster, and what to do. */
-export function missingClusterMessage({ dir, name, orphan }: LocatedCluster): string {
+export function missingClusterMessage({ dir, name, orphan, missing }: LocatedCluster): string {
+  if (missing) return missingDirMessage(missing);
   if (!orphan)
     return noClusterMessage(
       name ? `no cluster named ${name}` : `no cluster in ${dir.path}`,
@@ -207,6 +217,7 @@ export function clusterToStart(selector: ClusterSelector): LocatedCluster {
   const located = selectedCluster(selector);
   if (isRunning(located.orphan)) throw new UsageError(missingClusterMessage(located));
   const { dir, name } = located;
+  checkNotMissing(dir.path);
   if (dir.read()?.worker)
     throw new UsageError(
       `${dir.path} holds a worker node of another cluster: ${startRemedy()} starts it`,

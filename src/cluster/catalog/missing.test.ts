@@ -1,0 +1,90 @@
+import { afterEach, beforeEach, expect, test } from "bun:test";
+import { mkdtempSync, realpathSync, renameSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { clusterToStart, findCluster } from "../../cmd/model/find-cluster.ts";
+import { DataDir } from "../model/data-dir.ts";
+import { setTargetCluster } from "../model/remedy.ts";
+import { namedClusterDir, readIndex } from "../model/state-dir.ts";
+import { addToIndex } from "../model/state-index.ts";
+import { knownClusters } from "./catalog.ts";
+import { SERVICE_VARIABLE, waitForDataDir } from "./missing.ts";
+
+const homeBefore = process.env.KUBUN_HOME;
+let root: string;
+
+beforeEach(() => {
+  root = realpathSync(mkdtempSync(join(tmpdir(), "kubun-missing-")));
+  process.env.KUBUN_HOME = join(root, "home");
+});
+
+afterEach(() => {
+  setTargetCluster(undefined);
+  if (homeBefore === undefined) delete process.env.KUBUN_HOME;
+  else process.env.KUBUN_HOME = homeBefore;
+  rmSync(root, { recursive: true, force: true });
+});
+
+function create(path: string, name?: string): string {
+  const cidrs = { podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/16" };
+  new DataDir(path).create({ name, clusterDomain: "cluster.local", ...cidrs });
+  return path;
+}
+
+/** test/e2e/named.test.ts unmounts a real file system. */
+function unmount(path: string): void {
+  addToIndex({ ...readIndex()[0]!, mountPoint: path });
+  renameSync(path, join(root, "away"));
+}
+
+const states = (): string[] => knownClusters().map(({ state }) => state);
+
+test("a cluster without a name is forgotten once its directory is deleted", () => {
+  const path = create(join(root, "job/.kubun"));
+  rmSync(join(root, "job"), { recursive: true });
+  expect(clusterToStart({ "data-dir": path }).dir.path).toBe(path);
+  expect(readIndex()).toEqual([]);
+});
+
+test("a named cluster is forgotten once its default directory is deleted", () => {
+  const path = create(namedClusterDir("dev"), "dev");
+  rmSync(path, { recursive: true });
+  expect(clusterToStart({ name: "dev" }).dir.path).toBe(path);
+  expect(readIndex()).toEqual([]);
+});
+
+test.each([undefined, "dev"])(
+  "nothing replaces a cluster on a file system that is not mounted (name: %s)",
+  async (name) => {
+    const path = create(name ? namedClusterDir(name) : join(root, "k"), name);
+    unmount(path);
+    const selector = name ? { name } : { "data-dir": path };
+    const message = `is missing: mount its file system at ${path}; if it is gone for good`;
+    expect(states()).toEqual(["missing"]);
+    expect(() => clusterToStart(selector)).toThrow(message);
+    expect(() => clusterToStart({ name: "other", "data-dir": path })).toThrow(message);
+    await expect(findCluster(selector)).rejects.toThrow(message);
+    renameSync(join(root, "away"), path);
+    expect(states()).toEqual(["stopped"]);
+  },
+);
+
+test("a moved directory keeps its cluster's name, and starts at its new path", () => {
+  const moved = join(root, "moved");
+  renameSync(create(join(root, "k"), "dev"), moved);
+  const message = "of the cluster dev is missing: bring it back, or give its new path";
+  expect(() => clusterToStart({ name: "dev" })).toThrow(message);
+  expect(() => clusterToStart({ name: "dev", "data-dir": join(root, "empty") })).toThrow(message);
+  expect(clusterToStart({ name: "dev", "data-dir": moved }).dir.path).toBe(moved);
+});
+
+test("a service waits until its data directory is back", async () => {
+  const path = create(join(root, "k"));
+  unmount(path);
+  await waitForDataDir(path);
+  process.env[SERVICE_VARIABLE] = "1";
+  const waiting = waitForDataDir(path);
+  expect(Bun.peek.status(waiting)).toBe("pending");
+  renameSync(join(root, "away"), path);
+  await waiting;
+});
