@@ -181,12 +181,19 @@ test.each<[string, ClusterSpec | string, string]>([
   [
     "--feature-gates ImageVolume=false",
     released,
-    "--feature-gates: the cluster in /data runs with {}",
+    "--feature-gates: the cluster in /data runs without it",
   ],
   [
     "--tls-san a.test",
     released,
-    "--tls-san: the cluster in /data runs with []: run 'kubun down' first",
+    "--tls-san: the cluster in /data runs without it: run 'kubun down' first",
+  ],
+  ["--kubelet-arg max-pods=50", released, "--kubelet-arg: the cluster in /data runs without it"],
+  ["--kubelet-arg max-pods=50", "--kubelet-arg max-pods=40", "runs with max-pods=40: run"],
+  [
+    "--feature-gates ImageVolume=true",
+    "--feature-gates ImageVolume=false",
+    "runs with ImageVolume=false: run",
   ],
 ])("up %s is refused while the cluster runs", async (flags, before, message) => {
   expect(await up(flags, before, "running").catch(renderWithFlagNames)).toContain(message);

@@ -74,12 +74,19 @@ function initialValues(request: SpecValues): SpecValues {
   };
 }
 
-const formatValue = (value: unknown): string =>
-  value === undefined || value === ""
-    ? "the default"
-    : typeof value === "object"
-      ? JSON.stringify(value)
-      : String(value);
+const isEmpty = (value: unknown): boolean =>
+  typeof value === "object" && value !== null && Object.keys(value).length === 0;
+
+/** A value as it is written after its flag, if it has such a form. */
+function formatValue(value: unknown): string {
+  if (value === undefined || value === "" || isEmpty(value)) return "the default";
+  if (typeof value !== "object" || value === null) return String(value);
+  if (Object.values(value).some((item) => typeof item === "object")) return JSON.stringify(value);
+  if (Array.isArray(value)) return value.join();
+  return Object.entries(value)
+    .map(([key, item]) => `${key}=${item}`)
+    .join();
+}
 
 /** Throws a SpecError for a value that its row's change rule forbids. */
 function checkChanges(
@@ -117,7 +124,9 @@ function checkChanges(
       ? "without a node"
       : key === "controlPlaneOnly"
         ? "with a node"
-        : `with ${currentText}`;
+        : isEmpty(current[key] ?? fallback)
+          ? "without it"
+          : `with ${currentText}`;
     throw new SpecError(
       `${subject}: the cluster ${current.name ?? `in ${path}`} runs ${how}: run ${remedy("down")} first`,
     );
