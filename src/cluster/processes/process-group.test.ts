@@ -1,10 +1,11 @@
 import { afterAll, expect, test } from "bun:test";
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { identifyProcess } from "../../platform/process.ts";
 import { VERSION } from "../../platform/version.ts";
+import { until } from "../../testing/until.ts";
 import { DataDir } from "../model/data-dir.ts";
 import { ProcessGroup, terminateGroup } from "./process-group.ts";
 import { type ComponentStatus, serveStatusSocket } from "./status-socket.ts";
@@ -81,6 +82,44 @@ test("a process is restarted even after a failed restart, whatever it prints", a
     await group.start(0);
     await again;
     expect(group.notReady()).toBeUndefined();
+  } finally {
+    await group.stop();
+  }
+});
+
+test("a killed process is shown as neither the leader nor its successor", async () => {
+  const data = mkdtempSync(join(dir, "group-"));
+  const started = join(data, "successor");
+  let starts = 0;
+  const group = new ProcessGroup({
+    dir: new DataDir(data),
+    command: "control-plane",
+    indexes: [0],
+    name: () => "c0",
+    // The successor never gets ready.
+    commandPrefix: () => [
+      "sh",
+      "-c",
+      `${starts === 1 ? `echo '{"type":"ready"}'` : `: >${started}`}; exec sleep 60`,
+    ],
+    runDir: () => data,
+    logFile: () => "log",
+    verbosity: 0,
+    settings: () => ({ file: join(data, "settings"), content: {} }),
+    prepare: () => void starts++,
+  });
+  const scheduler = { name: "kube-scheduler", address: "leader", healthy: true, pid: 1 };
+  try {
+    await group.start(0);
+    const socket = serveStatusSocket(data, () => [scheduler as ComponentStatus]);
+    const [leader] = await group.components().finally(() => socket.stop());
+    expect(leader).toMatchObject({ address: "leader", healthy: true });
+    expect(leader!.pid).toBeGreaterThan(1);
+    process.kill(leader!.pid, "SIGKILL");
+    await until("the successor to start", () => existsSync(started));
+    expect(await group.components()).toMatchObject([
+      { name: "kube-scheduler", address: "", healthy: false, message: "restarting", pid: 0 },
+    ]);
   } finally {
     await group.stop();
   }

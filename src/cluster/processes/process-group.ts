@@ -18,7 +18,12 @@ import type { DetachedMessage, Progress } from "../progress/progress.ts";
 import { BACKOFF_RESET_UPTIME, CRASH_LOOP_THRESHOLD, restartDelay } from "./back-off.ts";
 import { findProcesses, terminateProcesses } from "./find.ts";
 import { DATA_DIR_FLAG_PREFIX, type GroupCommand, launch, WAITING_SHELL } from "./launch.ts";
-import { type ComponentStatus, fetchComponents, reconnectComponents } from "./status-socket.ts";
+import {
+  type ComponentStatus,
+  electionRoles,
+  fetchComponents,
+  reconnectComponents,
+} from "./status-socket.ts";
 
 const log = logger("kubun");
 /** Milliseconds that a process has to exit before it is killed. */
@@ -233,7 +238,10 @@ export class ProcessGroup {
         ...row,
         healthy: false,
         message,
-        pid: child?.process?.pid ?? 0,
+        // The last known role may have passed to another candidate.
+        address: electionRoles.includes(row.address) ? "" : row.address,
+        // A successor that is still starting runs none of these components yet.
+        pid: child?.isReady ? (child.process?.pid ?? 0) : 0,
         memory: 0,
         proportionalMemory: 0,
       }));

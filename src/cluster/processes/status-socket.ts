@@ -13,6 +13,9 @@ import type { Problem } from "../model/problems.ts";
 
 export type { ComponentStatus };
 
+/** What `status` shows in place of the address of a component under leader election. */
+export const electionRoles: readonly string[] = ["leader", "standby"];
+
 export interface NodeStatus {
   name: string;
   ready: boolean;
