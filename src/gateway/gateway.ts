@@ -8,6 +8,7 @@ import { ExponentialLimiter, WorkQueue } from "../client/workqueue.ts";
 import type { Component } from "../platform/component.ts";
 import { logger } from "../platform/log.ts";
 import { waitAtMost } from "../platform/time/wait.ts";
+import { randomUUID } from "../platform/uuid.ts";
 import { Caches } from "./caches.ts";
 import { portName } from "./core/exposure.ts";
 import { withLocalhostService } from "./core/localhost.ts";
@@ -34,8 +35,11 @@ export interface GatewayOptions extends Partial<GatewaySettings> {
   advertiseAddress: string;
   /** The node on this machine. The gateway avoids the host ports of its pods. */
   nodeName?: string;
-  /** Other control plane machines may run a gateway too. */
-  leaderElect?: boolean;
+  /**
+   * Set for the one gateway of a control plane machine, which needs no Lease while it is alone. Any
+   * other gateway writes only while it holds the Lease.
+   */
+  isAddon?: boolean;
 }
 
 /** Milliseconds in which changes are gathered into one plan. */
@@ -53,6 +57,7 @@ export class Gateway implements Component {
   readonly #servicePorts: ServicePorts;
   readonly #publisher: Publisher;
   readonly #leadership: Leadership;
+  readonly #isAddon: boolean;
   /** Two workers, so that routes change at once even while status updates are slow. */
   readonly #queue = new WorkQueue(
     "gateway",
@@ -71,7 +76,7 @@ export class Gateway implements Component {
     transport,
     advertiseAddress,
     nodeName = "",
-    leaderElect,
+    isAddon = false,
     ...given
   }: GatewayOptions) {
     const settings = withDefaults(gatewayOptions, given);
@@ -81,11 +86,13 @@ export class Gateway implements Component {
       onChange: () => this.#queue.addAfter("serve", BATCH_DELAY),
       onEndpointsChange: (service) => {
         balancer.refresh(service);
-        if (leaderElect && service === API_SERVICE)
+        if (isAddon && service === API_SERVICE)
           this.#leadership.update(this.#caches.slicesOf(service));
       },
     });
-    this.#leadership = new Leadership(transport, nodeName, () => this.#queue.add("serve"));
+    this.#isAddon = isAddon;
+    const identity = isAddon ? nodeName : `${nodeName}_${randomUUID()}`;
+    this.#leadership = new Leadership(transport, identity, () => this.#queue.add("serve"));
     this.#dataPath = {
       balancer,
       telemetry: new Telemetry(settings.ingressAccessLog),
@@ -114,6 +121,7 @@ export class Gateway implements Component {
       http,
       https,
     });
+    if (!this.#isAddon) this.#leadership.contest();
     await this.#caches.start();
     await this.#serve().catch(() => this.#queue.add("serve"));
     this.#queue.start();
@@ -178,7 +186,7 @@ export class Gateway implements Component {
   }
 
   async #publish(): Promise<void> {
-    if (!this.#leadership.isLeader) return;
+    if (!(await this.#leadership.mayPublish())) return;
     const { serviceErrors } = this.#publisher;
     const before = [...serviceErrors];
     try {

@@ -22,7 +22,7 @@ class GatewayWithMetrics extends Gateway {
   constructor({ api, ...options }: GatewayProgramSettings) {
     super({
       ...options,
-      leaderElect: true,
+      isAddon: true,
       transport: transportOf(api, { stripManagedFields: false }),
     });
     this.#host = options.advertiseAddress;
