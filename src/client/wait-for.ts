@@ -1,8 +1,9 @@
 // Watches an object until it meets a condition.
 import type { KubeObject } from "../api/object.ts";
-import { isGone } from "../api/status.ts";
+import { isGone, isNotFound } from "../api/status.ts";
 import { stringifyJson } from "../platform/bigint-json.ts";
 import { MAX_TIMER_DELAY } from "../platform/time/clock.ts";
+import { waitAtMost } from "../platform/time/wait.ts";
 import type { Collection } from "./resources.ts";
 import type { ApiTransport } from "./transport.ts";
 
@@ -27,6 +28,9 @@ export interface Explainer {
  * error.
  */
 const WARN_AFTER = 3000;
+
+/** Milliseconds for the request that finds out whether an object exists. */
+const LOOKUP_TIMEOUT = 1000;
 
 /** A predicate on an object. It is not called while the object does not exist. */
 export type Condition<T> = (object: T) => boolean;
@@ -68,7 +72,7 @@ export async function waitFor<T extends KubeObject>(
   let last: T | undefined;
   const explain = async (waited: number): Promise<string> => {
     const start = `waited ${waited / 1000} s for ${of.kind} ${namespace ? `${namespace}/` : ""}${name}, which`;
-    if (!last) return `${start} does not exist`;
+    if (!last) return `${start} ${await describeUnseen(transport, { ...target, name })}`;
     const summary = `${start} does not meet the condition: ${statusSummary(last)}`;
     // The summary is still worth showing if the causes cannot be read.
     const causes = await explainer?.causesOf(last).catch(() => []);
@@ -104,6 +108,19 @@ export async function waitFor<T extends KubeObject>(
   }
   signal?.throwIfAborted();
   throw new Error(await explain(timeout));
+}
+
+/** A watch that has shown nothing may still be opening, so this asks for the object. */
+async function describeUnseen(
+  transport: ApiTransport,
+  target: Parameters<ApiTransport["get"]>[0],
+): Promise<string> {
+  const answer = transport.get(target).then(
+    () => "exists, but the API server has not started to send its watch",
+    (error: Error) => (isNotFound(error) ? "does not exist" : `cannot be read: ${error.message}`),
+  );
+  const description = await waitAtMost(answer, LOOKUP_TIMEOUT);
+  return description ?? "cannot be read: the API server has not answered";
 }
 
 /** Summarizes an object's status in one line. */
