@@ -195,3 +195,33 @@ test("a full cluster says so, still starts, and has room again after a deletion"
   await (await object.request(`${CONFIG_MAPS}/c0`, { method: "DELETE" })).text();
   expect((await create("more", 900_000)).kind).toBe("ConfigMap");
 });
+
+test("a cluster whose options contradict its storage sets no alarm", async () => {
+  await using object = newObject();
+  await object.request("/api");
+  await object.sleep();
+  const downgraded = new DurableCluster(object.storage, { kubernetesVersion: "1.34" });
+  await expect(downgraded.use(() => {})).rejects.toThrow("can't change from 1.35 to 1.34");
+  expect(object.storage.alarm).toBeUndefined();
+});
+
+test("a start that fails is retried with backoff for a day, also by new instances of the object", async () => {
+  await using object = newObject();
+  const { storage } = object;
+  const list = storage.list.bind(storage);
+  storage.list = (options) =>
+    options.prefix === "kubun/" ? Promise.reject(new Error("unreadable")) : list(options);
+  const minutes: number[] = [];
+  setSystemTime(Date.now());
+  do {
+    await new DurableCluster(storage).alarm();
+    if (storage.alarm === undefined) break;
+    minutes.push((storage.alarm - Date.now()) / 60_000);
+    setSystemTime(storage.alarm);
+  } while (minutes.length < 20);
+  expect(minutes).toEqual([1, 1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024]);
+
+  storage.list = list;
+  expect((await object.request("/api")).status).toBe(200);
+  expect([...storage.rows.keys()].filter((key) => !key.startsWith("kubun/"))).toEqual([]);
+});

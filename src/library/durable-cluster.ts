@@ -30,8 +30,18 @@ const START_TIME = 2000;
  * a crash or a deployment ended.
  */
 const WATCHDOG_PERIOD = 60_000;
+/** Milliseconds for which alarms retry a start that fails. After that, only a request does. */
+const RETRY_PERIOD = 24 * 3_600_000;
+/**
+ * The key of the time since when starts have failed. It is stored, because the object leaves memory
+ * between two alarms.
+ */
+const FAILING_SINCE = "kubun-failing-since";
 /** Parsed objects take up to ten times their stored size, and an isolate has 128 MB. */
 const QUOTA_BYTES = 6 * 2 ** 20;
+
+const logFailure = (error: unknown): void =>
+  logger("kubun").error("Failed to record the outcome of a start", error);
 
 /**
  * A cluster that runs only while it has work. It starts at a request, and stops after ten idle
@@ -92,9 +102,12 @@ export class DurableCluster {
   }
 
   /** Call this from the object's `alarm` method. */
-  alarm(): Promise<void> {
-    const isAwake = this.#running !== undefined;
-    return this.use(() => (isAwake ? this.#setWatchdog() : undefined));
+  async alarm(): Promise<void> {
+    if (this.#running) return this.use(() => this.#setWatchdog());
+    // A failed start has set its own retry, and Cloudflare would add more for a rejection.
+    await this.use(() => {}).catch((error: unknown) =>
+      logger("kubun").error("Failed to start the cluster for its alarm", error),
+    );
   }
 
   /** @internal */
@@ -135,9 +148,42 @@ export class DurableCluster {
   async #start(): Promise<Cluster> {
     await this.#asleep;
     await this.#setWatchdog();
-    return Cluster.startWith(this.#options, {
-      quotaBytes: QUOTA_BYTES,
-      onChange: (key) => this.#onChange(key),
+    const failingSince = await this.#readFailingSince();
+    try {
+      const cluster = await Cluster.startWith(this.#options, {
+        quotaBytes: QUOTA_BYTES,
+        onChange: (key) => this.#onChange(key),
+      });
+      // If this fails, the storage is failing, which the cluster reports at its first write.
+      if (failingSince !== undefined) await this.#writeFailingSince(undefined).catch(logFailure);
+      return cluster;
+    } catch (error) {
+      await this.#scheduleRetry(error, failingSince).catch(logFailure);
+      throw error;
+    }
+  }
+
+  /** Replaces the watchdog's alarm. Each delay is as long as all before it together. */
+  async #scheduleRetry(error: unknown, failingSince: number | undefined): Promise<void> {
+    const now = Date.now();
+    const elapsed = now - (failingSince ?? now);
+    // Only a new deployment changes the options.
+    const isInOptions = error instanceof RangeError || error instanceof TypeError;
+    if (isInOptions || elapsed >= RETRY_PERIOD) return this.#storage.deleteAlarm();
+    if (failingSince === undefined) await this.#writeFailingSince(now);
+    await this.#storage.setAlarm(now + Math.max(elapsed, WATCHDOG_PERIOD));
+  }
+
+  async #readFailingSince(): Promise<number | undefined> {
+    const rows = await this.#storage.list({ prefix: FAILING_SINCE });
+    const bytes = rows.get(FAILING_SINCE) as Uint8Array | undefined;
+    return bytes && Number(new TextDecoder().decode(bytes));
+  }
+
+  #writeFailingSince(time: number | undefined): Promise<void> {
+    return this.#storage.transaction(async (transaction) => {
+      if (time === undefined) await transaction.delete(FAILING_SINCE);
+      else await transaction.put(FAILING_SINCE, new TextEncoder().encode(String(time)));
     });
   }
 
