@@ -5,7 +5,7 @@ import { waitForDataDir } from "../cluster/catalog/missing.ts";
 import { runDetached } from "../cluster/lifecycle/launch.ts";
 import { specSettings } from "../cluster/model/spec.ts";
 import { setVerbosity } from "../platform/log.ts";
-import { clusterToStart } from "./model/find-cluster.ts";
+import { clusterToStart, newClusterNotice } from "./model/find-cluster.ts";
 import { command } from "./model/flags.ts";
 import { flags } from "./up/flags.ts";
 import { withEnvironmentVersion, withName, withSpecValues } from "./up/request.ts";
@@ -82,11 +82,14 @@ export default command({
       import("./up/report.ts"),
     ]);
     await waitForDataDir(values["data-dir"]);
-    return withSpecValues({ values, given }, (request) => {
-      const { dir, name } = clusterToStart({
+    return withSpecValues({ values, given }, async (request) => {
+      const selector = {
         name: request.name,
         "data-dir": given.has("data-dir") ? values["data-dir"] : undefined,
-      });
+      };
+      const { dir, name } = clusterToStart(selector);
+      const notice = await newClusterNotice(selector, dir);
+      if (notice) process.stderr.write(`${notice}\n`);
       const kubeconfig = given.has("kubeconfig")
         ? resolve(values.kubeconfig || dir.file("admin.kubeconfig"))
         : undefined;

@@ -97,7 +97,7 @@ describe.skipIf(lacks(...containers, "setpriv"))("on a machine", () => {
     expect(await host.sh(`ls -A /var/lib ${home}/.local/share`)).not.toContain("\nkubun");
   });
 
-  test("a cluster on a disk that is not mounted is not replaced, and can be forgotten", async () => {
+  test("a cluster on a disk that is not mounted is not replaced and can be forgotten, and a bare up names it", async () => {
     const up = "kubun up --name ssd --control-plane-only --detach";
     const run = (script: string) => host.sh(`export KUBECONFIG=$PWD/ssd.kubeconfig; ${script}`);
     await run(`mkdir disk mnt; mount --bind disk mnt; ${up} --data-dir mnt/k`);
@@ -107,7 +107,11 @@ describe.skipIf(lacks(...containers, "setpriv"))("on a machine", () => {
       /mnt\/k of the cluster ssd is missing: mount its file system at \S+mnt; .* '\S*kubun down --purge --name ssd' forgets the cluster\n2\n$/,
     );
     await run(`mount --bind disk mnt; ${up}; kubectl get configmap kept`);
-    await run("kubun down --name ssd; umount mnt");
+    const bare = "kubun down >/dev/null; kubun up --control-plane-only --detach 2>&1";
+    expect(await run(bare)).toMatch(
+      /^creating a new cluster in \S+\/\.kubun; kubectl points to the cluster ssd, which '\S*kubun up --detach --name ssd' starts\n/,
+    );
+    await run("kubun down --purge; umount mnt");
     expect(await run("kubun down --purge --name ssd")).toStartWith("forgot the cluster ssd; ");
     expect(await list(run)).toEqual([]);
     expect(await run("ls disk/k")).toContain("cluster.json");

@@ -7,6 +7,7 @@ import {
 } from "../../cluster/catalog/catalog.ts";
 import { checkNotMissing, missingDirMessage } from "../../cluster/catalog/missing.ts";
 import {
+  findByContext,
   findByContextName,
   findByName,
   flagFor,
@@ -27,6 +28,7 @@ import {
 } from "../../cluster/model/remedy.ts";
 import { type IndexEntry, namedClusterDir } from "../../cluster/model/state-dir.ts";
 import { isUsersCluster } from "../../cluster/model/sudo.ts";
+import { clusterTitle } from "../../cluster/model/title.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { type Flag, optionalText, UsageError } from "./flags.ts";
 import { dataDir } from "./shared-flags.ts";
@@ -227,4 +229,23 @@ export function clusterToStart(selector: ClusterSelector): LocatedCluster {
       `the cluster ${name} was created without root: start it without sudo (${startRemedy()}), or choose another --name`,
     );
   return located;
+}
+
+/**
+ * `down` follows kubectl's context, and `up` does not. So this warns if an `up` that selects no
+ * cluster is about to create one, while kubectl points to another.
+ */
+export async function newClusterNotice(
+  selector: ClusterSelector,
+  dir: DataDir,
+): Promise<string | undefined> {
+  const { name, "data-dir": path } = withEnvironment(selector);
+  if (name !== undefined || path !== undefined || dir.read()) return undefined;
+  const others = knownClusters().filter((c) => c.path !== dir.path);
+  const current = others.length > 0 ? findByContext(others, await currentContext()) : undefined;
+  if (!current) return undefined;
+  const subject = { path: current.path, name: current.name };
+  const state =
+    current.state === "running" ? "which is running" : `which ${startRemedy(subject)} starts`;
+  return `creating a new cluster in ${dir.path}; kubectl points to ${clusterTitle(subject)}, ${state}`;
 }
