@@ -35,6 +35,8 @@ import { StreamingServer } from "./streaming/server.ts";
 export interface EmbeddedRuntimeOptions extends layout.RuntimePaths {
   /** Eight hex digits that identify the cluster's host resources. */
   clusterId: string;
+  /** False leaves the pods' links, routes and host ports as they are. Default true. */
+  repairsNetwork?: boolean | undefined;
   /** The path of the CRI socket, at most 107 bytes long. */
   socketPath: string;
   cniConfDir: string;
@@ -180,7 +182,8 @@ export class EmbeddedRuntime implements Component {
       streaming,
       listener,
       plugins,
-      stopRepairs: reconcileAttachments(o.clusterId, sandboxes),
+      stopRepairs:
+        o.repairsNetwork === false ? async () => {} : reconcileAttachments(o.clusterId, sandboxes),
     };
   }
 

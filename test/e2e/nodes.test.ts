@@ -510,7 +510,7 @@ describe("down", () => {
   test("after kill -9 it leaves the machine as it was, and running it twice is fine", async () => {
     process.kill(cluster.state.pid, "SIGKILL");
     const first = await kubun(["down", `--data-dir=${cluster.dataDir}`]);
-    expect(first, first.stderr).toMatchObject({ code: 0 });
+    expect(first, first.stderr).toMatchObject({ code: 0, stderr: "" });
     expect(machineState()).toEqual(before);
     const second = await kubun(["down", `--data-dir=${cluster.dataDir}`]);
     expect(second, second.stderr).toMatchObject({ code: 0 });

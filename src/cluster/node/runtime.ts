@@ -66,6 +66,8 @@ export type RuntimeSpec = NodeHome & {
   runtime: RuntimeKind;
   externalEndpoint: string;
   sharing?: SharingOptions;
+  /** See `EmbeddedRuntimeOptions`. */
+  repairsNetwork?: boolean;
 };
 
 async function stopSandbox(endpoint: string, podSandboxId: string): Promise<void> {
@@ -135,6 +137,7 @@ export async function makeRuntime(
     endpoint: paths.socketPath,
     netnsDir,
     component: new EmbeddedRuntime({
+      repairsNetwork: spec.repairsNetwork,
       ...paths,
       ...cni(netnsDir),
       cniPrograms,

@@ -46,6 +46,8 @@ export async function stopNodePods(
       runtime:
         cluster.runtime === undefined || cluster.runtime === "none" ? "embedded" : cluster.runtime,
       externalEndpoint: cluster.runtimeEndpoint ?? "",
+      // This process is not in a worker node's network namespace, and cannot see its pods' links.
+      repairsNetwork: false,
     },
     (await podNetwork(cluster)).teardownPlugins,
     () => {},
