@@ -57,7 +57,10 @@ export default command({
   name: "config",
   summary: "Prints a cluster's effective configuration as a ClusterSpec",
   examples: [
-    ["kubun config > cluster.yaml", "Save the configuration, for 'kubun up --config cluster.yaml'"],
+    [
+      "kubun config > cluster.yaml",
+      "Save the configuration, for 'kubun up --name NAME --config cluster.yaml'",
+    ],
     ["kubun config --schema", "Print the JSON Schema of a ClusterSpec, for editors"],
   ],
   flags: {

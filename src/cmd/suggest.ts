@@ -20,7 +20,7 @@ const equivalents: Readonly<Record<string, readonly string[]>> = {
     "cluster start",
     "compose up",
   ],
-  "kubun up --nodes N": ["node add", "node create"],
+  "kubun up --name NAME --nodes N": ["node add", "node create"],
   "kubun down": ["stop", "kill", "cluster stop", "compose down"],
   "kubun down --purge": ["delete", "destroy", "reset", "rm", "cluster delete"],
   "kubun status": ["ps", "info", "ip", "node list", "get nodes"],

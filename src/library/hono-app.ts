@@ -84,7 +84,7 @@ function splitUrl(context: Context): { prefix: string; target: string } {
 function checkNoUpgrade(context: Context): void {
   if (/websocket|spdy/i.test(context.req.header("upgrade") ?? ""))
     throw badRequest(
-      "kubun/web does not support WebSocket or SPDY, which exec, attach and port-forward need: use `kubun up`",
+      "kubun/web does not support WebSocket or SPDY, which exec, attach and port-forward need: use `kubun up --name NAME`",
     );
 }
 

@@ -46,7 +46,7 @@ export function checkNodeOptions({
     throw new RangeError(`nodes must be a non-negative integer: got ${count}`);
   if (count > 0 && !simulated)
     throw new RangeError(
-      "the library supports only simulated nodes: set `simulated: true`, or start real ones with `kubun up`",
+      "the library supports only simulated nodes: set `simulated: true`, or start real ones with `kubun up --name NAME`",
     );
   if (stages && count === 0)
     throw new RangeError("stages require simulated nodes: set how many with `nodes`");

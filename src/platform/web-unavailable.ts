@@ -5,6 +5,8 @@
  */
 export function unavailableOnWeb(action: string): () => never {
   return function unavailable(): never {
-    throw new Error(`kubun/web cannot ${action}: use the "kubun" library or \`kubun up\` for that`);
+    throw new Error(
+      `kubun/web cannot ${action}: use the "kubun" library or \`kubun up --name NAME\` for that`,
+    );
   };
 }

@@ -99,7 +99,7 @@ test("until an Ingress of its class exists, the gateway has no process and no po
   expect(row.pid).toBe(cluster.state.pid);
   expect(await ok(["ss", "-Hltn", `sport = :${port}`])).toBe("");
   await until("an Event explains it", async () =>
-    (await eventsOf("theirs")).includes("kubun up --ingress-class traefik"),
+    (await eventsOf("theirs")).includes("kubun up --name NAME --ingress-class traefik"),
   );
 });
 

@@ -28,7 +28,7 @@ export function testControlServices(
     if (controls) return controls;
     throw new RpcError(
       Code.FailedPrecondition,
-      "this cluster was not started for testing: use 'kubun run' or 'kubun up --testing'",
+      "this cluster was not started for testing: use 'kubun run' or 'kubun up --name NAME --testing'",
     );
   };
   const time = (clock: TestControls["clock"]) => ({

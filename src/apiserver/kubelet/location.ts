@@ -33,7 +33,7 @@ export function kubeletOrigin(node: core.Node): string {
     );
   if (lacksKubelet(node))
     throw badRequest(
-      `node ${node.metadata.name} is simulated, and has no kubelet: for a node that runs containers, use 'kubun up' or 'kubun run --nodes 1'`,
+      `node ${node.metadata.name} is simulated, and has no kubelet: for a node that runs containers, use 'kubun up --name NAME' or 'kubun run --nodes 1'`,
     );
   const port = node.status?.daemonEndpoints?.kubeletEndpoint?.Port || 10250;
   return `https://${address.includes(":") ? `[${address}]` : address}:${port}`;

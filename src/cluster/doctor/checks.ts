@@ -16,7 +16,7 @@ const rules: readonly Rule<Facts>[] = [
       if (root) return ok("this user is root");
       if (rootless?.length === 0) return ok("this user can run a node without root");
       return missing(
-        "a node needs root, or what is listed as rootless; 'kubun up --control-plane-only --simulated-nodes 1' does not",
+        "a node needs root, or what is listed as rootless; 'kubun up --name NAME --control-plane-only --simulated-nodes 1' does not",
         sudoCommand,
       );
     },

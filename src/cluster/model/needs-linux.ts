@@ -10,7 +10,7 @@ const linuxOnly =
   /^(join|leave|install|uninstall|hosts|image|node|addon|balancer|control-plane|kubelet|cri|proxy|flannel|dns|calico (?!crds|kube-controllers))\b/;
 
 export const NEEDS_LINUX_HINT =
-  "Run kubun in a Linux virtual machine or a privileged container (docs/install.md#on-macos-and-windows), or simulate nodes here, without sudo: 'kubun up --control-plane-only --simulated-nodes 1'";
+  "Run kubun in a Linux virtual machine or a privileged container (docs/install.md#on-macos-and-windows), or simulate nodes here, without sudo: 'kubun up --name NAME --control-plane-only --simulated-nodes 1'";
 
 /**
  * Throws UsageError unless the OS is Linux. @param what the feature that needs Linux, such as "a

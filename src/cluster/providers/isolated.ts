@@ -42,7 +42,7 @@ export const isolatedProvider: HostProvider = {
   refusals: {
     // The nodes' processes leave the service's cgroup, so the init system cannot supervise them.
     service:
-      "{nodes.isolated}: such a cluster cannot be a system service: start it with 'kubun up --detach'",
+      "{nodes.isolated}: such a cluster cannot be a system service: start it with 'kubun up --name NAME --detach'",
     join: "other machines cannot join a cluster with isolated nodes: create one without --isolate-nodes",
   },
   hasControlPlaneProcess: true,

@@ -136,6 +136,6 @@ export function detectInitSystem(): InitSystem {
   if (existsSync("/run/systemd/system")) return systemd;
   if (existsSync("/run/openrc")) return openrc;
   throw new UsageError(
-    "neither systemd nor OpenRC is running: 'kubun up --detach' starts a cluster without a service, and --root DIR --init systemd installs into a file system that is booted later",
+    "neither systemd nor OpenRC is running: 'kubun up --name NAME --detach' starts a cluster without a service, and --root DIR --init systemd installs into a file system that is booted later",
   );
 }

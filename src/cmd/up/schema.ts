@@ -60,7 +60,7 @@ export function specSchema(): object {
   return {
     $schema: "http://json-schema.org/draft-07/schema#",
     title: KIND,
-    description: "A cluster for 'kubun up --config'",
+    description: "A cluster for --config of 'kubun up'",
     required: ["apiVersion", "kind"],
     ...nestByPath(
       [["apiVersion", { const: API_VERSION }], ["kind", { const: KIND }], ...properties],

@@ -177,7 +177,7 @@ describe("Ingress", () => {
     ];
     expect(served.map((isServed) => isServed(named))).toEqual([false, true, false]);
     expect(unservedReason(named, [ours]).message).toEndWith(
-      "or run kubun up --ingress-class nginx",
+      "or run kubun up --name NAME --ingress-class nginx",
     );
     expect(unservedReason(named, [ours, theirs])).toMatchObject({
       message: expect.stringContaining("k8s.io/ingress-nginx has published no address"),

@@ -70,7 +70,7 @@ export function unservedReason(
   const certain = (message: string) => ({ message, isCertain: true });
   if (name !== undefined && name !== CLASS_NAME)
     return certain(
-      `The IngressClass ${name} does not exist. Install its controller, ${useOurs}, or run kubun up --ingress-class ${name}`,
+      `The IngressClass ${name} does not exist. Install its controller, ${useOurs}, or run kubun up --name NAME --ingress-class ${name}`,
     );
   if (!classes.some(({ spec }) => spec?.controller === CONTROLLER))
     return certain(

@@ -14,9 +14,9 @@ import { homeView } from "./home.tsx";
 import { type ClusterState, clusterState, isBusy, startCluster, worker } from "./lifecycle.ts";
 
 const NEEDS_CONTAINERS =
-  "The playground only simulates containers. To run real ones, start a cluster with kubun up.";
+  "The playground only simulates containers. To run real ones, start a cluster with kubun up --name NAME.";
 const NEEDS_NETWORK =
-  "The playground has no pod network. To get one, start a cluster with kubun up.";
+  "The playground has no pod network. To get one, start a cluster with kubun up --name NAME.";
 
 const workerBackend: Backend = {
   fetch: (path, init) => worker.fetch(path, init),

@@ -31,7 +31,7 @@ const links: readonly (readonly [link: string, target: string])[] = [
 export function checkNewNode(): void {
   if (process.env.KUBUN_CLUSTER !== dataDir.path || !existsSync("/kind/version"))
     throw new UsageError(
-      "this command runs only in kubun's node image for kind: use 'kubun up' or 'kubun join'",
+      "this command runs only in kubun's node image for kind: use 'kubun up --name NAME' or 'kubun join'",
     );
   if (existsSync(SCRIPT))
     throw new UsageError(`this node is already part of a cluster: ${SCRIPT} exists`);
