@@ -66,6 +66,11 @@ export const testPackages: readonly SystemPackage[] = [
   },
   { name: "chromium", why: "calls over gRPC-Web and Connect from a page", files: ["chromium"] },
   {
+    name: "chromium-headless-shell",
+    why: "the same with a faster start",
+    files: ["chromium-headless-shell"],
+  },
+  {
     name: "libnss3-tools",
     why: "gives Chromium a client certificate",
     files: ["certutil", "pk12util"],

@@ -37,6 +37,16 @@ const keyCodes: Readonly<Record<string, number>> = {
   ArrowDown: 40,
 };
 
+/**
+ * Chromium without the browser's own interface, which starts in a tenth of the CPU time. Debian's
+ * command for it is a script that does not replace itself, so killing that would leave the browser.
+ */
+const HEADLESS_SHELL = "/usr/lib/chromium/chromium-headless-shell";
+
+/** The path of the cheapest Chromium that this machine has. */
+export const headlessChromium = (): string =>
+  existsSync(HEADLESS_SHELL) ? HEADLESS_SHELL : Bun.which("chromium")!;
+
 function mustRun(command: string[]): void {
   const { exitCode, stderr } = Bun.spawnSync(command, { stdout: "ignore", stderr: "pipe" });
   if (exitCode !== 0) throw new Error(`${command.join(" ")}: exit code ${exitCode}\n${stderr}`);
@@ -108,7 +118,8 @@ export async function openPage(
       // The parent-death signal kills the browser if the test process is killed.
       ...["setpriv", "--pdeathsig", "KILL"],
       ...(certificate ? withCertificate(dir, certificate) : []),
-      Bun.which("chromium")!,
+      // Only the whole browser reads the policy that chooses a certificate.
+      certificate ? Bun.which("chromium")! : headlessChromium(),
       ...["--headless", "--no-sandbox", "--disable-dev-shm-usage", ...quiet, ...flags],
       ...[`--user-data-dir=${dir}`, "--remote-debugging-port=0", url],
     ],

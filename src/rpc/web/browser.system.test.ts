@@ -4,14 +4,13 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { headlessChromium } from "../../testing/chromium.ts";
 import { lacks } from "../../testing/needs.ts";
 import { untilTrue } from "../../testing/until.ts";
 import { KV, Maintenance } from "../gen/etcd/rpc_pb.ts";
 import { Code, RpcError } from "../model/types.ts";
 import { createRpcServer, service } from "../server.ts";
 import { selfSigned } from "../testing/certificate.ts";
-
-const chromium = Bun.which("chromium");
 
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 const dir = mkdtempSync(join(tmpdir(), "rpc-browser-"));
@@ -105,7 +104,7 @@ describe.skipIf(lacks("chromium"))("a page in Chromium", () => {
         "--remote-debugging-port=0",
         `${page.url.origin}/?base=${encodeURIComponent(base)}`,
       );
-      const browser = Bun.spawn([chromium!, ...flags], {
+      const browser = Bun.spawn([headlessChromium(), ...flags], {
         stdout: "ignore",
         stderr: "ignore",
         env: { ...process.env, HOME: dir, TMPDIR: dir },
