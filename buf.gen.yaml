@@ -2,6 +2,8 @@ version: v2
 plugins:
   - local: node_modules/.bin/protoc-gen-es
     out: src/rpc/gen
+    # One process for all directories: loading the plugin costs more than its work.
+    strategy: all
     opt: [target=ts, import_extension=ts, json_types=false]
 inputs:
   - directory: proto
