@@ -9,7 +9,7 @@
 //   bucket    root page u64 (0: the page follows inline) | sequence u64
 //   branch    elements { pos u32 | key bytes u32 | page u64 }, then the keys
 //   leaf      elements { flags u32 | pos u32 | key bytes u32 | value bytes u32 }, then keys and
-//             values `pos` counts from the element's own start; flag 1 marks a nested bucket
+//             values. `pos` counts from the element's own start; flag 1 marks a nested bucket
 //   freelist  ids u64; with a count of 0xffff the first is the real count
 
 export const PAGE_SIZE = 4096;

@@ -4,8 +4,9 @@
 // machine, and that with the test's process, however it ends. The kernel, cgroups and other
 // directories are shared.
 //
-// await using machine = await OwnMachine.boot(); await machine.ok(["iptables", "-P", "FORWARD",
-// "DROP"]); await using cluster = await TestCluster.up([], { machine });
+//   await using machine = await OwnMachine.boot();
+//   await machine.ok(["iptables", "-P", "FORWARD", "DROP"]);
+//   await using cluster = await TestCluster.up([], { machine });
 
 import { type Result, type RunOptions, run } from "./cluster.ts";
 import { NETWORK_SETUP } from "./network-setup.ts";
