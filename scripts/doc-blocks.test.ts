@@ -1,4 +1,6 @@
 // Checks that the docs use only existing commands and flags. test/e2e/docs.test.ts runs them.
+//
+// @reads README.md ARCHITECTURE.md CONTRIBUTING.md docs/ src/
 import { expect, test } from "bun:test";
 import { withConfigFlag } from "../src/cmd/model/flag-file.ts";
 import { parseFlags } from "../src/cmd/model/flags.ts";

@@ -1,3 +1,4 @@
+// @reads README.md ARCHITECTURE.md CONTRIBUTING.md docs/ src/
 import { expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";

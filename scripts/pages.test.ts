@@ -1,4 +1,6 @@
 // Checks that documentation derived from the sources is up to date.
+//
+// @reads docs/ src/ package.json
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

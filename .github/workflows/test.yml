@@ -17,7 +17,11 @@ jobs:
           PATH=$RUNNER_TEMP/tools/bin:$PATH release/lint
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1/3, 2/3, 3/3]
     steps:
       - uses: actions/checkout@v5
         # The tests upgrade the clusters of earlier commits.
@@ -27,6 +31,8 @@ jobs:
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/tools" --override-channels --channel conda-forge micromamba
           sudo install "$RUNNER_TEMP/tools/bin/micromamba" /usr/local/bin
       - name: Run the checks and tests, in a copy that the tests' users can read
+        env:
+          SHARD: ${{ matrix.shard }}
         run: |
           sudo cp -R . /srv/kubun
-          sudo env "PATH=$PATH" /srv/kubun/.ci/run
+          sudo env "PATH=$PATH" /srv/kubun/.ci/run --shard "$SHARD"

@@ -1,23 +1,19 @@
 // Runs one job and reads its results.
 import { randomUUID } from "node:crypto";
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, join } from "node:path";
+import { basename, delimiter, join } from "node:path";
+import { condaDirectory, isCondaPeer } from "../../test/e2e/support/conda-forge.ts";
+import { peerCache } from "../../test/e2e/support/peer-cache.ts";
+import { root } from "../../test/e2e/support/tools.ts";
 import { type FileResult, readJunit } from "./junit.ts";
-import type { Job, Tier } from "./plan.ts";
+import { cpuNeedOf, type Job, type Tier } from "./plan.ts";
+import { logFileOf, type ProcessResult, runProcess, shortLivedProcesses } from "./process.ts";
 import { Sandbox } from "./sandbox.ts";
 
-export const root = join(import.meta.dirname, "../..");
-
-export interface Outcome {
+export interface Outcome extends ProcessResult {
   job: Job;
-  exitCode: number;
-  seconds: number;
-  cpuSeconds: number | undefined;
   files: FileResult[];
-  /** The log's path, relative to the repository. */
-  logFile: string;
-  log: string;
 }
 
 /** Seconds per test and per job. They are only meant to catch hangs. */
@@ -60,85 +56,51 @@ export interface RunOptions {
   signal: AbortSignal;
 }
 
-export async function runJob(
-  job: Job,
-  { isVerbose, isExhaustive, args, coverageDir, signal }: RunOptions,
-): Promise<Outcome> {
-  const logFile = join(".cache/test-logs", `${job.title.replaceAll(/[^\w.]+/g, "-")}.log`);
-  const report = join(root, logFile.replace(/log$/, "xml"));
-  mkdirSync(join(root, ".cache/test-logs"), { recursive: true });
-  rmSync(report, { force: true });
-  // Generated tests take as long as their number of cases asks for.
-  const timeout =
-    timeouts[
-      /^test\/(differential\/|e2e\/(commands|disturbances)\.)/.test(job.files[0]!)
-        ? "machine"
-        : job.tier
-    ];
-  const command = [
-    ...[
-      process.execPath,
-      "test",
-      `--timeout=${timeout.test * 1000}`,
-      "--reporter=junit",
-      `--reporter-outfile=${report}`,
-    ],
-    ...args,
-    ...(coverageDir
-      ? [
-          "--coverage-reporter=lcov",
-          `--coverage-dir=${join(coverageDir, basename(logFile, ".log"))}`,
-        ]
-      : []),
-    ...job.files.map((file) => `./${file}`),
-  ];
-  await using sandbox =
-    job.tier === "system" || job.tier === "e2e"
-      ? new Sandbox(job.cpu === "first" ? 10 : 1)
-      : undefined;
-  // A file and not a pipe, which a process that a test left running would hold open.
-  const output = openSync(join(root, logFile), "w");
-  const kubunHome = join(tmpdir(), `kubun-home-${randomUUID()}`);
-  const started = performance.now();
-  const child = Bun.spawn(
-    sandbox?.wrap(command, job.isOnline) ?? [
-      ...(job.tier === "unit" ? unprivileged : []),
-      ...command,
-    ],
-    {
-      cwd: root,
-      // Commands that look for a cluster must not find the developer's, or another job's.
-      // With the default GOGC, a quarter of a kubectl command's CPU time is garbage collection.
-      env: { GOGC: "400", ...process.env, KUBUN_HOME: kubunHome, ...job.env },
-      stdio: ["ignore", output, output],
-      signal: AbortSignal.any([
-        signal,
-        AbortSignal.timeout(timeout.job * (isExhaustive ? SLOW_JOB_FACTOR : 1) * 1000),
-      ]),
-      killSignal: "SIGKILL",
-    },
-  );
-  closeSync(output);
-  const tail =
-    isVerbose &&
-    Bun.spawn(["tail", "-n+1", "-s0.1", "-f", `--pid=${child.pid}`, logFile], {
-      cwd: root,
-      stdout: "inherit",
-    });
-  const exitCode = await child.exited;
-  const seconds = (performance.now() - started) / 1000;
-  rmSync(kubunHome, { recursive: true, force: true });
-  if (tail) await tail.exited;
+function environmentOf(job: Job, kubunHome: string, isExhaustive: boolean): NodeJS.ProcessEnv {
+  const programs = job.peers.filter(isCondaPeer).map((peer) => join(condaDirectory(peer), "bin"));
   return {
+    ...(!isExhaustive && shortLivedProcesses),
+    ...process.env,
+    PATH: [process.env.PATH, ...programs].join(delimiter),
+    // Commands that look for a cluster must not find the developer's, or another job's.
+    KUBUN_HOME: kubunHome,
+    KUBUN_PEER_CACHE: peerCache,
+    KUBUN_PEERS: job.peers.join(" "),
+    ...job.env,
+  };
+}
+
+export async function runJob(job: Job, options: RunOptions): Promise<Outcome> {
+  const { isVerbose, isExhaustive, coverageDir } = options;
+  const logFile = logFileOf(job.title);
+  const report = join(root, logFile.replace(/log$/, "xml"));
+  rmSync(report, { force: true });
+  const timeout = timeouts[job.needs.includes("time") ? "machine" : job.tier];
+  const args = [`--timeout=${timeout.test * 1000}`, ...job.args, ...options.args];
+  args.push("--reporter=junit", `--reporter-outfile=${report}`);
+  if (coverageDir) {
+    const dir = join(coverageDir, basename(logFile, ".log"));
+    args.push("--coverage-reporter=lcov", `--coverage-dir=${dir}`);
+  }
+  const command = [process.execPath, "test", ...args, ...job.files.map((file) => `./${file}`)];
+
+  const needsSandbox = job.tier === "system" || job.tier === "e2e";
+  const cpuWeight = cpuNeedOf(job) === "first" ? 10 : 1;
+  await using sandbox = needsSandbox ? new Sandbox(cpuWeight) : undefined;
+  const prefix = job.tier === "unit" ? unprivileged : [];
+  const wrapped = sandbox?.wrap(command, job.needs.includes("network")) ?? [...prefix, ...command];
+
+  const kubunHome = join(tmpdir(), `kubun-home-${randomUUID()}`);
+  const limit = timeout.job * (isExhaustive ? SLOW_JOB_FACTOR : 1);
+  const signal = AbortSignal.any([options.signal, AbortSignal.timeout(limit * 1000)]);
+  const env = environmentOf(job, kubunHome, isExhaustive);
+  const result = await runProcess(job.title, wrapped, { env, isVerbose, signal });
+  rmSync(kubunHome, { recursive: true, force: true });
+  return {
+    ...result,
     job,
-    exitCode,
-    seconds,
-    cpuSeconds: sandbox
-      ? sandbox.cpuSeconds()
-      : Number(child.resourceUsage()?.cpuTime.total ?? 0) / 1e6,
+    cpuSeconds: sandbox?.cpuSeconds() ?? result.cpuSeconds,
     files: existsSync(report) ? readJunit(readFileSync(report, "utf8")) : [],
-    logFile,
-    log: readFileSync(join(root, logFile), "utf8"),
   };
 }
 

@@ -3,13 +3,17 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Journal } from "./journal.ts";
-import { plan } from "./plan.ts";
+import { plan, testFile } from "./plan.ts";
 
 test("a resumed run keeps its seed, and repeats only the jobs that failed or did not run", () => {
   const dir = mkdtempSync(join(tmpdir(), "kubun-journal-"));
   using _ = { [Symbol.dispose]: () => rmSync(dir, { recursive: true }) };
   const file = join(dir, "cache/all.json");
-  const jobs = plan(["test/e2e/hello.test.ts"], { isExhaustive: true });
+  const hello = testFile(
+    "test/e2e/hello.test.ts",
+    "// @variants containerd store-cluster store-etcd\n",
+  );
+  const jobs = plan([hello], { isExhaustive: true, timings: {}, slots: 1 });
   const first = new Journal(file, { resume: true });
   first.record(jobs[0]!, { passed: 9, failed: 0, skipped: 1 });
   first.record(jobs[1]!, { passed: 8, failed: 2, skipped: 0 });

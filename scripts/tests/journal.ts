@@ -16,14 +16,17 @@ interface State {
   results: Record<string, Counts>;
 }
 
-/** With the files, because adding a unit test file moves others between jobs. */
-const keyOf = ({ title, files }: Job): string => [title, ...files].join(" ");
+/** With the number of files, because adding a unit test file moves others between jobs. */
+const keyOf = ({ title, files }: Job): string => `${title} of ${files.length}`;
 
 export class Journal {
   readonly #file: string;
   readonly #state: State;
 
-  /** With `resume`, continues the run in the file, unless `seed` differs from that run's. */
+  /**
+   * With `resume`, continues the run in the file, unless `seed` differs from that run's. A new run
+   * without a seed draws one.
+   */
   constructor(file: string, { resume, seed }: { resume: boolean; seed?: string }) {
     const earlier = resume ? readJson<State>(file) : undefined;
     this.#file = file;

@@ -1,40 +1,65 @@
-// Which test files each tier runs, and how they are grouped into processes.
-import { basename, dirname } from "node:path";
+// Which tier each test file belongs to, and how files are grouped into processes.
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { type Declarations, parseDeclarations, type Variant, variants } from "./declarations.ts";
+import type { Peer } from "./peers.ts";
+import type { CpuNeed } from "./queue.ts";
+import { type Timings, timingsFile } from "./timings.ts";
 
 export const tiers = ["unit", "system", "e2e", "machine"] as const;
 export type Tier = (typeof tiers)[number];
+
+export interface TestFile {
+  /** Relative to the repository. */
+  path: string;
+  tier: Tier;
+  declared: Declarations;
+}
 
 /** One `bun test` process. */
 export interface Job {
   title: string;
   tier: Tier;
   files: readonly string[];
+  /** Further arguments of `bun test`. */
+  args: readonly string[];
   env: Readonly<Record<string, string>>;
-  /** Whether it needs the machine's network, to download packages. */
-  isOnline: boolean;
-  /**
-   * "first": it gets the CPUs before other jobs, and no second such job runs beside it. "all": no
-   * job runs beside it.
-   */
-  cpu: "shared" | "first" | "all";
+  variant?: Variant;
+  peers: readonly Peer[];
+  needs: Declarations["needs"];
+  /** How long it is expected to take. */
+  seconds: number;
 }
 
-export interface Selection {
-  /** Runs end-to-end files with every runtime and store. */
+export interface PlanOptions {
+  /** Runs the slow tests and variants too. */
   isExhaustive: boolean;
+  timings: Timings;
+  /** How many jobs run at a time. */
+  slots: number;
   /** KUBUN_E2E_RUNTIME and KUBUN_E2E_STORE: only that runtime or store. */
   runtime?: string;
   store?: string;
 }
 
-/** Whether two jobs must not run at the same time. */
-export const conflicts = (a: Job, b: Job): boolean =>
-  a.cpu === "all" || b.cpu === "all" || (a.cpu === "first" && b.cpu === "first");
+function tierOf(path: string): Tier {
+  if (path.startsWith("test/machine/")) return "machine";
+  if (path.startsWith("test/e2e/")) return "e2e";
+  return path.startsWith("test/") || path.endsWith(".system.test.ts") ? "system" : "unit";
+}
 
-export function tierOf(file: string): Tier {
-  if (file.startsWith("test/machine/")) return "machine";
-  if (file.startsWith("test/e2e/")) return "e2e";
-  return file.startsWith("test/") || file.endsWith(".system.test.ts") ? "system" : "unit";
+export function testFile(path: string, source: string): TestFile {
+  return { path, tier: tierOf(path), declared: parseDeclarations(path, source) };
+}
+
+export function findTestFiles(root: string): TestFile[] {
+  const paths = [...new Bun.Glob("{src,wasm,scripts,test}/**/*.test.ts").scanSync(root)];
+  return paths.sort().map((path) => testFile(path, readFileSync(join(root, path), "utf8")));
+}
+
+export function cpuNeedOf({ tier, needs }: Job): CpuNeed {
+  if (tier === "machine" || needs.includes("all-cpus")) return "all";
+  return needs.includes("cpu") ? "first" : "shared";
 }
 
 /** What `test:all` can run separately. */
@@ -50,215 +75,100 @@ export const parts = [
 ] as const;
 export type Part = (typeof parts)[number];
 
-export function partOf({ tier, files: [file = ""], env }: Job): Part {
+export function partOf({ tier, files: [file = ""], variant }: Job): Part {
   if (file.startsWith("test/differential/")) return "differential";
   if (tier !== "e2e") return tier;
-  if (env.KUBUN_E2E_RUNTIME !== "embedded") return "containerd";
-  if (env.KUBUN_E2E_STORE !== "embedded") return "stores";
-  return nameOf(file) === "soak" ? "soak" : "e2e";
+  if (variant !== undefined) return variant === "containerd" ? "containerd" : "stores";
+  return file === "test/e2e/soak.test.ts" ? "soak" : "e2e";
 }
 
-/**
- * Unit test files share a process because loading the modules costs more than most of their tests.
- */
-const FILES_PER_PROCESS = 24;
-
-/** End-to-end files that the runtime makes no difference to, or that choose it themselves. */
-const runtimeIndependent: readonly string[] = [
-  "join",
-  "join-problems",
-  "action",
-  "rehearsal",
-  "bad-input",
-  "certificates",
-  "churn",
-  "commands",
-  "components",
-  "console",
-  "control-planes",
-  "deno",
-  "disturbances",
-  "docs",
-  "edge",
-  "example-suites",
-  "firewalls",
-  "first-run",
-  "flannel",
-  "generations",
-  "go-clients",
-  "grpc-clients",
-  "health",
-  "in-container",
-  "install",
-  "isolated-lifecycle",
-  "isolated-nodes",
-  "kind",
-  "kind-parity",
-  "node-boundary",
-  "long-requests",
-  "machine-changes",
-  "machines",
-  "networks",
-  "node-image",
-  "outside-store",
-  "release",
-  "rootless",
-  "run",
-  "security",
-  "services",
-  "shared-host",
-  "soak",
-  "sudo",
-  "surroundings",
-  "version-upgrade",
-  "web",
-  "web-upgrade",
-];
+/** In seconds: what is assumed for a file without a recorded duration. */
+const usualSeconds: Readonly<Record<Tier, number>> = { unit: 1, system: 10, e2e: 60, machine: 900 };
 
 /**
- * End-to-end files that also run on containerd and on other stores in `test:e2e`. `test:all` runs
- * the rest too.
+ * Unit test files share a process, because loading and compiling the modules costs more than most
+ * of their tests. These bound the seconds of tests that one process gets.
  */
-const onContainerd: readonly string[] = ["hello"];
-const onOtherStores: readonly string[] = ["hello"];
-const onOtherStoresInAll: readonly string[] = ["hello", "kubectl", "helm", "clients", "resilience"];
+const MIN_PROCESS_SECONDS = 5;
+const MAX_PROCESS_SECONDS = 120;
 
-/** Differential tests that `test:all` also runs against the web build. */
-const onWebBuild: readonly string[] = [
-  "test/differential/api/api.test.ts",
-  "test/differential/api/generated.test.ts",
-];
-
-/**
- * These run several control planes, whose elections and health checks time out after a second, or a
- * full node.
- */
-const needingCpu: readonly string[] = [
-  "full-node",
-  "certificates",
-  "console",
-  "control-planes",
-  "control-plane-machines",
-  "generations",
-  "rotation",
-  "machine-changes",
-];
-
-/** Started first, so that no long job is left to run alone at the end. */
-const longestFirst: readonly string[] = [
-  "node-image",
-  "control-planes",
-  "control-plane-machines",
-  "console",
-  "docs",
-  "nodes",
-  "install",
-  "machines",
-  "upgrade",
-  "pods",
-];
-
-const nameOf = (file: string): string => basename(file, ".test.ts");
-
-function unitJobs(files: readonly string[]): Job[] {
-  const packages = Map.groupBy(files, (file) => dirname(file).split("/", 2).join("/"));
-  return [...packages]
-    .sort(([, a], [, b]) => b.length - a.length)
-    .flatMap(([name, members]) => {
-      const count = Math.ceil(members.length / FILES_PER_PROCESS);
-      const size = Math.ceil(members.length / count);
-      return Array.from({ length: count }, (_, i): Job => {
-        const title = count > 1 ? `${name} (${i + 1}/${count})` : name;
-        return {
-          title,
-          tier: "unit",
-          files: members.slice(i * size, (i + 1) * size),
-          env: {},
-          isOnline: false,
-          cpu: "shared",
-        };
-      });
-    });
+function secondsOf({ path, tier }: TestFile, timings: Timings): number {
+  const recorded = timings[path];
+  return recorded === undefined ? usualSeconds[tier] : recorded / 1000;
 }
 
-function e2eJobs(file: string, { isExhaustive, runtime, store }: Selection): Job[] {
-  const name = nameOf(file);
-  const variants = [{ runtime: "embedded", store: "embedded" }];
-  if (
-    isExhaustive || runtime === "containerd"
-      ? !runtimeIndependent.includes(name)
-      : onContainerd.includes(name)
-  )
-    variants.push({ runtime: "containerd", store: "embedded" });
-  if ((isExhaustive || store ? onOtherStoresInAll : onOtherStores).includes(name))
-    variants.push(
-      { runtime: "embedded", store: "cluster" },
-      { runtime: "embedded", store: "etcd" },
-    );
-  return variants
-    .filter(
-      (variant) =>
-        variant.runtime === (runtime ?? variant.runtime) &&
-        variant.store === (store ?? variant.store),
-    )
-    .map((variant) => ({
-      title:
-        variant.runtime !== "embedded"
-          ? `${file} (${variant.runtime})`
-          : variant.store !== "embedded"
-            ? `${file} (store: ${variant.store})`
-            : file,
-      tier: "e2e",
-      files: [file],
-      env: { KUBUN_E2E_RUNTIME: variant.runtime, KUBUN_E2E_STORE: variant.store },
-      isOnline: [
-        "first-run",
-        "install",
-        "kind-parity",
-        "node-image",
-        "rehearsal",
-        "release",
-      ].includes(name),
-      cpu: name === "soak" ? "all" : needingCpu.includes(name) ? "first" : "shared",
-    }));
+function peersOf({ tier, declared }: TestFile, { isExhaustive }: PlanOptions): Peer[] {
+  const peers = [...declared.peers];
+  if (isExhaustive) peers.push(...declared["slow-peers"]);
+  if (tier === "machine") peers.push("qemu");
+  return peers;
 }
 
-/**
- * The jobs for test files, given relative to the repository, in the order in which to start them.
- */
-export function plan(files: readonly string[], selection: Selection): Job[] {
-  const {
-    unit = [],
-    system = [],
-    e2e = [],
-    machine = [],
-  } = Object.groupBy(files.toSorted(), tierOf);
-  const rank = (file: string): number =>
-    longestFirst.includes(nameOf(file)) ? longestFirst.indexOf(nameOf(file)) : longestFirst.length;
-  const singleFileJob = (file: string): Job => {
-    const tier = tierOf(file);
-    return {
-      title: file,
-      tier,
-      files: [file],
-      env: {},
-      isOnline: tier === "machine",
-      cpu: tier === "machine" ? "all" : "shared",
-    };
+function unitJobs(files: readonly TestFile[], options: PlanOptions): Job[] {
+  const { timings, slots } = options;
+  const seconds = files.reduce((sum, file) => sum + secondsOf(file, timings), 0);
+  const busySlots = Math.min(slots, Math.ceil(seconds / MIN_PROCESS_SECONDS));
+  const wanted = Math.max(1, busySlots, Math.ceil(seconds / MAX_PROCESS_SECONDS));
+  const count = Math.min(wanted, files.length);
+  return Array.from({ length: count }, (_, i) => ({
+    title: `unit tests ${i + 1}/${count}`,
+    tier: "unit",
+    files: files.map(({ path }) => path),
+    args: count > 1 ? [`--shard=${i + 1}/${count}`, `--timings=${timingsFile}`] : [],
+    env: {},
+    peers: [...new Set(files.flatMap((file) => peersOf(file, options)))],
+    needs: [],
+    seconds: seconds / count,
+  }));
+}
+
+const defaultEnv = { KUBUN_E2E_RUNTIME: "embedded", KUBUN_E2E_STORE: "embedded" };
+
+function jobOf(file: TestFile, options: PlanOptions, variant?: Variant): Job {
+  const { path, tier, declared } = file;
+  return {
+    title: variant ? `${path} (${variant})` : path,
+    tier,
+    files: [path],
+    args: [],
+    env: { ...(tier === "e2e" && defaultEnv), ...(variant && variants[variant]) },
+    variant,
+    peers: peersOf(file, options),
+    needs: declared.needs,
+    seconds: secondsOf(file, options.timings),
   };
-  const webJob = (file: string): Job => ({
-    ...singleFileJob(file),
-    title: `${file} (kubun/web)`,
-    env: { KUBUN_WEB: "1" },
-  });
+}
+
+/** A job for each variant of a file that needs root. */
+function variantJobs(file: TestFile, options: PlanOptions): Job[] {
+  const { isExhaustive, runtime, store } = options;
+  const isAskedFor = ({ tier, env }: Job): boolean =>
+    tier !== "e2e" ||
+    (env.KUBUN_E2E_RUNTIME === (runtime ?? env.KUBUN_E2E_RUNTIME) &&
+      env.KUBUN_E2E_STORE === (store ?? env.KUBUN_E2E_STORE));
+  const namesVariant = [runtime, store].some((name) => name !== undefined && name !== "embedded");
+  const all: (Variant | undefined)[] = [undefined, ...file.declared.variants];
+  if (isExhaustive || (namesVariant && file.tier === "e2e"))
+    all.push(...file.declared["slow-variants"]);
+  return all.map((variant) => jobOf(file, options, variant)).filter(isAskedFor);
+}
+
+/** A job for each seed with which the file once failed. */
+function seedJobs(file: TestFile, options: PlanOptions): Job[] {
+  const job = jobOf(file, options);
+  return file.declared.seeds.map((seed) => ({
+    ...job,
+    title: `${job.title} (seed ${seed})`,
+    env: { ...job.env, KUBUN_SEED: seed },
+  }));
+}
+
+export function plan(files: readonly TestFile[], options: PlanOptions): Job[] {
+  const unit = files.filter(({ tier }) => tier === "unit");
+  const others = files.filter(({ tier }) => tier !== "unit");
   return [
-    ...unitJobs(unit),
-    ...e2e.toSorted((a, b) => rank(a) - rank(b)).flatMap((file) => e2eJobs(file, selection)),
-    // Those of test/store are the long ones.
-    ...system
-      .toSorted((a, b) => Number(b.startsWith("test/")) - Number(a.startsWith("test/")))
-      .map(singleFileJob),
-    ...system.filter((file) => selection.isExhaustive && onWebBuild.includes(file)).map(webJob),
-    ...machine.map(singleFileJob),
+    ...unitJobs(unit, options),
+    ...others.flatMap((file) => variantJobs(file, options)),
+    ...(options.isExhaustive ? files.flatMap((file) => seedJobs(file, options)) : []),
   ];
 }

@@ -3,8 +3,9 @@ import { SKIP_PREFIX } from "../../src/testing/needs.ts";
 import { type AllowedSkip, allowedSkips } from "./allowed-skips.ts";
 import type { Outcome } from "./job.ts";
 import type { Counts } from "./journal.ts";
+import type { ProcessResult } from "./process.ts";
 
-const SLOWEST_FILES = 20;
+const LISTED_COSTS = 10;
 const LINES_PER_FAILURE = 80;
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
@@ -22,12 +23,17 @@ export const countsOf = (outcome: Outcome): Counts => ({
   skipped: sum(outcome.files.map(({ skipped }) => skipped.length)),
 });
 
+const timesOf = ({ seconds, cpuSeconds }: ProcessResult): string =>
+  `(${seconds.toFixed(1)} s, CPU ${cpuSeconds.toFixed(1)} s)`;
+
 export function progressLine(outcome: Outcome): string {
-  const { job, seconds, cpuSeconds } = outcome;
   const { passed, failed } = countsOf(outcome);
-  const counts = `${passed} ok${failed > 0 ? `, ${failed} not ok` : ""}`;
-  return `${failed > 0 ? "✗" : "✓"} ${job.title}: ${counts} (${seconds.toFixed(1)} s${cpuSeconds === undefined ? "" : `, CPU ${cpuSeconds.toFixed(1)} s`})`;
+  if (failed === 0) return `✓ ${outcome.title}: ${passed} ok ${timesOf(outcome)}`;
+  return `✗ ${outcome.title}: ${passed} ok, ${failed} not ok ${timesOf(outcome)}`;
 }
+
+export const stepLine = (step: ProcessResult): string =>
+  `${step.exitCode === 0 ? "✓" : "✗"} ${step.title} ${timesOf(step)}`;
 
 /** For each failed test, the lines that were printed since the test before it. */
 function failureLines(log: string): string[] {
@@ -68,44 +74,72 @@ function section(title: string, lines: readonly string[]): string[] {
   return lines.length > 0 ? ["", `== ${title}`, ...lines] : [];
 }
 
+export interface Results {
+  outcomes: readonly Outcome[];
+  /** The checks, the build and the downloads. */
+  steps: readonly ProcessResult[];
+  /** The titles of what did not start, because a step failed. */
+  notRun: readonly string[];
+}
+
+function largest(costs: readonly (readonly [title: string, seconds: number])[]): string[] {
+  if (costs.length <= 1) return [];
+  return costs
+    .toSorted(([, a], [, b]) => b - a)
+    .slice(0, LISTED_COSTS)
+    .map(([title, seconds]) => `${seconds.toFixed(1).padStart(7)} s  ${title}`);
+}
+
+function costSections({ outcomes, steps }: Results): string[] {
+  const processes = [...outcomes, ...steps];
+  const total = sum(processes.map(({ cpuSeconds }) => cpuSeconds));
+  const unitFiles = outcomes.flatMap(({ job, files }) => (job.tier === "unit" ? files : []));
+  return [
+    ...section(
+      `most CPU time, of ${total.toFixed(0)} s in all`,
+      largest(processes.map(({ title, cpuSeconds }) => [title, cpuSeconds])),
+    ),
+    ...section(
+      "slowest unit test files",
+      largest(unitFiles.map(({ file, seconds }) => [file, seconds])),
+    ),
+  ];
+}
+
+function skipReasons({ title, log }: Outcome): string[] {
+  const reasons = log
+    .split("\n")
+    .filter((line) => line.startsWith(SKIP_PREFIX))
+    .map((line) => line.slice(SKIP_PREFIX.length));
+  return reasons.length > 0 ? [`${title}: ${reasons.join("; ")}`] : [];
+}
+
+const failureSection = ({ title, exitCode, log, logFile }: ProcessResult): string[] =>
+  section(`${title}: exit code ${exitCode} (${logFile})`, failureLines(log));
+
 /**
- * The end of a run, whose last line is `N passed, N failed, N skipped`.
+ * The end of a run, whose last line is `N passed, N failed, N skipped`. A step that failed counts
+ * as one failure.
  *
  * @param isStrict whether a skip that is not listed counts as a failure
  */
-export function summary(
-  outcomes: readonly Outcome[],
-  isStrict: boolean,
-): { text: string; failed: number } {
-  const files = outcomes.flatMap(({ job, files }) =>
-    files.map((result) => ({ ...result, title: job.files.length > 1 ? result.file : job.title })),
-  );
-  const slowest = files.toSorted((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_FILES);
-  const skips = outcomes.flatMap(({ job, log }) => {
-    const reasons = log
-      .split("\n")
-      .flatMap((line) => (line.startsWith(SKIP_PREFIX) ? [line.slice(SKIP_PREFIX.length)] : []));
-    return reasons.length > 0 ? [`${job.title}: ${reasons.join("; ")}`] : [];
-  });
+export function summary(results: Results, isStrict: boolean): { text: string; failed: number } {
+  const { outcomes, steps, notRun } = results;
+  const counts = outcomes.map(countsOf);
+  const failedJobs = outcomes.filter((outcome) => failuresOf(outcome) > 0);
+  const failedSteps = steps.filter(({ exitCode }) => exitCode !== 0);
   const unlisted = isStrict ? unlistedSkips(outcomes, allowedSkips) : [];
-  const failed = sum(outcomes.map(failuresOf)) + unlisted.length;
-  const skipped = sum(files.map((result) => result.skipped.length)) - unlisted.length;
+  const passed = sum(counts.map((count) => count.passed));
+  const failed = sum(counts.map((count) => count.failed)) + failedSteps.length + unlisted.length;
+  const skipped = sum(counts.map((count) => count.skipped)) - unlisted.length;
   const lines = [
-    ...section(
-      "slowest files",
-      files.length > 1
-        ? slowest.map(({ seconds, title }) => `${seconds.toFixed(1).padStart(7)} s  ${title}`)
-        : [],
-    ),
-    ...section("skipped", skips),
+    ...costSections(results),
+    ...section("skipped", outcomes.flatMap(skipReasons)),
     ...section("skipped, but not listed in scripts/tests/allowed-skips.ts", unlisted),
-    ...outcomes
-      .filter((outcome) => failuresOf(outcome) > 0)
-      .flatMap(({ job, exitCode, log, logFile }) =>
-        section(`${job.title}: exit code ${exitCode} (${logFile})`, failureLines(log)),
-      ),
+    ...section("not run, because a step that they need failed", notRun),
+    ...[...failedSteps, ...failedJobs].flatMap(failureSection),
     "",
-    `${sum(files.map(({ passed }) => passed))} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ""}`,
+    `${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ""}`,
   ];
   return { text: lines.join("\n"), failed };
 }

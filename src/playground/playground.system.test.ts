@@ -1,5 +1,7 @@
 // The playground in Chromium, served below a path by a static file server. KUBUN_PICTURES=DIR saves
 // screenshots.
+//
+// @slow-peers firefox
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
 import { buildPlayground, type SiteFiles, serveSite } from "../../scripts/playground-site.ts";

@@ -1,5 +1,8 @@
 // kube-apiserver gets the KMS plugin, the issuer and the expected results that kubun gets in
 // test/dependencies.
+//
+// @needs time
+// @slow-peers upstream
 import { describe, setDefaultTimeout, test } from "bun:test";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";
 import { serveUpstream } from "../dependencies/api-servers.ts";

@@ -1,4 +1,6 @@
 // A backup of a running cluster, restored on another host and beside the original.
+//
+// @slow-variants containerd
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { copyFileSync, statSync } from "node:fs";
 import { join } from "node:path";

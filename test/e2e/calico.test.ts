@@ -1,4 +1,6 @@
 // A cluster of three nodes whose pods reach each other by Calico's routes.
+//
+// @slow-variants containerd
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { containerdContainers, exhaustive, lacks } from "../../src/testing/needs.ts";

@@ -1,4 +1,8 @@
 // The published JavaScript, Python, Java and Rust clients, with the kubeconfig that kubun writes.
+//
+// @peers python-client
+// @slow-peers compiled-clients
+// @slow-variants containerd store-cluster store-etcd
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";

@@ -1,4 +1,6 @@
 // Clones of control planes, and their history. backup.test.ts clones a cluster with a node.
+//
+// @slow-variants containerd
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

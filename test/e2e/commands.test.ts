@@ -1,5 +1,7 @@
 // Generated sequences of commands, with injected faults, against a model of what must stay true.
 // See docs/internals/testing.md.
+//
+// @needs time
 import { test } from "bun:test";
 import fc from "fast-check";
 import { containers, hosts, isExhaustive, lacks } from "../../src/testing/needs.ts";

@@ -1,5 +1,7 @@
 // A cluster of separate processes, joined by the wire protocols alone: over our
 // store, over Debian's etcd, and with a control plane that runs on Deno.
+//
+// @peers deno
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { issueCertificate } from "../../src/platform/crypto/certificate.ts";

@@ -1,4 +1,6 @@
 // What `up` can be configured with, from its flags and from a ClusterSpec file.
+//
+// @slow-variants containerd
 
 import { expect, test } from "bun:test";
 import { generateKeyPairSync } from "node:crypto";

@@ -1,5 +1,7 @@
 // Daily work in the console of `kubun console`, mostly with the keyboard. KUBUN_PICTURES=DIR keeps
 // pictures at three widths.
+//
+// @slow-variants containerd
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";

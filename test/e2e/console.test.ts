@@ -1,5 +1,7 @@
 // The console in Chromium, on a cluster with three control planes and two nodes. src/console
 // has what needs no containers. KUBUN_PICTURES=DIR keeps a picture of every view, to be looked at.
+//
+// @needs cpu
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,7 @@
 // kubun's commands beside kubectl, on a machine with an unusual name.
+//
+// @peers kubectl-1.35
+// @slow-variants containerd
 import { expect, test } from "bun:test";
 import { dirname } from "node:path";
 import { program } from "./support/cluster.ts";

@@ -1,5 +1,9 @@
 // Control plane machines that share only a network, joined by the lines that `kubun token create`
 // prints.
+//
+// @needs cpu
+// @peers releases
+// @slow-variants containerd
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

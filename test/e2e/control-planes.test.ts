@@ -1,5 +1,7 @@
 // `up --control-planes 3`: what one control plane's end, or its being cut off,
 // must not be noticed by.
+//
+// @needs cpu
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import type * as core from "../../src/api/gen/core/v1.ts";

@@ -1,4 +1,6 @@
 // Tests that a database keeps its acknowledged writes through every failure.
+//
+// @slow-variants containerd
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";

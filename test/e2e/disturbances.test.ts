@@ -1,6 +1,8 @@
 // Three joined machines get new addresses and interfaces, and lose their tables, routes, Nodes and
 // power, in an order that a seed decides. Within a minute, everything has to work again. Each seed
 // continues on the healed cluster.
+//
+// @needs time
 import { test } from "bun:test";
 import { exhaustive, isExhaustive, lacks } from "../../src/testing/needs.ts";
 import { seed, seeded } from "../../src/testing/seed.ts";

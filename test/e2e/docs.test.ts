@@ -1,6 +1,8 @@
 // Runs the commands of README.md and docs/ as a reader does: as a user with sudo, in a directory
 // that looks like a clone, in the order of the page, in one shell. scripts/doc-blocks.ts describes
 // the comment before each block.
+//
+// @peers helm
 import { expect, test } from "bun:test";
 import {
   chmodSync,

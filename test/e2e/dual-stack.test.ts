@@ -1,4 +1,6 @@
 // Dual-stack and IPv6-only clusters.
+//
+// @slow-variants containerd
 import { expect, test } from "bun:test";
 import { isIP } from "node:net";
 import { join } from "node:path";

@@ -1,4 +1,6 @@
 // examples/edge in workerd, the runtime of Cloudflare Workers.
+//
+// @peers workerd
 
 import { afterAll, expect, test } from "bun:test";
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";

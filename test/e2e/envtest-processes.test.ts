@@ -1,5 +1,7 @@
 // envtest's etcd runs the first API server in its own process. A suite must still be able to treat
 // them as two programs.
+//
+// @slow-variants containerd
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { once } from "node:events";
 import {

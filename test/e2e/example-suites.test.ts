@@ -1,4 +1,6 @@
 // The Go and Python suites in examples/, run as their comments say.
+//
+// @slow-peers example-suites
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

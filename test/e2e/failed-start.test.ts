@@ -1,4 +1,6 @@
 // A start that is refused or fails leaves the cluster as it was.
+//
+// @slow-variants containerd
 import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

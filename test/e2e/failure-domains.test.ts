@@ -1,4 +1,6 @@
 // When one process of a cluster hangs or crashes, the others go on, and it comes back.
+//
+// @slow-variants containerd
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { Resolver } from "node:dns/promises";
 import { readFileSync } from "node:fs";

@@ -1,4 +1,6 @@
 // Clusters behind the real firewalld and ufw, with their default settings.
+//
+// @slow-peers firewalls
 import { describe, expect, test } from "bun:test";
 import { containers, exhaustive, lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";

@@ -1,5 +1,8 @@
 // An ordinary user with real sudo follows the README in a fresh clone, which has no npm packages
 // yet.
+//
+// @needs network
+// @peers openrc
 import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { blocksOf } from "../../scripts/doc-blocks.ts";

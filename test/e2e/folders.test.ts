@@ -1,5 +1,7 @@
 // A cluster whose data is behind a symbolic link, in a directory with an awkward name and a default
 // ACL, beside the user's own files.
+//
+// @slow-variants containerd
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import {
   existsSync,

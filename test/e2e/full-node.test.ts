@@ -1,4 +1,7 @@
 // No limit of Bun or of kubun stops a full node.
+//
+// @needs cpu
+// @slow-variants containerd
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

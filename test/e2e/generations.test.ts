@@ -1,5 +1,7 @@
 // Replacing the control plane of several machines, with the checks of commands.test.ts after every
 // step.
+//
+// @needs cpu
 
 import { describe, expect, test } from "bun:test";
 import { GENERATED_MARKER } from "../../src/cluster/service/service.ts";

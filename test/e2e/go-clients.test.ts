@@ -1,4 +1,6 @@
 // client-go and kubectl of each Kubernetes version from 1.35, with a cluster of that version.
+//
+// @slow-peers go-clients
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { minorOf, releaseOf } from "../../src/api/version.ts";

@@ -1,5 +1,7 @@
 // gRPC clients without kubun's code: grpcurl by reflection, and Google's grpc-web in a page of
 // another origin.
+//
+// @peers grpc-web grpcurl
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { type BrowserPage, openPage } from "../../src/testing/chromium.ts";

@@ -1,4 +1,6 @@
 // The README's example, as a user runs it.
+//
+// @variants containerd store-cluster store-etcd
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,7 @@
 // The chart in examples/, through its whole life with Helm 4.1.
+//
+// @peers helm
+// @slow-variants containerd store-cluster store-etcd
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

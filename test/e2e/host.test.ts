@@ -1,4 +1,6 @@
 // What `up` checks and prepares on a machine, and what the user who ran sudo can do afterwards.
+//
+// @slow-variants containerd
 import { expect, test } from "bun:test";
 import {
   chmodSync,

@@ -1,5 +1,7 @@
 // Images on their way to every node: of a cluster that grows by a worker node and by another
 // machine.
+//
+// @slow-variants containerd
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { runtime, until } from "./support/cluster.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";

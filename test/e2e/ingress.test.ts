@@ -1,4 +1,7 @@
 // The built-in controller for Ingress and Gateway API, as a user of `up` meets it.
+//
+// @slow-peers oauth2-proxy
+// @slow-variants containerd
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { openPage } from "../../src/testing/chromium.ts";

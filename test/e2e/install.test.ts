@@ -1,5 +1,8 @@
 // The package as a user gets it: installed into an empty directory, or as one executable without
 // the repository, packages and Bun.
+//
+// @needs network
+// @peers deno
 
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import {

@@ -1,11 +1,14 @@
 // One cluster with isolated nodes, from an unusual start to its deletion, and one of an earlier
 // release.
+//
+// @peers releases
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { containers, exhaustive, lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";
 import { program } from "./support/cluster.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
+import { peerCache } from "./support/peer-cache.ts";
 import { checkOutRelease, releaseInHistory, releases } from "./support/release.ts";
 import { root } from "./support/tools.ts";
 
@@ -126,7 +129,7 @@ for (const [title, roles, needs] of [
 
       host.install(release.program);
       // The release's packages are links to these directories.
-      const extraMounts = [join(root, "node_modules"), join(root, ".cache/tools")].map((path) => ({
+      const extraMounts = [join(root, "node_modules"), peerCache].map((path) => ({
         hostPath: path,
         containerPath: path,
         readOnly: true,

@@ -1,5 +1,8 @@
 // The same configuration under the real kind with the node image, and under `kubun kind`. What a
 // client and a privileged pod see has to be equal, but for the differences that the manual lists.
+//
+// @needs network
+// @slow-peers docker debian-root
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

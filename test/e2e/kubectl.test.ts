@@ -1,5 +1,8 @@
 // What people do with kubectl all day, with the kubectl of the machine and with
 // kubectl 1.35.
+//
+// @peers kubectl-1.35
+// @slow-variants containerd store-cluster store-etcd
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

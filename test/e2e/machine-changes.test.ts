@@ -1,5 +1,7 @@
 // Changes of machines that need a story of their own. disturbances.test.ts draws the others at
 // random.
+//
+// @needs cpu
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";
 import {

@@ -1,4 +1,6 @@
 // What a Prometheus that is set up as by kube-prometheus finds and scrapes in a cluster of `up`.
+//
+// @slow-variants containerd
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type * as coreV1 from "../../src/api/gen/core/v1.ts";
 import { run, TestCluster, until } from "./support/cluster.ts";

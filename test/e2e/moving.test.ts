@@ -1,5 +1,7 @@
 // From a cluster's own store to three of Debian's etcd, as
 // docs/high-availability.md#migrate-a-cluster-to-etcd says.
+//
+// @slow-variants containerd
 
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";

@@ -1,4 +1,6 @@
 // Named clusters, as a user with sudo meets them, and data directories that were moved or deleted.
+//
+// @slow-variants containerd
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { chmodSync, existsSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";

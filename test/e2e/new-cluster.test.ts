@@ -1,4 +1,7 @@
 // What a new cluster contains, and what a user can still replace in it.
+//
+// @peers helm
+// @slow-variants containerd
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

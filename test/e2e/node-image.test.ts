@@ -1,4 +1,8 @@
 // The node image, built from this checkout, under the real kind and a real Docker.
+//
+// @needs network
+// @peers docker debian-root
+// @slow-peers nodejs
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

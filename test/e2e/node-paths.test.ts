@@ -1,4 +1,6 @@
 // The usual paths of a node, on two nodes of a machine that has files of its own at some of them.
+//
+// @slow-variants containerd
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { TestCluster, until } from "./support/cluster.ts";
 import { BOX, buildBox } from "./support/images.ts";

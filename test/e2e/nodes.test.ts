@@ -1,4 +1,6 @@
 // A cluster of three nodes: the machine, and two hosts of network namespaces.
+//
+// @slow-variants containerd
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

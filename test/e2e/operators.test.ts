@@ -1,4 +1,7 @@
 // The operators in examples/, installed as their users do.
+//
+// @peers helm
+// @slow-variants containerd
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { cpSync } from "node:fs";
 import { join } from "node:path";

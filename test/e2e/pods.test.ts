@@ -1,4 +1,6 @@
 // What a kubelet has to do for a pod, seen from outside.
+//
+// @slow-variants containerd
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";

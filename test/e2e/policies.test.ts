@@ -2,6 +2,8 @@
 // pod tries every other over TCP, UDP and SCTP, and gets through where the
 // specification says so. Before that, flow logs record some of the pods, and policies are made from
 // them.
+//
+// @slow-variants containerd
 import { expect, test } from "bun:test";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";

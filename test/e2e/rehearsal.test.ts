@@ -1,5 +1,8 @@
 // Publishes a release to a local file server, OCI registry and npm registry, and runs the example
 // from each without the checkout.
+//
+// @needs network
+// @slow-peers docker debian-root verdaccio
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -209,12 +212,9 @@ describe.skipIf(
     const empty = join(scratch, "empty-docker");
     mkdirSync(empty);
     cpSync(join(root, "examples"), join(empty, "examples"), { recursive: true });
-    // Docker and kind are in the checkout's cache.
-    const tools = join(root, ".cache/tools");
-    const hideAllButTools = `mkdir ~/tools; mount --bind '${tools}' ~/tools; ${hideCheckouts()}; mkdir -p '${tools}'; mount --bind ~/tools '${tools}'`;
-    await using host = await DockerHost.boot(empty, hideAllButTools);
+    await using host = await DockerHost.boot(empty, hideCheckouts());
     const sh = (script: string): Promise<string> => host.sh(`cd; ${script}`);
-    expect(await sh(`ls -A '${root}'`)).toBe(".cache");
+    expect(await sh(`ls -A '${root}'`)).toBe("");
     await sh(`${serve("127.0.0.1:5000").join(" ")} >/dev/null 2>&1 &`);
     await eventually(() => sh("docker pull 127.0.0.1:5000/kubun"));
     const notices = await sh(

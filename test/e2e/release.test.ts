@@ -1,4 +1,6 @@
 // What scripts/release builds, used as its users would.
+//
+// @needs network
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,6 @@
 // What must survive a crash, and what must not stay behind.
+//
+// @slow-variants containerd store-cluster store-etcd
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,6 @@
 // A cluster that is hardened with upstream's flags.
+//
+// @slow-variants containerd
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { testPki } from "../../src/testing/certificates.ts";
 import { lacks } from "../../src/testing/needs.ts";

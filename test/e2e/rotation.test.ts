@@ -1,4 +1,7 @@
 // `kubun rotate` on one machine and on several, with pods running, and killed on the way.
+//
+// @needs cpu
+// @slow-variants containerd
 import { describe, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

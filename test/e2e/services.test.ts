@@ -1,4 +1,6 @@
 // The parts of a node as services of the machine: installed, at work, and gone without a trace.
+//
+// @peers openrc
 import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { program, until } from "./support/cluster.ts";

@@ -1,5 +1,7 @@
 // Nodes and clusters share layers, as the access log of a real registry shows. Private images need
 // a login.
+//
+// @slow-variants containerd
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,7 @@
 // Two minutes of `npm run soak`, which with their beginning and end take about four.
+//
+// @needs all-cpus
+// @slow-peers releases
 import { test } from "bun:test";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";
 import { seed } from "../../src/testing/seed.ts";

@@ -1,4 +1,6 @@
 // `up --system-pods`: the mirror pods in kube-system show the components' real health and logs.
+//
+// @slow-variants containerd
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type * as core from "../../src/api/gen/core/v1.ts";
 import { isReady } from "../../src/api/rules/conditions.ts";

@@ -1,4 +1,7 @@
 // A cluster that a released version made, opened by this one.
+//
+// @peers releases
+// @slow-variants containerd
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync } from "node:fs";

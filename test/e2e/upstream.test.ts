@@ -1,5 +1,8 @@
 // Replaces each of kubun's components in turn with upstream's, with the same flags. The results
 // must be the same.
+//
+// @slow-peers upstream
+// @slow-variants containerd
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { isExhaustive, lacks } from "../../src/testing/needs.ts";
 import { ComponentCluster } from "./support/components.ts";

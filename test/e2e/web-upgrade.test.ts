@@ -1,4 +1,6 @@
 // Opens a storage of kubun/web that the latest release wrote.
+//
+// @peers releases
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,5 +1,7 @@
 // kubun/web, as package.json exports it, in workerd, `wrangler dev` and Deno, with kubectl and Helm
 // as clients.
+//
+// @peers helm kubectl-1.35 deno workerd wrangler nodejs
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import {
   cpSync,

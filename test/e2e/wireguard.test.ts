@@ -1,5 +1,7 @@
 // Encryption between nodes. test/machine/wireguard.test.ts runs this file on a kernel that has
 // WireGuard.
+//
+// @slow-variants containerd
 import { expect, test } from "bun:test";
 import { probeLinkType } from "../../src/network/host.ts";
 import { exhaustive, lacks, type Need } from "../../src/testing/needs.ts";

@@ -1,5 +1,7 @@
 // The node image under the real kind on Debian 13: cgroup v2, AppArmor, and a kernel that lacks the
 // same nftables modules as LinuxKit's.
+//
+// @peers docker debian-root
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { lacks } from "../../src/testing/needs.ts";

@@ -1,5 +1,9 @@
 // Plays the same random requests to kubun's API server and to upstream's, and compares the
 // responses and watch events.
+//
+// @needs time
+// @peers upstream deno
+// @slow-variants web
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { inventories } from "../../../scripts/upstream/inventories.ts";

@@ -1,5 +1,9 @@
 // Gives generated CRDs, admission policies and spellings of requests to kubun's API server and to
 // upstream's.
+//
+// @needs time
+// @peers upstream deno
+// @slow-variants web
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { lacks, type Need } from "../../../src/testing/needs.ts";

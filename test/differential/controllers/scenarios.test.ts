@@ -1,4 +1,7 @@
 // Generated scenarios, played with kubun's controller manager and scheduler and with upstream's.
+//
+// @needs time
+// @peers upstream
 import { expect, test } from "bun:test";
 import { lacks } from "../../../src/testing/needs.ts";
 import { seed } from "../../../src/testing/seed.ts";

@@ -1,5 +1,8 @@
 // Gives generated Dockerfiles, contexts and ignore files to `kubun image build` and to
 // `docker build`, and compares the images.
+//
+// @needs time
+// @slow-peers engines
 import { expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { join } from "node:path";

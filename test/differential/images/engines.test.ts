@@ -1,4 +1,7 @@
 // `kubun image build` and `kubun image load` with real Docker and Podman.
+//
+// @needs time
+// @slow-peers engines
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

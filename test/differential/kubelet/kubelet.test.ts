@@ -1,5 +1,8 @@
 // Gives generated pods to our kubelet and to upstream's, and compares what each asks of its
 // runtime and its drivers, in which order, and what it reports in the status.
+//
+// @needs time
+// @peers upstream
 import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,6 +1,8 @@
 // Gives generated pods to kubun's kubelet and to a strict simulated node, and compares their
 // statuses: while a ConfigMap is missing, after the start, after a change, after the node was down,
 // and after the deletion.
+//
+// @needs time
 import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,5 +1,8 @@
 // Sends the same generated exchanges through kubun's gateway, nginx and Traefik. Where the two
 // peers agree, kubun must too.
+//
+// @needs time
+// @peers traefik
 import { expect, test } from "bun:test";
 import { isExhaustive, lacks } from "../../../src/testing/needs.ts";
 import { seed } from "../../../src/testing/seed.ts";

@@ -1,6 +1,9 @@
 // Makes the same calls of exec, attach, port-forward and logs through kubun's API server and
 // kubelet, and through upstream's. Each kubelet has a containerd of its own, because it removes the
 // pods that it does not know.
+//
+// @needs time
+// @peers upstream
 import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

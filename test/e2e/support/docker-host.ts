@@ -1,10 +1,18 @@
 // A test machine with a real Docker and the real kind, and the node image built from this checkout.
-import { copyFileSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { executable } from "../../../src/testing/executable.ts";
 import { eventually } from "../../../src/testing/until.ts";
 import { ok, type Result, type RunOptions } from "./cluster.ts";
 import { OwnMachine } from "./own-machine.ts";
+import { cached, must, peerCache } from "./peer-cache.ts";
 import { debianRoot, dockerAndKind, nodeJsDirectory, realKind, root } from "./tools.ts";
 
 export const NODE_IMAGE = "kubun-node";
@@ -130,28 +138,35 @@ export async function withBuildDaemon(
   await build(environment(dir));
 }
 
+/**
+ * The name under which the peer cache keeps Docker's data after a build. A later build starts from
+ * it, and so does not install Debian's packages again. Docker decides which layers are still valid.
+ */
+const layersEntry = (): string =>
+  `node-image-layers-${Bun.hash(readFileSync(join(root, "Dockerfile"))).toString(16)}`;
+
 /** @param dir for Docker's data; the caller removes it */
-export const buildNodeImage = (
+export async function buildNodeImage(
   dir: string,
   { compiles = false, script = "" }: BuildOptions = {},
-): Promise<void> =>
-  withBuildDaemon(dir, async () => {
+): Promise<void> {
+  const data = join(dir, "data");
+  const layers = join(peerCache, layersEntry());
+  // A build that compiles is the one that users make, so it starts from nothing.
+  if (!compiles && existsSync(layers)) {
+    mkdirSync(dir, { recursive: true });
+    await ok(["cp", "-a", layers, data], { timeout: COMMAND_TIMEOUT });
+  }
+  await withBuildDaemon(dir, async () => {
     const options = commandOptions(dir);
     const flags = compiles ? await compilingFlags(dir) : precompiledFlags(dir);
-    await ok(
-      [
-        "docker",
-        "build",
-        `--tag=${NODE_IMAGE}`,
-        "--network=host",
-        `--build-arg=BASE=${BASE}`,
-        ...flags,
-        ".",
-      ],
-      options,
-    );
+    flags.push(`--tag=${NODE_IMAGE}`, "--network=host", `--build-arg=BASE=${BASE}`);
+    await ok(["docker", "build", ...flags, "."], options);
     await ok(["sh", "-ec", script], options);
   });
+  if (!compiles && script === "")
+    cached("docker", layersEntry(), (scratch) => must(["cp", "-a", data, "out"], scratch));
+}
 
 /** It has no route to anything outside, so a cluster that works there has pulled nothing. */
 export class DockerHost implements AsyncDisposable {

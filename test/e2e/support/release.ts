@@ -13,6 +13,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { Need } from "../../../src/testing/needs.ts";
 import { ok, run } from "./cluster.ts";
+import { cached, must } from "./peer-cache.ts";
 import { root } from "./tools.ts";
 
 export interface Release extends AsyncDisposable {
@@ -52,27 +53,18 @@ const manifest = (dir: string): Manifest | undefined => {
  * Returns their directory.
  */
 export async function fetchReleasePackages(commit: string): Promise<string> {
-  const { dependencies } = JSON.parse(
-    await ok(["git", "show", `${commit}:package.json`]),
-  ) as Manifest;
-  const others = Object.entries(dependencies).filter(
+  const released = JSON.parse(await ok(["git", "show", `${commit}:package.json`])) as Manifest;
+  const others = Object.entries(released.dependencies).filter(
     ([name, version]) => manifest(join(root, "node_modules", name))?.version !== version,
   );
-  const dir = join(root, ".cache/tools", `release-${commit}`);
-  mkdirSync(join(dir, "node_modules"), { recursive: true });
-  if (
-    others.some(([name, version]) => manifest(join(dir, "node_modules", name))?.version !== version)
-  ) {
-    writeFileSync(
-      join(dir, "package.json"),
-      JSON.stringify({ dependencies: Object.fromEntries(others) }),
-    );
-    await ok(
-      ["npm", "install", "--prefer-offline", "--no-package-lock", "--no-audit", "--no-fund"],
-      { cwd: dir },
-    );
-  }
-  return dir;
+  const content = JSON.stringify({ dependencies: Object.fromEntries(others) });
+  return cached("releases", `release-packages-${Bun.hash(content).toString(16)}`, (scratch) => {
+    const dir = join(scratch, "out");
+    mkdirSync(join(dir, "node_modules"), { recursive: true });
+    writeFileSync(join(dir, "package.json"), content);
+    const flags = ["--prefer-offline", "--no-package-lock", "--no-audit", "--no-fund"];
+    if (others.length > 0) must(["npm", "install", ...flags], dir);
+  });
 }
 
 /** Gives a release's checkout those packages, and the others from this checkout. */

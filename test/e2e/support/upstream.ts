@@ -2,21 +2,17 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Need } from "../../../src/testing/needs.ts";
-
-/** Where the test runner puts conda-forge's packages. */
-export const downloadDirectory: string = join(
-  import.meta.dirname,
-  "../../../.cache/tools/upstream",
-);
+import { condaDirectory } from "./conda-forge.ts";
+import { isDeclared } from "./peer-cache.ts";
 
 /** A directory with kube-apiserver, kube-scheduler, kube-controller-manager and kubelet. */
-const directory = process.env.KUBUN_UPSTREAM || join(downloadDirectory, "bin");
+const directory = process.env.KUBUN_UPSTREAM || join(condaDirectory("upstream"), "bin");
 
 export const upstream = (program: string): string => join(directory, program);
 
 export const upstreamProgram = (program: string): Need => [
-  `${program} in the directory KUBUN_UPSTREAM`,
-  existsSync(upstream(program)),
+  `${program} of the peer upstream, or in the directory KUBUN_UPSTREAM`,
+  isDeclared("upstream") && existsSync(upstream(program)),
 ];
 
 /** Kernel parameters of the whole machine that upstream's kubelet sets, and leaves. */

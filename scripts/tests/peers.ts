@@ -1,0 +1,72 @@
+// The programs that a test file can declare with `@peers`, and how to get each. The runner does so
+// before the file starts, because most tests have no network.
+import { installPackages } from "../../src/cluster/doctor/packages.ts";
+import { unmet } from "../../src/testing/needs.ts";
+import { fetchFromCondaForge } from "../../test/e2e/support/conda-forge.ts";
+import * as tools from "../../test/e2e/support/tools.ts";
+import { firefox, machinePackages, testPackages } from "../debian.ts";
+
+// These four modules need iproute2 as they load, and `npm test` does not.
+
+async function fetchReleases(): Promise<void> {
+  const { fetchReleasePackages, releaseInHistory, releases } = await import(
+    "../../test/e2e/support/release.ts"
+  );
+  for (const commit of Object.values(releases))
+    if (!unmet(await releaseInHistory(commit))) await fetchReleasePackages(commit);
+}
+
+async function buildCompiledClients(): Promise<void> {
+  const { prepareCompiledClients } = await import("../../test/e2e/support/compiled-clients.ts");
+  await prepareCompiledClients();
+}
+
+async function buildExampleSuites(): Promise<void> {
+  const { prepareSuites } = await import("../../test/e2e/support/example-suites.ts");
+  await prepareSuites();
+}
+
+async function buildGoClients(): Promise<void> {
+  const { prepareClients } = await import("../../test/e2e/support/go-clients.ts");
+  await prepareClients();
+}
+
+export const peers = {
+  "compiled-clients": buildCompiledClients,
+  // scripts/machine has no network, and has installed what it can.
+  "debian-packages": () => process.env.KUBUN_MACHINE || installPackages(testPackages),
+  "debian-root": tools.debianRoot,
+  deno: tools.onDeno,
+  docker: tools.dockerAndKind,
+  engines: () => tools.engineNames.forEach(tools.fetchEngine),
+  "example-suites": buildExampleSuites,
+  firefox: () => installPackages([firefox]),
+  firewalls: tools.firewallRoot,
+  "go-clients": buildGoClients,
+  "grpc-web": tools.grpcWeb,
+  grpcurl: () => fetchFromCondaForge("grpcurl"),
+  helm: tools.helm,
+  "kubectl-1.35": tools.kubectl135,
+  minio: () => fetchFromCondaForge("minio"),
+  nodejs: () => fetchFromCondaForge("nodejs"),
+  "oauth2-proxy": () => fetchFromCondaForge("oauth2-proxy"),
+  openrc: tools.openRcFiles,
+  "python-client": tools.pythonClient,
+  qemu: () => installPackages(machinePackages),
+  releases: fetchReleases,
+  traefik: () => fetchFromCondaForge("traefik"),
+  upstream: () => process.env.KUBUN_UPSTREAM || fetchFromCondaForge("upstream"),
+  verdaccio: tools.verdaccio,
+  workerd: tools.workerd,
+  wrangler: tools.wrangler,
+} satisfies Record<string, () => unknown>;
+
+export type Peer = keyof typeof peers;
+
+export const isPeer = (name: string): name is Peer => Object.hasOwn(peers, name);
+
+/** The peers that apt-get installs. It runs once at a time, and other downloads use its programs. */
+export const installedPeers: readonly Peer[] = ["debian-packages", "firefox", "qemu"];
+
+// Downloads block their thread, so each has a process of its own.
+if (import.meta.main) await peers[process.argv[2] as Peer]();
