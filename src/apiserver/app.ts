@@ -4,13 +4,10 @@ import { Impersonation } from "./auth/impersonation.ts";
 import type { KubectlDeletions } from "./faults/kubectl-deletions.ts";
 import { withAudit, withFailedAuthenticationAudit } from "./filters/audit.ts";
 import { withAuditInit } from "./filters/audit-init.ts";
-import {
-  type AuthenticationOptions,
-  withAuthentication,
-  withInProcessUser,
-} from "./filters/authentication.ts";
+import { type AuthenticationOptions, withAuthentication } from "./filters/authentication.ts";
 import { withAuthorization } from "./filters/authorization.ts";
 import { withFaultInjection, withKubectlDeletions } from "./filters/faults.ts";
+import { withFlowControlExit } from "./filters/flow-control-exit.ts";
 import { withImpersonation } from "./filters/impersonation.ts";
 import { withMaxInFlightLimit } from "./filters/max-in-flight.ts";
 import { withPanicRecovery } from "./filters/panic-recovery.ts";
@@ -20,12 +17,11 @@ import { withRequestInfo } from "./filters/request-info.ts";
 import { withRequestMetrics } from "./filters/request-metrics.ts";
 import { withStallAttribution } from "./filters/stall-attribution.ts";
 import { withTimeoutForNonLongRunningRequests } from "./filters/timeout.ts";
-import { withWarningRecorder } from "./filters/warning.ts";
 import { ApiMetrics } from "./http/metrics.ts";
 import { type ConsoleHandler, consoleRoutes } from "./routes/console.ts";
 import { grantRoutes } from "./routes/grants.ts";
 import { apiRoutes, type RouteOptions } from "./routes/mod.ts";
-import { App, createRouter } from "./routes/router.ts";
+import { App, Router } from "./routes/router.ts";
 
 export interface AppOptions extends AuthenticationOptions, RouteOptions {
   /** Milliseconds for a request that is not long-running. */
@@ -44,7 +40,8 @@ export function createApp(options: AppOptions): App {
   );
   const routes = apiRoutes(options, metrics);
 
-  const app = createRouter(connect);
+  const chain = new Router(connect);
+  const app = chain.routes;
   app.use(withRequestMetrics(metrics, api));
   app.use(withAuditInit);
   app.use(withPanicRecovery);
@@ -53,7 +50,6 @@ export function createApp(options: AppOptions): App {
   app.use(withRequestDeadline);
   app.use(withTimeoutForNonLongRunningRequests(options.requestTimeout));
   if (options.console) app.route("/", consoleRoutes(options.console));
-  app.use(withWarningRecorder);
   app.use(withAuthentication(options, metrics));
   if (audit) app.use(withAudit(audit));
   app.use(withImpersonation(impersonation));
@@ -62,19 +58,16 @@ export function createApp(options: AppOptions): App {
   if (faults) app.use(withFaultInjection(faults));
   app.use(withMaxInFlightLimit(options.inflight));
   if (fairness) app.use(withPriorityAndFairness(fairness, resources));
+  app.use(withFlowControlExit);
   app.use(withStallAttribution(options.stalls, api));
   app.use(withAuthorization(api));
   app.route("/", routes);
 
   // In-process clients call `Api` directly. They come here only for discovery and aggregated APIs.
-  const inProcess = createRouter(connect);
-  inProcess.use(
-    withRequestInfo(connect, aggregation),
-    withWarningRecorder,
-    withInProcessUser,
-    withAuthorization(api),
-  );
-  inProcess.route("/", routes);
+  const inProcess = new Router(connect);
+  inProcess.routes.use(withRequestInfo(connect, aggregation));
+  inProcess.routes.use(withAuthorization(api));
+  inProcess.routes.route("/", routes);
 
-  return new App(app, inProcess, metrics);
+  return new App(chain, inProcess, metrics);
 }

@@ -36,7 +36,7 @@ const GROUP = "/apis/other.example.com/v1";
 async function answer(request: Incoming): Promise<Response> {
   const { target } = request;
   if (/watch=(1|true)/.test(target)) {
-    request.longRunning = true;
+    request.state.longRunning = true;
     return new Reply(200, { "content-type": "application/json" }, async (sink) => {
       await sink.write('{"type":"ADDED"}\n');
       await new Promise((resolve) => sink.signal.addEventListener("abort", resolve));

@@ -9,7 +9,8 @@ import { fieldValue } from "../../rpc/model/fields.ts";
 import type { Incoming } from "../http/incoming.ts";
 import { type ResourcePath, resourcePath } from "../http/path.ts";
 import { Reply, textReply } from "../http/reply.ts";
-import { type RequestInfo, resourceVerb } from "../http/request-info.ts";
+import { resourceVerb } from "../http/request-info.ts";
+import type { RequestInfo } from "../http/request-state.ts";
 import type { UserInfo } from "../model/request.ts";
 import type { Api } from "../verbs/api.ts";
 import { forwardedHeaders, type HeaderList, identityHeaders } from "./headers.ts";
@@ -163,7 +164,7 @@ export class AggregationProxy {
       }
       const reply = replyOf(response);
       // The backend repeats the ID that this server sends too.
-      if (incoming.audit) delete reply.headerFields["audit-id"];
+      if (incoming.state.audit) delete reply.headerFields["audit-id"];
       if (!isDiscovery) return reply;
       // In-process controllers read discovery, and cannot consume streams.
       const { "content-length": _, ...fields } = reply.headerFields;
@@ -221,7 +222,10 @@ export class AggregationProxy {
     if (!target) return;
     const verb = resourceVerb(incoming.method, target, watch);
     if (!verb) throw methodNotAllowed();
-    await this.#api.authorizeAttributes({ user, verb, resource: target, path: "" }, incoming.audit);
+    await this.#api.authorizeAttributes(
+      { user, verb, resource: target, path: "" },
+      incoming.state.audit,
+    );
   }
 }
 
@@ -240,7 +244,9 @@ function longestTarget(path: string): ResourcePath | undefined {
  * client is already forwarded.
  */
 const auditIdHeader = (incoming: Incoming): [string, string][] =>
-  incoming.audit && !incoming.header("audit-id") ? [["Audit-Id", incoming.audit.id]] : [];
+  incoming.state.audit && !incoming.header("audit-id")
+    ? [["Audit-Id", incoming.state.audit.id]]
+    : [];
 
 /** The authorized path, with the raw query. */
 function pathOf({ incoming, path }: ProxiedRequest): string {

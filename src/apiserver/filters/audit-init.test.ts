@@ -6,6 +6,9 @@ test("the Audit-Id is the client's, or else a new one", async () => {
   const named = requestOf("GET /api", { "audit-id": "mine" });
   const unnamed = requestOf("GET /api");
   await Promise.all([named, unnamed].map(chainOf([withAuditInit])));
-  expect(named.responseHeaders).toEqual(["audit-id", "mine"]);
-  expect(unnamed.responseHeaders).toEqual(["audit-id", expect.stringMatching(/^[\da-f-]{36}$/)]);
+  expect(named.state.responseHeaders).toEqual(["audit-id", "mine"]);
+  expect(unnamed.state.responseHeaders).toEqual([
+    "audit-id",
+    expect.stringMatching(/^[\da-f-]{36}$/),
+  ]);
 });

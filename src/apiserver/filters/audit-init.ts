@@ -7,12 +7,12 @@ import type { Filter } from "./context.ts";
  * because it does not see the response to a failed authentication or a timeout.
  */
 export const withAuditInit: Filter = async (c, next) => {
-  const { incoming } = c.env;
-  const id = incoming.header("audit-id") || randomUUID();
-  c.set("auditId", id);
-  incoming.responseHeaders = [...incoming.responseHeaders, "audit-id", id];
+  const incoming = c.env;
+  const { state } = incoming;
+  state.auditId = incoming.header("audit-id") || randomUUID();
+  state.addResponseHeaders(["audit-id", state.auditId]);
   await next();
-  const { audit, longRunning } = incoming;
+  const { audit, longRunning } = state;
   if (!audit) return;
   audit.logResponseCode(statusCodeOf(c.res));
   if (longRunning || audit.isUnauthenticated) audit.emitStage("ResponseStarted");

@@ -34,7 +34,7 @@ async function eventsOf(line: string, authenticate: Filter): Promise<unknown[]> 
 }
 
 const asBob: Filter = (c, next) => {
-  c.set("authenticatedUser", { name: "bob", groups: [] });
+  c.env.state.authenticatedUser = { name: "bob", groups: [] };
   return next();
 };
 

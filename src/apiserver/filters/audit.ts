@@ -1,27 +1,24 @@
 import type { Audit, AuditRecord } from "../audit/mod.ts";
 import { ErrorReply } from "../http/failure.ts";
-import { sourceIPsOf } from "../http/incoming.ts";
+import { type Incoming, sourceIPsOf } from "../http/incoming.ts";
 import { attributesOf } from "../http/request-info.ts";
 import type { UserInfo } from "../model/request.ts";
-import type { ApiContext, Filter } from "./context.ts";
+import type { Filter } from "./context.ts";
 
 const noUser: UserInfo = { name: "", groups: [] };
 
-function beginRecord(
-  audit: Audit,
-  c: ApiContext,
-  user: UserInfo | undefined,
-): AuditRecord | undefined {
-  const { incoming } = c.env;
-  incoming.audit = audit.begin({
-    id: c.get("auditId"),
-    attributes: attributesOf(c.get("requestInfo"), incoming.method, user ?? noUser),
+function beginRecord(audit: Audit, incoming: Incoming): AuditRecord | undefined {
+  const { state } = incoming;
+  const user = state.authenticatedUser;
+  state.audit = audit.begin({
+    id: state.auditId,
+    attributes: attributesOf(state.requestInfo, incoming.method, user ?? noUser),
     uri: incoming.target,
     userAgent: incoming.header("user-agent") ?? "",
     sourceIPs: sourceIPsOf(incoming),
     isUnauthenticated: !user,
   });
-  return incoming.audit;
+  return state.audit;
 }
 
 /**
@@ -31,7 +28,7 @@ function beginRecord(
 export const withAudit =
   (audit: Audit): Filter =>
   async (c, next) => {
-    const record = beginRecord(audit, c, c.get("authenticatedUser"));
+    const record = beginRecord(audit, c.env);
     if (record) await audit.waitForDelivery(record);
     await next();
   };
@@ -44,8 +41,8 @@ export const withFailedAuthenticationAudit =
   (audit: Audit): Filter =>
   async (c, next) => {
     await next();
-    if (c.get("authenticatedUser") || !(c.res instanceof ErrorReply)) return;
-    const record = beginRecord(audit, c, undefined);
+    if (c.env.state.authenticatedUser || !(c.res instanceof ErrorReply)) return;
+    const record = beginRecord(audit, c.env);
     record?.logResponseStatus(c.res.apiStatus);
     record?.logResponseObject(JSON.stringify(c.res.apiStatus));
   };

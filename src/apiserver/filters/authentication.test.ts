@@ -16,7 +16,7 @@ const filter = withAuthentication(
   },
   new ApiMetrics(),
 );
-const chain = chainOf([filter], (c) => textReply(200, c.get("authenticatedUser").name));
+const chain = chainOf([filter], (c) => textReply(200, c.env.state.authenticatedUser!.name));
 
 test("the credentials decide the user", async () => {
   expect((await chain(requestOf("GET /api", { authorization: "Bearer b" }))).payload).toBe("bob");

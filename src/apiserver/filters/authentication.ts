@@ -4,7 +4,7 @@ import type { NodeRevocation } from "../auth/node-revocation.ts";
 import type { FrontProxy } from "../http/front-proxy.ts";
 import type { Incoming } from "../http/incoming.ts";
 import type { ApiMetrics } from "../http/metrics.ts";
-import { isRead, type RequestInfo } from "../http/request-info.ts";
+import { isRead } from "../http/request-info.ts";
 import { anonymous, type UserInfo } from "../model/request.ts";
 import type { Filter } from "./context.ts";
 
@@ -19,18 +19,20 @@ export interface AuthenticationOptions {
 /** Finds the owner of the request's credentials, or answers 401. */
 export function withAuthentication(options: AuthenticationOptions, metrics: ApiMetrics): Filter {
   /** Throws if the owner of valid credentials may not make this request. */
-  function admit(user: UserInfo, incoming: Incoming, { path, target }: RequestInfo): void {
-    const { certificate } = incoming;
+  function admit(user: UserInfo, incoming: Incoming): void {
+    const { certificate, state } = incoming;
+    const { path, target } = state.requestInfo;
     if (certificate) {
       metrics.observeClientCertificate(certificate);
       const resourceRead = isRead(incoming.method) ? target?.resource : undefined;
-      incoming.subscribeToRevocation = options.revocation.check(user, certificate, resourceRead);
+      state.subscribeToRevocation = options.revocation.check(user, certificate, resourceRead);
     }
     if (user === anonymous && !options.allowsAnonymous(path)) throw unauthorized();
   }
 
   return async (c, next) => {
-    const { incoming } = c.env;
+    const incoming = c.env;
+    const { state } = incoming;
     let user = incoming.preauthenticatedUser ?? options.frontProxy?.authenticate(incoming);
     if (!user) {
       const { certificate, certificateError } = incoming;
@@ -39,15 +41,10 @@ export function withAuthentication(options: AuthenticationOptions, metrics: ApiM
         certificateError,
         authorization: incoming.header("authorization"),
       });
-      admit(user, incoming, c.get("requestInfo"));
+      admit(user, incoming);
     }
-    c.set("authenticatedUser", user);
+    state.authenticatedUser = user;
+    state.user = user;
     await next();
   };
 }
-
-/** Stands in for authentication and impersonation, for a client in this process. */
-export const withInProcessUser: Filter = (c, next) => {
-  c.set("user", c.env.inProcessUser!);
-  return next();
-};

@@ -1,58 +1,29 @@
-// What the filters of the handler chain and the routes share through Hono's context.
-import type { Context, MiddlewareHandler } from "hono";
-import type { StatusError } from "../../api/status.ts";
+// The part of Hono's interface that works in this app. The listener's requests are not Fetch API
+// Requests, so the types leave out all that reads or answers one.
+import type { Next } from "hono";
 import type { Incoming } from "../http/incoming.ts";
-import type { RequestInfo } from "../http/request-info.ts";
-import type { Warnings } from "../http/warnings.ts";
-import type { UserInfo } from "../model/request.ts";
 
-/**
- * What the caller wants: a response, an upgraded connection, or only to know whether the request
- * would be allowed.
- */
-export type Purpose = "response" | "upgrade" | "authorization";
-
-export interface ApiEnv {
-  Bindings: {
-    /** Read this in place of `c.req`, whose URL is not decoded as Go decodes it. */
-    incoming: Incoming;
-    purpose: Purpose;
-    /**
-     * The only parse of the URL, or why it is malformed. Both the route and the variable
-     * `requestInfo` come from it.
-     */
-    parsed: RequestInfo | StatusError;
-    inProcessUser: UserInfo | undefined;
-  };
-  /**
-   * Each variable is set by one filter. The filters before that one find it unset if the request
-   * has not come so far.
-   */
-  Variables: {
-    auditId: string;
-    requestInfo: RequestInfo;
-    /** Milliseconds, from `?timeout=`. */
-    requestedTimeout: number | undefined;
-    /** The client has got 504, but the later filters or the handler may still be running. */
-    isTimedOut: true | undefined;
-    warnings: Warnings;
-    /** The owner of the credentials. */
-    authenticatedUser: UserInfo;
-    /** The user that the request acts as, after impersonation. */
-    user: UserInfo;
-    /** The request has passed flow control. */
-    isAdmitted: true | undefined;
-  };
+export interface FilterContext {
+  /** The request. Everything that a filter passes on about it goes into `env.state`. */
+  readonly env: Incoming;
+  /** The response, once `next` has resolved. Change it with {@link replaceResponse}. */
+  readonly res: Response;
 }
 
-export type ApiContext = Context<ApiEnv>;
-export type Filter = MiddlewareHandler<ApiEnv>;
+/** A Hono middleware. It calls `next`, returns a response, or throws a StatusError. */
+export type Filter = (c: FilterContext, next: Next) => Promise<Response | void>;
+
+type WritableContext = { res: Response | undefined };
 
 /**
- * Sets the response. Assigning to `c.res` a second time would copy it into a plain Response, which
+ * Prepares for another response. Hono would otherwise merge the two into a plain Response, which
  * loses a Reply's payload.
  */
-export function replaceResponse(c: ApiContext, response: Response): void {
+export function clearResponse(c: WritableContext): void {
   c.res = undefined;
+}
+
+export function replaceResponse(c: WritableContext, response: Response): void {
+  clearResponse(c);
   c.res = response;
 }

@@ -11,28 +11,29 @@ import type { Filter } from "./context.ts";
 export const withFaultInjection =
   (faults: FaultInjector): Filter =>
   async (c, next) => {
-    const { incoming } = c.env;
-    const { target, query, watch, verb } = c.get("requestInfo");
+    const { state } = c.env;
+    const { target, query, watch, verb } = state.requestInfo;
     if (!target || !verb) return next();
     const request = {
       ...target,
-      user: c.get("user").name,
+      user: state.user.name,
       verb,
       needsHistory: needsHistory(verb, Object.fromEntries(query)),
     };
     if (watch)
-      incoming.registerWatchForFaults = (nextEvent, end) =>
+      state.registerWatchForFaults = (nextEvent, end) =>
         faults.registerWatch(request, nextEvent, end);
     await faults.admit(request);
     await next();
     // This rejects if a rule simulates a lost response.
-    if (!incoming.longRunning && c.res.ok) await faults.afterWrite(request);
+    if (!state.longRunning && c.res.ok) await faults.afterWrite(request);
   };
 
 export const withKubectlDeletions =
   (deletions: KubectlDeletions): Filter =>
   (c, next) => {
-    const { incoming } = c.env;
-    deletions.observe(incoming.method, c.get("requestInfo").target, incoming.header("user-agent"));
+    const incoming = c.env;
+    const { state } = incoming;
+    deletions.observe(incoming.method, state.requestInfo.target, incoming.header("user-agent"));
     return next();
   };

@@ -7,14 +7,14 @@ import type { Filter } from "./context.ts";
 import { withImpersonation } from "./impersonation.ts";
 
 const asBob: Filter = (c, next) => {
-  c.set("authenticatedUser", { name: "bob", groups: [] });
+  c.env.state.user = { name: "bob", groups: [] };
   return next();
 };
 const onlyAsCarol = new Impersonation(({ resource }) => {
   if (resource?.name !== "carol") throw forbidden({ resource: "users" }, "", "no");
 }, false);
 const chain = chainOf([asBob, withImpersonation(onlyAsCarol)], (c) =>
-  textReply(200, c.get("user").name),
+  textReply(200, c.env.state.user.name),
 );
 
 test("a request acts as its authenticated user, or as one whom that user may impersonate", async () => {

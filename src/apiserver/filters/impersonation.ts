@@ -6,7 +6,7 @@ import type { Incoming } from "../http/incoming.ts";
 import { attributesOf } from "../http/request-info.ts";
 import { parseExtraHeaders, utf8HeaderValues } from "../http/user-headers.ts";
 import { impersonators, type UserInfo } from "../model/request.ts";
-import type { ApiContext, Filter } from "./context.ts";
+import type { Filter } from "./context.ts";
 
 const PREFIX = "impersonate-";
 const EXTRA_PREFIX = `${PREFIX}extra-`;
@@ -24,25 +24,23 @@ export function parseImpersonationHeaders(incoming: Incoming): UserInfo | undefi
 }
 
 async function impersonate(
-  c: ApiContext,
+  { method, state }: Incoming,
   impersonation: Impersonation,
   requestedUser: UserInfo,
 ): Promise<void> {
-  const { incoming } = c.env;
-  const authenticatedUser = c.get("authenticatedUser");
-  const attributes = attributesOf(c.get("requestInfo"), incoming.method, authenticatedUser);
+  const impersonator = state.user;
+  const attributes = attributesOf(state.requestInfo, method, impersonator);
   const { user, constraint } = await impersonation.authorize(attributes, requestedUser);
-  incoming.audit?.logImpersonatedUser(user, constraint);
-  impersonators.set(user, authenticatedUser.name);
-  c.set("user", user);
+  state.audit?.logImpersonatedUser(user, constraint);
+  impersonators.set(user, impersonator.name);
+  state.user = user;
 }
 
-/** Decides which user the request acts as. */
+/** Makes the request act as another user, if it asks for that and may. */
 export const withImpersonation =
   (impersonation: Impersonation): Filter =>
   (c, next) => {
-    const requestedUser = parseImpersonationHeaders(c.env.incoming);
-    if (requestedUser) return impersonate(c, impersonation, requestedUser).then(next);
-    c.set("user", c.get("authenticatedUser"));
-    return next();
+    const requestedUser = parseImpersonationHeaders(c.env);
+    if (!requestedUser) return next();
+    return impersonate(c.env, impersonation, requestedUser).then(next);
   };

@@ -9,8 +9,9 @@ import type { Filter } from "./context.ts";
 export const withMaxInFlightLimit =
   (inflight: InFlight): Filter =>
   async (c, next) => {
-    const { incoming } = c.env;
-    if (incoming.longRunning) return next();
+    const incoming = c.env;
+    const { state } = incoming;
+    if (state.longRunning) return next();
     const release = inflight.acquire(!isRead(incoming.method));
     try {
       await next();

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { forbidden } from "../../api/status.ts";
+import { badRequest, forbidden } from "../../api/status.ts";
 import { chainOf, requestOf } from "../testing/filters.ts";
 import type { Filter } from "./context.ts";
 
@@ -24,4 +24,18 @@ test("an error after the handler replaces its response, in the accepted media ty
     403,
     expect.stringContaining("reason: Forbidden\n"),
   ]);
+});
+
+test("an error response has the warnings that preceded the error", async () => {
+  const chain = chainOf([], (c) => {
+    c.env.state.warnings.add("deprecated");
+    throw badRequest("wrong");
+  });
+  expect((await chain(requestOf("POST /api/v1/nodes"))).headerFields.warning).toEqual([
+    '299 - "deprecated"',
+  ]);
+});
+
+test("a filter that reads the user before authentication gets an error", () => {
+  expect(() => requestOf("GET /api").state.user).toThrow("has not been authenticated");
 });

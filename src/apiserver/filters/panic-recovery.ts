@@ -4,9 +4,8 @@ import { stringifyJson } from "../../platform/bigint-json.ts";
 import { logger } from "../../platform/log.ts";
 import { ErrorReply } from "../http/failure.ts";
 import type { Incoming } from "../http/incoming.ts";
-import type { RequestInfo } from "../http/request-info.ts";
 import type { Warnings } from "../http/warnings.ts";
-import { type ApiContext, type Filter, replaceResponse } from "./context.ts";
+import { clearResponse, type Filter, type FilterContext, replaceResponse } from "./context.ts";
 
 const log = logger("kube-apiserver");
 
@@ -20,8 +19,9 @@ export function errorResponse(error: unknown, incoming: Incoming, warnings?: War
       log.error("Failed to handle request", error, { path: incoming.target });
     status = internalError(error instanceof Error ? error.message : String(error));
   }
-  incoming.audit?.logResponseStatus(status.status);
-  incoming.audit?.logResponseObject(stringifyJson(status.status));
+  const { audit } = incoming.state;
+  audit?.logResponseStatus(status.status);
+  audit?.logResponseObject(stringifyJson(status.status));
   const retry = status.status.details?.retryAfterSeconds;
   return new ErrorReply(
     status.code,
@@ -37,12 +37,13 @@ export function errorResponse(error: unknown, incoming: Incoming, warnings?: War
 }
 
 /** Hono's error handler. */
-export function handleError(error: unknown, c: ApiContext): Response {
+export function handleError(error: unknown, c: FilterContext): Response {
+  const { isTimedOut, warnings } = c.env.state;
   // The timeout's response stands. The timeout filter discards the error.
-  if (c.get("isTimedOut")) throw error;
-  // Hono assigns the result to `c.res`: see `replaceResponse`.
-  c.res = undefined;
-  return errorResponse(error, c.env.incoming, c.get("warnings"));
+  if (isTimedOut) throw error;
+  // Hono assigns the result to `c.res`.
+  clearResponse(c);
+  return errorResponse(error, c.env, warnings);
 }
 
 /**
@@ -50,14 +51,14 @@ export function handleError(error: unknown, c: ApiContext): Response {
  * as the client accepts it.
  */
 export const withPanicRecovery: Filter = async (c, next) => {
-  const { incoming, purpose } = c.env;
+  const incoming = c.env;
   try {
     await next();
   } catch (thrown) {
     replaceResponse(c, errorResponse(thrown, incoming));
   }
   const reply = c.res;
-  const requestInfo: RequestInfo | undefined = c.get("requestInfo");
+  const { requestInfoIfValid: requestInfo, purpose } = incoming.state;
   if (!(reply instanceof ErrorReply) || !requestInfo || purpose !== "response") return;
   // Fall back to JSON if the Status cannot be encoded as protobuf, which can happen with a Status
   // from a webhook.

@@ -11,19 +11,20 @@ import type { Filter } from "./context.ts";
 export const withPriorityAndFairness =
   (fairness: FlowController, resources: Pick<Resources, "find">): Filter =>
   async (c, next) => {
-    const { incoming } = c.env;
-    const requestInfo = c.get("requestInfo");
+    const incoming = c.env;
+    const { state } = incoming;
+    const { requestInfo } = state;
     const { target, query, watch } = requestInfo;
-    if (incoming.longRunning && !watch) return next();
-    const attributes = attributesOf(requestInfo, incoming.method, c.get("user"));
+    if (state.longRunning && !watch) return next();
+    const attributes = attributesOf(requestInfo, incoming.method, state.user);
     const flow = fairness.classify(attributes);
-    incoming.responseHeaders = [...incoming.responseHeaders, ...flow.headers];
+    state.addResponseHeaders(flow.headers);
     const resource = target && resources.find(target.group, target.version, target.resource);
     const work = resource
       ? estimateWork(attributes.verb, query, resource.watchCache.size, resource.watchers.size)
       : oneSeat;
     const seats = fairness.acquire(flow, attributes, work.seats, work.additionalLatency);
-    const release = seats instanceof Promise ? await incoming.waitTracker.track(seats) : seats;
+    const release = seats instanceof Promise ? await state.waitTracker.track(seats) : seats;
     try {
       await next();
     } finally {

@@ -21,9 +21,7 @@ export function requestedTimeout(query: URLSearchParams): number | undefined {
 
 /** Reads the deadline, which the timeout filter enforces. */
 export const withRequestDeadline: Filter = (c, next) => {
-  const requested = c.env.incoming.longRunning
-    ? undefined
-    : requestedTimeout(c.get("requestInfo").query);
-  if (requested !== undefined) c.set("requestedTimeout", requested);
+  const { state } = c.env;
+  if (!state.longRunning) state.requestedTimeout = requestedTimeout(state.requestInfo.query);
   return next();
 };

@@ -18,7 +18,7 @@ test.each([
   ["/api/v1/namespaces/a/pods/b/log", "get", true],
 ])("%s has the verb %s, and is long-running: %p", async (path, verb, isLongRunning) => {
   const request = requestOf(`GET ${path}`);
-  const reply = chainOf([], (c) => textReply(200, c.get("requestInfo").verb!))(request);
-  expect(request.longRunning).toBe(isLongRunning);
+  const reply = chainOf([], (c) => textReply(200, c.env.state.requestInfo.verb!))(request);
+  expect(request.state.longRunning).toBe(isLongRunning);
   expect((await reply).payload).toBe(verb);
 });

@@ -1,4 +1,3 @@
-import { StatusError } from "../../api/status.ts";
 import type { AggregationProxy } from "../aggregation/proxy.ts";
 import type { ConnectHandler } from "../kubelet/connect.ts";
 import type { Filter } from "./context.ts";
@@ -10,13 +9,14 @@ export const withRequestInfo =
     aggregation: Pick<AggregationProxy, "isLongRunning">,
   ): Filter =>
   (c, next) => {
-    const { incoming, parsed, purpose } = c.env;
-    if (parsed instanceof StatusError) throw parsed;
-    c.set("requestInfo", parsed);
-    const isConnect = parsed.target !== undefined && connect.handles(parsed.target);
+    const { state } = c.env;
+    // This throws for a malformed URL.
+    const { requestInfo } = state;
+    const { target, watch } = requestInfo;
+    const isConnect = target !== undefined && connect.handles(target);
     // The caller of the chain reads this as soon as the call returns, so no filter may wait before
     // this one.
-    incoming.longRunning =
-      purpose === "upgrade" || parsed.watch || isConnect || aggregation.isLongRunning(parsed);
+    state.longRunning =
+      state.purpose === "upgrade" || watch || isConnect || aggregation.isLongRunning(requestInfo);
     return next();
   };

@@ -3,7 +3,7 @@ import { tooManyRequests } from "../../api/status.ts";
 import { InFlight } from "../http/inflight.ts";
 import { ApiMetrics } from "../http/metrics.ts";
 import { chainOf, requestOf } from "../testing/filters.ts";
-import { withAuthorization } from "./authorization.ts";
+import { withFlowControlExit } from "./flow-control-exit.ts";
 import { withMaxInFlightLimit } from "./max-in-flight.ts";
 import { withRequestMetrics } from "./request-metrics.ts";
 
@@ -13,7 +13,7 @@ test("a 429 counts as a termination if it comes from a filter, and not from a ha
   const filters = [
     withRequestMetrics(metrics, { serves: () => true, kind: () => undefined }),
     withMaxInFlightLimit(inflight),
-    withAuthorization({ authorizeAttributes() {} }),
+    withFlowControlExit,
   ];
   for (const request of [requestOf("GET /api/v1/nodes"), requestOf("POST /api/v1/nodes")]) {
     await chainOf(filters, () => Promise.reject(tooManyRequests("later", 1)))(request);

@@ -8,14 +8,15 @@ import { infoIfServed } from "./request-metrics.ts";
 export const withStallAttribution =
   (stalls: StallMonitor, api: Pick<Api, "serves">): Filter =>
   async (c, next) => {
-    const { incoming } = c.env;
+    const incoming = c.env;
+    const { state } = incoming;
     const describe = () => ({
-      labels: labelsOf(incoming, infoIfServed(c, api)),
-      path: c.get("requestInfo").path,
-      user: c.get("user").name,
+      labels: labelsOf(incoming, infoIfServed(state, api)),
+      path: state.requestInfo.path,
+      user: state.user.name,
     });
-    incoming.markActive = () => stalls.mark(describe);
-    incoming.markActive();
+    state.markActive = () => stalls.mark(describe);
+    state.markActive();
     await next();
     stalls.mark(undefined);
   };

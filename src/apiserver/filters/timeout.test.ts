@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { textReply } from "../http/reply.ts";
 import { chainOf, requestOf } from "../testing/filters.ts";
-import { withAuthorization } from "./authorization.ts";
 import type { Filter } from "./context.ts";
+import { withFlowControlExit } from "./flow-control-exit.ts";
 import { withRequestDeadline } from "./request-deadline.ts";
 import { withTimeoutForNonLongRunningRequests } from "./timeout.ts";
 
@@ -29,11 +29,7 @@ test("a request that timed out in a filter is not served later, and keeps its re
   };
   let isServed = false;
   const chain = chainOf(
-    [
-      withTimeoutForNonLongRunningRequests(4),
-      queue,
-      withAuthorization({ authorizeAttributes() {} }),
-    ],
+    [withTimeoutForNonLongRunningRequests(4), queue, withFlowControlExit],
     () => {
       isServed = true;
       return textReply(200, "");

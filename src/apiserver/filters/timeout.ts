@@ -1,16 +1,17 @@
 import { timeout } from "../../api/status.ts";
 import { logger } from "../../platform/log.ts";
 import { Deadlines } from "../http/deadlines.ts";
-import { type ApiContext, type Filter, replaceResponse } from "./context.ts";
+import { type Filter, type FilterContext, replaceResponse } from "./context.ts";
 import { errorResponse } from "./panic-recovery.ts";
 
 const log = logger("kube-apiserver");
 
-function answerTimeout(c: ApiContext): void {
-  const { incoming } = c.env;
-  if (!c.get("requestedTimeout"))
+function answerTimeout(c: FilterContext): void {
+  const incoming = c.env;
+  const { state } = incoming;
+  if (!state.requestedTimeout)
     log.error("Request timed out", undefined, { path: incoming.target, answered: false });
-  c.set("isTimedOut", true);
+  state.isTimedOut = true;
   replaceResponse(
     c,
     errorResponse(timeout("request did not complete within the allotted timeout"), incoming),
@@ -28,7 +29,8 @@ function answerTimeout(c: ApiContext): void {
 export function withTimeoutForNonLongRunningRequests(limit: number): Filter {
   const deadlines = new Deadlines<() => void>(limit, (expire) => expire());
   return (c, next) => {
-    if (c.env.incoming.longRunning) return next();
+    const { state } = c.env;
+    if (state.longRunning) return next();
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     const finish = (): void => {
       deadlines.delete(expire);
@@ -39,7 +41,7 @@ export function withTimeoutForNonLongRunningRequests(limit: number): Filter {
       answerTimeout(c);
       finish();
     };
-    const requested = c.get("requestedTimeout");
+    const requested = state.requestedTimeout;
     const timer =
       requested !== undefined && requested < limit ? setTimeout(expire, requested) : undefined;
     deadlines.add(expire);

@@ -155,7 +155,7 @@ export class RestBridge {
       };
       const ended = signal ? AbortSignal.any([context.signal, signal]) : context.signal;
       const { response, done, incoming } = await this.#send(context, request, ended);
-      if (incoming.longRunning) {
+      if (incoming.state.longRunning) {
         if (ended.aborted) done(0);
         else ended.addEventListener("abort", () => done(0), { once: true });
         return response;
@@ -206,7 +206,7 @@ export class RestBridge {
 
   async #respond(incoming: Incoming): Promise<Response> {
     const answer = this.#handler.fetch(incoming);
-    if (incoming.longRunning) return answer;
+    if (incoming.state.longRunning) return answer;
     const release = this.#shutdownHooks.trackOperation();
     try {
       return await answer;

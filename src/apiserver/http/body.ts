@@ -29,7 +29,7 @@ async function bytesOf(request: Incoming): Promise<Uint8Array> {
   } catch (error) {
     throw error instanceof BodyError && error.isTimeout ? timeout(error.message) : error;
   }
-  request.markActive?.();
+  request.state.markActive?.();
   if (bytes) return bytes;
   throw entityTooLarge(`limit is ${MAX_BODY_BYTES}`);
 }

@@ -150,7 +150,7 @@ export class Dispatcher {
     peer: Peer,
   ): StreamListener {
     const incoming = new Incoming(fields, end, peer, exchange);
-    if (this.#options.headers) incoming.responseHeaders = this.#options.headers;
+    if (this.#options.headers) incoming.state.responseHeaders = this.#options.headers;
     void this.#run({ exchange, incoming });
     return incoming.bodyReader;
   }
@@ -159,7 +159,7 @@ export class Dispatcher {
     const { exchange, incoming } = active;
     try {
       const response = this.#options.handler(incoming);
-      if (!incoming.longRunning) this.#activeRequests.add(active);
+      if (!incoming.state.longRunning) this.#activeRequests.add(active);
       const answer = await response;
       if (isEarlyResponse(active)) await incoming.bodyReader.waitUntilComplete(BODY_WAIT);
       await send(exchange, incoming, answer, this.#onShutdown);

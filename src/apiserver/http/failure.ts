@@ -9,7 +9,7 @@ import { unknownPath } from "../verbs/api.ts";
 import { encoderOf, wantsPretty } from "./encode.ts";
 import type { Incoming } from "./incoming.ts";
 import { Reply, textReply } from "./reply.ts";
-import type { RequestInfo } from "./request-info.ts";
+import type { RequestInfo } from "./request-state.ts";
 
 /**
  * Whether a path is in a built-in API group. Upstream's 404 for an unknown path is a Status there,

@@ -1,18 +1,12 @@
 // The request type that handlers use for both HTTP/1.1 and HTTP/2.
 
 import type { IncomingHttpHeaders } from "node:http";
-import type { StatusError } from "../../api/status.ts";
 import { isIP } from "../../platform/ip-version.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import type { Peer } from "../../rpc/model/peer.ts";
-import type { AuditRecord } from "../audit/mod.ts";
-import type { SubscribeToRevocation } from "../auth/node-revocation.ts";
-import type { RegisteredWatch } from "../faults/injector.ts";
 import type { UserInfo } from "../model/request.ts";
-import { WaitTracker } from "../model/waits.ts";
 import { BodyReader } from "./body-reader.ts";
-
-const none: readonly string[] = [];
+import { RequestState } from "./request-state.ts";
 
 /** A client that the program which embeds the API server may already have authenticated. */
 export interface ApiPeer extends Peer {
@@ -29,29 +23,9 @@ export class Incoming {
    */
   fields: readonly string[];
   readonly bodyReader: BodyReader;
-  /** Extra response headers, as alternating names and values. */
-  responseHeaders: readonly string[] = none;
+  readonly state = new RequestState();
   /** Whether the response headers have been sent. */
   headersSent = false;
-  /** Marks a long-running request (watch, log, proxy), which has no timeout. */
-  longRunning = false;
-  /** Set if the request is audited. */
-  audit: AuditRecord | undefined;
-  /** Reports to the stall monitor that the thread is now working on this request. */
-  markActive: (() => void) | undefined;
-  /** On a test cluster, lets injected faults end and delay this watch. */
-  registerWatchForFaults:
-    | (<T>(
-        next: () => Promise<T | undefined>,
-        end: (error: StatusError | undefined) => void,
-      ) => RegisteredWatch<T>)
-    | undefined;
-  /**
-   * Set if the client uses a node certificate, so that a long-running request can be ended when the
-   * certificate is revoked.
-   */
-  subscribeToRevocation: SubscribeToRevocation | undefined;
-  readonly waitTracker = new WaitTracker();
   /** Bytes of the response body sent so far. */
   bytesSent = 0;
   /** Undefined once the request is done. */

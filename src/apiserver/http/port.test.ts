@@ -636,9 +636,7 @@ test("a random GOAWAY loses no requests", async () => {
 test("slow handlers and slow readers time out", async () => {
   let requested = 0;
   let open = 0;
-  const chain = chainOf([withTimeoutForNonLongRunningRequests(200)], (c) =>
-    handler(c.env.incoming),
-  );
+  const chain = chainOf([withTimeoutForNonLongRunningRequests(200)], (c) => handler(c.env));
   await using own = await start({
     requestTimeout: 200,
     handler(request) {
@@ -646,8 +644,8 @@ test("slow handlers and slow readers time out", async () => {
       open++;
       request.whenDone(() => open--);
       // A long-running request has no timeout.
-      request.longRunning = request.target === "/ticks";
-      return request.longRunning ? handler(request) : chain(request);
+      request.state.longRunning = request.target === "/ticks";
+      return request.state.longRunning ? handler(request) : chain(request);
     },
   });
   const two = await session(own.port);

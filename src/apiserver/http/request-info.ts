@@ -14,20 +14,7 @@ import {
   resourcePath,
 } from "./path.ts";
 import { wantsWatch } from "./query.ts";
-
-export interface RequestInfo {
-  /** Percent-decoded. */
-  readonly path: string;
-  readonly query: URLSearchParams;
-  /** Undefined for a non-resource URL. */
-  readonly target: ResourcePath | undefined;
-  readonly watch: boolean;
-  /**
-   * The RBAC verb of a resource request. Undefined for a non-resource URL, and for a method that
-   * has no verb.
-   */
-  readonly verb: string | undefined;
-}
+import type { RequestInfo } from "./request-state.ts";
 
 const noQuery = new URLSearchParams();
 
@@ -173,7 +160,7 @@ function verbOf(incoming: Incoming, requestInfo: RequestInfo | undefined): strin
   if (requestInfo?.watch) return "WATCH";
   if (
     connectSubresources.has(requestInfo?.target?.subresource) ||
-    (incoming.longRunning && incoming.header("upgrade"))
+    (incoming.state.longRunning && incoming.header("upgrade"))
   )
     return "CONNECT";
   if (!methods.has(method)) return "other";

@@ -104,9 +104,9 @@ function respond(
   form: ResponseFormat,
   encode: Encode,
 ): Reply | Promise<Reply> {
-  request.incoming.markActive?.();
+  request.incoming.state.markActive?.();
   const { format } = form.negotiated;
-  const { audit } = request.incoming;
+  const { audit } = request.incoming.state;
   const fields = {
     "content-type": mediaTypes[format],
     "cache-control": "no-cache, private",
@@ -149,7 +149,7 @@ export async function handleResource(
   handler: VerbHandler,
 ): Promise<Reply> {
   const { incoming, target, query, verb, warnings } = request;
-  const { audit } = incoming;
+  const { audit, markActive, waitTracker } = incoming.state;
   let kind = api.kind(target);
   if (!kind) {
     // Another API server may already have reported the CRD as established.
@@ -163,8 +163,8 @@ export async function handleResource(
   const context: RequestContext = {
     user: request.user,
     audit,
-    markActive: incoming.markActive,
-    waitTracker: incoming.waitTracker,
+    markActive,
+    waitTracker,
     warn: (text) => warnings.add(text),
   };
   let parsed: Parsed;
@@ -194,7 +194,7 @@ export const getResource: VerbHandler = async (api, request, { context, form }) 
 export const listResource: VerbHandler = async (api, request, { context, form, selection }) => {
   const list = await api.list(context, request.target, selection);
   const info = api.listKind(request.target);
-  await encodeItems(info, list, form, request.incoming.markActive);
+  await encodeItems(info, list, form, request.incoming.state.markActive);
   return respond(request, 200, form, (f) => encodeList(info, list, f));
 };
 
@@ -224,7 +224,7 @@ export const patchResource: VerbHandler = async (api, request, { context, form, 
 
 async function readDeleteOptions(request: ResourceRequest): Promise<DeleteOptions> {
   const body = await readBody(request, "DeleteOptions");
-  if (body) request.incoming.audit?.logRequestBody(body.value);
+  if (body) request.incoming.state.audit?.logRequestBody(body.value);
   return deleteOptions(request.query, body);
 }
 
@@ -305,7 +305,7 @@ function respondToWrite(
 ): Reply | Promise<Reply> {
   const { target, incoming } = request;
   if (entry.object.kind === "Status")
-    incoming.audit?.logResponseStatus(entry.object as unknown as Status);
+    incoming.state.audit?.logResponseStatus(entry.object as unknown as Status);
   const encode: Encode = (f) => encodeEntry(api.bodyKind(target), entry.forResponse, f);
   return respond(request, code, form, encode);
 }
@@ -330,7 +330,7 @@ function respondToDelete(
     status: "Success",
     details: { name, ...(group ? { group } : {}), kind: plural, uid },
   };
-  request.incoming.audit?.logResponseStatus(status as Status);
+  request.incoming.state.audit?.logResponseStatus(status as Status);
   return respond(
     request,
     200,
@@ -349,8 +349,11 @@ export const watchResource: VerbHandler = async (api, request, { context, form, 
   try {
     const opened = await api.watch(context, target, options);
     const abort = (error: StatusError | undefined) => opened.abort(error?.status);
-    const faultWatch = request.incoming.registerWatchForFaults?.(() => opened.next(), abort);
-    for (const undo of [faultWatch?.unregister, request.incoming.subscribeToRevocation?.(abort)])
+    const faultWatch = request.incoming.state.registerWatchForFaults?.(() => opened.next(), abort);
+    for (const undo of [
+      faultWatch?.unregister,
+      request.incoming.state.subscribeToRevocation?.(abort),
+    ])
       if (undo) opened.onClose(undo);
     source = faultWatch ?? opened;
     watcher = opened;

@@ -36,7 +36,7 @@ export function send(
 ): Promise<void> | void {
   if (!(response instanceof Reply)) return sendResponse(exchange, request, response, onShutdown);
   const { payload } = response;
-  const head = [":status", String(response.code), ...request.responseHeaders];
+  const head = [":status", String(response.code), ...request.state.responseHeaders];
   for (const name in response.headerFields) append(head, name, response.headerFields[name]!);
   if (typeof payload === "function") {
     if (!response.isCompressible || !acceptsGzip(request))
@@ -236,7 +236,7 @@ async function sendResponse(
   response: Response,
   onShutdown: OnShutdown,
 ): Promise<void> {
-  const head = [":status", String(response.status), ...request.responseHeaders];
+  const head = [":status", String(response.status), ...request.state.responseHeaders];
   for (const [name, value] of response.headers) if (!hopByHop.has(name)) append(head, name, value);
   const { body } = response;
   if (body) return stream(exchange, request, head, (sink) => pipeBody(body, sink), onShutdown);

@@ -8,12 +8,12 @@ import type { Filter } from "../filters/context.ts";
 export const withAggregator =
   (aggregation: AggregationProxy): Filter =>
   (c, next) => {
-    const { incoming, purpose } = c.env;
-    const requestInfo = c.get("requestInfo");
+    const incoming = c.env;
+    const { requestInfo, user, purpose } = incoming.state;
     const service = aggregation.apiServiceForPath(requestInfo.path);
     const peer = service ? undefined : aggregation.peerOf(incoming, requestInfo);
     if (!service && !peer) return next();
-    const request = { incoming, user: c.get("user"), ...requestInfo };
+    const request = { incoming, user, ...requestInfo };
     if (purpose === "upgrade")
       return service
         ? aggregation.upgrade(service, request)

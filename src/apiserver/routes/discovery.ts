@@ -1,10 +1,10 @@
 // The documents that describe the server and its API.
-import { Hono } from "hono";
+
 import type { FeatureGates } from "../../api/features/gates.ts";
 import { enabledZPagePaths } from "../../api/features/z-pages.ts";
-import type { ApiContext, ApiEnv } from "../filters/context.ts";
 import type { DiscoveryDocuments, DocumentRequest } from "../http/documents.ts";
 import { jsonReply } from "../http/reply.ts";
+import { createRoutes, type RouteContext, type Routes } from "./routes.ts";
 
 const fixedPaths = [
   "/.well-known/openid-configuration",
@@ -31,39 +31,38 @@ function rootPaths({ discovery }: DiscoveryDocuments, gates: FeatureGates): stri
   return [...new Set([...fixedPaths, ...enabledZPagePaths(gates), ...groups, ...versions])].sort();
 }
 
-const requestOf = (c: ApiContext): DocumentRequest => ({
-  incoming: c.env.incoming,
-  query: c.get("requestInfo").query,
+const requestOf = (c: RouteContext): DocumentRequest => ({
+  incoming: c.env,
+  query: c.env.state.requestInfo.query,
 });
 
-export function discoveryRoutes(documents: DiscoveryDocuments, gates: FeatureGates): Hono<ApiEnv> {
-  async function openapiV3(c: ApiContext): Promise<Response> {
-    const { path, query } = c.get("requestInfo");
+export function discoveryRoutes(documents: DiscoveryDocuments, gates: FeatureGates): Routes {
+  async function openapiV3(c: RouteContext): Promise<Response> {
+    const { path, query } = c.env.state.requestInfo;
     return (
-      (await documents.openapiV3(path.slice("/openapi/v3/".length), query, c.env.incoming)) ??
-      c.notFound()
+      (await documents.openapiV3(path.slice("/openapi/v3/".length), query, c.env)) ?? c.notFound()
     );
   }
 
-  async function resources(c: ApiContext, group: string, version: string): Promise<Response> {
+  async function resources(c: RouteContext, group: string, version: string): Promise<Response> {
     return (await documents.resources(group, version, requestOf(c))) ?? c.notFound();
   }
 
-  return new Hono<ApiEnv>()
+  return createRoutes()
     .get("/", () => jsonReply(200, { paths: rootPaths(documents, gates) }))
     .get("/version", () => documents.version())
     .get("/.well-known/openid-configuration", () => documents.openid())
     .get("/openid/v1/jwks", () => documents.jwks())
-    .get("/openapi/v2", (c) => documents.openapiV2(c.env.incoming))
+    .get("/openapi/v2", (c) => documents.openapiV2(c.env))
     .get("/openapi/v3/*", openapiV3)
     .get("/api", (c) => documents.root("api", requestOf(c)))
-    .get("/api/:version", (c) => resources(c, "", c.req.param("version")))
+    .get("/api/:version", (c) => resources(c, "", c.req.param("version")!))
     .get("/apis", (c) => documents.root("apis", requestOf(c)))
     .get(
       "/apis/:group",
-      async (c) => (await documents.group(c.req.param("group"), requestOf(c))) ?? c.notFound(),
+      async (c) => (await documents.group(c.req.param("group")!, requestOf(c))) ?? c.notFound(),
     )
     .get("/apis/:group/:version", (c) =>
-      resources(c, c.req.param("group"), c.req.param("version")),
+      resources(c, c.req.param("group")!, c.req.param("version")!),
     );
 }

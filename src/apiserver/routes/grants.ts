@@ -1,9 +1,8 @@
 // gRPC calls without a REST equivalent ask whether their caller may make a similar request, which
 // is audited but not served.
-import { Hono } from "hono";
+
 import { StatusError } from "../../api/status.ts";
 import { type Impersonation, passesAuthorization } from "../auth/impersonation.ts";
-import type { ApiEnv } from "../filters/context.ts";
 import { parseImpersonationHeaders } from "../filters/impersonation.ts";
 import type { ErrorReply } from "../http/failure.ts";
 import { Reply } from "../http/reply.ts";
@@ -11,6 +10,7 @@ import { attributesOf } from "../http/request-info.ts";
 import type { Attributes, Grant } from "../model/request.ts";
 import type { Api } from "../verbs/api.ts";
 import { AUTHORIZATION_ROUTE } from "./route-path.ts";
+import { createRoutes, type Routes } from "./routes.ts";
 
 class GrantReply extends Reply {
   readonly grant: Grant;
@@ -21,18 +21,16 @@ class GrantReply extends Reply {
   }
 }
 
-export const grantRoutes = (api: Api, impersonation: Impersonation): Hono<ApiEnv> =>
-  new Hono<ApiEnv>().all(AUTHORIZATION_ROUTE, async (c) => {
-    const { incoming } = c.env;
-    const attributes = attributesOf(c.get("requestInfo"), incoming.method, c.get("user"));
-    await api.authorizeAttributes(attributes, incoming.audit);
+export const grantRoutes = (api: Api, impersonation: Impersonation): Routes =>
+  createRoutes().all(AUTHORIZATION_ROUTE, async (c) => {
+    const incoming = c.env;
+    const { state } = incoming;
+    const attributes = attributesOf(state.requestInfo, incoming.method, state.user);
+    await api.authorizeAttributes(attributes, state.audit);
     const requestedUser = parseImpersonationHeaders(incoming);
     const check = async (other: Attributes): Promise<void> => {
       if (requestedUser)
-        await impersonation.authorize(
-          { ...other, user: c.get("authenticatedUser") },
-          requestedUser,
-        );
+        await impersonation.authorize({ ...other, user: state.authenticatedUser! }, requestedUser);
       await api.authorizeAttributes(other);
     };
     return new GrantReply({

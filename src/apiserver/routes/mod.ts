@@ -1,7 +1,6 @@
 // Everything that an authenticated request can reach.
-import { Hono } from "hono";
+
 import type { FaultInjector } from "../faults/injector.ts";
-import type { ApiEnv } from "../filters/context.ts";
 import type { DiscoveryDocuments } from "../http/documents.ts";
 import type { ApiMetrics } from "../http/metrics.ts";
 import { jsonReply } from "../http/reply.ts";
@@ -10,6 +9,7 @@ import { withAggregator } from "./aggregator.ts";
 import { discoveryRoutes } from "./discovery.ts";
 import { type MonitoringOptions, monitoringRoutes } from "./monitoring.ts";
 import { resourceRoutes } from "./resources.ts";
+import { createRoutes, type Routes } from "./routes.ts";
 import { upgradeRoutes } from "./upgrades.ts";
 
 export interface RouteOptions extends MonitoringOptions {
@@ -19,18 +19,17 @@ export interface RouteOptions extends MonitoringOptions {
   faults?: FaultInjector | undefined;
 }
 
-export function apiRoutes(options: RouteOptions, metrics: ApiMetrics): Hono<ApiEnv> {
+export function apiRoutes(options: RouteOptions, metrics: ApiMetrics): Routes {
   const { api, connect } = options;
-  return (
-    new Hono<ApiEnv>()
-      .use(withAggregator(options.aggregation))
-      .route("/", resourceRoutes(api, connect))
-      .route("/", upgradeRoutes(api, connect))
-      .route("/", discoveryRoutes(options.documents, api.registry.gates))
-      .route("/", monitoringRoutes(options, metrics))
-      // The calls of proto/kubun/test are authorized and audited as requests for these paths.
-      .on(["GET", "POST"], ["/testing/clock", "/testing/faults"], () =>
-        jsonReply(200, { enabled: options.faults !== undefined }),
-      )
-  );
+  const testing = (): Response => jsonReply(200, { enabled: options.faults !== undefined });
+  const routes = createRoutes()
+    .use(withAggregator(options.aggregation))
+    .route("/", resourceRoutes(api, connect))
+    .route("/", upgradeRoutes(api, connect))
+    .route("/", discoveryRoutes(options.documents, api.registry.gates))
+    .route("/", monitoringRoutes(options, metrics));
+  // The calls of proto/kubun/test are authorized and audited as requests for these paths.
+  for (const path of ["/testing/clock", "/testing/faults"])
+    routes.get(path, testing).post(path, testing);
+  return routes;
 }

@@ -1,5 +1,5 @@
 // Health checks, metrics and z-pages.
-import { Hono } from "hono";
+
 import { componentMetrics, enableNativeHistograms } from "../../api/features/component-metrics.ts";
 import { type ComponentInfo, enabledZPagePaths, renderZPage } from "../../api/features/z-pages.ts";
 import { HealthResults } from "../../platform/health-results.ts";
@@ -8,7 +8,6 @@ import { scrape } from "../../rpc/prometheus/scrape.ts";
 import type { AggregationProxy } from "../aggregation/proxy.ts";
 import type { Audit } from "../audit/mod.ts";
 import type { FlowController } from "../fairness/fairness.ts";
-import type { ApiContext, ApiEnv } from "../filters/context.ts";
 import { type HealthChecks, health } from "../http/health.ts";
 import type { InFlight } from "../http/inflight.ts";
 import type { ApiMetrics } from "../http/metrics.ts";
@@ -16,6 +15,7 @@ import { Reply } from "../http/reply.ts";
 import type { StallMonitor } from "../http/stalls.ts";
 import type { StorageSizes } from "../storage/sizes.ts";
 import type { Api } from "../verbs/api.ts";
+import { createRoutes, type RouteContext, type Routes } from "./routes.ts";
 
 export interface MonitoringOptions {
   api: Api;
@@ -53,7 +53,7 @@ function metricsText(options: MonitoringOptions, metrics: ApiMetrics): string {
   );
 }
 
-export function monitoringRoutes(options: MonitoringOptions, metrics: ApiMetrics): Hono<ApiEnv> {
+export function monitoringRoutes(options: MonitoringOptions, metrics: ApiMetrics): Routes {
   const { componentInfo } = options;
   const { registry } = options.api;
   const native = enableNativeHistograms(
@@ -70,27 +70,27 @@ export function monitoringRoutes(options: MonitoringOptions, metrics: ApiMetrics
   });
 
   const results = new HealthResults();
-  async function checkHealth(c: ApiContext): Promise<Response> {
-    const { path, query } = c.get("requestInfo");
+  async function checkHealth(c: RouteContext): Promise<Response> {
+    const { path, query } = c.env.state.requestInfo;
     return (await health(path, query, options.health, results)) ?? c.notFound();
   }
 
-  const routes = new Hono<ApiEnv>();
+  const routes = createRoutes();
   for (const path of ["/healthz", "/livez", "/readyz"])
-    routes.on("GET", [path, `${path}/:check`], checkHealth);
+    routes.get(path, checkHealth).get(`${path}/:check`, checkHealth);
   for (const path of enabledZPagePaths(componentInfo.gates))
     routes.get(path, async (c) => {
       const { status, headers, body } = await renderZPage(
         componentInfo,
         path,
-        c.env.incoming.header("accept"),
+        c.env.header("accept"),
       );
       return new Reply(status, headers, body);
     });
   routes.get("/metrics", async (c) => {
     const { type, body } = await scrape(
       { text: () => metricsText(options, metrics), native },
-      c.env.incoming.header("accept"),
+      c.env.header("accept"),
     );
     return new Reply(200, { "content-type": type }, body);
   });

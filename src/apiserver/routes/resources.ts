@@ -1,16 +1,18 @@
 // The routes of resource requests, by the verb that they are authorized for.
-import { type Handler, Hono } from "hono";
+
 import { methodNotAllowed } from "../../api/status.ts";
-import { type ApiEnv, type Filter, replaceResponse } from "../filters/context.ts";
+import { type Filter, replaceResponse } from "../filters/context.ts";
 import { Reply, UpgradeReply } from "../http/reply.ts";
 import * as handlers from "../http/resources.ts";
 import type { ConnectHandler } from "../kubelet/connect.ts";
 import type { Api } from "../verbs/api.ts";
 import { RESOURCE_ROUTES } from "./route-path.ts";
+import { createRoutes, type RouteHandler, type Routes } from "./routes.ts";
 
 /** Sends a watch or a log over a WebSocket, if the client has asked for one. */
 const overWebSocket: Filter = async (c, next) => {
-  const { incoming, purpose } = c.env;
+  const incoming = c.env;
+  const { purpose } = incoming.state;
   await next();
   const reply = c.res;
   if (purpose !== "upgrade" || !(reply instanceof Reply) || typeof reply.payload !== "function")
@@ -22,45 +24,36 @@ const overWebSocket: Filter = async (c, next) => {
   replaceResponse(c, upgraded);
 };
 
-export function resourceRoutes(api: Api, connect: ConnectHandler): Hono<ApiEnv> {
+export function resourceRoutes(api: Api, connect: ConnectHandler): Routes {
   const serve =
-    (handler: handlers.VerbHandler): Handler<ApiEnv> =>
+    (handler: handlers.VerbHandler): RouteHandler =>
     (c) => {
-      const { target, query, verb = "" } = c.get("requestInfo");
-      const request = {
-        incoming: c.env.incoming,
-        user: c.get("user"),
-        target: target!,
-        query,
-        verb,
-        warnings: c.get("warnings"),
-      };
+      const { requestInfo, user, warnings } = c.env.state;
+      const { target, query, verb = "" } = requestInfo;
+      const request = { incoming: c.env, user, target: target!, query, verb, warnings };
       return handlers.handleResource(api, request, handler);
     };
 
-  const connectResource: Handler<ApiEnv> = (c) => {
-    const { incoming } = c.env;
-    const { target, query } = c.get("requestInfo");
-    return connect.handle({
-      incoming,
-      context: { user: c.get("user"), audit: incoming.audit },
-      target: target!,
-      query,
-    });
+  const connectResource: RouteHandler = (c) => {
+    const { requestInfo, user, audit } = c.env.state;
+    const { target, query } = requestInfo;
+    return connect.handle({ incoming: c.env, context: { user, audit }, target: target!, query });
   };
 
   const rejectMethod: handlers.VerbHandler = () => Promise.reject(methodNotAllowed());
 
-  return new Hono<ApiEnv>()
-    .basePath(RESOURCE_ROUTES)
+  const byVerb = createRoutes()
     .get("/get", serve(handlers.getResource))
     .get("/list", serve(handlers.listResource))
-    .get("/watch", overWebSocket, serve(handlers.watchResource))
+    .use("/watch", overWebSocket)
+    .get("/watch", serve(handlers.watchResource))
     .post("/create", serve(handlers.createResource))
     .put("/update", serve(handlers.updateResource))
     .patch("/patch", serve(handlers.patchResource))
     .delete("/delete", serve(handlers.deleteResource))
     .delete("/deletecollection", serve(handlers.deleteCollection))
-    .all("/connect", overWebSocket, connectResource)
+    .use("/connect", overWebSocket)
+    .all("/connect", connectResource)
     .all("/unsupported", serve(rejectMethod));
+  return createRoutes().route(RESOURCE_ROUTES, byVerb);
 }

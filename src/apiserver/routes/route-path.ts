@@ -1,8 +1,7 @@
 // Chooses the path that Hono's router matches. Hono never sees a request's URL, which it would
 // decode and split differently from Go. It routes by the RequestInfo that the request is also
 // authorized with.
-import { StatusError } from "../../api/status.ts";
-import type { ApiEnv } from "../filters/context.ts";
+import type { Incoming } from "../http/incoming.ts";
 import { documentPath } from "../http/path.ts";
 import { wantsWebSocket } from "../http/request-info.ts";
 import type { ConnectHandler } from "../kubelet/connect.ts";
@@ -17,14 +16,12 @@ const UNKNOWN_ROUTE = "/<unknown>";
  * A resource request is routed by its verb, as in "/<resource>/list", and any other request by its
  * path.
  */
-export function routePath(
-  { incoming, parsed, purpose }: ApiEnv["Bindings"],
-  connect: Pick<ConnectHandler, "handles">,
-): string {
-  if (parsed instanceof StatusError) return UNKNOWN_ROUTE;
+export function routePath(incoming: Incoming, connect: Pick<ConnectHandler, "handles">): string {
+  const { requestInfoIfValid: requestInfo, purpose } = incoming.state;
+  if (!requestInfo) return UNKNOWN_ROUTE;
   if (purpose === "authorization") return AUTHORIZATION_ROUTE;
-  if (purpose === "upgrade" && !wantsWebSocket(incoming, parsed)) return UPGRADE_ROUTE;
-  const { target, verb = "unsupported", path } = parsed;
+  if (purpose === "upgrade" && !wantsWebSocket(incoming, requestInfo)) return UPGRADE_ROUTE;
+  const { target, verb = "unsupported", path } = requestInfo;
   if (target) return `${RESOURCE_ROUTES}/${connect.handles(target) ? "connect" : verb}`;
   if (!path.startsWith("/")) return UNKNOWN_ROUTE;
   // Escaping also keeps `c.req.param` from decoding a segment twice, and a line break from ending

@@ -1,56 +1,74 @@
-// Passes the listener's lazy requests to a Hono app, which needs no Fetch API Request for them.
+// Passes the listener's lazy requests to a Hono app as its `env`.
 import type { Duplex } from "node:stream";
 import { Hono } from "hono";
 import { RegExpRouter } from "hono/router/reg-exp-router";
-import type { ApiEnv, Purpose } from "../filters/context.ts";
 import { errorResponse, handleError } from "../filters/panic-recovery.ts";
 import type { Incoming } from "../http/incoming.ts";
 import type { ApiMetrics } from "../http/metrics.ts";
 import type { Reply } from "../http/reply.ts";
 import { parseRequestInfo } from "../http/request-info.ts";
+import type { Purpose } from "../http/request-state.ts";
 import type { ConnectHandler } from "../kubelet/connect.ts";
 import type { Grant, UserInfo } from "../model/request.ts";
 import { unknownPath } from "../verbs/api.ts";
 import { grantOf } from "./grants.ts";
 import { routePath } from "./route-path.ts";
+import type { Routes } from "./routes.ts";
 import { answerUpgrade } from "./upgrades.ts";
 
-/** An empty app that routes by {@link routePath}, and answers errors with a Status. */
-export function createRouter(connect: Pick<ConnectHandler, "handles">): Hono<ApiEnv> {
-  return new Hono<ApiEnv>({
-    router: new RegExpRouter(),
-    getPath: (_, options) => routePath(options!.env!, connect),
-  })
-    .onError(handleError)
-    .notFound((c) => errorResponse(unknownPath(), c.env.incoming));
-}
+/** A Request for each method that a route can name, and one for all other methods. */
+const requestsByMethod = new Map<string, Request>();
+const routedMethods = new Set(["GET", "POST", "PUT", "PATCH", "DELETE"]);
 
-export function dispatch(
-  router: Hono<ApiEnv>,
-  incoming: Incoming,
-  purpose: Purpose,
-  inProcessUser?: UserInfo,
-): Promise<Response> {
+/**
+ * Hono takes the method to route by from a Request. Building one for each request would cost more
+ * than the rest of the chain, so requests share them.
+ */
+function requestFor(method: string): Request {
   // For HEAD, Hono would replace the Reply with a plain Response. `send` leaves out the body
   // instead.
-  const request = { method: incoming.method === "HEAD" ? "GET" : incoming.method };
-  return Promise.resolve(
-    router.fetch(request as Request, {
-      incoming,
-      purpose,
-      parsed: parseRequestInfo(incoming),
-      inProcessUser,
-    }),
-  );
+  if (method === "HEAD") return requestFor("GET");
+  const routed = routedMethods.has(method) ? method : "OPTIONS";
+  let request = requestsByMethod.get(routed);
+  if (!request) {
+    request = new Request("http://localhost/", { method: routed });
+    requestsByMethod.set(routed, request);
+  }
+  return request;
+}
+
+/** A Hono app that routes by {@link routePath}, and answers errors with a Status. */
+export class Router {
+  readonly #app: Hono<{ Bindings: Incoming }>;
+
+  constructor(connect: Pick<ConnectHandler, "handles">) {
+    this.#app = new Hono<{ Bindings: Incoming }>({
+      router: new RegExpRouter(),
+      getPath: (_, options) => routePath(options!.env!, connect),
+    });
+    this.#app.onError(handleError);
+    this.#app.notFound((c) => errorResponse(unknownPath(), c.env));
+  }
+
+  /** For adding filters and routes, which run in the order in which they are added. */
+  get routes(): Routes {
+    return this.#app;
+  }
+
+  dispatch(incoming: Incoming, purpose: Purpose): Promise<Response> {
+    incoming.state.purpose = purpose;
+    incoming.state.parsedUrl = parseRequestInfo(incoming);
+    return Promise.resolve(this.#app.fetch(requestFor(incoming.method), incoming));
+  }
 }
 
 /** The ways into the handler chain. */
 export class App {
   readonly metrics: ApiMetrics;
-  readonly #chain: Hono<ApiEnv>;
-  readonly #inProcess: Hono<ApiEnv>;
+  readonly #chain: Router;
+  readonly #inProcess: Router;
 
-  constructor(chain: Hono<ApiEnv>, inProcess: Hono<ApiEnv>, metrics: ApiMetrics) {
+  constructor(chain: Router, inProcess: Router, metrics: ApiMetrics) {
     this.#chain = chain;
     this.#inProcess = inProcess;
     this.metrics = metrics;
@@ -61,12 +79,12 @@ export class App {
    * `incoming.done`.
    */
   fetch(incoming: Incoming): Promise<Response> {
-    return dispatch(this.#chain, incoming, "response");
+    return this.#chain.dispatch(incoming, "response");
   }
 
   /** Answers a request to upgrade the connection; never rejects. */
   async upgrade(incoming: Incoming, socket: Duplex, head: Uint8Array): Promise<void> {
-    const reply = await dispatch(this.#chain, incoming, "upgrade");
+    const reply = await this.#chain.dispatch(incoming, "upgrade");
     await answerUpgrade(incoming, reply as Reply, socket, head);
   }
 
@@ -75,7 +93,7 @@ export class App {
    * unless the authorizer allows it.
    */
   async authorize(incoming: Incoming): Promise<Grant> {
-    const response = await dispatch(this.#chain, incoming, "authorization");
+    const response = await this.#chain.dispatch(incoming, "authorization");
     incoming.done();
     return grantOf(response);
   }
@@ -85,6 +103,7 @@ export class App {
    * limited.
    */
   fetchAs(user: UserInfo, incoming: Incoming): Promise<Response> {
-    return dispatch(this.#inProcess, incoming, "response", user);
+    incoming.state.user = user;
+    return this.#inProcess.dispatch(incoming, "response");
   }
 }

@@ -1,9 +1,8 @@
 // Connections that change their protocol: exec, attach, port forwarding, proxied WebSockets and the
 // tunnels of nodes.
+
 import type { Duplex } from "node:stream";
-import { Hono } from "hono";
 import { TUNNEL_PATH } from "../../rpc/tunnel.ts";
-import type { ApiEnv } from "../filters/context.ts";
 import { errorResponse } from "../filters/panic-recovery.ts";
 import type { Incoming } from "../http/incoming.ts";
 import { type Reply, UpgradeReply } from "../http/reply.ts";
@@ -11,17 +10,18 @@ import type { ConnectHandler } from "../kubelet/connect.ts";
 import { acceptTunnel, checkKubelet } from "../kubelet/tunnel-endpoint.ts";
 import { type Api, unknownPath } from "../verbs/api.ts";
 import { UPGRADE_ROUTE } from "./route-path.ts";
+import { createRoutes, type Routes } from "./routes.ts";
 
-export const upgradeRoutes = (api: Api, connect: ConnectHandler): Hono<ApiEnv> =>
-  new Hono<ApiEnv>()
-    .get(TUNNEL_PATH, (c) => checkKubelet(api.registry.resources, c.get("user")))
+export const upgradeRoutes = (api: Api, connect: ConnectHandler): Routes =>
+  createRoutes()
+    .get(TUNNEL_PATH, (c) => checkKubelet(api.registry.resources, c.env.state.user))
     .all(UPGRADE_ROUTE, (c) => {
-      const { incoming } = c.env;
-      const { path, target, query } = c.get("requestInfo");
-      const user = c.get("user");
+      const incoming = c.env;
+      const { requestInfo, user, audit } = incoming.state;
+      const { path, target, query } = requestInfo;
       if (path === TUNNEL_PATH) return acceptTunnel(api.registry.resources, user);
       if (!target || !connect.handles(target)) throw unknownPath();
-      return connect.upgrade({ incoming, context: { user, audit: incoming.audit }, target, query });
+      return connect.upgrade({ incoming, context: { user, audit }, target, query });
     });
 
 /** Runs the session of an accepted upgrade on its socket, or writes the refusal. Never rejects. */
@@ -39,8 +39,9 @@ export async function answerUpgrade(
         "Content-Type": String(headerFields["content-type"]),
       });
   };
-  if (incoming.subscribeToRevocation && !socket.destroyed) {
-    const unsubscribe = incoming.subscribeToRevocation(() => socket.destroy());
+  const { subscribeToRevocation } = incoming.state;
+  if (subscribeToRevocation && !socket.destroyed) {
+    const unsubscribe = subscribeToRevocation(() => socket.destroy());
     socket.once("close", unsubscribe);
   }
   try {

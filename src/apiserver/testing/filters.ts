@@ -1,12 +1,11 @@
 // Runs filters of the handler chain around a test's handler.
-import type { ApiContext, Filter } from "../filters/context.ts";
+import type { Filter } from "../filters/context.ts";
 import { withPanicRecovery } from "../filters/panic-recovery.ts";
 import { withRequestInfo } from "../filters/request-info.ts";
 import { Incoming } from "../http/incoming.ts";
 import { type Reply, textReply } from "../http/reply.ts";
-import { createRouter, dispatch } from "../routes/router.ts";
-
-type Handler = (c: ApiContext) => Response | Promise<Response>;
+import { Router } from "../routes/router.ts";
+import type { RouteHandler } from "../routes/routes.ts";
 
 const connect = { handles: ({ subresource }: { subresource?: string }) => subresource === "log" };
 
@@ -16,20 +15,18 @@ const connect = { handles: ({ subresource }: { subresource?: string }) => subres
  */
 export function chainOf(
   filters: readonly Filter[],
-  handler: Handler = () => textReply(200, "ok"),
+  handler: RouteHandler = () => textReply(200, "ok"),
 ): (request: Incoming) => Promise<Reply> {
-  const app = createRouter(connect);
-  app.use(
-    withPanicRecovery,
-    withRequestInfo(connect, { isLongRunning: () => false }),
-    (c, next) => {
-      c.set("user", { name: "alice", groups: ["system:authenticated"] });
-      return next();
-    },
-  );
+  const router = new Router(connect);
+  const app = router.routes;
+  app.use(withPanicRecovery);
+  app.use(withRequestInfo(connect, { isLongRunning: () => false }));
   for (const filter of filters) app.use(filter);
   app.all("*", handler);
-  return (request) => dispatch(app, request, "response") as Promise<Reply>;
+  return (request) => {
+    request.state.user = { name: "alice", groups: ["system:authenticated"] };
+    return router.dispatch(request, "response") as Promise<Reply>;
+  };
 }
 
 /** @param line such as "GET /api" */
