@@ -1,7 +1,7 @@
 // ApiTransport over the REST API: JSON over HTTP/2 where the server speaks it
 // (requests and watches share one connection), else HTTP/1.1 with keep-alive.
 
-import { hasLongInteger, roundIntegers } from "../api/codec/exact.ts";
+import { roundIntegers } from "../api/codec/exact.ts";
 import { jsonSerializer } from "../api/codec/serializer.ts";
 import { deepFreeze } from "../api/equal.ts";
 import { apiVersion, type KubeList, type KubeObject } from "../api/object.ts";
@@ -82,7 +82,7 @@ export interface HttpTransportOptions {
   /**
    * Returns an integer beyond 2^53 in untyped JSON as a BigInt, as the in-process transport does.
    * By default it is the nearest number, which a program can compute with, and which `update` and
-   * `patch` turn back into the stored integer.
+   * `patch` turn back into the stored integer. For that, they first get the object.
    */
   bigInts?: boolean;
   /** A function to send requests with, in place of the transport's own connections. */
@@ -210,7 +210,7 @@ export class HttpTransport implements ApiTransport {
     object: object,
     options?: WriteOptions,
   ): Promise<T> {
-    const body = await this.#encodeChange(target, withTypeMeta(target, object));
+    const body = await this.#encodeWithStoredIntegers(target, withTypeMeta(target, object));
     return this.#json<T>("PUT", pathOf(target) + writeQuery(options), body, "application/json");
   }
 
@@ -223,7 +223,7 @@ export class HttpTransport implements ApiTransport {
     const body =
       type === "json"
         ? jsonSerializer.encodeObject(patch)
-        : await this.#encodeChange(target, patch);
+        : await this.#encodeWithStoredIntegers(target, patch);
     return this.#json<T>("PATCH", pathOf(target) + writeQuery(options), body, patchTypes[type]);
   }
 
@@ -330,8 +330,8 @@ export class HttpTransport implements ApiTransport {
 
   /** Decodes an object, a list or a watch event. */
   async #decode(text: string): Promise<unknown> {
-    const { value } = jsonSerializer.decodeObject(text);
-    if (!hasLongInteger(text)) return value;
+    const { value, hasLongIntegers } = jsonSerializer.decodeObject(text);
+    if (!hasLongIntegers) return value;
     if (!this.#bigInts) return roundIntegers(value);
     const { withTypedNumbers } = await import("../api/codec/typed-numbers.ts");
     const { kind, object } = value as { kind?: string; object?: unknown };
@@ -340,27 +340,29 @@ export class HttpTransport implements ApiTransport {
   }
 
   /**
-   * Encodes an update or a patch. If it has a rounded integer, this first reads the stored object
-   * for the exact one.
+   * Encodes an update or a patch. A number beyond 2^53 in it may be a stored integer that `#decode`
+   * has rounded, which only a GET of the object can tell.
    */
-  async #encodeChange(target: Target & { name: string }, change: unknown): Promise<string> {
-    const text = jsonSerializer.encodeObject(change);
-    if (!hasLongInteger(text) || !hasRoundedInteger(change)) return text;
+  async #encodeWithStoredIntegers(
+    target: Target & { name: string },
+    change: unknown,
+  ): Promise<string> {
+    const { text, hasLongIntegers } = jsonSerializer.encodeWithReport(change);
+    if (!hasLongIntegers || !hasRoundedInteger(change)) return text;
+    const stored = await this.#getExact(target);
+    return jsonSerializer.encodeObject(withStoredIntegers(change, stored));
+  }
+
+  /** Gets an object with its BigInts. Resolves with undefined if it is absent or forbidden. */
+  async #getExact(target: Target & { name: string }): Promise<unknown> {
+    const path = pathOf({ ...target, subresource: undefined });
     const signal = AbortSignal.any([timeoutSignal(this.#timeout), this.#closed.signal]);
     try {
-      const response = await this.#send(
-        "GET",
-        pathOf({ ...target, subresource: undefined }),
-        undefined,
-        undefined,
-        signal,
-        true,
-      );
-      const stored = jsonSerializer.decodeObject(await response.text()).value;
-      return jsonSerializer.encodeObject(withStoredIntegers(change, stored));
+      const response = await this.#send("GET", path, undefined, undefined, signal, true);
+      return jsonSerializer.decodeObject(await response.text()).value;
     } catch (error) {
       // An apply may create the object, and a client may be allowed to write what it cannot get.
-      if (isNotFound(error) || isForbidden(error)) return text;
+      if (isNotFound(error) || isForbidden(error)) return undefined;
       throw error;
     }
   }

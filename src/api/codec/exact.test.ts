@@ -3,9 +3,10 @@ import fc from "fast-check";
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { messageSchema } from "../schema.ts";
 import { decodeCbor, encodeCbor } from "./cbor.ts";
-import { hasLongInteger, parseJson, untypedInteger } from "./exact.ts";
+import { parseJson, untypedInteger } from "./exact.ts";
 import { decodeJson } from "./json.ts";
 import { decodeMessage, encodeMessage } from "./protobuf.ts";
+import { jsonSerializer } from "./serializer.ts";
 import { serializerOf } from "./serializers.ts";
 import { withStoredNumbers, withTypedNumbers } from "./typed-numbers.ts";
 import { Reader } from "./wire.ts";
@@ -48,9 +49,21 @@ test.each(["json", "yaml", "protobuf", "cbor"] as const)(
 test("a long integer is found at any offset, and a digest is not taken for one", () => {
   for (let offset = 0; offset < 40; offset++)
     expect(parseJson(`${" ".repeat(offset)}9007199254740993`)).toBe(9007199254740993n);
-  expect(hasLongInteger('{"a":"sha256:1234567890123456789f","b":"1234567890123456789"}')).toBe(
-    false,
-  );
+  const digests = '{"a":"sha256:1234567890123456789f","b":"1234567890123456789"}';
+  expect(jsonSerializer.decodeObject(digests).hasLongIntegers).toBe(false);
+});
+
+test.each([
+  [2n ** 53n + 1n, true],
+  [-(2 ** 60), true],
+  [999_999_999_999_999, false],
+])("for %p, the JSON serializer reports hasLongIntegers: %p", (integer, hasLongIntegers) => {
+  const encoded = jsonSerializer.encodeWithReport({ integer, text: "<" });
+  expect(encoded).toEqual({ text: `{"integer":${integer},"text":"\\u003c"}`, hasLongIntegers });
+  for (const strict of [false, true])
+    expect(jsonSerializer.decodeObject(encoded.text, { strict })).toMatchObject({
+      hasLongIntegers,
+    });
 });
 
 test("as in Go, a number beyond int64 or with an exponent is a float", () => {

@@ -1,6 +1,7 @@
 // Go's 64-bit integers in JavaScript's types. In untyped JSON, such as a custom resource, an int64
 // that a double would round is a BigInt. A typed int64 field is always a number. Serialize anything
 // that may hold untyped JSON with `stringifyJson`.
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import { setKey } from "../equal.ts";
 
 /**
@@ -8,9 +9,6 @@ import { setKey } from "../equal.ts";
  * decode and protobuf makes negative.
  */
 export const MAX_INT64_DOUBLE = 2 ** 63 - 1024;
-
-/** The number of digits from which an integer can exceed 2^53. */
-const LONG_DIGITS = 16;
 
 export const fitsInt64 = (integer: bigint): boolean => BigInt.asIntN(64, integer) === integer;
 
@@ -41,23 +39,14 @@ export function roundIntegers<T>(value: T): T {
   return value;
 }
 
-const isDigit = (code: number): boolean => code >= 48 && code <= 57;
+/**
+ * The end of a number with 16 digits or more. Digests and container IDs have long runs of digits
+ * too, but those end in a letter or a quote.
+ */
+const LONG_INTEGER = /\d{16}(?![\da-zA-Z"])/;
 
-/** Whether a JSON text may have an integer beyond 2^53. It reads about one character in sixteen. */
-export function hasLongInteger(text: string): boolean {
-  for (let at = LONG_DIGITS - 1; at < text.length; at += LONG_DIGITS) {
-    // Not a call of isDigit: so many calls would start the top JIT tier in an idle node, which
-    // costs 2 MiB.
-    const code = text.charCodeAt(at);
-    if (code < 48 || code > 57) continue;
-    let start = at;
-    while (isDigit(text.charCodeAt(start - 1))) start--;
-    while (isDigit(text.charCodeAt(at))) at++;
-    // Digests and container IDs have long runs of digits too, but those end in a letter or a quote.
-    if (at - start >= LONG_DIGITS && !/[a-zA-Z"]/.test(text.charAt(at))) return true;
-  }
-  return false;
-}
+/** Whether a JSON text may have an integer beyond 2^53. */
+const hasLongInteger = (text: string): boolean => LONG_INTEGER.test(text);
 
 /** The offset after the string that starts at `start`. */
 function endOfString(text: string, start: number): number {
@@ -93,13 +82,29 @@ function withExactIntegers(rounded: unknown, quoted: unknown): unknown {
   return rounded;
 }
 
+export interface LongIntegerReport {
+  /**
+   * False if the JSON has no integer beyond 2^53, as most has not. The value then has no BigInt,
+   * and no number that was rounded.
+   */
+  readonly hasLongIntegers: boolean;
+}
+
 /**
  * Like JSON.parse, but an int64 beyond 2^53 becomes a BigInt. A reviver could not do this on
  * Node.js 20, which hides the source text.
  */
-export function parseJson(text: string): unknown {
+export function parseJsonWithReport(text: string): { value: unknown } & LongIntegerReport {
   const rounded: unknown = JSON.parse(text);
-  return hasLongInteger(text)
-    ? withExactIntegers(rounded, JSON.parse(quoteLongIntegers(text)))
-    : rounded;
+  if (!hasLongInteger(text)) return { value: rounded, hasLongIntegers: false };
+  const quoted: unknown = JSON.parse(quoteLongIntegers(text));
+  return { value: withExactIntegers(rounded, quoted), hasLongIntegers: true };
+}
+
+/** The value of {@link parseJsonWithReport}. */
+export const parseJson = (text: string): unknown => parseJsonWithReport(text).value;
+
+export function stringifyJsonWithReport(value: unknown): { text: string } & LongIntegerReport {
+  const text = stringifyJson(value);
+  return { text, hasLongIntegers: hasLongInteger(text) };
 }

@@ -144,6 +144,7 @@ test("duplicate keys are found at every depth, without false positives", () => {
     'c[0].x:"',
   ]);
   expect(parseJsonStrict('{"a":"x:y\\\\","b":{"a":1}}')).toEqual({
+    hasLongIntegers: false,
     value: { a: "x:y\\", b: { a: 1 } },
     duplicates: [],
   });

@@ -2,7 +2,7 @@
 // console. exact.ts describes how integers are held. serializers.ts has the other media types,
 // which clients do not load.
 import { stringifyJson } from "../../platform/bigint-json.ts";
-import { parseJson } from "./exact.ts";
+import { type LongIntegerReport, parseJsonWithReport, stringifyJsonWithReport } from "./exact.ts";
 import { goEscaped } from "./go-json.ts";
 import { parseJsonStrict } from "./strict.ts";
 
@@ -31,12 +31,25 @@ export interface Serializer<Encoded extends string | Uint8Array = string | Uint8
   encodeObject(object: unknown): Encoded;
 }
 
+export interface JsonSerializer extends Serializer<string> {
+  decodeObject(
+    encoded: string | Uint8Array,
+    options?: DecodeObjectOptions,
+  ): DecodedObject & LongIntegerReport;
+  /** Like `encodeObject`, for a caller that must treat long integers specially. */
+  encodeWithReport(object: unknown): { readonly text: string } & LongIntegerReport;
+}
+
 const utf8 = new TextDecoder();
 
-export const jsonSerializer: Serializer<string> = {
+export const jsonSerializer: JsonSerializer = {
   decodeObject(encoded, options) {
     const text = typeof encoded === "string" ? encoded : utf8.decode(encoded);
-    return options?.strict ? parseJsonStrict(text) : { value: parseJson(text) };
+    return options?.strict ? parseJsonStrict(text) : parseJsonWithReport(text);
   },
   encodeObject: (object) => goEscaped(stringifyJson(object)),
+  encodeWithReport(object) {
+    const { text, hasLongIntegers } = stringifyJsonWithReport(object);
+    return { text: goEscaped(text), hasLongIntegers };
+  },
 };

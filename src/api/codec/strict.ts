@@ -2,7 +2,7 @@
 // members reported by path. Well-formed text without duplicates is read by
 // JSON.parse; a slower scanner runs only to locate a syntax error or duplicate keys.
 import { MAX_STRICT_ERRORS } from "../limits.ts";
-import { parseJson } from "./exact.ts";
+import { type LongIntegerReport, parseJsonWithReport } from "./exact.ts";
 
 /** Invalid JSON, with the message of Go's encoding/json. */
 export class JsonSyntaxError extends SyntaxError {
@@ -15,7 +15,7 @@ export class JsonSyntaxError extends SyntaxError {
   }
 }
 
-export interface StrictJson {
+export interface StrictJson extends LongIntegerReport {
   value: unknown;
   /** Paths of duplicate keys, such as "spec.replicas" or "items[0].name". The last value wins. */
   duplicates: string[];
@@ -34,9 +34,9 @@ export function parseJsonStrict(text: string): StrictJson {
 }
 
 function parse(text: string): StrictJson {
-  let value: unknown;
+  let parsed: Omit<StrictJson, "duplicates">;
   try {
-    value = parseJson(text);
+    parsed = parseJsonWithReport(text);
   } catch (error) {
     new Walker(text).run();
     // Reached only if the walker has a bug and accepts text that JSON.parse rejects.
@@ -44,10 +44,11 @@ function parse(text: string): StrictJson {
       cause: error,
     });
   }
-  if (countColons(text) === countMembers(value)) return { value, duplicates: [] };
+  const { value, hasLongIntegers } = parsed;
+  if (countColons(text) === countMembers(value)) return { value, hasLongIntegers, duplicates: [] };
   const walker = new Walker(text);
   walker.run();
-  return { value, duplicates: walker.duplicates };
+  return { value, hasLongIntegers, duplicates: walker.duplicates };
 }
 
 /** Counts the colons outside strings: one per member. The text must be valid JSON. */

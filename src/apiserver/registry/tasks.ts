@@ -1,7 +1,7 @@
 // The steps of a write whose cost grows with the object. Each is a pure function
 // of JSON values, so it runs the same on the main thread and in the worker.
 
-import { hasLongInteger } from "../../api/codec/exact.ts";
+import { jsonSerializer } from "../../api/codec/serializer.ts";
 import type { Features } from "../../api/features/gates.ts";
 import { kindOf } from "../../api/kinds/mod.ts";
 import type { GroupVersionKind, KubeObject } from "../../api/object.ts";
@@ -103,8 +103,8 @@ export function runTask<Name extends keyof Tasks>(
  * large number.
  */
 function inputOf(value: unknown): TaskMessage["input"] {
-  const json = stringifyJson(value);
-  return hasLongInteger(json) ? { value } : { json };
+  const { text, hasLongIntegers } = jsonSerializer.encodeWithReport(value);
+  return hasLongIntegers ? { value } : { json: text };
 }
 
 async function inWorker(

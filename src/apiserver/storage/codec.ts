@@ -2,9 +2,9 @@
 // JSON, without resourceVersion. As upstream, both formats can be read, regardless of
 // --storage-media-type.
 
-import { hasLongInteger, parseJson } from "../../api/codec/exact.ts";
 import { objectJson } from "../../api/codec/object-json.ts";
 import { internFieldSet } from "../../api/codec/raw-json.ts";
+import { jsonSerializer } from "../../api/codec/serializer.ts";
 import { withStoredNumbers } from "../../api/codec/typed-numbers.ts";
 import { deepFreezeSharing } from "../../api/equal.ts";
 import type { KubeObject } from "../../api/object.ts";
@@ -99,8 +99,9 @@ export class Codec {
   #parse(value: Uint8Array): KubeObject {
     if (protobufMagic.every((b, i) => value[i] === b)) return this.#protobuf.decode(value);
     const stored = text.decode(value);
-    const parsed = parseJson(stored) as KubeObject;
-    const object = repairTimes(hasLongInteger(stored) ? withStoredNumbers(parsed) : parsed, stored);
+    const decoded = jsonSerializer.decodeObject(stored);
+    if (decoded.hasLongIntegers) withStoredNumbers(decoded.value);
+    const object = repairTimes(decoded.value as KubeObject, stored);
     // Field sets take most of an object's memory, and are identical in many objects.
     for (const entry of object.metadata?.managedFields ?? [])
       if (entry.fieldsV1) entry.fieldsV1 = internFieldSet(entry.fieldsV1);
