@@ -384,13 +384,22 @@ describe("a failed request", () => {
   test.each([
     ["3", 3000],
     ["Thu, 01 Jan 2026 00:00:07 GMT", 7000],
-    ["21600", 100],
     ["soon", 100],
   ])("with Retry-After: %s waits %i ms", async (header, delay) => {
     failOnce(() => status(429, { "retry-after": header }));
     expect(await pull()).toBe("app");
     expect(new Set(delays)).toEqual(new Set([delay]));
   });
+
+  test.each(["3600", "Fri, 02 Jan 2026 00:00:00 GMT"])(
+    "with Retry-After: %s fails at once",
+    async (header) => {
+      registry.intercept = () => status(429, { "retry-after": header });
+      await expect(pull()).rejects.toThrow("429 Too Many Requests");
+      expect(delays).toEqual([]);
+      expect(registry.requests).toHaveLength(1);
+    },
+  );
 
   test("is abandoned after five attempts", async () => {
     registry.intercept = ({ method }) =>

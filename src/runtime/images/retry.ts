@@ -25,12 +25,12 @@ export const isTransientStatus = (status: number): boolean =>
   throttled.has(status) || unavailable.has(status);
 
 /**
- * The milliseconds that a Retry-After header asks for (RFC 9110, section 10.2.3); 0 if it is
- * invalid or too long.
+ * The milliseconds that a Retry-After header asks for (RFC 9110, section 10.2.3); 0 if it is absent
+ * or invalid.
  */
 function retryAfter(header: string, now: number): number {
   const delay = /^\d+$/.test(header) ? Number(header) * 1000 : Date.parse(header) - now;
-  return delay <= MAX_RETRY_AFTER ? delay : 0;
+  return Number.isNaN(delay) ? 0 : delay;
 }
 
 /**
@@ -39,10 +39,11 @@ function retryAfter(header: string, now: number): number {
 function minimumDelay(error: unknown, isLastHost: boolean, now: number): number | undefined {
   if (error instanceof ConnectionError) return isLastHost && error.isTransient ? 0 : undefined;
   if (error instanceof UnexpectedStatus) {
-    if (!isLastHost) return throttled.has(error.status) ? 0 : undefined;
-    return isTransientStatus(error.status)
-      ? retryAfter(error.headers.get("retry-after") ?? "", now)
-      : undefined;
+    const isRetried = isLastHost ? isTransientStatus(error.status) : throttled.has(error.status);
+    const requested = retryAfter(error.headers.get("retry-after") ?? "", now);
+    if (!isRetried || requested > MAX_RETRY_AFTER) return undefined;
+    // A mirror gets only the usual backoff, because the next host may answer at once.
+    return isLastHost ? requested : 0;
   }
   return error instanceof Error ? minimumDelay(error.cause, isLastHost, now) : undefined;
 }
