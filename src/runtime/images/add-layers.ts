@@ -69,6 +69,8 @@ export class LayerAdder {
   readonly #names: (string | Promise<string>)[];
   /** The work that was started and has not ended. These promises never reject. */
   readonly #running = new Set<Promise<void>>();
+  /** The cache, once a layer was added to it. */
+  #grownCache: LayerCache | undefined;
 
   /** @param base the names of the lowest layers, which the store has */
   constructor(store: LayerStore, sharing: Sharing, lease: LayerLease, base: readonly string[]) {
@@ -101,6 +103,7 @@ export class LayerAdder {
     // The cache may be all that holds the space, and the kubelet retries the pull.
     if (signal.reason?.code === "ENOSPC")
       await this.#sharing.openCache()?.shrink(0).catch(warnAboutCache);
+    else await this.#grownCache?.shrink().catch(warnAboutCache);
     signal.throwIfAborted();
     return await Promise.all(this.#names);
   }
@@ -288,6 +291,7 @@ export class LayerAdder {
     info: LayerInfo & { origin: LayerOrigin },
   ): Promise<void> {
     const from = this.#sharing.linkable(join(this.#store.dirOf(name), "diff"));
+    this.#grownCache = cache;
     return cache.add(name, info, (to) => runInThread("link", { from, to, entries: info.entries }));
   }
 }

@@ -163,7 +163,7 @@ export class LayerCache {
   }
 
   /**
-   * Adds a layer, and evicts others to keep the size limit.
+   * Adds a layer. Call {@link shrink} after the last layer of an image.
    * @param fill creates the directory `diff` with the layer's files
    */
   async add(
@@ -184,14 +184,13 @@ export class LayerCache {
       renameSync(layer, entry);
     });
     await this.markUsed(entry);
-    await this.shrink(this.#maxSize);
   }
 
   /**
    * Evicts layers until the rest has at most `maxSize` bytes, and deletes what killed processes
-   * left.
+   * left. It reads every entry.
    */
-  async shrink(maxSize: number): Promise<void> {
+  async shrink(maxSize: number = this.#maxSize): Promise<void> {
     for (const { dir } of selectEvictions(listCache(this.dir), maxSize)) await this.remove(dir);
     for (const work of pathsIn(join(this.dir, "tmp"))) {
       try {

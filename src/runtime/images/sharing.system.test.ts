@@ -1,6 +1,6 @@
 // What one node takes from another and from the cache.
 // src/cluster/images/layer-sharing.system.test.ts generates longer histories.
-import { afterEach, beforeEach, describe, expect, test } from "bun:test";
+import { afterEach, beforeEach, describe, expect, spyOn, test } from "bun:test";
 import {
   chmodSync,
   chownSync,
@@ -29,7 +29,7 @@ import { dockerArchive, ociParts, tarOf } from "../testing/archives.ts";
 import { rawTar } from "../testing/random-layers.ts";
 import { MockRegistry } from "../testing/registry.ts";
 import { importArchive } from "./archive.ts";
-import { listCache, openCacheDir } from "./cache.ts";
+import { LayerCache, listCache, openCacheDir } from "./cache.ts";
 import { unpackLayer } from "./layer.ts";
 import { countEntries, linkTree } from "./link-tree.ts";
 import { Puller } from "./registry.ts";
@@ -91,6 +91,15 @@ describe.skipIf(lacks("root"))("shared layers", () => {
     listCache(join(dir, "cache"))
       .flatMap((entry) => readdirSync(join(entry.dir, "diff")))
       .sort();
+
+  test("a pull reads the whole cache once, and leaves it within its limit", async () => {
+    using shrink = spyOn(LayerCache.prototype, "shrink");
+    const [store] = cluster("a", 3500);
+    const { name } = await push("app", ["a", "b", "c", "d"]);
+    await new Puller(store).pull(name);
+    expect(shrink).toHaveBeenCalledTimes(1);
+    expect(listCache(join(dir, "cache"))).toHaveLength(2);
+  });
 
   test("concurrent pulls of different images, nodes and clusters download a layer once", async () => {
     const images = await Promise.all(["a", "b", "c"].map((name) => push(name, ["base", name])));
