@@ -3,7 +3,7 @@ import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { Feature } from "../../../api/features/table.ts";
 import type * as rbac from "../../../api/gen/rbac/v1.ts";
 import { existsIn, type VersionRange } from "../../../api/version.ts";
-import { eventsRule, nonResourceRule, READ, type Rules, rule } from "./rule.ts";
+import { eventsRule, nonResourceRule, READ, type Rules, rule, WRITE } from "./rule.ts";
 
 export const CONTROLLER_ROLE_PREFIX = "system:controller:";
 export const TRUST_BUNDLE_READER = "system:cluster-trust-bundle-discovery";
@@ -21,6 +21,10 @@ const readsTaintRules = rule(READ, RESOURCE, "devicetaintrules");
 
 /** A role that appears only in this table exists only while one of its rows applies. */
 const rows: readonly Row[] = [
+  [{ until: "1.35" }, "system:aggregate-to-view", rule(READ, "core", "events")],
+  [{ since: "1.35" }, "system:aggregate-to-view", rule(READ, "core events.k8s.io", "events")],
+  [{ until: "1.35" }, "system:aggregate-to-edit", rule(WRITE, "core", "events")],
+  [{ since: "1.35" }, "system:aggregate-to-edit", rule(WRITE, "core events.k8s.io", "events")],
   [
     { until: "1.36" },
     `${CONTROLLER_ROLE_PREFIX}expand-controller`,

@@ -17,7 +17,6 @@ export const userFacingRoles: Rules = {
       "configmaps persistentvolumeclaims replicationcontrollers replicationcontrollers/scale secrets serviceaccounts services services/proxy",
     ),
     rule("create", "core", "serviceaccounts/token"),
-    rule(WRITE, "core events.k8s.io", "events"),
     rule(
       WRITE,
       "apps",
@@ -47,7 +46,6 @@ export const userFacingRoles: Rules = {
       "bindings limitranges namespaces/status pods/log pods/status replicationcontrollers/status resourcequotas resourcequotas/status",
     ),
     rule(READ, "core", "namespaces"),
-    rule(READ, "core events.k8s.io", "events"),
     rule(READ, "discovery.k8s.io", "endpointslices"),
     rule(
       READ,
