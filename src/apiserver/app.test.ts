@@ -1,6 +1,8 @@
 // Every request passes through the same middleware, and is routed by what it was authorized for.
 import { afterAll, expect, test } from "bun:test";
+import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { connect as connectHttp2 } from "node:http2";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "node:tls";
@@ -151,6 +153,58 @@ test.each([
   "//version",
 ])("%s reaches no route", async (path) => {
   expect(await sendRaw(`GET ${path}`)).toStartWith("HTTP/1.1 404");
+});
+
+test.each([
+  ["/version", "websocket", 200],
+  [`${CORE}/configmaps`, "websocket", 200],
+  [`${CORE}/configmaps?watch=1`, "SPDY/3.1", 200],
+  [`${CORE}/configmaps?watch=1`, "websocket", 101],
+  ["/%zz", "websocket", 400],
+])("GET %s with Upgrade: %s gets %i", async (path, protocol, code) => {
+  expect(await upgrade(`GET ${path}`, protocol)).toStartWith(`HTTP/1.1 ${code}`);
+});
+
+test("a request whose Upgrade header is ignored is authorized as usual", async () => {
+  const headers = ["Connection: Upgrade", "Upgrade: websocket", "Impersonate-User: nobody"];
+  expect(await sendRaw(`GET ${CORE}/secrets`, ...headers)).toStartWith("HTTP/1.1 403");
+});
+
+/** The status of a request over a new HTTP/2 connection, and whether the server sent GOAWAY. */
+async function overHttp2(
+  to: string,
+  credentials: object,
+  headers = {},
+): Promise<[number, boolean]> {
+  const session = connectHttp2(to, { ca: server.ca, ...credentials });
+  let hasGoaway = false;
+  session.on("goaway", () => (hasGoaway = true));
+  try {
+    const stream = session.request({ ":path": "/version", ...headers });
+    const [response] = await once(stream, "response");
+    // A GOAWAY precedes the response.
+    await once(stream.resume(), "end");
+    return [response[":status"], hasGoaway];
+  } finally {
+    session.destroy();
+  }
+}
+
+test("UnauthenticatedHTTP2DOSMitigation ends the connection of an anonymous or rejected request", async () => {
+  const impersonation = { "impersonate-user": "system:anonymous" };
+  expect(await overHttp2(server.server, {})).toEqual([200, true]);
+  expect(await overHttp2(server.server, {}, { authorization: "Bearer a" })).toEqual([401, true]);
+  expect(await overHttp2(server.server, tls)).toEqual([200, false]);
+  expect(await overHttp2(server.server, tls, impersonation)).toEqual([200, false]);
+  await using without = await startApiServer({
+    featureGates: { UnauthenticatedHTTP2DOSMitigation: false },
+  });
+  expect(await overHttp2(without.server, { ca: without.ca })).toEqual([200, false]);
+});
+
+test("API Priority and Fairness needs an in-flight limit that is not 0", async () => {
+  const limits = { maxRequestsInFlight: 0, maxMutatingRequestsInFlight: 0 };
+  await expect(startApiServer(limits)).rejects.toThrow("must add up to something positive");
 });
 
 test("no spelling of a path gives a user more than RBAC allows", async () => {

@@ -1,5 +1,6 @@
 // The API server as a Hono app: the filters of upstream's DefaultBuildHandlerChain, from the
 // outermost in, and then the routes.
+
 import { Impersonation } from "./auth/impersonation.ts";
 import type { KubectlDeletions } from "./faults/kubectl-deletions.ts";
 import { withAudit, withFailedAuthenticationAudit } from "./filters/audit.ts";
@@ -22,6 +23,7 @@ import { type ConsoleHandler, consoleRoutes } from "./routes/console.ts";
 import { grantRoutes } from "./routes/grants.ts";
 import { apiRoutes, type RouteOptions } from "./routes/mod.ts";
 import { App, Router } from "./routes/router.ts";
+import { canUpgrade } from "./routes/upgrades.ts";
 
 export interface AppOptions extends AuthenticationOptions, RouteOptions {
   /** Milliseconds for a request that is not long-running. */
@@ -69,5 +71,7 @@ export function createApp(options: AppOptions): App {
   inProcess.routes.use(withAuthorization(api));
   inProcess.routes.route("/", routes);
 
-  return new App(chain, inProcess, metrics);
+  return new App(chain, inProcess, metrics, (incoming) =>
+    canUpgrade(incoming, connect, aggregation),
+  );
 }

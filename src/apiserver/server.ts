@@ -1,4 +1,5 @@
 import { withDefaults } from "../api/options/settings.ts";
+import { UsageError } from "../api/options/usage-error.ts";
 import { joinHostPort } from "../api/rules/ip.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
 import { HttpTransport } from "../client/http.ts";
@@ -54,6 +55,10 @@ export class ApiServer implements Component {
 
   constructor(given: ApiServerOptions) {
     const options = { ...given, ...withDefaults(apiServerOptions, given) };
+    if (options.fairness && options.maxRequestsInFlight + options.maxMutatingRequestsInFlight === 0)
+      throw new UsageError(
+        "--max-requests-inflight and --max-mutating-requests-inflight must add up to something positive with --enable-priority-and-fairness",
+      );
     this.#options = options;
     this.#clientCa = options.tls.clientCa;
     this.#components = createServerComponents(

@@ -74,6 +74,7 @@ export class SecureServing {
   }
 
   app(): Promise<App> {
+    const { gates } = this.#components.registry;
     this.#app ??= import("./sockets.ts").then(
       async ({
         AggregationProxy,
@@ -105,6 +106,7 @@ export class SecureServing {
               this.#components.registry.now,
               () => this.requestHeaders!.clientCa,
             ),
+          closesUnauthenticated: gates.enabled("UnauthenticatedHTTP2DOSMitigation"),
           allowsAnonymous: (path) =>
             this.#options.authentication?.allowsAnonymous(path) ?? this.#options.anonymous ?? true,
           ...this.#concurrencyLimits(InFlight, FlowController),
@@ -161,7 +163,7 @@ export class SecureServing {
       this.#components.registry.now,
     );
     return {
-      inflight: new makeInFlight(Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY),
+      inflight: new makeInFlight(0, 0),
       fairness: new makeFairness(source, {
         seats: reads + writes,
         maxQueueWait: requestTimeout / 4,
@@ -201,6 +203,7 @@ export class SecureServing {
       requestTimeout: this.#options.requestTimeout,
       handler: (request) => app.fetch(request),
       handshakeFailed: () => app.metrics.handshakeFailed(),
+      canUpgrade: (request) => app.canUpgrade(request),
       upgrade: (request, socket, head) => void app.upgrade(request, socket, head),
       createGrpcHandler: (shutdownHooks) =>
         loadGrpcServices().createGrpcHandler({ ...grpcOptions, shutdownHooks }),

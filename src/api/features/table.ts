@@ -588,6 +588,7 @@ export const gatesByComponent = {
     "StorageVersionMigrator",
     "StrictIPCIDRValidation",
     "TaintTolerationComparisonOperators",
+    "UnauthenticatedHTTP2DOSMitigation",
     "TokenRequestServiceAccountUIDValidation",
     "UnknownVersionInteroperabilityProxy",
     "UserNamespacesHostNetworkSupport",

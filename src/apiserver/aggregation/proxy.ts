@@ -7,7 +7,7 @@ import { logger } from "../../platform/log.ts";
 import { MetricSet } from "../../platform/metrics.ts";
 import { fieldValue } from "../../rpc/model/fields.ts";
 import type { Incoming } from "../http/incoming.ts";
-import { type ResourcePath, resourcePath } from "../http/path.ts";
+import { isLegacyWatchPath, type ResourcePath, resourcePath } from "../http/path.ts";
 import { Reply, textReply } from "../http/reply.ts";
 import { resourceVerb } from "../http/request-info.ts";
 import type { RequestInfo } from "../http/request-state.ts";
@@ -220,7 +220,7 @@ export class AggregationProxy {
     const target = parsedTarget ?? longestTarget(path);
     // Non-resource URLs have been authorized already.
     if (!target) return;
-    const verb = resourceVerb(incoming.method, target, watch);
+    const verb = resourceVerb(incoming.method, target, watch || isLegacyWatchPath(path));
     if (!verb) throw methodNotAllowed();
     await this.#api.authorizeAttributes(
       { user, verb, resource: target, path: "" },

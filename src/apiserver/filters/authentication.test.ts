@@ -12,6 +12,7 @@ const filter = withAuthentication(
         authorization ? { name: "bob", groups: [] } : anonymous,
     },
     revocation: { check: () => undefined },
+    closesUnauthenticated: true,
     allowsAnonymous: (path) => path === "/healthz",
   },
   new ApiMetrics(),

@@ -14,7 +14,15 @@ export interface AuthenticationOptions {
   frontProxy?: FrontProxy | undefined;
   /** Whether requests without credentials are served as system:anonymous. */
   allowsAnonymous: (path: string) => boolean;
+  /**
+   * Whether an HTTP/2 connection ends after an anonymous or rejected request, so that only users
+   * with credentials can keep one open (CVE-2023-44487).
+   */
+  closesUnauthenticated: boolean;
 }
+
+const isAnonymous = ({ name, groups }: UserInfo): boolean =>
+  name === anonymous.name || groups.includes("system:unauthenticated");
 
 /** Finds the owner of the request's credentials, or answers 401. */
 export function withAuthentication(options: AuthenticationOptions, metrics: ApiMetrics): Filter {
@@ -30,21 +38,33 @@ export function withAuthentication(options: AuthenticationOptions, metrics: ApiM
     if (user === anonymous && !options.allowsAnonymous(path)) throw unauthorized();
   }
 
-  return async (c, next) => {
-    const incoming = c.env;
-    const { state } = incoming;
-    let user = incoming.preauthenticatedUser ?? options.frontProxy?.authenticate(incoming);
-    if (!user) {
-      const { certificate, certificateError } = incoming;
+  async function authenticate(incoming: Incoming): Promise<UserInfo> {
+    const { certificate, certificateError } = incoming;
+    const authorization = incoming.header("authorization");
+    let user: UserInfo;
+    try {
       user = await options.authenticator.authenticate({
         certificate,
         certificateError,
-        authorization: incoming.header("authorization"),
+        authorization,
       });
       admit(user, incoming);
+    } catch (error) {
+      if (options.closesUnauthenticated) incoming.sendGoaway();
+      throw error;
     }
-    state.authenticatedUser = user;
-    state.user = user;
+    if (options.closesUnauthenticated && isAnonymous(user)) incoming.sendGoaway();
+    return user;
+  }
+
+  return async (c, next) => {
+    const incoming = c.env;
+    const user =
+      incoming.preauthenticatedUser ??
+      options.frontProxy?.authenticate(incoming) ??
+      (await authenticate(incoming));
+    incoming.state.authenticatedUser = user;
+    incoming.state.user = user;
     await next();
   };
 }

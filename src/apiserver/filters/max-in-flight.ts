@@ -1,3 +1,4 @@
+import { MASTERS_GROUP } from "../auth/rbac.ts";
 import type { InFlight } from "../http/inflight.ts";
 import { isRead } from "../http/request-info.ts";
 import type { Filter } from "./context.ts";
@@ -12,7 +13,10 @@ export const withMaxInFlightLimit =
     const incoming = c.env;
     const { state } = incoming;
     if (state.longRunning) return next();
-    const release = inflight.acquire(!isRead(incoming.method));
+    const isMutating = !isRead(incoming.method);
+    // An administrator must be able to reach an overloaded server, and needs no slot for that.
+    if (inflight.isFull(isMutating) && state.user.groups.includes(MASTERS_GROUP)) return next();
+    const release = inflight.acquire(isMutating);
     try {
       await next();
     } finally {

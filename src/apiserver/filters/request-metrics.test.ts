@@ -9,7 +9,8 @@ import { withRequestMetrics } from "./request-metrics.ts";
 
 test("a 429 counts as a termination if it comes from a filter, and not from a handler", async () => {
   const metrics = new ApiMetrics();
-  const inflight = new InFlight(1, 0);
+  const inflight = new InFlight(1, 1);
+  inflight.acquire(true);
   const filters = [
     withRequestMetrics(metrics, { serves: () => true, kind: () => undefined }),
     withMaxInFlightLimit(inflight),

@@ -1,4 +1,5 @@
 // Tests the cluster API over gRPC, gRPC-Web and Connect, with third-party clients.
+
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { dirname, join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
@@ -21,6 +22,7 @@ import { grpcJsClient } from "../../rpc/testing/grpc-js.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { lacks } from "../../testing/needs.ts";
 import { eventually, until, untilTrue } from "../../testing/until.ts";
+import { send } from "../testing/raw-requests.ts";
 import { startKubelet } from "./testing/kubelet.ts";
 
 const text = (bytes: Uint8Array | undefined) => new TextDecoder().decode(bytes);
@@ -364,6 +366,11 @@ describe("a call", () => {
       services.objects.apply({ object: { content: configMap(name, {}) }, fieldManager: "t" });
     expect((await refused(apply("a")))[0]).toBe(Code.DeadlineExceeded);
     webhook.resolve();
+    await eventually(async () =>
+      expect((await send(slow, { method: "GET", path: "/metrics" })).text).toContain(
+        'apiserver_current_inflight_requests{request_kind="mutating"} 0',
+      ),
+    );
     // By then the call is denied by the webhook, and not because all seats are taken.
     await eventually(async () => expect((await refused(apply("a")))[0]).toBe(Code.Internal));
     await hook.stop(true);

@@ -94,6 +94,11 @@ export class Incoming {
     return this.#peer?.address ?? "";
   }
 
+  /** Makes an HTTP/2 client open a new connection for its next request. */
+  sendGoaway(): void {
+    this.#peer?.goAway?.();
+  }
+
   /** Returns the first value of a header. `name` must be lower case. */
   header(name: string): string | undefined {
     const { fields } = this;

@@ -21,6 +21,8 @@ export interface ListenerOptions extends DispatcherOptions {
   port: number;
   tls: TlsServerOptions;
   upgrade: UpgradeHandler;
+  /** Whether a request can change its protocol. Any other is served without its Upgrade header. */
+  canUpgrade?(request: Incoming): boolean;
   /**
    * The maximum number of concurrent streams per HTTP/2 connection. Zero means upstream's default
    * of 100.
@@ -65,6 +67,7 @@ export class Listener {
       port,
       tls,
       upgrade,
+      canUpgrade = () => true,
       goawayChance,
       idleTimeout = 90_000,
       headTimeout = 32_000,
@@ -85,7 +88,8 @@ export class Listener {
         request: this.#dispatcher.request,
         request1: this.#dispatcher.request1,
         upgrades: {
-          supports: (protocol) => protocols.has(protocol),
+          supports: (protocol, fields) =>
+            protocols.has(protocol) && canUpgrade(new Incoming(fields, true)),
           accept(socket, fields, head, peer) {
             // The upgrade handler listens for errors only while it uses the socket.
             socket.on("error", () => socket.destroy());

@@ -30,17 +30,12 @@ export function parseRequestInfo(incoming: Incoming): RequestInfo | StatusError 
   const path = decoded(raw);
   if (path instanceof StatusError) return path;
   const target = path.startsWith("/api") ? targetOf(path, raw) : undefined;
+  if (!target) return { path, query, target, watch: false, isLegacyWatch: false, verb: undefined };
+  const isLegacyWatch = isLegacyWatchPath(path);
   const watch =
-    target !== undefined &&
-    isRead(incoming.method) &&
-    (isLegacyWatchPath(path) || (wantsWatch(query) && target.name === undefined));
-  return {
-    path,
-    query,
-    target,
-    watch,
-    verb: target && resourceVerb(incoming.method, target, watch),
-  };
+    isRead(incoming.method) && (isLegacyWatch || (wantsWatch(query) && target.name === undefined));
+  const verb = resourceVerb(incoming.method, target, watch || isLegacyWatch);
+  return { path, query, target, watch, isLegacyWatch, verb };
 }
 
 /** Caches the parsed paths of collections. Paths of single objects repeat too rarely. */
@@ -91,8 +86,8 @@ export function attributesOf(requestInfo: RequestInfo, method: string, user: Use
   const { path, query, target, verb = method.toLowerCase() } = requestInfo;
   if (!target) return { user, verb, path };
   const { group, version, resource, subresource, namespace } = target;
-  const isListOrWatch = verb === "list" || verb === "watch";
-  const selector = isListOrWatch ? fieldRequirements(query.get("fieldSelector") ?? "") : [];
+  const hasSelector = verb === "list" || (verb === "watch" && !requestInfo.isLegacyWatch);
+  const selector = hasSelector ? fieldRequirements(query.get("fieldSelector") ?? "") : [];
   const name =
     target.name ?? selector.find((r) => r.field === "metadata.name" && r.operator === "=")?.value;
   // A Namespace is authorized within its own namespace.

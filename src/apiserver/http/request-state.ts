@@ -17,6 +17,11 @@ export interface RequestInfo {
   readonly target: ResourcePath | undefined;
   readonly watch: boolean;
   /**
+   * The path has the deprecated /watch/ prefix. Its verb is then "watch" for any method, and its
+   * selectors do not count for authorization.
+   */
+  readonly isLegacyWatch: boolean;
+  /**
    * The RBAC verb of a resource request. Undefined for a non-resource URL, and for a method that
    * has no verb.
    */

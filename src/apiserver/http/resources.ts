@@ -149,7 +149,7 @@ export async function handleResource(
   handler: VerbHandler,
 ): Promise<Reply> {
   const { incoming, target, query, verb, warnings } = request;
-  const { audit, markActive, waitTracker } = incoming.state;
+  const { audit, markActive, waitTracker, requestInfo } = incoming.state;
   let kind = api.kind(target);
   if (!kind) {
     // Another API server may already have reported the CRD as established.
@@ -162,6 +162,7 @@ export async function handleResource(
   }
   const context: RequestContext = {
     user: request.user,
+    authorizesWithoutSelector: requestInfo.isLegacyWatch,
     audit,
     markActive,
     waitTracker,
@@ -176,7 +177,7 @@ export async function handleResource(
       context,
       verb,
       target,
-      listAuthorizationTarget(target, decodeParameters(query, ["fieldSelector"])),
+      listAuthorizationTarget(context, target, decodeParameters(query, ["fieldSelector"])),
     );
     throw error;
   }

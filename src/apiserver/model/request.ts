@@ -41,6 +41,8 @@ export interface RequestContext {
   readonly fieldValidation?: "Ignore" | "Warn" | "Strict";
   /** Takes over fields that another manager owns; apply only. */
   readonly force?: boolean;
+  /** A watch is authorized without its field selector, as on the deprecated /watch/ paths. */
+  readonly authorizesWithoutSelector?: boolean;
   /** Set if the request is audited. */
   readonly audit?: AuditContext | undefined;
   /**

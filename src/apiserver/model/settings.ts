@@ -163,11 +163,21 @@ export const apiServerOptions = {
   ),
   maxRequestsInFlight: withFlag(
     "max-requests-inflight",
-    integer("N", 400, "maximum number of concurrent read-only requests", [1, 1_000_000]),
+    integer(
+      "N",
+      400,
+      "maximum number of concurrent read-only requests; 0 for no limit",
+      [0, 1_000_000],
+    ),
   ),
   maxMutatingRequestsInFlight: withFlag(
     "max-mutating-requests-inflight",
-    integer("N", 200, "maximum number of concurrent mutating requests", [1, 1_000_000]),
+    integer(
+      "N",
+      200,
+      "maximum number of concurrent mutating requests; 0 for no limit",
+      [0, 1_000_000],
+    ),
   ),
   maxStreams: withFlag(
     "http2-max-streams-per-connection",

@@ -40,13 +40,17 @@ export function resourceRoutes(api: Api, connect: ConnectHandler): Routes {
     return connect.handle({ incoming: c.env, context: { user, audit }, target: target!, query });
   };
 
-  const rejectMethod: handlers.VerbHandler = () => Promise.reject(methodNotAllowed());
+  const rejectMethod: handlers.VerbHandler = async (_, { verb, target }, { context }) => {
+    await api.authorize(context, verb, target);
+    throw methodNotAllowed();
+  };
 
   const byVerb = createRoutes()
     .get("/get", serve(handlers.getResource))
     .get("/list", serve(handlers.listResource))
     .use("/watch", overWebSocket)
     .get("/watch", serve(handlers.watchResource))
+    .all("/watch", serve(rejectMethod))
     .post("/create", serve(handlers.createResource))
     .put("/update", serve(handlers.updateResource))
     .patch("/patch", serve(handlers.patchResource))

@@ -65,13 +65,21 @@ export class Router {
 /** The ways into the handler chain. */
 export class App {
   readonly metrics: ApiMetrics;
+  /** Whether a request with an Upgrade header is one for {@link upgrade}. */
+  readonly canUpgrade: (incoming: Incoming) => boolean;
   readonly #chain: Router;
   readonly #inProcess: Router;
 
-  constructor(chain: Router, inProcess: Router, metrics: ApiMetrics) {
+  constructor(
+    chain: Router,
+    inProcess: Router,
+    metrics: ApiMetrics,
+    canUpgrade: App["canUpgrade"],
+  ) {
     this.#chain = chain;
     this.#inProcess = inProcess;
     this.metrics = metrics;
+    this.canUpgrade = canUpgrade;
   }
 
   /**

@@ -2,15 +2,32 @@
 // tunnels of nodes.
 
 import type { Duplex } from "node:stream";
+import { StatusError } from "../../api/status.ts";
 import { TUNNEL_PATH } from "../../rpc/tunnel.ts";
+import type { AggregationProxy } from "../aggregation/proxy.ts";
 import { errorResponse } from "../filters/panic-recovery.ts";
 import type { Incoming } from "../http/incoming.ts";
 import { type Reply, UpgradeReply } from "../http/reply.ts";
+import { parseRequestInfo, wantsWebSocket } from "../http/request-info.ts";
 import type { ConnectHandler } from "../kubelet/connect.ts";
 import { acceptTunnel, checkKubelet } from "../kubelet/tunnel-endpoint.ts";
 import { type Api, unknownPath } from "../verbs/api.ts";
 import { UPGRADE_ROUTE } from "./route-path.ts";
 import { createRoutes, type Routes } from "./routes.ts";
+
+/** Whether a request's Upgrade header has a meaning. As upstream, other requests ignore it. */
+export function canUpgrade(
+  incoming: Incoming,
+  connect: Pick<ConnectHandler, "handles">,
+  aggregation: Pick<AggregationProxy, "apiServiceForPath">,
+): boolean {
+  const requestInfo = parseRequestInfo(incoming);
+  if (requestInfo instanceof StatusError) return false;
+  const { path, target } = requestInfo;
+  if (path === TUNNEL_PATH || wantsWebSocket(incoming, requestInfo)) return true;
+  if (target && connect.handles(target)) return target.subresource !== "log";
+  return aggregation.apiServiceForPath(path) !== undefined;
+}
 
 export const upgradeRoutes = (api: Api, connect: ConnectHandler): Routes =>
   createRoutes()

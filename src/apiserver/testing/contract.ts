@@ -687,6 +687,25 @@ function responses({ call, get }: Client): void {
       expect((await get(`${CORE}/secrets?limit=a`, headers, method)).status).toBe(403);
   });
 
+  test("a path with /watch/ serves only watches, and its selector does not count for RBAC", async () => {
+    const rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-public";
+    const metadata = { name: "legacy" };
+    const verbs = ["watch"];
+    const rules = [{ apiGroups: [""], resources: ["secrets"], resourceNames: ["legacy"], verbs }];
+    const roleRef = { kind: "Role", name: "legacy" };
+    const subjects = [{ kind: "User", name: "legacy" }];
+    await call("POST", `${rbac}/roles`, { metadata, rules });
+    await call("POST", `${rbac}/rolebindings`, { metadata, roleRef, subjects });
+    const legacy = "/api/v1/watch/namespaces/kube-public/secrets";
+    const statusOf = async (method: string, path: string): Promise<number> =>
+      (await get(path, { "impersonate-user": "legacy" }, method)).status;
+    await until("the binding", async () => (await statusOf("PATCH", `${legacy}/legacy`)) !== 403);
+
+    expect(await statusOf("PATCH", `${legacy}/legacy`)).toBe(405);
+    expect(await statusOf("PATCH", `${legacy}/other`)).toBe(403);
+    expect(await statusOf("GET", `${legacy}?fieldSelector=metadata.name=legacy`)).toBe(403);
+  });
+
   test("a watch has the plain type of JSON, and warnings", async () => {
     const { headers, body } = await get(`${CORE}/endpoints?watch=True`);
     await body!.cancel();

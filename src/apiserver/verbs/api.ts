@@ -250,7 +250,7 @@ export class Api {
       context,
       "list",
       target,
-      listAuthorizationTarget(target, options),
+      listAuthorizationTarget(context, target, options),
     );
     if (wait) await wait;
     const virtual = this.virtual(target);
@@ -274,7 +274,7 @@ export class Api {
       context,
       "watch",
       target,
-      listAuthorizationTarget(target, options),
+      listAuthorizationTarget(context, target, options),
     );
     if (wait) await wait;
     return watch(
@@ -582,8 +582,12 @@ function checkScope(
 /**
  * The target of a list or watch. Selecting a single name requires permission only for that name.
  */
-export function listAuthorizationTarget(target: Target, options: ListOptions): AuthorizationTarget {
-  if (!options.fieldSelector) return target;
+export function listAuthorizationTarget(
+  context: RequestContext,
+  target: Target,
+  options: ListOptions,
+): AuthorizationTarget {
+  if (!options.fieldSelector || context.authorizesWithoutSelector) return target;
   const fieldSelector = fieldRequirements(options.fieldSelector);
   const name =
     target.name ??

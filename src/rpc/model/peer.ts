@@ -13,6 +13,8 @@ export interface Peer {
    * against another CA.
    */
   readonly unverified?: Uint8Array | undefined;
+  /** HTTP/2 only: sends GOAWAY, so that the connection ends after its open streams. */
+  readonly goAway?: (() => void) | undefined;
 }
 
 /**

@@ -24,8 +24,11 @@ import { Tunnel } from "./tunnel.ts";
 
 /** Handles HTTP/1.1 upgrade requests. */
 export interface UpgradeHandler {
-  /** Whether a protocol, in lower case, is supported. If not, the Upgrade header is ignored. */
-  supports(protocol: string): boolean;
+  /**
+   * Whether a request can change to a protocol, given in lower case. If not, the Upgrade header is
+   * ignored.
+   */
+  supports(protocol: string, fields: readonly string[]): boolean;
   /** Takes over the socket. `head` has the bytes that followed the request's head. */
   accept(
     socket: Tunnel,
@@ -104,6 +107,7 @@ class SocketPeer implements Peer {
   #certificate: Uint8Array | null | undefined;
   readonly certificateError: string | undefined;
   readonly unverified: Uint8Array | undefined;
+  goAway: (() => void) | undefined;
   constructor(socket: Socket<unknown>, unix: boolean, certificateError: string | undefined) {
     this.#socket = socket;
     this.certificateError = certificateError;
@@ -182,7 +186,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
     return session;
   };
 
-  const http2 = (peer: Peer) => (wake: () => void) => {
+  const http2 = (peer: SocketPeer) => (wake: () => void) => {
     const connection: Connection = new Connection(
       "server",
       {
@@ -195,6 +199,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
       },
       options,
     );
+    peer.goAway = () => connection.drain();
     return connection;
   };
 
@@ -205,7 +210,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
           wake,
           request: (exchange, fields, end) => options.request1?.(exchange, fields, end, peer),
           upgrade(fields, rest, unsent, headerCasing) {
-            if (!upgrades?.supports(fields.at(-1)!.toLowerCase())) return false;
+            if (!upgrades?.supports(fields.at(-1)!.toLowerCase(), fields)) return false;
             const tunnel = new Tunnel(socket, unsent);
             session().detach();
             setOwner(socket, tunnel);
