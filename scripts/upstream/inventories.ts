@@ -121,7 +121,7 @@ function permissionsOf({
   ];
 }
 
-async function roles(client: Client): Promise<string[]> {
+export async function roles(client: Client): Promise<string[]> {
   const lines: string[] = [];
   for (const plural of ["clusterroles", "roles", "clusterrolebindings", "rolebindings"]) {
     const { items } = await client.get<{ items: (rbac.ClusterRole & Partial<rbac.RoleBinding>)[] }>(

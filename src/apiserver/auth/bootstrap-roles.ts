@@ -266,8 +266,8 @@ const binding = (role: string, subjects: readonly rbac.Subject[]): KubeObject =>
     ...(subjects.length ? { subjects } : {}),
   }) as KubeObject;
 
-const namespacedRbac = (): KubeObject[] =>
-  namespacedRoles.flatMap(
+const namespacedRbac = (gates: FeatureGates): KubeObject[] =>
+  namespacedRoles(gates.version).flatMap(
     ({
       namespace,
       name,
@@ -305,6 +305,6 @@ export function bootstrapRbac(gates: FeatureGates): KubeObject[] {
     ...names
       .filter((name) => name.startsWith(CONTROLLER_ROLE_PREFIX))
       .map((name) => binding(name, [account(name.slice(CONTROLLER_ROLE_PREFIX.length))])),
-    ...namespacedRbac(),
+    ...namespacedRbac(gates),
   ];
 }

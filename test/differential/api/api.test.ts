@@ -6,7 +6,7 @@
 // @slow-variants web
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { inventories } from "../../../scripts/upstream/inventories.ts";
+import { inventories, roles } from "../../../scripts/upstream/inventories.ts";
 import type { FlowSchema } from "../../../src/api/gen/flowcontrol/v1.ts";
 import { parseKubernetesVersion } from "../../../src/api/version.ts";
 import { AUTOUPDATE } from "../../../src/apiserver/fairness/defaults.ts";
@@ -34,6 +34,15 @@ const SCRIPTS_AT_ONCE = 20;
 
 /** A Binding is created through its pod. The rules of a user are a list in no defined order. */
 const withoutSample = ["authorization.k8s.io/v1/SelfSubjectRulesReview", "v1/Binding"];
+
+/** The roles of upstream to which kubun adds rules. */
+const widerRoles = [
+  // kubun allocates the addresses of load balancers as IPAddress objects.
+  "clusterroles/system:controller:service-controller",
+  // kubun's controllers share this identity.
+  "clusterroles/system:kube-controller-manager",
+];
+const objectOfLine = (line: string): string => line.split(": ")[0]!;
 
 const report = ({ script, difference }: Finding): string =>
   [
@@ -104,6 +113,23 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))(
             expect([...a.symmetricDifference(b)]).toEqual([]);
           });
         }
+      },
+    );
+
+    test.skipIf(lacks(upstreamBefore("1.35")))(
+      "have the same bootstrap roles and bindings",
+      async () => {
+        // Upstream creates them after it starts to serve.
+        await eventually(async () => {
+          const ourLines = new Set(await roles(servers.both[0]));
+          const upstreamLines = new Set(await roles(servers.both[1]));
+          const upstreamNames = new Set([...upstreamLines].map(objectOfLine));
+          const widened = [...ourLines.difference(upstreamLines)]
+            .map(objectOfLine)
+            .filter((name) => upstreamNames.has(name));
+          expect([...upstreamLines.difference(ourLines)]).toEqual([]);
+          expect([...new Set(widened)].sort()).toEqual(widerRoles);
+        });
       },
     );
 

@@ -21,6 +21,8 @@ const readsTaintRules = rule(READ, RESOURCE, "devicetaintrules");
 
 /** A role that appears only in this table exists only while one of its rows applies. */
 const rows: readonly Row[] = [
+  [{ until: "1.35" }, "system:node", rule("create update patch", "core", "events")],
+  [{ since: "1.35" }, "system:node", eventsRule],
   [{ until: "1.35" }, "system:aggregate-to-view", rule(READ, "core", "events")],
   [{ since: "1.35" }, "system:aggregate-to-view", rule(READ, "core events.k8s.io", "events")],
   [{ until: "1.35" }, "system:aggregate-to-edit", rule(WRITE, "core", "events")],

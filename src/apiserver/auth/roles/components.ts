@@ -102,7 +102,6 @@ export const componentRoles: Rules = {
     rule("get list watch create", "core", "nodes"),
     rule("update patch", "core", "nodes/status"),
     rule("update patch", "core", "nodes"),
-    eventsRule,
     rule(READ, "core", "pods"),
     rule("create delete", "core", "pods"),
     rule("update patch", "core", "pods/status"),

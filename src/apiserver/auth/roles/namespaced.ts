@@ -1,6 +1,8 @@
 // The bootstrap Roles and RoleBindings.
+
 import type * as rbac from "../../../api/gen/rbac/v1.ts";
 import { AGENT_GROUP, JOIN_GROUP, settingsConfigMap } from "../../../api/rules/node-join.ts";
+import { existsIn, type KubernetesVersion } from "../../../api/version.ts";
 import { eventsRule, READ, rule } from "./rule.ts";
 
 export interface NamespacedRole {
@@ -16,13 +18,24 @@ export interface NamespacedRole {
 }
 
 const LEASE_VERBS = "get list watch create update";
-const leaderElectionRules = [
+const leaseRules = [
   rule(LEASE_VERBS, "coordination.k8s.io", "leases"),
   rule(LEASE_VERBS, "coordination.k8s.io", "leasecandidates"),
 ];
+
+/** Until 1.35, upstream also grants what locks in ConfigMaps needed. */
+function leaderElectionRules(version: KubernetesVersion, lock: string): rbac.PolicyRule[] {
+  if (!existsIn(version, { until: "1.35" })) return leaseRules;
+  return [
+    rule("watch", "core", "configmaps"),
+    rule("get update", "core", "configmaps", lock),
+    ...leaseRules,
+  ];
+}
+
 const [controllerManager, scheduler] = ["system:kube-controller-manager", "system:kube-scheduler"];
 
-export const namespacedRoles: readonly NamespacedRole[] = [
+export const namespacedRoles = (version: KubernetesVersion): readonly NamespacedRole[] => [
   {
     namespace: "kube-public",
     name: "system:controller:bootstrap-signer",
@@ -59,14 +72,14 @@ export const namespacedRoles: readonly NamespacedRole[] = [
   {
     namespace: "kube-system",
     name: "system::leader-locking-kube-controller-manager",
-    rules: leaderElectionRules,
+    rules: leaderElectionRules(version, "kube-controller-manager"),
     users: [controllerManager],
     serviceAccounts: ["kube-controller-manager", "leader-election-controller"],
   },
   {
     namespace: "kube-system",
     name: "system::leader-locking-kube-scheduler",
-    rules: leaderElectionRules,
+    rules: leaderElectionRules(version, "kube-scheduler"),
     users: [scheduler],
     serviceAccounts: ["kube-scheduler"],
   },
