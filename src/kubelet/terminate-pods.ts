@@ -1,6 +1,9 @@
 // Gracefully stops a node's containers for `kubun down`, after the kubelet has exited. The pods
 // stay in the API.
+
 import { constants } from "node:os";
+import { struct } from "../api/codec/go-types.ts";
+import { decodeReply } from "../api/codec/reply.ts";
 import type { KubernetesVersion } from "../api/version.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { reactsToSignal } from "../platform/process.ts";
@@ -32,10 +35,12 @@ const PROGRESS_DELAY = 2000;
 /** Common stop signals, for older runtimes that do not report a container's stop signal. */
 const stopSignals = ["SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGWINCH"];
 
+const containerInfo = struct("server.ContainerInfo", { pid: "int" });
+
 async function handlesStopSignal(cri: Cri, containerId: string, log: Logger): Promise<boolean> {
   try {
     const { status, info } = await cri.runtime.containerStatus({ containerId, verbose: true });
-    const { pid } = JSON.parse(info.info ?? "{}") as { pid?: number };
+    const { pid } = decodeReply<{ pid?: number }>(info.info ?? "{}", containerInfo);
     const names = status?.stopSignal ? [Signal[status.stopSignal]!] : stopSignals;
     const numbers = names.map(
       (name) => (constants.signals as Record<string, number | undefined>)[name],

@@ -1,29 +1,24 @@
 // Validates pushed manifests and indexes.
-import type { Descriptor, Index, Manifest } from "../api/rules/image-manifest.ts";
+import { decodeManifest } from "../api/codec/image-manifest.ts";
+import type { Descriptor, ManifestOrIndex } from "../api/rules/image-manifest.ts";
 import { RegistryError } from "./errors.ts";
 import { isDigest } from "./names.ts";
-
-type ManifestOrIndex = Partial<Manifest & Index> & {
-  artifactType?: string;
-  subject?: Descriptor;
-  annotations?: Record<string, string>;
-};
 
 const isDescriptor = (value: unknown): boolean => isDigest((value as Descriptor | null)?.digest);
 const areDescriptors = (value: unknown): boolean =>
   Array.isArray(value) && value.every(isDescriptor);
 
 export function parseManifest(bytes: Buffer): ManifestOrIndex {
-  let value: ManifestOrIndex | null;
+  let value: ManifestOrIndex;
   try {
-    value = JSON.parse(bytes.toString());
+    value = decodeManifest(bytes);
   } catch (error) {
     throw new RegistryError(
       "MANIFEST_INVALID",
-      `the manifest is not JSON: ${(error as Error).message}`,
+      `the manifest is ${error instanceof SyntaxError ? "not JSON" : "invalid"}: ${(error as Error).message}`,
     );
   }
-  if (value?.schemaVersion !== 2)
+  if (value.schemaVersion !== 2)
     throw new RegistryError("MANIFEST_INVALID", "the manifest's schemaVersion must be 2");
   const { config, layers, manifests, subject } = value;
   const hasContent =

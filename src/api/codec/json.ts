@@ -6,8 +6,8 @@ import { stringifyJson } from "../../platform/bigint-json.ts";
 import type { Decoded, DecodeOptions } from "../decoded.ts";
 import { copy, setKey } from "../equal.ts";
 import { MAX_STRICT_ERRORS } from "../limits.ts";
+import type { FieldSchema, MessageSchema } from "../message-schema.ts";
 import { canonicalQuantity, roundedUpToMilli } from "../quantity.ts";
-import { type FieldSchema, type MessageSchema, messageSchema } from "../schema.ts";
 import { fitsInt64, roundInt64 } from "./exact.ts";
 import { isInterned } from "./raw-json.ts";
 import { cachedCanonicalForm } from "./shared-messages.ts";
@@ -39,6 +39,8 @@ interface FieldPlan {
   zero: unknown;
   /** A zero scalar, or an empty list or map, counts as absent. */
   dropZero: boolean;
+  /** Go would write an empty list or map again, as long as it does not pass through protobuf. */
+  writesEmpty: boolean;
   /** The value that a null list element or map value decodes to. */
   nullElement: unknown;
   message?: MessageSchema;
@@ -55,7 +57,16 @@ interface MessagePlan {
   indexByName: Map<string, number>;
 }
 
+export interface ReplyOptions {
+  /** Matches field names in any letter case. */
+  readonly ignoresCase: boolean;
+  /** They are dropped by default. Keep them in a value that is passed on. */
+  readonly unknownFields?: "keep" | "reject";
+}
+
 class Decoder {
+  /** Set for the reply of another program, which is not stored. */
+  reply: ReplyOptions | undefined;
   unknownFields: string[] = [];
   /**
    * The path to the value being decoded: field names, list indices and map keys. Map keys are
@@ -74,13 +85,16 @@ class Decoder {
   }
 
   mismatch(what: string, type: string): DecodeError {
-    const path = this.stack.filter((p) => typeof p === "string" && !p.startsWith("\0")).join(".");
+    const path = this.stack
+      .filter((p) => typeof p === "string" && p !== "" && !p.startsWith("\0"))
+      .join(".");
     const into = path === "" ? "value" : `struct field ${this.structName}.${path}`;
     return new DecodeError(`json: cannot unmarshal ${what} into Go ${into} of type ${type}`);
   }
 }
 
-const kindOfValue = (v: unknown): string =>
+/** The name of a JSON type in Go's errors. */
+export const kindOfValue = (v: unknown): string =>
   Array.isArray(v)
     ? "array"
     : typeof v === "boolean"
@@ -122,7 +136,20 @@ const double: Decode = (d, v, f) => {
 };
 
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
+
+/** Go also reads a list of numbers as bytes. */
+function base64OfList(d: Decoder, list: readonly unknown[]): string {
+  const characters = list.map((item) => {
+    const byte = item ?? 0;
+    if (!isNumeric(byte)) throw d.mismatch(kindOfValue(byte), "uint8");
+    if ((Number(byte) & 0xff) !== byte) throw d.mismatch(`number ${byte}`, "uint8");
+    return String.fromCharCode(byte);
+  });
+  return btoa(characters.join(""));
+}
+
 const bytes: Decode = (d, v, f) => {
+  if (Array.isArray(v)) return base64OfList(d, v);
   if (typeof v !== "string") throw d.mismatch(kindOfValue(v), f.goType);
   if (BASE64.test(v)) return v;
   const clean = v.replace(/[\r\n]/g, "");
@@ -196,26 +223,22 @@ const stringList: Decode = (d, v, f) => {
   });
 };
 
-const schemaProps = messageSchema(
-  "k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps",
-);
-
 /**
  * Decodes the schema in a union such as JSONSchemaPropsOrBool. Like upstream's custom unmarshalers,
  * it reports no unknown fields.
  */
-function jsonSchema(d: Decoder, v: unknown): Json {
+function jsonSchema(d: Decoder, v: unknown, f: FieldPlan): Json {
   const reported = d.unknownFields.length;
-  const schema = decodeMessage(d, v, planOf(schemaProps), "v1.JSONSchemaProps");
+  const schema = decodeMessage(d, v, innerPlan(f), "v1.JSONSchemaProps");
   d.unknownFields.length = reported;
   return schema;
 }
 
-const schemaOrArray: Decode = (d, v) =>
-  Array.isArray(v) ? v.map((s) => jsonSchema(d, s ?? {})) : jsonSchema(d, v);
-const schemaOrBool: Decode = (d, v) => (typeof v === "boolean" ? v : jsonSchema(d, v));
+const schemaOrArray: Decode = (d, v, f) =>
+  Array.isArray(v) ? v.map((s) => jsonSchema(d, s ?? {}, f)) : jsonSchema(d, v, f);
+const schemaOrBool: Decode = (d, v, f) => (typeof v === "boolean" ? v : jsonSchema(d, v, f));
 const schemaOrStrings: Decode = (d, v, f) =>
-  Array.isArray(v) ? stringList(d, v, f) : jsonSchema(d, v);
+  Array.isArray(v) ? stringList(d, v, f) : jsonSchema(d, v, f);
 
 const innerPlan = (f: FieldPlan): MessagePlan => {
   f.plan ??= planOf(f.message!);
@@ -255,12 +278,20 @@ const goName = ({ name }: { name: string }) => name.split(".").slice(-2).join(".
  * Every map of quantities in the core group is a ResourceList, which upstream's defaulting rounds
  * up to thousandths.
  */
-const isResourceList = (owner: MessageSchema, f: FieldSchema): boolean =>
-  f.map === true && f.message?.json === "QUANTITY" && owner.name.startsWith("k8s.io.api.core.");
+const isResourceList = (owner: MessageSchema | undefined, f: FieldSchema): boolean =>
+  f.map === true &&
+  f.message?.json === "QUANTITY" &&
+  owner?.name.startsWith("k8s.io.api.core.") === true;
+
+/** An object's UID has its own Go type. A user's is a string. */
+const isObjectUid = (owner: MessageSchema | undefined, f: FieldSchema): boolean =>
+  f.json === "uid" &&
+  f.type === "string" &&
+  /^k8s\.io\.(?!api\.(auth|certificates))/.test(owner?.name ?? "");
 
 const resourceQuantity: Decode = (d, v, f) => roundedUpToMilli(quantity(d, v, f) as string);
 
-function planField(owner: MessageSchema, f: FieldSchema): FieldPlan {
+function planField(owner: MessageSchema | undefined, f: FieldSchema): FieldPlan {
   const form = f.message === undefined ? undefined : f.message.json;
   const shape = f.list ? "list" : f.map ? "map" : "one";
   const scalar = f.type === undefined ? undefined : scalars[f.type]!;
@@ -269,7 +300,7 @@ function planField(owner: MessageSchema, f: FieldSchema): FieldPlan {
   const goType = scalar ? (f.values ? goName(f.values) : scalar.goType) : goName(f.message!);
   const plan: FieldPlan = {
     name: f.json,
-    goType,
+    goType: f.goType ?? (isObjectUid(owner, f) ? "types.UID" : goType),
     shape,
     decode: f.any
       ? raw
@@ -283,8 +314,10 @@ function planField(owner: MessageSchema, f: FieldSchema): FieldPlan {
     absent: Absent.Omit,
     zero: undefined,
     dropZero: false,
+    writesEmpty: f.pointer === true || !f.omitEmpty,
     nullElement: f.any ? null : struct ? undefined : (scalar ?? customCodec)!.zero,
-    message: f.message,
+    // These unions are fields of the JSONSchemaProps that they hold.
+    message: form?.startsWith("SCHEMA_OR") ? owner : f.message,
     plan: undefined,
   };
   const optional = f.omitEmpty === true;
@@ -363,9 +396,10 @@ function decodeMessage(d: Decoder, value: unknown, plan: MessagePlan, goType: st
   const values = new Array<unknown>(fields.length);
   let hasOtherKeys = false;
   for (const key in input) {
-    const at = indexByName.get(key);
+    const at = indexByName.get(key) ?? indexIgnoringCase(d, plan, key);
     if (at === undefined) hasOtherKeys = true;
-    else values[at] = input[key];
+    // Of keys that differ only in their letter case, the last with a value wins.
+    else values[at] = input[key] ?? values[at];
   }
   for (let i = 0; i < fields.length; i++) {
     const f = fields[i]!;
@@ -379,9 +413,29 @@ function decodeMessage(d: Decoder, value: unknown, plan: MessagePlan, goType: st
       d.stack.pop();
     }
   }
-  if (hasOtherKeys) reportUnknown(d, input, plan);
+  if (hasOtherKeys && d.reply) handleUnknown(d, input, plan, out);
+  else if (hasOtherKeys) reportUnknown(d, input, plan);
   d.structName = outer;
   return out;
+}
+
+function indexIgnoringCase(d: Decoder, plan: MessagePlan, key: string): number | undefined {
+  if (!d.reply?.ignoresCase) return undefined;
+  const lowerCase = key.toLowerCase();
+  const index = plan.fields.findIndex(({ name }) => name.toLowerCase() === lowerCase);
+  return index < 0 ? undefined : index;
+}
+
+/** Does with the unknown fields of a reply what its options say. */
+function handleUnknown(d: Decoder, input: Json, plan: MessagePlan, out: Json): void {
+  const { unknownFields } = d.reply!;
+  if (!unknownFields) return;
+  for (const key in input) {
+    if (plan.indexByName.has(key) || indexIgnoringCase(d, plan, key) !== undefined) continue;
+    if (unknownFields === "reject")
+      throw new DecodeError(`json: unknown field ${JSON.stringify(key)}`);
+    setKey(out, key, input[key]);
+  }
 }
 
 const empty = Object.freeze({});
@@ -407,7 +461,7 @@ function decodeField(d: Decoder, v: unknown, f: FieldPlan): unknown {
 
 function decodeList(d: Decoder, v: unknown, f: FieldPlan): unknown[] | undefined {
   if (!Array.isArray(v)) throw d.mismatch(kindOfValue(v), `[]${f.goType}`);
-  if (v.length === 0) return undefined;
+  if (v.length === 0) return d.reply && f.writesEmpty ? [] : undefined;
   const list = new Array(v.length);
   for (let i = 0; i < v.length; i++) {
     const item = v[i];
@@ -437,7 +491,7 @@ function decodeMap(d: Decoder, v: unknown, f: FieldPlan): Json | undefined {
     );
     if (nested) d.stack.pop();
   }
-  return hasEntries ? map : undefined;
+  return hasEntries || (d.reply && f.writesEmpty) ? map : undefined;
 }
 
 function reportUnknown(d: Decoder, input: Json, plan: MessagePlan): void {
@@ -470,4 +524,15 @@ export function decodeJson(
     unknownFields: d.unknownFields,
     duplicates: (options.duplicates ?? []).map((p) => `duplicate field "${p}"`),
   };
+}
+
+/** Decodes parsed JSON as the value of a field without a name. See reply.ts. */
+export function decodeReplyValue(
+  field: FieldSchema,
+  value: unknown,
+  options: ReplyOptions,
+): unknown {
+  const d = new Decoder();
+  d.reply = options;
+  return decodeField(d, value, planField(undefined, field));
 }

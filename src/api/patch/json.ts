@@ -1,4 +1,5 @@
 // JSON patch (RFC 6902), with the errors of the library that upstream uses.
+import { kindOfValue } from "../codec/json.ts";
 import { MAX_DEPTH } from "../codec/strict.ts";
 import { copy, deepEqual, isObject, setKey } from "../equal.ts";
 import { isDeeperThan, jsonSize, MAX_EXPANSION_BYTES } from "../limits.ts";
@@ -17,19 +18,34 @@ const MAX_OPERATIONS = 10_000;
 const malformed = (message: string) => new PatchError("malformed", message);
 const unprocessable = (message: string) => new PatchError("unprocessable", message);
 
-function readOperations(patch: unknown): Operation[] {
-  if (!Array.isArray(patch))
-    throw malformed("json: cannot unmarshal object into Go value of type jsonpatch.Patch");
+/**
+ * Checks that parsed JSON is a list of objects, and returns them. As in Go, null is an empty patch.
+ * @throws PatchError
+ */
+export function decodePatch(patch: unknown): Record<string, unknown>[] {
+  const mismatch = (value: unknown, type: string): PatchError =>
+    malformed(
+      `json: cannot unmarshal ${kindOfValue(value)} into Go value of type jsonpatch.${type}`,
+    );
+  if (patch === null) return [];
+  if (!Array.isArray(patch)) throw mismatch(patch, "Patch");
+  return patch.map((operation) => {
+    if (operation !== null && !isObject(operation)) throw mismatch(operation, "Operation");
+    return operation ?? {};
+  });
+}
+
+function readOperations(value: unknown): Operation[] {
+  const patch = decodePatch(value);
   if (patch.length > MAX_OPERATIONS)
     throw new PatchError(
       "too-large",
       `The allowed maximum operations in a JSON patch is ${MAX_OPERATIONS}, got ${patch.length}`,
     );
   return patch.map((o) => {
-    if (!isObject(o))
-      throw malformed("json: cannot unmarshal array into Go value of type jsonpatch.Operation");
     if (typeof o.op !== "string") throw malformed("Unexpected kind: unknown");
-    if (typeof o.path !== "string") throw malformed(`${o.op} operation: missing path`);
+    if (typeof o.path !== "string")
+      throw malformed(`${o.op} operation failed to decode path: missing value`);
     return o as unknown as Operation;
   });
 }
@@ -78,12 +94,9 @@ function index(token: string, length: number, insert: boolean): number | undefin
 }
 
 function add(root: { value: unknown }, path: string, value: unknown): void {
-  if (path === "") {
-    root.value = value;
-    return;
-  }
   const tokens = pointer(path);
-  const parent = parentOf(root.value, tokens);
+  // Unlike RFC 6902, upstream lets only "replace" set the whole document.
+  const parent = path === "" ? undefined : parentOf(root.value, tokens);
   if (!parent)
     throw unprocessable(
       `add operation does not apply: doc is missing path: "${path}": missing value`,

@@ -1,5 +1,6 @@
 // The OCI descriptor, index and manifest (opencontainers/image-spec), which the runtime and the
 // registry share.
+
 import { hash } from "node:crypto";
 
 export interface Platform {
@@ -33,6 +34,13 @@ export interface Manifest {
   mediaType?: string;
   config: Descriptor;
   layers: Descriptor[];
+}
+
+/** What a document has before it is known to be a manifest or an index. */
+export interface ManifestOrIndex extends Partial<Manifest & Index> {
+  artifactType?: string;
+  subject?: Descriptor;
+  annotations?: Record<string, string>;
 }
 
 export const MediaType = {

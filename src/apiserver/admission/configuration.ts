@@ -2,6 +2,7 @@
 // plugin's configuration either inline or as the path of another file.
 
 import { dirname, isAbsolute, resolve } from "node:path";
+import { struct } from "../../api/codec/go-types.ts";
 import type { Fields, Shape } from "../../api/config/shape.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
@@ -21,6 +22,14 @@ import {
   staticOrders,
 } from "./model/configuration.ts";
 import { policyOf, PREFIX as SECURITY_LABEL } from "./pod-security/standards.ts";
+
+const imageReview = struct("v1alpha1.ImageReview", {
+  status: struct("v1alpha1.ImageReviewStatus", {
+    allowed: "bool",
+    reason: "string",
+    auditAnnotations: { "*": "string" },
+  }),
+});
 
 const CONFIG_GROUP = "apiserver.config.k8s.io";
 
@@ -109,14 +118,11 @@ async function imagePolicy(text: string, baseDir: string): Promise<ImagePolicy> 
     backoff: milliseconds("retryBackoff", 1, 300_000, 500),
   });
   return {
-    review: (spec) =>
-      client.review({
-        kind: "ImageReview",
-        apiVersion: "imagepolicy.k8s.io/v1alpha1",
-        metadata: {},
-        spec,
-        status: {},
-      }),
+    review(spec) {
+      const apiVersion = "imagepolicy.k8s.io/v1alpha1";
+      const review = { kind: "ImageReview", apiVersion, metadata: {}, spec, status: {} };
+      return client.review(review, imageReview);
+    },
     allowTtl: milliseconds("allowTTL", 1000, 1_800_000, 300_000),
     denyTtl: milliseconds("denyTTL", 1000, 1_800_000, 30_000),
     defaultAllow,

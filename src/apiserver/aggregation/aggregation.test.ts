@@ -32,6 +32,8 @@ const resources = [
   { name: "things/shell", singularName: "", namespaced: true, kind: "Thing", verbs: ["get"] },
 ];
 const GROUP = "/apis/other.example.com/v1";
+/** The resources in the discovery document. */
+let listed: unknown[] = resources;
 
 async function answer(request: Incoming): Promise<Response> {
   const { target } = request;
@@ -49,7 +51,7 @@ async function answer(request: Incoming): Promise<Response> {
       kind: "APIResourceList",
       apiVersion: "v1",
       groupVersion: "other.example.com/v1",
-      resources,
+      resources: listed,
     });
   if (target === "/openapi/v3")
     return jsonReply(200, {
@@ -401,6 +403,23 @@ test("an untrusted certificate is rejected, unless verification is skipped", asy
   await patch({ caBundle: null, insecureSkipTLSVerify: true });
   await available("Passed");
   expect((await s.call("GET", `${GROUP}/things`)).code).toBe(200);
+});
+
+test("a discovery document with a value of the wrong type does not break discovery", async () => {
+  const path = "/apis/apiregistration.k8s.io/v1/apiservices/v1.other.example.com";
+  const patch = (spec: object) => s.call("PATCH", path, { spec }, "application/merge-patch+json");
+  await patch({ caBundle: btoa(s.ca), insecureSkipTLSVerify: null });
+  await available("FailedDiscoveryCheck");
+  listed = [{ name: 1 }];
+  await patch({ caBundle: btoa(ca.cert) });
+  await available("Passed");
+  listed = resources;
+  const response = await directFetch(`${s.server}/apis`, {
+    headers: { accept: "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList" },
+    tls: { ca: s.ca, cert: s.admin.cert, key: s.admin.key },
+  });
+  expect(response.status).toBe(200);
+  expect(await response.text()).toContain('"resource":"things"');
 });
 
 test("a non-ASCII user name arrives as UTF-8", async () => {

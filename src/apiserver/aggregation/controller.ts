@@ -1,11 +1,14 @@
 // Checks the availability of each APIService, and caches its discovery document.
 
+import { struct } from "../../api/codec/go-types.ts";
+import { decodeKubernetesReply, decodeReply } from "../../api/codec/reply.ts";
 import type { RemoteVersion } from "../../api/discovery/remote-discovery.ts";
 import { deepEqual } from "../../api/equal.ts";
 import type * as apiregistration from "../../api/gen/apiregistration/v1.ts";
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { timestamp } from "../../api/rules/time.ts";
+import { messageSchema } from "../../api/schema.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";
 import { ExponentialLimiter, type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { Buffer } from "../../platform/buffer.ts";
@@ -31,6 +34,13 @@ import {
   type ProxyClient,
   type RemoteService,
 } from "./service-resolver.ts";
+
+const apiResourceList = messageSchema("k8s.io.apimachinery.pkg.apis.meta.v1.APIResourceList");
+const openApiIndex = struct("handler3.OpenAPIV3Discovery", {
+  paths: {
+    "*": struct("handler3.OpenAPIV3DiscoveryGroupVersion", { serverRelativeURL: "string" }),
+  },
+});
 
 const log = logger("kube-apiserver");
 const loopbackContext: RequestContext = { user: loopbackUser, fieldManager: "kube-apiserver" };
@@ -193,7 +203,10 @@ export class AvailabilityController {
   #cacheDiscovery(name: string, text: string): void {
     let list: metaV1.APIResourceList;
     try {
-      list = JSON.parse(text) as metaV1.APIResourceList;
+      list = decodeKubernetesReply(text, apiResourceList, {
+        apiVersion: "v1",
+        kind: "APIResourceList",
+      });
     } catch (error) {
       log.warn("Failed to parse the discovery document of an aggregated API server", {
         apiService: name,
@@ -201,7 +214,7 @@ export class AvailabilityController {
       });
       return;
     }
-    if (!Array.isArray(list?.resources) || deepEqual(list, this.#resourceLists.get(name))) return;
+    if (deepEqual(list, this.#resourceLists.get(name))) return;
     this.#resourceLists.set(name, list);
     this.#onDiscoveryChanged();
   }
@@ -245,9 +258,9 @@ export class AvailabilityController {
 /** A group version's URL in a server's OpenAPI index. */
 function openApiUrlOf(index: string, path: string): string | undefined {
   try {
-    const { paths } = JSON.parse(index) as {
+    const { paths } = decodeReply<{
       paths?: Record<string, { serverRelativeURL?: string } | undefined>;
-    };
+    }>(index, openApiIndex);
     const url = paths?.[path]?.serverRelativeURL;
     // Only this path is proxied to that server.
     return url?.split("?")[0] === `/openapi/v3/${path}` ? url : undefined;

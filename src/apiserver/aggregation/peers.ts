@@ -1,9 +1,11 @@
 // Discovers the resources that peer API servers serve, for use during version skew
 // (UnknownVersionInteroperabilityProxy; k8s.io/apiserver/pkg/util/peerproxy).
+import { decodeKubernetesReply } from "../../api/codec/reply.ts";
 import { type GroupDiscovery, groupNameOf } from "../../api/discovery/peer-discovery.ts";
 import type { CustomResourceDefinition } from "../../api/gen/apiextensions/v1.ts";
 import type { APIService } from "../../api/gen/apiregistration/v1.ts";
 import type { Lease } from "../../api/gen/coordination/v1.ts";
+import { messageSchema } from "../../api/schema.ts";
 import type { Target } from "../../client/transport.ts";
 import { logger } from "../../platform/log.ts";
 import type { Registry } from "../registry/registry.ts";
@@ -12,6 +14,8 @@ import { identityHeaders } from "./headers.ts";
 import { originOf, peerLeases } from "./peer-lease.ts";
 import { sendRequest } from "./relay.ts";
 import { type Backend, isRemote, type ProxyClient } from "./service-resolver.ts";
+
+const groupDiscoveryList = messageSchema("k8s.io.api.apidiscovery.v2.APIGroupDiscoveryList");
 
 const log = logger("kube-apiserver");
 
@@ -151,7 +155,11 @@ export class Peers {
     );
     const text = await new Response(body).text();
     if (status !== 200) throw new Error(`GET ${path}: HTTP ${status}`);
-    return (JSON.parse(text) as { items?: GroupDiscovery[] }).items ?? [];
+    const list = decodeKubernetesReply<{ items?: GroupDiscovery[] }>(text, groupDiscoveryList, {
+      apiVersion: "apidiscovery.k8s.io/v2",
+      kind: "APIGroupDiscoveryList",
+    });
+    return list.items ?? [];
   }
 
   /** Returns the group versions of all CRDs and aggregated APIs, formatted as "VERSION.GROUP". */

@@ -1,11 +1,16 @@
 // Signs service account tokens through an external JWT signer (--service-account-signing-endpoint,
 // KEP-740).
+
 import { createPublicKey } from "node:crypto";
+import { struct } from "../../api/codec/go-types.ts";
+import { decodeReply } from "../../api/codec/reply.ts";
 import { logger } from "../../platform/log.ts";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
 import { ExternalJWTSigner } from "../../rpc/gen/externaljwt/v1_pb.ts";
 import type { CallOptions, Client } from "../../rpc/model/types.ts";
 import type { Signer, SignerKey } from "../model/signer.ts";
+
+const jwtHeader = struct("plugin.header", { alg: "string", kid: "string", typ: "string" });
 
 const log = logger("kube-apiserver");
 
@@ -69,14 +74,15 @@ export class ExternalSigner implements Signer {
       { claims: payload },
       { timeout: CALL_TIMEOUT },
     );
-    const { alg, kid, typ, ...others } = JSON.parse(Buffer.from(header, "base64url").toString());
-    if (
-      typ !== "JWT" ||
-      !algorithms.includes(alg) ||
-      typeof kid !== "string" ||
-      !kid ||
-      Object.keys(others).length > 0
-    )
+    const {
+      alg = "",
+      kid,
+      typ,
+      ...others
+    } = decodeReply<Partial<Record<string, string>>>(Buffer.from(header, "base64url"), jwtHeader, {
+      unknownFields: "keep",
+    });
+    if (typ !== "JWT" || !algorithms.includes(alg) || !kid || Object.keys(others).length > 0)
       throw new Error(
         `the external JWT signer's header must have exactly typ JWT, a kid, and an alg of ${algorithms.join(", ")}`,
       );

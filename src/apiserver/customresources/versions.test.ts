@@ -193,7 +193,7 @@ test.each<[string, (review: ConversionReview) => unknown, string]>([
   [
     "stays in the old version",
     (r) => converted(r, (t) => ({ ...t, apiVersion: "example.com/v1" })),
-    "returned invalid object: invalid groupVersion (expected example.com/v2, received example.com/v1)",
+    "returned invalid object at index 0: invalid groupVersion (expected example.com/v2, received example.com/v1)",
   ],
 ])("a webhook that %s fails the request with upstream's message", async (_, bad, why) => {
   answer = converted;

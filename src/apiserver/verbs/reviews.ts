@@ -224,7 +224,7 @@ const subject = (spec: authz.SubjectAccessReviewSpec): UserInfo => ({
 });
 
 const userInfo = (user: UserInfo): authn.UserInfo => ({
-  username: user.name,
+  ...(user.name ? { username: user.name } : {}),
   ...(user.uid ? { uid: user.uid } : {}),
   groups: [...user.groups],
   ...(user.extra

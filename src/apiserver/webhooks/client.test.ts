@@ -69,7 +69,7 @@ function collections(ready = true) {
 const service = { namespace: "tools", name: "hook", path: "/convert" };
 
 test("a Service's webhook is called at a ready endpoint, and verified against the Service's name", async () => {
-  expect(await callWebhook(collections(), { service, caBundle }, {}, 30)).toEqual({ fine: true });
+  expect(await callWebhook(collections(), { service, caBundle }, {}, 30)).toBe('{"fine":true}');
   expect(received).toEqual(["/convert?timeout=30s"]);
   // The certificate is for the Service and for no address.
   const url = `https://127.0.0.1:${server.port}/convert`;
@@ -82,9 +82,9 @@ test("a Service's webhook is called at a ready endpoint, and verified against th
 });
 
 test("a pinned certificate is trusted, and no other", async () => {
-  expect(await callWebhook(collections(), { service, caBundle: pinned }, {}, 30)).toEqual({
-    fine: true,
-  });
+  expect(await callWebhook(collections(), { service, caBundle: pinned }, {}, 30)).toBe(
+    '{"fine":true}',
+  );
   const times = {
     notBefore: new Date(Date.now() - 60_000),
     notAfter: new Date(Date.now() + 3_600_000),

@@ -1,6 +1,5 @@
 // Calls conversion and admission webhooks, by URL or through a Service.
 
-import { parseJson } from "../../api/codec/exact.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
 import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
@@ -38,7 +37,7 @@ export interface Endpoint {
 }
 
 /**
- * Posts a review, and returns the parsed response.
+ * Posts a review, and returns the body of the response.
  * @throws {Error} with upstream's message if the call fails
  */
 export async function callWebhook(
@@ -46,7 +45,7 @@ export async function callWebhook(
   address: WebhookAddress,
   body: object,
   seconds: number,
-): Promise<unknown> {
+): Promise<string> {
   const { url, service, caBundle = "" } = address;
   const webhookUrl =
     url ??
@@ -80,7 +79,13 @@ export async function callWebhook(
   }
   const text = await response.text();
   if (!response.ok) throw new Error(httpErrorMessage(response.status, text.trim() || "unknown"));
-  return parseJson(text);
+  if (text === "") {
+    const type = response.headers.get("content-type") ?? "application/json";
+    throw new Error(
+      `0-length response with status code: ${response.status} and content type: ${type}`,
+    );
+  }
+  return text;
 }
 
 /** client-go's generic messages for status codes. */

@@ -1,11 +1,18 @@
-// Finds the user's `docker login` for a registry, as the Docker CLI does: from a credential helper,
-// or in config.json.
+// Finds the user's `docker login` for a registry, as the Docker CLI does: in DOCKER_AUTH_CONFIG,
+// from a credential helper, or in config.json.
+
 import { join } from "node:path";
-import { isObject } from "../../api/equal.ts";
+import { struct } from "../../api/codec/go-types.ts";
 import { parseReference } from "../../api/rules/image-reference.ts";
 import { type Auth, authOf } from "../../kubelet/images/credentials.ts";
-import { fieldOf, parseAuthEntry, parseConfigObject } from "../../kubelet/images/docker-config.ts";
+import {
+  authEntry,
+  decodeAuth,
+  decodeCredentials,
+  type Registries,
+} from "../../kubelet/images/docker-config.ts";
 import { readText } from "../../platform/files.ts";
+import { logger } from "../../platform/log.ts";
 import { run } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { becomeUser, userEnvironment } from "../model/sudo-user.ts";
@@ -23,9 +30,37 @@ const TOKEN_USER = "<token>";
 
 const hostOf = (key: string): string => key.replace(/^https?:\/\//, "").split("/", 1)[0]!;
 
-function entriesOf(config: object, name: string): [string, unknown][] {
-  const value = fieldOf(config, name);
-  return isObject(value) ? Object.entries(value) : [];
+interface ConfigFile {
+  readonly auths?: Registries;
+  readonly credsStore?: string;
+  readonly credHelpers?: Readonly<Record<string, string>>;
+}
+
+const configFile = struct("configfile.ConfigFile", {
+  auths: { "*": authEntry },
+  credsStore: "string",
+  credHelpers: { "*": "string" },
+});
+const configVariable = struct("configfile.configEnv", {
+  auths: { "*": struct("configfile.configEnvAuth", { auth: "string" }) },
+});
+const helperReply = struct("credentials.Credentials", { Username: "string", Secret: "string" });
+
+/**
+ * The login in the value of DOCKER_AUTH_CONFIG. As in the Docker CLI, a value with anything but
+ * `auth` fields is ignored with a warning, because CI systems use this variable for more.
+ */
+function loginInVariable(text: string, server: string): Auth | undefined {
+  try {
+    const { auths = {} } = decodeCredentials<ConfigFile>(text, configVariable, {
+      unknownFields: "reject",
+    });
+    for (const { auth = "" } of Object.values(auths)) decodeAuth(auth);
+    return Object.hasOwn(auths, server) ? authOf(auths[server]!) : undefined;
+  } catch (error) {
+    logger("kubun").warn("Ignoring DOCKER_AUTH_CONFIG", { err: (error as Error).message });
+    return undefined;
+  }
 }
 
 /**
@@ -58,29 +93,28 @@ async function askHelper(
   if (code !== 0 && stdout.trim() === NOT_FOUND) return undefined;
   if (code !== 0)
     throw new Error(`${program} failed: ${stderr.trim() || stdout.trim() || `exit code ${code}`}`);
-  const answer = parseConfigObject(stdout);
-  const username = String(fieldOf(answer, "Username") ?? "");
-  const secret = String(fieldOf(answer, "Secret") ?? "");
+  const { Username: username = "", Secret: secret = "" } = decodeCredentials<{
+    Username?: string;
+    Secret?: string;
+  }>(stdout, helperReply);
   return authOf(
     username === TOKEN_USER ? { identitytoken: secret } : { username, password: secret },
   );
 }
 
 async function loginIn(
-  config: object,
+  config: ConfigFile,
   server: string,
   user: Owner | undefined,
   env: NodeJS.ProcessEnv,
 ): Promise<Auth | undefined> {
-  const helper =
-    entriesOf(config, "credHelpers").find(([key]) => key === server)?.[1] ??
-    fieldOf(config, "credsStore");
-  if (typeof helper === "string" && helper !== "")
-    return await askHelper(helper, server, user, env);
-  const auths = entriesOf(config, "auths");
+  const helpers = Object.entries(config.credHelpers ?? {});
+  const helper = helpers.find(([key]) => key === server)?.[1] ?? config.credsStore;
+  if (helper) return await askHelper(helper, server, user, env);
+  const auths = Object.entries(config.auths ?? {});
   const found =
     auths.find(([key]) => key === server) ?? auths.find(([key]) => hostOf(key) === hostOf(server));
-  return found && authOf(parseAuthEntry(found[1]));
+  return found && authOf(found[1]);
 }
 
 /**
@@ -95,9 +129,12 @@ export async function dockerLogin(
   const env = user === undefined ? ownEnv : userEnvironment(user);
   const file = join(env.DOCKER_CONFIG || join(invokingHome(), ".docker"), "config.json");
   const { domain } = parseReference(image);
+  const server = domain === "docker.io" ? DOCKER_HUB : domain;
+  const fromVariable = env.DOCKER_AUTH_CONFIG && loginInVariable(env.DOCKER_AUTH_CONFIG, server);
+  if (fromVariable) return fromVariable;
   try {
-    const config = parseConfigObject(readText(file)?.trim() || "{}");
-    const auth = await loginIn(config, domain === "docker.io" ? DOCKER_HUB : domain, user, env);
+    const config = decodeCredentials<ConfigFile>(readText(file)?.trim() || "{}", configFile);
+    const auth = await loginIn(config, server, user, env);
     return auth !== undefined && Object.values(auth).some(Boolean) ? auth : undefined;
   } catch (error) {
     throw new Error(

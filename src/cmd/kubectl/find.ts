@@ -1,8 +1,11 @@
 // Finds a kubectl that Kubernetes' version skew policy supports for a cluster, or downloads one.
+
 import { createHash } from "node:crypto";
 import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, isAbsolute, join, resolve } from "node:path";
+import { struct } from "../../api/codec/go-types.ts";
+import { decodeReply } from "../../api/codec/reply.ts";
 import { chownInUsersDirectory, makeDirectories } from "../../cluster/model/owner.ts";
 import { writeDurableStream } from "../../platform/files.ts";
 import { externalFetch } from "../../platform/outside-fetch.ts";
@@ -35,14 +38,18 @@ function isProgram(path: string): boolean {
   }
 }
 
+const versionOutput = struct("version.Version", {
+  clientVersion: struct("version.Info", { gitVersion: "string" }),
+});
+
 async function versionOf(kubectl: string): Promise<string | undefined> {
   try {
     const { stdout } = await run([kubectl, "version", "--client", "--output=json"], {
       timeout: TIMEOUT,
       env: { ...process.env, [PROBING]: "1" },
     });
-    return (JSON.parse(stdout) as { clientVersion?: { gitVersion?: string } }).clientVersion
-      ?.gitVersion;
+    return decodeReply<{ clientVersion?: { gitVersion?: string } }>(stdout, versionOutput)
+      .clientVersion?.gitVersion;
   } catch {
     // The candidate is not a working kubectl.
     return undefined;

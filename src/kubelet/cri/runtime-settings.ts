@@ -1,4 +1,7 @@
 // Settings of the container runtime that the kubelet has to follow.
+
+import { struct } from "../../api/codec/go-types.ts";
+import { decodeReply } from "../../api/codec/reply.ts";
 import { CgroupDriver as CriDriver } from "../../rpc/gen/cri/runtime_pb.ts";
 import type { CgroupDriver } from "../model/cgroup-names.ts";
 import { type Cri, isUnimplemented } from "./client.ts";
@@ -9,9 +12,22 @@ interface ContainerdConfig {
   containerd?: {
     snapshotter?: string;
     defaultRuntimeName?: string;
-    runtimes?: Record<string, { options?: { SystemdCgroup?: boolean } | null }>;
+    runtimes?: Record<string, { options?: { SystemdCgroup?: boolean } }>;
   };
 }
+
+const runtimeConfig = struct("config.Runtime", {
+  options: struct("options.Options", { SystemdCgroup: "bool" }),
+});
+
+const criConfig = struct("config.Config", {
+  enableSelinux: "bool",
+  containerd: struct("config.ContainerdConfig", {
+    snapshotter: "string",
+    defaultRuntimeName: "string",
+    runtimes: { "*": runtimeConfig },
+  }),
+});
 
 /** Returns containerd's configuration, or undefined if the runtime is not containerd. */
 async function containerdConfig({
@@ -19,7 +35,7 @@ async function containerdConfig({
 }: Pick<Cri, "runtime">): Promise<ContainerdConfig | undefined> {
   const { info } = await runtime.status({ verbose: true });
   const config = info.config?.startsWith("{")
-    ? (JSON.parse(info.config) as ContainerdConfig)
+    ? decodeReply<ContainerdConfig>(info.config, criConfig)
     : undefined;
   return config?.containerd ? config : undefined;
 }

@@ -24,8 +24,11 @@ test.each<[string, object]>([
 test.each<[unknown, string]>([
   [{ auth: btoa("secret") }, "unable to parse auth field"],
   [{ auth: "me:secret" }, "unable to parse auth field"],
-  [{ password: 1 }, "password is not a string"],
-  ["secret", "is not an object"],
+  [
+    { password: 1 },
+    "cannot unmarshal number into Go struct field DockerConfigEntry.auths.password of type string",
+  ],
+  ["secret", "cannot unmarshal string into Go struct field DockerConfigJSON.auths"],
 ])("the entry %j is rejected", (entry, message) => expect(() => parse(entry)).toThrow(message));
 
 test("a node uses the first valid file, and a home directory only if it is given one", async () => {

@@ -1,8 +1,12 @@
 // Reads Docker's config.json and the older .dockercfg, as upstream's
 // pkg/credentialprovider/config.go does.
+
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { isObject } from "../../api/equal.ts";
+import { type GoType, struct } from "../../api/codec/go-types.ts";
+import { decodeReply } from "../../api/codec/reply.ts";
+import { JsonSyntaxError } from "../../api/codec/strict.ts";
+import type { MessageSchema } from "../../api/message-schema.ts";
 import { logger } from "../../platform/log.ts";
 
 export interface AuthEntry {
@@ -17,19 +21,15 @@ export interface AuthEntry {
 /** By registry, with an optional path and glob: "*.example.com/team". */
 export type Registries = Record<string, AuthEntry>;
 
-const entryFields = ["username", "password", "auth", "identitytoken", "registrytoken"] as const;
+export const authEntry: MessageSchema = struct("credentialprovider.DockerConfigEntry", {
+  username: "string",
+  password: "string",
+  auth: "string",
+  identitytoken: "string",
+  registrytoken: "string",
+});
 
-/** Go's JSON decoder matches field names in any case, lets the last match win, and ignores null. */
-export const fieldOf = (object: object, name: string): unknown =>
-  Object.entries(object).findLast(
-    ([key, value]) => key.toLowerCase() === name.toLowerCase() && value !== null,
-  )?.[1];
-
-function objectOf(value: unknown, what: string): object {
-  if (value === null || value === undefined) return {};
-  if (!isObject(value)) throw new Error(`${what} is not an object`);
-  return value;
-}
+const configJson = struct("credentialprovider.DockerConfigJSON", { auths: { "*": authEntry } });
 
 /** Decodes an `auth` field, with or without padding. @throws Error that does not quote the field */
 export function decodeAuth(auth: string): { username: string; password: string } {
@@ -41,46 +41,29 @@ export function decodeAuth(auth: string): { username: string; password: string }
   return { username, password: rest.join(":") };
 }
 
-/** @throws Error if the entry is invalid */
-export function parseAuthEntry(value: unknown): AuthEntry {
-  const object = objectOf(value, "the entry of a registry");
-  const entry: AuthEntry = {};
-  for (const name of entryFields) {
-    const field = fieldOf(object, name);
-    if (field === undefined) continue;
-    if (typeof field !== "string") throw new Error(`${name} is not a string`);
-    entry[name] = field;
-  }
-  if (entry.auth) decodeAuth(entry.auth);
-  return entry;
-}
-
-/**
- * Parses the top level of a file. @throws Error that does not quote the text, which has passwords
- */
-export function parseConfigObject(text: string): object {
-  let value: unknown;
+/** Decodes JSON that has passwords. @throws Error that does not quote the text */
+export function decodeCredentials<T>(
+  text: string,
+  type: GoType,
+  options?: Parameters<typeof decodeReply>[2],
+): T {
   try {
-    value = JSON.parse(text);
-  } catch {
-    throw new Error("not JSON");
+    return decodeReply(text, type, options);
+  } catch (error) {
+    throw error instanceof JsonSyntaxError ? new Error("not JSON") : error;
   }
-  return objectOf(value, "the top level");
 }
 
-/** @throws Error if any entry is invalid */
-export const registriesOf = (entries: unknown): Registries =>
-  Object.fromEntries(
-    Object.entries(objectOf(entries, "auths")).map(([registry, entry]) => [
-      registry,
-      parseAuthEntry(entry),
-    ]),
-  );
+/** Returns its argument. @throws Error if an `auth` field is invalid */
+export function checkRegistries(registries: Registries = {}): Registries {
+  for (const { auth } of Object.values(registries)) if (auth) decodeAuth(auth);
+  return registries;
+}
 
 /** @throws Error if the text or any entry is invalid */
 export function parseRegistries(text: string, format: "config.json" | ".dockercfg"): Registries {
-  const top = parseConfigObject(text);
-  return registriesOf(format === ".dockercfg" ? top : fieldOf(top, "auths"));
+  if (format === ".dockercfg") return checkRegistries(decodeCredentials(text, { "*": authEntry }));
+  return checkRegistries(decodeCredentials<{ auths?: Registries }>(text, configJson).auths);
 }
 
 /**

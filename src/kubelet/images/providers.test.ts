@@ -79,11 +79,20 @@ test.each([
   expect(asked()).toHaveLength(times);
 });
 
+test("null in a response is the same as absent", async () => {
+  const auth = { "*.reg.test": { username: null, password: "any" } };
+  const { passwords } = provider({ cacheDuration: null, auth });
+  expect(await passwords("eu.reg.test/a:1")).toEqual(["any"]);
+});
+
 test("an invalid response gives no credentials", async () => {
   for (const { passwords } of [
     provider({ apiVersion: "v0" }),
     provider({ cacheKeyType: "Pod" }),
     provider({}, { args: ["{"] }),
+    provider({}, { args: ["null"] }),
+    provider({ cacheDuration: 60 }),
+    provider({ auth: undefined, Auth: { "*.reg.test": { username: "me", password: "any" } } }),
   ])
     expect(await passwords("eu.reg.test/a:1")).toEqual([]);
 });

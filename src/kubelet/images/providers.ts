@@ -1,10 +1,13 @@
 // Runs image credential provider plugins (KEP-2133).
+
+import { struct } from "../../api/codec/go-types.ts";
+import { decodeKubernetesReply } from "../../api/codec/reply.ts";
 import { parseDuration } from "../../api/codec/time.ts";
 import { parseReference, repository } from "../../api/rules/image-reference.ts";
 import { logger } from "../../platform/log.ts";
 import { run } from "../../platform/process.ts";
 import { type Credential, nodeCredentialsFor, registryPatternMatches } from "./credentials.ts";
-import { type Registries, registriesOf } from "./docker-config.ts";
+import { authEntry, checkRegistries, type Registries } from "./docker-config.ts";
 import type { Provider } from "./provider-config.ts";
 
 /** Timeout of a plugin, in milliseconds. */
@@ -19,6 +22,14 @@ interface ProviderResponse {
   auth?: Registries;
 }
 
+const providerResponse = struct("v1.CredentialProviderResponse", {
+  kind: "string",
+  apiVersion: "string",
+  cacheKeyType: "string",
+  cacheDuration: "string",
+  auth: { "*": authEntry },
+});
+
 async function execPlugin(
   { argv, env, apiVersion }: Provider,
   image: string,
@@ -30,15 +41,13 @@ async function execPlugin(
     timeout: TIMEOUT,
   });
   if (code !== 0) throw new Error(`exit code ${code}: ${stderr.trim()}`);
-  let response: ProviderResponse | null;
-  try {
-    response = JSON.parse(stdout) as ProviderResponse | null;
-  } catch {
-    // The parser's message quotes the text, which may contain a password.
-    throw new Error("response is not JSON");
-  }
-  if (response?.kind !== "CredentialProviderResponse" || response.apiVersion !== apiVersion)
-    throw new Error(`response is not a CredentialProviderResponse of ${apiVersion}`);
+  const kind = "CredentialProviderResponse";
+  const response = decodeKubernetesReply<ProviderResponse>(stdout, providerResponse, {
+    kind,
+    apiVersion,
+  });
+  if (response.kind !== kind || response.apiVersion !== apiVersion)
+    throw new Error(`response is not a ${kind} of ${apiVersion}`);
   if (!["Image", "Registry", "Global"].includes(response.cacheKeyType))
     throw new Error("cacheKeyType must be Image, Registry or Global");
   return response;
@@ -84,7 +93,7 @@ export class CredentialProviders {
         provider,
         repository(reference),
       );
-      const registries = registriesOf(auth);
+      const registries = checkRegistries(auth);
       const until =
         now + (cacheDuration ? parseDuration(cacheDuration) / 1e6 : provider.cacheDuration);
       this.#cache.set(keys[cacheKeyType], { registries, until });

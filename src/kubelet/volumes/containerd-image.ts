@@ -1,7 +1,10 @@
 // Image volumes for containerd before 2.1, which ignores the image of a CRI mount. Debian 13, and
 // so the node image, has 1.7. The kubelet mounts a snapshot of the image, and passes it to the
 // runtime as a host path.
+
 import { mkdir } from "node:fs/promises";
+import { struct } from "../../api/codec/go-types.ts";
+import { decodeReply } from "../../api/codec/reply.ts";
 import {
   bindMount,
   detachAllUnder,
@@ -31,10 +34,12 @@ export interface ImageMount {
   path: string;
 }
 
+const imageInfo = struct("images.verboseImageInfo", { chainID: "string" });
+
 /** The name of the snapshot that has the image's files. */
 async function chainIdOf(cri: Cri, image: string): Promise<string> {
   const { info } = await cri.image.imageStatus({ image: { image }, verbose: true });
-  const { chainID } = JSON.parse(info.info ?? "{}") as { chainID?: string };
+  const { chainID } = decodeReply<{ chainID?: string }>(info.info ?? "{}", imageInfo);
   if (chainID === undefined)
     throw new Error(`failed to mount image volume: image ${JSON.stringify(image)} not found`);
   return chainID;

@@ -2,7 +2,9 @@
 // KEP-4006).
 
 import { goJson } from "../../api/codec/go-json.ts";
+import { struct } from "../../api/codec/go-types.ts";
 import { decodeParameters } from "../../api/codec/query.ts";
+import { decodeReply } from "../../api/codec/reply.ts";
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 
 export type Status = metaV1.Status;
@@ -108,6 +110,16 @@ export function encodeStatus(protocol: string, status: Status): Uint8Array {
   );
 }
 
+const statusCause = struct("v1.StatusCause", { reason: "string", message: "string" });
+const remoteStatus = struct("v1.Status", {
+  metadata: "any",
+  status: "string",
+  message: "string",
+  reason: "string",
+  details: struct("v1.StatusDetails", { causes: [statusCause] }),
+});
+const terminalSize = struct("remotecommand.TerminalSize", { width: "int", height: "int" });
+
 function decodeStatus(protocol: string, text: string): Status {
   const json = /^v[45]\./.test(protocol);
   // Since v4, success is reported too, so an empty stream means that the peer disconnected.
@@ -115,7 +127,7 @@ function decodeStatus(protocol: string, text: string): Status {
     return json ? failureStatus("the connection ended before the command did") : successStatus;
   if (!json) return failureStatus(text);
   try {
-    return JSON.parse(text) as Status;
+    return decodeReply(text, remoteStatus, { unknownFields: "keep" });
   } catch (cause) {
     return failureStatus(
       `error stream protocol error: ${(cause as Error).message}: ${text.slice(0, 200)}`,
@@ -147,8 +159,7 @@ export async function* terminalSizes(
   for await (const chunk of readable) {
     text += decoder.decode(chunk, { stream: true });
     for (let end = text.indexOf("}"); end >= 0; end = text.indexOf("}")) {
-      // Go ignores the case of field names, and clients differ in it.
-      const size = JSON.parse(text.slice(0, end + 1).toLowerCase()) as Partial<TerminalSize>;
+      const size = decodeReply<Partial<TerminalSize>>(text.slice(0, end + 1), terminalSize);
       text = text.slice(end + 1);
       yield { width: size.width ?? 0, height: size.height ?? 0 };
     }

@@ -1,12 +1,9 @@
 // Rewrites an image archive as an uncompressed tar, with the image names that the caller assigned.
+
 import { mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import {
-  type Descriptor,
-  digestOf,
-  type Manifest,
-  MediaType,
-} from "../../api/rules/image-manifest.ts";
+import { decodeManifest } from "../../api/codec/image-manifest.ts";
+import { type Descriptor, digestOf, MediaType } from "../../api/rules/image-manifest.ts";
 import { normalizeReference } from "../../api/rules/image-reference.ts";
 import { type ArchivedImage, readArchive } from "../images/archive.ts";
 import { toByteString } from "../images/bytes.ts";
@@ -43,10 +40,9 @@ export function rewriteArchive(file: string, images: readonly ArchivedImage[]): 
   for (const { image, layers } of images) {
     const blob = (digest: string) => `blobs/sha256/${digestHex(digest)}`;
     const config = blob(digestOf(image.configBytes!));
-    const manifest =
-      image.manifestBytes && (JSON.parse(Buffer.from(image.manifestBytes).toString()) as Manifest);
+    const manifest = image.manifestBytes && decodeManifest(image.manifestBytes);
     const names = layers.map((_, i) =>
-      blob(manifest?.layers[i]?.digest ?? image.config.rootfs.diff_ids[i]!),
+      blob(manifest?.layers?.[i]?.digest ?? image.config.rootfs.diff_ids[i]!),
     );
     put(config, image.configBytes!);
     for (const [i, path] of layers.entries()) {

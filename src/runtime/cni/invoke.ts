@@ -1,4 +1,5 @@
 // Runs CNI plugins (containernetworking/cni SPEC 1.1.0, "Execution protocol").
+
 import { existsSync } from "node:fs";
 import { basename, join } from "node:path";
 import type { CniResult, InProcessCniPlugins } from "../../network/cni.ts";
@@ -6,6 +7,7 @@ import { run } from "../../platform/process.ts";
 import { inProcessBridgePlugin } from "./bridge/plugin.ts";
 import type { Capabilities } from "./capabilities.ts";
 import { type CniConfig, type CniPlugin, isVersionAtLeast } from "./config.ts";
+import { decodeError, decodeResult, decodeVersions } from "./replies.ts";
 
 export type { CniResult };
 
@@ -85,7 +87,7 @@ async function invoke(
     );
   }
   const args = { IgnoreUnknown: "1", ...target.args };
-  return execute(plugin.type, command, input, binDirs, {
+  const output = await execute(plugin.type, command, input, binDirs, {
     CNI_CONTAINERID: target.containerId,
     CNI_NETNS: target.netns,
     CNI_IFNAME: target.ifName,
@@ -93,15 +95,18 @@ async function invoke(
       .map(([k, v]) => `${k}=${v}`)
       .join(";"),
   });
+  // The output of DEL has no meaning.
+  return command === "ADD" && output !== "" ? decodeResult(output) : undefined;
 }
 
-async function execute<T>(
+/** Runs a plugin, and returns its output. */
+async function execute(
   type: string,
   command: string,
   input: object,
   binDirs: readonly string[],
   env: Record<string, string> = {},
-): Promise<T | undefined> {
+): Promise<string> {
   const result = await run([pluginPath(type, binDirs)], {
     input: JSON.stringify(input),
     timeout: TIMEOUT,
@@ -109,16 +114,12 @@ async function execute<T>(
   });
   if (result.code !== 0)
     throw failure(type, command, result.stdout, result.stderr || `exit code ${result.code}`);
-  return result.stdout.trim() === "" ? undefined : (JSON.parse(result.stdout) as T);
+  return result.stdout.trim();
 }
 
 function failure(plugin: string, command: string, stdout: string, fallback: string): CniError {
   try {
-    const { code, msg, details } = JSON.parse(stdout) as {
-      code?: number;
-      msg?: string;
-      details?: string;
-    };
+    const { code, msg, details } = decodeError(stdout);
     return new CniError(
       plugin,
       command,
@@ -192,16 +193,8 @@ export async function pluginVersions(
   type: string,
   binDirs: readonly string[],
 ): Promise<readonly string[]> {
-  return (
-    (
-      await execute<{ supportedVersions?: string[] }>(
-        type,
-        "VERSION",
-        { cniVersion: "1.1.0" },
-        binDirs,
-      )
-    )?.supportedVersions ?? []
-  );
+  const output = await execute(type, "VERSION", { cniVersion: "1.1.0" }, binDirs);
+  return output === "" ? [] : decodeVersions(output);
 }
 
 export interface PluginSources {

@@ -1,5 +1,6 @@
 // conmon monitors one container. It holds the standard streams, writes the CRI log and the exit
 // code, and outlives the runtime.
+
 import {
   closeSync,
   constants,
@@ -11,6 +12,8 @@ import {
 } from "node:fs";
 import net from "node:net";
 import { basename, dirname, join } from "node:path";
+import { struct } from "../../api/codec/go-types.ts";
+import { decodeReply } from "../../api/codec/reply.ts";
 import { connectSeqpacket } from "../../platform/ffi.ts";
 import { spawnWithChannel } from "../../platform/runtime/spawn.ts";
 import { which } from "../../platform/runtime/which.ts";
@@ -114,12 +117,11 @@ export async function createUnderConmon(options: ConmonOptions): Promise<number>
   throw new CreateError(lastMessage(reported) || "conmon exited before the container was created");
 }
 
+const syncInfo = struct("oci.syncInfo", { data: "int", message: "string" });
+
 function parseResponse(text: string): { data?: number; message?: string } {
   try {
-    return JSON.parse(text.split("\n").find((line) => line !== "") ?? "{}") as {
-      data?: number;
-      message?: string;
-    };
+    return decodeReply(text.split("\n").find((line) => line !== "") ?? "{}", syncInfo);
   } catch (error) {
     throw new CreateError(`conmon's response is not JSON: ${text.slice(0, 200)}`, { cause: error });
   }

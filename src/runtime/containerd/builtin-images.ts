@@ -1,4 +1,7 @@
 // Keeps the built-in images in a containerd, whether or not kubun started it.
+
+import { struct } from "../../api/codec/go-types.ts";
+import { decodeReply } from "../../api/codec/reply.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
 import { ImageService, RuntimeService } from "../../rpc/gen/cri/runtime_pb.ts";
@@ -28,11 +31,13 @@ export async function ensureBuiltinImage(
   return stored;
 }
 
+const directories = struct("config.Config", { containerdRootDir: "string", stateDir: "string" });
+
 async function pathsOf(socket: string, channel: Channel): Promise<ContainerdPaths> {
   const { info } = await createClient(RuntimeService, channel).status({ verbose: true });
-  const { containerdRootDir: root, stateDir: state = "" } = JSON.parse(
-    info.config ?? "{}",
-  ) as Record<string, string | undefined>;
+  const { containerdRootDir: root, stateDir: state = "" } = decodeReply<
+    Partial<Record<string, string>>
+  >(info.config ?? "{}", directories);
   if (!root) throw new Error("kubun's built-in images need containerd or the embedded runtime");
   return { root, state, socket };
 }

@@ -1,7 +1,11 @@
 // Imports image archives: an OCI layout or what `docker save` writes, as a
 // plain or compressed tar or, for a layout, as a directory.
+
 import { lstatSync, statSync } from "node:fs";
 import { rm } from "node:fs/promises";
+import { struct } from "../../api/codec/go-types.ts";
+import { decodeManifest } from "../../api/codec/image-manifest.ts";
+import { decodeReply } from "../../api/codec/reply.ts";
 import { type Descriptor, digestOf, type Manifest } from "../../api/rules/image-manifest.ts";
 import { normalizeReference, parseReference } from "../../api/rules/image-reference.ts";
 import { errorMessage } from "../model/errors.ts";
@@ -17,7 +21,6 @@ import {
 import { compressionOfFile } from "./compression.ts";
 import type { LayerLease } from "./layer-store.ts";
 import {
-  areStrings,
   digestHex,
   isIndex,
   isManifest,
@@ -49,10 +52,10 @@ class Archive {
     return this.find(name) !== undefined;
   }
 
-  json(name: string): unknown {
-    const text = this.#read(name, MAX_MANIFEST).toString();
+  json<T>(name: string, decode: (bytes: Uint8Array) => T): T {
+    const bytes = this.#read(name, MAX_MANIFEST);
     try {
-      return JSON.parse(text);
+      return decode(bytes);
     } catch (error) {
       throw new Error(`${name} in the archive is not valid JSON: ${errorMessage(error)}`, {
         cause: error,
@@ -126,7 +129,7 @@ function resolveManifest(
   if (depth > MAX_INDEX_DEPTH)
     throw new Error(`the archive has indexes within indexes more than ${MAX_INDEX_DEPTH} deep`);
   const bytes = archive.bytes(blobName(descriptor.digest), MAX_MANIFEST, descriptor.digest);
-  const value = JSON.parse(bytes.toString()) as unknown;
+  const value = decodeManifest(bytes);
   if (isManifest(value)) return { manifest: value, bytes };
   if (!isIndex(value))
     throw new Error(`${descriptor.digest} in the archive is neither a manifest nor an index`);
@@ -140,7 +143,7 @@ function resolveManifest(
 }
 
 function manifestsIn(archive: Archive): Descriptor[] {
-  const index = archive.json("index.json");
+  const index = archive.json("index.json", decodeManifest);
   return isIndex(index) ? index.manifests : [];
 }
 
@@ -177,20 +180,21 @@ function readOciLayout(archive: Archive, names: readonly string[]): ArchivedImag
   });
 }
 
+const dockerEntry = struct("archive.manifestDotJSON", {
+  Config: "string",
+  RepoTags: ["string"],
+  Layers: ["string"],
+});
+
 function readDockerArchive(archive: Archive, names: readonly string[]): ArchivedImage<Extent>[] {
-  const entries = archive.json("manifest.json");
-  if (!Array.isArray(entries) || entries.length === 0)
-    throw new Error("manifest.json in the archive lists no images");
-  return (entries as DockerEntry[]).map((entry) => {
-    if (
-      typeof entry?.Config !== "string" ||
-      !areStrings(entry.Layers) ||
-      !areStrings(entry.RepoTags ?? [])
-    )
-      throw new Error(
-        "manifest.json in the archive has an entry without a valid Config, Layers or RepoTags",
-      );
-    const layers = entry.Layers.map((layer) => archive.find(layer));
+  const entries = archive.json("manifest.json", (bytes) =>
+    decodeReply<Partial<DockerEntry>[]>(bytes, [dockerEntry]),
+  );
+  if (entries.length === 0) throw new Error("manifest.json in the archive lists no images");
+  return entries.map((entry) => {
+    if (entry.Config === undefined)
+      throw new Error("manifest.json in the archive has an entry without a Config");
+    const layers = (entry.Layers ?? []).map((layer) => archive.find(layer));
     return toArchivedImage(
       archive.bytes(entry.Config, MAX_CONFIG),
       layers,

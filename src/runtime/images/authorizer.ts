@@ -1,5 +1,8 @@
 // Answers the authentication challenges of registries: basic authentication, and bearer tokens by
 // GET or OAuth2 (https://distribution.github.io/distribution/spec/auth/).
+
+import { struct } from "../../api/codec/go-types.ts";
+import { decodeReply } from "../../api/codec/reply.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import { errorMessage } from "../model/errors.ts";
 import { type Challenge, parseChallenges } from "./challenge.ts";
@@ -98,18 +101,24 @@ interface Grant {
   readonly expires: number;
 }
 
+interface TokenResponse {
+  readonly token?: string;
+  readonly access_token?: string;
+  readonly expires_in?: unknown;
+}
+
+const tokenResponse = struct("auth.FetchTokenResponse", {
+  token: "string",
+  access_token: "string",
+  // Some servers send the number as a string.
+  expires_in: "any",
+});
+
 function parseToken(body: Buffer, now: number): Grant {
-  // Go's decoder, which servers are tested with, matches field names in any case.
-  const fields = new Map(
-    Object.entries(JSON.parse(body.toString()) ?? {}).map(([name, value]) => [
-      name.toLowerCase(),
-      value,
-    ]),
-  );
-  const token = fields.get("access_token") || fields.get("token");
-  if (typeof token !== "string" || token === "")
-    throw new Error("authorization server did not include a token in the response");
-  const seconds = Number(fields.get("expires_in"));
+  const response = decodeReply<TokenResponse>(body, tokenResponse);
+  const token = response.access_token || response.token;
+  if (!token) throw new Error("authorization server did not include a token in the response");
+  const seconds = Number(response.expires_in);
   return {
     authorization: `Bearer ${token}`,
     expires: seconds > 0 ? now + seconds * 1000 : Number.POSITIVE_INFINITY,

@@ -1,5 +1,7 @@
 // Pull errors with containerd's messages, which kubectl's users know.
 
+import { struct } from "../../api/codec/go-types.ts";
+import { decodeReply } from "../../api/codec/reply.ts";
 import { normalizeReference } from "../../api/rules/image-reference.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { errorMessage } from "../model/errors.ts";
@@ -28,29 +30,32 @@ function redacted({ origin, pathname, searchParams }: URL): string {
 /** The maximum number of characters of a registry's error text to include in an error message. */
 const MAX_EXPLANATION = 500;
 
+interface ErrorBody {
+  readonly errors?: readonly { readonly code?: string; readonly message?: string }[];
+  readonly error?: string;
+  readonly error_description?: string;
+  readonly details?: string;
+}
+
+const errorBody = struct("docker.Errors", {
+  errors: [struct("docker.Error", { code: "string", message: "string" })],
+  error: "string",
+  error_description: "string",
+  details: "string",
+});
+
 /**
  * The messages of an error response in the format of the distribution specification or of OAuth2,
  * or else its text.
  */
 function explanationIn(body: string): string {
   try {
-    const { errors, error, error_description, details } = JSON.parse(body) as Record<
-      string,
-      unknown
-    >;
-    const entries = Array.isArray(errors)
-      ? errors.map((entry: Record<string, unknown>) => [
-          String(entry.code ?? "")
-            .toLowerCase()
-            .replaceAll("_", " "),
-          entry.message,
-        ])
-      : [[error, error_description, details]];
-    return (
-      entries
-        .map((parts) => parts.filter((part) => typeof part === "string" && part !== "").join(": "))
-        .join("; ") || body
-    );
+    const { errors, error, error_description, details } = decodeReply<ErrorBody>(body, errorBody);
+    const entries = errors?.map(({ code = "", message }) => [
+      code.toLowerCase().replaceAll("_", " "),
+      message,
+    ]) ?? [[error, error_description, details]];
+    return entries.map((parts) => parts.filter(Boolean).join(": ")).join("; ") || body;
   } catch {
     return /^\s*<(!doctype|html)/i.test(body) ? (/<title>([^<]*)/i.exec(body)?.[1] ?? "") : body;
   }

@@ -1,10 +1,14 @@
 // Parses and verifies OCI manifests and image configs (opencontainers/image-spec).
-import { isObject } from "../../api/equal.ts";
+
+import { struct } from "../../api/codec/go-types.ts";
+import { decodeReply } from "../../api/codec/reply.ts";
+import type { MessageSchema } from "../../api/message-schema.ts";
 import {
   type Descriptor,
   digestOf,
   type Index,
   type Manifest,
+  type ManifestOrIndex,
   MediaType,
 } from "../../api/rules/image-manifest.ts";
 import { DigestMismatch } from "./errors.ts";
@@ -51,34 +55,52 @@ export const MAX_INDEX_DEPTH = 8;
 /** The maximum number of layers that overlayfs can mount. */
 const MAX_LAYERS = 500;
 
-type Unknown<T> = { readonly [K in keyof T]?: unknown };
+const hasDigest = ({ digest }: Partial<Descriptor>): boolean => digest !== undefined;
 
-const isDescriptor = (value: unknown): value is Descriptor =>
-  isObject(value) && typeof (value as Unknown<Descriptor>).digest === "string";
-const areDescriptors = (value: unknown): value is Descriptor[] =>
-  Array.isArray(value) && value.every(isDescriptor);
 export const areStrings = (value: unknown): value is string[] =>
   Array.isArray(value) && value.every((v) => typeof v === "string");
 
-export const isIndex = (value: unknown): value is Index =>
-  isObject(value) && areDescriptors((value as Unknown<Index>).manifests);
+export const isIndex = (value: ManifestOrIndex): value is Index =>
+  value.manifests?.every(hasDigest) ?? false;
 
-export function isManifest(value: unknown): value is Manifest {
-  if (!isObject(value)) return false;
-  const { config, layers } = value as Unknown<Manifest>;
-  return isDescriptor(config) && areDescriptors(layers);
+export function isManifest(value: ManifestOrIndex): value is Manifest {
+  const { config, layers } = value;
+  return config !== undefined && layers !== undefined && [config, ...layers].every(hasDigest);
 }
 
-/** The expected types of optional config fields. */
-const fieldTypes: readonly [
-  what: string,
-  isValid: (value: unknown) => boolean,
-  fields: readonly (keyof ProcessDefaults)[],
-][] = [
-  ["a list of strings", areStrings, ["Env", "Entrypoint", "Cmd", "Shell"]],
-  ["a string", (value) => typeof value === "string", ["User", "WorkingDir", "StopSignal"]],
-  ["an object", isObject, ["ExposedPorts", "Volumes", "Labels"]],
-];
+const processDefaults = struct("v1.ImageConfig", {
+  User: "string",
+  ExposedPorts: { "*": "any" },
+  Env: ["string"],
+  Entrypoint: ["string"],
+  Cmd: ["string"],
+  Volumes: { "*": "any" },
+  WorkingDir: "string",
+  Labels: { "*": "string" },
+  StopSignal: "string",
+  Shell: ["string"],
+  OnBuild: ["string"],
+});
+
+export const imageConfig: MessageSchema = struct("v1.Image", {
+  architecture: "string",
+  variant: "string",
+  os: "string",
+  author: "string",
+  created: "string",
+  config: processDefaults,
+  rootfs: struct("v1.RootFS", { type: "string", diff_ids: ["string"] }),
+  history: [struct("v1.History", { created: "string", created_by: "string", empty_layer: "bool" })],
+});
+
+function decodeConfig(bytes: Uint8Array): Partial<ImageConfig> {
+  try {
+    // A build passes the other fields of its base on, such as Healthcheck.
+    return decodeReply(bytes, imageConfig, { unknownFields: "keep" });
+  } catch (error) {
+    throw new Error(`invalid image config: ${(error as Error).message}`, { cause: error });
+  }
+}
 
 /**
  * Reads an image's config.
@@ -86,31 +108,31 @@ const fieldTypes: readonly [
  * @throws Error that names the invalid field, or for too many layers
  */
 export function parseConfig(bytes: Uint8Array, mediaType: string = MediaType.config): ImageConfig {
-  const config = JSON.parse(Buffer.from(bytes).toString()) as Unknown<ImageConfig> | null;
-  const invalidField = (field: string, what: string) =>
-    new Error(`invalid image config: ${field} is not ${what}`);
-  if (!isObject(config)) throw invalidField("the top level", "an object");
+  const config = decodeConfig(bytes);
   if (
     config.rootfs === undefined &&
     mediaType !== MediaType.config &&
     mediaType !== MediaType.dockerConfig
   )
     throw new Error(`not a container image: its config has the media type ${mediaType}`);
-  if (!areStrings((config.rootfs as Unknown<ImageConfig["rootfs"]> | undefined)?.diff_ids))
-    throw invalidField("rootfs.diff_ids", "a list of strings");
-  const processDefaults = config.config ?? {};
-  if (!isObject(processDefaults)) throw invalidField("config", "an object");
-  for (const [what, isValid, fields] of fieldTypes)
-    for (const field of fields) {
-      const value = (processDefaults as Unknown<ProcessDefaults>)[field] ?? undefined;
-      if (value !== undefined && !isValid(value)) throw invalidField(`config.${field}`, what);
-    }
-  const layers = new Set((config as ImageConfig).rootfs.diff_ids).size;
+  if (config.rootfs === undefined) throw new Error("invalid image config: it has no rootfs");
+  // Go writes null for the layers of an image that has none.
+  config.rootfs.diff_ids ??= [];
+  const layers = new Set(config.rootfs.diff_ids).size;
   if (layers > MAX_LAYERS)
     throw new Error(
       `the image has ${layers} layers, and a container can have at most ${MAX_LAYERS}`,
     );
   return config as ImageConfig;
+}
+
+/** Reads a config that a store has. An earlier release may have accepted wrong types in it. */
+export function parseStoredConfig(bytes: Uint8Array): ImageConfig {
+  try {
+    return parseConfig(bytes);
+  } catch {
+    return JSON.parse(Buffer.from(bytes).toString()) as ImageConfig;
+  }
 }
 
 /**

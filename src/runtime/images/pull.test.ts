@@ -169,6 +169,26 @@ describe("a manifest", () => {
     ]);
   });
 
+  test("and its config are read as Go reads them", async () => {
+    const { config, layers } = manifestOf("v1");
+    const { rootfs } = JSON.parse(registry.content.get(config.digest)!.toString());
+    const spelled = {
+      RootFS: rootfs,
+      Config: { env: ["A=1"], Cmd: null, Healthcheck: {} },
+      history: null,
+    };
+    const unset = { mediaType: null, urls: null, annotations: null, data: null };
+    registry.put(
+      { Config: registry.put(spelled), LAYERS: [{ ...layers[0], ...unset }], manifests: null },
+      "v1",
+    );
+    expect(await pull()).toBe("app");
+    expect<unknown>(store.config(store.list()[0]!).config).toEqual({
+      Env: ["A=1"],
+      Healthcheck: {},
+    });
+  });
+
   test("that cannot be run reports why", async () => {
     const chart = {
       config: {
@@ -182,6 +202,10 @@ describe("a manifest", () => {
       [
         chart,
         "not a container image: its config has the media type application/vnd.cncf.helm.config.v1+json",
+      ],
+      [
+        { layers: [{ size: "1" }] },
+        "invalid manifest: json: cannot unmarshal string into Go struct field Descriptor.layers.size of type int64",
       ],
       [Buffer.from("<html>Sign in"), `the registry's response is not a manifest: "<html>Sign in"`],
       [{ manifests: [{ digest: "sha256:../../x" }] }, 'invalid digest "sha256:../../x"'],

@@ -1,6 +1,7 @@
 // Pulls images by the distribution protocol (opencontainers/distribution-spec),
 // with bearer tokens or basic authentication.
-import type { Descriptor, Manifest } from "../../api/rules/image-manifest.ts";
+import { decodeManifest } from "../../api/codec/image-manifest.ts";
+import type { Descriptor, Manifest, ManifestOrIndex } from "../../api/rules/image-manifest.ts";
 import {
   formatReference,
   parseReference,
@@ -34,10 +35,12 @@ export type { Credentials } from "./authorizer.ts";
 
 const LAYER_TYPE = /^application\/vnd\.(oci\.image\.layer|docker\.image\.rootfs)\./;
 
-function parseManifest(bytes: Buffer): unknown {
+function parseManifest(bytes: Buffer): ManifestOrIndex {
   try {
-    return JSON.parse(bytes.toString());
+    return decodeManifest(bytes);
   } catch (error) {
+    if (!(error instanceof SyntaxError))
+      throw new Error(`invalid manifest: ${errorMessage(error)}`, { cause: error });
     throw new Error(
       `the registry's response is not a manifest: ${JSON.stringify(bytes.toString("utf8", 0, 80))}`,
       { cause: error },
@@ -45,8 +48,8 @@ function parseManifest(bytes: Buffer): unknown {
   }
 }
 
-function unsupportedManifest(value: unknown): Error {
-  const isSchema1 = (value as Partial<Manifest> | null)?.schemaVersion === 1;
+function unsupportedManifest(value: ManifestOrIndex): Error {
+  const isSchema1 = value.schemaVersion === 1;
   return new Error(
     isSchema1
       ? "Docker image manifests of schema 1 are not supported; rebuild the image"

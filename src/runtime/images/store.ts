@@ -24,7 +24,7 @@ import { errorMessage } from "../model/errors.ts";
 import type { LayerSource } from "./add-layers.ts";
 import { type LayerLease, LayerStore } from "./layer-store.ts";
 import { countEntries, linkTree, makeLayerRoot } from "./link-tree.ts";
-import { digestHex, type ImageConfig, isSha256 } from "./oci.ts";
+import { digestHex, type ImageConfig, isSha256, parseStoredConfig } from "./oci.ts";
 import { Sharing, type SharingOptions } from "./sharing.ts";
 import { Transfers } from "./transfers.ts";
 
@@ -132,7 +132,7 @@ export class ImageStore {
   config(image: ImageRecord): ImageConfig {
     let config = this.#configs.get(image.id);
     if (config === undefined) {
-      config = JSON.parse(readFileSync(this.#blob(image.id), "utf8")) as ImageConfig;
+      config = parseStoredConfig(readFileSync(this.#blob(image.id)));
       this.#configs.set(image.id, config);
     }
     return config;

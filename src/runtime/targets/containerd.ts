@@ -3,7 +3,8 @@
 import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type Index, type Manifest, MediaType } from "../../api/rules/image-manifest.ts";
+import { decodeManifest } from "../../api/codec/image-manifest.ts";
+import { MediaType } from "../../api/rules/image-manifest.ts";
 import { normalizeReference } from "../../api/rules/image-reference.ts";
 import { mustRun } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
@@ -14,7 +15,7 @@ import { readArchive } from "../images/archive.ts";
 import { unpackArchive } from "../images/archive-files.ts";
 import { compressionOfFile } from "../images/compression.ts";
 import { missingImageError } from "../images/errors.ts";
-import { digestHex, type ImageConfig, isIndex, isManifest } from "../images/oci.ts";
+import { digestHex, isIndex, isManifest, parseConfig } from "../images/oci.ts";
 import { selectPlatformManifest } from "../images/platforms.ts";
 import { errorMessage } from "../model/errors.ts";
 import { ctrNames } from "../settings.ts";
@@ -76,7 +77,7 @@ export function containerdImages(
     },
     async base(name, scratch) {
       const { configBytes, layers } = await exportImage(name, scratch);
-      const config = JSON.parse(Buffer.from(configBytes).toString()) as ImageConfig;
+      const config = parseConfig(configBytes);
       return { config, layers, files: await filesOfTars(layers.map(({ file }) => file)) };
     },
     export: (name, { dir }) => exportImage(name, dir),
@@ -87,12 +88,12 @@ export function containerdImages(
 /** Finds the image for this machine's platform in an OCI layout, and moves its layers to `dir`. */
 function takeFromLayout(layout: string, dir: string): ExportedImage {
   const blob = (digest: string) => join(layout, "blobs/sha256", digestHex(digest));
-  const read = (path: string) => JSON.parse(readFileSync(path, "utf8")) as unknown;
-  let found: Index | Manifest = read(join(layout, "index.json")) as Index;
+  const read = (path: string) => decodeManifest(readFileSync(path));
+  let found = read(join(layout, "index.json"));
   while (isIndex(found)) {
     const next = selectPlatformManifest(found) ?? found.manifests[0];
     if (next === undefined) throw new Error("the image has no manifest");
-    found = read(blob(next.digest)) as Index | Manifest;
+    found = read(blob(next.digest));
   }
   if (!isManifest(found)) throw new Error("the image has no manifest");
   for (const digest of new Set(found.layers.map((layer) => layer.digest)))

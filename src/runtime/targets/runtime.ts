@@ -1,6 +1,8 @@
 // Gives the CLI access to a node's images, in the embedded runtime or in containerd.
 
 import { existsSync, mkdirSync } from "node:fs";
+import { struct } from "../../api/codec/go-types.ts";
+import { decodeReply } from "../../api/codec/reply.ts";
 import { tryLockFile } from "../../platform/file-lock.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { connect, createClient } from "../../rpc/client.ts";
@@ -11,11 +13,17 @@ import { filesOfDirs } from "../build/base-files.ts";
 import { filesOfList } from "../build/file-list.ts";
 import { missingImageError } from "../images/errors.ts";
 import type { ImageConfig } from "../images/oci.ts";
+import { imageConfig } from "../images/oci.ts";
 import type { SharingOptions } from "../images/sharing.ts";
 import * as layout from "../model/layout.ts";
 import { containerdImages } from "./containerd.ts";
 import { exportRepacked, originOf } from "./export.ts";
 import type { ImageTarget, Login } from "./target.ts";
+
+const imageInfo = struct("images.verboseImageInfo", {
+  imageSpec: imageConfig,
+  lowerDirs: ["string"],
+});
 
 /** The timeout is long, for a big archive on a slow disk or a big image on a slow connection. */
 const TIMEOUT = 3_600_000;
@@ -47,7 +55,11 @@ export async function remoteTarget(
       return (
         image && {
           id: image.id,
-          ...(JSON.parse(info.info ?? "{}") as { imageSpec: ImageConfig; lowerDirs?: string[] }),
+          ...decodeReply<{ imageSpec: ImageConfig; lowerDirs?: string[] }>(
+            info.info ?? "{}",
+            imageInfo,
+            { unknownFields: "keep" },
+          ),
         }
       );
     };

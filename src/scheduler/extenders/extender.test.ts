@@ -3,6 +3,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { until } from "../../testing/until.ts";
 import type { ExtenderConfig } from "../config/types.ts";
 import { clusterWith, node, pod } from "../testing.ts";
+import { Extender } from "./extender.ts";
 
 /** Starts an extender with a handler for each verb, and records its requests. */
 function extender(answers: Record<string, (requests: never) => unknown>) {
@@ -179,4 +180,41 @@ test("no pod is preempted for a pod that was recreated during an extender call",
   answered.resolve();
   expect(await c.bound("high")).toBe("a");
   expect((await c.get("low")).metadata.deletionTimestamp).toBeUndefined();
+});
+
+test("an extender's replies are read as Go reads them", async () => {
+  let reply: unknown;
+  await using e = extender({ any: () => reply });
+  const verbs = { filterVerb: "any", prioritizeVerb: "any", preemptVerb: "any", bindVerb: "any" };
+  const client = new Extender(e.config(verbs));
+  const web = pod("web") as core.Pod;
+  const nodes = [node("a") as core.Node];
+
+  reply = {
+    nodes: { Items: [{ Metadata: { NAME: "a" } }] },
+    NodeNames: null,
+    FailedNodes: null,
+    Error: null,
+  };
+  expect(await client.filter(web, nodes)).toEqual({ feasible: new Set(["a"]), failed: new Map() });
+  reply = [
+    { host: "a", score: null },
+    { HOST: "b", Score: 2 },
+  ];
+  expect([...(await client.prioritize(web, nodes))]).toEqual([
+    ["a", 0],
+    ["b", 20],
+  ]);
+  reply = { nodeNameToMetaVictims: { a: null, b: { pods: [{ uid: "1" }] } } };
+  expect([...(await client.preempt(web, new Map()))]).toEqual([
+    ["a", []],
+    ["b", ["1"]],
+  ]);
+  reply = null;
+  await client.bind(web, "a");
+
+  reply = [{ Host: "a", Score: "2" }];
+  await expect(client.prioritize(web, nodes)).rejects.toThrow(
+    "json: cannot unmarshal string into Go struct field HostPriority.Score of type int64",
+  );
 });

@@ -1,4 +1,7 @@
 // An HTTP scheduler extender (k8s.io/kube-scheduler/extender/v1).
+
+import type { GoType } from "../../api/codec/go-types.ts";
+import { decodeReply } from "../../api/codec/reply.ts";
 import { parseDuration } from "../../api/codec/time.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { initAndRegularContainers } from "../../api/rules/pods.ts";
@@ -8,6 +11,16 @@ import { readFileSync } from "../../platform/file-system.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import { tlsTrustOptions } from "../../platform/tls-trust.ts";
 import type { ExtenderConfig } from "../config/types.ts";
+import {
+  bindingResult,
+  type ExtenderBindingResult,
+  type ExtenderFilterResult,
+  type ExtenderPreemptionResult,
+  filterResult,
+  type HostPriority,
+  hostPriorityList,
+  preemptionResult,
+} from "./results.ts";
 
 /** Scales an extender's score (0 to 10) to the range of a plugin's (0 to 100). */
 const SCALE = 10;
@@ -23,20 +36,6 @@ export interface FilterResult {
   feasible: ReadonlySet<string>;
   failed: ReadonlyMap<string, { reason: string; resolvable: boolean }>;
 }
-
-interface ExtenderFilterResult {
-  nodes?: { items?: core.Node[] };
-  nodenames?: string[];
-  failednodes?: Record<string, string>;
-  failedandunresolvablenodes?: Record<string, string>;
-  error?: string;
-}
-
-/** Go matches JSON field names case-insensitively. */
-const lowerCaseKeys = (result: object | null): Record<string, unknown> =>
-  Object.fromEntries(
-    Object.entries(result ?? {}).map(([name, value]) => [name.toLowerCase(), value]),
-  );
 
 function tlsOf({ enableHTTPS, tlsConfig: t = {} }: ExtenderConfig) {
   const read = (file: string | undefined, data: string | undefined) =>
@@ -95,11 +94,10 @@ export class Extender {
     const all = new Set(nodes.map((n) => n.metadata.name!));
     const verb = this.#config.filterVerb;
     if (!verb) return { feasible: all, failed: new Map() };
-    const result = lowerCaseKeys(
-      await this.#send(verb, { Pod: pod, ...this.#nodes(nodes) }),
-    ) as ExtenderFilterResult;
-    if (result.error) throw new Error(result.error);
-    const names = result.nodenames ?? result.nodes?.items?.map((n) => n.metadata.name!) ?? [];
+    const args = { Pod: pod, ...this.#nodes(nodes) };
+    const result = await this.#send<ExtenderFilterResult>(verb, args, filterResult);
+    if (result.Error) throw new Error(result.Error);
+    const names = result.NodeNames ?? result.Nodes?.items?.map((n) => n.metadata?.name ?? "") ?? [];
     const unknown = names.find((name) => !all.has(name));
     if (unknown !== undefined)
       throw new Error(
@@ -110,8 +108,8 @@ export class Extender {
     return {
       feasible: new Set(names),
       failed: new Map([
-        ...reasons(result.failednodes, true),
-        ...reasons(result.failedandunresolvablenodes, false),
+        ...reasons(result.FailedNodes, true),
+        ...reasons(result.FailedAndUnresolvableNodes, false),
       ]),
     };
   }
@@ -123,15 +121,9 @@ export class Extender {
   ): Promise<ReadonlyMap<string, number>> {
     const { prioritizeVerb, weight = 1 } = this.#config;
     if (!prioritizeVerb) return new Map();
-    const result = (await this.#send(prioritizeVerb, { Pod: pod, ...this.#nodes(nodes) })) as
-      | object[]
-      | null;
-    return new Map(
-      (result ?? []).map((entry) => {
-        const { host, score } = lowerCaseKeys(entry) as { host: string; score: number };
-        return [host, Math.trunc(score) * weight * SCALE] as const;
-      }),
-    );
+    const args = { Pod: pod, ...this.#nodes(nodes) };
+    const result = await this.#send<HostPriority[]>(prioritizeVerb, args, hostPriorityList);
+    return new Map(result.map(({ Host = "", Score = 0 }) => [Host, Score * weight * SCALE]));
   }
 
   /** Returns the candidate nodes that the extender accepts, each with its victims' UIDs. */
@@ -146,30 +138,26 @@ export class Extender {
     const args = this.#config.nodeCacheCapable
       ? { NodeNameToMetaVictims: encode((v) => v.pods.map((p) => ({ UID: p.metadata.uid }))) }
       : { NodeNameToVictims: encode((v) => [...v.pods]) };
-    const result = lowerCaseKeys(
-      await this.#send(this.#config.preemptVerb!, { Pod: pod, ...args }),
+    const result = await this.#send<ExtenderPreemptionResult>(
+      this.#config.preemptVerb!,
+      { Pod: pod, ...args },
+      preemptionResult,
     );
+    const accepted = Object.entries(result.NodeNameToMetaVictims ?? {});
     return new Map(
-      Object.entries((result.nodenametometavictims ?? {}) as Record<string, object>).map(
-        ([node, nodeVictims]) => {
-          const pods = (lowerCaseKeys(nodeVictims).pods ?? []) as object[];
-          return [node, pods.map((p) => String(lowerCaseKeys(p).uid))] as const;
-        },
-      ),
+      accepted.map(([node, { Pods = [] }]) => [node, Pods.map(({ UID = "" }) => UID)]),
     );
   }
 
   async bind({ metadata }: core.Pod, node: string): Promise<void> {
     const { name, namespace, uid } = metadata;
-    const result = lowerCaseKeys(
-      await this.#send(this.#config.bindVerb!, {
-        PodName: name,
-        PodNamespace: namespace,
-        PodUID: uid,
-        Node: node,
-      }),
+    const args = { PodName: name, PodNamespace: namespace, PodUID: uid, Node: node };
+    const result = await this.#send<ExtenderBindingResult>(
+      this.#config.bindVerb!,
+      args,
+      bindingResult,
     );
-    if (result.error) throw new Error(String(result.error));
+    if (result.Error) throw new Error(result.Error);
   }
 
   #nodes(nodes: readonly core.Node[]): object {
@@ -178,7 +166,7 @@ export class Extender {
       : { Nodes: { items: nodes } };
   }
 
-  async #send(verb: string, body: object): Promise<object | null> {
+  async #send<T>(verb: string, body: object, resultType: GoType): Promise<T> {
     const url = `${this.#config.urlPrefix.replace(/\/+$/, "")}/${verb}`;
     const response = await directFetch(url, {
       method: "POST",
@@ -189,6 +177,6 @@ export class Extender {
     });
     if (!response.ok)
       throw new Error(`failed ${verb} with extender at URL ${url}, code ${response.status}`);
-    return (await response.json()) as object | null;
+    return decodeReply(await response.text(), resultType);
   }
 }

@@ -41,7 +41,7 @@ export interface AdmissionSource {
   /** Creates a namespace, unless it already exists. */
   ensureNamespace(namespace: string): Promise<void>;
   /** Calls a webhook. Rejects with upstream's message if the call fails. */
-  callWebhook(address: WebhookAddress, body: object, seconds: number): Promise<unknown>;
+  callWebhook(address: WebhookAddress, body: object, seconds: number): Promise<string>;
   /** The server's authorizer. */
   readonly allowed: AuthorizationCheck;
 }

@@ -5,20 +5,26 @@ import { logger } from "../../../platform/log.ts";
 import type { RequestContext } from "../../model/request.ts";
 import type { AdmissionSource } from "../model/admission.ts";
 import type { Invocation } from "./hooks.ts";
-import { denialError, reviewVersion, verifyResponse } from "./response.ts";
+import {
+  decodeReview,
+  denialError,
+  operationsOf,
+  reviewVersion,
+  verifyResponse,
+} from "./response.ts";
 
 const log = logger("kube-apiserver");
 
 /**
- * Returns an allowing response, or undefined for an ignored failure. Otherwise throws a
- * StatusError.
+ * Returns the operations of the patch if the webhook allows the request, or undefined for an ignored
+ * failure. Otherwise throws a StatusError.
  */
 export async function call(
   { hook: { webhook }, admissionRequest }: Invocation,
   isMutating: boolean,
   context: RequestContext,
   source: AdmissionSource,
-): Promise<AdmissionResponse | undefined> {
+): Promise<unknown[] | undefined> {
   const {
     name,
     sideEffects = "",
@@ -36,15 +42,21 @@ export async function call(
     started: performance.now(),
   } as const;
   let response: AdmissionResponse;
+  let operations: unknown[];
   try {
     const apiVersion = reviewVersion(admissionReviewVersions ?? []);
     const review = { kind: "AdmissionReview", apiVersion, request: admissionRequest };
     const answer = await source
       .callWebhook(clientConfig, review, timeoutSeconds)
+      .then((text) => decodeReview(text, apiVersion))
       .catch((error: Error) => {
         throw new Error(`failed to call webhook: ${error.message}`);
       });
     response = verifyResponse(answer, apiVersion, admissionRequest.uid, isMutating);
+    for (const [key, value] of Object.entries(response.auditAnnotations ?? {}))
+      context.audit?.annotate(`${name}/${key}`, value);
+    for (const text of response.warnings ?? []) context.warn?.(text);
+    operations = isMutating && response.allowed ? operationsOf(response) : [];
   } catch (error) {
     const why = `failed calling webhook ${JSON.stringify(name)}: ${(error as Error).message}`;
     source.metrics.observeWebhook(measured, failurePolicy === "Ignore" ? "ignored" : "failed", 503);
@@ -52,11 +64,8 @@ export async function call(
     log.warn("Failed calling webhook, failing open", { webhook: name, err: why });
     return undefined;
   }
-  for (const [key, value] of Object.entries(response.auditAnnotations ?? {}))
-    context.audit?.annotate(`${name}/${key}`, value);
-  for (const text of response.warnings ?? []) context.warn?.(text);
   const denial = response.allowed ? undefined : denialError(name, response.status);
   source.metrics.observeWebhook(measured, denial ? "denied" : "allowed", denial?.code ?? 200);
   if (denial) throw denial;
-  return response;
+  return operations;
 }

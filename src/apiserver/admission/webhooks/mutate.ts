@@ -1,12 +1,10 @@
 // Calls mutating webhooks in order, and reinvokes them according to their reinvocationPolicy.
 
-import { parseJson } from "../../../api/codec/exact.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { PatchError } from "../../../api/patch/errors.ts";
 import { applyJsonPatch } from "../../../api/patch/json.ts";
 import { internalError } from "../../../api/status.ts";
 import { stringifyJson } from "../../../platform/bigint-json.ts";
-import { Buffer } from "../../../platform/buffer.ts";
 import { BodyDecodeError } from "../../registry/body.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
 import type { AdmissionSource, AdmitResult } from "../model/admission.ts";
@@ -62,23 +60,19 @@ async function callMutatingHook(
   const webhookIdentity = { configuration, webhook: webhook.name };
   let mutated = false;
   try {
-    const response = await call(invocation, true, request.context, source);
-    if (!response)
+    const operations = await call(invocation, true, request.context, source);
+    if (!operations)
       audit?.annotate(
         `failed-open.mutation.webhook.admission.k8s.io/${auditKeySuffix}`,
         webhook.name,
       );
-    if (!response?.patch) return false;
-    mutated = await patch(request, invocation, response.patch);
-    if (audit?.hasLevel("Request")) {
-      const operations = parseJson(Buffer.from(response.patch, "base64").toString()) as unknown[];
-      const annotation = { ...webhookIdentity, patch: operations, patchType: "JSONPatch" };
-      if (operations.length > 0)
-        audit.annotate(
-          `patch.webhook.admission.k8s.io/${auditKeySuffix}`,
-          stringifyJson(annotation),
-        );
-    }
+    if (!operations?.length) return false;
+    // Applying a patch can change its values.
+    const annotation =
+      audit?.hasLevel("Request") &&
+      stringifyJson({ ...webhookIdentity, patch: operations, patchType: "JSONPatch" });
+    mutated = await patch(request, invocation, operations);
+    if (annotation) audit?.annotate(`patch.webhook.admission.k8s.io/${auditKeySuffix}`, annotation);
     return mutated;
   } finally {
     audit?.annotate(
@@ -89,27 +83,23 @@ async function callMutatingHook(
 }
 
 /**
- * Applies a webhook's base64-encoded JSON patch to the request's object. Returns true if the object
+ * Applies a webhook's JSON patch to the request's object. Returns true if the object
  * changed.
  */
 async function patch(
   request: AdmissionRequest,
   { hook, matchedResource, admissionRequest }: Invocation,
-  encoded: string,
+  operations: readonly unknown[],
 ): Promise<boolean> {
   let next: unknown;
-  let operations: unknown;
   try {
-    operations = parseJson(Buffer.from(encoded, "base64").toString());
-    if (Array.isArray(operations) && operations.length === 0) return false;
     if (request.operation === "delete" || request.operation === "connect")
       throw internalError(
         `admission webhook ${JSON.stringify(hook.webhook.name)} attempted to modify the object, which is not supported for this operation`,
       );
     next = applyJsonPatch(admissionRequest.object, operations);
   } catch (error) {
-    if (error instanceof PatchError || error instanceof SyntaxError)
-      throw internalError(error.message);
+    if (error instanceof PatchError) throw internalError(error.message);
     throw error;
   }
   // The webhook caused this error, so it is not reported as a bad request.

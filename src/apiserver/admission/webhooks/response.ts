@@ -1,8 +1,12 @@
 // Verifies the responses of admission webhooks
 // (k8s.io/apiserver/pkg/admission/plugin/webhook/request).
+import { decodeKubernetesReply } from "../../../api/codec/reply.ts";
+import { parseJsonStrict } from "../../../api/codec/strict.ts";
 import type { AdmissionResponse, AdmissionReview } from "../../../api/gen/admission/v1.ts";
+import { decodePatch } from "../../../api/patch/json.ts";
+import { messageSchema } from "../../../api/schema.ts";
 import { type Status, StatusError } from "../../../api/status.ts";
-import { stringifyJson } from "../../../platform/bigint-json.ts";
+import { Buffer } from "../../../platform/buffer.ts";
 
 const supportedVersions = ["v1", "v1beta1"];
 
@@ -16,14 +20,19 @@ export function reviewVersion(versions: readonly string[]): string {
   return `admission.k8s.io/${found}`;
 }
 
+const admissionReview = messageSchema("k8s.io.api.admission.v1.AdmissionReview");
+
+/** Decodes a webhook's reply. The two versions have the same fields. */
+export const decodeReview = (text: string, apiVersion: string): AdmissionReview =>
+  decodeKubernetesReply(text, admissionReview, { apiVersion, kind: "AdmissionReview" });
+
 /** Throws if the response is invalid. */
 export function verifyResponse(
-  answer: unknown,
+  review: AdmissionReview,
   apiVersion: string,
   uid: string,
   isMutating: boolean,
 ): AdmissionResponse {
-  const review = (answer ?? {}) as AdmissionReview;
   const { response } = review;
   const refuse = (why: string): never => {
     throw new Error(`received invalid webhook response: ${why}`);
@@ -33,12 +42,10 @@ export function verifyResponse(
   // v1beta1 does not require the remaining checks.
   if (apiVersion.endsWith("/v1beta1")) return { ...response, patchType: "JSONPatch" };
   if (response.uid !== uid)
-    refuse(
-      `expected response.uid=${JSON.stringify(uid)}, got ${stringifyJson(response.uid ?? "")}`,
-    );
+    refuse(`expected response.uid=${JSON.stringify(uid)}, got ${JSON.stringify(response.uid)}`);
   if (review.apiVersion !== apiVersion || review.kind !== "AdmissionReview")
     refuse(
-      `expected webhook response of ${apiVersion}, Kind=AdmissionReview, got ${review.apiVersion ?? ""}, Kind=${review.kind ?? ""}`,
+      `expected webhook response of ${apiVersion}, Kind=AdmissionReview, got ${review.apiVersion ?? "/"}, Kind=${review.kind ?? ""}`,
     );
   if (!isMutating) {
     if (patch) refuse("validating webhook may not return response.patch");
@@ -50,9 +57,24 @@ export function verifyResponse(
   if (!patch && patchType !== undefined)
     refuse("webhook returned response.patchType but not response.patch");
   if (patchType === "") refuse('webhook returned invalid response.patchType of ""');
-  if (patch && patchType !== "JSONPatch")
-    throw new Error(`unsupported patch type ${stringifyJson(patchType)}`);
   return response;
+}
+
+/**
+ * The operations of an allowing response's JSON patch. Go writes an empty patch as `null`.
+ * @throws Error if the patch cannot be read, which counts as a failed call
+ */
+export function operationsOf({ patch, patchType }: AdmissionResponse): unknown[] {
+  if (!patch) return [];
+  let operations: unknown[];
+  try {
+    operations = decodePatch(parseJsonStrict(Buffer.from(patch, "base64").toString()).value);
+  } catch (error) {
+    throw new Error(`received undecodable patch in webhook response: ${(error as Error).message}`);
+  }
+  if (operations.length > 0 && patchType !== "JSONPatch")
+    throw new Error(`unsupported patch type ${JSON.stringify(patchType)}`);
+  return operations;
 }
 
 /**

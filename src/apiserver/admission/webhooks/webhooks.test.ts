@@ -147,6 +147,25 @@ test("a validating webhook receives the request and user, and can deny with a me
   });
 });
 
+test.each([
+  ["the patch null, as Go writes an empty one", { patchType: "JSONPatch", patch: btoa("null") }],
+  ["null for each unset field", { patchType: null, patch: null, status: null, warnings: null }],
+])("a mutating webhook that replies with %s changes nothing", async (_, answer) => {
+  answers["/same"] = () => answer as Partial<AdmissionResponse>;
+  await configure("mutating", "m", webhook("same"));
+  expect((await create("a", { data: { x: "1" } })).body.data).toEqual({ x: "1" });
+  expect((await s.call("DELETE", `${MAPS}/a`)).code).toBe(200);
+  expect(paths()).toEqual(["/same", "/same"]);
+});
+
+test("a webhook whose allowed is the string false does not allow a request", async () => {
+  answers["/text"] = () => ({ allowed: "false" as never });
+  await configure("validating", "v", webhook("text"));
+  expect((await create("a")).body.message).toEndWith(
+    "json: cannot unmarshal string into Go struct field AdmissionResponse.response.allowed of type bool",
+  );
+});
+
 test("a DELETE review contains the old object", async () => {
   await create("going", { data: { x: "1" } });
   answers["/keep"] = () => ({ allowed: false, status: { metadata: {}, message: "needed" } });

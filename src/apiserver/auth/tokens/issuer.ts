@@ -1,8 +1,11 @@
 // An OIDC issuer's discovery document and signing keys, cached as in kube-apiserver
 // (github.com/coreos/go-oidc).
+
 import { createPublicKey, type JsonWebKey, type KeyObject } from "node:crypto";
 import { decodeProtectedHeader } from "jose/decode/protected_header";
 import { compactVerify } from "jose/jws/compact/verify";
+import { struct } from "../../../api/codec/go-types.ts";
+import { decodeReply } from "../../../api/codec/reply.ts";
 import { logger } from "../../../platform/log.ts";
 import { externalFetch } from "../../../platform/outside-fetch.ts";
 import { type Clock, withDeadline } from "../../../platform/time/clock.ts";
@@ -23,6 +26,15 @@ const DISCOVERY_WAIT = 5000;
 const REFRESH_AGE = 600_000;
 /** Subtracted from the HTTP cache lifetime of the JWKS response. */
 const EXPIRY_MARGIN = 30_000;
+
+interface ProviderMetadata {
+  readonly issuer?: string;
+  readonly jwks_uri?: string;
+}
+
+const providerMetadata = struct("oidc.providerJSON", { issuer: "string", jwks_uri: "string" });
+/** `importKey` checks each key. */
+const keySet = struct("jose.JSONWebKeySet", { keys: ["any"] });
 
 interface SigningKey {
   readonly id: unknown;
@@ -89,13 +101,10 @@ export class IssuerClient {
     const { text } = await this.get(
       discoveryURL || `${url.replace(/\/$/, "")}/.well-known/openid-configuration`,
     );
-    const { issuer, jwks_uri: keysUrl } = JSON.parse(text) as {
-      issuer?: string;
-      jwks_uri?: string;
-    };
+    const { issuer, jwks_uri: keysUrl } = decodeReply<ProviderMetadata>(text, providerMetadata);
     if (issuer !== url)
       throw new Error(
-        `oidc: issuer did not match the issuer returned by provider, expected ${JSON.stringify(url)} got ${JSON.stringify(issuer)}`,
+        `oidc: issuer did not match the issuer returned by provider, expected ${JSON.stringify(url)} got ${JSON.stringify(issuer ?? "")}`,
       );
     if (!keysUrl) throw new Error("provider did not return JWKS URL");
     this.#keysUrl = keysUrl;
@@ -133,7 +142,8 @@ export class IssuerClient {
     this.#refreshAt = this.#clock.elapsed() + REFRESH_AGE;
     this.#fetching ??= this.get(this.#keysUrl!)
       .then(({ text, headers }) => {
-        this.#keys = ((JSON.parse(text) as { keys?: JsonWebKey[] }).keys ?? []).flatMap(importKey);
+        const { keys = [] } = decodeReply<{ keys?: JsonWebKey[] }>(text, keySet);
+        this.#keys = keys.flatMap(importKey);
         this.#freshUntil =
           this.#clock.elapsed() +
           Math.min(lifetimeOf(headers, this.#clock.now()) - EXPIRY_MARGIN, REFRESH_AGE);

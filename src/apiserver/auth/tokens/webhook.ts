@@ -1,6 +1,8 @@
 // Webhook token authentication (k8s.io/apiserver/plugin/pkg/authenticator/token/webhook).
+
 import { createHash } from "node:crypto";
 import type * as authentication from "../../../api/gen/authentication/v1.ts";
+import { messageSchema } from "../../../api/schema.ts";
 import { LruCache } from "../../../platform/lru-cache.ts";
 import type { UserInfo } from "../../model/request.ts";
 import type { ReviewClient } from "../webhooks/review-client.ts";
@@ -17,11 +19,18 @@ export interface TokenWebhookOptions {
 
 const MAX_CACHED = 4096;
 
+/** v1beta1 has the same fields. */
+const tokenReview = messageSchema("k8s.io.api.authentication.v1.TokenReview");
+
+/** A nil list stays null when it is decoded as a value of a map. */
+const withoutNulls = (extra: Record<string, string[] | null>): Record<string, string[]> =>
+  Object.fromEntries(Object.entries(extra).map(([key, values]) => [key, values ?? []]));
+
 const userOf = ({ username = "", uid, groups = [], extra }: authentication.UserInfo): UserInfo => ({
   name: username,
   groups,
   ...(uid ? { uid } : {}),
-  ...(extra ? { extra } : {}),
+  ...(extra ? { extra: withoutNulls(extra) } : {}),
 });
 
 export class TokenWebhook implements TokenSource {
@@ -56,7 +65,7 @@ export class TokenWebhook implements TokenSource {
       kind: "TokenReview",
       spec: { token, audiences },
     };
-    const status = await client.review<authentication.TokenReviewStatus>(review);
+    const status = await client.review<authentication.TokenReviewStatus>(review, tokenReview);
     if (!status.authenticated) {
       if (status.error) throw new Error(status.error);
       return undefined;

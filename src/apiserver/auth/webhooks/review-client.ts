@@ -2,6 +2,8 @@
 // (k8s.io/apiserver/pkg/util/webhook).
 
 import { readFile } from "node:fs/promises";
+import { decodeKubernetesReply, type TypeMeta } from "../../../api/codec/reply.ts";
+import type { MessageSchema } from "../../../api/schema.ts";
 import type { RestConfig } from "../../../client/http.ts";
 import { loadKubeconfig } from "../../../client/kubeconfig.ts";
 import { directFetch } from "../../../platform/runtime/direct-fetch.ts";
@@ -54,10 +56,14 @@ export class ReviewClient {
     return client;
   }
 
-  /** Sends a review, with retries, and returns the response's status field. */
-  async review<S>(review: object): Promise<S> {
+  /**
+   * Sends a review, with retries, and returns the response's status field.
+   * @param schema the review's message
+   */
+  async review<S>(review: TypeMeta, schema: MessageSchema): Promise<S> {
     const response = await this.send(JSON.stringify(review));
-    return ((await response.json()) as { status?: S }).status ?? ({} as S);
+    const { status } = decodeKubernetesReply<{ status?: S }>(await response.text(), schema, review);
+    return status ?? ({} as S);
   }
 
   /** Posts a JSON body, with retries. */

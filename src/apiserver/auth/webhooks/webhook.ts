@@ -1,5 +1,7 @@
 // The webhook authorizer (k8s.io/apiserver/plugin/pkg/authorizer/webhook).
+
 import type * as authorization from "../../../api/gen/authorization/v1.ts";
+import { messageSchema } from "../../../api/schema.ts";
 import { logger } from "../../../platform/log.ts";
 import { LruCache } from "../../../platform/lru-cache.ts";
 import type { Attributes, Decision } from "../../model/request.ts";
@@ -8,6 +10,9 @@ import type { ReviewClient } from "./review-client.ts";
 
 const log = logger("kube-apiserver");
 const MAX_CACHED = 8192;
+
+/** The status of v1beta1 has the same fields. */
+const subjectAccessReview = messageSchema("k8s.io.api.authorization.v1.SubjectAccessReview");
 
 export interface AuthorizationWebhookOptions {
   readonly name: string;
@@ -107,7 +112,7 @@ export class AuthorizationWebhook {
         allowed = false,
         denied = false,
         reason = "",
-      } = await client.review<authorization.SubjectAccessReviewStatus>(review);
+      } = await client.review<authorization.SubjectAccessReviewStatus>(review, subjectAccessReview);
       if (allowed && denied) {
         const error = "webhook subject access review returned both allow and deny response";
         return { decision: { allowed: false, denied, reason, error }, until: 0 };

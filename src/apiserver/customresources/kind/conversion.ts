@@ -1,20 +1,27 @@
 // Calls a CRD's conversion webhook, and verifies its response.
 
-import { deepEqual } from "../../../api/equal.ts";
+import { kindOfValue } from "../../../api/codec/json.ts";
+import { decodeKubernetesReply } from "../../../api/codec/reply.ts";
+import { deepEqual, isObject } from "../../../api/equal.ts";
 import type {
   ConversionReview,
   CustomResourceDefinition,
   WebhookConversion,
 } from "../../../api/gen/apiextensions/v1.ts";
-import { type KubeObject, parseApiVersion } from "../../../api/object.ts";
+import type { KubeObject } from "../../../api/object.ts";
+import { messageSchema } from "../../../api/schema.ts";
 import { unknownError } from "../../../api/status.ts";
 import { ErrorList } from "../../../api/validation/errors.ts";
 import { validateAnnotations, validateLabels } from "../../../api/validation/meta.ts";
 import { stringifyJson } from "../../../platform/bigint-json.ts";
 import { randomUUID } from "../../../platform/uuid.ts";
 
-/** Sends a ConversionReview to the webhook, and resolves with the response. */
-export type SendReview = (webhook: WebhookConversion, review: ConversionReview) => Promise<unknown>;
+/** Sends a ConversionReview to the webhook, and resolves with the body of the response. */
+export type SendReview = (webhook: WebhookConversion, review: ConversionReview) => Promise<string>;
+
+const conversionReview = messageSchema(
+  "k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1.ConversionReview",
+);
 
 const versions: readonly string[] = ["v1", "v1beta1"];
 
@@ -47,30 +54,37 @@ export class Converter {
       apiVersion: version,
       request: { uid, desiredAPIVersion, objects: [...objects] },
     };
-    const answer = await this.#sendReview(this.#webhook, request).catch((error: Error) =>
-      fail(`failed: ${error.message}`),
-    );
-    const converted = convertedIn(answer as ConversionReview, version, uid);
+    const answer = await this.#sendReview(this.#webhook, request)
+      .then((text) => decodeKubernetesReply<ConversionReview>(text, conversionReview, request))
+      .catch((error: Error) => fail(`failed: ${error.message}`));
+    const converted = convertedIn(answer, version, uid);
     if (typeof converted === "string") return fail(`failed: ${converted}`);
     if (converted.length !== objects.length)
       return fail(`returned ${converted.length} objects, expected ${objects.length}`);
-    return converted.map((object, i) => {
-      const reject = (why: string) =>
-        fail(
-          `returned invalid ${objects.length > 1 ? `converted object at index ${i}` : "object"}: ${why}`,
-        );
-      return verifyConverted(objects[i]!, object as KubeObject, desiredAPIVersion, reject);
+    return converted.map((value, i) => {
+      const rejecter =
+        (single: string, inList: string): Reject =>
+        (why) =>
+          fail(
+            `returned invalid ${objects.length > 1 ? `${inList} at index ${i}` : single}: ${why}`,
+          );
+      const original = objects[i]!;
+      const object = asUnstructured(value);
+      verifyType(
+        original,
+        object,
+        desiredAPIVersion,
+        rejecter("object at index 0", "converted object"),
+      );
+      verifyIdentity(original, object, rejecter("object", "converted object"));
+      return withOriginalMetadata(original, object, rejecter("metadata", "metadata in object"));
     });
   }
 }
 
 /** A response's converted objects, or an error message. */
-function convertedIn(
-  answer: ConversionReview | null,
-  version: string,
-  uid: string,
-): unknown[] | string {
-  const { apiVersion = "", kind = "", response } = answer ?? {};
+function convertedIn(answer: ConversionReview, version: string, uid: string): unknown[] | string {
+  const { apiVersion = "/", kind = "", response } = answer;
   const formatGvk = (v: string, k: string) => `${v}, Kind=${k}`;
   // A v1beta1 response need not have a kind and apiVersion.
   const strict = version.endsWith("/v1");
@@ -78,61 +92,95 @@ function convertedIn(
     return `expected webhook response of ${formatGvk(version, "ConversionReview")}, got ${formatGvk(apiVersion, kind)}`;
   if (!response) return "no response provided";
   if (strict && response.uid !== uid)
-    return `expected response.uid=${JSON.stringify(uid)}, got ${stringifyJson(response.uid ?? "")}`;
+    return `expected response.uid=${JSON.stringify(uid)}, got ${JSON.stringify(response.uid)}`;
   const { status = "", message } = response.result ?? {};
   if (status !== "Success")
     return message || `response.result.status was '${status}', not 'Success'`;
   return response.convertedObjects ?? [];
 }
 
+/** Upstream's unstructured objects read a field of the wrong type as absent. */
+const stringOf = (value: unknown): string => (typeof value === "string" ? value : "");
+
+/** The Go type of a value in an unstructured object. */
+function goTypeOf(value: unknown): string {
+  if (value === null) return "<nil>";
+  if (Array.isArray(value)) return "[]interface {}";
+  if (typeof value === "object") return "map[string]interface {}";
+  if (typeof value === "string") return "string";
+  if (typeof value === "boolean") return "bool";
+  return typeof value === "bigint" || Number.isInteger(value) ? "int64" : "float64";
+}
+
 type Reject = (why: string) => never;
 
-/**
- * Validates a converted object and restores its original metadata. A webhook may change only labels
- * and annotations.
- */
-function verifyConverted(
+type Unstructured = Record<string, unknown>;
+
+/** Throws upstream's errors for a value that is no object with a kind. */
+function asUnstructured(value: unknown): Unstructured {
+  if (value === null) throw unknownError("unexpected end of JSON input");
+  if (!isObject(value))
+    throw unknownError(
+      `json: cannot unmarshal ${kindOfValue(value)} into Go value of type map[string]interface {}`,
+    );
+  if (stringOf(value.kind) === "")
+    throw unknownError(`Object 'Kind' is missing in '${stringifyJson(value)}'`);
+  return value;
+}
+
+function verifyType(
   original: KubeObject,
-  converted: KubeObject,
+  converted: Unstructured,
   apiVersion: string,
   reject: Reject,
-): KubeObject {
-  if (converted?.apiVersion !== apiVersion) {
-    const formatGroupVersion = (text = "") =>
-      text === "" ? "" : `${parseApiVersion(text).group}/${parseApiVersion(text).version}`;
-    return reject(
-      `invalid groupVersion (expected ${formatGroupVersion(apiVersion)}, received ${formatGroupVersion(converted?.apiVersion)})`,
+): void {
+  if (converted.apiVersion !== apiVersion)
+    reject(
+      `invalid groupVersion (expected ${apiVersion}, received ${stringOf(converted.apiVersion)})`,
     );
+  if (converted.kind !== original.kind)
+    reject(`invalid kind (expected ${original.kind}, received ${converted.kind})`);
+}
+
+const metadataOf = ({ metadata }: Unstructured): Unstructured =>
+  isObject(metadata) ? metadata : {};
+
+function verifyIdentity(original: KubeObject, converted: Unstructured, reject: Reject): void {
+  for (const field of ["name", "namespace", "uid"] as const) {
+    const before = stringOf(original.metadata[field]);
+    const after = stringOf(metadataOf(converted)[field]);
+    if (before !== after)
+      reject(`must have the same ${field === "uid" ? "UID" : field}: ${before} != ${after}`);
   }
-  const requireSame = (what: string, before = "", after = "") => {
-    if (before !== after) reject(`must have the same ${what}: ${before} != ${after}`);
-  };
-  requireSame("kind", original.kind, converted.kind);
-  const { metadata } = converted;
-  if (metadata === undefined) return reject("missing metadata in converted object");
-  requireSame("name", original.metadata.name, metadata.name);
-  requireSame("namespace", original.metadata.namespace, metadata.namespace);
-  requireSame("UID", original.metadata.uid, metadata.uid);
+}
+
+/** Restores an object's metadata. A webhook may change only labels and annotations. */
+function withOriginalMetadata(
+  original: KubeObject,
+  converted: Unstructured,
+  reject: Reject,
+): KubeObject {
+  const metadata = metadataOf(converted);
   const next = { ...original.metadata };
   for (const [field, check] of [
     ["labels", validateLabels],
     ["annotations", validateAnnotations],
   ] as const) {
-    const map = metadata[field];
-    if (!map) {
-      delete next[field];
-      continue;
-    }
-    for (const [key, value] of Object.entries(map))
+    const given = metadata[field] ?? {};
+    if (!isObject(given))
+      return reject(`invalid metadata.${field} of type ${goTypeOf(given)} in converted object`);
+    for (const [key, value] of Object.entries(given))
       if (typeof value !== "string")
         reject(
-          `metadata.${field}[${key}] must be a string, but is ${typeof value} in converted object`,
+          `metadata.${field}[${key}] must be a string, but is ${goTypeOf(value)} in converted object`,
         );
+    const map = given as Record<string, string>;
     const errors = new ErrorList();
     if (!deepEqual(map, original.metadata[field])) check(map, `metadata.${field}`, errors);
     const [first] = errors.list;
     if (first) reject(`${first.field}: ${first.message}`);
-    next[field] = map;
+    if (Object.keys(map).length > 0) next[field] = map;
+    else delete next[field];
   }
   return { ...converted, metadata: next };
 }

@@ -1,8 +1,10 @@
 // Where base images come from. The order is the same for every builder: the cluster, the user's
 // Docker or Podman, and then the registry.
+
 import { createWriteStream, mkdtempSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
+import { decodeManifest } from "../../../api/codec/image-manifest.ts";
 import { MediaType } from "../../../api/rules/image-manifest.ts";
 import { normalizeReference, parseReference } from "../../../api/rules/image-reference.ts";
 import { which } from "../../../platform/runtime/which.ts";
@@ -43,8 +45,7 @@ async function exportFromEngine(
   const dir = mkdtempSync(join(scratch, "saved-"));
   await pipeline(program.stream("save", id), createWriteStream(`${dir}.tar`));
   const { image, layers } = (await readArchive(`${dir}.tar`, dir, ["base"]))[0]!;
-  const manifest: unknown =
-    image.manifestBytes && JSON.parse(Buffer.from(image.manifestBytes).toString());
+  const manifest = image.manifestBytes ? decodeManifest(image.manifestBytes) : {};
   const digests = isManifest(manifest)
     ? manifest.layers.map(({ digest }) => digest)
     : image.config.rootfs.diff_ids;

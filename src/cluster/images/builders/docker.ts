@@ -1,4 +1,5 @@
 // Builds with Docker's BuildKit, which keeps its own layer cache.
+
 import { randomUUID } from "node:crypto";
 import {
   chownSync,
@@ -11,7 +12,7 @@ import {
 } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import type { Index } from "../../../api/rules/image-manifest.ts";
+import { decodeManifest } from "../../../api/codec/image-manifest.ts";
 import { removeTree } from "../../../platform/remove-tree.ts";
 import { writeArchive } from "../../../runtime/build/archive.ts";
 import type { BuildContext } from "../../../runtime/build/context.ts";
@@ -172,7 +173,7 @@ export class Docker implements Builder {
       else renameSync(partial, dir);
     }
     // buildx 0.33 refuses a digest without a tag.
-    return `oci-layout://${dir}:latest@${(JSON.parse(readFileSync(join(dir, "index.json"), "utf8")) as Index).manifests[0]!.digest}`;
+    return `oci-layout://${dir}:latest@${decodeManifest(readFileSync(join(dir, "index.json"))).manifests![0]!.digest}`;
   }
 
   async build({ context, dockerfile, flags, scratch }: BuildRequest): Promise<string> {

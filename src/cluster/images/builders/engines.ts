@@ -1,5 +1,20 @@
 // The images in the user's own Docker and Podman.
+
+import { struct } from "../../../api/codec/go-types.ts";
+import { decodeReply } from "../../../api/codec/reply.ts";
 import { invocationsOf, type Program } from "./program.ts";
+
+interface ImageInspect {
+  readonly Id?: string;
+  readonly RepoTags?: string[];
+  readonly Architecture?: string;
+}
+
+const imageInspect = struct("types.ImageInspect", {
+  Id: "string",
+  RepoTags: ["string"],
+  Architecture: "string",
+});
 
 export const engines = ["docker", "podman"] as const;
 export type Engine = (typeof engines)[number];
@@ -36,9 +51,12 @@ export async function inspectImage(
       problems.add(`${program.name}: ${stderr.trim() || `exit code ${code}`}`);
       continue;
     }
-    const [{ Id, RepoTags, Architecture }] = JSON.parse(stdout) as [
-      { Id: string; RepoTags: string[] | null; Architecture: string },
-    ];
+    const [inspected] = decodeReply<ImageInspect[]>(stdout, [imageInspect]);
+    const { Id, RepoTags, Architecture = "" } = inspected ?? {};
+    if (Id === undefined) {
+      problems.add(`${program.name}: 'image inspect' printed no ID`);
+      continue;
+    }
     return {
       program,
       id: Id.replace(/^(sha256:)?/, "sha256:"),
