@@ -1,5 +1,5 @@
-// Gives generated CRDs, admission policies and spellings of requests to kubun's API server and to
-// upstream's.
+// Gives generated CRDs, admission policies, spellings of requests and replies of webhooks to
+// kubun's API server and to upstream's.
 //
 // @needs time
 // @peers upstream deno
@@ -17,6 +17,8 @@ import { type Servers, startServers } from "./servers.ts";
 import { Session } from "./session.ts";
 import { spellings } from "./spellings.ts";
 import { generatorsNeedingSockets, isWeb } from "./web-server.ts";
+import { webhookComparisons } from "./webhook-replies.ts";
+import { startWebhookServer, type WebhookServer } from "./webhook-server.ts";
 
 const generators = {
   convertedResources,
@@ -40,16 +42,31 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))(
   "kubun and kube-apiserver answer alike for",
   () => {
     let servers: Servers;
+    let webhook: WebhookServer;
     let compared = 0;
 
     beforeAll(async () => {
-      servers = await startServers({ hasPolicies: true });
+      webhook = startWebhookServer();
+      servers = await startServers({ hasPolicies: true, webhook: isWeb ? undefined : webhook });
     });
 
     afterAll(async () => {
       console.log(`Compared ${compared} requests with ${servers.versions.upstream}, seed ${seed}.`);
       await servers[Symbol.asyncDispose]();
+      await webhook[Symbol.asyncDispose]();
     });
+
+    for (const [name, comparison] of Object.entries(webhookComparisons))
+      test.skipIf(lacks(["sockets", !isWeb]))(
+        `a webhook's replies to ${name}`,
+        async () => {
+          const session = new Session(servers, name.replaceAll(" ", "-"));
+          const differences = await comparison(session, webhook);
+          compared += session.compared;
+          expect(differences.join("\n")).toBe("");
+        },
+        300_000,
+      );
 
     // The conversion webhook runs in this process. Beside the other cases it answers so late that
     // upstream's requests time out.

@@ -1,7 +1,14 @@
 // kubun's API server and upstream's, side by side with the same settings.
 
+import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { parseKubernetesVersion } from "../../../src/api/version.ts";
+import { Authentication } from "../../../src/apiserver/auth/tokens/mod.ts";
+import { TokenWebhook } from "../../../src/apiserver/auth/tokens/webhook.ts";
+import { Authorization } from "../../../src/apiserver/auth/webhooks/mod.ts";
+import { ReviewClient } from "../../../src/apiserver/auth/webhooks/review-client.ts";
+import { AuthorizationWebhook } from "../../../src/apiserver/auth/webhooks/webhook.ts";
+import type { ApiServerOptions } from "../../../src/apiserver/mod.ts";
 import type { Endpoint } from "../../../src/apiserver/testing/contract.ts";
 import { send } from "../../../src/apiserver/testing/raw-requests.ts";
 import { startApiServer, type TestApiServer } from "../../../src/testing/api-server.ts";
@@ -12,6 +19,7 @@ import { gatesBeside, gatesFlag, upstream, type Versions, versionsOf } from "../
 import { Client } from "./client.ts";
 import { definition } from "./custom-resource.ts";
 import { isWeb, startWebServer } from "./web-server.ts";
+import type { WebhookServer } from "./webhook-server.ts";
 
 export interface Servers extends AsyncDisposable {
   both: readonly [ours: Client, upstream: Client];
@@ -44,12 +52,54 @@ const racingAdmission = [
   "RuntimeClass",
 ];
 
-/** @param hasPolicies turns on admission policies, the mutating ones too */
-export async function startServers({ hasPolicies = false } = {}): Promise<Servers> {
+interface ServersOptions {
+  /** Turns on admission policies, the mutating ones too. */
+  hasPolicies?: boolean;
+  /** Turns on admission webhooks, and makes this the authentication and authorization webhook. */
+  webhook?: WebhookServer | undefined;
+}
+
+async function webhookOptions({ url, ca }: WebhookServer): Promise<Partial<ApiServerOptions>> {
+  const common = { client: new ReviewClient({ server: url, ca }), version: "v1" };
+  const webhook = new TokenWebhook({ ...common, cacheTtl: 0 });
+  const authorizer = new AuthorizationWebhook({
+    ...common,
+    name: "default",
+    authorizedTtl: 0,
+    unauthorizedTtl: 0,
+  });
+  return {
+    authentication: await Authentication.open({ webhook, serviceAccountIssuers: [] }),
+    authorization: new Authorization(["RBAC", authorizer]),
+  };
+}
+
+/** Writes a kubeconfig for the webhook, and returns upstream's flags that use it. */
+function webhookFlags({ url, ca }: WebhookServer, kubeconfig: string): Record<string, string> {
+  const cluster = { server: url, "certificate-authority-data": btoa(ca) };
+  const config = {
+    clusters: [{ name: "webhook", cluster }],
+    contexts: [{ name: "webhook", context: { cluster: "webhook" } }],
+    "current-context": "webhook",
+  };
+  writeFileSync(kubeconfig, JSON.stringify(config));
+  return {
+    "authentication-token-webhook-config-file": kubeconfig,
+    "authentication-token-webhook-version": "v1",
+    "authorization-mode": "RBAC,Webhook",
+    "authorization-webhook-config-file": kubeconfig,
+    "authorization-webhook-version": "v1",
+  };
+}
+
+export async function startServers({
+  hasPolicies = false,
+  webhook,
+}: ServersOptions = {}): Promise<Servers> {
   await using resources = new AsyncDisposableStack();
   const versions = versionsOf("kube-apiserver");
   const disabledAdmission = racingAdmission.filter(
-    (name) => !(hasPolicies && name.endsWith("Policy")),
+    (name) => !(hasPolicies && name.endsWith("Policy")) && !(webhook && name.endsWith("Webhook")),
   );
   const needsBeta = hasPolicies && ["1.34", "1.35"].includes(versions.kubun);
   const etcd = resources.use(await startEtcd(["--unsafe-no-fsync"]));
@@ -63,7 +113,9 @@ export async function startServers({ hasPolicies = false } = {}): Promise<Server
     kubernetesVersion: parseKubernetesVersion(versions.kubun),
     featureGates,
   };
-  const ours = resources.use(await startApiServer(options));
+  const ours = resources.use(
+    await startApiServer({ ...options, ...(webhook && (await webhookOptions(webhook))) }),
+  );
   const { server: ourUrl } = isWeb ? resources.use(await startWebServer(ours, options)) : ours;
   const pki = (name: string): string => join(dirname(ours.kubeconfig), name);
   const [port] = freePorts(1);
@@ -90,6 +142,7 @@ export async function startServers({ hasPolicies = false } = {}): Promise<Server
     "watch-cache": false,
     "etcd-count-metric-poll-period": "0",
     ...(needsBeta && { "runtime-config": BETA_POLICIES }),
+    ...(webhook && webhookFlags(webhook, pki("webhook.kubeconfig"))),
   };
   const command = [
     upstream("kube-apiserver"),
