@@ -2,8 +2,7 @@
 // first. From this directory:
 //
 //   npx wrangler dev --local-protocol=https --var TOKEN:my-token
-//   kubectl --kubeconfig /dev/null --server=https://localhost:8787/k8s --token=my-token
-//   --insecure-skip-tls-verify get nodes
+//   kubectl --kubeconfig /dev/null --server=https://localhost:8787/k8s --token=my-token --insecure-skip-tls-verify get nodes
 import { Hono } from "hono";
 import {
   createApp,
