@@ -9,6 +9,7 @@ import { checkSyscall, libc } from "../platform/ffi.ts";
 import { sdNotify } from "../platform/linux/systemd.ts";
 import { logInSystemTimeZone } from "../platform/linux/time-zone.ts";
 import { logger, setLogWriter } from "../platform/log.ts";
+import { lowerOomScore, oomScores } from "../platform/oom-score.ts";
 import { isBusy } from "../platform/process.ts";
 import { selfCommand } from "../platform/program.ts";
 import { deferJitUntilReady, markReady } from "../platform/runtime/jit.ts";
@@ -243,6 +244,7 @@ function replaceProcess({ command, dir, plan }: MainProcess, isDetached: boolean
 
 async function runUntilSignal(main: MainProcess, progress: Progress): Promise<number> {
   deferJitUntilReady();
+  lowerOomScore(oomScores.controlPlane);
   logInSystemTimeZone();
   const stop = untilStopSignal();
   const interrupt = new AbortController();

@@ -9,6 +9,7 @@ import {
 } from "../cluster/control-plane/balancer-process.ts";
 import { processesOf } from "../cluster/processes/process-group.ts";
 import { componentStatuses, serveStatusSocket } from "../cluster/processes/status-socket.ts";
+import { lowerOomScore, oomScores } from "../platform/oom-score.ts";
 import { isBusy } from "../platform/process.ts";
 import { directFetch } from "../platform/runtime/direct-fetch.ts";
 import { tlsTrustOptions } from "../platform/tls-trust.ts";
@@ -20,6 +21,7 @@ export default subprocessCommand({
     "Runs the load balancer of a high-availability control plane (used by up --control-planes)",
   index: [0, "index of the load balancer; always 0", [0, 0]],
   async start({ dir, cluster }) {
+    lowerOomScore(oomScores.controlPlane);
     const { listen, otherHosts, backends } = JSON.parse(
       readFileSync(balancerFile(cluster), "utf8"),
     ) as BalancerFile;

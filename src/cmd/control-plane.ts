@@ -8,6 +8,7 @@ import {
 } from "../cluster/control-plane/high-availability.ts";
 import { startReplica } from "../cluster/control-plane/replica.ts";
 import { serveStatusSocket } from "../cluster/processes/status-socket.ts";
+import { lowerOomScore, oomScores } from "../platform/oom-score.ts";
 import { subprocessCommand } from "./subprocess.ts";
 
 export default subprocessCommand({
@@ -15,6 +16,7 @@ export default subprocessCommand({
   summary: "Runs one replica of a high-availability control plane (used by up --control-planes)",
   index: [0, "index of the control plane replica, from 0", [0, 6]],
   async start({ dir, cluster, index, progress, shutdownRequested }) {
+    lowerOomScore(oomScores.controlPlane);
     const plane = JSON.parse(
       readFileSync(replicaSettingsFile(cluster, index), "utf8"),
     ) as ReplicaSettings;

@@ -10,6 +10,7 @@ import { needsRoot } from "../cluster/model/sudo.ts";
 import type { Component } from "../platform/component.ts";
 import { setDefaultUmask } from "../platform/files.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
+import { lowerOomScore, oomScores } from "../platform/oom-score.ts";
 import { realPath } from "../platform/real-path.ts";
 import { runtimeOptions } from "../runtime/settings.ts";
 import {
@@ -95,6 +96,7 @@ export default command({
     if (process.getuid?.() !== 0)
       throw needsRoot("the container runtime needs root: it makes namespaces and cgroups");
     if (o.purge && !o.cleanup) throw new UsageError("--purge requires --cleanup");
+    lowerOomScore(oomScores.node);
     setDefaultUmask();
     const { EmbeddedRuntime, removeAll, removeImages, storedSettings } = await import(
       "../runtime/mod.ts"

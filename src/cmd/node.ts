@@ -16,6 +16,7 @@ import { componentStatuses, serveStatusSocket } from "../cluster/processes/statu
 import { providerOf } from "../cluster/providers/choose.ts";
 import { currentSettings } from "../cluster/tokens/published.ts";
 import { skipDefaultCAs } from "../platform/default-cas.ts";
+import { lowerOomScore, oomScores } from "../platform/oom-score.ts";
 import { type SubprocessContext, subprocessCommand } from "./subprocess.ts";
 
 const read = (file: string): string => readFileSync(file, "utf8");
@@ -89,6 +90,7 @@ export default subprocessCommand({
   summary: "Runs one node of a cluster (used by up)",
   index: [1, "index of the node; 0 is the first node", [0, 99]],
   async start(context) {
+    lowerOomScore(oomScores.node);
     skipDefaultCAs();
     const { dir, cluster, index } = context;
     const file = JSON.parse(read(nodeFile(cluster, index))) as NodeProcessFile;

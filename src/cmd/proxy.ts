@@ -12,6 +12,7 @@ import { proxyConfig, unusedProxyFlags } from "../cluster/components/upstream/pr
 import { releaseHostSettings, setSysctlFor } from "../cluster/machine/machine.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
 import { setVerbosity } from "../platform/log.ts";
+import { lowerOomScore, oomScores } from "../platform/oom-score.ts";
 import { checkNodePortAddresses } from "../proxy/node-port-addresses.ts";
 import { proxyOptions } from "../proxy/settings.ts";
 import { componentCommand } from "./component-command.ts";
@@ -66,6 +67,7 @@ export default componentCommand({
       releaseHostSettings(o["nftables-table"]);
       return 0;
     }
+    lowerOomScore(oomScores.node);
     const podCidrs = o["cluster-cidr"].map((cidr) => {
       try {
         return formatNetwork(parseNetwork(cidr));

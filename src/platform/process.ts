@@ -2,6 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { processInfo } from "./darwin/processes.ts";
+import { withoutOomProtection } from "./oom-score.ts";
 import { procStat } from "./process-table.ts";
 import { runtime } from "./runtime/runtime.ts";
 import { isLinux } from "./system.ts";
@@ -41,6 +42,9 @@ const hasExited = ({ 0: state, 17: threads }: string[]) =>
 export function isProcessAlive(id: ProcessId): boolean {
   return identifyProcess(id.pid)?.start === id.start;
 }
+
+/** Whether the process has exited, and is no longer a zombie. Linux only. */
+export const isReaped = (id: ProcessId): boolean => procStat(id.pid)?.[19] !== id.start;
 
 /**
  * Whether a process's main thread is running or waiting for a CPU or a disk, as opposed to idle,
@@ -139,14 +143,16 @@ const PIPE_GRACE = 500;
 export async function run(argv: readonly string[], options: RunOptions = {}): Promise<RunResult> {
   const { input, env = process.env, cwd, timeout, signal } = options;
   signal?.throwIfAborted();
-  const child = runtime.spawn([...argv], {
-    // Passing a large input to spawn directly takes three times the CPU.
-    stdin: input === undefined ? "ignore" : "pipe",
-    stdout: "pipe",
-    stderr: "pipe",
-    env,
-    ...(cwd === undefined ? {} : { cwd }),
-  });
+  const child = withoutOomProtection(() =>
+    runtime.spawn([...argv], {
+      // Passing a large input to spawn directly takes three times the CPU.
+      stdin: input === undefined ? "ignore" : "pipe",
+      stdout: "pipe",
+      stderr: "pipe",
+      env,
+      ...(cwd === undefined ? {} : { cwd }),
+    }),
+  );
   const kill = (): void => void child.kill("SIGKILL");
   signal?.addEventListener("abort", kill);
   const exited = Promise.all([
@@ -178,12 +184,14 @@ export function runSync(
   argv: readonly string[],
   { env = process.env }: Pick<RunOptions, "env"> = {},
 ): RunResult {
-  const { exitCode, stdout, stderr } = runtime.spawnSync([...argv], {
-    stdin: "ignore",
-    stdout: "pipe",
-    stderr: "pipe",
-    env,
-  });
+  const { exitCode, stdout, stderr } = withoutOomProtection(() =>
+    runtime.spawnSync([...argv], {
+      stdin: "ignore",
+      stdout: "pipe",
+      stderr: "pipe",
+      env,
+    }),
+  );
   return { code: exitCode, stdout: stdout.toString(), stderr: stderr.toString() };
 }
 

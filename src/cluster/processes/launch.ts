@@ -4,6 +4,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync } from "node:fs";
 import { basename } from "node:path";
+import { withoutOomProtection } from "../../platform/oom-score.ts";
 import { selfCommand } from "../../platform/program.ts";
 import type { DataDir } from "../model/data-dir.ts";
 
@@ -53,7 +54,9 @@ export function launch({
   ];
   const output = dir.openLog(basename(logFile));
   try {
-    return spawn(program!, args, { cwd: "/", stdio: ["ignore", "pipe", output], detached: true });
+    return withoutOomProtection(() =>
+      spawn(program!, args, { cwd: "/", stdio: ["ignore", "pipe", output], detached: true }),
+    );
   } finally {
     closeSync(output);
   }

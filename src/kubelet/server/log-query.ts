@@ -4,6 +4,7 @@
 // biome-ignore lint/style/noRestrictedImports: the journal is streamed
 import { spawn } from "node:child_process";
 import { ErrorList } from "../../api/validation/errors.ts";
+import { withoutOomProtection } from "../../platform/oom-score.ts";
 import { HttpError } from "./http.ts";
 import { systemLogs } from "./system-logs.ts";
 
@@ -96,11 +97,13 @@ export function parseLogQuery(parameters: URLSearchParams): LogQuery | undefined
  * installed.
  */
 async function* journalctl(args: readonly string[], signal: AbortSignal): AsyncGenerator<Buffer> {
-  const child = spawn("journalctl", args, {
-    stdio: ["ignore", "pipe", "pipe"],
-    signal,
-    timeout: TIMEOUT,
-  });
+  const child = withoutOomProtection(() =>
+    spawn("journalctl", args, {
+      stdio: ["ignore", "pipe", "pipe"],
+      signal,
+      timeout: TIMEOUT,
+    }),
+  );
   const stderr: Buffer[] = [];
   child.stderr.on("data", (chunk: Buffer) => stderr.push(chunk));
   const closed = new Promise((resolve) => child.on("error", resolve).on("close", resolve));

@@ -3,6 +3,7 @@
 // two lookups that a DNS server does not answer can stop every write. getent
 // makes the same call, with /etc/hosts and nsswitch.conf, without blocking that pool.
 import type { LookupFunction } from "node:net";
+import { withoutOomProtection } from "../oom-score.ts";
 import { waitAtMost } from "../time/wait.ts";
 import { canConnect } from "./can-connect.ts";
 import { isBun, runtime } from "./runtime.ts";
@@ -59,12 +60,14 @@ async function explainFailure(name: string): Promise<string[]> {
 }
 
 async function getent(name: string): Promise<{ code: number; stdout: string }> {
-  const child = runtime.spawn(["getent", "ahosts", name], {
-    stderr: "ignore",
-    stdout: "pipe",
-    env: process.env,
-    timeout: LOOKUP_TIMEOUT,
-  });
+  const child = withoutOomProtection(() =>
+    runtime.spawn(["getent", "ahosts", name], {
+      stderr: "ignore",
+      stdout: "pipe",
+      env: process.env,
+      timeout: LOOKUP_TIMEOUT,
+    }),
+  );
   return { stdout: await new Response(child.stdout).text(), code: await child.exited };
 }
 

@@ -1,5 +1,6 @@
 // Starts interactive or long-lived child processes. To just collect a program's output, use `run`
 // in process.ts.
+import { withoutOomProtection } from "../oom-score.ts";
 import { runtime } from "./runtime.ts";
 
 export interface Child {
@@ -15,21 +16,37 @@ export interface Input {
 }
 
 export interface PipedChild extends Child {
+  readonly pid: number;
   /** Absent unless requested. */
   readonly stdin?: Input;
   readonly stdout: ReadableStream<Uint8Array>;
   readonly stderr: ReadableStream<Uint8Array>;
 }
 
+export interface PipeOptions {
+  stdin?: boolean;
+  /** Starts a new session. */
+  detached?: boolean;
+}
+
 /** Starts a program with piped output. Throws ENOENT if it does not exist. */
-export function spawnPiped(argv: readonly string[], options: { stdin?: boolean } = {}): PipedChild {
-  const child = runtime.spawn([...argv], {
-    stdin: options.stdin ? "pipe" : "ignore",
-    stdout: "pipe",
-    stderr: "pipe",
-  });
-  const { stdin: sink, stdout, stderr, exited } = child;
-  const piped = { exited, stdout, stderr, kill: (signal: NodeJS.Signals) => child.kill(signal) };
+export function spawnPiped(argv: readonly string[], options: PipeOptions = {}): PipedChild {
+  const child = withoutOomProtection(() =>
+    runtime.spawn([...argv], {
+      stdin: options.stdin ? "pipe" : "ignore",
+      stdout: "pipe",
+      stderr: "pipe",
+      detached: options.detached ?? false,
+    }),
+  );
+  const { pid, stdin: sink, stdout, stderr, exited } = child;
+  const piped = {
+    pid,
+    exited,
+    stdout,
+    stderr,
+    kill: (signal: NodeJS.Signals) => child.kill(signal),
+  };
   if (sink === undefined) return piped;
   const stdin: Input = {
     async write(chunk) {
@@ -60,10 +77,12 @@ export function spawnInTerminal(
   data: (chunk: Uint8Array) => void,
 ): TerminalChild {
   const { promise: drained, resolve } = Promise.withResolvers<void>();
-  const child = runtime.spawn([...argv], {
-    // Copy the chunk, because the terminal may reuse its buffer.
-    terminal: { data: (_, chunk) => data(chunk.slice()), exit: () => resolve() },
-  });
+  const child = withoutOomProtection(() =>
+    runtime.spawn([...argv], {
+      // Copy the chunk, because the terminal may reuse its buffer.
+      terminal: { data: (_, chunk) => data(chunk.slice()), exit: () => resolve() },
+    }),
+  );
   const terminal = child.terminal!;
   return {
     exited: child.exited,
@@ -93,11 +112,13 @@ export function spawnToFiles(
   options: FileOptions,
 ): Child & { readonly pid: number } {
   const { stdout = "ignore", stderr = "ignore", cwd, detached = false } = options;
-  const child = runtime.spawn([...argv], {
-    stdio: ["ignore", stdout, stderr],
-    detached,
-    ...(cwd === undefined ? {} : { cwd }),
-  });
+  const child = withoutOomProtection(() =>
+    runtime.spawn([...argv], {
+      stdio: ["ignore", stdout, stderr],
+      detached,
+      ...(cwd === undefined ? {} : { cwd }),
+    }),
+  );
   if (detached) child.unref();
   return { pid: child.pid, exited: child.exited, kill: (signal) => child.kill(signal) };
 }
@@ -117,11 +138,13 @@ export function spawnWithChannel(
   argv: readonly string[],
   { cwd, env, stderr }: ChannelOptions,
 ): number {
-  const child = runtime.spawn([...argv], {
-    stdio: ["ignore", "ignore", stderr, "socket-fd"],
-    cwd,
-    env,
-  });
+  const child = withoutOomProtection(() =>
+    runtime.spawn([...argv], {
+      stdio: ["ignore", "ignore", stderr, "socket-fd"],
+      cwd,
+      env,
+    }),
+  );
   child.unref();
   return child.stdio[3] as number;
 }

@@ -21,6 +21,7 @@ import { readText, writeAtomic } from "../../platform/files.ts";
 import { detachAllUnder } from "../../platform/linux/mount.ts";
 import { makePrivateDirectory } from "../../platform/linux/private-directory.ts";
 import { logger } from "../../platform/log.ts";
+import { lowerOomScoreOf, oomScores } from "../../platform/oom-score.ts";
 import {
   identifyProcess,
   isProcessAlive,
@@ -109,6 +110,7 @@ function spawn(o: ContainerdOptions): ProcessId {
       cwd: "/",
       detached: true,
     });
+    lowerOomScoreOf(pid, oomScores.node);
     writeAtomic(pidFile(o), String(pid));
     const found = identifyProcess(pid);
     if (found === undefined) throw new Error(failure(o));

@@ -68,13 +68,14 @@ export const unusedKubeletFlags: UnusedFlags = {
     "kubelet-cgroups system-cgroups",
     ignoredFlag("the kubelet moves no process to another cgroup; use the service manager"),
   ),
-  "oom-score-adj": ignoredFlag(
-    "the kubelet keeps the OOM score that it inherits; use the service manager",
-  ),
+  "oom-score-adj": ignoredFlag("the kubelet takes -999 where the kernel allows it", "-999"),
   "max-open-files": ignoredFlag("the limit of open files comes from the service manager"),
   ...forFlags("lock-file", rejectedFlag("a socket in --root-dir prevents a second kubelet")),
   "exit-on-lock-contention": ignoredBoolean("there is no lock file", "false"),
-  "make-iptables-util-chains": ignoredBoolean("the kubelet writes no iptables rules", "false"),
+  "make-iptables-util-chains": ignoredBoolean(
+    "the kubelet writes no iptables rules; a node of 'kubun up' always has the chain KUBE-IPTABLES-HINT",
+    "false",
+  ),
   ...forFlags(
     "manifest-url manifest-url-header",
     rejectedFlag("static pods come from --pod-manifest-path"),

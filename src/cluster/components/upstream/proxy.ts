@@ -46,9 +46,7 @@ export const unusedProxyFlags: UnusedFlags = {
   ),
   "ipvs-strict-arp": ignoredBoolean(NFTABLES, "false"),
   "masquerade-all": ignoredBoolean("masquerading is decided by --cluster-cidr", "false"),
-  "oom-score-adj": ignoredFlag(
-    "kube-proxy keeps the OOM score that it inherits; use the service manager",
-  ),
+  "oom-score-adj": ignoredFlag("kube-proxy takes -999 where the kernel allows it", "-999"),
 };
 
 export const proxyConfig: ConfigKind = {
