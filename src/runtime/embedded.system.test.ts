@@ -13,7 +13,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { run } from "../platform/process.ts";
+import { identifyProcess, run } from "../platform/process.ts";
 import {
   ContainerEventType,
   ContainerState,
@@ -235,17 +235,16 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     expect(absent.message).toContain("/absent");
     const ps = await host.runtime.execSync({ containerId, cmd: ["ps"], timeout: 60n });
     expect(text(ps.stdout)).not.toContain("sleep 50");
-    // As in containerd, the answer waits for the children of a killed shell, so the next probe
-    // finds none.
+    const script = "sleep 501 & setsid sleep 502 & (sleep 503 &); sleep 504; touch /done";
     const shell = await refused(
-      host.runtime.execSync({
-        containerId,
-        cmd: ["sh", "-c", "(sleep 1.5; touch /done) & exec sleep 500"],
-        timeout: 1n,
-      }),
+      host.runtime.execSync({ containerId, cmd: ["sh", "-c", script], timeout: 1n }),
     );
     expect(shell.code).toBe(Code.DeadlineExceeded);
-    expect((await host.runtime.execSync({ containerId, cmd: ["ls", "/done"] })).exitCode).toBe(0);
+    await until("the children of the shell to be killed", async () => {
+      const { stdout } = await host.runtime.execSync({ containerId, cmd: ["ps"] });
+      return !text(stdout).includes("sleep 50");
+    });
+    expect((await host.runtime.execSync({ containerId, cmd: ["ls", "/done"] })).exitCode).toBe(1);
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
@@ -621,6 +620,33 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
       255,
       "Unknown",
     ]);
+    await host.runtime.removePodSandbox({ podSandboxId: pod.id });
+  });
+
+  test("a container whose conmon was killed is stopped, and reported without a relist", async () => {
+    const pod = await runPod(host);
+    const id = await startContainer(host, pod, "sleep 1000");
+    const read = (file: string): string =>
+      readFileSync(join(host.options.root, "containers", id, file), "utf8");
+    process.kill(Number(read("conmon.pid")), "SIGKILL");
+    await until("the exit to be recorded", () => JSON.parse(read("state.json")).exit);
+    expect(identifyProcess(Number(read("pid")))).toBeUndefined();
+    expect(await statusOf(host, id)).toMatchObject({
+      exitCode: 255,
+      message: "conmon, which records the container's output and exit code, has exited",
+    });
+    await host.runtime.removePodSandbox({ podSandboxId: pod.id });
+  });
+
+  test("a sandbox whose pause process was killed is not ready", async () => {
+    const namespaceOptions = { pid: NamespaceMode.POD };
+    const pod = await runPod(host, { linux: { securityContext: { namespaceOptions } } } as never);
+    const pidFile = join(layout.sandboxDir(host.options, pod.id), "holder/pid");
+    process.kill(Number(readFileSync(pidFile, "utf8")), "SIGKILL");
+    await until("the sandbox to be not ready", async () => {
+      const { status } = await host.runtime.podSandboxStatus({ podSandboxId: pod.id });
+      return status?.state === PodSandboxState.SANDBOX_NOTREADY;
+    });
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 

@@ -9,7 +9,7 @@ import { type FileLock, tryLockFile } from "../platform/file-lock.ts";
 import { writeAtomic } from "../platform/files.ts";
 import { adoptOrphans } from "../platform/linux/orphans.ts";
 import { makePrivateDirectory } from "../platform/linux/private-directory.ts";
-import { logger } from "../platform/log.ts";
+import { type Logger, logger } from "../platform/log.ts";
 import { realPath } from "../platform/real-path.ts";
 import { waitAtMost } from "../platform/time/wait.ts";
 import { VERSION } from "../platform/version.ts";
@@ -58,6 +58,26 @@ export interface EmbeddedRuntimeOptions extends layout.RuntimePaths {
 /** Milliseconds that a stop waits for pulled layers to be synced to disk. */
 const SYNC_TIMEOUT = 5000;
 
+/** Milliseconds between checks of the processes that pods depend on. */
+const PROCESS_CHECK_PERIOD = 2000;
+
+/**
+ * Watches conmon and the pause processes until the result is called. It polls, because those of an
+ * earlier run are not children of this process.
+ */
+function watchProcesses(sandboxes: Sandboxes, containers: Containers, log: Logger): () => void {
+  const check = (): void => {
+    try {
+      containers.checkMonitors();
+      for (const sandbox of sandboxes.list()) sandboxes.checkPauseProcess(sandbox);
+    } catch (error) {
+      log.error("Failed to check the processes of pods; will retry", error);
+    }
+  };
+  const timer = setInterval(check, PROCESS_CHECK_PERIOD).unref();
+  return () => clearInterval(timer);
+}
+
 interface Running {
   lock: FileLock;
   images: ImageStore;
@@ -66,6 +86,7 @@ interface Running {
   listener: RpcListener;
   plugins: InstalledPlugins | undefined;
   stopRepairs(): Promise<void>;
+  stopWatching(): void;
 }
 
 export class EmbeddedRuntime implements Component {
@@ -184,6 +205,7 @@ export class EmbeddedRuntime implements Component {
       plugins,
       stopRepairs:
         o.repairsNetwork === false ? async () => {} : reconcileAttachments(o.clusterId, sandboxes),
+      stopWatching: watchProcesses(sandboxes, containers, log),
     };
   }
 
@@ -192,6 +214,7 @@ export class EmbeddedRuntime implements Component {
     if (running === undefined) return;
     this.#running = undefined;
     this.#notReadyReason = "stopped";
+    running.stopWatching();
     running.containers.close();
     running.plugins?.stop();
     await Promise.all([running.listener.close(), running.streaming.stop(), running.stopRepairs()]);

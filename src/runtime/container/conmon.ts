@@ -15,6 +15,9 @@ import { basename, dirname, join } from "node:path";
 import { struct } from "../../api/codec/go-types.ts";
 import { decodeReply } from "../../api/codec/reply.ts";
 import { connectSeqpacket } from "../../platform/ffi.ts";
+import { readText } from "../../platform/files.ts";
+import { identifyProcess, type ProcessId } from "../../platform/process.ts";
+import { commandLineOf } from "../../platform/process-table.ts";
 import { spawnWithChannel } from "../../platform/runtime/spawn.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
@@ -35,6 +38,17 @@ export interface ConmonOptions {
 
 export const pidFile = (bundle: string): string => join(bundle, "pid");
 export const conmonPidFile = (bundle: string): string => join(bundle, "conmon.pid");
+
+/**
+ * Identifies the conmon of a container that was created since the last boot. Returns "gone" if it
+ * has exited, and undefined if it has not written its PID.
+ */
+export function identifyConmon(bundle: string, id: string): ProcessId | "gone" | undefined {
+  const pid = Number(readText(conmonPidFile(bundle)));
+  if (!pid) return undefined;
+  // The PID may have been reused while the runtime was down.
+  return (commandLineOf(pid)?.includes(id) && identifyProcess(pid)) || "gone";
+}
 
 let conmonPath: string | undefined;
 

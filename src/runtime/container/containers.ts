@@ -32,7 +32,7 @@ import type { OciSpec } from "../oci/types.ts";
 import type { SandboxRecord } from "../sandbox/record.ts";
 import type { Sandboxes } from "../sandbox/sandboxes.ts";
 import { hostIdRangeOf } from "../sandbox/users.ts";
-import { createUnderConmon, pidFile, reopenLog } from "./conmon.ts";
+import { createUnderConmon, identifyConmon, pidFile, reopenLog } from "./conmon.ts";
 import { ExitWatcher } from "./exits.ts";
 import { unmapMounts } from "./mapped-mounts.ts";
 import { imagesOf, mountImages, unmountImages } from "./mounted-images.ts";
@@ -65,7 +65,12 @@ const KILL_TIMEOUT = 30_000;
 /** Milliseconds before retrying an unreadable exit file. */
 const EXIT_RETRY = 1000;
 
+const CONMON_EXITED = "conmon, which records the container's output and exit code, has exited";
+
 const now = () => BigInt(Date.now()) * 1_000_000n;
+
+const isRunning = ({ bootId: boot, init }: ContainerRecord): boolean =>
+  boot === bootId() && init !== undefined && isProcessAlive(init);
 
 interface Entry {
   record: ContainerRecord;
@@ -73,6 +78,9 @@ interface Entry {
   creating?: Promise<void>;
   /** Whether StartContainer is in progress. It checks for an exit itself. */
   starting?: boolean;
+  conmon?: ReturnType<typeof identifyConmon>;
+  /** Whether the runtime is finding out how the container has ended. */
+  isEnding?: boolean;
   /** Resolves when the container exits. */
   exited: PromiseWithResolvers<void>;
   /** The cleanup after exit: OCI state, cgroup and root mount. */
@@ -120,6 +128,13 @@ export class Containers {
     this.#exits.stop();
   }
 
+  /** Ends the containers whose conmon has exited. Nothing else would report them. */
+  checkMonitors(): void {
+    for (const entry of this.#all.values())
+      if (entry.record.exit === undefined && this.#hasLostConmon(entry))
+        this.#onExit(entry.record.id);
+  }
+
   get(id: string): ContainerRecord {
     return this.#entry(id).record;
   }
@@ -152,6 +167,7 @@ export class Containers {
 
   async create(sandbox: SandboxRecord, config: ContainerConfig): Promise<ContainerRecord> {
     const checkSandbox = () => {
+      this.#options.sandboxes.checkPauseProcess(sandbox);
       if (!sandbox.ready)
         throw new RpcError(
           Code.Unknown,
@@ -462,39 +478,41 @@ export class Containers {
       return;
     }
     if (entry.creating !== undefined && record.init === undefined) return;
-    const gone =
-      record.bootId !== bootId() || record.init === undefined || !isProcessAlive(record.init);
-    if (gone)
-      this.#confirmGone(entry).catch((error: unknown) => {
+    if (entry.isEnding || (isRunning(record) && !this.#hasLostConmon(entry))) return;
+    entry.isEnding = true;
+    this.#confirmGone(entry)
+      .catch((error: unknown) => {
         // The next reconcile retries.
         this.#options.log.error("Failed to confirm that the container has exited", error, {
           containerID: record.id,
         });
+      })
+      .finally(() => {
+        entry.isEnding = false;
       });
   }
 
-  /** The process is gone, but conmon may not have written the exit file yet. */
+  #hasLostConmon(entry: Entry): boolean {
+    const { record } = entry;
+    if (record.bootId !== bootId()) return true;
+    entry.conmon ??= identifyConmon(this.dir(record), record.id);
+    if (entry.conmon === undefined) return false;
+    return entry.conmon === "gone" || !isProcessAlive(entry.conmon);
+  }
+
+  /** The process or its conmon is gone. conmon may not have written the exit file yet. */
   async #confirmGone(entry: Entry): Promise<void> {
     const { record } = entry;
-    const bundle = this.dir(record);
-    const conmon = existsSync(join(bundle, "conmon.pid"))
-      ? Number(readFileSync(join(bundle, "conmon.pid"), "utf8"))
-      : Number.NaN;
-    const monitor =
-      record.bootId === bootId() && Number.isInteger(conmon) ? identifyProcess(conmon) : undefined;
-    while (
-      monitor !== undefined &&
-      isProcessAlive(monitor) &&
-      this.#exits.read(record.id) === undefined
-    )
+    const hasExitFile = (): boolean => this.#exits.read(record.id) !== undefined;
+    while (!this.#hasLostConmon(entry) && entry.conmon !== undefined && !hasExitFile())
       await delay(5);
     if (record.exit !== undefined) return;
-    const file = this.#exits.read(record.id);
-    if (file !== undefined) {
-      this.#reconcile(entry);
-    } else {
-      this.#finish(entry, { code: UNKNOWN_EXIT, at: now(), reason: "Unknown", message: "" });
-    }
+    if (hasExitFile()) return this.#reconcile(entry);
+    // As in containerd without a shim: the container would lose its output, and look healthy.
+    const isOrphaned = isRunning(record);
+    if (isOrphaned) await killCgroup(record.cgroupPath, KILL_TIMEOUT);
+    const message = isOrphaned ? CONMON_EXITED : "";
+    this.#finish(entry, { code: UNKNOWN_EXIT, at: now(), reason: "Unknown", message });
   }
 
   #finish(entry: Entry, exit: Exit): void {

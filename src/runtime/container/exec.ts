@@ -1,10 +1,17 @@
 // Runs commands in containers. The OCI runtime stays a child of this process, so exec sessions,
 // unlike containers, do not survive a restart.
 
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { killSessions } from "../../platform/linux/sessions.ts";
 import { logger } from "../../platform/log.ts";
-import { identifyProcess, type ProcessId, signalProcess } from "../../platform/process.ts";
+import {
+  identifyProcess,
+  isProcessAlive,
+  isReaped,
+  type ProcessId,
+  signalProcess,
+} from "../../platform/process.ts";
 import { type Child, spawnPiped } from "../../platform/runtime/spawn.ts";
 import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
@@ -88,6 +95,8 @@ export class ExecProcess {
   readonly started: Promise<void>;
   readonly #runtime: Child;
   readonly #runtimeExit = new AbortController();
+  #pid: number | undefined;
+  /** Absent if the command had exited when its PID was read. */
   #id: ProcessId | undefined;
 
   /** @param runtime the process that runs the session's `argv` */
@@ -113,18 +122,42 @@ export class ExecProcess {
   }
 
   /**
+   * Kills what the command has started, except daemons that have left both its session and its
+   * process tree. Resolves with whether the command itself was still running.
+   *
+   * @param runtimePid the OCI runtime, which must lead a session. runc gives the command a session
+   *   of its own, and crun leaves it in this one.
+   */
+  async killWithChildren(runtimePid: number): Promise<boolean> {
+    await this.started;
+    if (this.#pid === undefined) return false;
+    const wasRunning = this.#id !== undefined && isProcessAlive(this.#id);
+    // The kernel does not reuse a PID while a session has it as its ID.
+    const isReused = !wasRunning && identifyProcess(this.#pid) !== undefined;
+    try {
+      killSessions(isReused ? [runtimePid] : [runtimePid, this.#pid], runtimePid);
+    } catch (error) {
+      log.error("Failed to kill the processes of an exec session", error, { pid: this.#pid });
+    }
+    return wasRunning;
+  }
+
+  /**
    * Kills the command, and then the OCI runtime, which would otherwise wait for the output of the
    * command's children.
    */
   async abandon(): Promise<void> {
     // A command that is not reaped keeps its container from exiting.
-    if (await this.kill()) await this.#poll(() => !existsSync(`/proc/${this.#id!.pid}`));
+    await this.kill();
+    await this.#poll(() => this.#id === undefined || isReaped(this.#id));
     this.#runtime.kill("SIGKILL");
   }
 
   async #identify(pidFile: string): Promise<void> {
-    const pid = await this.#poll(() => Number(readOr(pidFile, "")) || undefined);
-    if (pid !== undefined) this.#id = identifyProcess(pid);
+    const readPid = (): number | undefined => Number(readOr(pidFile, "")) || undefined;
+    this.#pid = (await this.#poll(readPid)) ?? readPid();
+    if (this.#pid !== undefined && !this.#runtimeExit.signal.aborted)
+      this.#id = identifyProcess(this.#pid);
   }
 
   #poll<T>(condition: () => T | false | undefined): Promise<T | undefined> {
@@ -141,18 +174,24 @@ export interface ExecResult {
 /** The byte limit per output stream, the same as the kubelet's. */
 const MAX_OUTPUT = 16 << 20;
 
-async function collect(stream: ReadableStream<Uint8Array>): Promise<Uint8Array> {
+/** Reads a stream until it ends, or `signal` aborts. */
+async function collect(
+  stream: ReadableStream<Uint8Array>,
+  signal: AbortSignal,
+): Promise<Uint8Array> {
+  const reader = stream.getReader();
+  signal.addEventListener("abort", () => void reader.cancel());
   const chunks: Uint8Array[] = [];
   let size = 0;
-  for await (const chunk of stream) {
-    if (size < MAX_OUTPUT) chunks.push(chunk.subarray(0, MAX_OUTPUT - size));
-    size += chunk.length;
+  for (let next = await reader.read(); !next.done; next = await reader.read()) {
+    if (size < MAX_OUTPUT) chunks.push(next.value.subarray(0, MAX_OUTPUT - size));
+    size += next.value.length;
   }
   return Buffer.concat(chunks);
 }
 
 export interface ExecOptions {
-  /** Milliseconds from the start of the command until it is killed; 0 for no limit. */
+  /** Milliseconds from the start of the command until it and its children are killed; 0 for no limit. */
   timeout: number;
   /** Kills the command, and ends the wait for its output. */
   signal: AbortSignal;
@@ -160,9 +199,14 @@ export interface ExecOptions {
 }
 
 /**
- * Runs a command until it has exited and its output is closed. As in containerd, that also holds
- * after a timeout: the children of a killed shell delay the answer, and with it the next probe, so
- * that they do not pile up.
+ * Milliseconds that the OCI runtime has to report the exit code of a command that exited in time,
+ * once its children are killed.
+ */
+const DRAIN_TIMEOUT = 2000;
+
+/**
+ * Runs a command until it has exited and its output is closed. Unlike containerd, it does not wait
+ * for the command's children after the timeout: a probe of a deadlocked server must fail in time.
  *
  * @throws RpcError DeadlineExceeded if the command was killed at its timeout
  */
@@ -175,26 +219,41 @@ export async function execSync(
   signal.throwIfAborted();
   const session = prepareExec(target, cmd, false);
   const finished = new AbortController();
+  const abandoned = new AbortController();
   let timer: Timer | undefined;
-  let timedOut: Promise<boolean> | undefined;
+  let timedOut = false;
   try {
-    const child = spawnPiped(session.argv);
+    const child = spawnPiped(session.argv, { detached: true });
     const command = new ExecProcess(session, child);
-    signal.addEventListener("abort", () => void command.abandon(), { signal: finished.signal });
-    const expire = (): void => {
-      timedOut = command.kill();
+    const abandon = async (): Promise<void> => {
+      await command.abandon();
+      abandoned.abort();
     };
+    const giveUp = (): void => {
+      timedOut = true;
+      void abandon();
+    };
+    const expire = async (): Promise<void> => {
+      if (await command.killWithChildren(child.pid)) giveUp();
+      else if (!finished.signal.aborted) timer = clock.after(DRAIN_TIMEOUT, giveUp);
+    };
+    const cancel = async (): Promise<void> => {
+      // Hooks have no timeout, and may start processes that are meant to stay.
+      if (timeout > 0) await command.killWithChildren(child.pid);
+      await abandon();
+    };
+    signal.addEventListener("abort", () => void cancel(), { signal: finished.signal });
     const armed = command.started.then(() => {
-      if (timeout > 0) timer = clock.after(timeout, expire);
+      if (timeout > 0) timer = clock.after(timeout, () => void expire());
     });
     const [stdout, stderr, exitCode] = await Promise.all([
-      collect(child.stdout),
-      collect(child.stderr),
+      collect(child.stdout, abandoned.signal),
+      collect(child.stderr, abandoned.signal),
       child.exited,
       armed,
     ]);
     signal.throwIfAborted();
-    if (await timedOut) {
+    if (timedOut) {
       throw new RpcError(
         Code.DeadlineExceeded,
         `failed to exec in container: timeout ${timeout / 1000}s exceeded: context deadline exceeded`,

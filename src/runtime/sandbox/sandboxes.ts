@@ -21,7 +21,7 @@ import { isInUserNamespace } from "../../platform/linux/own-user-namespace.ts";
 import { checkSysctls, sysctlNamespace } from "../../platform/linux/sysctl.ts";
 import { createUserNamespace, setUserSysctl } from "../../platform/linux/user-namespace.ts";
 import type { Logger } from "../../platform/log.ts";
-import { bootId } from "../../platform/process.ts";
+import { bootId, isProcessAlive } from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import {
   ContainerEventType,
@@ -172,6 +172,18 @@ export class Sandboxes implements AttachmentSource {
     return this.list().flatMap((record) =>
       record.ready && record.network ? [attachmentOf(record)] : [],
     );
+  }
+
+  /**
+   * Marks the sandbox not ready if its pause process has exited. No container can join the pod's
+   * PID namespace then, so the kubelet has to create a new sandbox.
+   */
+  checkPauseProcess(record: SandboxRecord): void {
+    if (!record.ready || record.holder === undefined || isProcessAlive(record.holder)) return;
+    this.#options.log.warn("The pause process of a sandbox has exited", {
+      podSandboxID: record.id,
+    });
+    this.markNotReady(record);
   }
 
   markDisconnected(id: string): void {
