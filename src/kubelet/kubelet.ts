@@ -375,6 +375,7 @@ export class Kubelet implements Component {
     for (const work of periodic) work.start();
     if (this.#shutdownGroups.length > 0) this.#shutdown = this.#watchShutdown(manager, node);
     await registered;
+    node.recordEvent("NodeAllocatableEnforced", "Updated Node Allocatable limit across pods");
     // Start the plugin registry only after the Node is registered, because registering a driver
     // updates the Node.
     const plugins = new PluginRegistry({

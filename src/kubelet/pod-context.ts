@@ -103,8 +103,7 @@ export function podContext(
       runProbe(probe, {
         cri,
         clock,
-        version: o.kubernetesVersion,
-        allowsH2c: gates.enabled("H2CContainerProbe"),
+        gates,
         ...target,
       }),
     onResultChanged: deps.onProbeResultChanged,

@@ -216,6 +216,23 @@ describe("on a strict node", () => {
     cluster = await Cluster.start({ nodes: 1, simulated: true, strict: true });
   });
 
+  test.each([
+    ["readinessProbe", "Readiness", { started: true, ready: false }],
+    ["startupProbe", "Startup", { started: false, ready: false }],
+    ["livenessProbe", "Liveness", { started: true, ready: true }],
+  ])("a %s of an undeclared port name has no result", async (field, type, expected) => {
+    const name = type.toLowerCase();
+    const ports = [{ name: "http", containerPort: 80 }];
+    const declared = { readinessProbe: { tcpSocket: { port: "http" } } };
+    const probes = { ...declared, [field]: { httpGet: { port: "web" } } };
+    await create(name, { containers: [{ ...container, ports, ...probes }] });
+    const running = await pod(name, (p) => app(p)?.state?.running !== undefined);
+    expect(app(running)).toMatchObject({ ...expected, restartCount: 0 });
+    expect(isReady(running)).toBe(expected.ready);
+    const { message } = await eventOf(name, "Unhealthy");
+    expect(message).toStartWith(`${type} probe errored and resulted in unknown state: `);
+  });
+
   test("a pod waits for a ConfigMap that it mounts, and then for a key of a Secret", async () => {
     const env = [{ name: "A", valueFrom: { secretKeyRef: { name: "keys", key: "a" } } }];
     const volumes = [{ name: "v", configMap: { name: "settings" } }];

@@ -292,6 +292,10 @@ export function computePodActions(
       reason: killCause.reason,
     });
   }
+  // Upstream stops the whole pod if no container remains, and its event gives no reason then.
+  if (keepCount === 0 && actions.containers.length === 0)
+    for (const kill of actions.containersToKill)
+      kill.message = `Stopping container ${kill.container.name}`;
   const ephemeralRunning =
     (pod.spec.ephemeralContainers ?? []).length > 0 &&
     rt.containers.some(

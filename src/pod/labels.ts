@@ -59,15 +59,20 @@ export function podLabels(pod: coreV1.Pod): Record<string, string> {
   };
 }
 
-export function sandboxAnnotations(pod: coreV1.Pod, rootDir: string): Record<string, string> {
+/** The pod's annotations, with those that upstream's kubelet adds when it first sees a pod. */
+export function annotationsWithSource(pod: coreV1.Pod): Record<string, string> {
   const seen = pod.status?.startTime?.replace("Z", ".000000000Z");
   return {
     [CONFIG_SOURCE_ANNOTATION]: "api",
     ...(seen && { [CONFIG_SEEN_ANNOTATION]: seen }),
     ...pod.metadata.annotations,
-    [OWNER_ANNOTATION]: rootDir,
   };
 }
+
+export const sandboxAnnotations = (pod: coreV1.Pod, rootDir: string): Record<string, string> => ({
+  ...annotationsWithSource(pod),
+  [OWNER_ANNOTATION]: rootDir,
+});
 
 export const containerLabels = (
   pod: coreV1.Pod,

@@ -59,6 +59,8 @@ export const versionChanges = {
       "New CEL expressions can call the list functions of cel-go, such as sort and distinct.",
     BindingDeletionCostValidated:
       "The deletion cost annotation of a Binding is validated, as in a pod.",
+    PulledEventNamesAccess: "The event for an image that is present says that the pod may use it.",
+    ContainerEventsWithoutName: "The Created and Started events do not name the container.",
   },
   "1.36": {
     NonStandardIPInvalid: "The warning for a non-standard IP address or CIDR calls it invalid.",
@@ -142,6 +144,7 @@ export const versionChanges = {
     NoDeallocationMessage:
       "A scheduling failure does not mention claims when none can be deallocated.",
     ImageVolumesInThreshold: "ImageLocality's upper threshold counts image volumes.",
+    ProbePortNotFound: "The error for a probe's unknown port name says that it was not found.",
   },
   "1.38": {
     CELIncludes: "CEL has the function includes.",

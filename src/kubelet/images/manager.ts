@@ -2,10 +2,12 @@
 // pkg/kubelet/images): pull policy, backoff, credentials, and the events.
 
 import { formatDuration } from "../../api/codec/time.ts";
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { parseReference, repository, withDefaultTag } from "../../api/rules/image-reference.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { Backoff } from "../../pod/backoff.ts";
+import { imagePresentMessage } from "../../pod/events.ts";
 import { imageNameError } from "../../pod/image-name.ts";
 import type { ImageUser } from "../../pod/non-root.ts";
 import { type Cri, formatRpcError } from "../cri/client.ts";
@@ -55,6 +57,7 @@ export interface ImageRequest {
   runtimeHandler: string;
   credentials(): Promise<DockerConfig[]>;
   record: RecordEvent;
+  gates: FeatureGates;
   signal: AbortSignal;
 }
 
@@ -136,11 +139,7 @@ export class ImageManager {
       policy !== "Always" &&
       this.pullRecords.isAccessible(name, repository(parseReference(name)), present.ref, secrets)
     ) {
-      record(
-        "Normal",
-        "Pulled",
-        `Container image ${JSON.stringify(image)} already present on machine and can be accessed by the pod`,
-      );
+      record("Normal", "Pulled", imagePresentMessage(image, request.gates));
       return present;
     }
     if (policy === "Never") {

@@ -3,6 +3,7 @@ import { afterAll, beforeEach, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { FeatureGates } from "../../api/features/gates.ts";
 import { withDefaults } from "../../api/options/settings.ts";
 import type { Cri } from "../cri/client.ts";
 import { kubeletOptions } from "../settings.ts";
@@ -84,6 +85,7 @@ async function start(
     runtimeHandler: "",
     credentials: async () => secrets,
     record: () => {},
+    gates: new FeatureGates(),
     signal: new AbortController().signal,
   } as unknown as ImageRequest;
   const outcome = await manager.ensure(request).then(

@@ -11,6 +11,7 @@ import type { Logger } from "../../platform/log.ts";
 import { type Clock, UNREF, wait } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { type Cri, formatRpcError, isDeadlineExceeded } from "../cri/client.ts";
+import { nodeEvents, rebootEvent, statusEvent } from "./events.ts";
 import { fileSystemCapacity, type Machine } from "./machine.ts";
 import { type NodeInput, nodeLabels, nodeObject, nodeStatus, statusChanged } from "./status.ts";
 
@@ -82,6 +83,8 @@ export class NodeAgent {
   #lastRuntimeResponse = Number.NEGATIVE_INFINITY;
   #ready = false;
   #lastReadyEvent = "";
+  /** The Node after the last status update, whose changes have their events. */
+  #lastUpdated: coreV1.Node | undefined;
   #images: coreV1.ContainerImage[] = [];
   #volumesInUse: readonly string[] = [];
   #handlers: coreV1.NodeRuntimeHandler[] = [];
@@ -128,7 +131,7 @@ export class NodeAgent {
   async start(): Promise<void> {
     await this.#checkRuntime();
     await this.#register();
-    this.#event("Starting", "Starting kubelet.");
+    this.#event("Normal", "Starting", "Starting kubelet.");
     void this.#renewLease().then(() => this.#every(LEASE_PERIOD, () => this.#renewLease()));
     void this.#untilReady();
     void this.#every(STATUS_PERIOD, () => this.update());
@@ -330,6 +333,7 @@ export class NodeAgent {
       const input = this.#input();
       const before = this.#node.status ?? {};
       const status = nodeStatus(input, before);
+      const reboot = rebootEvent(this.#node, input.machine.info.bootID);
       if (
         statusChanged(before, status) ||
         this.#o.clock.elapsed() - this.#lastReport > REPORT_PERIOD
@@ -344,6 +348,10 @@ export class NodeAgent {
         );
         this.#lastReport = this.#o.clock.elapsed();
       }
+      const updated = { ...this.#node, status };
+      for (const event of nodeEvents(this.#lastUpdated, updated)) this.#event(...event);
+      if (reboot) this.#event(...reboot);
+      this.#lastUpdated = updated;
       await this.#updatePodCidr();
       this.#ready = input.notReadyReasons.length === 0;
       this.#recordReadyEvent(status);
@@ -374,20 +382,20 @@ export class NodeAgent {
     const reason = ready ? "NodeReady" : "NodeNotReady";
     if (reason === this.#lastReadyEvent || (!ready && this.#lastReadyEvent === "")) return;
     this.#lastReadyEvent = reason;
-    this.#event(reason, `Node ${this.#o.name} status is now: ${reason}`);
+    this.#event(...statusEvent(this.#o.name, reason));
   }
 
   /** Records a Normal event for the node. */
   recordEvent(reason: string, message: string): void {
-    this.#event(reason, message);
+    this.#event("Normal", reason, message);
   }
 
   /** Records a Warning event for the node. */
   warn(reason: string, message: string): void {
-    this.#event(reason, message, "Warning");
+    this.#event("Warning", reason, message);
   }
 
-  #event(reason: string, message: string, type: EventType = "Normal"): void {
+  #event(type: EventType, reason: string, message: string): void {
     this.#o.events.event(
       {
         kind: "Node",

@@ -8,6 +8,7 @@ import { withPathInside } from "../../platform/linux/secure-join.ts";
 import { unlessAborted } from "../../platform/time/wait.ts";
 import { ConfigError } from "../../pod/config-error.ts";
 import { makeEnvironmentVariables } from "../../pod/env.ts";
+import { createdMessage, startedMessage } from "../../pod/events.ts";
 import { crashLoopWait, nextRestartCount } from "../../pod/restarts.ts";
 import { findContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
 import { utf8 } from "../../pod/utf8.ts";
@@ -187,6 +188,7 @@ export async function ensureImage(
     runtimeHandler: await runtimeHandler(ctx, pod),
     credentials: () => pullSecrets(ctx, pod),
     record: recorder(ctx, pod, container),
+    gates: ctx.node.gates,
     signal,
   });
 }
@@ -284,14 +286,14 @@ export async function startContainer(ctx: PodContext, input: StartInput): Promis
     record("Warning", "Failed", `Error: ${failed.message}`);
     throw failed;
   }
-  record("Normal", "Created", "Container created");
+  record("Normal", "Created", createdMessage(container.name, ctx.node.gates));
   try {
     await ctx.cri.runtime.startContainer({ containerId: id });
   } catch (error) {
     record("Warning", "Failed", `Error: ${(error as Error).message}`);
     throw new WaitError("RunContainerError", (error as Error).message, { cause: error });
   }
-  record("Normal", "Started", "Container started");
+  record("Normal", "Started", startedMessage(container.name, ctx.node.gates));
   if (container.lifecycle?.postStart) await postStart(ctx, input, id);
 }
 

@@ -31,6 +31,15 @@ export interface PodStarterOptions {
   scheduleVolumeRefresh(): void;
 }
 
+/** The waiting reasons of a container whose image is not available. */
+const imageFailures: ReadonlySet<string> = new Set([
+  "ErrImageNeverPull",
+  "ErrImagePull",
+  "ImageInspectError",
+  "ImagePullBackOff",
+  "InvalidImageName",
+]);
+
 export class PodStarter {
   readonly #o: PodStarterOptions;
 
@@ -130,7 +139,7 @@ export class PodStarter {
 
   #recordFailure(pod: coreV1.Pod, container: coreV1.Container, error: unknown): void {
     const { reason, retryAfter } = this.#o.attempts.recordFailure(container, error);
-    if (reason === "ErrImagePull" || reason === "ImagePullBackOff")
+    if (imageFailures.has(reason))
       recorder(this.#o.ctx, pod, container)("Warning", "Failed", `Error: ${reason}`);
     this.#o.scheduleSync(retryAfter);
   }

@@ -1,10 +1,11 @@
 // The probe handlers: exec, httpGet, tcpSocket and grpc.
 
 import { connect } from "node:net";
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import type { KubernetesVersion } from "../../api/version.ts";
 import { lookup } from "../../platform/runtime/lookup.ts";
 import { type Clock, MAX_TIMER_DELAY, withDeadline } from "../../platform/time/clock.ts";
+import { findPort, probePortError } from "../../pod/ports.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { type Cri, formatRpcError } from "../cri/client.ts";
 import {
@@ -18,32 +19,36 @@ import type { ProbeOutcome } from "./outcome.ts";
 
 /** Resolves a port number or the name of a container port. Throws if it is invalid. */
 export function resolvePort(port: number | string, container: coreV1.Container): number {
-  const n = Number(port);
-  if (Number.isInteger(n) && n > 0 && n < 65_536) return n;
-  const named = container.ports?.find((p) => p.name === port);
-  if (!named)
+  const found = findPort(port, container);
+  if (found === undefined)
     throw new Error(`couldn't find port: ${JSON.stringify(port)} in container ${container.name}`);
-  return named.containerPort;
+  return found;
 }
 
 const MAX_OUTPUT = 10_240;
+/**
+ * Extra milliseconds for the runtime to report an exec timeout. Upstream waits two minutes, which
+ * containerd uses up while a child of the command hangs (containerd/containerd#7802).
+ */
+const EXEC_GRACE = 10_000;
 /** Attempts for a probe that errors (upstream's maxProbeRetries). */
 const TRIES = 3;
 
 async function http(
   action: coreV1.HTTPGetAction,
-  { container, podIP, version, allowsH2c, clock }: ProbeTarget,
+  { container, podIP, gates, clock }: ProbeTarget,
   timeout: number,
 ): Promise<ProbeOutcome> {
   const target = {
     action,
-    version,
+    version: gates.version,
     host: action.host || podIP,
     port: resolvePort(action.port, container),
     purpose: "probe" as const,
   };
   try {
-    const h2c = allowsH2c && action.protocol === "HTTP2";
+    // Without the gate, a probe that asks for HTTP/2 uses HTTP/1.1.
+    const h2c = gates.enabled("H2CContainerProbe") && action.protocol === "HTTP2";
     const { status, body } = await withDeadline(clock, timeout, (signal) =>
       httpGet({ ...target, h2c, signal }),
     );
@@ -94,13 +99,10 @@ async function exec(
   timeout: number,
 ): Promise<ProbeOutcome> {
   try {
-    // The CRI client waits two minutes longer, as upstream's. Giving up sooner would start the next
-    // probe beside this one's children.
-    const response = await cri.runtime.execSync({
-      containerId,
-      cmd: command,
-      timeout: BigInt(Math.ceil(timeout / 1000)),
-    });
+    const response = await cri.runtime.execSync(
+      { containerId, cmd: command, timeout: BigInt(Math.ceil(timeout / 1000)) },
+      { timeout: Math.min(timeout + EXEC_GRACE, MAX_TIMER_DELAY) },
+    );
     const output = Buffer.concat([response.stdout, response.stderr])
       .subarray(0, MAX_OUTPUT)
       .toString("utf8");
@@ -120,14 +122,14 @@ export interface ProbeTarget {
   container: coreV1.Container;
   containerId: string;
   podIP: string;
-  version: KubernetesVersion;
-  /** Whether probes may use h2c. Otherwise, a probe that asks for HTTP/2 uses HTTP/1.1. */
-  allowsH2c?: boolean;
+  gates: FeatureGates;
   clock: Clock;
 }
 
 async function runOnce(probe: coreV1.Probe, target: ProbeTarget): Promise<ProbeOutcome> {
   const timeout = Math.min(probe.timeoutSeconds || 1, Math.floor(MAX_TIMER_DELAY / 1000)) * 1000;
+  const portError = probePortError(probe, target.container, target.gates);
+  if (portError) return { ok: false, output: portError, errored: "unknown" };
   try {
     if (probe.exec)
       return await exec(target.cri, target.containerId, probe.exec.command ?? [], timeout);

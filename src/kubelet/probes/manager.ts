@@ -17,7 +17,7 @@ export type ProbeType = "Startup" | "Readiness" | "Liveness";
 export interface ProbeManagerOptions {
   run(
     probe: coreV1.Probe,
-    target: Omit<ProbeTarget, "cri" | "clock" | "version">,
+    target: Omit<ProbeTarget, "cri" | "clock" | "gates">,
   ): Promise<ProbeOutcome>;
   /** Called when a probe result of the pod changes. */
   onResultChanged(podUid: string): void;

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, mock, test } from "bun:test";
+import { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { DEFAULT_VERSION } from "../../api/version.ts";
 import { issueCertificate } from "../../platform/crypto/certificate.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
@@ -41,6 +41,7 @@ describe("a probe's result", () => {
 });
 
 describe("probe actions", () => {
+  const gates = new FeatureGates({ H2CContainerProbe: true }, "1.37");
   let server: ReturnType<typeof Bun.serve>;
   let seen: Headers;
 
@@ -65,9 +66,8 @@ describe("probe actions", () => {
   afterAll(() => server.stop(true));
   const probe = (p: coreV1.Probe, clock = new SimulatedClock()): Promise<ProbeOutcome> =>
     runProbe(p, {
-      version: DEFAULT_VERSION,
       cri: {} as Cri,
-      allowsH2c: true,
+      gates,
       clock,
       container: { name: "c", ports: [{ name: "web", containerPort: server.port! }] },
       containerId: "c1",
@@ -139,7 +139,7 @@ describe("probe actions", () => {
     await until("the connection to close", () => isClosed);
   });
 
-  test("exec leaves the deadline of the call to the CRI client", async () => {
+  test("exec does not wait long for a runtime that misses timeoutSeconds", async () => {
     const execSync = mock(async () => ({
       exitCode: 0,
       stdout: Buffer.alloc(0),
@@ -149,19 +149,22 @@ describe("probe actions", () => {
     await runProbe(
       { exec: { command: ["true"] } },
       {
-        version: DEFAULT_VERSION,
         cri,
+        gates,
         clock: new SimulatedClock(),
         container: { name: "c" },
         containerId: "c1",
         podIP: "",
       },
     );
-    expect(execSync).toHaveBeenCalledWith({ containerId: "c1", cmd: ["true"], timeout: 1n });
+    expect(execSync).toHaveBeenCalledWith(
+      { containerId: "c1", cmd: ["true"], timeout: 1n },
+      { timeout: 11_000 },
+    );
   });
 
   test("a probe error counts as neither success nor failure", async () => {
-    const output = 'couldn\'t find port: "none" in container c';
+    const output = 'port "none" not found';
     expect(await probe({ tcpSocket: { port: "none" } })).toEqual({
       ok: false,
       output,

@@ -1,5 +1,6 @@
 // One sync of a pod on a simulated node. The kubelet's own functions decide the actions and the
 // status, and the actions complete instantly. This file does no I/O.
+
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
@@ -13,7 +14,9 @@ import { admissionFailure } from "../../pod/admission.ts";
 import { Allocations, type PendingResize, resizeMessage } from "../../pod/allocations.ts";
 import { Backoff } from "../../pod/backoff.ts";
 import type { WaitReason } from "../../pod/container-status.ts";
+import { createdMessage, imagePresentMessage, startedMessage } from "../../pod/events.ts";
 import { type TerminationCause, timeUntilActiveDeadline } from "../../pod/lifecycle.ts";
+import { probePortError } from "../../pod/ports.ts";
 import type { ProbeResults } from "../../pod/probe-results.ts";
 import { backoffKey, crashLoopBackoff, crashLoopWait } from "../../pod/restarts.ts";
 import {
@@ -71,11 +74,11 @@ const MIN_LOOP_PERIOD = 1000;
 /** The number of restarts after which the backoff is at its limit. */
 const maxDoublings = Math.ceil(Math.log2(crashLoopBackoff.max / crashLoopBackoff.initial)) + 1;
 
-const probeResults: ProbeResults = {
-  livenessFailed: () => false,
-  startupFailed: () => false,
-  started: () => true,
-};
+const probeTypes = {
+  startupProbe: "Startup",
+  readinessProbe: "Readiness",
+  livenessProbe: "Liveness",
+} as const;
 
 class PodSync {
   readonly #input: SyncInput;
@@ -90,6 +93,12 @@ class PodSync {
   /** The pod, with its allocated resources and its newest status. */
   #pod: core.Pod;
   #pendingResize: PendingResize | undefined;
+  /** A probe that cannot run has no result, so it never kills its container. */
+  readonly #probeResults: ProbeResults = {
+    livenessFailed: () => false,
+    startupFailed: () => false,
+    started: (id) => !this.#probeError(this.#specById(id), "startupProbe"),
+  };
   #termination: TerminationCause | undefined;
   #nextSyncDelay = Number.POSITIVE_INFINITY;
 
@@ -204,13 +213,37 @@ class PodSync {
     return allContainers(this.#pod.spec).find((spec) => spec.name === name)!;
   }
 
+  #specById(id: string): core.Container {
+    return this.#specOf(this.#rt.containers.find((instance) => instance.id === id)!);
+  }
+
+  /** Why a kubelet could not run this probe. Only strict nodes check that. */
+  #probeError(spec: core.Container, field: keyof typeof probeTypes): string | undefined {
+    const { node, gates } = this.#input;
+    const probe = spec[field];
+    return probe && isStrict(node) ? probePortError(probe, spec, gates) : undefined;
+  }
+
+  #recordProbeErrors(spec: core.Container): void {
+    // The other probes wait for the startup probe.
+    const fields = this.#probeError(spec, "startupProbe")
+      ? (["startupProbe"] as const)
+      : (["readinessProbe", "livenessProbe"] as const);
+    for (const field of fields) {
+      const error = this.#probeError(spec, field);
+      if (!error) continue;
+      const message = `${probeTypes[field]} probe errored and resulted in unknown state: ${error}`;
+      this.#event("Warning", "Unhealthy", message, spec.name);
+    }
+  }
+
   #updateStatus(end?: { terminal: true; statusAtDeletion: core.PodStatus | undefined }): void {
     const { gates, now, hostIP } = this.#input;
-    const isReady = (id: string) =>
-      !behaviorOf(
-        this.#pod,
-        this.#specOf(this.#rt.containers.find((instance) => instance.id === id)!),
-      ).isUnready;
+    const isReady = (id: string): boolean => {
+      const spec = this.#specById(id);
+      return !behaviorOf(this.#pod, spec).isUnready && !this.#probeError(spec, "readinessProbe");
+    };
+    const probeResults = this.#probeResults;
     const status = podStatus(this.#pod, this.#rt, {
       gates,
       now,
@@ -281,7 +314,7 @@ class PodSync {
   /** Carries out the kubelet's actions, and returns whether they changed anything. */
   #applyActions(): boolean {
     const [pod, rt] = [this.#pod, this.#rt];
-    const actions = computePodActions(pod, rt, probeResults);
+    const actions = computePodActions(pod, rt, this.#probeResults);
     if (actions.containersToReset) return this.#removeAll(actions.containersToReset);
     if (actions.killPod && !actions.createSandbox) {
       const isUp = rt.sandboxes.some(({ ready }) => ready);
@@ -308,7 +341,7 @@ class PodSync {
   }
 
   #start({ createSandbox, initContainers, ephemeralContainers, containers }: PodActions): boolean {
-    const { startErrors, allocateIP, now } = this.#input;
+    const { startErrors, allocateIP, now, gates } = this.#input;
     const [pod, rt] = [this.#pod, this.#rt];
     if (createSandbox) {
       for (const message of startErrors?.mountErrors ?? [])
@@ -334,10 +367,10 @@ class PodSync {
         continue;
       }
       const instance = newContainer(pod, rt, spec, now);
-      const pulled = `Container image ${JSON.stringify(spec.image)} already present on machine and can be accessed by the pod`;
-      this.#routineEvent("Pulled", pulled, spec.name);
-      this.#routineEvent("Created", "Container created", spec.name);
-      this.#routineEvent("Started", "Container started", spec.name);
+      this.#routineEvent("Pulled", imagePresentMessage(spec.image ?? "", gates), spec.name);
+      this.#routineEvent("Created", createdMessage(spec.name, gates), spec.name);
+      this.#routineEvent("Started", startedMessage(spec.name, gates), spec.name);
+      this.#recordProbeErrors(spec);
       this.#justStarted.add(instance);
       this.#reasons.delete(spec.name);
       rt.containers.unshift(instance);

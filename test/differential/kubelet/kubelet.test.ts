@@ -20,6 +20,7 @@ import { until } from "../../../src/testing/until.ts";
 import { Findings } from "../findings.ts";
 import { cases, upstreamProgram, versionsOf } from "../setup.ts";
 import { Comparison } from "./comparison.ts";
+import { compareEvents } from "./events.ts";
 import { generateCase } from "./generate.ts";
 import { startOurs, startUpstream } from "./kubelets.ts";
 import { defineCsiDriver, defineRuntimeClass, prepareNamespace } from "./objects.ts";
@@ -29,7 +30,7 @@ const PODS_AT_ONCE = 40;
 const count = cases(10, 1000);
 
 test.skipIf(lacks("root", upstreamProgram("kubelet")))(
-  "generated pods get the same calls and statuses from both kubelets",
+  "pods get the same Events, calls and statuses from both kubelets",
   async () => {
     const versions = versionsOf("kubelet");
     const kubernetesVersion = parseKubernetesVersion(versions.kubun);
@@ -52,6 +53,8 @@ test.skipIf(lacks("root", upstreamProgram("kubelet")))(
       "both nodes are ready",
       async () => (await api.list<core.Node>(nodes)).items.filter(isReady).length === 2,
     ).catch(withUpstreamLog);
+
+    await compareEvents(api, [ours, theirs]);
 
     await defineCsiDriver(api);
     for (const { drivers } of [ours, theirs]) {

@@ -20,6 +20,12 @@ export interface Side extends AsyncDisposable {
   restart(meanwhile: () => Promise<unknown>): Promise<void>;
 }
 
+export interface UpstreamSide extends Side {
+  log(): string;
+  /** Its --root-dir, with the mounts of its own mount namespace. */
+  readonly rootDir: string;
+}
+
 export const NODE_IP = "192.0.2.10";
 const RESOLV_CONF =
   "nameserver 192.0.2.53\nnameserver 192.0.2.54\nsearch corp.example example.org\noptions timeout:2 ndots:1\n";
@@ -95,7 +101,8 @@ export async function startUpstream(
   parent: string,
   kubeconfig: string,
   overrides?: object,
-): Promise<Side & { log(): string }> {
+  moreFlags?: Record<string, string>,
+): Promise<UpstreamSide> {
   const name = "side-two";
   await using cleanUp = new AsyncDisposableStack();
   const { dir, runtime, drivers, settings, rootDir } = await prepare(parent, name, cleanUp);
@@ -146,6 +153,7 @@ export async function startUpstream(
     // Its garbage collector would remove a container whose successor is just being created, and
     // with it the last state.
     "minimum-container-ttl-duration": "1h",
+    ...moreFlags,
   };
   const log = join(dir, "kubelet.log");
   // The shell keeps the mount namespace. Lines of its input kill and start the kubelet in turn.
@@ -185,6 +193,7 @@ export async function startUpstream(
     runtime,
     drivers,
     restart,
+    rootDir: `/proc/${child.pid}/root${rootDir}`,
     log: () => readFileSync(log, "utf8"),
     [Symbol.asyncDispose]: () => kept.disposeAsync(),
   };

@@ -103,7 +103,7 @@ function mountEmptyDir(
   ];
 }
 
-/** Changes that the API server accepts, and for which a kubelet does not start the pod. */
+/** Changes that the API server accepts, and for which a kubelet does not start or probe the pod. */
 const mistakes: readonly ((pod: core.Pod) => void)[] = [
   ({ spec }) => Object.assign(spec.containers[0]!, { image: ":1.16.0" }),
   ({ spec }) => Object.assign(spec.containers.at(-1)!, { image: "Example.com/App:1" }),
@@ -118,6 +118,9 @@ const mistakes: readonly ((pod: core.Pod) => void)[] = [
     };
     Object.assign(spec, hostname);
   },
+  ...["readinessProbe", "startupProbe", "livenessProbe"].map((field) => ({ spec }: core.Pod) => {
+    Object.assign(spec.containers[0]!, { [field]: { tcpSocket: { port: "undeclared" } } });
+  }),
 ];
 
 function withMistake(generated: Case, index: number): Case {
@@ -302,8 +305,9 @@ test.skipIf(lacks("root")).each([DEFAULT_VERSION, kubernetesVersions.at(-1)!])(
     const generate = (index: number): Case =>
       withoutMachine(generateCase(seed, index, kubernetesVersion));
     const valid = Array.from({ length: count }, (_, i) => generate(first + i));
-    const invalid = Array.from({ length: Math.ceil(count / 2) }, (_, i) =>
-      withMistake(generate(1000 + first + i), i),
+    const invalid = Array.from(
+      { length: Math.max(mistakes.length, Math.ceil(count / 2)) },
+      (_, i) => withMistake(generate(1000 + first + i), i),
     );
     const all = [...valid, ...invalid];
     while (all.length > 0)
