@@ -1,6 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
+import { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { SYSTEM_CLUSTER_CRITICAL } from "../../api/rules/well-known.ts";
 import { logger } from "../../platform/log.ts";
@@ -18,6 +19,8 @@ afterAll(() => rmSync(rootDir, { recursive: true }));
 const ENDLESS = "1000Pi";
 
 function node(pods: coreV1.Pod[], thresholds: Threshold[]) {
+  const clock = new SimulatedClock();
+  const volumes = { podDir: () => rootDir, usage: async () => new Map() };
   const [ended, warned, events]: [[string, TerminationCause][], string[], string[]] = [[], [], []];
   const manager = new EvictionManager({
     context: {
@@ -25,13 +28,13 @@ function node(pods: coreV1.Pod[], thresholds: Threshold[]) {
         image: { imageFsInfo: async () => ({ imageFilesystems: [] }) },
         runtime: { listContainerStats: async () => ({ stats: [] }) },
       },
-      node: { rootDir, podLogsDir: rootDir, cgroupRoot: "/kubun-none" },
-      volumes: { podDir: () => rootDir, usage: async () => new Map() },
+      node: { rootDir, podLogsDir: rootDir, cgroupRoot: "/kubun-none", gates: new FeatureGates() },
+      volumes,
       events: {
         event: (about: coreV1.ObjectReference, _: string, reason: string) =>
           void events.push(`${about.name} ${reason}`),
       },
-      clock: new SimulatedClock(),
+      clock,
     } as unknown as PodContext,
     thresholds,
     pressureTransitionPeriod: 0,
@@ -45,7 +48,7 @@ function node(pods: coreV1.Pod[], thresholds: Threshold[]) {
     warn: (reason, message) => void warned.push(`${reason}: ${message}`),
     log: logger("eviction-test"),
   });
-  return { manager, ended, warned, events };
+  return { manager, ended, warned, events, clock, volumes };
 }
 
 const pod = (name: string, priority: number) =>
@@ -92,4 +95,19 @@ test("critical pods are never evicted", async () => {
   );
   await manager.synchronize();
   expect([manager.conditions, ended]).toEqual([["PIDPressure"], []]);
+});
+
+test("a slow scan delays the enforcement of a sizeLimit by at most 30 seconds", async () => {
+  const limited = makePod({ volumes: [{ name: "v", emptyDir: { sizeLimit: "1Mi" } }] });
+  const { manager, ended, clock, volumes } = node([limited], []);
+  let bytes = 0;
+  volumes.usage = async () => {
+    clock.advance(15_000);
+    return new Map([["v", { used: { bytes, inodes: 1 } }]]);
+  };
+  await manager.synchronize();
+  bytes = 8 << 20;
+  clock.advance(30_000);
+  await manager.synchronize();
+  expect(ended.map(([, why]) => why.reason)).toEqual(["Evicted"]);
 });

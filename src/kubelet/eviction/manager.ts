@@ -51,6 +51,11 @@ const POD_CLEANUP_POLL_PERIOD = 1000;
  * Disk usage scans are expensive, so each is followed by a pause of this many times its duration.
  */
 const SCAN_PAUSE_FACTOR = 20;
+/**
+ * The longest such pause, in milliseconds. On a busy machine, a scan mostly waits for a CPU. With
+ * the next check, this stays within the minute for which upstream caches the usage of a volume.
+ */
+const MAX_SCAN_PAUSE = 30_000;
 /** The grace period of hard evictions. */
 const IMMEDIATE_GRACE_SECONDS = 1;
 
@@ -132,7 +137,7 @@ export class EvictionManager {
     if (startedAt < this.#nextScanAt) return false;
     const all = await storageUsageOf(this.#o.context, imageFs, limited);
     const now = this.#o.context.clock.elapsed();
-    this.#nextScanAt = now + (now - startedAt) * SCAN_PAUSE_FACTOR;
+    this.#nextScanAt = now + Math.min((now - startedAt) * SCAN_PAUSE_FACTOR, MAX_SCAN_PAUSE);
     let evictedAny = false;
     for (const [pod, usage] of all) {
       const excess = exceededStorageLimit(pod, usage, this.#o.context.node.gates);

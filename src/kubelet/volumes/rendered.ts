@@ -51,15 +51,16 @@ export function projectionPlugin<T extends "configMap" | "secret" | "downwardAPI
         user: source.defaultUser,
       });
       signal?.throwIfAborted();
+      // The modes are those of an emptyDir, which upstream wraps. Containers mount it read-only.
       if (kind.inMemory)
         await ensureTmpfs(path, {
-          mode: 0o755,
+          mode: 0o1777,
           size: memorySize(pod, {}, host.allocatable().memory),
         });
       else {
         await mkdir(path, { recursive: true });
         // Override the umask, because containers may run as any user.
-        await chmod(path, 0o755);
+        await chmod(path, 0o777);
       }
       const fsGroup = pod.spec.securityContext?.fsGroup;
       await writeAtomically(path, payload, fsGroup === undefined ? {} : { fsGroup });
