@@ -8,7 +8,7 @@ const NEW_ELEMENTS = 12;
 const DELETE_ELEMENTS = 14;
 const NLM_F_CREATE = 0x400;
 
-const families: Readonly<Record<NftFamily, number>> = {
+export const families: Readonly<Record<NftFamily, number>> = {
   inet: 1,
   ip: 2,
   arp: 3,
@@ -36,7 +36,7 @@ const jumps: Readonly<Record<string, number>> = { jump: -3, goto: -4 };
 const ELEMENTS_PER_MESSAGE = 150;
 
 /** A writer for nested netlink attributes. */
-class Attributes {
+export class Attributes {
   #buffer = Buffer.allocUnsafe(1024);
   #length = 0;
 

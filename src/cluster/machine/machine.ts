@@ -2,6 +2,7 @@
 
 import { dottedSysctl } from "../../platform/sysctl-name.ts";
 import { areHostSettingsInUse, markHostSettingsInUse, removeSharedDir } from "./changes.ts";
+import { removeIptablesHint } from "./iptables-hint.ts";
 import { removeMountPoints } from "./mount-points.ts";
 import { findNewNetwork, forgetOtherNetworks } from "./other-networks.ts";
 import { restoreMounts } from "./shared-mounts.ts";
@@ -40,6 +41,7 @@ function restoreNetworkSettings(): void {
 export function restoreHostSettings(): void {
   if (areHostSettingsInUse()) return;
   restoreNetworkSettings();
+  removeIptablesHint();
   restoreMounts();
   removeMountPoints();
   removeSharedDir();

@@ -23,6 +23,7 @@ import { nodeAddons } from "../addons/table.ts";
 import { layerSharing } from "../images/layer-sharing.ts";
 import { KINDNET_LINKS } from "../kindnet/core.ts";
 import { usedCidrsWithin } from "../machine/claims.ts";
+import { addIptablesHint } from "../machine/iptables-hint.ts";
 import { applicableSysctls, forwardingSysctlsV4, forwardingSysctlsV6 } from "../machine/sysctls.ts";
 import { nodeUplink } from "../machine/uplink.ts";
 import { cidrsOf, hasIPv6 } from "../model/dual-stack.ts";
@@ -32,6 +33,7 @@ import type { NodeSettings } from "../model/node-settings.ts";
 import { Access, grantAccess } from "../model/owner.ts";
 import { hasNodeArguments, isAddonEnabled } from "../model/spec.ts";
 import { clusterFeatures } from "../model/upgrade.ts";
+import { isInClusterNamespaces } from "../model/user.ts";
 import { requestRestart } from "../processes/restart.ts";
 import type { Progress } from "../progress/progress.ts";
 import type { NodeCredentials } from "./credentials.ts";
@@ -126,6 +128,7 @@ async function startComponents(
   for (const [key, value] of Object.entries(applicableSysctls(cluster, sysctls)))
     kernel.setSysctl(key, value);
   const reconcilers = await host.prepare({ name: nodeName, podCidrs, network: podNet });
+  addIptablesHint(hasIPv6(cluster), host.machineNetns === undefined && !isInClusterNamespaces());
   const network = await podNet.join({
     name: nodeName,
     clusterId: host.id,
