@@ -59,6 +59,7 @@ export default componentCommand({
         // A standby counts as ready.
         notReady: () => (o["leader-elect"] ? undefined : scheduler.notReady()),
         metrics: () => scheduler.metrics.text(),
+        resourceMetrics: () => scheduler.metrics.resourcesText(),
         nativeHistograms: () => scheduler.metrics.native,
       },
     });

@@ -5,19 +5,22 @@ import type { FeatureGates } from "../api/features/gates.ts";
 import { WorkQueueMetrics } from "../client/queue-metrics.ts";
 import { RestClientMetrics } from "../client/request-metrics.ts";
 import type { Histogram } from "../platform/metrics.ts";
+import { ControllerMetrics } from "./framework/metrics.ts";
 
 export class Metrics {
   readonly queues = new WorkQueueMetrics();
+  readonly controllers = new ControllerMetrics();
   readonly requests = new RestClientMetrics();
   readonly native: readonly Histogram[] | undefined;
   readonly #gates: FeatureGates;
 
   constructor(gates: FeatureGates) {
     this.#gates = gates;
-    this.native = enableNativeHistograms(gates, this.queues, this.requests);
+    this.native = enableNativeHistograms(gates, this.queues, this.controllers, this.requests);
   }
 
   text(): string {
-    return this.queues.text() + this.requests.text() + componentMetrics(this.#gates);
+    const sources = [this.queues, this.controllers, this.requests];
+    return sources.map((source) => source.text()).join("") + componentMetrics(this.#gates);
   }
 }

@@ -102,6 +102,7 @@ export class ControllerManager implements Component {
       log: this.#log,
       gates: gatesOf(this.#options),
       metrics: this.metrics.queues,
+      controllerMetrics: this.metrics.controllers,
       events: (component) => this.#recorder(component),
     };
     const names = enabledControllers(this.#options.controllers ?? ["*"]);

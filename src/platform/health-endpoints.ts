@@ -9,6 +9,8 @@ export interface MonitoredComponent {
   notReady(): string | undefined;
   /** Prometheus text format. */
   metrics?(): string;
+  /** The body of /metrics/resources, which only the scheduler has. */
+  resourceMetrics?(): string | undefined;
   /** Why the configuration forbids serving metrics here, if it does. */
   metricsForbidden?(): string | undefined;
   /** The histograms in `metrics` that have native buckets. */
@@ -33,6 +35,8 @@ export function healthEndpoints(component: MonitoredComponent): (path: string) =
     const metricsForbidden = path.startsWith("/metrics") && component.metricsForbidden?.();
     if (metricsForbidden) return new Response(`${metricsForbidden}\n`, { status: 403 });
     if (path === "/metrics" && component.metrics) return metricsResponse(component.metrics());
+    const resources = path === "/metrics/resources" ? component.resourceMetrics?.() : undefined;
+    if (resources !== undefined) return metricsResponse(resources);
     if (path === "/metrics/slis" && component.metrics) {
       // Run the check now so that the metrics are not empty. Upstream relies on kubelet probes, but
       // this process may never be probed.

@@ -1,9 +1,11 @@
 // The binding cycle: runs the Permit, PreBind and Bind extension points for a pod's chosen node.
+
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { pods } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Extender } from "./extenders/extender.ts";
 import type { Attempt } from "./framework/plugin.ts";
+import type { ExtensionPoint, ExtensionStatus, Metrics } from "./metrics.ts";
 import type { PodInfo } from "./pod-info.ts";
 import type { VolumeBinding } from "./volume-binding.ts";
 import type { BindingInfo, Volumes } from "./volumes.ts";
@@ -21,6 +23,7 @@ export interface BinderOptions {
   transport: ApiTransport;
   volumes: Volumes;
   volumeBinding: VolumeBinding;
+  metrics: Metrics;
 }
 
 export class Binder {
@@ -63,13 +66,37 @@ export class Binder {
     attempt: Attempt,
   ): Promise<void> {
     const { plugins } = info.profile;
-    for (const { name, plugin } of plugins.permit) {
-      const reason = await plugin.permit!(attempt, nodeName);
-      if (reason !== undefined) throw new PluginRejectedError(name, reason);
+    // Without Permit plugins, the volumes must be reserved before this function first yields.
+    if (plugins.permit.length > 0)
+      await this.#timed(info, "Permit", async () => {
+        for (const { name, plugin } of plugins.permit) {
+          const reason = await plugin.permit!(attempt, nodeName);
+          if (reason !== undefined) throw new PluginRejectedError(name, reason);
+        }
+      });
+    await this.#timed(info, "PreBind", async () => {
+      await runPreBindPlugin("VolumeBinding", () => this.#bindVolumes(info, node, nodeName));
+      for (const { name, plugin } of plugins.preBind)
+        await runPreBindPlugin(name, () => plugin.preBind!(attempt, nodeName));
+    });
+  }
+
+  async #timed(
+    { profile }: PodInfo,
+    point: ExtensionPoint,
+    run: () => Promise<void>,
+  ): Promise<void> {
+    const startedAt = performance.now();
+    let status: ExtensionStatus = "Success";
+    try {
+      await run();
+    } catch (error) {
+      status = error instanceof PluginRejectedError ? "Unschedulable" : "Error";
+      throw error;
+    } finally {
+      const took = performance.now() - startedAt;
+      this.#options.metrics.observeExtensionPoint(profile.schedulerName, point, status, took);
     }
-    await runPreBindPlugin("VolumeBinding", () => this.#bindVolumes(info, node, nodeName));
-    for (const { name, plugin } of plugins.preBind)
-      await runPreBindPlugin(name, () => plugin.preBind!(attempt, nodeName));
   }
 
   async #bindVolumes(
@@ -89,13 +116,21 @@ export class Binder {
     }
   }
 
-  async bind(
-    { pod, profile }: PodInfo,
+  bind(
+    info: PodInfo,
     nodeName: string,
     attempt: Attempt | undefined,
     extender: Extender | undefined,
   ): Promise<void> {
-    if (extender) return extender.bind(pod, nodeName);
+    if (extender) return extender.bind(info.pod, nodeName);
+    return this.#timed(info, "Bind", () => this.#runBindPlugins(info, nodeName, attempt));
+  }
+
+  async #runBindPlugins(
+    { pod, profile }: PodInfo,
+    nodeName: string,
+    attempt: Attempt | undefined,
+  ): Promise<void> {
     for (const { plugin } of profile.plugins.bind)
       if (await plugin.bind!(attempt!, nodeName)) return;
     const { namespace, name, uid } = pod.metadata;

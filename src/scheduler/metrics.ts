@@ -1,10 +1,25 @@
 // The scheduler's metrics, under upstream's names.
+
 import { componentMetrics, enableNativeHistograms } from "../api/features/component-metrics.ts";
 import type { FeatureGates } from "../api/features/gates.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
 import { RestClientMetrics } from "../client/request-metrics.ts";
-import { exponentialBuckets, type Histogram, MetricSet } from "../platform/metrics.ts";
+import {
+  exponentialBuckets,
+  type Histogram,
+  MetricSet,
+  metricFamily,
+  type Sample,
+  type Series,
+} from "../platform/metrics.ts";
+import type { SchedulingQueue } from "./queue.ts";
+import { podResourceMetrics } from "./resource-metrics.ts";
 
 type Result = "scheduled" | "unschedulable" | "error";
+
+/** The kernel runs PreFilter to Score in one pass, which counts as Filter. */
+export type ExtensionPoint = "Filter" | "PostFilter" | "Permit" | "PreBind" | "Bind";
+export type ExtensionStatus = "Success" | "Unschedulable" | "Error";
 
 const resizeMetrics = (set: MetricSet) => ({
   algorithmLatency: set.histogram(
@@ -23,10 +38,39 @@ const resizeMetrics = (set: MetricSet) => ({
   ),
 });
 
+function queueMetrics(queue: SchedulingQueue): string {
+  const incoming = Object.entries(queue.incoming).flatMap(([name, counts]) =>
+    Array.from(counts, ([event, count]): Sample => [{ event, queue: name }, count]),
+  );
+  const rejected = new MetricSet();
+  const unschedulable = rejected.gauge(
+    "scheduler_unschedulable_pods",
+    "Number of unschedulable pods, once for each plugin that rejected them.",
+  );
+  for (const { queueName, unschedulablePlugins, info } of queue.pods())
+    for (const plugin of queueName === "unschedulable" ? unschedulablePlugins : [])
+      unschedulable.inc(1, { plugin, profile: info.profile.schedulerName });
+  return (
+    metricFamily(
+      "scheduler_queue_incoming_pods_total",
+      "Number of pods that entered a scheduling queue, by the event that moved them.",
+      "counter",
+      incoming,
+    ) + rejected.text()
+  );
+}
+
+/** What is read only at a scrape. */
+interface MetricSources {
+  queue(): SchedulingQueue;
+  pods(): Iterable<coreV1.Pod>;
+}
+
 export class Metrics {
   readonly requests = new RestClientMetrics();
   readonly native: readonly Histogram[] | undefined;
   readonly #gates: FeatureGates;
+  readonly #sources: MetricSources;
   readonly #set = new MetricSet();
   readonly #attempts = this.#set.counter(
     "scheduler_schedule_attempts_total",
@@ -60,10 +104,24 @@ export class Metrics {
     "scheduler_pending_pods",
     "Number of pending pods, by the queue type.",
   );
+  readonly #podAttempts = this.#set.histogram(
+    "scheduler_pod_scheduling_attempts",
+    "Number of attempts that it took to schedule a pod.",
+    exponentialBuckets(1, 2, 5),
+  );
+  readonly #extensionPoints = this.#set.histogram(
+    "scheduler_framework_extension_point_duration_seconds",
+    "Seconds that the plugins of an extension point took for a pod. Filter includes scoring.",
+    exponentialBuckets(0.0001, 2, 12),
+  );
+  /** By profile, extension point and status. Formatting the labels for each pod would be slow. */
+  readonly #extensionSeries: Record<string, Record<string, Record<string, Series>>> =
+    Object.create(null);
   readonly #resizes: ReturnType<typeof resizeMetrics> | undefined;
 
-  constructor(gates: FeatureGates) {
+  constructor(gates: FeatureGates, sources: MetricSources) {
     this.#gates = gates;
+    this.#sources = sources;
     this.#resizes = gates.enabled("InPlacePodVerticalScalingSchedulerPreemption")
       ? resizeMetrics(this.#set)
       : undefined;
@@ -88,6 +146,26 @@ export class Metrics {
   /** Records a scheduled pod. `ms` is the time since the pod first entered the queue. */
   observePodScheduled(ms: number, attempts: number): void {
     this.#podDuration.observe(ms / 1000, { attempts: String(Math.min(attempts, 16)) });
+    this.#podAttempts.observe(attempts, "");
+  }
+  /** Records `pods` runs of an extension point, which took `ms` each. */
+  observeExtensionPoint(
+    profile: string,
+    point: ExtensionPoint,
+    status: ExtensionStatus,
+    ms: number,
+    pods = 1,
+  ): void {
+    this.#extensionSeries[profile] ??= {};
+    const byPoint = this.#extensionSeries[profile];
+    byPoint[point] ??= {};
+    const byStatus = byPoint[point];
+    byStatus[status] ??= this.#extensionPoints.series({ extension_point: point, profile, status });
+    byStatus[status].observe(ms / 1000, pods);
+  }
+  /** Records an attempt at preemption that found no victims. */
+  observeFailedPreemption(): void {
+    this.#preemptions.inc();
   }
   observePreemption(victims: number): void {
     this.#preemptions.inc();
@@ -105,7 +183,19 @@ export class Metrics {
     for (const [queue, n] of Object.entries(counts)) this.#pending.set(n, { queue });
   }
   text(): string {
-    return this.#set.text() + this.requests.text() + componentMetrics(this.#gates);
+    // As upstream, metrics without labels exist before their first observation.
+    this.#preemptions.inc(0);
+    for (const histogram of [this.#victims, this.#podAttempts, this.#algorithm]) histogram.series();
+    return (
+      this.#set.text() +
+      queueMetrics(this.#sources.queue()) +
+      this.requests.text() +
+      componentMetrics(this.#gates)
+    );
+  }
+  /** The body of /metrics/resources. */
+  resourcesText(): string {
+    return podResourceMetrics(this.#sources.pods());
   }
 
   /** @deprecated Use `observeAttempt`. */

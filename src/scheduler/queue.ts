@@ -1,8 +1,10 @@
 // The scheduling queue: activeQ has the pods that are ready, backoffQ those that wait out a
 // backoff, and unschedulablePods those that wait for a cluster event. It has no clock: callers pass
 // the time in milliseconds.
+
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { Heap } from "../platform/heap.ts";
+import { eventLabel } from "./event-labels.ts";
 import { type ClusterEvent, isPodWorthRequeuing } from "./hints.ts";
 import { isResize, type PodInfo } from "./pod-info.ts";
 
@@ -39,6 +41,11 @@ interface QueueOptions extends Backoff {
   less?: ((a: QueuedPodInfo, b: QueuedPodInfo) => boolean) | undefined;
 }
 
+const POD_ADD = "UnschedulablePodAdd";
+const POD_UPDATE = "UnschedulablePodUpdate";
+const GATES_REMOVED = "UnschedulablePodUpdatePodSchedulingGatesEliminated";
+const ATTEMPT_FAILURE = "ScheduleAttemptFailure";
+
 /** Whether a scheduling gate or a PreEnqueue plugin holds the pod back. */
 const isGated = ({ pod, profile }: PodInfo) =>
   ((pod.spec.schedulingGates?.length ?? 0) > 0 &&
@@ -51,6 +58,13 @@ const byPriority = (a: QueuedPodInfo, b: QueuedPodInfo) =>
     : a.enqueuedAt < b.enqueuedAt;
 
 export class SchedulingQueue {
+  /** How many pods have entered each queue, by upstream's name of the event that moved them. */
+  readonly incoming: Readonly<Record<"active" | "backoff" | "unschedulable", Map<string, number>>> =
+    {
+      active: new Map(),
+      backoff: new Map(),
+      unschedulable: new Map(),
+    };
   readonly #initialBackoff: number;
   readonly #maxBackoff: number;
   readonly #maxUnschedulable: number;
@@ -107,7 +121,7 @@ export class SchedulingQueue {
     };
     this.#pods.set(info.key, queued);
     if (isResize(info)) this.#resizes.add(queued);
-    this.#move(queued, !isResize(info) && isGated(info) ? "gated" : "active", now);
+    this.#move(queued, !isResize(info) && isGated(info) ? "gated" : "active", now, POD_ADD);
   }
 
   /** Updates a queued pod. A change of its spec or labels may make it schedulable. */
@@ -120,9 +134,9 @@ export class SchedulingQueue {
     queued.info = info;
     if (queueName === "active") this.#activeQ.push(queued);
     else if (queueName === "gated") {
-      if (!isGated(info)) this.#move(queued, "active", now);
+      if (!isGated(info)) this.#move(queued, "active", now, GATES_REMOVED);
     } else if (queueName === "unschedulable" && specOrLabelsChanged(before.pod, info.pod))
-      this.#retry(queued, now);
+      this.#retry(queued, now, POD_UPDATE);
   }
 
   remove(key: string): void {
@@ -143,9 +157,12 @@ export class SchedulingQueue {
     if (!queued) {
       const early = this.#backoffQ.peek();
       if (early && !early.lastAttemptErrored) queued = early;
+      if (queued) this.#count("active", "PopFromBackoffQ");
     }
     if (!queued) return undefined;
-    this.#move(queued, "in flight", now);
+    this.#removeFromCurrentQueue(queued);
+    queued.queueName = "in flight";
+    this.#inFlight.add(queued);
     queued.firstInFlightEvent = this.#firstEvent + this.#inFlightEvents.length;
     queued.attempts++;
     return queued;
@@ -168,8 +185,8 @@ export class SchedulingQueue {
     queued.backoffUntil = now + this.#backoffOf(queued);
     const missed = this.#inFlightEvents.slice(queued.firstInFlightEvent - this.#firstEvent);
     if (missed.some((event) => isPodWorthRequeuing(queued.info, plugins, event)))
-      this.#move(queued, "backoff", now);
-    else this.#move(queued, "unschedulable", now);
+      this.#move(queued, "backoff", now, ATTEMPT_FAILURE);
+    else this.#move(queued, "unschedulable", now, ATTEMPT_FAILURE);
   }
 
   /**
@@ -182,7 +199,7 @@ export class SchedulingQueue {
     queued.unschedulablePlugins = new Set();
     queued.lastAttemptErrored = true;
     queued.backoffUntil = now + this.#backoffOf(queued);
-    this.#move(queued, "backoff", now);
+    this.#move(queued, "backoff", now, ATTEMPT_FAILURE);
   }
 
   /** Requeues the pods that the event may help, and returns whether there were any. */
@@ -191,13 +208,13 @@ export class SchedulingQueue {
     let moved = false;
     for (const queued of [...this.#unschedulablePods]) {
       if (!isPodWorthRequeuing(queued.info, queued.unschedulablePlugins, event)) continue;
-      this.#retry(queued, now);
+      this.#retry(queued, now, eventLabel(event));
       moved = true;
     }
     for (const queued of this.#gated) {
       // Only a pod update can remove scheduling gates.
       if (queued.info.profile.plugins.preEnqueue.length === 0 || isGated(queued.info)) continue;
-      this.#move(queued, "active", now);
+      this.#move(queued, "active", now, eventLabel(event));
       moved = true;
     }
     return moved;
@@ -210,11 +227,11 @@ export class SchedulingQueue {
       first && first.backoffUntil <= now;
       first = this.#backoffQ.peek()
     )
-      this.#move(first, "active", now);
+      this.#move(first, "active", now, "BackoffComplete");
     for (const queued of this.#unschedulablePods) {
       // The set is in insertion order, so the remaining pods are newer.
       if (queued.enqueuedAt + this.#maxUnschedulable > now) break;
-      this.#retry(queued, now);
+      this.#retry(queued, now, "UnschedulableTimeout");
     }
   }
 
@@ -235,8 +252,8 @@ export class SchedulingQueue {
     return Math.min(this.#maxBackoff, this.#initialBackoff * 2 ** Math.max(0, queued.attempts - 1));
   }
 
-  #retry(queued: QueuedPodInfo, now: number): void {
-    this.#move(queued, queued.backoffUntil > now ? "backoff" : "active", now);
+  #retry(queued: QueuedPodInfo, now: number, event: string): void {
+    this.#move(queued, queued.backoffUntil > now ? "backoff" : "active", now, event);
   }
 
   #removeFromCurrentQueue(queued: QueuedPodInfo): void {
@@ -256,13 +273,24 @@ export class SchedulingQueue {
     }
   }
 
-  #move(queued: QueuedPodInfo, queueName: QueuedPodInfo["queueName"], now: number): void {
+  #count(queueName: keyof SchedulingQueue["incoming"], event: string): void {
+    const counts = this.incoming[queueName];
+    counts.set(event, (counts.get(event) ?? 0) + 1);
+  }
+
+  #move(
+    queued: QueuedPodInfo,
+    queueName: Exclude<QueuedPodInfo["queueName"], "in flight">,
+    now: number,
+    event: string,
+  ): void {
     this.#removeFromCurrentQueue(queued);
     queued.queueName = queueName;
-    if (queueName !== "in flight") queued.enqueuedAt = now;
+    queued.enqueuedAt = now;
+    // Upstream keeps gated pods among the unschedulable ones.
+    this.#count(queueName === "gated" ? "unschedulable" : queueName, event);
     if (queueName === "active") this.#activeQ.push(queued);
     else if (queueName === "backoff") this.#backoffQ.push(queued);
-    else if (queueName === "in flight") this.#inFlight.add(queued);
     else if (queueName === "gated") this.#gated.add(queued);
     else this.#unschedulablePods.add(queued);
   }

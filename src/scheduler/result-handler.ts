@@ -116,6 +116,7 @@ export class ResultHandler {
       this.#options.clock.elapsed(),
     );
     if (candidate) this.#preempt(info, candidate);
+    else if (failure.triedPreemption) this.#options.metrics.observeFailedPreemption();
     // Removing the nomination frees capacity for other pods.
     if (freed)
       this.#options.emitClusterEvent({ resource: "pod", change: "removed", pod: info.pod });

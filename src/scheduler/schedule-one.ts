@@ -39,6 +39,8 @@ export interface SchedulingFailure extends Diagnosis {
   /** Whether the pod keeps its nominated node. */
   keepsNomination?: boolean;
   preemptionInProgress?: boolean;
+  /** Whether DefaultPreemption ran, with or without a result. */
+  triedPreemption?: boolean;
 }
 
 export interface AlgorithmOptions {
@@ -221,7 +223,7 @@ export class SchedulingAlgorithm {
       return {};
     if (this.#options.preemptions.isInProgress(info.key)) return { preemptionInProgress: true };
     const reason = ineligibleToPreempt(info, preemptionCandidates);
-    if (reason) return { postFilterMessage: reason, keepsNomination: true };
+    if (reason) return { postFilterMessage: reason, keepsNomination: true, triedPreemption: true };
     const candidatesWithVictims = findCandidates(
       info,
       preemptionCandidates,
@@ -231,8 +233,8 @@ export class SchedulingAlgorithm {
       this.#options.random,
     );
     return typeof candidatesWithVictims === "string"
-      ? { postFilterMessage: candidatesWithVictims }
-      : { candidatesWithVictims };
+      ? { postFilterMessage: candidatesWithVictims, triedPreemption: true }
+      : { candidatesWithVictims, triedPreemption: true };
   }
 }
 

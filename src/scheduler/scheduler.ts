@@ -32,7 +32,7 @@ import { PodWrites, podKind } from "./pod-writes.ts";
 import { Preemptions } from "./preemption.ts";
 import { type Backoff, type QueuedPodInfo, SchedulingQueue } from "./queue.ts";
 import { ResultHandler } from "./result-handler.ts";
-import { SchedulingAlgorithm } from "./schedule-one.ts";
+import { SchedulingAlgorithm, type SchedulingFailure } from "./schedule-one.ts";
 import { schedulerOptions } from "./settings.ts";
 import { Topology } from "./topology.ts";
 import { VolumeBinding } from "./volume-binding.ts";
@@ -117,7 +117,10 @@ export class Scheduler implements Component {
       "/metrics",
     ]);
     const { gates } = this.described;
-    this.metrics = new Metrics(gates);
+    this.metrics = new Metrics(gates, {
+      queue: () => this.#queue,
+      pods: () => this.#sources.pods.lister.list(),
+    });
     const transport = this.metrics.requests.wrap(options.transport);
     this.#clock = options.clock ?? realClock;
     const { random = Math.random } = options;
@@ -209,7 +212,12 @@ export class Scheduler implements Component {
       nominator: this.#nominator,
       preemptions: this.#preemptions,
       pluginRunner: this.#pluginRunner,
-      binder: new Binder({ transport, volumes: this.#volumes, volumeBinding }),
+      binder: new Binder({
+        transport,
+        volumes: this.#volumes,
+        volumeBinding,
+        metrics: this.metrics,
+      }),
       podWrites: new PodWrites({ transport, ...common, recorder: recorderOf }),
       metrics: this.metrics,
       assumedTtl: options.assumedTtl ?? 30_000,
@@ -341,10 +349,7 @@ export class Scheduler implements Component {
             true,
           )
         : [this.#algorithm.findNode(batch[0]!.info)];
-    this.metrics.observeAlgorithmLatency(
-      (performance.now() - startedAt) / batch.length,
-      batch.length,
-    );
+    this.#observeFilter(batch[0]!.info, startedAt, batch.length);
     // Assume all placed pods first, because the diagnoses below must see them.
     batch.forEach((queued, i) => {
       const nodeInfo = selectedNodes[i];
@@ -358,10 +363,25 @@ export class Scheduler implements Component {
         );
       // Evaluate the pod again: the kernel keeps only the last pod's verdicts, and capacity may
       // have been freed.
+      const failedAt = performance.now();
       const outcome = this.#algorithm.schedulePod(queued.info);
-      if ("row" in outcome) this.#results.assumeAndBind(queued, outcome, startedAt);
-      else this.#results.handleSchedulingFailure(queued, outcome, startedAt);
+      if ("row" in outcome) return this.#results.assumeAndBind(queued, outcome, startedAt);
+      this.#observePostFilter(queued.info, outcome, failedAt);
+      this.#results.handleSchedulingFailure(queued, outcome, startedAt);
     });
+  }
+
+  /** Divides the time since `startedAt` among the pods of a batch, which have one profile. */
+  #observeFilter({ profile }: PodInfo, startedAt: number, pods: number): void {
+    const each = (performance.now() - startedAt) / pods;
+    this.metrics.observeAlgorithmLatency(each, pods);
+    this.metrics.observeExtensionPoint(profile.schedulerName, "Filter", "Success", each, pods);
+  }
+
+  #observePostFilter({ profile }: PodInfo, failure: SchedulingFailure, startedAt: number): void {
+    const status = failure.candidatesWithVictims?.length ? "Success" : "Unschedulable";
+    const took = performance.now() - startedAt;
+    this.metrics.observeExtensionPoint(profile.schedulerName, "PostFilter", status, took);
   }
 
   #scheduleResize(queued: QueuedPodInfo): void {
@@ -384,13 +404,16 @@ export class Scheduler implements Component {
       const evaluation = await this.#algorithm.runPlugins(info, attempt);
       if (isObsolete()) return;
       const outcome = this.#algorithm.schedulePod(info, { attempt, evaluation });
+      this.#observeFilter(info, startedAt, 1);
       if ("row" in outcome) return this.#results.assumeAndBind(queued, outcome, startedAt, attempt);
+      const failedAt = performance.now();
       await this.#algorithm.postFilter(info, { attempt, evaluation }, outcome);
       if (outcome.candidatesWithVictims)
         outcome.candidatesWithVictims = await this.#algorithm.callExtenders(
           info,
           outcome.candidatesWithVictims,
         );
+      this.#observePostFilter(info, outcome, failedAt);
       if (!isObsolete()) this.#results.handleSchedulingFailure(queued, outcome, startedAt);
     } catch (error) {
       if (isObsolete()) return;

@@ -205,6 +205,7 @@ export class ApiMetrics {
   ): string {
     this.#inflight.set(inflight.readOnly, { request_kind: "readOnly" });
     this.#inflight.set(inflight.mutating, { request_kind: "mutating" });
+    this.#handshakes.inc(0);
     this.#objects.delete({});
     for (const [resource, count] of objects) this.#objects.set(count, { resource });
     for (const [id, bytes] of sizes) this.#size.set(bytes, { storage_cluster_id: id });

@@ -12,7 +12,7 @@ import { type ClusterSpec, isAddonEnabled } from "../model/spec.ts";
 
 export interface MetricsProvider extends Component {
   readonly name: "kube-controller-manager" | "kube-scheduler";
-  readonly metrics: MetricSource;
+  readonly metrics: MetricSource & { resourcesText?(): string };
   readonly described: ComponentInfo;
 }
 
@@ -85,6 +85,7 @@ export class Monitoring {
       const component = {
         notReady: () => member.notReady(),
         metrics: () => source().text(),
+        resourceMetrics: () => source().resourcesText?.(),
         nativeHistograms: () => source().native,
       };
       return new MetricsPort({

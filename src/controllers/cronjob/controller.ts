@@ -100,7 +100,13 @@ class CronJobController implements Controller {
     if (plan.nextJob) {
       const created = await this.#createJob(cron, plan.nextJob.job);
       if (created === "namespaceTerminating") return;
-      if (created) status = withActiveJob(status, created, plan.nextJob.scheduledTime);
+      if (created) {
+        const { scheduledTime } = plan.nextJob;
+        status = withActiveJob(status, created, scheduledTime);
+        const skew = Date.parse(created.metadata.creationTimestamp!) - scheduledTime;
+        // A cluster's clock can be ahead of the timestamps of its API server.
+        this.#ctx.controllerMetrics?.cronJobSkew.observe(Math.max(0, skew) / 1000);
+      }
     }
     if (!deepEqual(status, cron.status ?? {})) {
       const written = await execute(

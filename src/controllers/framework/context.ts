@@ -1,4 +1,5 @@
 // The context that every controller receives, and the execution of its writes.
+
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { isNotFound, isReason } from "../../api/status.ts";
@@ -10,6 +11,7 @@ import { defaultLimiter, type QueueMetrics, type QueueOptions } from "../../clie
 import type { Logger } from "../../platform/log.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import type { ClaimResult } from "./controller-ref-manager.ts";
+import type { ControllerMetrics } from "./metrics.ts";
 import type { Write } from "./write.ts";
 
 export interface Controller {
@@ -24,6 +26,7 @@ export interface ControllerContext {
   readonly clock: Clock;
   readonly log: Logger;
   readonly metrics?: QueueMetrics;
+  readonly controllerMetrics?: ControllerMetrics;
   readonly gates: FeatureGates;
   /** The event recorder of one controller, by upstream's component name. */
   events(component: string): EventSink;

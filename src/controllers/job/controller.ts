@@ -1,5 +1,6 @@
 // The Job controller: watches Jobs and pods, executes the plans of core.ts, and removes tracking
 // finalizers.
+
 import { deepEqual } from "../../api/equal.ts";
 import type * as batchV1 from "../../api/gen/batch/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -21,6 +22,7 @@ import { PodControl } from "../framework/pod-control.ts";
 import { patch, updateStatus } from "../framework/write.ts";
 import type { BackoffRecord } from "./backoff.ts";
 import { finishedCondition, type JobPlan, reconcileJob } from "./core.ts";
+import { actionOf, recordStatus, recordSync, type SyncAction } from "./metrics.ts";
 import { TRACKING_FINALIZER } from "./template.ts";
 import { hasTrackingFinalizer } from "./tracking.ts";
 
@@ -169,6 +171,22 @@ class JobController implements Controller {
         if (hasTrackingFinalizer(pod)) this.#orphans.add(keyOf(pod));
       return;
     }
+    const { clock, controllerMetrics } = this.#ctx;
+    const startedAt = clock.elapsed();
+    const outcome = { action: "reconciling" as SyncAction, result: "error" as "success" | "error" };
+    try {
+      const next = await this.#syncJob(key, job, (plan) => {
+        outcome.action = actionOf(plan);
+      });
+      outcome.result = "success";
+      return next;
+    } finally {
+      recordSync(controllerMetrics, job, outcome, (clock.elapsed() - startedAt) / 1000);
+    }
+  }
+
+  /** Syncs a Job that has not finished. `onPlan` is not called if the sync has to wait. */
+  async #syncJob(key: string, job: batchV1.Job, onPlan: (plan: JobPlan) => void): Promise<Outcome> {
     const satisfied = await this.#control.satisfiedExpectations(key, job);
     const owned = (await this.#control.claimPods(job)).map((pod) =>
       this.#expectations.latest(key, pod),
@@ -185,6 +203,7 @@ class JobController implements Controller {
       gates: this.#ctx.gates,
       ...(backoff ? { backoff } : {}),
     });
+    onPlan(plan);
     const uncounted = new Set(plan.removeUncounted);
     const removeFinalizer = async (pod: coreV1.Pod) => {
       const patched = hasTrackingFinalizer(pod)
@@ -209,6 +228,7 @@ class JobController implements Controller {
         updateStatus(jobs, { ...job, status: plan.status }),
       );
       if (written) this.#expectations.expectWrite(key, written);
+      recordStatus(this.#ctx.controllerMetrics, job, plan);
     }
     this.#backoffs.set(key, plan.backoff);
     this.#recordEvents(job, plan);

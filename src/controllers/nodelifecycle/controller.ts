@@ -108,6 +108,7 @@ export function nodeLifecycleController(
       if (isConflict(error)) return { requeueAfter: 10 };
       throw error;
     }
+    if (next.startsEviction) ctx.controllerMetrics?.nodeEvictions.inc(1, { zone });
     await Promise.all(next.podWrites.map(writeToPod));
   }
 
@@ -144,6 +145,7 @@ export function nodeLifecycleController(
       const name = node.metadata.name ?? "";
       recordHeartbeat(node);
       queue.add(name);
+      ctx.controllerMetrics?.nodeEvictions.inc(0, { zone: zoneOf(node) });
       recordEvent(node, "RegisteredNode", `event: Registered Node ${name} in Controller`);
     },
     update: (before, after) => {

@@ -58,6 +58,8 @@ export interface NodePlan {
   readonly state: NodeMonitorState;
   readonly writes: readonly Write[];
   readonly marksUnreachable?: true;
+  /** Whether the writes give the node its first NoExecute taint for not being ready. */
+  readonly startsEviction?: boolean;
   /** The writes for each pod on the node. Pods are updated in parallel. */
   readonly podWrites: readonly (readonly Write[])[];
 }
@@ -138,6 +140,9 @@ function markPodNotReady(pod: coreV1.Pod, time: number): Write[] {
   ];
 }
 
+const evictionTaints = (taints: readonly coreV1.Taint[] = []): number =>
+  taints.filter(({ effect }) => effect === "NoExecute").length;
+
 export function monitorNodeHealth(
   before: NodeMonitorState,
   input: NodeInput,
@@ -175,6 +180,8 @@ export function monitorNodeHealth(
       : [];
   return {
     state,
+    startsEviction:
+      taints !== undefined && evictionTaints(taints) > evictionTaints(node.spec?.taints),
     writes: taints || labels ? [patch(nodes, node, "merge", body)] : [],
     podWrites: podsToMarkNotReady.map((pod) => markPodNotReady(pod, wallTime)),
   };
