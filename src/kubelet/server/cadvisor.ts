@@ -1,42 +1,47 @@
 // GET /metrics/cadvisor: cAdvisor's names and labels, which Prometheus' dashboards and alerts are
-// written for.
+// written for. Everything is read at the scrape.
 
-import { availableParallelism } from "node:os";
+import { uptime } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { cgroupPids, cgroupThrottling, oomKills } from "../../platform/linux/cgroup.ts";
-import { type Labels, metricFamily, type Sample } from "../../platform/metrics.ts";
-import { containerResources } from "../../pod/resources.ts";
-import { containerCgroup, podCgroup, podsCgroup } from "../model/cgroup-names.ts";
-import type { PodContext } from "../pod/context.ts";
-import { cgroupDisks, type Disk, nodeDisks } from "../stats/disk-io.ts";
 import {
-  type InterfaceCounters,
-  type InterfaceStats,
-  interfacesOf,
-  podNetwork,
-} from "../stats/network.ts";
-import { type Pressure, pressureOf } from "../stats/pressure.ts";
+  cgroupFile,
+  cgroupPids,
+  cgroups,
+  cgroupThrottling,
+  oomKills,
+} from "../../platform/linux/cgroup.ts";
+import { type MountInfo, mountTable } from "../../platform/linux/mount-table.ts";
+import { type Labels, metricFamily, type Sample } from "../../platform/metrics.ts";
+import { nextTurn } from "../../platform/time/timers.ts";
+import { containerResources } from "../../pod/resources.ts";
+import { containerCgroup, podCgroup, podsCgroup, qosCgroup } from "../model/cgroup-names.ts";
+import type { PodContext } from "../pod/context.ts";
+import { cgroupDetails } from "../stats/cgroup-details.ts";
+import { cgroupDisks, type Disk, nodeDisks } from "../stats/disk-io.ts";
+import { fileSystemAt, nodeFileSystems } from "../stats/file-systems.ts";
+import { interfacesOf, podNetwork } from "../stats/network.ts";
+import { pressureOf } from "../stats/pressure.ts";
+import { processStats } from "../stats/processes.ts";
 import {
   type ContainerUsage,
   containerUsages,
+  nodeCpuTimes,
   nodeUsage,
   readCgroupUsage,
-  type Usage,
 } from "../stats/usage.ts";
-
-/** The stats of one cgroup: the root, kubepods, a pod's or a container's. */
-interface CgroupStats {
-  labels: Labels;
-  usage: Usage & Partial<Pick<ContainerUsage, "rootfs" | "startedAt" | "pressure">>;
-  limits?: ReturnType<typeof containerResources>;
-  /** Only for cgroups with a CPU quota. */
-  throttling?: ReturnType<typeof cgroupThrottling>;
-  oomKills?: number;
-  disks?: readonly Disk[];
-  network?: { labels: Labels; links: readonly Link[] };
-}
-
-type Link = InterfaceStats & Partial<InterfaceCounters>;
+import {
+  blockIoMetrics,
+  type CgroupStats,
+  cgroupMetrics,
+  diskMetrics,
+  fileSystemMetrics,
+  type MetricDefinition,
+  networkMetrics,
+  pageFaultMetrics,
+  pressureMetrics,
+  taskMetrics,
+} from "./cadvisor-families.ts";
+import { machineMetrics } from "./machine-metrics.ts";
 
 /**
  * A placeholder image label. cAdvisor reports pod network metrics on the pause container, which
@@ -44,206 +49,12 @@ type Link = InterfaceStats & Partial<InterfaceCounters>;
  */
 const SANDBOX_IMAGE = "pod-sandbox";
 
-type MetricDefinition<T> = [
-  name: string,
-  type: "gauge" | "counter",
-  help: string,
-  read: (of: T) => number | bigint | undefined,
-  more?: Labels,
-];
-
-const cgroupMetrics: MetricDefinition<CgroupStats>[] = [
-  [
-    "container_cpu_usage_seconds_total",
-    "counter",
-    "Cumulative cpu time consumed in seconds.",
-    (g) => g.usage.cpu,
-    { cpu: "total" },
-  ],
-  [
-    "container_cpu_cfs_periods_total",
-    "counter",
-    "Number of elapsed enforcement period intervals.",
-    (g) => g.throttling?.periods,
-  ],
-  [
-    "container_cpu_cfs_throttled_periods_total",
-    "counter",
-    "Number of throttled period intervals.",
-    (g) => g.throttling?.throttled,
-  ],
-  [
-    "container_cpu_cfs_throttled_seconds_total",
-    "counter",
-    "Total time in seconds that the container has been throttled.",
-    (g) => g.throttling?.seconds,
-  ],
-  [
-    "container_memory_usage_bytes",
-    "gauge",
-    "Current memory usage in bytes, including all memory regardless of when it was accessed.",
-    (g) => g.usage.memory,
-  ],
-  [
-    "container_memory_working_set_bytes",
-    "gauge",
-    "Current working set in bytes.",
-    (g) => g.usage.workingSet,
-  ],
-  ["container_memory_rss", "gauge", "Size of RSS in bytes.", (g) => g.usage.rss],
-  [
-    "container_memory_cache",
-    "gauge",
-    "Number of bytes of page cache memory.",
-    (g) => g.usage.cache,
-  ],
-  ["container_memory_swap", "gauge", "Container swap usage in bytes.", (g) => g.usage.swap],
-  [
-    "container_oom_events_total",
-    "counter",
-    "Count of processes of the container that were OOM-killed.",
-    (g) => g.oomKills,
-  ],
-  [
-    "container_fs_usage_bytes",
-    "gauge",
-    "Number of bytes used by the container's writable layer.",
-    (g) => g.usage.rootfs?.bytes,
-  ],
-  [
-    "container_threads",
-    "gauge",
-    "Number of threads running inside the container.",
-    (g) => g.usage.processes,
-  ],
-  [
-    "container_spec_cpu_period",
-    "gauge",
-    "CPU period of the container.",
-    (g) => g.limits?.cpuPeriod,
-  ],
-  [
-    "container_spec_cpu_quota",
-    "gauge",
-    "CPU quota of the container.",
-    (g) => g.limits?.cpuQuota || undefined,
-  ],
-  ["container_spec_cpu_shares", "gauge", "CPU share of the container.", (g) => g.limits?.cpuShares],
-  [
-    "container_spec_memory_limit_bytes",
-    "gauge",
-    "Memory limit for the container; 0 for none.",
-    (g) => g.limits?.memoryLimitInBytes,
-  ],
-  [
-    "container_start_time_seconds",
-    "gauge",
-    "Start time of the container since unix epoch in seconds",
-    (g) => seconds(g.usage.startedAt),
-  ],
-  [
-    "container_last_seen",
-    "gauge",
-    "Last time a container was seen by the exporter.",
-    (g) => seconds(g.usage.time),
-  ],
-];
-
-const networkMetrics: MetricDefinition<Link>[] = [
-  [
-    "container_network_receive_bytes_total",
-    "counter",
-    "Cumulative count of bytes received.",
-    (link) => link.rxBytes,
-  ],
-  [
-    "container_network_receive_errors_total",
-    "counter",
-    "Cumulative count of errors while receiving.",
-    (link) => link.rxErrors,
-  ],
-  [
-    "container_network_transmit_bytes_total",
-    "counter",
-    "Cumulative count of bytes transmitted.",
-    (link) => link.txBytes,
-  ],
-  [
-    "container_network_transmit_errors_total",
-    "counter",
-    "Cumulative count of errors while transmitting.",
-    (link) => link.txErrors,
-  ],
-  [
-    "container_network_receive_packets_total",
-    "counter",
-    "Cumulative count of packets received.",
-    (link) => link.rxPackets,
-  ],
-  [
-    "container_network_receive_packets_dropped_total",
-    "counter",
-    "Cumulative count of received packets dropped.",
-    (link) => link.rxDropped,
-  ],
-  [
-    "container_network_transmit_packets_total",
-    "counter",
-    "Cumulative count of packets transmitted.",
-    (link) => link.txPackets,
-  ],
-  [
-    "container_network_transmit_packets_dropped_total",
-    "counter",
-    "Cumulative count of outgoing packets dropped.",
-    (link) => link.txDropped,
-  ],
-];
-
-const diskMetrics: MetricDefinition<Disk>[] = [
-  [
-    "container_fs_reads_total",
-    "counter",
-    "Cumulative count of reads from a block device.",
-    (disk) => disk.reads,
-  ],
-  [
-    "container_fs_reads_bytes_total",
-    "counter",
-    "Cumulative count of bytes read from a block device.",
-    (disk) => disk.readBytes,
-  ],
-  [
-    "container_fs_writes_total",
-    "counter",
-    "Cumulative count of writes to a block device.",
-    (disk) => disk.writes,
-  ],
-  [
-    "container_fs_writes_bytes_total",
-    "counter",
-    "Cumulative count of bytes written to a block device.",
-    (disk) => disk.writtenBytes,
-  ],
-];
-
-const pressureMetrics = (["cpu", "memory", "io"] as const).flatMap((resource) =>
-  (
-    [
-      ["stalled", "full", "no task"],
-      ["waiting", "some", "some tasks"],
-    ] as const
-  ).map(
-    ([name, kind, who]): MetricDefinition<Pressure> => [
-      `container_pressure_${resource}_${name}_seconds_total`,
-      "counter",
-      `Total time in seconds in which ${who} of the container could ${kind === "some" ? "not " : ""}make progress for lack of ${resource}.`,
-      (pressure) => pressure[resource] && pressure[resource][kind].total / 1e6,
-    ],
-  ),
-);
-
-const seconds = (ms: number | undefined) => ms && Math.floor(ms / 1000);
+/** What a scrape reads once for all cgroups. */
+interface Scrape {
+  context: PodContext;
+  disks: readonly Disk[];
+  mounts: readonly MountInfo[];
+}
 
 /**
  * Queries distinguish containers from aggregates by an empty `container` or `image`, so every
@@ -259,27 +70,70 @@ const labelsOf = (id: string, extraLabels: Labels = {}): Labels => ({
   ...extraLabels,
 });
 
-function containerGroup(
-  context: PodContext,
+/** Reads a cgroup's files. Returns undefined if it does not exist. */
+async function readGroup(
+  { disks }: Scrape,
+  path: string,
+  labels?: Labels,
+): Promise<CgroupStats | undefined> {
+  // A node has hundreds of cgroups, with 30 files each.
+  await nextTurn();
+  const usage = path === "/" ? nodeUsage() : readCgroupUsage(path);
+  if (!usage) return undefined;
+  const details = cgroupDetails(cgroups().version, (controller, file) =>
+    cgroupFile(controller, path, file),
+  );
+  return {
+    labels: labelsOf(path, labels),
+    usage,
+    details,
+    throttling: details.cpuQuota ? cgroupThrottling(path) : undefined,
+    oomKills: Number(oomKills(path)),
+    disks: path === "/" ? disks : cgroupDisks(path, disks),
+    processes: await processStats(path),
+  };
+}
+
+async function rootGroup(scrape: Scrape): Promise<CgroupStats> {
+  const group = (await readGroup(scrape, "/"))!;
+  return {
+    ...group,
+    usage: { ...group.usage, startedAt: Date.now() - uptime() * 1000 },
+    // In a cgroup namespace, the root's own times would not add up to the machine's usage.
+    details: { ...group.details, ...nodeCpuTimes() },
+    fileSystems: nodeFileSystems(scrape.context.node.rootDir, scrape.mounts),
+    network: { labels: group.labels, links: interfacesOf("self") },
+  };
+}
+
+async function containerGroup(
+  scrape: Scrape,
   pod: coreV1.Pod,
-  reportedUsage: ContainerUsage,
-  disks: readonly Disk[],
-): CgroupStats {
-  const { id: name, container, image, namespace } = reportedUsage;
-  // Falls back to CRI stats if the runtime names its cgroups differently.
-  const path = containerCgroup(podCgroup(context.node, pod), name);
-  const cgroupUsage = readCgroupUsage(path);
+  reported: ContainerUsage,
+): Promise<CgroupStats> {
+  const { node } = scrape.context;
+  const { id: name, container, image, namespace, rootfs, rootfsPath } = reported;
+  const path = containerCgroup(podCgroup(node, pod), name);
+  const labels = labelsOf(path, { container, image, name, namespace, pod: reported.pod });
+  // Falls back to CRI stats and the spec if the runtime names its cgroups differently.
+  const group = await readGroup(scrape, path, labels);
   const spec = [...pod.spec.containers, ...(pod.spec.initContainers ?? [])].find(
     (c) => c.name === container,
   );
-  const limits = spec && containerResources(pod, spec, context.node.memory, context.node.cpuPeriod);
+  const limits = spec && containerResources(pod, spec, node.memory, node.cpuPeriod);
+  const details = group?.details ?? {
+    cpuPeriod: limits && Number(limits.cpuPeriod),
+    cpuQuota: limits && Number(limits.cpuQuota),
+    memoryLimit: limits && Number(limits.memoryLimitInBytes),
+  };
+  const fileSystem = rootfsPath ? fileSystemAt(rootfsPath, scrape.mounts) : undefined;
   return {
-    labels: labelsOf(path, { container, image, name, namespace, pod: reportedUsage.pod }),
-    usage: { ...reportedUsage, ...cgroupUsage },
-    limits,
-    throttling: cgroupUsage && limits?.cpuQuota ? cgroupThrottling(path) : undefined,
-    oomKills: cgroupUsage && Number(oomKills(path)),
-    disks: cgroupDisks(path, disks),
+    ...group,
+    labels,
+    usage: { ...reported, ...group?.usage },
+    // The weight of cgroup v2 gives only a rounded number of shares.
+    details: { ...details, ...(limits && { cpuShares: Number(limits.cpuShares) }) },
+    fileSystems: rootfs && [{ device: "", ...fileSystem, usedBytes: rootfs.bytes }],
   };
 }
 
@@ -303,96 +157,107 @@ async function networkOf(
   return { labels: { ...labels, image: SANDBOX_IMAGE, name: sandbox.id }, links };
 }
 
-async function podGroups(
-  context: PodContext,
-  pod: coreV1.Pod,
-  containers: readonly ContainerUsage[],
-  disks: readonly Disk[],
-): Promise<CgroupStats[]> {
-  const path = podCgroup(context.node, pod);
-  const usage = readCgroupUsage(path);
-  const labels = labelsOf(path, {
-    namespace: pod.metadata.namespace ?? "",
-    pod: pod.metadata.name ?? "",
-  });
-  const podGroup = usage && {
-    labels,
-    usage,
-    oomKills: Number(oomKills(path)),
-    disks: cgroupDisks(path, disks),
-  };
-  const podLevel = podGroup
-    ? [{ ...podGroup, network: await networkOf(context, pod, labels) }]
-    : [];
-  return [
-    ...podLevel,
-    ...containers.map((reportedUsage) => containerGroup(context, pod, reportedUsage, disks)),
-  ];
+async function podGroup(scrape: Scrape, pod: coreV1.Pod): Promise<CgroupStats | undefined> {
+  const { context } = scrape;
+  const { namespace = "", name = "", uid } = pod.metadata;
+  const group = await readGroup(scrape, podCgroup(context.node, pod), { namespace, pod: name });
+  if (!group) return undefined;
+  const startedAt = context.pleg.get(uid!).sandboxes[0]?.createdAt;
+  const network = await networkOf(context, pod, group.labels);
+  return { ...group, usage: { ...group.usage, startedAt }, network };
 }
+
+async function allGroups(context: PodContext, pods: readonly coreV1.Pod[]): Promise<CgroupStats[]> {
+  const { node } = context;
+  const containers = Map.groupBy(await containerUsages(context), ({ podUid }) => podUid);
+  const scrape = { context, disks: nodeDisks(), mounts: mountTable() };
+  const groups: (CgroupStats | undefined)[] = [await rootGroup(scrape)];
+  for (const path of [
+    podsCgroup(node),
+    qosCgroup(node, "Burstable"),
+    qosCgroup(node, "BestEffort"),
+  ])
+    groups.push(await readGroup(scrape, path));
+  for (const pod of pods) {
+    groups.push(await podGroup(scrape, pod));
+    for (const reported of containers.get(pod.metadata.uid!) ?? [])
+      groups.push(await containerGroup(scrape, pod, reported));
+  }
+  return groups.filter((group) => group !== undefined);
+}
+
+/** The items of one cgroup, each with the labels that it adds to the cgroup's. */
+type ItemsOf<T> = (group: CgroupStats) => readonly (readonly [Labels, T])[];
 
 /** One metric for each row, with a sample for each item that has a value. */
 function families<T>(
   rows: readonly MetricDefinition<T>[],
-  items: readonly (readonly [Labels, T, CgroupStats])[],
+  groups: readonly CgroupStats[],
+  itemsOf: ItemsOf<T>,
 ): string[] {
+  const items = groups.flatMap((group) =>
+    itemsOf(group).map(([labels, item]) => ({
+      labels: { ...group.labels, ...labels },
+      item,
+      time: group.usage.time,
+    })),
+  );
   return rows.map(([name, type, help, read, extraLabels]) => {
-    const samples = items.flatMap(([labels, item, { usage }]): Sample[] => {
+    const samples = items.flatMap(({ labels, item, time }): Sample[] => {
       const value = read(item);
-      return value === undefined
-        ? []
-        : [[{ ...labels, ...extraLabels }, Number(value), usage.time]];
+      return value === undefined ? [] : [[{ ...labels, ...extraLabels }, Number(value), time]];
     });
     return metricFamily(name, help, type, samples);
   });
 }
 
+/** cAdvisor reports the same counts for both scopes. */
+const pageFaultsOf: ItemsOf<number> = ({ usage }) =>
+  ["container", "hierarchy"].flatMap((scope) => [
+    [{ failure_type: "pgfault", scope }, usage.pageFaults],
+    [{ failure_type: "pgmajfault", scope }, usage.majorPageFaults],
+  ]);
+
+const tasksOf: ItemsOf<number> = ({ processes }) =>
+  Object.entries(processes?.tasks ?? {}).map(([state, threads]) => [{ state }, threads]);
+
+const blockIoOf: ItemsOf<number> = ({ disks = [] }) =>
+  disks.flatMap(({ id, device, readBytes, writtenBytes }) => {
+    const [major = "", minor = ""] = id.split(":");
+    return [
+      [{ device, major, minor, operation: "Read" }, readBytes],
+      [{ device, major, minor, operation: "Write" }, writtenBytes],
+    ];
+  });
+
+const byDevice = <T extends { device: string }>(items: readonly T[] = []): [Labels, T][] =>
+  items.map((item) => [{ device: item.device }, item]);
+
 export async function cadvisorMetrics(
   context: PodContext,
   pods: readonly coreV1.Pod[],
 ): Promise<string> {
-  const containers = Map.groupBy(
-    await containerUsages(context),
-    (reportedUsage) => reportedUsage.podUid,
-  );
-  const podsPath = podsCgroup(context.node);
-  const usage = readCgroupUsage(podsPath);
-  const disks = nodeDisks();
-  const groups: CgroupStats[] = [
-    {
-      labels: labelsOf("/"),
-      usage: nodeUsage(),
-      disks,
-      network: { labels: labelsOf("/"), links: interfacesOf("self") },
-    },
-    ...(usage ? [{ labels: labelsOf(podsPath), usage }] : []),
-    ...(
-      await Promise.all(
-        pods.map((pod) => podGroups(context, pod, containers.get(pod.metadata.uid!) ?? [], disks)),
-      )
-    ).flat(),
-  ];
-  const cgroupItems = groups.map((g) => [g.labels, g, g] as const);
-  const links = groups.flatMap((g) =>
-    (g.network?.links ?? []).map(
-      (link) => [{ ...g.network!.labels, interface: link.name }, link, g] as const,
-    ),
-  );
-  const devices = groups.flatMap((g) =>
-    (g.disks ?? []).map((disk) => [{ ...g.labels, device: disk.device }, disk, g] as const),
-  );
-  const pressures = context.node.gates.enabled("KubeletPSI")
-    ? groups.map((g) => [g.labels, g.usage.pressure ?? pressureOf(g.labels.id!), g] as const)
-    : [];
+  const groups = await allGroups(context, pods);
+  const withPressure = context.node.gates.enabled("KubeletPSI") ? groups : [];
   return [
-    ...families(cgroupMetrics, cgroupItems),
-    ...families(pressureMetrics, pressures),
-    ...families(networkMetrics, links),
-    ...families(diskMetrics, devices),
-    metricFamily("machine_cpu_cores", "Number of logical CPU cores.", "gauge", [
-      [{}, availableParallelism()],
+    ...families(cgroupMetrics, groups, (group) => [[{}, group]]),
+    ...families(pageFaultMetrics, groups, pageFaultsOf),
+    ...families(taskMetrics, groups, tasksOf),
+    ...families(pressureMetrics, withPressure, ({ usage, labels }) => [
+      [{}, usage.pressure ?? pressureOf(labels.id!)],
     ]),
-    metricFamily("machine_memory_bytes", "Amount of memory installed on the machine.", "gauge", [
-      [{}, context.node.memory],
-    ]),
+    ...families(networkMetrics, groups, ({ network }) =>
+      (network?.links ?? []).map((link) => [{ ...network!.labels, interface: link.name }, link]),
+    ),
+    ...families(diskMetrics, groups, ({ disks }) => byDevice(disks)),
+    ...families(blockIoMetrics, groups, blockIoOf),
+    ...families(fileSystemMetrics, groups, ({ fileSystems }) => byDevice(fileSystems)),
+    metricFamily(
+      "container_scrape_error",
+      "Always 0: a scrape that cannot read the containers fails.",
+      "gauge",
+      [[{}, 0]],
+    ),
+    machineMetrics(),
   ].join("");
 }

@@ -8,22 +8,25 @@ import type { PodManager } from "../pod/manager.ts";
 import { HttpError, type Reply } from "./http.ts";
 import { type LogOptions, readLog } from "./log-reader.ts";
 
-function count(q: URLSearchParams, name: string): number | undefined {
+function count(q: URLSearchParams, name: string, min = 0): number | undefined {
   const text = q.get(name);
   if (text === null || text === "") return undefined;
   const n = Number(text);
-  if (!Number.isSafeInteger(n) || n < 0)
-    throw new HttpError(422, `invalid ${name}: ${JSON.stringify(text)}`);
+  const message = `invalid ${name}: ${JSON.stringify(text)}`;
+  if (!Number.isInteger(n)) throw new HttpError(400, message);
+  if (n < min) throw new HttpError(422, message);
   return n;
 }
 
-/** The options of a request. Throws HttpError 422. */
+/** The options of a request. Throws HttpError 400 if one is malformed, and 422 if it is invalid. */
 export function logOptions(q: URLSearchParams, now: number): LogOptions & { previous: boolean } {
-  const seconds = count(q, "sinceSeconds");
+  const seconds = count(q, "sinceSeconds", 1);
   const time = q.get("sinceTime");
   const since = seconds !== undefined ? now - seconds * 1000 : time ? Date.parse(time) : undefined;
   if (since !== undefined && Number.isNaN(since))
-    throw new HttpError(422, `invalid sinceTime: ${JSON.stringify(time)}`);
+    throw new HttpError(400, `invalid sinceTime: ${JSON.stringify(time)}`);
+  if (seconds !== undefined && time)
+    throw new HttpError(422, "at most one of sinceTime and sinceSeconds may be given");
   const tail = q.get("tailLines") ?? q.get("tail");
   const stream = q.get("stream")?.toLowerCase();
   const {
@@ -39,7 +42,7 @@ export function logOptions(q: URLSearchParams, now: number): LogOptions & { prev
       ? { tail: count(q, q.has("tailLines") ? "tailLines" : "tail") }
       : {}),
     ...(since === undefined ? {} : { since }),
-    limitBytes: count(q, "limitBytes"),
+    limitBytes: count(q, "limitBytes", 1),
     ...(stream === "stdout" || stream === "stderr" ? { stream } : {}),
   };
 }

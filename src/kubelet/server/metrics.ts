@@ -1,4 +1,5 @@
 // GET /metrics, /metrics/resource and /metrics/probes, with upstream's metric names.
+
 import { componentMetrics } from "../../api/features/component-metrics.ts";
 import {
   defaultBuckets,
@@ -7,11 +8,12 @@ import {
   metricFamily,
   type Sample,
 } from "../../platform/metrics.ts";
+import { startTimeMetric } from "../../platform/process-metrics.ts";
 import type { MetricSource } from "../../rpc/prometheus/scrape.ts";
 import { recordedMetrics } from "../model/metrics.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { PodManager } from "../pod/manager.ts";
-import { containerUsages, nodeUsage, podUsage } from "../stats/usage.ts";
+import { containerUsages, nodeUsage, podUsage, swapLimitOf } from "../stats/usage.ts";
 
 const counter = (name: string, help: string, value: number) =>
   metricFamily(name, help, "counter", [[{}, value]]);
@@ -128,6 +130,7 @@ export async function resourceMetrics(context: PodContext, pods: PodManager): Pr
     namespace: c.namespace,
     pod: c.pod,
   });
+  const podsByUid = new Map(pods.pods.map((pod) => [pod.metadata.uid, pod]));
   const byPod = pods.pods.flatMap((pod) => {
     const usage = podUsage(context, pod);
     return usage
@@ -198,6 +201,16 @@ export async function resourceMetrics(context: PodContext, pods: PodManager): Pr
       containers.flatMap((c) => (c.swap === undefined ? [] : [[labelsOf(c), c.swap, c.time]])),
     ),
     metricFamily(
+      "container_swap_limit_bytes",
+      "Swap space that the container may use, in bytes",
+      "gauge",
+      containers.map((c) => [
+        labelsOf(c),
+        swapLimitOf(context, podsByUid.get(c.podUid), c),
+        c.time,
+      ]),
+    ),
+    metricFamily(
       "resource_scrape_error",
       "1 if there was an error while getting container metrics, 0 otherwise",
       "gauge",
@@ -239,6 +252,8 @@ export function probeMetrics({ probes, node }: PodContext): MetricSource {
       "Cumulative number of container probes by result.",
       "counter",
       read(),
-    ) + set.text();
+    ) +
+    set.text() +
+    startTimeMetric();
   return { text, native: node.gates.enabled("NativeHistograms") ? set.histograms : undefined };
 }

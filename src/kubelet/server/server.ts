@@ -8,6 +8,7 @@ import type { RestClientMetrics } from "../../client/request-metrics.ts";
 import { HealthResults } from "../../platform/health-results.ts";
 import type { Logger } from "../../platform/log.ts";
 import { type Histogram, METRICS_CONTENT_TYPE } from "../../platform/metrics.ts";
+import { annotationsWithSource } from "../../pod/labels.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import type { Peer } from "../../rpc/model/peer.ts";
 import type { StreamListener } from "../../rpc/model/stream.ts";
@@ -16,10 +17,12 @@ import { type Http2Listener, listen } from "../../rpc/transport/server.ts";
 import { formatRpcError } from "../cri/client.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { PodManager } from "../pod/manager.ts";
-import { summary } from "../stats/summary.ts";
+import { CpuRates } from "../stats/cpu-rates.ts";
+import { cpuTimes, summary } from "../stats/summary.ts";
 import { Authorizer } from "./auth.ts";
 import { cadvisorMetrics } from "./cadvisor.ts";
 import { ClaimMetrics } from "./claim-metrics.ts";
+import { healthz } from "./healthz.ts";
 import { HttpError, Reply, type RequestHead, requestHead } from "./http.ts";
 import { withIdleTimeout } from "./idle-timeout.ts";
 import { type ComponentLogs, containerLogs } from "./logs.ts";
@@ -65,12 +68,14 @@ type Handler = (
 ) => Promise<void> | void;
 
 const routes: Record<string, Handler> = {
-  healthz: (s, parts, _, reply) => {
-    const healthError = parts[0] === "ping" ? undefined : s.checkHealth();
-    reply.text(healthError ? 500 : 200, healthError ?? "ok");
+  healthz: (s, [only], query, reply) => reply.text(...healthz(only, query, () => s.checkHealth())),
+  pods: (s, _, __, reply) => {
+    const items = s.options.pods.pods.map((pod) => ({
+      ...pod,
+      metadata: { ...pod.metadata, annotations: annotationsWithSource(pod) },
+    }));
+    reply.json({ kind: "PodList", apiVersion: "v1", metadata: {}, items });
   },
-  pods: (s, _, __, reply) =>
-    reply.json({ kind: "PodList", apiVersion: "v1", metadata: {}, items: s.options.pods.pods }),
   runningpods: (s, _, __, reply) =>
     reply.json({
       kind: "PodList",
@@ -88,6 +93,7 @@ const routes: Record<string, Handler> = {
     }),
   configz: (s, _, __, reply) => reply.json({ kubeletconfig: s.options.configz() }),
   metrics: async (s, parts, _, reply, __, { headers }) => {
+    if (parts.length > 1) throw new HttpError(404, "404 page not found\n");
     if (parts[0] === "resource")
       return reply.text(
         200,
@@ -123,9 +129,12 @@ const routes: Record<string, Handler> = {
     const { type, body } = await scrape({ text, native }, headers.accept);
     reply.text(200, body, type);
   },
-  stats: async (s, parts, _, reply) => {
-    if (parts[0] !== "summary") throw new HttpError(404, "404 page not found\n");
-    reply.json(await summary(s.options.context, s.options.pods.pods, s.options.nodeName));
+  stats: async (s, parts, query, reply) => {
+    if (parts.join("/") !== "summary") throw new HttpError(404, "404: Page Not Found");
+    const { context, pods, nodeName } = s.options;
+    const onlyCpuAndMemory = query.getAll("only_cpu_and_memory").join() === "true";
+    const rateOf = await s.cpuRates.measure();
+    reply.json(await summary(context, { nodeName, pods: pods.pods, rateOf, onlyCpuAndMemory }));
   },
   containerLogs: (s, parts, query, reply) => containerLogs(s.options, parts, query, reply),
   logs: async (s, parts, parameters, reply) => {
@@ -180,6 +189,7 @@ const TCP_KEEP_ALIVE = 180_000;
 export class KubeletServer {
   readonly options: KubeletServerOptions;
   readonly claimMetrics: ClaimMetrics;
+  readonly cpuRates: CpuRates;
   readonly health = new HealthResults();
   readonly #authorizer: Authorizer;
   #listener: Http2Listener | undefined;
@@ -187,6 +197,8 @@ export class KubeletServer {
   private constructor(options: KubeletServerOptions) {
     this.options = options;
     this.claimMetrics = new ClaimMetrics(options.context);
+    const { context, pods } = options;
+    this.cpuRates = new CpuRates(() => cpuTimes(context, pods.pods), context.clock);
     this.#authorizer = new Authorizer(
       options.context.transport,
       options.nodeName,
@@ -246,6 +258,7 @@ export class KubeletServer {
   checkHealth(): string | undefined {
     const healthError = this.options.healthError();
     this.health.add("ping", "healthz", true);
+    this.health.add("log", "healthz", true);
     this.health.add("syncloop", "healthz", healthError === undefined);
     return healthError;
   }
@@ -260,6 +273,7 @@ export class KubeletServer {
   }
 
   async stop(): Promise<void> {
+    this.cpuRates.stop();
     await this.#listener?.close();
   }
 

@@ -15,6 +15,20 @@ export interface DiskIo {
 export interface Disk extends DiskIo {
   /** Such as /dev/sda. */
   device: string;
+  /** Only for the whole node: the kernel does not count these by cgroup. */
+  activity?: DiskActivity;
+}
+
+export interface DiskActivity {
+  sectorsRead: number;
+  sectorsWritten: number;
+  readsMerged: number;
+  writesMerged: number;
+  readSeconds: number;
+  writeSeconds: number;
+  inProgress: number;
+  ioSeconds: number;
+  weightedIoSeconds: number;
 }
 
 const SECTOR = 512;
@@ -23,14 +37,26 @@ const rowsOf = (text: string): string[][] =>
 
 export function parseDiskStats(text: string): Disk[] {
   return rowsOf(text).flatMap(([major, minor, name, ...columns]) => {
-    const [reads = 0, , sectorsRead = 0, , writes = 0, , sectorsWritten = 0] = columns.map(Number);
-    const io = {
-      reads,
-      readBytes: sectorsRead * SECTOR,
-      writes,
-      writtenBytes: sectorsWritten * SECTOR,
+    const column = (index: number): number => Number(columns[index] ?? 0);
+    const activity = {
+      readsMerged: column(1),
+      sectorsRead: column(2),
+      readSeconds: column(3) / 1000,
+      writesMerged: column(5),
+      sectorsWritten: column(6),
+      writeSeconds: column(7) / 1000,
+      inProgress: column(8),
+      ioSeconds: column(9) / 1000,
+      weightedIoSeconds: column(10) / 1000,
     };
-    return reads + writes > 0 ? [{ id: `${major}:${minor}`, device: `/dev/${name}`, ...io }] : [];
+    const io = {
+      id: `${major}:${minor}`,
+      reads: column(0),
+      readBytes: activity.sectorsRead * SECTOR,
+      writes: column(4),
+      writtenBytes: activity.sectorsWritten * SECTOR,
+    };
+    return io.reads + io.writes > 0 ? [{ ...io, device: `/dev/${name}`, activity }] : [];
   });
 }
 

@@ -8,6 +8,7 @@ import { containerCgroup, podCgroup, podsCgroup } from "../model/cgroup-names.ts
 import { fileSystemCapacity } from "../node/machine.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { VolumeUsage } from "../volumes/usage.ts";
+import type { CpuTimes, RateOf } from "./cpu-rates.ts";
 import { nodeNetwork, podNetwork } from "./network.ts";
 import { type Pressure, pressureOf } from "./pressure.ts";
 import { podStorage } from "./storage.ts";
@@ -18,19 +19,28 @@ import {
   nodeUsage,
   podUsage,
   readCgroupUsage,
+  swapLimitOf,
   type Usage,
 } from "./usage.ts";
 
 const iso = (ms: number) => new Date(ms).toISOString();
 
-/** The previous CPU samples, for computing rates. */
-let previousSamples = new Map<string, Usage>();
-
-function cpuRate(key: string, usage: Usage, samples: Map<string, Usage>): number | undefined {
-  const before = previousSamples.get(key);
-  samples.set(key, before && usage.time - before.time < 1000 ? before : usage);
-  if (!before || usage.time <= before.time) return undefined;
-  return Math.round(((usage.cpu - before.cpu) * 1e9) / ((usage.time - before.time) / 1000));
+/** The CPU time of everything that a summary has a rate for. */
+export function cpuTimes({ node, pleg }: PodContext, pods: readonly coreV1.Pod[]): CpuTimes {
+  const times = new Map([
+    ["node", nodeUsage().cpu],
+    ["kubelet", kubeletProcessUsage().cpu],
+  ]);
+  const paths = pods.flatMap((pod) => {
+    const path = podCgroup(node, pod);
+    const running = pleg.get(pod.metadata.uid!).containers.filter((c) => c.state === "running");
+    return [path, ...running.map(({ id }) => containerCgroup(path, id))];
+  });
+  for (const path of [podsCgroup(node), ...paths]) {
+    const usage = readCgroupUsage(path);
+    if (usage) times.set(path, usage.cpu);
+  }
+  return times;
 }
 
 /**
@@ -40,8 +50,7 @@ function cpuRate(key: string, usage: Usage, samples: Map<string, Usage>): number
 const pressure = ({ node }: PodContext, cgroup: string, reported?: Pressure): Pressure =>
   node.gates.enabled("KubeletPSI") ? (reported ?? pressureOf(cgroup)) : {};
 
-function usageStats(key: string, usage: Usage, samples: Map<string, Usage>, psi: Pressure = {}) {
-  const rate = cpuRate(key, usage, samples);
+function usageStats(usage: Usage, rate: number | undefined, psi: Pressure = {}) {
   const time = iso(usage.time);
   return {
     cpu: {
@@ -61,7 +70,9 @@ function usageStats(key: string, usage: Usage, samples: Map<string, Usage>, psi:
       psi: psi.memory,
     },
     ...(psi.io ? { io: { time, psi: psi.io } } : {}),
-    ...(usage.swap === undefined ? {} : { swap: { time, swapUsageBytes: usage.swap } }),
+    ...(usage.swap === undefined
+      ? {}
+      : { swap: { time, swapAvailableBytes: usage.swapAvailable, swapUsageBytes: usage.swap } }),
   };
 }
 
@@ -86,16 +97,44 @@ function diskOf(path: string) {
   };
 }
 
+/** The parts of a pod's stats that need no walk of its directories. */
+function podUsageStats(
+  context: PodContext,
+  pod: coreV1.Pod,
+  containers: readonly ContainerUsage[],
+  rateOf: RateOf,
+) {
+  const { uid, name, namespace } = pod.metadata;
+  const usage = podUsage(context, pod);
+  const cgroup = podCgroup(context.node, pod);
+  const createdAt = context.pleg.get(uid!).sandboxes[0]?.createdAt;
+  const rate = rateOf(cgroup, createdAt && Date.now() - createdAt);
+  return {
+    podRef: { name, namespace, uid },
+    startTime: pod.status?.startTime,
+    containers: containers.map((c) => {
+      const path = containerCgroup(cgroup, c.id);
+      const containerRate = rateOf(path, Date.now() - c.startedAt) ?? c.nanoCores;
+      const swapAvailable = Math.max(0, swapLimitOf(context, pod, c) - (c.swap ?? 0));
+      return {
+        name: c.container,
+        startTime: iso(c.startedAt),
+        ...usageStats({ ...c, swapAvailable }, containerRate, pressure(context, path, c.pressure)),
+      };
+    }),
+    ...(usage && usageStats(usage, rate, pressure(context, cgroup))),
+  };
+}
+
 async function podStats(
   context: PodContext,
   pod: coreV1.Pod,
   containers: readonly ContainerUsage[],
-  samples: Map<string, Usage>,
+  rateOf: RateOf,
 ) {
-  const { uid, name, namespace } = pod.metadata;
   const [storage, net] = await Promise.all([podStorage(context, pod), podNetwork(context, pod)]);
-  const usage = podUsage(context, pod);
-  const cgroup = podCgroup(context.node, pod);
+  const stats = podUsageStats(context, pod, containers, rateOf);
+  const processes = podUsage(context, pod)?.processes;
   const time = iso(Date.now());
   const disk = diskOf(context.node.rootDir);
   const fsStats = {
@@ -106,36 +145,23 @@ async function podStats(
     inodes: disk.inodes,
   };
   return {
-    podRef: { name, namespace, uid },
-    startTime: pod.status?.startTime,
-    containers: containers.map((c) => {
+    ...stats,
+    containers: containers.map((c, i) => {
       const logs = storage.logs.get(c.container);
       return {
-        name: c.container,
-        startTime: iso(c.startedAt),
-        ...usageStats(
-          `${uid}/${c.container}/${c.startedAt}`,
-          c,
-          samples,
-          pressure(context, containerCgroup(cgroup, c.id), c.pressure),
-        ),
+        ...stats.containers[i],
         ...(c.rootfs ? { rootfs: { ...fsStats, ...used(c.rootfs) } } : {}),
         ...(logs ? { logs: { ...fsStats, ...used(logs) } } : {}),
       };
     }),
-    ...(usage
-      ? {
-          ...usageStats(uid!, usage, samples, pressure(context, cgroup)),
-          process_stats: { process_count: usage.processes },
-        }
-      : {}),
+    ...(processes === undefined ? {} : { process_stats: { process_count: processes } }),
     ...(net ? { network: net } : {}),
     volume: Array.from(storage.volumes, ([volume, { claim, ...found }]) => ({
       time,
       ...capacityOf(found),
       ...used(found.used),
       name: volume,
-      ...(claim ? { pvcRef: { name: claim, namespace } } : {}),
+      ...(claim ? { pvcRef: { name: claim, namespace: pod.metadata.namespace } } : {}),
     })),
     "ephemeral-storage": {
       ...fsStats,
@@ -144,74 +170,84 @@ async function podStats(
   };
 }
 
-function systemContainers(context: PodContext, samples: Map<string, Usage>) {
+function systemContainers(context: PodContext, rateOf: RateOf) {
   const cgroup = podsCgroup(context.node);
-  const parts = { kubelet: kubeletProcessUsage(), pods: readCgroupUsage(cgroup) };
   const startTime = iso(performance.timeOrigin);
-  return Object.entries(parts).flatMap(([name, usage]) =>
-    usage
-      ? [
-          {
-            name,
-            startTime,
-            ...usageStats(name, usage, samples, name === "pods" ? pressure(context, cgroup) : {}),
-          },
-        ]
-      : [],
-  );
+  const kubelet = usageStats(kubeletProcessUsage(), rateOf("kubelet"));
+  const usage = readCgroupUsage(cgroup);
+  // Without reservations, the cgroup has no limit of its own.
+  const available = usage && (usage.available ?? context.node.memory - usage.workingSet);
+  const pods =
+    usage && usageStats({ ...usage, available }, rateOf(cgroup), pressure(context, cgroup));
+  return [
+    { name: "kubelet", startTime, ...kubelet },
+    ...(pods ? [{ name: "pods", startTime, ...pods }] : []),
+  ];
+}
+
+/** The node's stats that `only_cpu_and_memory` leaves out. */
+async function otherNodeStats(context: PodContext) {
+  const images = await context.cri.image.imageFsInfo({});
+  const imageFs = images.imageFilesystems[0];
+  return {
+    network: nodeNetwork(),
+    fs: diskOf(context.node.rootDir),
+    runtime: {
+      ...(imageFs?.fsId
+        ? {
+            imageFs: {
+              ...diskOf(imageFs.fsId.mountpoint),
+              ...used({
+                bytes: Number(imageFs.usedBytes?.value ?? 0n),
+                inodes: Number(imageFs.inodesUsed?.value ?? 0n),
+              }),
+            },
+          }
+        : {}),
+      containerFs: diskOf(
+        images.containerFilesystems[0]?.fsId?.mountpoint ||
+          imageFs?.fsId?.mountpoint ||
+          context.node.rootDir,
+      ),
+    },
+    rlimit: rlimitStats(),
+    cpus: availableParallelism(),
+  };
+}
+
+export interface SummaryRequest {
+  nodeName: string;
+  pods: readonly coreV1.Pod[];
+  rateOf: RateOf;
+  onlyCpuAndMemory: boolean;
 }
 
 export async function summary(
   context: PodContext,
-  pods: readonly coreV1.Pod[],
-  nodeName: string,
+  { nodeName, pods, rateOf, onlyCpuAndMemory }: SummaryRequest,
 ): Promise<unknown> {
-  const [containers, images] = await Promise.all([
+  const [containers, others] = await Promise.all([
     containerUsages(context),
-    context.cri.image.imageFsInfo({}),
+    onlyCpuAndMemory ? {} : otherNodeStats(context),
   ]);
-  const samples = new Map<string, Usage>();
-  const imageFs = images.imageFilesystems[0];
-  const stats = {
+  const statsOf = onlyCpuAndMemory ? podUsageStats : podStats;
+  return {
     node: {
       nodeName,
       startTime: iso(
         Date.now() - Number(readFileSync("/proc/uptime", "utf8").split(" ")[0]) * 1000,
       ),
-      systemContainers: systemContainers(context, samples),
-      ...usageStats("node", nodeUsage(), samples, pressure(context, "/")),
-      network: nodeNetwork(),
-      fs: diskOf(context.node.rootDir),
-      runtime: {
-        ...(imageFs?.fsId
-          ? {
-              imageFs: {
-                ...diskOf(imageFs.fsId.mountpoint),
-                ...used({
-                  bytes: Number(imageFs.usedBytes?.value ?? 0n),
-                  inodes: Number(imageFs.inodesUsed?.value ?? 0n),
-                }),
-              },
-            }
-          : {}),
-        containerFs: diskOf(
-          images.containerFilesystems[0]?.fsId?.mountpoint ||
-            imageFs?.fsId?.mountpoint ||
-            context.node.rootDir,
-        ),
-      },
-      rlimit: rlimitStats(),
-      cpus: availableParallelism(),
+      systemContainers: systemContainers(context, rateOf),
+      ...usageStats(nodeUsage(), rateOf("node"), pressure(context, "/")),
+      ...others,
     },
     pods: await Promise.all(
       pods.map((pod) => {
         const own = containers.filter((c) => c.podUid === pod.metadata.uid);
-        return podStats(context, pod, own, samples);
+        return statsOf(context, pod, own, rateOf);
       }),
     ),
   };
-  previousSamples = samples;
-  return stats;
 }
 
 /** Returns the machine's PID limit and process count. */

@@ -2,12 +2,14 @@
 
 import { readFileSync } from "node:fs";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { allContainers } from "../../api/rules/pods.ts";
 import { cgroupUsage } from "../../platform/linux/cgroup.ts";
 import type { DiskUsage } from "../../platform/linux/disk-usage.ts";
 import { POD_UID_LABEL } from "../../pod/labels.ts";
 import type { PsiData, PsiStats } from "../../rpc/gen/cri/runtime_pb.ts";
 import { isUnimplemented, nanosToMillis } from "../cri/client.ts";
 import { podCgroup } from "../model/cgroup-names.ts";
+import { swapLimit } from "../model/memory.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { Pressure, Stalls } from "./pressure.ts";
 
@@ -22,6 +24,8 @@ export interface Usage {
   available?: number;
   /** Absent if the runtime does not report it. */
   swap?: number;
+  /** The swap space that is left to use. Known for the node and for containers. */
+  swapAvailable?: number;
   /** The page cache. Known only when read from a cgroup. */
   cache?: number;
   pageFaults: number;
@@ -41,6 +45,10 @@ export interface ContainerUsage extends Usage {
   startedAt: number;
   /** Usage of the writable layer. */
   rootfs?: DiskUsage;
+  /** A path in the file system of the writable layer. */
+  rootfsPath?: string;
+  /** The CPU rate that the runtime reports, over a window of its own. */
+  nanoCores?: number;
   /** Pressure stall information, if the runtime reports it. */
   pressure?: Pressure;
 }
@@ -83,6 +91,8 @@ export async function containerUsages(
       image: found.image,
       swap: s.swap?.swapUsageBytes && Number(s.swap.swapUsageBytes.value),
       startedAt: found.startedAt,
+      rootfsPath: s.writableLayer?.fsId?.mountpoint,
+      nanoCores: s.cpu?.usageNanoCores && Number(s.cpu.usageNanoCores.value),
       cpu: Number(s.cpu?.usageCoreNanoSeconds?.value ?? 0n) / 1e9,
       memory: Number(s.memory?.usageBytes?.value ?? s.memory?.workingSetBytes?.value ?? 0n),
       workingSet: Number(s.memory?.workingSetBytes?.value ?? 0n),
@@ -114,10 +124,20 @@ export async function containerUsages(
   return usages;
 }
 
+/** The bytes of swap space that a container may use. */
+export function swapLimitOf(
+  { node }: PodContext,
+  pod: coreV1.Pod | undefined,
+  { container }: ContainerUsage,
+): number {
+  const spec = pod && allContainers(pod.spec).find(({ name }) => name === container);
+  return spec ? swapLimit(pod, spec, node) : 0;
+}
+
 const CLOCK_TICKS = 100;
 
-/** Returns the CPU and memory usage of the whole machine. */
-export function nodeUsage(): Usage {
+/** The CPU time of the whole machine. */
+export function nodeCpuTimes(): { userSeconds: number; systemSeconds: number } {
   const [, user = 0, nice = 0, system = 0, , , irq = 0, softirq = 0] = readFileSync(
     "/proc/stat",
     "utf8",
@@ -125,6 +145,15 @@ export function nodeUsage(): Usage {
     .split("\n")[0]!
     .split(/\s+/)
     .map(Number);
+  return {
+    userSeconds: (user + nice) / CLOCK_TICKS,
+    systemSeconds: (system + irq + softirq) / CLOCK_TICKS,
+  };
+}
+
+/** Returns the CPU and memory usage of the whole machine. */
+export function nodeUsage(): Usage {
+  const { userSeconds, systemSeconds } = nodeCpuTimes();
   const info = readFileSync("/proc/meminfo", "utf8");
   const kb = (name: string) =>
     Number(new RegExp(`^${name}:\\s+(\\d+) kB`, "m").exec(info)?.[1] ?? 0) * 1024;
@@ -133,11 +162,12 @@ export function nodeUsage(): Usage {
     Number(new RegExp(`^${name} (\\d+)`, "m").exec(counters)?.[1] ?? 0);
   const memory = kb("MemTotal") - kb("MemFree");
   return {
-    cpu: (user + nice + system + irq + softirq) / CLOCK_TICKS,
+    cpu: userSeconds + systemSeconds,
     memory,
     workingSet: Math.max(0, kb("MemTotal") - kb("MemAvailable")),
     rss: kb("AnonPages"),
     swap: kb("SwapTotal") - kb("SwapFree"),
+    swapAvailable: kb("SwapFree"),
     cache: kb("Cached"),
     available: kb("MemAvailable"),
     pageFaults: counted("pgfault"),
