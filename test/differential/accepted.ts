@@ -1,7 +1,9 @@
 // All accepted differences, for the table in the docs.
+
 import { apiDifferences } from "./api/accepted.ts";
 import { controllerDifferences, schedulerDifferences } from "./controllers/accepted.ts";
 import { kubeletDifferences } from "./kubelet/accepted.ts";
+import { metricDifferences } from "./monitoring/accepted.ts";
 import { proxyDifferences } from "./proxy/accepted.ts";
 import type { Row } from "./row.ts";
 
@@ -10,6 +12,7 @@ const areas: Readonly<Record<string, readonly Row[]>> = {
   Controllers: controllerDifferences,
   Scheduler: schedulerDifferences,
   Kubelet: kubeletDifferences,
+  Monitoring: metricDifferences,
   "Ingress proxy, beside nginx and Traefik": proxyDifferences,
 };
 

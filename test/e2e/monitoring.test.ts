@@ -36,7 +36,7 @@ beforeAll(async () => {
     "clusterrole",
     "prometheus",
     "--verb=get",
-    "--non-resource-url=/metrics,/metrics/slis",
+    "--non-resource-url=/metrics,/metrics/slis,/metrics/resources",
   ]);
   await cluster.kubectl([
     "create",
@@ -175,6 +175,10 @@ test("the kubelet", async () => {
   });
 });
 
+test("the node has the chain KUBE-IPTABLES-HINT", async () => {
+  expect((await run(["nft", "list", "chain", "ip", "mangle", "KUBE-IPTABLES-HINT"])).code).toBe(0);
+});
+
 test("cAdvisor", async () => {
   const ofContainers = [
     "cpu_usage_seconds_total",
@@ -203,6 +207,12 @@ test("cAdvisor", async () => {
     ]),
   ).toEqual([]);
   expect(text).toMatch(/^container_network_transmit_packets_total\{.*pod="p".*\} [1-9]/m);
+});
+
+test("the scheduler serves the requests of pods at /metrics/resources", async () => {
+  const target = await targetOf("kube-scheduler", "https-metrics");
+  const { text } = await get(`https://${target}/metrics/resources`, token);
+  expect(missing(text, ["kube_pod_resource_limit namespace pod node resource unit"])).toEqual([]);
 });
 
 const stages = ["pod_scheduling_sli", "scheduling_algorithm", "scheduling_attempt"];

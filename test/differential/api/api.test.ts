@@ -14,6 +14,7 @@ import { apiContract } from "../../../src/apiserver/testing/contract.ts";
 import { exhaustive, lacks } from "../../../src/testing/needs.ts";
 import { seed, seeded } from "../../../src/testing/seed.ts";
 import { eventually, until } from "../../../src/testing/until.ts";
+import { missingMetrics, printCoverage, Scrape } from "../monitoring/scrape.ts";
 import { cases, upstreamBefore, upstreamProgram, upstreamSince } from "../setup.ts";
 import type { Client } from "./client.ts";
 import { combinations } from "./combinations.ts";
@@ -141,6 +142,38 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))(
           );
           expect(a).toEqual(b!);
         });
+    });
+
+    test("have the same metrics", async () => {
+      const { both } = servers;
+      // A deprecated API, a watch, and a write that admission sees.
+      const requests = [
+        { method: "GET", path: "/api/v1/componentstatuses" },
+        { method: "GET", path: "/api/v1/namespaces?watch=1&timeoutSeconds=1" },
+        {
+          method: "POST",
+          path: "/api/v1/namespaces?dryRun=All",
+          body: { metadata: { name: "m" } },
+        },
+      ];
+      const [ours, theirs] = await Promise.all(
+        both.map(async (client) => {
+          for (const request of requests) await client.send(request);
+          return new Scrape((await client.send({ method: "GET", path: "/metrics" })).text);
+        }),
+      );
+      printCoverage("kube-apiserver", ours!, theirs!);
+      expect(missingMetrics("kube-apiserver", ours!, theirs!)).toEqual([]);
+      // The test turns off upstream's count of objects.
+      expect(ours!.sum("apiserver_storage_objects", { resource: "namespaces" })).toBeGreaterThan(0);
+      const dryRuns = { resource: "namespaces", dry_run: "All" };
+      expect(ours!.sum("apiserver_request_total", dryRuns)).toBe(1);
+      for (const [name, labels] of [
+        ["apiserver_request_total", dryRuns],
+        ["apiserver_request_duration_seconds_count", dryRuns],
+        ["apiserver_requested_deprecated_apis", { resource: "componentstatuses" }],
+      ] as const)
+        expect(ours!.values(name, labels)).toEqual(theirs!.values(name, labels));
     });
 
     // The contract has rules and kinds that came with 1.34.
