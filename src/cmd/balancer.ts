@@ -9,9 +9,9 @@ import {
 } from "../cluster/control-plane/balancer-process.ts";
 import { processesOf } from "../cluster/processes/process-group.ts";
 import { componentStatuses, serveStatusSocket } from "../cluster/processes/status-socket.ts";
-import { lowerOomScore, oomScores } from "../platform/oom-score.ts";
 import { isBusy } from "../platform/process.ts";
 import { directFetch } from "../platform/runtime/direct-fetch.ts";
+import { lowerOomScore, oomScores } from "../platform/runtime/oom-score.ts";
 import { tlsTrustOptions } from "../platform/tls-trust.ts";
 import { subprocessCommand } from "./subprocess.ts";
 

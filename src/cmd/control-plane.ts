@@ -8,7 +8,7 @@ import {
 } from "../cluster/control-plane/high-availability.ts";
 import { startReplica } from "../cluster/control-plane/replica.ts";
 import { serveStatusSocket } from "../cluster/processes/status-socket.ts";
-import { lowerOomScore, oomScores } from "../platform/oom-score.ts";
+import { lowerOomScore, oomScores } from "../platform/runtime/oom-score.ts";
 import { subprocessCommand } from "./subprocess.ts";
 
 export default subprocessCommand({

@@ -10,8 +10,8 @@ import { needsRoot } from "../cluster/model/sudo.ts";
 import type { Component } from "../platform/component.ts";
 import { setDefaultUmask } from "../platform/files.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
-import { lowerOomScore, oomScores } from "../platform/oom-score.ts";
 import { realPath } from "../platform/real-path.ts";
+import { lowerOomScore, oomScores } from "../platform/runtime/oom-score.ts";
 import { runtimeOptions } from "../runtime/settings.ts";
 import {
   bool,

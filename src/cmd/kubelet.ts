@@ -23,7 +23,7 @@ import type { RemoveAllOptions } from "../kubelet/mod.ts";
 import { kubeletOptions } from "../kubelet/settings.ts";
 import { setDefaultUmask } from "../platform/files.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
-import { lowerOomScore, oomScores } from "../platform/oom-score.ts";
+import { lowerOomScore, oomScores } from "../platform/runtime/oom-score.ts";
 import { watchCaBundle, watchCertificateFiles } from "./certificate-files.ts";
 import { componentCommand } from "./component-command.ts";
 import { certDir, serveHealth, servingCertificate } from "./health-server.ts";

@@ -16,7 +16,7 @@ import { componentStatuses, serveStatusSocket } from "../cluster/processes/statu
 import { providerOf } from "../cluster/providers/choose.ts";
 import { currentSettings } from "../cluster/tokens/published.ts";
 import { skipDefaultCAs } from "../platform/default-cas.ts";
-import { lowerOomScore, oomScores } from "../platform/oom-score.ts";
+import { lowerOomScore, oomScores } from "../platform/runtime/oom-score.ts";
 import { type SubprocessContext, subprocessCommand } from "./subprocess.ts";
 
 const read = (file: string): string => readFileSync(file, "utf8");

@@ -12,7 +12,7 @@ import { proxyConfig, unusedProxyFlags } from "../cluster/components/upstream/pr
 import { releaseHostSettings, setSysctlFor } from "../cluster/machine/machine.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
 import { setVerbosity } from "../platform/log.ts";
-import { lowerOomScore, oomScores } from "../platform/oom-score.ts";
+import { lowerOomScore, oomScores } from "../platform/runtime/oom-score.ts";
 import { checkNodePortAddresses } from "../proxy/node-port-addresses.ts";
 import { proxyOptions } from "../proxy/settings.ts";
 import { componentCommand } from "./component-command.ts";

@@ -2,8 +2,8 @@
 
 import { readFileSync } from "node:fs";
 import { processInfo } from "./darwin/processes.ts";
-import { withoutOomProtection } from "./oom-score.ts";
 import { procStat } from "./process-table.ts";
+import { withoutOomProtection } from "./runtime/oom-score.ts";
 import { runtime } from "./runtime/runtime.ts";
 import { isLinux } from "./system.ts";
 import { pollUntil, unlessAborted } from "./time/wait.ts";

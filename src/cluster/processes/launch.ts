@@ -4,8 +4,8 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync } from "node:fs";
 import { basename } from "node:path";
-import { withoutOomProtection } from "../../platform/oom-score.ts";
 import { selfCommand } from "../../platform/program.ts";
+import { withoutOomProtection } from "../../platform/runtime/oom-score.ts";
 import type { DataDir } from "../model/data-dir.ts";
 
 export const DATA_DIR_FLAG_PREFIX = "--data-dir=";

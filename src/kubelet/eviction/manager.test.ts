@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { SYSTEM_CLUSTER_CRITICAL } from "../../api/rules/well-known.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { logger } from "../../platform/log.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import type { TerminationCause } from "../../pod/lifecycle.ts";
@@ -28,7 +29,12 @@ function node(pods: coreV1.Pod[], thresholds: Threshold[]) {
         image: { imageFsInfo: async () => ({ imageFilesystems: [] }) },
         runtime: { listContainerStats: async () => ({ stats: [] }) },
       },
-      node: { rootDir, podLogsDir: rootDir, cgroupRoot: "/kubun-none", gates: new FeatureGates() },
+      node: {
+        rootDir,
+        podLogsDir: rootDir,
+        cgroupRoot: "/kubun-none",
+        gates: new FeatureGates({}, DEFAULT_VERSION),
+      },
       volumes,
       events: {
         event: (about: coreV1.ObjectReference, _: string, reason: string) =>

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { FeatureGates } from "../../api/features/gates.ts";
 import { withDefaults } from "../../api/options/settings.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import type { Cri } from "../cri/client.ts";
 import { kubeletOptions } from "../settings.ts";
 import { ImageCollector } from "./collector.ts";
@@ -85,7 +86,7 @@ async function start(
     runtimeHandler: "",
     credentials: async () => secrets,
     record: () => {},
-    gates: new FeatureGates(),
+    gates: new FeatureGates({}, DEFAULT_VERSION),
     signal: new AbortController().signal,
   } as unknown as ImageRequest;
   const outcome = await manager.ensure(request).then(

@@ -258,6 +258,6 @@ export async function cadvisorMetrics(
       "gauge",
       [[{}, 0]],
     ),
-    machineMetrics(),
+    machineMetrics(context.node.gates.version),
   ].join("");
 }

@@ -4,7 +4,7 @@
 // biome-ignore lint/style/noRestrictedImports: the journal is streamed
 import { spawn } from "node:child_process";
 import { ErrorList } from "../../api/validation/errors.ts";
-import { withoutOomProtection } from "../../platform/oom-score.ts";
+import { withoutOomProtection } from "../../platform/runtime/oom-score.ts";
 import { HttpError } from "./http.ts";
 import { systemLogs } from "./system-logs.ts";
 

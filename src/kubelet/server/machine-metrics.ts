@@ -1,5 +1,6 @@
 // cAdvisor's metrics of the machine.
 import { existsSync, readdirSync } from "node:fs";
+import type { KubernetesVersion } from "../../api/version.ts";
 import { readText } from "../../platform/files.ts";
 import { metricFamily } from "../../platform/metrics.ts";
 import { readMachineInfo } from "../node/machine.ts";
@@ -14,8 +15,8 @@ function countDistinct(file: "thread_siblings_list" | "core_siblings_list"): num
   return new Set(lists).size;
 }
 
-export function machineMetrics(): string {
-  const { cpus, memory, info } = readMachineInfo();
+export function machineMetrics(version: KubernetesVersion): string {
+  const { cpus, memory, info } = readMachineInfo(version);
   const labels = { boot_id: info.bootID, machine_id: info.machineID, system_uuid: info.systemUUID };
   const gauge = (name: string, help: string, value: number): string =>
     metricFamily(name, help, "gauge", [[labels, value]]);

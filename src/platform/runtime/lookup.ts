@@ -3,9 +3,9 @@
 // two lookups that a DNS server does not answer can stop every write. getent
 // makes the same call, with /etc/hosts and nsswitch.conf, without blocking that pool.
 import type { LookupFunction } from "node:net";
-import { withoutOomProtection } from "../oom-score.ts";
 import { waitAtMost } from "../time/wait.ts";
 import { canConnect } from "./can-connect.ts";
+import { withoutOomProtection } from "./oom-score.ts";
 import { isBun, runtime } from "./runtime.ts";
 
 /** The maximum number of concurrent lookups, each of which is a process. */

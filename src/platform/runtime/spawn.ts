@@ -1,6 +1,6 @@
 // Starts interactive or long-lived child processes. To just collect a program's output, use `run`
 // in process.ts.
-import { withoutOomProtection } from "../oom-score.ts";
+import { withoutOomProtection } from "./oom-score.ts";
 import { runtime } from "./runtime.ts";
 
 export interface Child {

@@ -21,7 +21,6 @@ import { readText, writeAtomic } from "../../platform/files.ts";
 import { detachAllUnder } from "../../platform/linux/mount.ts";
 import { makePrivateDirectory } from "../../platform/linux/private-directory.ts";
 import { logger } from "../../platform/log.ts";
-import { lowerOomScoreOf, oomScores } from "../../platform/oom-score.ts";
 import {
   identifyProcess,
   isProcessAlive,
@@ -31,6 +30,7 @@ import {
 } from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
+import { lowerOomScoreOf, oomScores } from "../../platform/runtime/oom-score.ts";
 import type { HttpServer } from "../../platform/runtime/serve-http.ts";
 import { spawnToFiles } from "../../platform/runtime/spawn.ts";
 import { which } from "../../platform/runtime/which.ts";

@@ -73,7 +73,7 @@ export const unusedKubeletFlags: UnusedFlags = {
   ...forFlags("lock-file", rejectedFlag("a socket in --root-dir prevents a second kubelet")),
   "exit-on-lock-contention": ignoredBoolean("there is no lock file", "false"),
   "make-iptables-util-chains": ignoredBoolean(
-    "the kubelet writes no iptables rules; a node of 'kubun up' always has the chain KUBE-IPTABLES-HINT",
+    "the kubelet writes no iptables rules; a node of 'kubun up' creates the chain KUBE-IPTABLES-HINT",
     "false",
   ),
   ...forFlags(

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { mustRun } from "./process.ts";
+import { mustRun } from "../process.ts";
 
 /**
  * Runs a process that starts with the score 900 and asks for `score`. Any process may return to the
@@ -10,8 +10,8 @@ async function scoresAfterAskingFor(score: number): Promise<Record<string, numbe
   const script = `
     import { readFileSync, writeFileSync } from "node:fs";
     import { lowerOomScore } from ${JSON.stringify(join(import.meta.dirname, "oom-score.ts"))};
-    import { run, runSync } from ${JSON.stringify(join(import.meta.dirname, "process.ts"))};
-    import { spawnPiped } from ${JSON.stringify(join(import.meta.dirname, "runtime/spawn.ts"))};
+    import { run, runSync } from ${JSON.stringify(join(import.meta.dirname, "../process.ts"))};
+    import { spawnPiped } from ${JSON.stringify(join(import.meta.dirname, "spawn.ts"))};
     const file = "/proc/self/oom_score_adj";
     writeFileSync(file, "900");
     lowerOomScore(${score});

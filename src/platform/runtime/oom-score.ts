@@ -1,6 +1,5 @@
 // Protects kubun's own processes from the OOM killer (proc_pid_oom_score_adj(5)).
 import { readFileSync, writeFileSync } from "node:fs";
-import { isLinux } from "./system.ts";
 
 /** Upstream's scores. Guaranteed pods have -997, and all others more. */
 export const oomScores = {
@@ -10,7 +9,7 @@ export const oomScores = {
   controlPlane: -997,
 } as const;
 
-/** The kernel refuses a lower score without CAP_SYS_RESOURCE, and sandboxes may lack the file. */
+/** The kernel refuses a lower score without CAP_SYS_RESOURCE, and macOS has no such file. */
 const REFUSALS = ["EACCES", "EPERM", "EROFS", "ENOENT", "ESRCH"];
 
 /** Set once this process is protected. */
@@ -45,7 +44,7 @@ export function lowerOomScoreOf(pid: number, score: number): void {
  * itself has inherited its own protection.
  */
 export function lowerOomScore(score: number): void {
-  const inherited = isLinux ? scoreOf("self") : undefined;
+  const inherited = scoreOf("self");
   if (inherited === undefined) return;
   lowerOomScoreOf(process.pid, score);
   const own = scoreOf("self")!;
