@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, mock, test } from "bun:test";
 import { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
 import { issueCertificate } from "../../platform/crypto/certificate.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
@@ -41,7 +42,8 @@ describe("a probe's result", () => {
 });
 
 describe("probe actions", () => {
-  const gates = new FeatureGates({ H2CContainerProbe: true }, "1.37");
+  const gates = new FeatureGates({}, DEFAULT_VERSION);
+  const withH2c = new FeatureGates({ H2CContainerProbe: true }, "1.37");
   let server: ReturnType<typeof Bun.serve>;
   let seen: Headers;
 
@@ -67,7 +69,7 @@ describe("probe actions", () => {
   const probe = (p: coreV1.Probe, clock = new SimulatedClock()): Promise<ProbeOutcome> =>
     runProbe(p, {
       cri: {} as Cri,
-      gates,
+      gates: p.httpGet?.protocol ? withH2c : gates,
       clock,
       container: { name: "c", ports: [{ name: "web", containerPort: server.port! }] },
       containerId: "c1",
@@ -164,7 +166,7 @@ describe("probe actions", () => {
   });
 
   test("a probe error counts as neither success nor failure", async () => {
-    const output = 'port "none" not found';
+    const output = 'strconv.Atoi: parsing "none": invalid syntax';
     expect(await probe({ tcpSocket: { port: "none" } })).toEqual({
       ok: false,
       output,

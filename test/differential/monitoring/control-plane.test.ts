@@ -1,5 +1,6 @@
 // Gives the same workload to kubun's controller manager and scheduler and to upstream's, and
 // compares their metrics. The test acts as the kubelet.
+// @peers upstream
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { dirname } from "node:path";
 import type * as core from "../../../src/api/gen/core/v1.ts";

@@ -1,5 +1,6 @@
 // Runs the same pod on our kubelet, with the embedded runtime, and on upstream's, with containerd.
 // Compares the kubelets' endpoints and metrics, and those of the two kube-proxies.
+// @peers upstream
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
