@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { nodeGatesOption } from "../../api/features/option.ts";
+import { kubernetesVersion, nodeGatesOption } from "../../api/features/option.ts";
 import { flagsByField } from "../../api/options/settings.ts";
 import { type ConfigKind, readConfig } from "../../cluster/components/model/component-config.ts";
 import { checkUnused } from "../../cluster/components/model/unused-flags.ts";
@@ -189,7 +189,7 @@ test("--feature-gates is merged with the file's gates, and takes precedence", as
     name: "scheduler",
     summary: "",
     flags: {},
-    settings: { featureGates: nodeGatesOption },
+    settings: { featureGates: nodeGatesOption, kubernetesVersion },
     unused: {},
     config: SCHEDULER,
     async run(o) {
