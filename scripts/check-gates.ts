@@ -48,6 +48,8 @@ async function unusedInCode(): Promise<string[]> {
   let source = "";
   for await (const file of new Bun.Glob("src/**/*.ts").scan(root))
     if (!file.endsWith(".test.ts")) source += await Bun.file(join(root, file)).text();
+  // The formatter can put an argument on a line of its own.
+  source = source.replaceAll(/\(\n\s*("\w+"),\n\s*\)/g, "($1)");
   const unusedGates = Object.entries(gatesByComponent).flatMap(([component, gates]) =>
     gates
       .filter((gate) => !source.includes(`enabled("${gate}")`))
