@@ -32,7 +32,6 @@ const { files, notes } = chooseFiles(root, allFiles, flags, isRoot);
 const planned = plan(files, {
   isExhaustive: flags.all,
   timings,
-  slots: slots.min,
   runtime: flags.changed ? "embedded" : process.env.KUBUN_E2E_RUNTIME,
   store: flags.changed ? "embedded" : process.env.KUBUN_E2E_STORE,
 });

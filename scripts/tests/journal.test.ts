@@ -13,7 +13,7 @@ test("a resumed run keeps its seed, and repeats only the jobs that failed or did
     "test/e2e/hello.test.ts",
     "// @variants containerd store-cluster store-etcd\n",
   );
-  const jobs = plan([hello], { isExhaustive: true, timings: {}, slots: 1 });
+  const jobs = plan([hello], { isExhaustive: true, timings: {} });
   const first = new Journal(file, { resume: true });
   first.record(jobs[0]!, { passed: 9, failed: 0, skipped: 1 });
   first.record(jobs[1]!, { passed: 8, failed: 2, skipped: 0 });

@@ -1,6 +1,6 @@
 // Which tier each test file belongs to, and how files are grouped into processes.
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { type Declarations, parseDeclarations, type Variant, variants } from "./declarations.ts";
 import type { Peer } from "./peers.ts";
 import type { CpuNeed } from "./queue.ts";
@@ -35,8 +35,6 @@ export interface PlanOptions {
   /** Runs the slow tests and variants too. */
   isExhaustive: boolean;
   timings: Timings;
-  /** How many jobs run at a time. */
-  slots: number;
   /** KUBUN_E2E_RUNTIME and KUBUN_E2E_STORE: only that runtime or store. */
   runtime?: string;
   store?: string;
@@ -85,12 +83,8 @@ export function partOf({ tier, files: [file = ""], variant }: Job): Part {
 /** In seconds: what is assumed for a file without a recorded duration. */
 const usualSeconds: Readonly<Record<Tier, number>> = { unit: 1, system: 10, e2e: 60, machine: 900 };
 
-/**
- * Unit test files share a process, because loading and compiling the modules costs more than most
- * of their tests. These bound the seconds of tests that one process gets.
- */
-const MIN_PROCESS_SECONDS = 5;
-const MAX_PROCESS_SECONDS = 120;
+/** The seconds of unit tests above which a package is split into shards. */
+const MAX_PROCESS_SECONDS = 40;
 
 function secondsOf({ path, tier }: TestFile, timings: Timings): number {
   const recorded = timings[path];
@@ -104,14 +98,12 @@ function peersOf({ tier, declared }: TestFile, { isExhaustive }: PlanOptions): P
   return peers;
 }
 
-function unitJobs(files: readonly TestFile[], options: PlanOptions): Job[] {
-  const { timings, slots } = options;
-  const seconds = files.reduce((sum, file) => sum + secondsOf(file, timings), 0);
-  const busySlots = Math.min(slots, Math.ceil(seconds / MIN_PROCESS_SECONDS));
-  const wanted = Math.max(1, busySlots, Math.ceil(seconds / MAX_PROCESS_SECONDS));
-  const count = Math.min(wanted, files.length);
+/** The jobs for the unit test files of one package. */
+function packageJobs(name: string, files: readonly TestFile[], options: PlanOptions): Job[] {
+  const seconds = files.reduce((sum, file) => sum + secondsOf(file, options.timings), 0);
+  const count = Math.min(Math.ceil(seconds / MAX_PROCESS_SECONDS) || 1, files.length);
   return Array.from({ length: count }, (_, i) => ({
-    title: `unit tests ${i + 1}/${count}`,
+    title: count > 1 ? `${name} (${i + 1}/${count})` : name,
     tier: "unit",
     files: files.map(({ path }) => path),
     args: count > 1 ? [`--shard=${i + 1}/${count}`, `--timings=${timingsFile}`] : [],
@@ -120,6 +112,16 @@ function unitJobs(files: readonly TestFile[], options: PlanOptions): Job[] {
     needs: [],
     seconds: seconds / count,
   }));
+}
+
+/**
+ * A package's unit test files share a process, because loading the modules costs more than most of
+ * their tests. Packages do not, as they would with `bun test --parallel --no-isolate`: after the
+ * library's tests, the scheduler's take ten times as long.
+ */
+function unitJobs(files: readonly TestFile[], options: PlanOptions): Job[] {
+  const packages = Map.groupBy(files, ({ path }) => dirname(path).split("/", 2).join("/"));
+  return [...packages].flatMap(([name, members]) => packageJobs(name, members, options));
 }
 
 const defaultEnv = { KUBUN_E2E_RUNTIME: "embedded", KUBUN_E2E_STORE: "embedded" };

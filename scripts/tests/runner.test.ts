@@ -10,7 +10,7 @@ import { type Results, summary } from "./report.ts";
 
 const root = join(import.meta.dirname, "../..");
 const files = findTestFiles(root);
-const gate: PlanOptions = { isExhaustive: false, timings: {}, slots: 4 };
+const gate: PlanOptions = { isExhaustive: false, timings: {} };
 const all: PlanOptions = { ...gate, isExhaustive: true };
 
 test("the plan runs every test file, and each that needs root once without a variant", () => {
@@ -24,10 +24,12 @@ test("the plan runs every test file, and each that needs root once without a var
   }
 });
 
-test("the unit jobs are all the shards of one list of files", () => {
-  const unit = files.filter(({ tier }) => tier === "unit");
+test("the jobs of a large package are all the shards of its unit test files", () => {
+  const unit = files.filter(
+    ({ tier, path }) => tier === "unit" && path.startsWith("src/apiserver/"),
+  );
   const jobs = plan(unit, gate);
-  expect(jobs.length).toBeGreaterThanOrEqual(gate.slots);
+  expect(jobs.length).toBeGreaterThan(1);
   expect(jobs.map(({ args }) => args[0])).toEqual(
     jobs.map((_, i) => `--shard=${i + 1}/${jobs.length}`),
   );
