@@ -164,11 +164,6 @@ export const metricDifferences: readonly Row<RegExp>[] = [
     reason: NOT_RECORDED,
   },
   {
-    accepts: [/^\/pods \S*\.lastProbeTime$/],
-    difference: "The kubelet's `/pods` omits a `lastProbeTime` of null.",
-    reason: "Clients read both alike.",
-  },
-  {
     difference: "The kubelet's `/healthz` has no check `device-plugin`.",
     reason: "A kubelet that cannot serve the plugins' socket logs that, and goes on running pods.",
   },

@@ -96,7 +96,9 @@ async function removeSandboxes({ socket }: TestRuntime): Promise<void> {
 /** The paths of all values in a JSON document. The items of a list share one. */
 function fieldsOf(value: unknown, path = ""): string[] {
   if (Array.isArray(value)) return value.flatMap((item) => fieldsOf(item, `${path}[]`));
-  if (typeof value !== "object" || value === null) return [path];
+  // Go reads null as absent.
+  if (value === null) return [];
+  if (typeof value !== "object") return [path];
   return Object.entries(value).flatMap(([key, inner]) => fieldsOf(inner, `${path}.${key}`));
 }
 
