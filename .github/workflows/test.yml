@@ -30,6 +30,8 @@ jobs:
         run: |
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/tools" --override-channels --channel conda-forge micromamba
           sudo install "$RUNNER_TEMP/tools/bin/micromamba" /usr/local/bin
+      - name: Allow the user namespaces of the rootless tests, which Ubuntu's AppArmor restricts
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - name: Run the checks and tests, in a copy that the tests' users can read
         env:
           SHARD: ${{ matrix.shard }}
