@@ -36,3 +36,17 @@ test.skipIf(lacks("root", "nft"))("the chains of other programs stay", async () 
   const earlier = await onMachine(`${own}; add; remove; ${list}`);
   expect(earlier.trim()).toBe("chain KUBE-IPTABLES-HINT {");
 });
+
+test.skipIf(lacks("root", "nft", "iptables-nft-save"))(
+  "the table goes after a firewall's reload, unless the firewall has a rule or a policy there",
+  async () => {
+    const reloaded = "add; iptables-nft-save | iptables-nft-restore";
+    expect(await onMachine(`${reloaded}; remove; nft list ruleset`)).toBe("");
+    for (const change of ["-P INPUT DROP", "-A INPUT -j DROP"]) {
+      const script = `${reloaded}; iptables-nft -t mangle ${change}; remove`;
+      const left = await onMachine(`${script}; iptables-nft -t mangle -S; nft list ruleset`);
+      expect(left).toContain(change);
+      expect(left).toContain("chain OUTPUT");
+    }
+  },
+);

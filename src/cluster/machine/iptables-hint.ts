@@ -4,6 +4,7 @@ import { Attributes, families } from "../../network/element-messages.ts";
 import { readText } from "../../platform/files.ts";
 import { applyNftBatch } from "../../platform/linux/nft-batch.ts";
 import { logger } from "../../platform/log.ts";
+import { runSync } from "../../platform/process.ts";
 import { originalValues } from "./changes.ts";
 
 const TABLE = "mangle";
@@ -26,12 +27,28 @@ type Family = "ip" | "ip6";
 const created = originalValues("iptables-hint.json");
 
 /** Returns whether the kernel made the change. */
-function apply(verb: keyof typeof flags, family: Family, kind: Kind): boolean {
+function apply(verb: keyof typeof flags, family: Family, kind: Kind, chain = CHAIN): boolean {
   const body = new Attributes(families[family]);
   body.text(TABLE_ATTRIBUTE, TABLE);
-  if (kind === "chain") body.text(CHAIN_ATTRIBUTE, CHAIN);
+  if (kind === "chain") body.text(CHAIN_ATTRIBUTE, chain);
   const type = messageTypes[kind][verb];
   return applyNftBatch([{ type, flags: flags[verb], body: body.bytes }]) === undefined;
+}
+
+/** A built-in chain of iptables in the output of nft, if it has no rules and accepts everything. */
+const EMPTY_BUILT_IN_CHAIN =
+  /chain (PREROUTING|INPUT|FORWARD|OUTPUT|POSTROUTING) \{[^;]*; policy accept;\s*\}/g;
+
+/** Deletes the table, unless another program uses it. */
+function removeTable(family: Family): void {
+  if (apply("delete", family, "table")) return;
+  // A firewall that saves and restores all tables adds the built-in chains to each.
+  const { stdout } = runSync(["nft", "list", "table", family, TABLE]);
+  const rest = stdout.replaceAll(EMPTY_BUILT_IN_CHAIN, "");
+  if (!/\{\s*\}\s*$/.test(rest) || rest.includes("chain ")) return;
+  for (const [, chain] of stdout.matchAll(EMPTY_BUILT_IN_CHAIN))
+    apply("delete", family, "chain", chain);
+  apply("delete", family, "table");
 }
 
 /**
@@ -53,8 +70,9 @@ export function addIptablesHint(hasIPv6: boolean, isMachine: boolean): void {
 /** Deletes what `addIptablesHint` created on the machine, unless another program has added to it. */
 export function removeIptablesHint(): void {
   const recorded = created.read();
-  for (const family of ["ip", "ip6"] as const)
-    for (const kind of ["chain", "table"] as const)
-      if (`${family} ${kind}` in recorded) apply("delete", family, kind);
+  for (const family of ["ip", "ip6"] as const) {
+    if (`${family} chain` in recorded) apply("delete", family, "chain");
+    if (`${family} table` in recorded) removeTable(family);
+  }
   created.clear();
 }
