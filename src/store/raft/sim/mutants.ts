@@ -130,8 +130,8 @@ export const mutants: readonly Mutant[] = [
     edits: [
       {
         file: "leader.ts",
-        find: "commit: Math.min(commit, p.match), round, sentAt",
-        replace: "commit, round, sentAt",
+        find: "commit: Math.min(commit, p.match),",
+        replace: "commit,",
       },
     ],
   },
