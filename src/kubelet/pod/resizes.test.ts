@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { PodActions } from "../../pod/actions.ts";
 import type { RuntimeContainer, RuntimePod } from "../../pod/runtime-pod.ts";
+import { defaultGates } from "../../testing/default-version.ts";
 import { ResizeActuator } from "./resizes.ts";
 
 const cpu = (limit: string): coreV1.ResourceRequirements => ({
@@ -37,6 +38,7 @@ function node() {
     },
     cgroups: { resize: (_: unknown, which: string) => void done.push(`pod ${which}`) },
     node: {
+      gates: defaultGates,
       memory: 2 ** 30,
       swap: 0,
       hugePages: {},
