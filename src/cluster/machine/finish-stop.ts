@@ -28,8 +28,8 @@ export async function finishStop(
   try {
     dir.write({ ...stopped, ...state });
   } catch (error) {
-    // The stale PIDs stay recorded, as after a power cut. `isRunning` and `hasNamespaces` detect
-    // that.
+    // The stale PIDs stay recorded, as after a power cut. `isRunning` and `namespacesExist`
+    // detect that.
     if (!(error instanceof UsageError)) throw error;
   }
 }

@@ -27,7 +27,7 @@ export type RateOf = (key: string, age?: number) => number | undefined;
 export class CpuRates {
   readonly #read: () => CpuTimes;
   readonly #clock: Clock;
-  /** The last two, oldest first. Empty while nobody asks. */
+  /** The last two, oldest first. Empty while no client asks. */
   #samples: Sample[] = [];
   #lastRequestAt = 0;
   #timer: Timer | undefined;
