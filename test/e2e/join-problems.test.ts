@@ -175,5 +175,8 @@ test("a worker holds three certificates of its own, and neither a CA key nor the
       .map((name) => `node/pki/${name}.pem\n`)
       .join(""),
   );
-  expect(await remote.sh("cat /proc/[0-9]*/cmdline")).not.toContain(secret!);
+  // cat fails for a process that exits after the shell has listed it.
+  const commandLines = await remote.sh("cat /proc/[0-9]*/cmdline || true");
+  expect(commandLines).toContain("--detached-child");
+  expect(commandLines).not.toContain(secret!);
 });
