@@ -170,6 +170,13 @@ abstract class Writer {
   }
 }
 
+/** Stands in for nanoseconds. All recorders share it, because two can write in one millisecond. */
+let sequence = 0n;
+
+function eventName({ name }: coreV1.ObjectReference, now: number): string {
+  return `${name}.${(BigInt(now) * 1_000_000n + (sequence++ % 1_000_000n)).toString(16)}`;
+}
+
 function writeQueueIndex(id: string): number {
   let hash = 0;
   for (let i = 0; i < id.length; i++) hash = (Math.imul(hash, 31) + id.charCodeAt(i)) | 0;
@@ -198,7 +205,6 @@ export class EventRecorder extends Writer implements EventSink {
   readonly #spamFilter = new LruCache<TokenBucket>(CACHE_SIZE, () => this.clock.now());
   readonly #groups = new LruCache<Set<string>>(CACHE_SIZE, () => this.clock.now());
   readonly #written = new LruCache<RecordedEvent>(CACHE_SIZE, () => this.clock.now());
-  #sequence = 0n;
 
   event(
     regarding: coreV1.ObjectReference,
@@ -239,7 +245,7 @@ export class EventRecorder extends Writer implements EventSink {
     if (!bucket.tryTake(this.clock.elapsed())) return;
     const time = timestamp(now);
     const namespace = regarding.namespace ?? "default";
-    const name = `${regarding.name}.${(BigInt(now) * 1_000_000n + (this.#sequence++ % 1_000_000n)).toString(16)}`;
+    const name = eventName(regarding, now);
     this.enqueue(regarding, async () => {
       const before = this.#written.get(key);
       if (before) {
@@ -293,7 +299,6 @@ export class SeriesRecorder extends Writer implements EventSink {
     count: number;
     last: number;
   }>(CACHE_SIZE, () => this.clock.now());
-  #sequence = 0n;
 
   event(
     regarding: coreV1.ObjectReference,
@@ -317,7 +322,7 @@ export class SeriesRecorder extends Writer implements EventSink {
       details.related ?? null,
     ]);
     const namespace = regarding.namespace ?? "default";
-    const name = `${regarding.name}.${(BigInt(now) * 1_000_000n + (this.#sequence++ % 1_000_000n)).toString(16)}`;
+    const name = eventName(regarding, now);
     this.enqueue(regarding, async () => {
       const before = this.#written.get(key);
       if (before && now - before.last <= SERIES_END) {
