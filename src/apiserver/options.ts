@@ -100,6 +100,11 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
    * testing.
    */
   testing?: TestControls | undefined;
+  /**
+   * Calls no webhook and no aggregated API server. Admission webhooks are skipped, conversion only
+   * changes the apiVersion, and an APIService is available but has no resources.
+   */
+  isOffline?: boolean | undefined;
   /** The generation of a cluster that was restored or recovered: see api/rules/generation.ts. */
   generation?: number | undefined;
   /** The flag values that /flagz reports. By default they are derived from the settings. */

@@ -76,6 +76,7 @@ export function createServerComponents(
   const storage = storages.main;
   const gates = gatesOf(options);
   const resources = new ResourceTable(storages, strategies, gates, options.runtimeConfig);
+  resources.isOffline = options.isOffline === true;
   const readsAccounts = gates.enabled("KubeletServiceAccountTokenForCredentialProviders");
   const rbac = new RbacAuthorizer(rbacSource(resources));
   const node = new NodeAuthorizer(nodeSource(resources), nodeRules(gates), readsAccounts);
@@ -124,7 +125,10 @@ export function createServerComponents(
       options,
       {
         enabled: options.enabledAdmission,
-        disabled: options.disabledAdmission,
+        disabled: [
+          ...(options.disabledAdmission ?? []),
+          ...(options.isOffline ? ["MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"] : []),
+        ],
         configured: options.admissionConfig,
       },
     ),

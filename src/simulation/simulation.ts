@@ -41,6 +41,15 @@ export interface SimulationOptions extends Partial<Settings<typeof simulationOpt
    */
   strict?: boolean | undefined;
   onStartCheck?: StartCheckListener | undefined;
+  /** Milliseconds from a pod's creation until its node first looks at it. Default 0. */
+  podStartDelay?: number | undefined;
+  /**
+   * After this many pods of one owner have failed, the nodes leave its further pods pending. A
+   * ReplicaSet whose pods are rejected would otherwise create new ones without end.
+   */
+  maxFailedPods?: number | undefined;
+  /** Provisions the volumes of every StorageClass, and not only those of kubun's provisioner. */
+  provisionsAllClasses?: boolean | undefined;
   /** Default "cluster.local". */
   clusterDomain?: string | undefined;
   /** Selects the Ingresses that get an address. If absent, none does. */
@@ -302,6 +311,8 @@ export class Simulation implements Component {
         gates: gatesOf(this.#options),
         clusterDomain: this.#options.clusterDomain ?? "cluster.local",
         onStartCheck: this.#options.onStartCheck,
+        podStartDelay: this.#options.podStartDelay,
+        maxFailedPods: this.#options.maxFailedPods,
         workers: MAX_REQUESTS,
       });
       this.#podController = kubelet;
@@ -313,6 +324,7 @@ export class Simulation implements Component {
           ...common,
           getNode: (name) => this.#fakeNode(name),
           candidateNodes,
+          provisionsAllClasses: this.#options.provisionsAllClasses,
         }),
       );
     if (filter && !rulesByKind.has("networking.k8s.io/v1/Ingress"))

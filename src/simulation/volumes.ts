@@ -73,6 +73,7 @@ export interface VolumesOptions {
    * a real pod might use the PVC.
    */
   candidateNodes(): core.Node[];
+  provisionsAllClasses?: boolean | undefined;
   recorder: EventSink;
   clock: Clock;
   log: Logger;
@@ -130,7 +131,10 @@ export class SimulatedVolumes {
     const api = informers.transport;
     const claim = informers.for(persistentVolumeClaims).lister.get(key);
     if (claim?.status?.phase === "Bound") return this.#expand(claim);
-    if (!claim || !isWaitingForVolume(claim)) return;
+    const provisioner = this.#options.provisionsAllClasses
+      ? claim?.metadata.annotations?.[volumeAnnotations.provisioner]
+      : undefined;
+    if (!claim || !isWaitingForVolume(claim, provisioner)) return;
     const storageClass = await api.get<storage.StorageClass>({
       ...storageClasses,
       name: storageClassOf(claim),

@@ -156,8 +156,9 @@ export class AvailabilityController {
       if (service) await this.#updateCondition(name, localAvailability);
       return;
     }
-    const observed =
-      serviceProblem(this.#registry.resources, service) ?? (await this.#check(name, service));
+    const { resources } = this.#registry;
+    if (resources.isOffline) return this.#updateCondition(name, allChecksPassed);
+    const observed = serviceProblem(resources, service) ?? (await this.#check(name, service));
     if (this.#stopping.signal.aborted) return;
     await this.#updateCondition(name, observed);
     if (observed.status !== "True") return { requeueAfter: this.#retries.when(name) };

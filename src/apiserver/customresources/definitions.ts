@@ -223,7 +223,7 @@ export class CrdController {
       callWebhook(resources, clientConfig!, review, CONVERSION_SECONDS);
     const kinds = kindsOf(definition, {
       isTerminating,
-      sendReview,
+      sendReview: resources.isOffline ? undefined : sendReview,
       gates: this.#registry.gates,
     }).filter(({ info }) => {
       const existing = resources.find(info.group, info.version, info.plural);

@@ -45,6 +45,10 @@ export class TaskThread {
     this.#clock = clock;
   }
 
+  get isBusy(): boolean {
+    return this.#running !== undefined;
+  }
+
   /**
    * Queues a task for the worker. Tasks run one at a time, round-robin across users.
    * @throws StatusError if the task throws one, or 504 after {@link TASK_TIMEOUT}

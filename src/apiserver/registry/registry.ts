@@ -39,6 +39,8 @@ export interface Registry {
 export interface Resources {
   /** The tunnels to nodes. */
   readonly tunnels: NodeTunnels;
+  /** Whether webhooks and aggregated API servers must not be called. */
+  readonly isOffline?: boolean;
   /** Built-in kinds that are disabled for clients. The server may still use them internally. */
   readonly disabled: ReadonlySet<Kind>;
   find(group: string, version: string, plural: string): Resource | undefined;

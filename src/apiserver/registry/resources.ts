@@ -37,6 +37,7 @@ const pathOf = ({ group, version, plural }: Kind): string => `${group}/${version
 
 export class ResourceTable implements Resources {
   readonly tunnels = new NodeTunnels();
+  isOffline = false;
   readonly #storages: Storages;
   readonly #byPath = new Map<string, Resource>();
   /**

@@ -27,6 +27,7 @@ export interface WebhookAddress {
 /** Provides Services and EndpointSlices. */
 export interface ServiceResolverSource {
   readonly tunnels?: Pick<NodeTunnels, "route">;
+  readonly isOffline?: boolean;
   mustFind(group: string, version: string, plural: string): Pick<Resource, "watchCache">;
 }
 
@@ -120,6 +121,7 @@ export async function resolveServiceEndpoint(
   { namespace, name, port = 443 }: NonNullable<WebhookAddress["service"]>,
 ): Promise<Endpoint> {
   const serverName = `${name}.${namespace}.svc`;
+  if (resources.isOffline) throw new Error(`this API server does not connect to ${serverName}`);
   const found = resources.mustFind("", "v1", "services").watchCache.get(objectKey(namespace, name))
     ?.object as core.Service | undefined;
   if (!found) throw new Error(`service ${JSON.stringify(name)} not found`);

@@ -45,6 +45,10 @@ export interface ControlPlaneOptions extends Files {
   clock?: Clock | undefined;
   /** Only for a cluster that was started for testing. */
   testControls?: ApiServerOptions["testing"];
+  /** Whether the API server calls no webhook and no aggregated API server. */
+  isOffline?: boolean;
+  /** Wraps the transport of each component, to observe its requests. */
+  wrapTransport?(transport: ApiTransport): ApiTransport;
   /** The directory for the object history. Without it, no history is recorded. */
   historyDir?: string;
   /** Whether the controller manager and the scheduler serve their metrics on upstream's ports. */
@@ -106,8 +110,10 @@ export async function controlPlane(
   // An API server with its own flags may use authorization modes that grant the controllers
   // nothing.
   const commonGroups = [...(options.apiServer ? ["system:masters"] : []), "system:authenticated"];
-  const transport = (name: string, ...groups: string[]) =>
-    api.transport({ name, groups: [...groups, ...commonGroups] });
+  const transport = (name: string, ...groups: string[]): ApiTransport => {
+    const direct = api.transport({ name, groups: [...groups, ...commonGroups] });
+    return options.wrapTransport?.(direct) ?? direct;
+  };
   const [controllers, scheduler] = await Promise.all([
     controllersOf(spec, pki, transport, options),
     options.controllerOptions?.controllers ? undefined : schedulerOf(spec, transport, options),
@@ -202,6 +208,7 @@ export async function createApiServer(
       ? (request) => serveConsole(request, () => consoleClusterInfo(spec))
       : undefined,
     testing: options.testControls,
+    isOffline: options.isOffline,
     now: clock && (() => clock.now()),
   };
   const hasArguments = spec.apiServerArgs?.length || spec.encryptionKey;

@@ -46,6 +46,8 @@ export interface KubeletOptions {
   clusterDomain: string;
   /** With this, the pods of all nodes are checked, although only strict nodes hold them back. */
   onStartCheck?: StartCheckListener | undefined;
+  podStartDelay?: number | undefined;
+  maxFailedPods?: number | undefined;
   workers: number;
   recorder: EventSink;
   clock: Clock;
@@ -54,6 +56,10 @@ export interface KubeletOptions {
 
 /** The longest timer delay, in milliseconds. A pod's deadline can exceed what a timer supports. */
 const MAX_WAIT = 86_400_000;
+
+/** Identifies the pods that one owner creates from one template. */
+const revisionOf = ({ metadata: { ownerReferences, uid, labels } }: core.Pod): string =>
+  `${ownerReferences?.[0]?.uid ?? uid}/${labels?.["controller-revision-hash"] ?? ""}`;
 
 /** The keys of pods that wait for a change in a namespace or on a node. */
 class WaitingPods {
@@ -94,6 +100,8 @@ export class SimulatedKubelet {
    * need them.
    */
   #referencesSynced: Promise<unknown> | undefined;
+  /** With `maxFailedPods`, the number of pods that failed, by `revisionOf`. */
+  readonly #failedPods = new Map<string, number>();
   readonly #stopped = Promise.withResolvers<void>();
 
   constructor(options: KubeletOptions) {
@@ -172,6 +180,8 @@ export class SimulatedKubelet {
     const pod = this.#pods.lister.get(key);
     const node = pod && this.#options.nodeOf(pod);
     if (!pod || !node) return;
+    const startDelay = this.#startDelay(pod);
+    if (startDelay > 0) return { requeueAfter: Math.min(startDelay, MAX_WAIT) };
     const api = this.#options.informers.transport;
     const { name, namespace, uid, deletionTimestamp, deletionGracePeriodSeconds, finalizers } =
       pod.metadata;
@@ -192,6 +202,16 @@ export class SimulatedKubelet {
     } catch (error) {
       if (!isNotFound(error)) throw error;
     }
+  }
+
+  /** The milliseconds for which the node still ignores a new pod. */
+  #startDelay(pod: core.Pod): number {
+    const { podStartDelay, maxFailedPods, clock } = this.#options;
+    const { creationTimestamp = "", deletionTimestamp } = pod.metadata;
+    if (pod.status?.startTime || deletionTimestamp) return 0;
+    if (maxFailedPods && (this.#failedPods.get(revisionOf(pod)) ?? 0) >= maxFailedPods)
+      return Number.POSITIVE_INFINITY;
+    return podStartDelay ? Date.parse(creationTimestamp) + podStartDelay - clock.now() : 0;
   }
 
   /** Writes the pod's status, and returns the milliseconds until its next change. */
@@ -232,6 +252,9 @@ export class SimulatedKubelet {
         "strategic",
         body,
       ));
+    const hasFailed = written?.status?.phase === "Failed" && !pod.metadata.deletionTimestamp;
+    if (hasFailed && this.#options.maxFailedPods)
+      this.#failedPods.set(revisionOf(pod), (this.#failedPods.get(revisionOf(pod)) ?? 0) + 1);
     for (const { type, reason, message, container } of events)
       recorder.event(
         referenceTo(pod, pods, container && containerFieldPath(pod, container)),

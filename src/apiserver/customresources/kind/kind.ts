@@ -42,7 +42,7 @@ export interface CustomKind {
 export interface CustomKindDependencies {
   /** Whether the CRD is being deleted. */
   isTerminating(): boolean;
-  readonly sendReview: SendReview;
+  readonly sendReview: SendReview | undefined;
   readonly gates: FeatureGates;
 }
 

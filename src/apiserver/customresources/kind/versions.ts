@@ -19,10 +19,11 @@ import {
 import { Converter, type SendReview } from "./conversion.ts";
 import { schemaOfVersion } from "./schema.ts";
 
+/** @param sendReview without it, a conversion webhook is treated like the strategy None */
 export function createVersionConverter(
   definition: CustomResourceDefinition,
   version: string,
-  sendReview: SendReview,
+  sendReview: SendReview | undefined,
 ): VersionConverter {
   const { spec } = definition;
   const schemas = new Map(
@@ -49,7 +50,7 @@ export function createVersionConverter(
     pruneToSchema(next, schemas.get(apiVersion));
     return next;
   };
-  if (spec.conversion?.strategy !== "Webhook")
+  if (spec.conversion?.strategy !== "Webhook" || !sendReview)
     return {
       convertLocally: (stored) =>
         frozen(

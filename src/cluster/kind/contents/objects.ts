@@ -1,22 +1,11 @@
 // The objects of kubeadm that software looks for in a kind cluster. Calico's operator reads the pod
 // CIDR from kubeadm-config, for example.
 import { encodeYaml } from "../../../api/codec/yaml.ts";
-import { builtin, configMaps } from "../../../client/resources.ts";
+import { configMaps } from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
+import { adminBinding } from "../../addons/kubeadm-admins.ts";
 import { type AddonObject, createIfMissing } from "../../addons/objects.ts";
 import type { KubeadmConf } from "../config/kubeadm-conf.ts";
-
-const RBAC = "rbac.authorization.k8s.io";
-const ADMINS = "kubeadm:cluster-admins";
-
-const adminBinding: AddonObject = {
-  target: { ...builtin("rbac.authorization.k8s.io/v1/ClusterRoleBinding"), name: ADMINS },
-  object: {
-    metadata: { name: ADMINS },
-    roleRef: { apiGroup: RBAC, kind: "ClusterRole", name: "cluster-admin" },
-    subjects: [{ apiGroup: RBAC, kind: "Group", name: ADMINS }],
-  },
-};
 
 /** These only describe the cluster: no component reads them. */
 const uploadedDocuments = [
