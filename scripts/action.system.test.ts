@@ -1,6 +1,6 @@
 // The GitHub Action, run as the runner does: inputs in the environment, and results in files.
 import { afterAll, expect, test } from "bun:test";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { mustRun, run } from "../src/platform/process.ts";
@@ -70,6 +70,23 @@ test.skipIf(lacks("node"))(
     });
   },
 );
+
+test.skipIf(lacks("node"))("the input check fails the step, and annotates the file", async () => {
+  writeFileSync(
+    join(temp, "app.yaml"),
+    "apiVersion: v1\nkind: Namespace\nmetadata:\n  name: App\n",
+  );
+  const { code, stdout } = await run(["node", join(root, runs.main)], {
+    cwd: temp,
+    env: {
+      ...env,
+      GITHUB_ACTIONS: "true",
+      GITHUB_WORKSPACE: temp,
+      INPUT_CHECK: "app.yaml --kubernetes-version 1.37",
+    },
+  });
+  expect([code, stdout]).toEqual([1, expect.stringContaining("\n::error file=app.yaml,line=4,")]);
+});
 
 test.skipIf(lacks("node", "slirp4netns", ...containers))(
   "the inputs of helm/kind-action create a kind cluster, and later steps find kind and kubectl",

@@ -69,7 +69,7 @@ test("every block of the pages is run by a test, or says why not", () => {
 
 test("no block of the manual relies on kubectl's current context", () => {
   const usesCurrentContext =
-    /(?:^|[|(;&]) *(?:kubectl|helm) (?!config |--context |--kube-context |--kubeconfig )/m;
+    /(?:^|[|(;&]) *(?:kubectl|helm(?! create )) (?!config |--context |--kube-context |--kubeconfig )/m;
   // The README is one sequence, whose first command selects the context.
   const blocks = pages.filter((page) => page !== "README.md").flatMap((page) => blocksOf(page));
   const unpinned = blocks.filter(({ text }) =>

@@ -1,4 +1,4 @@
-// Installs kubun and starts a cluster: see action.yml.
+// Installs kubun and starts a cluster, or runs a check: see action.yml.
 import { mkdirSync, mkdtempSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { installKubun } from "./install.mjs";
@@ -18,7 +18,11 @@ installKubun(bin);
 symlinkSync(kubun, join(bin, "kind"));
 emit("PATH", bin);
 
-if (usesKind()) setUpKind(bin);
+if (input("check")) {
+  if (input("args") || usesKind()) fail("check starts no cluster, so it takes no inputs for one");
+  // The check prints its own annotations.
+  if (!run([kubun, "check", ...input("check").split(/\s+/)])) process.exit(1);
+} else if (usesKind()) setUpKind(bin);
 else if (input("start") !== "false") {
   const args = input("args").split(/\s+/).filter(Boolean);
   if (args.some((arg) => /^--(data-dir|name)\b/.test(arg)))

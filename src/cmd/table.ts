@@ -222,6 +222,11 @@ export const commandGroups: readonly Group[] = [
     label: "Tests",
     rows: [
       {
+        name: "check",
+        summary: "Checks that a chart or manifests install, upgrade and roll out",
+        load: async () => (await import("./check.ts")).default,
+      },
+      {
         name: "run",
         needsBun: true,
         summary: "Runs a command with a temporary cluster",

@@ -2,6 +2,8 @@
 // All clusters of a program share one child, so only the first one waits for it to load.
 
 import { resolve } from "node:path";
+import type { CheckReport } from "../check/model/report.ts";
+import type { CheckRequest } from "../check/model/request.ts";
 import type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
 import { OffsetClock } from "../client/offset-clock.ts";
 import type { ApiTransport, Target, WatchEvent, WatchOptions } from "../client/transport.ts";
@@ -179,10 +181,14 @@ class ChildBackend implements Backend {
 
 let shared: Connection | undefined;
 
+function sharedConnection(): Connection {
+  if (!shared || shared.isClosed) shared = new Connection();
+  return shared;
+}
+
 /** Like `startBackend` in in-process.ts, but starts the cluster in the shared child process. */
 export async function startBackend(options: ClusterOptions): Promise<Backend> {
-  if (!shared || shared.isClosed) shared = new Connection();
-  const connection = shared;
+  const connection = sharedConnection();
   // Resolve a relative path here, because this process may have changed its working directory since
   // it spawned the child.
   const from = options.from?.includes("/") ? resolve(options.from) : options.from;
@@ -190,4 +196,17 @@ export async function startBackend(options: ClusterOptions): Promise<Backend> {
     connection,
     await connection.call({ method: "start", args: [{ ...options, from }] }),
   );
+}
+
+/** Like `startCheck` in in-process.ts, but runs the check in the shared child process. */
+export async function startCheck(
+  request: CheckRequest,
+  signal?: AbortSignal,
+): Promise<CheckReport> {
+  try {
+    return await sharedConnection().call({ method: "check", args: [request] }, undefined, signal);
+  } catch (error) {
+    signal?.throwIfAborted();
+    throw error;
+  }
 }

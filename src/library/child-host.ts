@@ -1,5 +1,6 @@
 // The child process that runs the clusters of a Node.js program, on Bun. It exits when its standard
 // input closes, which happens whenever the parent exits, even on SIGKILL.
+import type { CheckRequest } from "../check/model/request.ts";
 import type { Target, WatchOptions } from "../client/transport.ts";
 import type { Backend, ClusterOptions } from "./backend.ts";
 import {
@@ -10,10 +11,11 @@ import {
   type Request,
   readMessages,
 } from "./child-protocol.ts";
-import { startBackend } from "./in-process.ts";
+import { startBackend, startCheck } from "./in-process.ts";
 
 const clusters = new Map<number, Backend>();
-const watches = new Map<number, AbortController>();
+/** The watches and the checks that are running, by the ID of their request. */
+const cancelable = new Map<number, AbortController>();
 
 const send = (reply: Reply): void => void process.stdout.write(encode(reply));
 
@@ -23,7 +25,7 @@ const invoke = (object: object, method: string, args: readonly unknown[]): unkno
 async function watch(id: number, backend: Backend, { as, args }: Call): Promise<void> {
   const [target, options] = args as [Target, WatchOptions];
   const end = new AbortController();
-  watches.set(id, end);
+  cancelable.set(id, end);
   try {
     const opened = () => send({ id, opened: true });
     for await (const event of backend
@@ -31,7 +33,17 @@ async function watch(id: number, backend: Backend, { as, args }: Call): Promise<
       .watch(target, { ...options, opened }, end.signal))
       send({ id, event });
   } finally {
-    watches.delete(id);
+    cancelable.delete(id);
+  }
+}
+
+async function check(id: number, request: CheckRequest): Promise<unknown> {
+  const end = new AbortController();
+  cancelable.set(id, end);
+  try {
+    return await startCheck(request, end.signal);
+  } finally {
+    cancelable.delete(id);
   }
 }
 
@@ -43,6 +55,7 @@ function register(id: number, backend: Backend): number {
 
 async function perform(id: number, call: Call): Promise<unknown> {
   const { cluster, as, method, args } = call;
+  if (method === "check") return check(id, args[0] as CheckRequest);
   if (cluster === undefined) return register(id, await startBackend(args[0] as ClusterOptions));
   const backend = clusters.get(cluster);
   if (!backend) throw new Error("the cluster is stopped");
@@ -68,7 +81,7 @@ function exit(): void {
 }
 
 readMessages<Request>(process.stdin, ({ id, call }) => {
-  if (!call) return watches.get(id)?.abort();
+  if (!call) return cancelable.get(id)?.abort();
   perform(id, call).then(
     (value) => send({ id, value }),
     (error: unknown) => send({ id, error: encodeError(error) }),

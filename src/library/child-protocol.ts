@@ -6,14 +6,14 @@ import type { WatchEvent } from "../client/transport.ts";
 
 /** A call of a Backend method or, with `as`, of a method of that user's transport. */
 export interface Call {
-  /** Absent for "start". */
+  /** Absent for "start" and "check". */
   cluster?: number;
   as?: readonly [user: string, ...groups: string[]];
   method: string;
   args: readonly unknown[];
 }
 
-/** A request without `call` cancels the watch with this ID. */
+/** A request without `call` cancels the watch or the check with this ID. */
 export interface Request {
   id: number;
   call?: Call;

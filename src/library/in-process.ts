@@ -1,6 +1,8 @@
 // A cluster that runs in this process on Bun or Deno, where it can also open a port and read a data
 // directory.
 
+import type { CheckReport } from "../check/model/report.ts";
+import type { CheckRequest } from "../check/model/request.ts";
 import { OffsetClock } from "../client/offset-clock.ts";
 import { newZstdCompressor } from "../store/member/compression.ts";
 import { MemoryStore } from "../store/memory.ts";
@@ -67,4 +69,11 @@ export async function startBackend(options: ClusterOptions): Promise<Backend> {
     strict,
     clock: new OffsetClock(),
   }).start();
+}
+
+export async function startCheck(
+  request: CheckRequest,
+  signal?: AbortSignal,
+): Promise<CheckReport> {
+  return (await import("./check-cluster.ts")).checkInProcess(request, { signal });
 }

@@ -1,6 +1,13 @@
 // `import { Cluster } from "kubun"`: a cluster inside a program or test. These exports, including
 // those of `kubun/client`, are public API. Start at cluster.ts.
 
+export type {
+  CheckedObject,
+  CheckFinding,
+  CheckReport,
+  CheckStep,
+  CheckStepName,
+} from "../check/model/report.ts";
 export type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
 export * from "../client/mod.ts";
 export type {
@@ -11,5 +18,6 @@ export type {
 export type { Stage } from "../simulation/mod.ts";
 export type { ClusterOptions } from "./backend.ts";
 export type { KindOrCollection, ObjectOf } from "./base-cluster.ts";
+export { type CheckOptions, check } from "./check.ts";
 export { Cluster } from "./cluster.ts";
 export type { Fault, FaultRules, FaultyRequest } from "./faults.ts";

@@ -1,0 +1,95 @@
+// Reads the objects of a file, or of the output of `helm template`.
+import { parseManifestDocuments } from "../../api/config/documents.ts";
+import type { KubeObject } from "../../api/object.ts";
+import { InputError, type Manifest, type SourceDocument } from "../model/manifest.ts";
+
+type Fields = Record<string, unknown>;
+
+const isMap = (value: unknown): value is Fields =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
+
+function splitDocuments(text: string): SourceDocument[] {
+  let line = 1;
+  return text.split(/(?<=\n)(?=---(?:\s|$))/).map((part) => {
+    const document = { text: part, line, path: [] };
+    line += part.split("\n").length - 1;
+    return document;
+  });
+}
+
+/** The line of a document's first field. */
+export function firstLineOf({ text, line }: SourceDocument): number {
+  const index = text.split("\n").findIndex((each) => !/^(---)?\s*(#|$)/.test(each));
+  return line + Math.max(0, index);
+}
+
+function valuesOf(document: SourceDocument, where: (line: number) => string): unknown[] {
+  try {
+    return parseManifestDocuments(document.text, { allowDuplicates: true });
+  } catch (error) {
+    const [, line = "1", problem] = /^(?:yaml: )?(?:line (\d+): )?(.*)/.exec(
+      (error as Error).message,
+    )!;
+    // The parser's message can quote the text.
+    const message = /\bSecret\b/.test(document.text) ? "not valid YAML" : problem;
+    throw new InputError(`${where(document.line + Number(line) - 1)}: ${message}`);
+  }
+}
+
+function problemOf(value: unknown): string | undefined {
+  if (!isMap(value)) return "the document is not an object";
+  const isText = (field: unknown): boolean => typeof field === "string" && field !== "";
+  const missing = ["apiVersion", "kind"].find((field) => !isText(value[field]));
+  if (missing) return `the object has no ${missing}`;
+  const { name, generateName, namespace } = isMap(value.metadata) ? value.metadata : ({} as Fields);
+  if (!isText(name ?? generateName)) return "metadata.name is missing, or is not a string";
+  return typeof (namespace ?? "") === "string" ? undefined : "metadata.namespace is not a string";
+}
+
+function itemsOf(value: unknown, document: SourceDocument): [unknown, SourceDocument][] {
+  if (!isMap(value) || !String(value.kind).endsWith("List") || !("items" in value))
+    return [[value, document]];
+  const items = Array.isArray(value.items) ? value.items : [];
+  return items.flatMap((item, index) =>
+    itemsOf(item, { ...document, path: [...document.path, "items", index] }),
+  );
+}
+
+function manifestsIn(
+  whole: SourceDocument,
+  file: string,
+  where: (line: number) => string,
+): Manifest[] {
+  const items = valuesOf(whole, where).flatMap((value) => itemsOf(value, whole));
+  return items.map(([value, document]) => {
+    const problem = problemOf(value);
+    if (problem) throw new InputError(`${where(firstLineOf(document))}: ${problem}`);
+    return { object: value as KubeObject, file, document };
+  });
+}
+
+/** @throws InputError with the file and the line */
+export const parseFile = (text: string, file: string): Manifest[] =>
+  splitDocuments(text).flatMap((document) =>
+    manifestsIn(document, file, (line) => `${file}:${line}`),
+  );
+
+/** Whether a file in a directory is meant for a cluster, unlike a CI workflow or a values file. */
+export const looksLikeManifests = (text: string): boolean =>
+  /^["']?(apiVersion|kind)["']?\s*:|"apiVersion"\s*:|^(--- *)?\{.*\bapiVersion:/m.test(text);
+
+/**
+ * Reads the output of `helm template`, which names each document's template in a comment.
+ * @param chart the path of the chart, which replaces its name in those comments
+ */
+export function parseRendered(text: string, chart: string): Manifest[] {
+  let file = chart;
+  return splitDocuments(text).flatMap((document) => {
+    const source = /^---\n# Source: (?:[^/\n]+\/(?=templates\/|charts\/|crds\/))?(.*)/.exec(
+      document.text,
+    );
+    if (source) file = chart === "." ? source[1]! : `${chart}/${source[1]}`;
+    const manifests = manifestsIn(document, file, () => file);
+    return manifests.map(({ object }) => ({ object, file }));
+  });
+}

@@ -1,0 +1,122 @@
+// Installs, upgrades and uninstalls a chart with the user's Helm.
+import type { KubeObject } from "../../api/object.ts";
+import { deletionProblems, isTerminating } from "../judge/deletions.ts";
+import { shortfallOf } from "../judge/readiness.ts";
+import { unservedProblem } from "../judge/requests.ts";
+import { workloadProblems } from "../judge/workloads.ts";
+import { CRD, isHelmHook, isKind, type Manifest } from "../model/manifest.ts";
+import { hasErrors, type Problem } from "../model/problem.ts";
+import type { ClusterState } from "../model/state.ts";
+import { type Chart, chartArguments, helmErrorOf } from "./chart.ts";
+import type { Deployer, Outcome } from "./deployer.ts";
+import type { Trial } from "./trial.ts";
+import type { Workspace } from "./workspace.ts";
+
+export interface HelmContext {
+  readonly trial: Trial;
+  readonly workspace: Workspace;
+  /** The variables with which Helm reaches the trial's cluster. */
+  readonly env: Record<string, string>;
+}
+
+/** Later objects depend on what a controller does for these. */
+const awaitedKinds = [CRD, "/Namespace", "/ResourceQuota"];
+
+/** Whether Helm would wait for this hook. */
+const isPending = (hook: KubeObject): boolean =>
+  isTerminating(hook) ||
+  ((isKind(hook, "batch/Job") || isKind(hook, "/Pod")) && shortfallOf(hook) !== undefined);
+
+export class HelmDeployer implements Deployer {
+  readonly manifests: readonly Manifest[];
+  readonly ownNamespace: string;
+  readonly #chart: Chart;
+  readonly #context: HelmContext;
+
+  constructor(chart: Chart, manifests: readonly Manifest[], context: HelmContext) {
+    this.manifests = manifests;
+    this.ownNamespace = chart.namespace;
+    this.#chart = chart;
+    this.#context = context;
+  }
+
+  adoptable(object: KubeObject): KubeObject {
+    const { metadata } = object;
+    const labels = { ...metadata.labels, "app.kubernetes.io/managed-by": "Helm" };
+    const annotations = {
+      ...metadata.annotations,
+      "meta.helm.sh/release-name": this.#chart.release,
+      "meta.helm.sh/release-namespace": this.#chart.namespace,
+    };
+    return { ...object, metadata: { ...metadata, labels, annotations } };
+  }
+
+  install(): Promise<Outcome> {
+    return this.#helm(["install", ...chartArguments(this.#chart)]);
+  }
+
+  upgrade(): Promise<Outcome> {
+    return this.#helm(["upgrade", ...chartArguments(this.#chart)]);
+  }
+
+  uninstall(): Promise<Outcome> {
+    return this.#helm(["uninstall", this.#chart.release, `--namespace=${this.#chart.namespace}`]);
+  }
+
+  /** Runs a hook to its end before Helm begins to wait for it. Returns why it cannot end. */
+  async #finishHook({ metadata: { uid } }: KubeObject): Promise<Problem[]> {
+    const { trial } = this.#context;
+    const hookIn = (state: ClusterState): KubeObject[] =>
+      state.objects.filter((object) => object.metadata.uid === uid && isPending(object));
+    const state = await trial.settle((each) => hookIn(each).length === 0);
+    const ofHook = { ...state, objects: hookIn(state) };
+    const problems = ofHook.objects.some(isTerminating)
+      ? deletionProblems(ofHook)
+      : workloadProblems(ofHook);
+    const events = ofHook.objects[0]?.metadata.annotations?.["helm.sh/hook"];
+    return problems.map((problem) => ({
+      ...problem,
+      details: [`Helm waits for this ${events} hook`],
+    }));
+  }
+
+  async #helm(args: readonly string[]): Promise<Outcome> {
+    const { trial, workspace, env } = this.#context;
+    const stuck = new AbortController();
+    const ofHooks: Problem[] = [];
+    trial.recorder.onWrite = async (object) => {
+      if (awaitedKinds.some((kind) => isKind(object, kind))) await trial.cluster.idle();
+      if (!isHelmHook(object) || !isPending(object)) return;
+      ofHooks.push(...(await this.#finishHook(object)));
+      if (ofHooks.length > 0) stuck.abort();
+    };
+    try {
+      const { code, stderr } = await workspace.run(["helm", ...args], {
+        env,
+        signal: stuck.signal,
+      });
+      const problems = trial.recorder.takeProblems();
+      if (code === 0)
+        return {
+          isComplete: true,
+          problems: problems.filter(({ severity }) => severity !== "error"),
+        };
+      if (!hasErrors(problems)) problems.push(...this.#problemsIn(helmErrorOf(stderr)));
+      return { isComplete: false, problems };
+    } catch (error) {
+      if (!stuck.signal.aborted) throw error;
+      const warnings = trial.recorder.takeProblems().filter(({ severity }) => severity !== "error");
+      return { isComplete: false, problems: [...warnings, ...ofHooks] };
+    } finally {
+      trial.recorder.onWrite = async () => {};
+    }
+  }
+
+  /** For a failure that no refused request explains. */
+  #problemsIn(message: string): Problem[] {
+    const unserved = this.manifests
+      .map(({ object }) => unservedProblem(object))
+      .filter((problem) => message.includes(problem.message));
+    return unserved.length > 0 ? unserved : [{ severity: "error", message }];
+  }
+}

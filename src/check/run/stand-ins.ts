@@ -1,0 +1,134 @@
+// Stands in for whatever the input expects from elsewhere, and keeps a list of it.
+import type * as core from "../../api/gen/core/v1.ts";
+import type { KubeObject } from "../../api/object.ts";
+import { condition } from "../../api/rules/conditions.ts";
+import { isAlreadyExists, StatusError } from "../../api/status.ts";
+import { nodes, pods } from "../../client/resources.ts";
+import { isTerminating, operatorFinalizers } from "../judge/deletions.ts";
+import { idOf, refOf, titleOf } from "../model/manifest.ts";
+import type { ClusterState } from "../model/state.ts";
+import { type Assumption, assumeVolumes } from "../plan/assumptions.ts";
+import { isBuiltin, Kinds } from "../plan/kinds.ts";
+import { NodePlanner } from "../plan/nodes.ts";
+import type { CheckCluster } from "./cluster.ts";
+import type { NamedTarget } from "./recorder.ts";
+
+export class StandIns {
+  readonly notes = new Set<string>();
+  /** The IDs of the objects that the cluster's policies or quotas did not let it create. */
+  readonly refused = new Set<string>();
+  /** If the user describes nodes, no others are assumed. */
+  mayChangeNodes = true;
+  readonly #cluster: CheckCluster;
+  readonly #created = new Set<string>();
+  readonly #nodePlanner = new NodePlanner();
+
+  constructor(cluster: CheckCluster) {
+    this.#cluster = cluster;
+  }
+
+  #targetOf(object: KubeObject, kinds: Kinds): NamedTarget {
+    const { group, version, resource } = kinds.of(object)!;
+    const { namespace, name = "" } = object.metadata;
+    return { group, version, resource, namespace, name };
+  }
+
+  /** Creates the objects that the cluster lacks, and returns them. */
+  async create(assumptions: readonly Assumption[]): Promise<KubeObject[]> {
+    const { api } = this.#cluster;
+    const kinds = new Kinds(this.#cluster.kinds());
+    const created: KubeObject[] = [];
+    for (const { object, note } of assumptions) {
+      if (!kinds.of(object)) continue;
+      const { name, ...collection } = this.#targetOf(object, kinds);
+      const id = idOf(object);
+      try {
+        await api.create(collection, object);
+        this.#created.add(id);
+        created.push(object);
+      } catch (error) {
+        if (!(error instanceof StatusError)) throw error;
+        if (/is forbidden/.test(error.message)) {
+          this.refused.add(id);
+          this.notes.add(
+            `the pods that need ${titleOf(refOf(object))}, which could not be assumed`,
+          );
+        }
+        // If the name is invalid, the object that refers to it fails too, with a better message.
+        if (!isAlreadyExists(error) || !this.#created.has(id)) continue;
+        // The upgrade may read more keys than the base.
+        if ("data" in object || "stringData" in object)
+          await api.patch({ ...collection, name }, "merge", object);
+      }
+      if (note) this.notes.add(note);
+    }
+    return created;
+  }
+
+  /** Does what others would do for a cluster that is stuck. Returns whether there was anything. */
+  async unblock(state: ClusterState): Promise<boolean> {
+    const results = [
+      await this.#removeFinalizers(state),
+      await this.#passReadinessGates(state),
+      (await this.create(assumeVolumes(state))).length > 0,
+    ];
+    return results.includes(true) || (this.mayChangeNodes && (await this.#changeNodes(state)));
+  }
+
+  async #changeNodes(state: ClusterState): Promise<boolean> {
+    const { api } = this.#cluster;
+    const changes = this.#nodePlanner.plan(state);
+    for (const { node, isNew, note } of changes) {
+      const subresource = node.status && "status";
+      const written = isNew
+        ? api.create(nodes, node)
+        : api.patch({ ...nodes, name: node.metadata.name!, subresource }, "merge", node);
+      // No node can have an invalid name or label, so the pod's error stands.
+      await written.then(
+        () => this.notes.add(note),
+        (error: unknown) => {
+          if (!(error instanceof StatusError)) throw error;
+        },
+      );
+    }
+    return changes.length > 0;
+  }
+
+  async #removeFinalizers({ objects, claims, pods: allPods }: ClusterState): Promise<boolean> {
+    const served = this.#cluster.kinds();
+    const kinds = new Kinds(served);
+    const customGroups = served
+      .filter(({ group }) => !isBuiltin({ apiVersion: `${group}/v1`, metadata: {} }))
+      .map(({ group }) => group);
+    let hasChanged = false;
+    for (const object of new Set([...objects, ...claims, ...allPods].filter(isTerminating))) {
+      const removed = operatorFinalizers(object, customGroups);
+      if (removed.length === 0) continue;
+      const finalizers = object.metadata.finalizers!.filter((name) => !removed.includes(name));
+      await this.#cluster.api.patch(this.#targetOf(object, kinds), "merge", {
+        metadata: { finalizers },
+      });
+      for (const name of removed)
+        this.notes.add(`a controller is assumed to remove the finalizer ${name}`);
+      hasChanged = true;
+    }
+    return hasChanged;
+  }
+
+  async #passReadinessGates(state: ClusterState): Promise<boolean> {
+    const closedGatesOf = (pod: core.Pod): string[] =>
+      (pod.spec.readinessGates ?? [])
+        .map(({ conditionType }) => conditionType)
+        .filter((type) => !condition(pod, type));
+    const waiting = state.pods.filter((pod) => closedGatesOf(pod).length > 0);
+    for (const pod of waiting) {
+      const { namespace, name = "" } = pod.metadata;
+      const conditions = closedGatesOf(pod).map((type) => ({ type, status: "True" }));
+      const target = { ...pods, namespace, name, subresource: "status" };
+      await this.#cluster.api.patch(target, "strategic", { status: { conditions } });
+      for (const { type } of conditions)
+        this.notes.add(`the readiness gate ${type} is assumed to pass`);
+    }
+    return waiting.length > 0;
+  }
+}

@@ -1,0 +1,58 @@
+// Small manifests for tests of the check.
+import type * as core from "../api/gen/core/v1.ts";
+
+export const object = (type: string, name: string, fields: object = {}, metadata: object = {}) => ({
+  apiVersion: type.slice(0, type.lastIndexOf("/")),
+  kind: type.slice(type.lastIndexOf("/") + 1),
+  metadata: { name, ...metadata },
+  ...fields,
+});
+
+export interface WorkloadOptions {
+  spec?: object;
+  pod?: Partial<core.PodSpec>;
+  container?: Partial<core.Container>;
+  /** Labels besides `app`, for the selector too. */
+  labels?: Record<string, string>;
+  metadata?: object;
+}
+
+export const template = (name: string, { pod, container, labels }: WorkloadOptions = {}) => ({
+  metadata: { labels: { app: name, ...labels } },
+  spec: { containers: [{ name: "main", image: "main:1", ...container }], ...pod },
+});
+
+export function workload(kind: string, name: string, options: WorkloadOptions = {}): object {
+  const selector = { matchLabels: { app: name, ...options.labels } };
+  const spec = { selector, template: template(name, options), ...options.spec };
+  return object(`apps/v1/${kind}`, name, { spec }, options.metadata);
+}
+
+export const deployment = (name: string, options?: WorkloadOptions): object =>
+  workload("Deployment", name, options);
+
+export const jobSpec = (name: string, options: WorkloadOptions = {}): object => ({
+  template: template(name, { ...options, pod: { restartPolicy: "Never", ...options.pod } }),
+  ...options.spec,
+});
+
+export const job = (name: string, options: WorkloadOptions = {}): object =>
+  object("batch/v1/Job", name, { spec: jobSpec(name, options) }, options.metadata);
+
+export const service = (name: string, spec: object = {}): object =>
+  object("v1/Service", name, { spec: { selector: { app: name }, ports: [{ port: 80 }], ...spec } });
+
+export const claimSpec = (storage = "1Gi", storageClassName?: string): object => ({
+  accessModes: ["ReadWriteOnce"],
+  resources: { requests: { storage } },
+  storageClassName,
+});
+
+/** A container that reads one key of a Secret. */
+export const reading = (name: string, key: string): Partial<core.Container> => ({
+  env: [{ name: "VALUE", valueFrom: { secretKeyRef: { name, key } } }],
+});
+
+/** A file with one object on every second line, from line 1. */
+export const fileOf = (objects: readonly object[]): string =>
+  objects.map((each) => JSON.stringify(each)).join("\n---\n");

@@ -1,0 +1,180 @@
+// The temporary cluster of `kubun check`: a control plane and three strict simulated nodes in this
+// process, on a clock that only the check advances.
+import type { CustomResourceDefinition } from "../api/gen/apiextensions/v1.ts";
+import type { KubernetesVersion } from "../api/version.ts";
+import { taskThread } from "../apiserver/offload/thread.ts";
+import { type CheckCluster, type CheckControls, runCheck } from "../check/mod.ts";
+import type { CheckReport } from "../check/model/report.ts";
+import type { CheckRequest } from "../check/model/request.ts";
+import { builtin } from "../client/resources.ts";
+import type { ApiTransport, Target, WriteOptions } from "../client/transport.ts";
+import { ADMINS, adminBinding } from "../cluster/addons/kubeadm-admins.ts";
+import { createIfMissing } from "../cluster/addons/objects.ts";
+import { createClasses, createSimulation } from "../cluster/addons/simulated-cluster.ts";
+import { controlPlane } from "../cluster/control-plane/control-plane.ts";
+import { ComponentGroup } from "../platform/component-group.ts";
+import { setLogWriter } from "../platform/log.ts";
+import { nextTurn, sleep } from "../platform/time/timers.ts";
+import { pollUntil } from "../platform/time/wait.ts";
+import { MemoryStore } from "../store/memory.ts";
+import { newPki } from "./control-plane.ts";
+import { specOf } from "./spec.ts";
+import { SteppedClock } from "./stepped-clock.ts";
+
+const NODES = 3;
+/** A pod that was ready at once would hide the gaps of a rollout. */
+const POD_START_DELAY = 1000;
+const MAX_FAILED_PODS = 5;
+/** Event loop turns without a request, enough for a write's watch events to cause the next. */
+const IDLE_TURNS = 6;
+
+/** Milliseconds. It only ends the wait for a CRD whose status cannot be written. */
+const CRD_TIMEOUT = 60_000;
+
+const crds = builtin("apiextensions.k8s.io/v1/CustomResourceDefinition");
+
+const isSettled = ({ status }: CustomResourceDefinition): boolean =>
+  (status?.conditions ?? []).some((each) =>
+    ["Established=True", "NamesAccepted=False"].includes(`${each.type}=${each.status}`),
+  );
+
+const administrator = { name: "kubernetes-admin", groups: [ADMINS, "system:authenticated"] };
+
+/** These are a quarter of all writes, and nothing reads them. */
+const isNormalEvent = ({ resource }: Target, object: { type?: string }): boolean =>
+  resource === "events" && object.type === "Normal";
+
+/** Counts the requests of a cluster's components. */
+class Activity {
+  progress = 0;
+  #started = 0;
+  #ended = 0;
+
+  async #count<T>(request: Promise<T>, changed?: Target): Promise<T> {
+    this.#started++;
+    try {
+      const response = await request;
+      if (changed && !["events", "leases"].includes(changed.resource)) this.progress++;
+      return response;
+    } finally {
+      this.#ended++;
+    }
+  }
+
+  wrap(api: ApiTransport): ApiTransport {
+    return {
+      get: (...args) => this.#count(api.get(...args)),
+      list: (...args) => this.#count(api.list(...args)),
+      create: async <T>(target: Target, object: object, options?: WriteOptions) =>
+        isNormalEvent(target, object)
+          ? (object as T)
+          : this.#count(api.create<T>(target, object, options), target),
+      update: (...args) => this.#count(api.update(...args)),
+      patch: (...args) => this.#count(api.patch(...args)),
+      delete: (...args) => this.#count(api.delete(...args), args[0]),
+      deleteCollection: (...args) => this.#count(api.deleteCollection(...args)),
+      watch: (...args) => api.watch(...args),
+      raw: (path) => this.#count(api.raw(path)),
+    };
+  }
+
+  async idle(): Promise<void> {
+    for (let quietTurns = 0; quietTurns < IDLE_TURNS; ) {
+      const before = this.#started;
+      // The API server's own controllers send a large CRD to its worker thread.
+      await (taskThread.isBusy ? sleep(1) : nextTurn());
+      const isQuiet = this.#started === before && this.#ended === before && !taskThread.isBusy;
+      quietTurns = isQuiet ? quietTurns + 1 : 0;
+    }
+  }
+}
+
+async function startCluster(kubernetesVersion: KubernetesVersion): Promise<CheckCluster> {
+  const spec = specOf({
+    kubernetesVersion,
+    disable: ["console", "runtime-class"],
+    // The check reads no Endpoints, and does the work of the others itself: see check/run/jobs.ts.
+    controllerManagerArgs: ["controllers=*,-endpoint,-cronjob,-ttl-after-finished"],
+  });
+  const clock = new SteppedClock();
+  const store = new MemoryStore();
+  const activity = new Activity();
+  const group = new ComponentGroup();
+  group.adopt({
+    name: "etcd",
+    start: async () => {},
+    notReady: () => undefined,
+    stop: async () => store.stop(),
+  });
+  return group.rollBackOnError(async () => {
+    const { api, transport } = await controlPlane(spec, newPki(), store.client(), {
+      group,
+      listen: [],
+      clock,
+      isOffline: true,
+      useServiceAccountCredentials: true,
+      wrapTransport: (direct) => activity.wrap(direct),
+    });
+    const root = transport("kubun:simulation", "system:masters");
+    const simulation = createSimulation(spec, {
+      transport: root,
+      clock,
+      simulatedNodes: NODES,
+      strict: true,
+      podStartDelay: POD_START_DELAY,
+      maxFailedPods: MAX_FAILED_PODS,
+      provisionsAllClasses: true,
+    });
+    await Promise.all([
+      group.start(simulation),
+      createClasses(spec, root),
+      createIfMissing(root, adminBinding),
+    ]);
+    await activity.idle();
+    return {
+      api: api.transport(administrator),
+      get progress() {
+        return activity.progress;
+      },
+      fetch(request) {
+        const { pathname, search } = new URL(request.url);
+        return api.fetch(request, { target: pathname + search, user: administrator });
+      },
+      kinds: () =>
+        [...api.resources.all()]
+          .filter(({ info }) => !api.resources.disabled.has(info))
+          .map(({ info: { group, version, kind, plural, namespaced } }) => ({
+            group,
+            version,
+            kind,
+            resource: plural,
+            namespaced,
+          })),
+      async idle() {
+        // The API server establishes a CRD by itself, with code that it may have to load first.
+        const areCrdsSettled = async () =>
+          (await root.list<CustomResourceDefinition>(crds)).items.every(isSettled);
+        await pollUntil(areCrdsSettled, { interval: 1, timeout: CRD_TIMEOUT });
+        await activity.idle();
+      },
+      advance: (milliseconds) => clock.advance(milliseconds),
+      [Symbol.asyncDispose]: () => group.stop(),
+    };
+  });
+}
+
+let runningChecks = 0;
+let restoreLog = (): void => {};
+
+/** Runs a check in this process. Its controllers' errors are in the report, and are not logged. */
+export async function checkInProcess(
+  request: CheckRequest,
+  controls: CheckControls,
+): Promise<CheckReport> {
+  if (runningChecks++ === 0 && !process.env.KUBUN_DEBUG) restoreLog = setLogWriter(() => {});
+  try {
+    return await runCheck(request, startCluster, controls);
+  } finally {
+    if (--runningChecks === 0) restoreLog();
+  }
+}
