@@ -66,26 +66,28 @@ export function volumeTests(subject: () => KubeletFixture): void {
     await node.delete("waits");
   });
 
+  const WRITE_2MB = `head -c 2000000 /dev/zero > /v/file; ${FOREVER}`;
+  const volumeMounts = [{ name: "v", mountPath: "/v" }];
+
+  test("reports a pod's use of an emptyDir, and its network interfaces", async () => {
+    const { node } = subject();
+    const volumes = [{ name: "v", emptyDir: {} }];
+    await node.run("writer", WRITE_2MB, { volumeMounts }, { volumes });
+    await eventually(async () => {
+      const { pods } = await (await node.get("/stats/summary")).json();
+      const stats = pods.find((p: { podRef: { name: string } }) => p.podRef.name === "writer");
+      const volume = stats?.volume?.find(({ name }: { name: string }) => name === "v");
+      expect(volume?.usedBytes).toBeGreaterThan(1_999_000);
+      expect(stats["ephemeral-storage"].usedBytes).toBeGreaterThan(2_000_000);
+      expect(stats.network?.interfaces.length).toBeGreaterThan(0);
+    });
+    await node.delete("writer");
+  });
+
   test("evicts a pod that exceeds an emptyDir's sizeLimit", async () => {
     const { node } = subject();
     const volumes = [{ name: "v", emptyDir: { sizeLimit: "1Mi" } }];
-    await node.run(
-      "greedy",
-      `head -c 2000000 /dev/zero > /v/file; ${FOREVER}`,
-      { volumeMounts: [{ name: "v", mountPath: "/v" }] },
-      { volumes },
-    );
-    const stored = await until("the volume's use", async () => {
-      const { pods } = await (await node.get("/stats/summary")).json();
-      const found = pods.find((p: { podRef: { name: string } }) => p.podRef.name === "greedy");
-      return (
-        found?.volume?.find(
-          (v: { name: string; usedBytes: number }) => v.name === "v" && v.usedBytes > 1_999_000,
-        ) && found
-      );
-    });
-    expect(stored["ephemeral-storage"].usedBytes).toBeGreaterThan(2_000_000);
-    expect(stored.network.interfaces.length).toBeGreaterThan(0);
+    await node.run("greedy", WRITE_2MB, { volumeMounts }, { volumes });
     const message = 'Usage of EmptyDir volume "v" exceeds the limit "1Mi". ';
     expect((await node.waitForCompletion("greedy")).status).toMatchObject({
       phase: "Failed",
