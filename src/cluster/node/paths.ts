@@ -3,8 +3,12 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { KubeletOptions } from "../../kubelet/mod.ts";
 import { NodePaths, type PathMapping } from "../../kubelet/model/node-paths.ts";
+import type { InProcessCniPlugins } from "../../network/cni.ts";
+import { selfCommand } from "../../platform/program.ts";
 import { realPath } from "../../platform/real-path.ts";
+import type { ForwardingCommand } from "../../runtime/cni/forwarding.ts";
 import type { InstalledPluginsOptions } from "../../runtime/cni/installed-plugins.ts";
+import { runtimeOptions } from "../../runtime/settings.ts";
 import { ensureMountPoint } from "../machine/mount-points.ts";
 import { cniConfDirOf, type NodeHome, volumesDirOf } from "../model/node-layout.ts";
 
@@ -50,11 +54,15 @@ export function kubeletPaths(
   };
 }
 
+export const forwardCniCall: ForwardingCommand = (socket) =>
+  selfCommand("calico", "cni", `--socket=${socket}`);
+
 /** How the runtime finds and runs the plugins that pods install. */
 export function installedPlugins(
   home: NodeHome,
   searchDir: string,
   netnsDir: string,
+  builtIn: InProcessCniPlugins,
 ): InstalledPluginsOptions {
   const mounts = [
     mapping("/etc/cni/net.d", cniConfDirOf(home)),
@@ -64,6 +72,9 @@ export function installedPlugins(
   return {
     installDir: realPath(cniBinDir(home)),
     searchDir,
+    machineDirs: runtimeOptions.cniBinDirs.fallback,
+    builtIn,
+    forwardingCommand: forwardCniCall,
     netnsDir: realPath(netnsDir),
     mounts: () =>
       withDirectories(mounts).filter(({ wellKnownPath }) => ensureMountPoint(wellKnownPath)),

@@ -3,7 +3,6 @@
 import { join } from "node:path";
 import type { InProcessCniPlugins } from "../../network/cni.ts";
 import type { Component } from "../../platform/component.ts";
-import { selfCommand } from "../../platform/program.ts";
 import type { AttachmentSource } from "../../runtime/cni/attachments.ts";
 import { netnsDir as containerdNetnsDir } from "../../runtime/containerd/config.ts";
 import { cniShimDir } from "../../runtime/containerd/programs.ts";
@@ -13,7 +12,7 @@ import { runtimeOptions } from "../../runtime/settings.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { NodeHome } from "../model/node-layout.ts";
 import type { RuntimeKind } from "../model/spec.ts";
-import { installedPlugins, kubeletPaths } from "./paths.ts";
+import { forwardCniCall, installedPlugins, kubeletPaths } from "./paths.ts";
 
 /** Where distributions put containerd's socket. */
 export const CONTAINERD_SOCKET = "/run/containerd/containerd.sock";
@@ -88,10 +87,10 @@ export async function makeRuntime(
   onContainerExit: (containerId: string) => void,
 ): Promise<NodeRuntime> {
   const { dir, cniBinDirs } = containerdPlugins(spec);
-  const cni = (netnsDir: string, builtInNames: readonly string[] = []) => ({
+  const cni = (netnsDir: string, builtIn: InProcessCniPlugins = new Map()) => ({
     cniConfDir: spec.cniConfDir,
     cniBinDirs,
-    installedPlugins: { ...installedPlugins(spec, cniShimDir(dir), netnsDir), builtInNames },
+    installedPlugins: installedPlugins(spec, cniShimDir(dir), netnsDir, builtIn),
   });
   if (spec.runtime === "external")
     return { kind: "external", endpoint: spec.externalEndpoint || CONTAINERD_SOCKET };
@@ -99,7 +98,6 @@ export async function makeRuntime(
     const { Containerd } = await import("../../runtime/containerd/mod.ts");
     const paths = containerdPaths(spec);
     const netnsDir = containerdNetnsDir(paths);
-    const command = (socket: string) => selfCommand("calico", "cni", `--socket=${socket}`);
     const { AttachmentFile, hostPortPlugin, hostPortProgram } = await import(
       "../../runtime/cni/hostport-plugin.ts"
     );
@@ -112,14 +110,14 @@ export async function makeRuntime(
       dir,
       executable: join(spec.runtimeDir, "cni-shim"),
       programs,
-      command,
+      command: forwardCniCall,
     };
     return {
       kind: "containerd",
       endpoint: paths.socket,
       netnsDir,
       component: new Containerd(
-        { ...paths, ...cni(netnsDir, [...programs.keys()]), inProcessPlugins },
+        { ...paths, ...cni(netnsDir, programs), inProcessPlugins },
         onContainerExit,
       ),
       attachments: {
@@ -139,7 +137,7 @@ export async function makeRuntime(
     component: new EmbeddedRuntime({
       repairsNetwork: spec.repairsNetwork,
       ...paths,
-      ...cni(netnsDir),
+      ...cni(netnsDir, cniPrograms),
       cniPrograms,
       sharing: spec.sharing,
       clusterId: spec.clusterId,

@@ -123,7 +123,7 @@ export async function mountSystem(
       submounts: "omit",
     });
   tree.ensureDirectory(join(KUBERNETES_DIR, "manifests"));
-  // The node's /opt/cni/bin is for the plugins that pods install, so the machine's go to another
+  // The node has a /opt/cni/bin of its own, so the machine's plugins go to another
   // directory that the runtime searches.
   const pluginDir = ["/usr/libexec/cni", "/usr/lib/cni"].find((path) => !existsSync(path));
   if (pluginDir && existsSync(CNI_BIN_DIR))

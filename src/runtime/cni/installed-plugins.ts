@@ -15,18 +15,12 @@ import {
 import { dirname, join } from "node:path";
 import { writeAtomic } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
+import type { HttpServer } from "../../platform/runtime/serve-http.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
 import { watchDirectory } from "../../platform/watch-directory.ts";
+import { isProvided, type ProvidedPluginsOptions, providePlugins } from "./provided-plugins.ts";
 
-export interface InstalledPluginsOptions {
-  /** Where pods install plugins. */
-  installDir: string;
-  /** Where the runtime looks for plugins first. Its path contains no colon. */
-  searchDir: string;
-  /** Where the runtime pins network namespaces. Plugins see it at /var/run/netns. */
-  netnsDir: string;
-  /** The plugins of the cluster's own pod network in `searchDir`, which take precedence. */
-  builtInNames?: readonly string[];
+export interface InstalledPluginsOptions extends ProvidedPluginsOptions {
   /** The directories to mount for a plugin. */
   mounts(): readonly { wellKnownPath: string; perNodePath: string }[];
 }
@@ -66,6 +60,7 @@ export class InstalledPlugins {
   /** The previous target of each link that now points to the launcher, by plugin name. */
   readonly #previousTargets = new Map<string, string | undefined>();
   #watcher: FSWatcher | undefined;
+  #server: HttpServer | undefined;
 
   constructor(options: InstalledPluginsOptions) {
     this.#options = options;
@@ -79,6 +74,12 @@ export class InstalledPlugins {
     for (const name of readdirSync(searchDir))
       if (this.#target(name) === this.#launcher) rmSync(join(searchDir, name));
     try {
+      this.#server = providePlugins(this.#options);
+    } catch (error) {
+      // Only delegating plugins need them, so a full disk does not stop the node.
+      log.warn("Failed to put the standard CNI plugins in /opt/cni/bin", { err: error });
+    }
+    try {
       this.#watcher = watchDirectory(installDir, () => this.#update());
     } catch (error) {
       log.warn("Failed to watch for CNI plugins; new ones are found when the node restarts", {
@@ -91,6 +92,7 @@ export class InstalledPlugins {
 
   stop(): void {
     this.#watcher?.close();
+    void this.#server?.stop();
   }
 
   /** Returns the target of a link in `searchDir`, or undefined if the entry is not a link. */
@@ -103,7 +105,9 @@ export class InstalledPlugins {
 
   #update(): void {
     try {
-      const names = new Set(readdirSync(this.#options.installDir));
+      const { installDir } = this.#options;
+      const entries = readdirSync(installDir);
+      const names = new Set(entries.filter((name) => !isProvided(join(installDir, name))));
       if (names.size > 0 && this.#previousTargets.size === 0) this.#writeLauncher();
       for (const name of names) if (!this.#previousTargets.has(name)) this.#add(name);
       for (const name of this.#previousTargets.keys()) if (!names.has(name)) this.#remove(name);
@@ -125,7 +129,8 @@ export class InstalledPlugins {
 
   #add(name: string): void {
     const path = join(this.#options.searchDir, name);
-    if (this.#options.builtInNames?.includes(name)) return;
+    // The plugins of the cluster's own pod network take precedence.
+    if (this.#options.builtIn.has(name)) return;
     this.#previousTargets.set(name, this.#target(name));
     replaceLink(this.#launcher, path);
   }

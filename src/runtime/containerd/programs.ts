@@ -11,10 +11,10 @@ import {
   symlinkSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import type { CniCall, InProcessCniPlugins } from "../../network/cni.ts";
+import type { InProcessCniPlugins } from "../../network/cni.ts";
 import { writeAtomic } from "../../platform/files.ts";
-import { type HttpServer, serveHttp } from "../../platform/runtime/serve-http.ts";
-import { shellQuote } from "../../platform/shell-word.ts";
+import type { HttpServer } from "../../platform/runtime/serve-http.ts";
+import { type ForwardingCommand, forwardingScript, serveCniCalls } from "../cni/forwarding.ts";
 
 export interface CniShimOptions {
   /** A private directory whose path is short enough for a Unix socket. */
@@ -25,8 +25,7 @@ export interface CniShimOptions {
    */
   executable: string;
   programs: InProcessCniPlugins;
-  /** Returns the command that forwards a call to the socket. */
-  command(socket: string): readonly string[];
+  command: ForwardingCommand;
 }
 
 const socketIn = (dir: string) => join(dir, "socket");
@@ -66,20 +65,11 @@ export function serveCniShims(
   const [bin, unix] = [cniShimDir(dir), socketIn(dir)];
   rmSync(dir, { recursive: true, force: true });
   mkdirSync(bin, { recursive: true, mode: 0o700 });
-  const script = `#!/bin/sh\nexec ${command(unix).map(shellQuote).join(" ")}\n`;
+  const script = forwardingScript(command, unix);
   const shim = writeExecutable([executable, join(dir, "shim")], script);
   for (const name of programs.keys()) symlinkSync(shim, join(bin, name));
   for (const from of binDirs.filter((d) => d !== bin && existsSync(d)))
     for (const name of readdirSync(from))
       if (!existsSync(join(bin, name))) symlinkSync(join(from, name), join(bin, name));
-  return serveHttp({ unix }, async (request) => {
-    const call = (await request.json()) as CniCall;
-    try {
-      const program = programs.get(call.config.type);
-      if (!program) throw new Error(`plugin ${JSON.stringify(call.config.type)} not found`);
-      return Response.json({ result: await program(call) });
-    } catch (error) {
-      return Response.json({ error: (error as Error).message });
-    }
-  });
+  return serveCniCalls(unix, programs);
 }
