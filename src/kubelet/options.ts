@@ -5,6 +5,7 @@ import type { Clock } from "../platform/time/clock.ts";
 import type { NodeCredentialSource } from "./images/credentials.ts";
 import type { PullWrapper } from "./images/manager.ts";
 import type { NodePaths } from "./model/node-paths.ts";
+import type { PodWarning } from "./pod/context.ts";
 import type { DnsRelay } from "./pod/dns.ts";
 import type { ComponentLogs } from "./server/logs.ts";
 import type { ServingOptions } from "./server/serving.ts";
@@ -60,6 +61,8 @@ export interface KubeletOptions
   hostDnsRelay?: DnsRelay;
   /** Called when a pod's sandbox has its IPs. The containers start when it resolves. */
   onSandboxNetworkReady?: (pod: coreV1.Pod, addresses: readonly string[]) => Promise<void>;
+  /** What may not work for a pod on this node. Each becomes an Event when its sandbox is created. */
+  podWarnings?: ((pod: coreV1.Pod) => readonly PodWarning[]) | undefined;
   /** The clock of periodic work, probes, backoff and grace periods. Default: the machine's. */
   clock?: Clock;
 }

@@ -142,6 +142,7 @@ export function podContext(
     runtimeVersion,
     startCounts: new StartCounts(),
     transport: o.transport,
+    podWarnings: o.podWarnings,
     onSandboxNetworkReady: o.onSandboxNetworkReady ?? (async () => {}),
     log,
     images: new ImageManager(

@@ -2,6 +2,7 @@
 //
 // @slow-variants containerd
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { eventually } from "../../src/testing/until.ts";
 import { TestCluster, until } from "./support/cluster.ts";
 import { BOX, buildBox } from "./support/images.ts";
 import { OwnMachine } from "./support/own-machine.ts";
@@ -126,6 +127,23 @@ test("the node's directories are the same by their own path, by a sub-path and b
     "mounted\n",
   );
   expect(await machine.ok(["ls", "/var/lib/kubelet"])).toBe("theirs\n");
+});
+
+test("a pod that writes where another node's pods do gets an Event that names --isolate-nodes", async () => {
+  const events = ["get", "events", "--field-selector=reason=SharedHostPath", "-o"];
+  await eventually(async () =>
+    expect(
+      await cluster.kubectl([...events, "jsonpath={..involvedObject.name} {..message}"]),
+    ).toMatch(/^agent .* hostPath \/var\/lib, \/etc\/cni, .*--isolate-nodes/),
+  );
+});
+
+// As the daemon of Multus does.
+test("a pod finds the plugin of the node's network in /opt/cni/bin, and runs it on the node", async () => {
+  const { plugins } = JSON.parse(await inPod("agent", "cat /cni/net.d/*.conflist"));
+  const script = `test -f /plugins/${plugins[0].type} &&
+    echo {} | CNI_COMMAND=VERSION busybox chroot /host /opt/cni/bin/${plugins[0].type}`;
+  expect(JSON.parse(await inPod("agent", script)).supportedVersions).toContain("0.4.0");
 });
 
 test("a CNI plugin that a pod installs runs with the node's /etc/cni/net.d and a namespace in /var/run/netns", async () => {

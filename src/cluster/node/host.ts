@@ -66,6 +66,8 @@ export interface Host extends NodeHome {
    * logins pods get only on request.
    */
   readonly homeDir?: string;
+  /** How many nodes have the directories of this machine. None if they are isolated. */
+  readonly sharingNodes: number;
   /** The Docker configuration file of --docker-config. */
   readonly dockerConfig?: string | undefined;
   /** Sets a kernel setting, by its path below /proc/sys, so that `down` can restore it. */
@@ -85,6 +87,7 @@ export const hostBase = (dir: DataDir, cluster: ClusterFile, index: number) => (
   owner: cluster.owner,
   dockerConfig:
     cluster.dockerConfig && resolveInside(machineRoot(), resolve(dir.path, cluster.dockerConfig)),
+  sharingNodes: cluster.isolateNodes ? 0 : (cluster.nodes ?? 1),
   mtu: cluster.linkMtu ?? DEFAULT_MTU,
 });
 

@@ -47,6 +47,7 @@ import { NodeReconciler } from "./node-reconciler.ts";
 import { kubeletPaths } from "./paths.ts";
 import { canChangePodCidr, isPodCidrFree, obtainPodCidrs } from "./registration.ts";
 import { makeRuntime } from "./runtime.ts";
+import { sharedHostWarnings } from "./shared-host-warnings.ts";
 
 export interface RunningNode {
   name: string;
@@ -220,6 +221,10 @@ async function startComponents(
       (isBuiltInNetwork && !network.daemon
         ? nthAddressInCidr(podCidrV6, 1)
         : kindUplink?.addressV6));
+  const directories = kubeletPaths(host, runtime.netnsDir);
+  // Nodes with an external runtime cannot be isolated.
+  const couldBeIsolated = host.sharingNodes > 0 && runtime.kind !== "external";
+  const sharedHost = { paths: directories.paths, hasOtherNodes: host.sharingNodes > 1 };
   const kubelet: InstanceType<typeof Kubelet> = new Kubelet({
     transport: credentials.kubelet,
     nodeName,
@@ -228,7 +233,8 @@ async function startComponents(
     isPodCidrFree: mayChangePodCidr ? () => isPodCidrFree(agent, podCidrs) : undefined,
     registerWithTaints: [...(settings.taints ?? [])],
     containerRuntimeEndpoint: runtime.endpoint,
-    ...kubeletPaths(host, runtime.netnsDir),
+    ...directories,
+    podWarnings: couldBeIsolated ? (pod) => sharedHostWarnings(pod, sharedHost) : undefined,
     ...imageHooks(credentials, host, cluster.firstNode, runtime),
     serving: {
       host: host.address,

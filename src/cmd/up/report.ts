@@ -11,8 +11,11 @@ import { connectKubectl } from "../model/connect-kubectl.ts";
 import { consoleLine } from "../model/console-line.ts";
 import { renderWithFlagNames } from "./request.ts";
 
-const missingCniHint = (cluster: ClusterFile): string =>
-  `Nodes are NotReady until you install a CNI plugin, for the pod CIDR ${cidrsOf(cluster, "podCidr").join()}, with kubectl or --manifests.\n\n`;
+function missingCniHint(cluster: ClusterFile): string {
+  const install = `Nodes are NotReady until you install a CNI plugin, for the pod CIDR ${cidrsOf(cluster, "podCidr").join()}, with kubectl or --manifests.\n`;
+  if (cluster.isolateNodes) return `${install}\n`;
+  return `${install}The nodes share this machine's directories. A plugin that keeps its state in /run or enters the mounts of PID 1, as Cilium and Multus do, needs a cluster with --isolate-nodes.\n\n`;
+}
 
 function versionLine(cluster: ClusterFile): string {
   const isOldByDefault =

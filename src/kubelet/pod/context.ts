@@ -26,6 +26,11 @@ import type { NodeConfig } from "./config.ts";
 import type { DnsSettings } from "./dns.ts";
 import type { StatusManager } from "./status-manager.ts";
 
+export interface PodWarning {
+  reason: string;
+  message: string;
+}
+
 export interface PodContext {
   cri: Cri;
   pleg: Pleg;
@@ -67,6 +72,7 @@ export interface PodContext {
   secret(pod: coreV1.Pod, name: string): Promise<coreV1.Secret>;
   /** Called with a new sandbox's IPs. Containers start when it resolves. */
   onSandboxNetworkReady(pod: coreV1.Pod, addresses: readonly string[]): Promise<void>;
+  podWarnings?: ((pod: coreV1.Pod) => readonly PodWarning[]) | undefined;
   log: Logger;
   clock: Clock;
 }

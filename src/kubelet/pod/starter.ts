@@ -115,6 +115,8 @@ export async function createSandbox(
   config: SandboxConfig,
 ): Promise<string> {
   const record = recorder(ctx, pod);
+  for (const { reason, message } of ctx.podWarnings?.(pod) ?? [])
+    record("Warning", reason, message);
   ctx.startCounts.add(pod.spec, "attempted");
   try {
     // The pod directory lets the kubelet find the logs and cgroup if it crashes before the sandbox
