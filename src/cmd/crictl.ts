@@ -1,50 +1,65 @@
-// Stands in for crictl in the node image, because Debian does not package it. It has what kind and
-// common scripts call.
-import { parseArgs } from "node:util";
+// Stands in for crictl on a node, because Debian does not package it. It has the commands that
+// inspect and remove what the kubelet created, with the original's flags and output.
+import { parseDocument } from "../api/config/documents.ts";
 import { CONTAINERD_SOCKET } from "../cluster/node/runtime.ts";
-import { dial } from "../kubelet/cri/client.ts";
+import { type Cri, dial } from "../kubelet/cri/client.ts";
+import { readText } from "../platform/files.ts";
 import { VERSION } from "../platform/version.ts";
-import { type Invocation, options, subcommands } from "./crictl/subcommands.ts";
-import { bool, command, UsageError } from "./model/flags.ts";
+import { containerCommands } from "./crictl/containers.ts";
+import { imageCommands } from "./crictl/images.ts";
+import { podCommands } from "./crictl/pods.ts";
+import { runtimeCommands } from "./crictl/runtime.ts";
+import { streamCommands } from "./crictl/streams.ts";
+import { bool, command, duration, text } from "./model/flags.ts";
+import { printLine, runSubcommand, withShort } from "./model/stand-in.ts";
 
-const usages = subcommands.map(({ names, usage }) => `'${names[0]} ${usage}'`);
-const ABOUT = `kubun ${VERSION} stands in for crictl, and has only ${usages.join(", ")}; 'ctr -n k8s.io' does more`;
+const subcommands = [
+  ...containerCommands,
+  ...streamCommands,
+  ...podCommands,
+  ...imageCommands,
+  ...runtimeCommands,
+];
 
-/** Throws a UsageError for a command or a flag that is not in the table. */
-function parse([name = "", ...args]: readonly string[]): [
-  (typeof subcommands)[number],
-  Invocation,
-] {
-  const unsupported = new UsageError(`${["crictl", name, ...args].join(" ")}: ${ABOUT}`);
-  const subcommand = subcommands.find(({ names }) => names.includes(name));
-  const { values, positionals } = parseArgs({ args, options, strict: false });
-  if (!subcommand || Object.keys(values).some((flag) => !subcommand.flags.includes(flag)))
-    throw unsupported;
-  if (
-    (values.output ?? "json") !== "json" ||
-    positionals.length > 0 !== subcommand.usage.includes("IMAGE")
-  )
-    throw unsupported;
-  return [subcommand, { ...values, images: positionals } as Invocation];
+const ABOUT = `kubun ${VERSION} stands in for crictl, and has only ${subcommands.map(({ names }) => names[0]).join(", ")}`;
+
+function configuredEndpoint(file: string): string | undefined {
+  const config = parseDocument(readText(file) ?? "") as { "runtime-endpoint"?: string } | undefined;
+  return config?.["runtime-endpoint"];
 }
 
 export default command({
   name: "crictl",
-  summary: "Stands in for crictl in the node image (used by kind)",
+  summary: "Stands in for crictl on a node (used by kind)",
   description: `${ABOUT}.`,
   usage: "COMMAND",
-  examples: [["kubun crictl images", "List containerd's images"]],
+  examples: [["kubun crictl images", "List the runtime's images"]],
   maxArguments: Number.POSITIVE_INFINITY,
   forwardsArguments: "flags too",
-  flags: { version: bool(false, "print what this program is") },
-  async run({ version }, args) {
-    if (version || args.join() === "version") return void process.stdout.write(`${ABOUT}\n`);
-    const [subcommand, invocation] = parse(args);
-    const cri = await dial(CONTAINERD_SOCKET);
+  forwardsConfig: true,
+  flags: {
+    "runtime-endpoint": withShort("r", text("SOCKET", "", "the runtime's socket")),
+    config: withShort("c", text("FILE", "", "a file with runtime-endpoint; or /etc/crictl.yaml")),
+    timeout: withShort("t", duration(0, "has no effect: connecting to a socket does not wait")),
+    version: withShort("v", bool(false, "print what this program is")),
+  },
+  async run(flags, args) {
+    if (flags.version) return printLine(ABOUT);
+    const { CONTAINER_RUNTIME_ENDPOINT, CRI_CONFIG_FILE } = process.env;
+    const endpoint =
+      flags["runtime-endpoint"] ||
+      CONTAINER_RUNTIME_ENDPOINT ||
+      configuredEndpoint(flags.config || CRI_CONFIG_FILE || "/etc/crictl.yaml") ||
+      CONTAINERD_SOCKET;
+    let cri: Cri | undefined;
+    const connect = async (): Promise<Cri> => {
+      cri ??= await dial(endpoint);
+      return cri;
+    };
     try {
-      for await (const line of subcommand.run(cri, invocation)) process.stdout.write(`${line}\n`);
+      return await runSubcommand({ program: "crictl", about: ABOUT, subcommands }, args, connect);
     } finally {
-      await cri.close();
+      await cri?.close();
     }
   },
 });

@@ -1,13 +1,20 @@
-// Stands in for kubeadm in the node image, with the commands that kind calls.
+// Stands in for kubeadm on a node, with the commands that kind calls and those that scripts use
+// on a running node.
 import { hostname } from "node:os";
 import { parseArgs } from "node:util";
 import { LATEST_VERSION, releaseOf } from "../api/version.ts";
 import { environmentVersion } from "../cluster/model/default-version.ts";
 import { readTextFile } from "../platform/text-file.ts";
 import { VERSION } from "../platform/version.ts";
+import { certificateCommands } from "./kubeadm/certificates.ts";
+import { printObject } from "./kubeadm/subcommand.ts";
+import { tokenCommands } from "./kubeadm/tokens.ts";
 import { command, UsageError } from "./model/flags.ts";
+import { runSubcommand } from "./model/stand-in.ts";
 
-const ABOUT = `kubun ${VERSION} stands in for kubeadm, and has only 'init --config', 'join --config' and 'version [-o short]'`;
+const subcommands = [...tokenCommands, ...certificateCommands];
+
+const ABOUT = `kubun ${VERSION} stands in for kubeadm, and has only 'init --config', 'join --config', 'version' and ${subcommands.map(({ names }) => `'${names[0]}'`).join(", ")}`;
 
 const options = {
   config: { type: "string" },
@@ -43,20 +50,29 @@ async function startNode(name: "init" | "join", file: string): Promise<void> {
 
 export default command({
   name: "kubeadm",
-  summary: "Stands in for kubeadm in the node image (used by kind)",
+  summary: "Stands in for kubeadm on a node (used by kind)",
   description: `${ABOUT}.`,
-  usage: "init|join|version",
+  usage: "COMMAND",
   examples: [["kubun kubeadm version -o short", "Print the image's Kubernetes version"]],
   maxArguments: Number.POSITIVE_INFINITY,
   forwardsArguments: "flags too",
   forwardsConfig: true,
   flags: {},
   async run(_, args) {
+    if (subcommands.some(({ names }) => names[0]!.startsWith(`${args[0]} `)))
+      return runSubcommand(
+        { program: "kubeadm", about: ABOUT, subcommands },
+        args,
+        "/etc/kubernetes",
+      );
     const { words, config, output } = parse(args);
     const release = releaseOf(environmentVersion() ?? LATEST_VERSION);
     if ((words === "init" || words === "join") && config) await startNode(words, config);
     else if (words === "version" && output === "short") process.stdout.write(`${release}\n`);
-    else if (words === "version" && !output)
+    else if (words === "version" && (output === "json" || output === "yaml")) {
+      const [major, minor] = release.slice(1).split(".");
+      printObject({ clientVersion: { major, minor, gitVersion: release } }, output);
+    } else if (words === "version" && !output)
       process.stdout.write(`Kubernetes ${release}: ${ABOUT}\n`);
     else throw new UsageError(`kubeadm ${args.join(" ")}: ${ABOUT}`);
   },

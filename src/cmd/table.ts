@@ -455,13 +455,13 @@ export const commandGroups: readonly Group[] = [
       {
         name: "kubeadm",
         needsBun: true,
-        summary: "Stands in for kubeadm in the node image (used by kind)",
+        summary: "Stands in for kubeadm on a node (used by kind)",
         load: async () => (await import("./kubeadm.ts")).default,
       },
       {
         name: "crictl",
         needsBun: true,
-        summary: "Stands in for crictl in the node image (used by kind)",
+        summary: "Stands in for crictl on a node (used by kind)",
         load: async () => (await import("./crictl.ts")).default,
       },
       {

@@ -6,10 +6,13 @@ type Row = readonly string[];
 const widthsOf = (rows: readonly Row[]): number[] =>
   rows[0]!.map((_, i) => rows.reduce((width, row) => Math.max(width, row[i]!.length), 0));
 
-/** Aligns the cells in columns, as kubectl does. */
-export function formatColumns(table: readonly Row[]): string {
+/**
+ * Aligns the cells in columns, as kubectl does.
+ * @param minWidth of a column, without the three spaces after it
+ */
+export function formatColumns(table: readonly Row[], minWidth = 0): string {
   const rows = table.map((row) => row.map(singleLine));
-  const widths = widthsOf(rows);
+  const widths = widthsOf(rows).map((width) => Math.max(width, minWidth));
   const lines = rows.map((row) => row.map((cell, i) => cell.padEnd(widths[i]!)).join("   "));
   return lines.map((line) => line.trimEnd()).join("\n");
 }

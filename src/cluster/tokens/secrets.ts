@@ -40,7 +40,7 @@ export interface TokenOptions {
 }
 
 const systemSecrets = (api: ApiTransport) => resource(api, secrets, "kube-system");
-const randomText = (length: number): string =>
+export const randomTokenText = (length: number): string =>
   Array.from({ length }, () => randomInt(36).toString(36)).join("");
 
 function tokenFromSecret(secret: core.Secret): StoredToken {
@@ -64,8 +64,8 @@ export async function createToken(
     nodeName,
     groups = [],
     isLocal,
-    id = randomText(6),
-    secret = randomText(16),
+    id = randomTokenText(6),
+    secret = randomTokenText(16),
   }: TokenOptions,
 ): Promise<StoredToken> {
   const created = await systemSecrets(api).create({
