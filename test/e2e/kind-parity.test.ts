@@ -95,7 +95,6 @@ const differences: Readonly<Record<string, RegExp>> = {
     / file: (\/kind\/(kubeadm\.conf|manifests)|\/etc\/kubernetes\/start-kubun)$/,
   "Container runtime": /^runtime: /,
   "Pod network": / file: \/etc\/cni\/net\.d\/|^object: ConfigMap kube-system kindnet$/,
-  "CNI plugins": / file: \/opt\/cni\/bin\//,
   "LoadBalancer Services": /^loadBalancer: /,
   "Bootstrap tokens": /^object: Secret kube-system bootstrap-token-/,
 };

@@ -2,6 +2,7 @@
 // test/machine/kind.test.ts has cgroup v2.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
+import { shellQuote } from "../../src/platform/shell-word.ts";
 import { containers, exhaustive, lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
@@ -12,6 +13,7 @@ import {
   type Shell,
   VOLUMES_DIR,
 } from "./support/node-agents.ts";
+import { checkCrictl, checkKubeadm } from "./support/node-programs.ts";
 import { addUser, userCommand } from "./support/ordinary-user.ts";
 
 /**
@@ -96,6 +98,19 @@ for (const [who, needsOfUser] of [
           "2staged\ntoken\ndone\n",
         ),
       );
+    });
+
+    const onNode: Shell = (script) =>
+      sh(`kubun hosts exec --name kind kind-control-plane -- sh -ec ${shellQuote(script)}`);
+
+    test("crictl and kubeadm work on the node", async () => {
+      await checkCrictl(onNode, "box:local", "/busybox");
+      await checkKubeadm(onNode);
+    });
+
+    test("systemctl refuses what the node cannot do", async () => {
+      const script = "systemctl daemon-reload; systemctl restart docker 2>&1 || echo $?";
+      expect(await onNode(script)).toMatch(/^systemctl restart docker: .* has no systemd.*\n1\n$/);
     });
 
     test("the control plane runs in the node, with a CPU share of its own", async () => {

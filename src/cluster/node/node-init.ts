@@ -1,5 +1,5 @@
 // Boots, enters and halts an isolated node. The node has its own PID, mount, cgroup, network, IPC
-// and UTS namespaces. Its PID 1 is a shell that only reaps orphans, so pods outlive every process
+// and UTS namespaces. Its PID 1 is a shell that reaps orphans, so pods outlive every process
 // of kubun. When it ends, so do the node's processes and mounts.
 import { join } from "node:path";
 import { readJson, writeAtomic } from "../../platform/files.ts";
@@ -22,6 +22,7 @@ import {
 } from "../namespaces/delegation.ts";
 import { WAITING_SHELL } from "../processes/launch.ts";
 import type { EnterOptions } from "./node-hosts.ts";
+import { REBOOT_FIFO, writeNodePrograms } from "./node-programs.ts";
 import { mountNodeRoot, type NodeRoot, unmountNodeRoot } from "./node-root.ts";
 import { containerdPaths, embeddedPaths } from "./runtime.ts";
 
@@ -40,6 +41,13 @@ export function initOf(cluster: ClusterFile, index: number): ProcessId | undefin
 const OLD_ROOT = "/run/.old-root";
 const BOOTED = "booted";
 
+/** SIGRTMIN+5, with which kured asks systemd to reboot. */
+const REBOOT_SIGNAL = 39;
+
+/** `wait` reaps the orphans, and returns for a signal. */
+const INIT_LOOP = `trap exit ${REBOOT_SIGNAL}
+while :; do { read _ <>${REBOOT_FIFO} && kill -${REBOOT_SIGNAL} 1 || sleep 2147483647; } & wait; done`;
+
 /** The script of PID 1. It closes its output once the node is ready. */
 function initScript({ tree, aliases }: NodeRoot): string {
   return [
@@ -56,8 +64,9 @@ function initScript({ tree, aliases }: NodeRoot): string {
       ({ perNodePath, wellKnownPath }) =>
         `mount -n --rbind ${shellQuote(perNodePath)} ${shellQuote(wellKnownPath)}`,
     ),
+    `mkfifo -m 600 ${REBOOT_FIFO}`,
     `echo ${BOOTED}`,
-    `exec env -i PATH="$PATH" sh -c 'while :; do sleep 2147483647 & wait; done' init >/dev/null 2>&1`,
+    `exec env -i PATH="$PATH" sh -c ${shellQuote(INIT_LOOP)} init >/dev/null 2>&1`,
   ].join("\n");
 }
 
@@ -101,8 +110,9 @@ export async function bootNode(
   index: number,
   address: string,
 ): Promise<void> {
-  if (initOf(cluster, index)) return;
-  const [home, cgroup] = [nodeHome(dir, cluster, index), cgroupOf(cluster, index)];
+  const home = nodeHome(dir, cluster, index);
+  if (initOf(cluster, index)) return writeNodePrograms(cluster, home);
+  const cgroup = cgroupOf(cluster, index);
   await haltNode(cluster, home);
   const root = await mountNodeRoot(dir, cluster, home, address);
   for (const path of [cgroup, join(cgroup, "init")]) createOpenCgroup(path);
@@ -114,6 +124,7 @@ export async function bootNode(
       `node ${nodeName(cluster, index)} did not boot: ${stderr.trim() || "its first process exited"}`,
     );
   passOnControllers(cgroup);
+  writeNodePrograms(cluster, home);
   writeAtomic(initFile(cluster, index), JSON.stringify(init));
 }
 

@@ -130,7 +130,7 @@ const kured: Agent = {
   script: `node="nsenter -m/proc/1/ns/mnt --"
     if $node test -e /var/run/reboot-required; then echo the machine shows through; exit; fi
     if $node test -e /var/lib/agent-rebooted; then echo rebooted; else
-      $node touch /var/lib/agent-rebooted; $node systemctl reboot || reboot -f; exec sleep 9999
+      $node touch /var/lib/agent-rebooted; $node /bin/systemctl reboot; exec sleep 9999
     fi`,
 };
 

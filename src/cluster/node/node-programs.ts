@@ -1,0 +1,72 @@
+// The programs that scripts and agents expect on a node, and that an isolated node cannot take from
+// the machine: systemctl, crictl and kubeadm.
+import { existsSync } from "node:fs";
+import { logger } from "../../platform/log.ts";
+import { selfCommand } from "../../platform/program.ts";
+import { systemDirectories } from "../../platform/runtime/which.ts";
+import { shellQuote } from "../../platform/shell-word.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import type { NodeHome } from "../model/node-layout.ts";
+import { versionOf } from "../model/upgrade.ts";
+import { nodeHasFile, writeNodeFile } from "./node-root.ts";
+import { runtimeSocket } from "./runtime.ts";
+
+/**
+ * A FIFO on which a line makes the node's PID 1 exit. reboot(2) or a signal would reboot the
+ * machine if their caller had entered only the node's mount namespace.
+ */
+export const REBOOT_FIFO = "/run/kubun-reboot";
+
+/** On a machine with systemd, `reboot`, `shutdown` and others are links to systemctl. */
+const SYSTEMCTL = `#!/bin/sh
+words=
+for word; do
+  case $word in
+    -r | --reboot) words="reboot $words" ;;
+    -f | -i | -q | --force | --no-block | --no-wall | --quiet) ;;
+    *) words="$words$word " ;;
+  esac
+done
+case "\${0##*/} \${words% }" in
+  "systemctl reboot" | "systemctl start reboot.target" | "reboot " | "shutdown reboot now")
+    [ -p ${REBOOT_FIFO} ] && echo 1<>${REBOOT_FIFO} ;;
+  "systemctl daemon-reload") ;;
+  *)
+    echo "\${0##*/} $*: this node of kubun has no systemd, and can only reboot" >&2
+    exit 1 ;;
+esac
+`;
+
+const wrapper = (command: readonly string[]): string =>
+  `#!/bin/sh\nexec ${command.map(shellQuote).join(" ")} "$@"\n`;
+
+const machineHas = (program: string): boolean =>
+  ["/usr/local/bin", "/usr/bin", ...systemDirectories].some((dir) =>
+    existsSync(`${dir}/${program}`),
+  );
+
+function programsOf(cluster: ClusterFile, home: NodeHome): Map<string, string> {
+  const programs = new Map<string, string>();
+  // The PID 1 of an earlier release has no FIFO, and needs the machine's `reboot -f`.
+  if (nodeHasFile(home.index, REBOOT_FIFO))
+    for (const dir of ["/usr/bin", "/bin"]) programs.set(`${dir}/systemctl`, SYSTEMCTL);
+  if (!machineHas("crictl")) programs.set("/usr/local/bin/crictl", wrapper(selfCommand("crictl")));
+  if (cluster.kindAddons && !machineHas("kubeadm")) {
+    const version = `KUBUN_KUBERNETES_VERSION=${versionOf(cluster)}`;
+    programs.set("/usr/local/bin/kubeadm", wrapper(["env", version, ...selfCommand("kubeadm")]));
+  }
+  return programs;
+}
+
+/** Writes them on a node that runs. They name kubun's files, which may have moved since its boot. */
+export function writeNodePrograms(cluster: ClusterFile, home: NodeHome): void {
+  const endpoint = `runtime-endpoint: unix://${runtimeSocket(cluster, home)}\n`;
+  try {
+    writeNodeFile(cluster, home.index, "/etc/crictl.yaml", endpoint, 0o644);
+    for (const [path, script] of programsOf(cluster, home))
+      writeNodeFile(cluster, home.index, path, script, 0o755);
+  } catch (err) {
+    // /usr is read-only where the kernel has refused an overlay.
+    logger("kubun").warn("Failed to give a node systemctl, crictl and kubeadm", { err });
+  }
+}
