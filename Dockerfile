@@ -29,14 +29,14 @@ FROM compiled AS executable
 FROM $BASE AS common
 ARG DEBIAN_FRONTEND=noninteractive
 RUN apt-get update \
- && apt-get install -y --no-install-recommends ca-certificates conntrack iproute2 kubectl nftables runc \
+ && apt-get install -y --no-install-recommends ca-certificates conntrack iproute2 nftables runc \
  && rm -rf /var/lib/apt/lists/* /var/cache/apt/*.bin /var/cache/apt/archives/*.deb /var/cache/ldconfig /var/log/apt /var/log/*.log
 LABEL org.opencontainers.image.licenses=Apache-2.0
 
 FROM common AS standalone
 ARG DEBIAN_FRONTEND=noninteractive
 RUN apt-get update \
- && apt-get install -y --no-install-recommends conmon slirp4netns tini \
+ && apt-get install -y --no-install-recommends conmon kubectl slirp4netns tini \
  && rm -rf /var/lib/apt/lists/* /var/cache/apt/*.bin /var/cache/apt/archives/*.deb /var/cache/ldconfig /var/log/apt /var/log/*.log \
  && install -d -m 1777 /data
 
@@ -58,9 +58,18 @@ ENTRYPOINT ["tini", "--", "entrypoint"]
 
 FROM common AS node
 ARG DEBIAN_FRONTEND=noninteractive
+# A minor version such as 1.36, or "latest".
+ARG KUBERNETES_VERSION=latest
+# Debian 13's containerd is 1.7, and its kubectl 1.32 is within the allowed skew only of 1.33. Both come
+# from the next Debian, which no other package does.
 # Of the CNI plugins, it keeps those that kind's image has, and `bridge` for Flannel.
-RUN apt-get update \
- && apt-get install -y --no-install-recommends containerd containernetworking-plugins curl ethtool iptables jq kmod procps systemd \
+RUN echo "deb http://deb.debian.org/debian forky main" >/etc/apt/sources.list.d/forky.list \
+ && printf 'Package: *\nPin: release n=forky\nPin-Priority: -1\n\nPackage: %s\nPin: release n=forky\nPin-Priority: 990\n' \
+      "containerd$([ "${KUBERNETES_VERSION#v}" = 1.33 ] || echo ' kubectl')" >/etc/apt/preferences.d/forky \
+ && apt-get update \
+ && apt-get install -y --no-install-recommends containerd containernetworking-plugins curl e2fsprogs etcd-client ethtool \
+      fuse-overlayfs iptables jq kmod kubectl nfs-common open-iscsi pigz procps systemd \
+ && rm /etc/apt/sources.list.d/forky.list /etc/apt/preferences.d/forky \
  && mkdir -p /opt/cni/bin /etc/cni/net.d /etc/kubernetes/manifests \
  && for plugin in bridge host-local loopback portmap ptp; do mv "/usr/lib/cni/$plugin" /opt/cni/bin; done \
  && rm -rf /usr/lib/cni /usr/bin/containerd-shim /usr/bin/containerd-shim-runc-v1 /etc/machine-id /var/log/README /var/log/journal \
@@ -70,8 +79,6 @@ RUN apt-get update \
 RUN rm -rf /etc/systemd/system/*.wants /usr/lib/systemd/system/*.target.wants /usr/lib/systemd/system-generators \
  && systemctl add-wants multi-user.target systemd-journald.service containerd.service
 
-# A minor version such as 1.36, or "latest".
-ARG KUBERNETES_VERSION=latest
 RUN --mount=type=bind,from=executable,source=/release,target=/release \
     install "/release/kubun-linux-$(dpkg --print-architecture | sed s/amd64/x64/)" /usr/local/bin/kubun \
  && mkdir -p /usr/share/doc/kubun && kubun licenses >/usr/share/doc/kubun/THIRD-PARTY-NOTICES.txt \

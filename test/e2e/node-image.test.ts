@@ -7,10 +7,12 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { shellQuote } from "../../src/platform/shell-word.ts";
 import { exhaustive, isExhaustive, lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";
 import { run } from "./support/cluster.ts";
 import { buildNodeImage, DockerHost, NODE_IMAGE } from "./support/docker-host.ts";
+import { checkCrictl, checkKubeadm } from "./support/node-programs.ts";
 import { root } from "./support/tools.ts";
 
 const BUILD_TIMEOUT = 1_200_000;
@@ -285,18 +287,43 @@ describe.skipIf(lacks("root", "containerd", "runc", "mmdebstrap", "busybox", "do
         );
       });
 
-      test.each(["kubeadm", "crictl"])(
-        "%s says that it is a stand-in, and rejects what it lacks",
-        async (program) => {
-          expect(await host.sh(`docker exec kind-worker ${program} version`)).toContain(
-            `stands in for ${program}`,
-          );
-          expect(await host.run(`docker exec kind-worker ${program} reset`)).toMatchObject({
-            code: 2,
-            stderr: expect.stringContaining("has only"),
-          });
-        },
-      );
+      const onControlPlane = (script: string): Promise<string> =>
+        host.sh(`docker exec kind-control-plane sh -ec ${shellQuote(script)}`);
+
+      test("crictl and kubeadm work on a running node", async () => {
+        await checkCrictl(onControlPlane, "box:1", "/bin/busybox");
+        await checkKubeadm(onControlPlane);
+      });
+
+      test("crictl rmi --prune removes an image that no container has", async () => {
+        await host.sh("tar -C ~/box -c bin/busybox | docker import - unused:1");
+        await host.sh("kind load docker-image --nodes kind-worker unused:1");
+        const removed = await host.sh("docker exec kind-worker crictl rmi --prune");
+        expect(removed).toContain("Deleted: docker.io/library/unused:1");
+        expect(removed).not.toMatch(/box:1|pause/);
+      });
+
+      test("a node has containerd 2, a kubectl within the skew, and kind's other programs", async () => {
+        expect(await get("node kind-worker", "{..containerRuntimeVersion}")).toMatch(/:\/\/2\./);
+        const version = "kubectl --kubeconfig /etc/kubernetes/admin.conf version 2>&1";
+        expect(await onControlPlane(version)).not.toMatch(/warning/i);
+        await onControlPlane(
+          "for p in mount.nfs mkfs.ext4 iscsiadm etcdctl; do command -v $p; done",
+        );
+      });
+
+      test.each([
+        ["kubeadm", "version"],
+        ["crictl", "--version"],
+      ])("%s says that it is a stand-in, and rejects what it lacks", async (program, version) => {
+        expect(await host.sh(`docker exec kind-worker ${program} ${version}`)).toContain(
+          `stands in for ${program}`,
+        );
+        expect(await host.run(`docker exec kind-worker ${program} reset`)).toMatchObject({
+          code: 2,
+          stderr: expect.stringContaining("has only"),
+        });
+      });
 
       test("kind export logs has the journals, the images and the pods' logs", async () => {
         await host.sh("kind export logs ~/logs");

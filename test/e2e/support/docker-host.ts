@@ -30,6 +30,18 @@ ARG REGISTRY
 ENV NODE_EXTRA_CA_CERTS=/etc/ca-certificates.crt npm_config_registry=$REGISTRY npm_config_update_notifier=false
 `;
 
+/**
+ * The base image uses the machine's mirror of Debian, and so gets the machine's setting for old
+ * indexes: a mirror that is a snapshot has expired ones.
+ */
+const IMPORT_BASE = `docker image inspect ${BASE} && exit
+docker import "$0" ${BASE}
+setting=$(apt-config dump Acquire::Check-Valid-Until)
+docker build --network=none --tag=${BASE} - <<END
+FROM ${BASE}
+RUN echo '$setting' >/etc/apt/apt.conf.d/mirror
+END`;
+
 function environment(dir: string): Record<string, string> {
   const docker = dockerAndKind();
   mkdirSync(join(dir, "bin"), { recursive: true });
@@ -131,10 +143,7 @@ export async function withBuildDaemon(
 ): Promise<void> {
   const untouched = ["--bridge=none", "--iptables=false", "--ip-forward=false"];
   await using _daemon = await startDaemon(dir, (dockerd) => [...dockerd, ...untouched]);
-  await ok(
-    ["sh", "-c", `docker image inspect ${BASE} || docker import "$0" ${BASE}`, debianRoot()],
-    commandOptions(dir),
-  );
+  await ok(["sh", "-ec", IMPORT_BASE, debianRoot()], commandOptions(dir));
   await build(environment(dir));
 }
 
