@@ -74,6 +74,7 @@ export const allowedSkips: readonly AllowedSkip[] = [
     file: "test/e2e/upstream.test.ts",
     reason: "needs upstream's components; test:all downloads them",
   },
+  { file: "test/e2e/layers.test.ts", reason: SLOW },
   { file: "test/e2e/web.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/upgrade.test.ts", name: "in test:all", reason: SLOW },
   {

@@ -97,7 +97,7 @@ export class Sandbox implements AsyncDisposable {
       "mount -t sysfs sysfs /sys",
       "mount -t securityfs securityfs /sys/kernel/security 2>/dev/null || true",
     ];
-    // Root's layer cache, for the tests that unset KUBUN_HOME.
+    // Root's build cache and former layer cache, for the tests that unset KUBUN_HOME.
     const cache = [
       "mkdir -p /var/cache/kubun",
       "mount -t tmpfs -o mode=755 tmpfs /var/cache/kubun",

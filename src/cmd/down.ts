@@ -9,6 +9,7 @@ import {
   leaveAdvice,
   removeMachineAdvice,
 } from "../cluster/deletion.ts";
+import { purgeWithLayers } from "../cluster/images/layer-cache.ts";
 import { removeFromKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { nodeHomes } from "../cluster/model/node-layout.ts";
@@ -32,10 +33,11 @@ async function purge(dir: DataDir): Promise<string> {
   for (const problem of await removeFromKubeconfigs(dir))
     process.stderr.write(`failed to remove the cluster from a kubeconfig: ${problem}\n`);
   const cluster = dir.read();
-  if (cluster?.rootless) {
-    await removeAsMappedRoot(nodeHomes(dir, cluster).map((home) => home.dir));
-  }
-  const others = await dir.purge();
+  const others = await purgeWithLayers(dir, async () => {
+    if (cluster?.rootless)
+      await removeAsMappedRoot(nodeHomes(dir, cluster).map((home) => home.dir));
+    return await dir.purge();
+  });
   return `, data deleted${others.length > 0 ? ` except for files that do not belong to the cluster: ${others.join(", ")} in ${dir.path}` : ""}`;
 }
 

@@ -9,7 +9,8 @@ import { joinWorker } from "../cluster/lifecycle/join-worker.ts";
 import { runDetached } from "../cluster/lifecycle/launch.ts";
 import { expandArguments } from "../cluster/lifecycle/node-arguments.ts";
 import { roleOf } from "../cluster/model/cluster-file.ts";
-import { DataDir } from "../cluster/model/data-dir.ts";
+import { DataDir, isRunning } from "../cluster/model/data-dir.ts";
+import { imageCacheSizeFromEnvironment } from "../cluster/model/image-cache-settings.ts";
 import { nodeFlags, topologySettings } from "../cluster/model/node-spec.ts";
 import { isRoot } from "../cluster/model/owner.ts";
 import { setTargetCluster } from "../cluster/model/remedy.ts";
@@ -100,9 +101,10 @@ export default command({
     await waitForDataDir(dir.path);
     checkNotMissing(dir.path);
     if (values.v === 0) setLogWriter(() => {});
-    const nodeOptions = (await expandArguments(
-      await specValuesFromFlags({ values, given }),
-    )) as JoinNodeOptions;
+    const nodeOptions = (await expandArguments({
+      ...(isRunning(dir.read()) ? {} : imageCacheSizeFromEnvironment()),
+      ...(await specValuesFromFlags({ values, given })),
+    })) as JoinNodeOptions;
     const request = { dir, server, token, nodeOptions, detach: values.detach, verbosity: values.v };
     if (!values["control-plane"] && roleOf(dir.read()) !== "control-plane")
       return joinWorker(request, () => printNode(dir));

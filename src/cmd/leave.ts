@@ -11,6 +11,7 @@ import {
   localVolumes,
   removeMachineAdvice,
 } from "../cluster/deletion.ts";
+import { purgeWithLayers } from "../cluster/images/layer-cache.ts";
 import { deregister, isConnected } from "../cluster/join/leave.ts";
 import { isWorker, type WorkerFile } from "../cluster/join/worker-dir.ts";
 import { removeFromKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
@@ -153,7 +154,7 @@ export default command({
     const connected = await (isWorker(cluster)
       ? leaveAsWorker(dir, cluster, values.force)
       : leaveAsControlPlane(dir, cluster, values.force));
-    await dir.purge({ keepsVolumes });
+    await purgeWithLayers(dir, () => dir.purge({ keepsVolumes }));
     const { nodeName } = cluster;
     process.stdout.write(
       `node ${nodeName} ${connected ? "has left the cluster" : `is stopped: ${removeMachineAdvice(cluster)}`}\n`,

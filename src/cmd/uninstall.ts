@@ -3,6 +3,7 @@
 import { existsSync, lstatSync, readlinkSync, rmSync } from "node:fs";
 import { checkDeletion, deletionImpactOf, leaveAdvice } from "../cluster/deletion.ts";
 import { readBackupRecord } from "../cluster/health/backups.ts";
+import { clearLayerCache, purgeWithLayers } from "../cluster/images/layer-cache.ts";
 import { removeFromKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import { displayName, shortName } from "../cluster/model/component-names.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
@@ -46,10 +47,11 @@ async function removeData(root: string, name: string): Promise<string[]> {
       if (backups?.lastSuccess) leftovers.push(`the scheduled backups in ${backups.to} were kept`);
       leftovers.push(...(await removeFromKubeconfigs(dir)));
       leftovers.push(
-        ...(await dir.purge()).map(
+        ...(await purgeWithLayers(dir, () => dir.purge())).map(
           (file) => `${dir.file(file)} does not belong to the cluster and was kept`,
         ),
       );
+      if (root === "") await clearLayerCache();
     }
     removeDirIfEmpty(underRoot(root, workingDirOf(name)));
   } else await removeTree(underRoot(root, workingDirOf(name)));

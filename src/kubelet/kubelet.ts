@@ -350,6 +350,7 @@ export class Kubelet implements Component {
       maxFiles: o.containerLogMaxFiles,
     });
     const collector = new ImageCollector(cri, context.images, o, this.#log, this.#clock);
+    context.images.makeRoom = (isFull) => collector.makeRoom(manager.activePods, isFull);
     const eviction = new EvictionManager({
       context,
       thresholds: isEnforced ? withAllocatable(this.#thresholds) : this.#thresholds,

@@ -27,6 +27,8 @@ export interface KubeletOptions
    */
   dockerConfigFiles?: readonly string[];
   aroundPull?: PullWrapper;
+  /** Frees what the runtime keeps beyond its images, before images are deleted or pods evicted. */
+  clearLayerCache?: (() => Promise<void>) | undefined;
   /**
    * Answers POST /images/METHOD of the kubelet's API, which takes and returns JSON. Without it
    * there is no such endpoint.

@@ -40,9 +40,6 @@ const signatures = {
   syncfs: { args: [T.i32], returns: T.i32 },
   sethostname: { args: [T.ptr, T.u64], returns: T.i32 },
   mknod: { args: [T.ptr, T.u32, T.u64], returns: T.i32 },
-  // Bound here for linking many files where failures are expected: an exception from node:fs costs
-  // more than the call.
-  link: { args: [T.ptr, T.ptr], returns: T.i32 },
   mkfifo: { args: [T.ptr, T.u32], returns: T.i32 },
   lsetxattr: { args: [T.ptr, T.ptr, T.ptr, T.u64, T.i32], returns: T.i32 },
   setxattr: { args: [T.ptr, T.ptr, T.ptr, T.u64, T.i32], returns: T.i32 },
@@ -113,6 +110,7 @@ export const Errno = {
   EEXIST: 17,
   ENODEV: 19,
   EINVAL: 22,
+  ENOSPC: 28,
   ENOSYS: 38,
   EBADFD: 77,
   EMSGSIZE: 90,
@@ -181,6 +179,12 @@ export function tryLock(fd: number, mode: "shared" | "exclusive" = "exclusive"):
   const e = errno();
   if (e === Errno.EAGAIN) return false;
   throw new SystemError("flock", e);
+}
+
+/** Takes a shared flock(2), and blocks while another process holds an exclusive one. */
+export function lockShared(fd: number): void {
+  while (libc().flock(fd, lock.shared) !== 0)
+    if (errno() !== Errno.EINTR) throw new SystemError("flock", errno());
 }
 
 const S_IFCHR = 0o020000;

@@ -1,7 +1,7 @@
-// Exclusive locks on files and directories with flock(2). The kernel releases them however the
+// Locks on files and directories with flock(2). The kernel releases them however the
 // process ends.
-import { closeSync, openSync } from "node:fs";
-import { tryLock } from "./ffi.ts";
+import { closeSync, fstatSync, openSync } from "node:fs";
+import { lockShared, tryLock } from "./ffi.ts";
 
 /** A held lock. Disposing of it releases the lock. */
 export interface FileLock extends Disposable {
@@ -12,10 +12,10 @@ export interface FileLock extends Disposable {
  * Locks `fd`, and takes ownership of it. If the lock is already held, closes it and returns
  * undefined.
  */
-function lockOrClose(fd: number): FileLock | undefined {
+function lockOrClose(fd: number, lock: (fd: number) => boolean = tryLock): FileLock | undefined {
   let isHeld = false;
   try {
-    isHeld = tryLock(fd);
+    isHeld = lock(fd);
   } finally {
     if (!isHeld) closeSync(fd);
   }
@@ -36,3 +36,17 @@ export const tryLockDirectory = (path: string): FileLock | undefined =>
  */
 export const tryLockFile = (path: string): FileLock | undefined =>
   lockOrClose(openSync(path, "a", 0o600));
+
+/**
+ * Creates a lock file if needed, and takes a shared lock on it. It blocks while there is an
+ * exclusive lock, whose holder may delete the file.
+ */
+export function lockFileShared(path: string): FileLock {
+  for (;;) {
+    const lock = lockOrClose(openSync(path, "a", 0o600), (fd) => {
+      lockShared(fd);
+      return fstatSync(fd).nlink > 0;
+    });
+    if (lock !== undefined) return lock;
+  }
+}

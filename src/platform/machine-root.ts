@@ -1,5 +1,5 @@
 // How kubun's processes in an isolated node reach the machine's files: archives to import, layers
-// to link, and the files of flags. They inherit a file descriptor of its root directory. A mount
+// to write, and the files of flags. They inherit a file descriptor of its root directory. A mount
 // would show those files to every pod with a hostPath of /, and a hard link could not cross it.
 
 /** Holds the number of that descriptor. */

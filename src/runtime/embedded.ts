@@ -78,6 +78,20 @@ function watchProcesses(sandboxes: Sandboxes, containers: Containers, log: Logge
   return () => clearInterval(timer);
 }
 
+/** Milliseconds between checks for disk space that can be given back. */
+const MAINTENANCE_PERIOD = 2000;
+
+/** Deletes the layers that are not needed, at once and then until the result is called. */
+function maintainImages(images: ImageStore, containers: Containers, log: Logger): () => void {
+  const inUse = () => containers.layersInUse();
+  const report = (error: unknown): void =>
+    log.warn("Failed to delete unused image layers", { err: errorMessage(error) });
+  void images.collect(inUse()).catch(report);
+  const timer = setInterval(() => void images.maintain(inUse).catch(report), MAINTENANCE_PERIOD);
+  timer.unref();
+  return () => clearInterval(timer);
+}
+
 interface Running {
   lock: FileLock;
   images: ImageStore;
@@ -87,6 +101,7 @@ interface Running {
   plugins: InstalledPlugins | undefined;
   stopRepairs(): Promise<void>;
   stopWatching(): void;
+  stopMaintenance(): void;
 }
 
 export class EmbeddedRuntime implements Component {
@@ -158,7 +173,7 @@ export class EmbeddedRuntime implements Component {
     plugins?.start();
     await sandboxes.adopt();
     await containers.adopt();
-    await ensureBunImage(images, containers.layersInUse());
+    await ensureBunImage(images, () => containers.layersInUse());
     const puller = async () => {
       const { Puller } = await import("./images/registry.ts");
       return new Puller(images);
@@ -206,7 +221,13 @@ export class EmbeddedRuntime implements Component {
       stopRepairs:
         o.repairsNetwork === false ? async () => {} : reconcileAttachments(o.clusterId, sandboxes),
       stopWatching: watchProcesses(sandboxes, containers, log),
+      stopMaintenance: maintainImages(images, containers, log),
     };
+  }
+
+  /** Deletes the layers that are kept only for later clusters. */
+  async clearLayerCache(): Promise<void> {
+    await this.#running?.images.clearCache();
   }
 
   async stop(): Promise<void> {
@@ -215,10 +236,12 @@ export class EmbeddedRuntime implements Component {
     this.#running = undefined;
     this.#notReadyReason = "stopped";
     running.stopWatching();
+    running.stopMaintenance();
     running.containers.close();
     running.plugins?.stop();
     await Promise.all([running.listener.close(), running.streaming.stop(), running.stopRepairs()]);
     await waitAtMost(running.images.waitForSync(), SYNC_TIMEOUT);
+    running.images.close();
     rmSync(this.#options.socketPath, { force: true });
     running.lock[Symbol.dispose]();
   }

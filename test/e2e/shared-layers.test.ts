@@ -105,12 +105,12 @@ describe.skipIf(lacks(...needs))(
         root(`export KUBECONFIG=$HOME/.kubun/admin.kubeconfig; ${script}`);
       await first("kubun up --detach --nodes 3");
       expect(await first(runOnAllNodes(PUBLIC, "/home/app/file"))).toBe("hello\n".repeat(3));
-      const inodes = await first(
-        "stat -c %i .kubun/node*/runtime/images/layers/*/diff/busybox state/cache/images/layers/*/diff/busybox",
+      const files = await first(
+        "stat -c '%i %h' .kubun/node*/runtime/images/layers/*/diff/busybox state/layers/layers/*/diff/busybox",
       );
-      expect(inodes).toMatch(/^(\d+\n)\1{3}$/);
+      expect(files).toMatch(/^(\d+ 1\n)\1{3}$/);
       expect(await first("kubun image list 2>&1 >/dev/null")).toMatch(
-        /^layer cache: \d\.\d MiB in \S+\/state\/cache\/images\n$/,
+        /^layer cache: \d\.\d MiB in \S+\/state\/layers\n$/,
       );
 
       // The user's own login reaches `image pull`, but no pod.
@@ -138,11 +138,16 @@ describe.skipIf(lacks(...needs))(
       expect(await root(runOnAllNodes(PUBLIC, "/home/app/file"))).toBe("hello\n");
       expect(await root(runOnAllNodes(PRIVATE, "/secret"))).toBe("hidden\n");
       expect(takeDownloads()).toEqual([1, 1]);
+      const pools = "$KUBUN_HOME/layers $KUBUN_HOME/clusters/*/node/runtime/images/pool";
+      const touch = `for dir in ${pools}; do kubun hosts exec kind-control-plane -- touch $dir/x; done`;
+      expect((await root(`(${touch}) 2>&1 || true`)).match(/Read-only file system/g)).toHaveLength(
+        2,
+      );
       await root("kubun kind delete cluster; test -s .docker/config.json");
       expect(await root("find state -name file -printf '%f %U:%G\\n' -o -name secret -print")).toBe(
         "file 7:8\n",
       );
-      expect(await root("kubun image prune --layer-cache; find state/cache -type f")).toBe("");
+      expect(await root("kubun image prune --layer-cache; find state -path '*/layers*'")).toBe("");
     });
 
     test.skipIf(lacks(exhaustive))(
@@ -168,7 +173,7 @@ describe.skipIf(lacks(...needs))(
         expect(takeDownloads()).toEqual([1, 1]);
 
         // The cluster keeps its layers.
-        expect(await user("kubun image prune --layer-cache; find .cache/kubun -type f")).toBe("");
+        expect(await user("kubun image prune --layer-cache; find .local -name cache")).toBe("");
         expect(await user(runOnAllNodes(PUBLIC, "/home/app/file"))).toBe("hello\n");
         await user("kubun down --purge");
       },

@@ -106,3 +106,9 @@ export function normalizeReference(text: string): string {
     return text.startsWith("sha256:") ? text : `sha256:${text}`;
   return formatReference(parseReference(text));
 }
+
+/**
+ * In the CRI's ImageSpec of an image: "true" if a user has added it, so that the kubelet must not
+ * collect it. In a request to pull an image that is present, it asks the runtime to treat it so.
+ */
+export const KEEP_IMAGE_ANNOTATION = "kubun.dev/keep";

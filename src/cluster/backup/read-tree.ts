@@ -15,7 +15,7 @@ import {
 import { Errno, errno, getXattr, libc, listXattrs } from "../../platform/ffi.ts";
 import { pathOfFd } from "../../platform/files.ts";
 import { readAt } from "../../store/wal/files.ts";
-import { type EntryContent, type FileChunk, type FileEntry, isInVolumeOrLayer } from "./state.ts";
+import { type EntryContent, type FileChunk, type FileEntry, isInVolume } from "./state.ts";
 
 const { O_RDONLY, O_NOFOLLOW, O_NONBLOCK, O_NOCTTY } = constants;
 const SEEK_DATA = 3;
@@ -82,8 +82,6 @@ function specialContent(hostPath: Buffer, stats: BigIntStats): EntryContent | un
 export interface CopyFastPaths {
   /** Reflinks the last entry's file instead of copying its data. */
   reflink(fd: number): boolean;
-  /** Hard-links a file instead of copying its entry and data. It is also called for directories. */
-  link(hostPath: Buffer, path: Buffer): boolean;
 }
 
 export class TreeReader {
@@ -106,9 +104,9 @@ export class TreeReader {
     if (!this.#includes(path.toString("latin1"))) return;
     let fd: number | undefined;
     try {
-      // Follow symlinks outside volumes and image layers. The administrator created them, for
+      // Follow symlinks outside volumes. The administrator created them, for
       // example to use a larger disk.
-      const followSymlinks = !isInVolumeOrLayer(path.toString("latin1"));
+      const followSymlinks = !isInVolume(path.toString("latin1"));
       let stats = (followSymlinks ? statSync : lstatSync)(hostPath, { bigint: true });
       if (stats.isFile() || stats.isDirectory()) {
         fd = openSync(
@@ -140,8 +138,7 @@ export class TreeReader {
       const dir = pathOfFd(fd!, hostPath);
       for (const name of readdirSync(dir, "buffer").sort(Buffer.compare)) {
         const [from, to] = [joinPath(dir, name), joinPath(path, name)];
-        if (this.#includes(to.toString("latin1")) && !this.#fastPaths?.link(from, to))
-          yield* this.read(from, to);
+        if (this.#includes(to.toString("latin1"))) yield* this.read(from, to);
       }
     } catch (error) {
       if (!isGone(error as NodeJS.ErrnoException)) throw error;

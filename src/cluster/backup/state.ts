@@ -70,16 +70,12 @@ export type BackupPart = BackupHeader | ObjectBatch | FileEntry | FileChunk;
 export const isIncludedInBackup = (path: string): boolean => isIncludedIn("backup", path);
 
 const inVolume = new RegExp(`^${NODE_DIR}/volumes/[^/]+/`);
-const inLayer = new RegExp(`^${NODE_DIR}/runtime/images/layers/[^/]+/`);
-
-/** Whether the path is inside a volume, where a pod may have written it. */
-export const isInVolume = (path: string): boolean => inVolume.test(path);
 
 /**
- * Whether the path is inside a volume or an image layer. Such files keep their owner, and their
- * links are not followed.
+ * Whether the path is inside a volume, where a pod may have written it. Such files keep their owner,
+ * and their links are not followed.
  */
-export const isInVolumeOrLayer = (path: string): boolean => isInVolume(path) || inLayer.test(path);
+export const isInVolume = (path: string): boolean => inVolume.test(path);
 
 /**
  * Whether a key, without its prefix, belongs to the object history or identifies the running

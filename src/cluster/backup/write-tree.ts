@@ -11,9 +11,9 @@ import {
   symlinkSync,
   writeSync,
 } from "node:fs";
-import { cstring, libc, mkfifo, mknod, ptr, setFileTimes, setXattr } from "../../platform/ffi.ts";
+import { libc, mkfifo, mknod, setFileTimes, setXattr } from "../../platform/ffi.ts";
 import { isNodeDir } from "../model/layout.ts";
-import { type FileChunk, type FileEntry, isIncludedInBackup, isInVolumeOrLayer } from "./state.ts";
+import { type FileChunk, type FileEntry, isIncludedInBackup, isInVolume } from "./state.ts";
 
 const FICLONE = 0x4004_9409n;
 
@@ -66,7 +66,7 @@ export class TreeWriter implements Disposable {
       case "symlink":
         // Symlinks are allowed only in volumes and image layers, because root reads and writes the
         // other files.
-        if (!isInVolumeOrLayer(path))
+        if (!isInVolume(path))
           throw new Error(`the backup has an unexpected link: ${JSON.stringify(path)}`);
         symlinkSync(Buffer.from(entry.target), hostPath);
         break;
@@ -92,15 +92,6 @@ export class TreeWriter implements Disposable {
   reflink(source: number): boolean {
     this.#hasReflinks &&= libc().ioctl(this.#file!.fd, FICLONE, source as never) === 0;
     return this.#hasReflinks;
-  }
-
-  /**
-   * Hard-links a file of another tree. Returns false for a directory, across file systems, and at
-   * the link limit.
-   */
-  link(source: Buffer, path: Uint8Array): boolean {
-    const [from, to] = [cstring(source), cstring(this.#absolutePath(path))];
-    return libc().link(ptr(from), ptr(to)) === 0;
   }
 
   /** Call this after the last part. */

@@ -17,7 +17,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir, newIdentity } from "../model/data-dir.ts";
 import { prepareEncryptionForEmptyStore } from "../spec/encryption.ts";
 import { type CloneOptions, cloneCluster } from "./clone.ts";
-import { copyVolumes, shareImages } from "./node-files.ts";
+import { copyImages, copyVolumes } from "./node-files.ts";
 import { cloneSettings } from "./settings.ts";
 import { readSource } from "./source.ts";
 
@@ -232,7 +232,7 @@ test("the remains of a killed clone are replaced, unless the user has added file
   await expect(cloneOf(source, settings, {}, target)).rejects.toThrow("already holds a cluster");
 });
 
-test("layers are shared by hard links, and volumes are copies", async () => {
+test("layers and volumes are copies", async () => {
   const [source, clone] = [newDir(), newDir()];
   const store = "node/runtime/images";
   const [aa, bb, c1, c2] = ["a", "b", "c", "d"].map((digit) => digit.repeat(64)) as [
@@ -270,14 +270,14 @@ test("layers are shared by hard links, and volumes are copies", async () => {
   fs.symlinkSync("/etc", source.file(store, `layers/${aa}/diff/link`));
   fs.chmodSync(source.file(store, `layers/${aa}/diff/bin`), 0o1750);
   fs.mkdirSync(clone.path);
-  expect([copyVolumes(source, clone, note), await shareImages(source, clone)]).toEqual([1, 1]);
+  expect([copyVolumes(source, clone, note), await copyImages(source, clone)]).toEqual([1, 1]);
   const isShared = (path: string) =>
     fs.statSync(source.file(path)).ino === fs.statSync(clone.file(path)).ino;
   expect(
     [`${store}/layers/${aa}/diff/bin/sh`, `${store}/images.json`, "node/volumes/pvc-1/table"].map(
       isShared,
     ),
-  ).toEqual([true, false, false]);
+  ).toEqual([false, false, false]);
   fs.rmSync(source.path, { recursive: true });
   const files = [`layers/${aa}/diff/bin/sh`, `layers/${bb}`, "tmp"].map(
     (path) => `${store}/${path}`,

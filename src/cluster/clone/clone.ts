@@ -16,7 +16,7 @@ import { nodeHomes, nodeName, volumeNameOf, volumesDirOf } from "../model/node-l
 import { tryReadDir } from "../model/state-dir.ts";
 import { prepareEncryptionForEmptyStore } from "../spec/encryption.ts";
 import { withoutIdentity } from "./identity.ts";
-import { copyVolumes, shareImages } from "./node-files.ts";
+import { copyImages, copyVolumes } from "./node-files.ts";
 import type { Snapshot } from "./rewind.ts";
 import { cloneSettings } from "./settings.ts";
 import { readSource, type SourceOptions } from "./source.ts";
@@ -68,7 +68,7 @@ async function copyNodeFiles(
     note(
       "Only the embedded runtime's images are cloned: the clone pulls its own, and local ones have to be imported again.",
     );
-  const images = await shareImages(source, clone);
+  const images = await copyImages(source, clone);
   return {
     copied: [
       images === undefined ? "all images" : plural(images, "image"),

@@ -1,33 +1,22 @@
 // Copies the volumes and images of a cluster's nodes. Only this part of a clone needs Linux.
-import { existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { readJson, readText, writeDurable } from "../../platform/files.ts";
 import { mountTable } from "../../platform/linux/mount-table.ts";
-import { bootId } from "../../platform/process.ts";
-import { removeTree } from "../../platform/remove-tree.ts";
-import { digestHex } from "../../runtime/images/oci.ts";
-import type { ImageRecord } from "../../runtime/images/store.ts";
+import { copyStores } from "../../runtime/images/copy-store.ts";
+import { ImageStore } from "../../runtime/images/store.ts";
 import { TreeReader } from "../backup/read-tree.ts";
 import { TreeWriter } from "../backup/write-tree.ts";
 import { SPEC_FILES_DIR } from "../components/model/paths.ts";
+import { imageStoreOf, layerSharing } from "../images/layer-sharing.ts";
 import { enableRuntimeFs, mountRuntimeFs } from "../machine/runtime-fs.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { isIncludedIn, isNodeDir, NODE_DIR } from "../model/layout.ts";
+import { isIncludedIn, isNodeDir } from "../model/layout.ts";
 import { RUNTIME_FS } from "../model/node-layout.ts";
 
-const immutable = new RegExp(`^${NODE_DIR}/runtime/images/(layers/[^/]+|blobs/sha256)/`);
-
-/**
- * Copies the paths that `includes` accepts. If the file system allows, image files are hard-linked
- * and other files are reflinked.
- */
+/** Copies the paths that `includes` accepts, as reflinks if the file system has them. */
 function copyTree(from: string, to: string, includes: (path: string) => boolean): string[] {
   using writer = new TreeWriter(to, includes);
-  const reader = new TreeReader(includes, {
-    reflink: (fd) => writer.reflink(fd),
-    link: (hostPath, path) =>
-      immutable.test(path.toString("latin1")) && writer.link(hostPath, path),
-  });
+  const reader = new TreeReader(includes, { reflink: (fd) => writer.reflink(fd) });
   for (const name of readdirSync(from))
     for (const part of reader.read(Buffer.from(join(from, name)), Buffer.from(name)))
       if (part.type === "entry") writer.add(part);
@@ -49,74 +38,37 @@ export function copyVolumes(source: DataDir, clone: DataDir, note: (line: string
   return dirs.flatMap((dir) => (existsSync(dir) ? readdirSync(dir) : [])).length;
 }
 
-const inode = (path: string): number | undefined => statSync(path, { throwIfNoEntry: false })?.ino;
-
 /**
- * Shares one node's image store (see runtime/images/store.ts) with the clone. Returns the image
- * IDs.
+ * Returns the number of images.
+ * @param from the directory of the source's images and containers; `to` is that of the clone
  */
-async function shareStore(from: string, to: string, store: string): Promise<string[]> {
-  const table = readJson<{ version: number; images: ImageRecord[] }>(
-    join(from, store, "images.json"),
-  );
-  if (table?.version !== 1) return [];
-  const sizeFile = (layer: string) => join(from, store, "layers", layer, "size");
-  const layers = new Map(
-    table.images
-      .flatMap((image) => image.layers.map(digestHex))
-      .map((layer) => [layer, inode(sizeFile(layer))]),
-  );
-  const includes = (path: string): boolean => {
-    if (!path.startsWith(`${store}/`)) return `${store}/`.startsWith(`${path}/`);
-    const [top, layer, file] = path.slice(store.length + 1).split("/", 3);
-    return (
-      top === "blobs" ||
-      (top === "layers" &&
-        (layer === undefined || layers.has(layer)) &&
-        file !== "unsynced" &&
-        file !== "synced")
-    );
-  };
-  copyTree(from, to, includes);
-  for (const [layer, inodeBeforeCopy] of layers) {
-    const unsyncedBootId = readText(join(from, store, "layers", layer, "unsynced"));
-    // Skip a layer that the source deleted meanwhile, or that was not synced to disk before a
-    // reboot.
-    if (
-      inodeBeforeCopy === undefined ||
-      inode(sizeFile(layer)) !== inodeBeforeCopy ||
-      (unsyncedBootId ?? bootId()) !== bootId()
-    )
-      layers.delete(layer);
-    if (layers.has(layer)) writeFileSync(join(to, store, "layers", layer, "unsynced"), bootId());
-    else await removeTree(join(to, store, "layers", layer));
+async function copyImageStores(from: string, to: string, clone: DataDir): Promise<number> {
+  const nodes = [...new Set(["node", ...readdirSync(from).filter(isNodeDir)])];
+  const copies = nodes.map((node) => ({
+    node,
+    from: imageStoreOf(from, node),
+    to: imageStoreOf(to, node),
+  }));
+  const ids = await copyStores(copies);
+  for (const { node, to: store } of copies.filter(({ to: store }) => existsSync(store))) {
+    const home = { dir: clone.file(node), runtimeDir: join(to, node) };
+    // Opening a store takes its leases on the layers that it has in the cache.
+    new ImageStore(store, layerSharing(home)).close();
   }
-  const isComplete = ({ id, layers: imageLayers }: ImageRecord) =>
-    existsSync(join(to, store, "blobs/sha256", digestHex(id))) &&
-    imageLayers.every((layer) => layers.has(digestHex(layer)));
-  const images = table.images.filter(isComplete);
-  writeDurable(join(to, store, "images.json"), JSON.stringify({ ...table, images }));
-  return images.filter(({ pinned }) => !pinned).map(({ id }) => id);
-}
-
-async function shareStores(from: string, to: string): Promise<number> {
-  const ids: string[] = [];
-  for (const node of readdirSync(from).filter((name) => isNodeDir(name)))
-    ids.push(...(await shareStore(from, to, `${node}/runtime/images`)));
-  return new Set(ids).size;
+  return ids.size;
 }
 
 /**
- * Shares the source's images with the clone. Returns the image count, or undefined if the runtime's
+ * Gives the clone the source's images. Returns the image count, or undefined if the runtime's
  * disk image was copied whole.
  */
-export async function shareImages(source: DataDir, clone: DataDir): Promise<number | undefined> {
+export async function copyImages(source: DataDir, clone: DataDir): Promise<number | undefined> {
   const mountPoint = source.file(RUNTIME_FS);
-  if (!existsSync(mountPoint)) return shareStores(source.path, clone.path);
+  if (!existsSync(mountPoint)) return copyImageStores(source.path, clone.path, clone);
   enableRuntimeFs(clone);
   if (mountTable().some((mount) => mount.mountPoint === mountPoint)) {
     await mountRuntimeFs(clone);
-    return shareStores(mountPoint, clone.file(RUNTIME_FS));
+    return copyImageStores(mountPoint, clone.file(RUNTIME_FS), clone);
   }
   // The source is stopped, so its runtime disk image holds no containers and can be copied as a
   // whole.

@@ -1,6 +1,13 @@
-// Several clusters pull, load and remove images at once, while nodes are killed, clusters are
-// cloned and deleted, and the cache is pruned and damaged. A model says what must stay true. The
-// seed fixes the operations, but not how they interleave.
+// Several clusters pull, load, run and remove images at once, while nodes are killed, clusters are
+// cloned, moved and deleted, and the cache is pruned, damaged and deleted. A model says what must
+// stay true:
+//
+// - Images and containers have the files of their layers, with one link each.
+// - A user's images lie in the data directory, and survive a power cut and the loss of the cache.
+// - A layer is on disk only while an image, a container or the cache needs it.
+// - Knowing a digest gives no access to a layer, and the cache has no private one.
+//
+// The seed fixes the operations, but not how they interleave.
 import { expect, test } from "bun:test";
 import {
   existsSync,
@@ -8,20 +15,24 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
+  truncateSync,
   watch,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { run } from "../../platform/process.ts";
-import { LayerCache, listCache, openCacheDir } from "../../runtime/images/cache.ts";
+import { LayerCache } from "../../runtime/images/cache.ts";
+import { removeGarbage } from "../../runtime/images/layer-pool.ts";
 import { MergedLayers } from "../../runtime/images/merged-layers.ts";
 import { isExhaustive, lacks } from "../../testing/needs.ts";
 import { rounds, seed, seeded } from "../../testing/seed.ts";
-import { shareImages } from "../clone/node-files.ts";
+import { copyImages } from "../clone/node-files.ts";
 import { DataDir } from "../model/data-dir.ts";
+import { layerCacheDir } from "./layer-sharing.ts";
 import type { StoreRequest, StoreResponse } from "./testing/host.ts";
 import {
   expectedFiles,
@@ -34,6 +45,8 @@ import {
 /** Room for three of the five layers that can be cached. */
 const CACHE_LIMIT = 200_000;
 
+const CLUSTER_POOL = "node/runtime/images/pool";
+
 const random = seeded();
 const pick = <T>(choices: readonly T[]): T => choices[Math.floor(random() * choices.length)]!;
 const entriesIn = (dir: string): string[] =>
@@ -43,15 +56,16 @@ class Node {
   /** The model: the node's images, and the layers that it may have got in its own right. */
   images = new Set<string>();
   entitled = new Set<LayerName>();
+  /** The images that a user has added. */
+  kept = new Set<string>();
+  container: { image: TestImage; lowerDirs: string[] } | undefined;
   readonly dir: string;
-  readonly #home: string;
   #process:
     | { child: Bun.Subprocess<"pipe", "pipe", "ignore">; lines: AsyncIterator<string> }
     | undefined;
 
-  constructor(dir: string, home: string) {
+  constructor(dir: string) {
     this.dir = dir;
-    this.#home = home;
   }
 
   get store(): string {
@@ -61,18 +75,11 @@ class Node {
   /** Resolves with undefined if the node is killed before it answers. */
   async send(request: StoreRequest): Promise<StoreResponse | undefined> {
     if (this.#process === undefined) {
-      const env = {
-        ...process.env,
-        KUBUN_HOME: this.#home,
-        KUBUN_IMAGE_CACHE_SIZE: String(CACHE_LIMIT),
-      };
-      const child = Bun.spawn(
-        [process.execPath, join(import.meta.dirname, "testing/host.ts"), this.dir],
-        {
-          env,
-          stdio: ["pipe", "pipe", "ignore"],
-        },
-      );
+      const program = join(import.meta.dirname, "testing/host.ts");
+      const child = Bun.spawn([process.execPath, program, this.dir, String(CACHE_LIMIT)], {
+        env: process.env,
+        stdio: ["pipe", "pipe", "ignore"],
+      });
       this.#process = { child, lines: linesOf(child.stdout) };
     }
     const { child, lines } = this.#process;
@@ -88,17 +95,18 @@ class Node {
     this.#process = undefined;
   }
 
-  /**
-   * Sends a request, and kills the node after it has made some changes in its directory for work in
-   * progress.
-   */
+  /** Sends a request, and kills the node after some changes in the directories for work in progress. */
   async sendAndKill(request: StoreRequest, changes: number): Promise<void> {
     let left = changes;
     const enough = Promise.withResolvers<void>();
-    const watcher = watch(join(this.store, "tmp"), () => --left === 0 && enough.resolve());
+    const pools = [join(dirname(this.dir), CLUSTER_POOL), layerCacheDir()];
+    const watchers = [this.store, ...pools]
+      .map((dir) => join(dir, "tmp"))
+      .filter((dir) => existsSync(dir))
+      .map((dir) => watch(dir, () => --left === 0 && enough.resolve()));
     const answered = this.send(request);
     await Promise.race([enough.promise, answered]);
-    watcher.close();
+    for (const watcher of watchers) watcher.close();
     await this.kill();
     await answered;
   }
@@ -122,6 +130,11 @@ interface Cluster {
   nodes: Node[];
 }
 
+const filesOf = (layer: string): string[] =>
+  entriesIn(join(layer, "diff")).flatMap((dir) =>
+    statSync(dir).isDirectory() ? entriesIn(dir) : [],
+  );
+
 /**
  * Gives the layers that are not yet synced what a power cut leaves: a marker from another boot, and
  * empty files.
@@ -129,13 +142,7 @@ interface Cluster {
 function loseUnsyncedData(layersDir: string): void {
   for (const layer of entriesIn(layersDir).filter((dir) => existsSync(join(dir, "unsynced")))) {
     writeFileSync(join(layer, "unsynced"), "another boot");
-    for (const file of entriesIn(join(layer, "diff")).flatMap((dir) =>
-      statSync(dir).isDirectory() ? entriesIn(dir) : [],
-    )) {
-      // Other links to the file may have been synced.
-      rmSync(file);
-      writeFileSync(file, "");
-    }
+    for (const file of filesOf(layer)) truncateSync(file);
   }
 }
 
@@ -146,6 +153,8 @@ function filesSeen(
   const merged = new MergedLayers(lowerDirs);
   const describe = (path: string) => {
     const found = merged.find(path);
+    if (found?.stats.isFile() && (found.stats.nlink !== 1n || found.stats.uid !== 0n))
+      return `${found.stats.nlink} links, owner ${found.stats.uid}`;
     return (
       found &&
       (found.stats.isDirectory()
@@ -156,11 +165,23 @@ function filesSeen(
   return Object.fromEntries(paths.map((path) => [path, describe(path)]));
 }
 
+function expectFiles(image: TestImage, lowerDirs: readonly string[]): void {
+  const expected = expectedFiles(image);
+  expect(filesSeen(lowerDirs, Object.keys(expected))).toEqual(expected);
+}
+
+interface Operation {
+  text: string;
+  pulls?: boolean;
+  kills?: boolean;
+  start(): Promise<unknown>;
+}
+
 class Machine implements AsyncDisposable {
   readonly history: string[] = [];
   readonly #dir: string;
   readonly #images: TestImages;
-  readonly #cacheDir: string;
+  readonly #cache = new LayerCache(layerCacheDir());
   readonly #clusters: Cluster[];
   #created = 0;
   /** A node that is killed after it has added a layer to the cache does not evict others. */
@@ -169,19 +190,22 @@ class Machine implements AsyncDisposable {
   constructor(dir: string, images: TestImages) {
     this.#dir = dir;
     this.#images = images;
-    this.#cacheDir = join(dir, "home/cache/images");
+    mkdirSync(this.#cache.dir, { recursive: true, mode: 0o700 });
     this.#clusters = [3, 2, 1].map((nodes) => this.#newCluster(nodes));
   }
 
-  #newCluster(count: number): Cluster {
-    const dir = join(this.#dir, `cluster${this.#created++}`);
+  #newCluster(count: number, dir = join(this.#dir, `cluster${this.#created++}`)): Cluster {
     mkdirSync(dir);
     const names = ["node", "node2", "node3"].slice(0, count);
-    return { dir, nodes: names.map((name) => new Node(join(dir, name), join(this.#dir, "home"))) };
+    return { dir, nodes: names.map((name) => new Node(join(dir, name))) };
   }
 
   get #nodes(): Node[] {
     return this.#clusters.flatMap(({ nodes }) => nodes);
+  }
+
+  get #pools(): string[] {
+    return [this.#cache.dir, ...this.#clusters.map(({ dir }) => join(dir, CLUSTER_POOL))];
   }
 
   #imagesOfKind(...kinds: TestImage["kind"][]): TestImage[] {
@@ -191,17 +215,19 @@ class Machine implements AsyncDisposable {
   async #add(
     node: Node,
     { name, kind, layers, archive }: TestImage,
+    isByUser: boolean,
     killAfter: number | undefined,
   ): Promise<void> {
     const password = kind === "private" ? PASSWORD : undefined;
     const request: StoreRequest =
       archive === undefined
-        ? { action: "pull", name, password }
+        ? { action: "pull", name, password, isByUser }
         : { action: "load", file: archive };
     for (const layer of layers) node.entitled.add(layer);
     if (killAfter === undefined) expect((await node.send(request))!.error).toBeUndefined();
     else await node.sendAndKill(request, killAfter);
     if (killAfter === undefined || name in (await node.list())) node.images.add(name);
+    if (killAfter === undefined && (isByUser || archive !== undefined)) node.kept.add(name);
   }
 
   async #remove(node: Node, name: string, killAfter: number | undefined): Promise<void> {
@@ -209,11 +235,12 @@ class Machine implements AsyncDisposable {
       expect((await node.send({ action: "remove", name }))!.error).toBeUndefined();
     else await node.sendAndKill({ action: "remove", name }, killAfter);
     if (killAfter === undefined || !(name in (await node.list()))) node.images.delete(name);
-    // A removal also collects the layers that killed pulls and power cuts have left.
-    if (killAfter === undefined)
-      node.entitled = new Set(
-        this.#images.all.flatMap((image) => (node.images.has(image.name) ? image.layers : [])),
-      );
+    node.kept = node.kept.intersection(node.images);
+  }
+
+  async #run(node: Node, image: TestImage | undefined): Promise<void> {
+    const { images } = (await node.send({ action: "run", name: image?.name }))!;
+    node.container = image && { image, lowerDirs: images[image.name]! };
   }
 
   /** Knowing a layer's digests must not be enough to get it from another node or from the cache. */
@@ -228,44 +255,62 @@ class Machine implements AsyncDisposable {
       ]);
   }
 
-  /** Deletes a cluster, and puts a new one or its clone in its place. */
-  async #replace(index: number, isClone: boolean): Promise<void> {
+  /** Takes the node's word for which images are left, as long as they include the user's. */
+  async #acceptLosses(node: Node, survivors: ReadonlySet<string> = node.kept): Promise<void> {
+    const left = new Set(Object.keys(await node.list()));
+    expect([left.difference(node.images), survivors.difference(left)]).toEqual([
+      new Set(),
+      new Set(),
+    ]);
+    node.images = left;
+  }
+
+  /**
+   * Kills a cluster and deletes its directory without notice, as a CI job that takes back its
+   * workspace. A new cluster at the same path, a clone or the moved cluster takes its place.
+   */
+  async #replace(index: number, how: "new" | "clone" | "move"): Promise<void> {
     const old = this.#clusters[index]!;
-    const next = this.#newCluster(old.nodes.length);
-    if (isClone) await shareImages(new DataDir(old.dir), new DataDir(next.dir));
-    for (const [i, node] of old.nodes.entries()) {
-      if (isClone) Object.assign(next.nodes[i]!, { images: node.images, entitled: node.entitled });
-      await node.kill();
+    const copy = how === "new" ? undefined : this.#newCluster(old.nodes.length);
+    if (how === "clone") await copyImages(new DataDir(old.dir), new DataDir(copy!.dir));
+    for (const node of old.nodes) await this.#run(node, undefined);
+    for (const node of old.nodes) await node.kill();
+    if (how === "move") renameSync(old.dir, copy!.dir);
+    else await run(["sh", "-c", 'chown -R 1000 "$0" && rm -r "$0"', old.dir]);
+    this.#clusters[index] = copy ?? this.#newCluster(old.nodes.length, old.dir);
+    for (const [i, node] of copy?.nodes.entries() ?? []) {
+      const { images, entitled, kept } = old.nodes[i]!;
+      Object.assign(node, { images, entitled, kept });
+      // Until a moved cluster starts, nothing shows that it still needs its layers in the cache.
+      await this.#acceptLosses(node, how === "move" ? kept : images);
     }
-    this.#clusters[index] = next;
-    await run(["rm", "-r", old.dir]);
   }
 
   /** Chooses a cluster's next operation, without starting it. */
-  #choose(index: number): {
-    text: string;
-    pulls?: boolean;
-    kills?: boolean;
-    start(): Promise<unknown>;
-  } {
+  #choose(index: number): Operation {
     const all = this.#clusters[index]!.nodes;
     const nodes = random() < 0.5 ? all : [pick(all)];
     const kills = random() < 0.15;
     const killAfter = nodes.map((_, i) => (kills && i === 0 ? pick([1, 2, 3, 4]) : undefined));
     const where = `on ${nodes.map((node) => all.indexOf(node))}${kills ? " with a kill" : ""}`;
     const image = pick(this.#imagesOfKind("public", "private", "loaded"));
+    const isByUser = random() < 0.3;
+    const runs = random() < 0.5;
     const draw = random();
     if (draw < 0.55) {
-      const start = () => Promise.all(nodes.map((node, i) => this.#add(node, image, killAfter[i])));
+      const add = async (node: Node, i: number) => {
+        await this.#add(node, image, isByUser, killAfter[i]);
+        if (runs && node.images.has(image.name)) await this.#run(node, image);
+      };
       return {
-        text: `add ${image.layers} ${where}`,
+        text: `${isByUser ? "keep" : "add"}${runs ? " and run" : ""} ${image.layers} ${where}`,
         pulls: image.archive === undefined,
         kills,
-        start,
+        start: () => Promise.all(nodes.map(add)),
       };
     }
-    if (draw < 0.85) {
-      const names = random() < 0.5 ? [image.name] : this.#images.all.map(({ name }) => name);
+    if (draw < 0.82) {
+      const names = random() < 0.3 ? [image.name] : this.#images.all.map(({ name }) => name);
       const removeAll = async (node: Node, i: number) => {
         for (const name of names.filter((name) => node.images.has(name)))
           await this.#remove(node, name, killAfter[i]);
@@ -276,48 +321,60 @@ class Machine implements AsyncDisposable {
         start: () => Promise.all(nodes.map(removeAll)),
       };
     }
-    const isClone = draw < 0.91;
-    return {
-      text: isClone ? "clone and delete" : "delete",
-      start: () => this.#replace(index, isClone),
-    };
+    const how = pick(["new", "clone", "move"] as const);
+    return { text: how, start: () => this.#replace(index, how) };
   }
 
-  /** Chooses what happens to the cache during a round. */
-  #chooseForCache(): [text: string, start: () => unknown] {
-    const files = () =>
-      entriesIn(join(this.#cacheDir, "layers")).flatMap((layer) =>
-        ["base", "app"].map((dir) => join(layer, "diff", dir, "7")),
-      );
-    const draw = random();
-    if (draw < 0.06) return ["delete the cache", () => run(["rm", "-rf", this.#cacheDir])];
-    if (draw < 0.12)
-      return [
-        "prune the cache",
-        () => new LayerCache({ dir: openCacheDir(this.#cacheDir), maxSize: 0 }).shrink(0),
-      ];
-    if (draw < 0.3) return ["delete some files of the cache", () => run(["rm", "-f", ...files()])];
-    return ["", () => {}];
+  /** Gives the layers that only the cache keeps what a failing disk or a stray command leaves. */
+  #damageCache(): void {
+    this.history.push("damage the cache");
+    const damage = pick([rmSync, truncateSync]);
+    for (const id of this.#cache.list().filter((id) => this.#cache.holdersOf(id).length === 1))
+      if (this.#cache.holdersOf(id)[0] === "cache") damage(filesOf(this.#cache.dirOf(id))[7]!);
+  }
+
+  async deleteCache(): Promise<void> {
+    this.history.push("delete the cache");
+    rmSync(this.#cache.dir, { recursive: true, force: true });
+    for (const node of this.#nodes) {
+      await this.#run(node, undefined);
+      await this.#acceptLosses(node, node.kept.union(this.#privateImagesOf(node)));
+    }
+  }
+
+  #privateImagesOf(node: Node): Set<string> {
+    return new Set(this.#imagesOfKind("private").map(({ name }) => name)).intersection(node.images);
   }
 
   async cutPower(): Promise<void> {
     this.history.push("power cut");
     for (const node of this.#nodes) await node.kill();
-    for (const dir of [this.#cacheDir, ...this.#nodes.map(({ store }) => store)])
-      loseUnsyncedData(join(dir, "layers"));
+    for (const dir of this.#pools) loseUnsyncedData(join(dir, "layers"));
     for (const node of this.#nodes) {
-      const left = Object.keys(await node.list());
-      expect([...node.images]).toEqual(expect.arrayContaining(left));
-      node.images = new Set(left);
+      await this.#run(node, undefined);
+      await this.#acceptLosses(node);
     }
   }
 
+  /** The containers of a killed cluster keep their layers, whatever the others collect. */
+  async killAndPrune(): Promise<void> {
+    const { nodes } = pick(this.#clusters);
+    this.history.push(`kill ${nodes.length} nodes, and prune the cache`);
+    for (const node of nodes) await node.kill();
+    await removeGarbage(this.#cache.clear());
+  }
+
   async round(): Promise<void> {
-    if (random() < 0.04) await this.cutPower();
+    const draw = random();
+    if (draw < 0.04) await this.cutPower();
+    else if (draw < 0.08) await this.deleteCache();
+    else if (draw < 0.16) await this.killAndPrune();
+    else if (draw < 0.35) this.#damageCache();
     const operations = this.#clusters.map((_, index) => this.#choose(index));
-    const [cacheText, changeCache] = this.#chooseForCache();
-    this.history.push([...operations.map(({ text }) => text), cacheText].join("; "));
-    await Promise.all([...operations.map(({ start }) => start()), changeCache()]);
+    if (random() < 0.1)
+      operations.push({ text: "prune", start: async () => removeGarbage(this.#cache.clear()) });
+    this.history.push(operations.map(({ text }) => text).join("; "));
+    await Promise.all(operations.map(({ start }) => start()));
 
     const kills = operations.filter(({ kills }) => kills).length;
     this.#killsSoFar += kills;
@@ -331,20 +388,38 @@ class Machine implements AsyncDisposable {
     this.#images.takeDownloads();
   }
 
-  async check(): Promise<void> {
-    for (const node of this.#nodes) {
-      const images = await node.list();
-      expect(Object.keys(images).sort()).toEqual([...node.images].sort());
-      for (const image of this.#images.all.filter(({ name }) => name in images)) {
-        const expected = expectedFiles(image);
-        expect(filesSeen(images[image.name]!, Object.keys(expected))).toEqual(expected);
-        expect(images[image.name]!.filter((dir) => !dir.startsWith(`${node.dir}/`))).toEqual([]);
-      }
+  /** Returns the directories of the layers that a node needs. */
+  async #checkNode(node: Node): Promise<string[]> {
+    const images = await node.list();
+    expect(Object.keys(images).sort()).toEqual([...node.images].sort());
+    const present = this.#images.all.filter(({ name }) => name in images);
+    const isOwn = (dir: string): boolean => dir.startsWith(`${dirname(node.dir)}/`);
+    for (const image of present) {
+      const lowerDirs = images[image.name]!;
+      expectFiles(image, lowerDirs);
+      const mayBeCached = image.kind === "public" && !node.kept.has(image.name);
+      const isCached = (dir: string): boolean => dir.startsWith(`${this.#cache.dir}/`);
+      expect(lowerDirs.filter((dir) => !isOwn(dir) && !(mayBeCached && isCached(dir)))).toEqual([]);
     }
-    const cached = listCache(this.#cacheDir);
+    if (node.container) expectFiles(node.container.image, node.container.lowerDirs);
+    node.entitled = new Set(present.flatMap(({ layers }) => layers));
+    return [...Object.values(images).flat(), ...(node.container?.lowerDirs ?? [])].map(dirname);
+  }
+
+  async check(): Promise<void> {
+    for (const node of this.#nodes) await node.list();
+    await Promise.all(this.#nodes.map((node) => node.send({ action: "collect" })));
+    const cached = this.#cache.entries();
+    const needed = new Set(cached.map(({ id }) => this.#cache.dirOf(id)));
+    for (const node of this.#nodes) for (const dir of await this.#checkNode(node)) needed.add(dir);
+    const onDisk = this.#pools.flatMap((pool) =>
+      ["layers", "tmp"].flatMap((name) => entriesIn(join(pool, name))),
+    );
+    expect(onDisk.filter((dir) => !needed.has(dir))).toEqual([]);
     expect(
-      cached
-        .flatMap(({ dir }) => entriesIn(join(dir, "diff")))
+      this.#cache
+        .list()
+        .flatMap((id) => entriesIn(join(this.#cache.dirOf(id), "diff")))
         .filter((path) => /\/(secret|built)$/.test(path)),
     ).toEqual([]);
     if (this.#killsSoFar === 0)
@@ -363,12 +438,18 @@ test.skipIf(lacks("root"))(
     const dir = stack.adopt(mkdtempSync(join(tmpdir(), "kubun-sharing-")), (made) =>
       rmSync(made, { recursive: true }),
     );
+    stack.adopt(process.env.KUBUN_HOME ?? "", (home) => {
+      process.env.KUBUN_HOME = home;
+    });
+    process.env.KUBUN_HOME = join(dir, "home");
     const machine = stack.use(new Machine(dir, stack.use(await TestImages.create(dir))));
     try {
       await machine.check();
       for (let i = 0; i < rounds(isExhaustive ? 150 : 8); i++) await machine.round();
-      await machine.cutPower();
-      for (let i = 0; i < 2; i++) await machine.round();
+      for (const disturb of ["killAndPrune", "cutPower", "deleteCache"] as const) {
+        await machine[disturb]();
+        for (let i = 0; i < 2; i++) await machine.round();
+      }
     } catch (error) {
       console.error(machine.history.join("\n"));
       throw error;

@@ -1,21 +1,22 @@
 // Where the nodes of a machine find each other's layers, and the user's layer cache.
+import { readdirSync } from "node:fs";
 import { homedir } from "node:os";
-import { dirname, isAbsolute, join, resolve } from "node:path";
+import { basename, dirname, isAbsolute, join, resolve } from "node:path";
 import { toBytes } from "../../api/quantity.ts";
-import { GIB } from "../../platform/byte-size.ts";
 import type { SharingOptions } from "../../runtime/images/sharing.ts";
 import { isNodeDir } from "../model/layout.ts";
 import type { NodeHome } from "../model/node-layout.ts";
-import { tryReadDir } from "../model/state-dir.ts";
+import { StateSubdir, stateDir } from "../model/state-dir.ts";
 import { isRealRoot } from "../model/user.ts";
 
-const DEFAULT_CACHE_SIZE = 10 * GIB;
-
 /**
- * The layer cache of this process's user. Under sudo that is root, who ignores the home directory
- * of the calling user.
+ * The layer cache of this process's user. Under sudo that is root. Running containers use its
+ * files, so it is not where cache cleaners look.
  */
-export function layerCacheDir(): string {
+export const layerCacheDir = (): string => join(stateDir(), StateSubdir.layers);
+
+/** Where earlier releases kept hard links to layers. */
+export function formerCacheDir(): string {
   const { KUBUN_HOME, XDG_CACHE_HOME = "" } = process.env;
   if (KUBUN_HOME) return resolve(KUBUN_HOME, "cache/images");
   if (isRealRoot()) return "/var/cache/kubun/images";
@@ -25,31 +26,27 @@ export function layerCacheDir(): string {
   );
 }
 
-/**
- * The cache's size limit in bytes; 0 if it is off. @throws Error for an invalid
- * KUBUN_IMAGE_CACHE_SIZE
- */
-function layerCacheLimit(): number {
-  const text = process.env.KUBUN_IMAGE_CACHE_SIZE;
-  if (!text) return DEFAULT_CACHE_SIZE;
-  if (/^\d+(\.\d+)?([KMGT]i|[kMGT])?$/.test(text)) return toBytes(text);
-  throw new Error(
-    `invalid value ${JSON.stringify(text)} for KUBUN_IMAGE_CACHE_SIZE: must be a size such as 20Gi, or 0 for no cache`,
-  );
-}
+/** The image store of a node, whose directory of images and containers is in `parent`. */
+export const imageStoreOf = (parent: string, node = "node"): string =>
+  join(parent, node, "runtime/images");
 
-export function layerSharing({
-  dir,
-  runtimeDir,
-}: Pick<NodeHome, "dir" | "runtimeDir">): SharingOptions {
-  const parent = dirname(runtimeDir);
-  const maxSize = layerCacheLimit();
+export function layerSharing(
+  { dir, runtimeDir }: Pick<NodeHome, "dir" | "runtimeDir">,
+  imageCacheSize?: string,
+): SharingOptions {
   return {
+    node: basename(dir),
     // Listed each time, because nodes are added and removed while the others run.
     stores() {
-      const nodes = new Set(["node", ...tryReadDir(dirname(dir)).filter(isNodeDir)]);
-      return [...nodes].map((node) => join(parent, node, "runtime/images"));
+      const nodes = ["node", ...readdirSync(dirname(dir)).filter(isNodeDir)];
+      return new Map(nodes.map((node) => [node, imageStoreOf(dirname(runtimeDir), node)]));
     },
-    cache: maxSize > 0 ? { dir: layerCacheDir(), maxSize } : undefined,
+    cache: {
+      dir: layerCacheDir(),
+      maxSize: imageCacheSize === undefined ? undefined : toBytes(imageCacheSize),
+      // The image store may be on a file system that only the cluster has mounted.
+      tokenFile: join(dir, "layer-cache-token"),
+      formerDir: formerCacheDir(),
+    },
   };
 }

@@ -10,6 +10,7 @@ import type { PreloadedProcess } from "../main-process.ts";
 import { preloadDetached } from "../main-process.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
 import { ConcurrentStartError, type DataDir, isRunning } from "../model/data-dir.ts";
+import { imageCacheSizeFromEnvironment } from "../model/image-cache-settings.ts";
 import { podCidrOf } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
@@ -131,6 +132,8 @@ async function tryUp(
   const upgrade = stored && (await upgradeTargetVersion(dir, stored, request.kubernetesVersion));
   const staysRunning = reachesMainProcess && !upgrade && (await isRunningAndResponsive(stored));
   const changes = {
+    // A variable is no reason to refuse a cluster that runs.
+    ...(staysRunning ? {} : imageCacheSizeFromEnvironment()),
     ...(await withStoredPaths(request, dir)),
     ...(upgrade && { kubernetesVersion: upgrade }),
   };

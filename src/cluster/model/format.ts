@@ -12,7 +12,7 @@ export const FORMAT = 7;
 
 /** The settings that releases with format 1 honor, or can safely ignore. */
 const inFormat1 =
-  /^(name|(pod|service)Cidr|clusterDomain|network|flannelBackend|loadBalancers|featureGates|controlPlane.*|nodes|nodeName|simulatedNodes|runtime|containerRuntimeEndpoint|port|etcd.*|storageMediaType|backup.*|historySize)$/;
+  /^(name|(pod|service)Cidr|clusterDomain|network|flannelBackend|loadBalancers|featureGates|controlPlane.*|nodes|nodeName|simulatedNodes|runtime|containerRuntimeEndpoint|port|etcd.*|storageMediaType|backup.*|historySize|imageCacheSize)$/;
 
 /**
  * An older release would ignore `perNode` and `isolateNodes`, and so rename the nodes or let pods

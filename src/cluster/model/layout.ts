@@ -35,7 +35,7 @@ const layout: Readonly<Record<string, Entry>> = {
   registry: { clone: true },
   "registry/(port|uploads)": {},
   "runtime-fs(\\.img)?": {},
-  // Node directories are not copied: a clone shares the images through hard links instead.
+  // Node directories are not copied: a clone gets only their images and volumes.
   [NODE_DIR]: {},
   [`${NODE_DIR}/volumes`]: { backup: true, clone: true },
   // The kubelet's records of who may use which image.

@@ -9,6 +9,7 @@ import { isReservedNodeLabel } from "../../api/rules/node-labels.ts";
 import { MAX_NODE_NAME } from "../../api/rules/node-name.ts";
 import { isIP } from "../../platform/ip-version.ts";
 import { simulationOptions } from "../../simulation/settings.ts";
+import { imageCacheSize } from "./image-cache-settings.ts";
 import { clusterSetting, machineSetting } from "./setting.ts";
 import { checkedList, componentArgsOption, splitPair } from "./setting-values.ts";
 
@@ -93,6 +94,7 @@ export const nodeFlags = {
     ),
     isPath: true,
   }),
+  imageCacheSize,
   kubeletArgs: clusterSetting(
     "kubelet.args",
     "restart",

@@ -14,7 +14,7 @@ interface ProblemKind {
 }
 
 const freeSpace = (): string =>
-  `delete files on that file system, or pods and images that you do not need (${remedy("image list")})`;
+  `delete files on that file system, or pods and images that you do not need (${remedy("image prune --all --layer-cache")})`;
 const renewalFailed = (): string =>
   `${remedy("logs")} shows why it was not renewed; fix that, or run ${remedy("down")} and ${startRemedy()}`;
 const repairNetwork = (): string => "fix that cause; the node notices it within seconds";

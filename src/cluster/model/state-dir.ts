@@ -1,5 +1,5 @@
-// kubun's own directory on a machine: the data of named clusters, an index of all clusters, and
-// scheduled backups.
+// kubun's own directory on a machine: the data of named clusters, an index of all clusters,
+// scheduled backups, and the layer cache.
 import { readdirSync } from "node:fs";
 import { isAbsolute, join, resolve } from "node:path";
 import { readText } from "../../platform/files.ts";
@@ -7,7 +7,12 @@ import { invokingHome, isRealRoot, sudoUser } from "./user.ts";
 
 export const SYSTEM_STATE_DIR = "/var/lib/kubun";
 
-export const StateSubdir = { named: "clusters", index: "index", backups: "backups" } as const;
+export const StateSubdir = {
+  named: "clusters",
+  index: "index",
+  backups: "backups",
+  layers: "layers",
+} as const;
 
 function userStateDir(): string {
   const { XDG_DATA_HOME = "" } = process.env;

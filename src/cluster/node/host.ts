@@ -70,6 +70,8 @@ export interface Host extends NodeHome {
   readonly sharingNodes: number;
   /** The Docker configuration file of --docker-config. */
   readonly dockerConfig?: string | undefined;
+  /** The value of --image-cache-size. */
+  readonly imageCacheSize?: string | undefined;
   /** Sets a kernel setting, by its path below /proc/sys, so that `down` can restore it. */
   setSysctl(key: string, value: string): void;
   /**
@@ -88,6 +90,7 @@ export const hostBase = (dir: DataDir, cluster: ClusterFile, index: number) => (
   dockerConfig:
     cluster.dockerConfig && resolveInside(machineRoot(), resolve(dir.path, cluster.dockerConfig)),
   sharingNodes: cluster.isolateNodes ? 0 : (cluster.nodes ?? 1),
+  imageCacheSize: cluster.imageCacheSize,
   mtu: cluster.linkMtu ?? DEFAULT_MTU,
 });
 

@@ -33,11 +33,15 @@ export function imageHooks(
   credentials: NodeCredentials,
   host: Host,
   firstNode: string,
-  { kind, endpoint: runtimeSocket }: NodeRuntime,
-): Pick<KubeletOptions, "dockerConfigFiles" | "aroundPull" | "handleImageRequest"> {
+  { kind, endpoint: runtimeSocket, clearLayerCache }: NodeRuntime,
+): Pick<
+  KubeletOptions,
+  "dockerConfigFiles" | "aroundPull" | "handleImageRequest" | "clearLayerCache"
+> {
   let registries: LocalhostRegistries | undefined;
   return {
     dockerConfigFiles: loginFilesOf(host),
+    clearLayerCache,
     async aroundPull(image, pull) {
       const { domain } = parseReference(image);
       // Only the embedded runtime knows that these images are in no registry.

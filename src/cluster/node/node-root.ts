@@ -3,7 +3,8 @@
 // mount namespace is a slave of these mounts: it receives later ones, and its own stay in the node.
 import { createHash } from "node:crypto";
 import { existsSync, lstatSync, mkdirSync, statSync, symlinkSync } from "node:fs";
-import { join, relative } from "node:path";
+import { dirname, join, relative } from "node:path";
+import { toBytes } from "../../api/quantity.ts";
 import { isWithin, type NodePaths, type PathMapping } from "../../kubelet/model/node-paths.ts";
 import { readText } from "../../platform/files.ts";
 import {
@@ -18,8 +19,11 @@ import { makePrivateDirectory } from "../../platform/linux/private-directory.ts"
 import { realPath } from "../../platform/real-path.ts";
 import { LOCAL_PATH_ROOT } from "../../provisioner/volume-types.ts";
 import { netnsDir as containerdNetnsDir } from "../../runtime/containerd/config.ts";
+import { openCacheDir } from "../../runtime/images/cache-dir.ts";
+import { poolDirIn } from "../../runtime/images/sharing.ts";
 import { netnsDir as embeddedNetnsDir } from "../../runtime/model/layout.ts";
 import { hostNamespaceFile } from "../hosts/namespaces.ts";
+import { imageStoreOf, layerCacheDir } from "../images/layer-sharing.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { firstNodeAddress, type NodeHome, nodeName, volumesDirOf } from "../model/node-layout.ts";
@@ -129,6 +133,26 @@ function identityOf(
   };
 }
 
+/** Creates the directories from which the node's containers mount layers that others use too. */
+function sharedLayerDirs(cluster: ClusterFile, home: NodeHome): string[] {
+  if (cluster.runtime !== "embedded") return [];
+  const pool = poolDirIn(imageStoreOf(dirname(home.runtimeDir)));
+  mkdirSync(pool, { recursive: true, mode: 0o700 });
+  const isCacheOff = toBytes(cluster.imageCacheSize ?? "1") === 0;
+  if (isCacheOff && !existsSync(layerCacheDir())) return [realPath(pool)];
+  try {
+    const cache = openCacheDir(layerCacheDir());
+    // Its mount point would be created among the user's files.
+    const isHidden = mountsOfNode(cluster, home.index).some(({ nodePath }) =>
+      isWithin(cache, nodePath),
+    );
+    return [realPath(pool), ...(isHidden ? [] : [cache])];
+  } catch {
+    // The runtime reports why it does not use the cache.
+    return [realPath(pool)];
+  }
+}
+
 /**
  * Mounts the cluster's own files at the paths that they have on the machine, and the user's mounts.
  */
@@ -164,6 +188,9 @@ function mountMachineFiles(
       : []),
     ...userBinds,
     ...Array.from(ownDirs, (path): Bind => ({ source: path, path, submounts: "omit" })),
+    ...sharedLayerDirs(cluster, home).map(
+      (path): Bind => ({ source: path, path, readOnly: true, submounts: "omit" }),
+    ),
   ];
   for (const bind of binds.sort(
     (a, b) => tree.resolve(a.path).length - tree.resolve(b.path).length,

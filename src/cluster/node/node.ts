@@ -153,7 +153,7 @@ async function startComponents(
   const updateCniConfig = (uplink?: Uplink) =>
     writeCniConfig(cniConfDir, [...network.plugins(uplink), ...ports]);
   if (isBuiltInNetwork && !network.daemon) updateCniConfig();
-  const sharing = layerSharing(host);
+  const sharing = layerSharing(host, host.imageCacheSize);
   const overrides = await componentOverrides(settings);
   const [{ Kubelet }, { Felix, failsafePortsFor, ownAddresses }, addons, runtime] =
     await Promise.all([
@@ -251,10 +251,10 @@ async function startComponents(
     clusterDomain: cluster.clusterDomain,
     ...clusterFeatures(cluster),
     cgroupRoot: host.cgroupRoot,
-    // The user may keep the disk as full as they like, so disk pressure neither evicts pods nor
-    // deletes images.
+    // The user may keep the disk as full as they like, so disk pressure evicts no pods.
     evictionHard: { "memory.available": "100Mi" },
-    imageGCHighThresholdPercent: 100,
+    // Only the embedded runtime says which images cannot be pulled again.
+    ...(runtime.kind === "embedded" ? {} : { imageGCHighThresholdPercent: 100 }),
     onSandboxNetworkReady: isBuiltInNetwork || kindUplink ? admit : undefined,
     componentLogs: systemPods?.logs,
     listFlows: isBuiltInNetwork ? (request) => flows.list(request) : undefined,

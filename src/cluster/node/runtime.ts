@@ -27,6 +27,8 @@ export interface NodeRuntime {
   netnsDir?: string;
   /** The CNI attachments, for a runtime that does not repair them itself. */
   attachments?: AttachmentSource;
+  /** Deletes the layers that are kept only for later clusters. */
+  clearLayerCache?: () => Promise<void>;
 }
 
 /**
@@ -64,7 +66,7 @@ export type RuntimeSpec = NodeHome & {
   cniConfDir: string;
   runtime: RuntimeKind;
   externalEndpoint: string;
-  sharing?: SharingOptions;
+  sharing: SharingOptions;
   /** See `EmbeddedRuntimeOptions`. */
   repairsNetwork?: boolean;
 };
@@ -130,19 +132,21 @@ export async function makeRuntime(
   const paths = embeddedPaths(spec);
   const netnsDir = embeddedNetnsDir(paths);
   const nodePaths = kubeletPaths(spec, netnsDir).paths;
+  const component = new EmbeddedRuntime({
+    repairsNetwork: spec.repairsNetwork,
+    ...paths,
+    ...cni(netnsDir, cniPrograms),
+    cniPrograms,
+    sharing: spec.sharing,
+    clusterId: spec.clusterId,
+    cgroupParent: spec.cgroupRoot,
+    hostPathOf: (path) => nodePaths.toPerNodePath(path),
+  });
   return {
     kind: "embedded",
     endpoint: paths.socketPath,
     netnsDir,
-    component: new EmbeddedRuntime({
-      repairsNetwork: spec.repairsNetwork,
-      ...paths,
-      ...cni(netnsDir, cniPrograms),
-      cniPrograms,
-      sharing: spec.sharing,
-      clusterId: spec.clusterId,
-      cgroupParent: spec.cgroupRoot,
-      hostPathOf: (path) => nodePaths.toPerNodePath(path),
-    }),
+    component,
+    clearLayerCache: () => component.clearLayerCache(),
   };
 }

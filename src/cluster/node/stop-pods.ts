@@ -1,8 +1,10 @@
 // Stops a cluster's pods gracefully before their containers are removed: each gets its stop signal
 // and grace period.
+
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { logger } from "../../platform/log.ts";
+import { layerSharing } from "../images/layer-sharing.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import type { NodeHome } from "../model/node-layout.ts";
@@ -46,6 +48,7 @@ export async function stopNodePods(
       runtime:
         cluster.runtime === undefined || cluster.runtime === "none" ? "embedded" : cluster.runtime,
       externalEndpoint: cluster.runtimeEndpoint ?? "",
+      sharing: layerSharing(home, cluster.imageCacheSize),
       // This process is not in a worker node's network namespace, and cannot see its pods' links.
       repairsNetwork: false,
     },

@@ -77,6 +77,7 @@ const samples: Record<SettingKey, string> = {
   nodeLabels: "a=b",
   nodeTaints: "c:NoSchedule",
   dockerConfig: join(root, "config.json"),
+  imageCacheSize: "20Gi",
   isolateNodes: "true",
   perNode:
     '[{"name":"one","labels":{"a":"b"},"taints":["c:NoSchedule"],"kubeletArgs":["max-pods=9"]}]',
@@ -161,6 +162,7 @@ const notShared: SettingKey[] = [
   "nodeLabels",
   "nodeTaints",
   "dockerConfig",
+  "imageCacheSize",
   "bindAddress",
   "manifests",
   "mtu",

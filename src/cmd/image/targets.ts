@@ -41,7 +41,7 @@ async function openNode(dir: DataDir, cluster: ClusterFile, home: NodeHome): Pro
     throw new UsageError(`${clusterTitle(dir)} is not running; start it with ${startRemedy(dir)}`);
   }
   setDefaultUmask();
-  return await localTarget(embeddedPaths(home).root, layerSharing(home));
+  return await localTarget(embeddedPaths(home).root, layerSharing(home, cluster.imageCacheSize));
 }
 
 export function openFirstNode(dir: DataDir, cluster: ClusterFile): Promise<ImageTarget> {

@@ -1,8 +1,11 @@
 // Image garbage collection: deletes unused images when the image file system is over 85% full,
-// until it is at 80%.
+// until it is at 80%. It never deletes an image that a user has added to the embedded runtime.
 
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { KEEP_IMAGE_ANNOTATION, withDefaultTag } from "../../api/rules/image-reference.ts";
 import type { Logger } from "../../platform/log.ts";
 import { type Clock, every, realClock, type Timer, UNREF } from "../../platform/time/clock.ts";
+import { imageNameError } from "../../pod/image-name.ts";
 import type * as pb from "../../rpc/gen/cri/runtime_pb.ts";
 import { type Cri, formatRpcError } from "../cri/client.ts";
 import { fileSystemCapacity } from "../node/machine.ts";
@@ -27,6 +30,7 @@ export interface CollectorSettings {
   imageMinimumGCAge: number;
   /** Milliseconds after which an unused image is always deleted; 0 disables this. */
   imageMaximumGCAge: number;
+  clearLayerCache?: (() => Promise<void>) | undefined;
 }
 
 /**
@@ -49,6 +53,17 @@ export function selectImagesToDelete(
   }
   return chosen;
 }
+
+const imageNamesOf = ({ spec }: coreV1.Pod): string[] =>
+  [
+    ...[spec?.initContainers, spec?.containers, spec?.ephemeralContainers].flatMap(
+      (containers) => containers?.map(({ image }) => image) ?? [],
+    ),
+    ...(spec?.volumes ?? []).map((volume) => volume.image?.reference),
+  ].filter((name) => name !== undefined);
+
+const isKept = ({ pinned, spec }: pb.Image): boolean =>
+  pinned || spec?.annotations[KEEP_IMAGE_ANNOTATION] === "true";
 
 export class ImageCollector {
   readonly #clock: Clock;
@@ -85,21 +100,76 @@ export class ImageCollector {
   }
 
   /** Deletes unused images regardless of disk usage. */
-  removeUnused(): Promise<void> {
-    return this.collect(this.#clock.now(), true);
+  async removeUnused(): Promise<void> {
+    await this.#settings.clearLayerCache?.();
+    await this.collect(this.#clock.now(), true);
   }
 
   async collect(now = this.#clock.now(), all = false): Promise<void> {
-    const {
-      imageGCHighThresholdPercent: high,
-      imageGCLowThresholdPercent: low,
-      imageMinimumGCAge: age,
-      imageMaximumGCAge: maxAge,
-    } = this.#settings;
-    const [{ images }, { containers }, info] = await Promise.all([
+    const candidates = await this.#findCandidates(now);
+    const bytes = all ? Number.POSITIVE_INFINITY : await this.#bytesToFree();
+    const age = all ? 0 : this.#settings.imageMinimumGCAge;
+    await this.#remove(selectImagesToDelete(candidates, bytes, now, age));
+  }
+
+  /**
+   * Makes room for a pull, whatever the images' age. Resolves with whether it has deleted any.
+   * @param pods keep their images, also those that no container uses yet
+   * @param isFull deletes all unused images, because the size of the new one is unknown
+   */
+  async makeRoom(pods: readonly coreV1.Pod[], isFull: boolean): Promise<boolean> {
+    if (this.#settings.imageGCHighThresholdPercent === 100) return false;
+    try {
+      const bytes = isFull ? Number.POSITIVE_INFINITY : await this.#bytesToFree();
+      if (bytes === 0) return false;
+      const now = this.#clock.now();
+      const candidates = await this.#findCandidates(now);
+      const needed = await this.#idsOf(pods.flatMap(imageNamesOf));
+      const unneeded = candidates.filter(({ id }) => !needed.has(id));
+      const chosen = selectImagesToDelete(unneeded, bytes, now, Number.NEGATIVE_INFINITY);
+      await this.#remove(chosen);
+      return chosen.length > 0;
+    } catch (error) {
+      this.#log.warn("Image garbage collection failed", { err: formatRpcError(error) });
+      return false;
+    }
+  }
+
+  async #idsOf(names: readonly string[]): Promise<Set<string | undefined>> {
+    const valid = [...new Set(names)].filter((name) => !imageNameError(name));
+    const found = await Promise.all(
+      valid.map((name) => this.#cri.image.imageStatus({ image: { image: withDefaultTag(name) } })),
+    );
+    return new Set(found.map(({ image }) => image?.id));
+  }
+
+  /** Resolves with 0 unless an image file system is above the high threshold. */
+  async #bytesToFree(): Promise<number> {
+    const { imageGCHighThresholdPercent: high, imageGCLowThresholdPercent: low } = this.#settings;
+    if (high === 100) return 0;
+    const info = await this.#cri.image.imageFsInfo({});
+    const excesses = info.imageFilesystems.map(({ fsId }) => {
+      if (!fsId?.mountpoint) return 0;
+      const { total, available } = fileSystemCapacity(fsId.mountpoint);
+      const isHigh = total > 0 && 100 * (1 - available / total) >= high;
+      return isHigh ? total * (1 - low / 100) - available : 0;
+    });
+    return Math.max(0, ...excesses);
+  }
+
+  async #remove(ids: readonly string[]): Promise<void> {
+    for (const id of ids) {
+      this.#log.info("Removing image to free bytes", { image: id });
+      await this.#cri.image.removeImage({ image: { image: id } });
+    }
+  }
+
+  /** Lists the images that may be deleted, and deletes those that were unused for too long. */
+  async #findCandidates(now: number): Promise<Candidate[]> {
+    const { imageMaximumGCAge: maxAge } = this.#settings;
+    const [{ images }, { containers }] = await Promise.all([
       this.#cri.image.listImages({}),
       this.#cri.runtime.listContainers({}),
-      this.#cri.image.imageFsInfo({}),
     ]);
     const used = new Set(containers.flatMap((c) => [c.imageRef, c.imageId, c.image?.image ?? ""]));
     const isUsed = (i: pb.Image) =>
@@ -112,26 +182,13 @@ export class ImageCollector {
     this.#images.pullRecords.prune(present, now);
 
     const candidates: Candidate[] = [];
-    for (const { id, size } of images.filter((i) => !i.pinned && !isUsed(i))) {
+    for (const { id, size } of images.filter((i) => !isKept(i) && !isUsed(i))) {
       const lastUsed = this.#images.lastUsed.get(id) ?? now;
       if (maxAge > 0 && now - lastUsed > maxAge) {
         this.#log.info("Removing image that was unused for too long", { image: id });
         await this.#cri.image.removeImage({ image: { image: id } });
       } else candidates.push({ id, size: Number(size), lastUsed });
     }
-
-    const mountpoint = info.imageFilesystems[0]?.fsId?.mountpoint;
-    if (!mountpoint) return;
-    const { total, available } = fileSystemCapacity(mountpoint);
-    if (!all && (high === 100 || total === 0 || 100 * (1 - available / total) < high)) return;
-    for (const id of selectImagesToDelete(
-      candidates,
-      all ? Number.POSITIVE_INFINITY : total * (1 - low / 100) - available,
-      now,
-      all ? 0 : age,
-    )) {
-      this.#log.info("Removing image to free bytes", { image: id });
-      await this.#cri.image.removeImage({ image: { image: id } });
-    }
+    return candidates;
   }
 }

@@ -63,6 +63,7 @@ export interface ImageRequest {
 
 const INITIAL_BACKOFF = 10_000;
 const MAX_BACKOFF = 300_000;
+const DISK_FULL = /\bENOSPC\b|no space left on device/;
 
 /** Returns the image name to send to the runtime. Throws WaitError InvalidImageName. */
 export function applyDefaultImageTag(image: string): string {
@@ -98,6 +99,11 @@ export class ImageManager {
   readonly pullRecords: PullRecords;
   /** When each image was last used by a container, for the garbage collector. */
   readonly lastUsed = new Map<string, number>();
+  /**
+   * The garbage collector's hook, which is called before a pull, and after one that has found the
+   * disk full. It resolves with whether it has deleted an image, and never rejects.
+   */
+  makeRoom: (isFull: boolean) => Promise<boolean> = async () => false;
 
   constructor(
     cri: Cri,
@@ -211,8 +217,8 @@ export class ImageManager {
       this.pullRecords.recordPullIntent(name);
       let pull = this.#pulls.get(key);
       if (!pull) {
-        pull = this.#aroundPull(name, () =>
-          this.#pullWithCredentials(name, credentials, request),
+        pull = this.#withRoom(() =>
+          this.#aroundPull(name, () => this.#pullWithCredentials(name, credentials, request)),
         ).finally(() => this.#pulls.delete(key));
         this.#pulls.set(key, pull);
       }
@@ -225,6 +231,17 @@ export class ImageManager {
         pulled?.ref,
         pulled?.secret,
       );
+    }
+  }
+
+  /** Pulls can fill a small disk long before the next periodic collection. */
+  async #withRoom(pull: () => Promise<Pulled>): Promise<Pulled> {
+    await this.makeRoom(false);
+    try {
+      return await pull();
+    } catch (error) {
+      if (!DISK_FULL.test(formatRpcError(error)) || !(await this.makeRoom(true))) throw error;
+      return await pull();
     }
   }
 
@@ -255,6 +272,7 @@ export class ImageManager {
         return { ref: imageRef, secret: credential?.secret };
       } catch (error) {
         failure = error;
+        if (DISK_FULL.test(formatRpcError(error))) break;
       }
     }
     throw failure;

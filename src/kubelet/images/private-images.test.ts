@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { FeatureGates } from "../../api/features/gates.ts";
 import { withDefaults } from "../../api/options/settings.ts";
+import { KEEP_IMAGE_ANNOTATION } from "../../api/rules/image-reference.ts";
 import { DEFAULT_VERSION } from "../../api/version.ts";
 import type { Cri } from "../cri/client.ts";
 import { kubeletOptions } from "../settings.ts";
@@ -20,6 +21,7 @@ afterAll(() => rmSync(dir, { recursive: true, force: true }));
 class Runtime {
   readonly images = new Set<string>();
   readonly pulls: string[] = [];
+  capacity = Number.POSITIVE_INFINITY;
 
   readonly cri = {
     image: {
@@ -37,11 +39,18 @@ class Runtime {
         this.pulls.push(`${image.image} ${auth?.password ?? "-"}`);
         if (image.image.includes("private") && !auth?.password.startsWith("right"))
           throw new Error("pull access denied");
+        if (this.images.size >= this.capacity) throw new Error("write: no space left on device");
         this.images.add(this.#id(image.image));
         return { imageRef: this.#id(image.image) };
       },
       listImages: async () => ({
-        images: [...this.images].map((id) => ({ id, size: 1n, repoTags: [], repoDigests: [] })),
+        images: [...this.images].map((id) => ({
+          id,
+          size: 1n,
+          repoTags: [],
+          repoDigests: [],
+          spec: { annotations: { [KEEP_IMAGE_ANNOTATION]: String(id.includes("loaded")) } },
+        })),
       }),
       removeImage: async ({ image }: { image: { image: string } }) =>
         this.images.delete(image.image),
@@ -211,4 +220,26 @@ test("an unused image is removed at its maximum age, however empty the disk is",
     await collector.collect(now);
     expect(runtime.images.size).toBe(left);
   }
+});
+
+test("a pull that fills the disk deletes the images that no pod needs and no user has added", async () => {
+  runtime.capacity = 3;
+  runtime.images.add("sha256:reg.test/loaded:1");
+  const calls: string[] = [];
+  const settings = {
+    ...withDefaults(kubeletOptions, {}),
+    clearLayerCache: async () => void calls.push(`cache, with ${runtime.images.size} images`),
+  };
+  const collector = new ImageCollector(runtime.cri, manager, settings, { info() {} } as never);
+  const waiting = { metadata: {}, spec: { containers: [{ name: "a", image: "reg.test/app:1" }] } };
+  manager.makeRoom = (isFull) => collector.makeRoom([waiting], isFull);
+  for (const tag of [1, 2, 3, 4]) expect((await start(`reg.test/app:${tag}`))[0]).toBe("there");
+  expect([...runtime.images]).toEqual(
+    ["loaded:1", "app:1", "app:4"].map((name) => `sha256:reg.test/${name}`),
+  );
+  await collector.removeUnused();
+  expect([calls, [...runtime.images]]).toEqual([
+    ["cache, with 3 images"],
+    ["sha256:reg.test/loaded:1"],
+  ]);
 });

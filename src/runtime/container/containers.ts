@@ -185,13 +185,15 @@ export class Containers {
     // Protect the layers from deletion until the container is registered. Copying image volumes can
     // make that take a while.
     const mounted = imagesOf(config, this.#options.images);
-    const layers = [...new Set([image, ...mounted.values()].flatMap((i) => i.layers))];
-    using _lease = this.#options.images.lease(layers);
+    const names = [...new Set([image, ...mounted.values()].flatMap((i) => i.layers))];
+    using lease = this.#options.images.lease(names);
+    const imageConfig = this.#options.images.config(image);
+    await this.#options.images.unshareLayers(names, lease);
+    const layers = this.#options.images.holdLayers(names, lease);
     const id = newId();
     const dir = this.#dir(id);
     mkdirSync(dir, { recursive: true, mode: 0o711 });
     try {
-      const imageConfig = this.#options.images.config(image);
       const range = hostIdRangeOf(sandbox.config.linux?.securityContext?.namespaceOptions);
       const users = range && { namespace: sandbox.namespaces.user!, hostId: range.hostId };
       const rootfs = mountRootfs(dir, this.#options.images.lowerDirs(image), users);

@@ -28,6 +28,7 @@ export interface ContainerRecord {
   /** The digest of the image's config, and the reference that CRI responses report. */
   imageId: string;
   imageRef: string;
+  /** The IDs of the layers that it has mounted: see `ImageStore.holdLayers`. */
   imageLayers: string[];
   user: ResolvedUser;
   cgroupPath: string;

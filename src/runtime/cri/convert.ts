@@ -1,5 +1,7 @@
 // Converts container and sandbox records to CRI messages.
+
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { KEEP_IMAGE_ANNOTATION } from "../../api/rules/image-reference.ts";
 import {
   type ContainerFilter,
   type ContainerSchema,
@@ -154,7 +156,10 @@ export function imageItem(
     repoDigests: record.digests,
     size: BigInt(record.size),
     ...(numeric ? { uid: { value: BigInt(user) } } : { username: user }),
-    spec: { image: record.tags[0] ?? record.digests[0] ?? record.id },
+    spec: {
+      image: record.tags[0] ?? record.digests[0] ?? record.id,
+      annotations: { [KEEP_IMAGE_ANNOTATION]: String(!record.pulledByKubelet) },
+    },
     pinned: record.pinned ?? false,
   };
 }

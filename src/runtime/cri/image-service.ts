@@ -1,8 +1,11 @@
 // The CRI's ImageService over the image store.
+
+import { KEEP_IMAGE_ANNOTATION, normalizeReference } from "../../api/rules/image-reference.ts";
 import { type DiskUsage, diskUsage } from "../../platform/linux/disk-usage.ts";
 import { type ImageFilter, ImageService } from "../../rpc/gen/cri/runtime_pb.ts";
 import { type Service, service } from "../../rpc/model/service.ts";
 import type { Containers } from "../container/containers.ts";
+import { BUN_IMAGE, ensureBunImage } from "../images/bun.ts";
 import { wrapPullError } from "../images/errors.ts";
 import type { Puller } from "../images/registry.ts";
 import type { ImageStore } from "../images/store.ts";
@@ -32,15 +35,12 @@ export function imageService(o: ImageServiceOptions): Service {
     return value;
   };
 
-  const filesystem = async (path: string) => {
-    const { bytes, inodes } = await cachedDiskUsage(path);
-    return {
-      timestamp: BigInt(Date.now()) * 1_000_000n,
-      fsId: { mountpoint: path },
-      usedBytes: { value: BigInt(bytes) },
-      inodesUsed: { value: BigInt(inodes) },
-    };
-  };
+  const filesystem = (path: string, { bytes, inodes }: DiskUsage) => ({
+    timestamp: BigInt(Date.now()) * 1_000_000n,
+    fsId: { mountpoint: path },
+    usedBytes: { value: BigInt(bytes) },
+    inodesUsed: { value: BigInt(inodes) },
+  });
 
   const list = (filter?: ImageFilter) => {
     const reference = filter?.image?.image ?? "";
@@ -66,14 +66,23 @@ export function imageService(o: ImageServiceOptions): Service {
       };
     },
 
-    async pullImage({ image, auth }) {
+    async pullImage({ image, auth, sandboxConfig }) {
       const name = image?.image ?? "";
       const known = images.find(name);
       // Built-in images are not in any registry.
       if (known?.pinned) return { imageRef: known.id };
       try {
+        if (known === undefined && normalizeReference(name) === BUN_IMAGE) {
+          const { id } = await ensureBunImage(images, () => o.containers.layersInUse());
+          return { imageRef: id };
+        }
+        if (known !== undefined && image?.annotations[KEEP_IMAGE_ANNOTATION] === "true") {
+          await images.keep(known);
+          return { imageRef: known.id };
+        }
         const puller = await o.puller();
-        return { imageRef: (await puller.pull(name, auth)).id };
+        // Only a kubelet pulls for a pod.
+        return { imageRef: (await puller.pull(name, auth, sandboxConfig === undefined)).id };
       } catch (error) {
         throw wrapPullError(name, error);
       }
@@ -87,8 +96,10 @@ export function imageService(o: ImageServiceOptions): Service {
     },
 
     imageFsInfo: async () => ({
-      imageFilesystems: [await filesystem(images.root)],
-      containerFilesystems: [await filesystem(layout.containers(o))],
+      imageFilesystems: images.usage().map((used) => filesystem(used.dir, used)),
+      containerFilesystems: [
+        filesystem(layout.containers(o), await cachedDiskUsage(layout.containers(o))),
+      ],
     }),
   });
 }

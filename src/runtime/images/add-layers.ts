@@ -4,12 +4,16 @@
 import { join } from "node:path";
 import { logger } from "../../platform/log.ts";
 import { errorMessage } from "../model/errors.ts";
-import type { LayerCache } from "./cache.ts";
+import { LayerCache } from "./cache.ts";
 import { claim } from "./claim.ts";
 import type { LayerInfo, LayerOrigin } from "./layer-dir.ts";
+import { codeOf, type LayerPool, removeGarbage } from "./layer-pool.ts";
 import type { LayerLease, LayerStore } from "./layer-store.ts";
-import { describeShared, type SharedLayer, type Sharing } from "./sharing.ts";
+import { digestHex } from "./oci.ts";
+import { checkIntact, DamagedLayer, Relocator } from "./relocate.ts";
+import type { SharedLayer, Sharing } from "./sharing.ts";
 import { runInThread } from "./threads.ts";
+import { writeBehind } from "./unsynced.ts";
 
 /**
  * Layers of an image that are downloaded and unpacked at once. This bounds the temporary files and
@@ -51,33 +55,95 @@ export interface LayerSource {
   /** Absent for a layer in an archive. */
   readonly remote?: RemoteLayer;
   open(signal: AbortSignal): LayerBlob;
-  /** Is called if the layer is linked from elsewhere, and so is not opened. */
+  /** Is called if the layer is found elsewhere, and so is not opened. */
   onShared?(): void;
 }
 
+export interface LayerRequest {
+  readonly diffIds: readonly string[];
+  readonly sources: readonly (LayerSource | undefined)[];
+  /** The names of the lowest layers, which the store has. */
+  readonly base: readonly string[];
+  readonly lease: LayerLease;
+  /** Whether a user adds the image. It then stays in the data directory, and is synced at once. */
+  readonly isByUser: boolean;
+  /** Whether an image that a user has added has a layer of this name. */
+  isUsersLayer(name: string): boolean;
+  /** Lets the cache give way if the disk is filling up. */
+  makeRoom(): Promise<void>;
+}
+
+/** The errors of a directory that cannot take a layer. */
+const WRITE_ERRORS = ["ENOSPC", "EDQUOT", "EROFS", "EIO", "EPERM", "EACCES", "ENOTSUP", "ENOENT"];
+/** One attempt for each remedy in `addLayers`, and the first. */
+const MAX_ATTEMPTS = 4;
+
 const log = logger("cri-runtime");
 
-const warnAboutCache = (error: unknown): void =>
-  log.warn("Failed to update the layer cache", { err: errorMessage(error) });
+/** No pull fails because the cache cannot keep a layer for others. */
+async function updateCache(update: () => unknown): Promise<void> {
+  try {
+    await update();
+  } catch (error) {
+    log.warn("Failed to update the layer cache", { err: errorMessage(error) });
+  }
+}
 
-export class LayerAdder {
+/** Adds an image's missing layers to the store, and returns the names of all, lowest first. */
+export async function addLayers(
+  store: LayerStore,
+  sharing: Sharing,
+  request: LayerRequest,
+): Promise<string[]> {
+  const { sources, lease, isByUser } = request;
+  const isPublic = !isByUser && sources.every((source) => source?.remote?.isAnonymous);
+  const relocator = new Relocator(store, sharing);
+  let mayCache = isPublic;
+  for (let attempt = 1; ; attempt++) {
+    const adder = new LayerAdder(store, sharing, request, mayCache);
+    try {
+      const names = await adder.run();
+      for (const name of new Set(names))
+        if (!isPublic || request.isUsersLayer(name)) await relocator.moveOutOfCache(name, lease);
+      if (isByUser) await store.sync(names);
+      return names;
+    } catch (error) {
+      if (attempt === MAX_ATTEMPTS) throw error;
+      const isFull = codeOf(error) === "ENOSPC";
+      if (error instanceof DamagedLayer || (isFull && (await sharing.clearCache()))) continue;
+      const { usedCache } = adder;
+      if (usedCache === undefined || !WRITE_ERRORS.includes(codeOf(error))) throw error;
+      if (isFull && !sharing.isOnOtherDisk(usedCache)) throw error;
+      log.warn("Failed to unpack a layer in the cache; using the data directory", {
+        err: errorMessage(error),
+      });
+      mayCache = false;
+    }
+  }
+}
+
+class LayerAdder {
+  /** The cache, once the unpacking of a layer has begun in it. */
+  usedCache: LayerCache | undefined;
   readonly #store: LayerStore;
   readonly #sharing: Sharing;
-  readonly #lease: LayerLease;
+  readonly #request: LayerRequest;
+  readonly #mayCache: boolean;
   readonly #failed = new AbortController();
   /** The names of the layers so far, lowest first; a promise while a layer is being unpacked. */
   readonly #names: (string | Promise<string>)[];
   /** The work that was started and has not ended. These promises never reject. */
   readonly #running = new Set<Promise<void>>();
-  /** The cache, once a layer was added to it. */
+  /** The cache, once it keeps a layer of this image. */
   #grownCache: LayerCache | undefined;
+  #writeBehind: Disposable | undefined;
 
-  /** @param base the names of the lowest layers, which the store has */
-  constructor(store: LayerStore, sharing: Sharing, lease: LayerLease, base: readonly string[]) {
+  constructor(store: LayerStore, sharing: Sharing, request: LayerRequest, mayCache: boolean) {
     this.#store = store;
     this.#sharing = sharing;
-    this.#lease = lease;
-    this.#names = [...base];
+    this.#request = request;
+    this.#mayCache = mayCache;
+    this.#names = [...request.base];
   }
 
   /**
@@ -85,10 +151,8 @@ export class LayerAdder {
    * lowest up, so a pull that holds a claim never needs a lower layer that it is still waiting for,
    * and pulls cannot deadlock.
    */
-  async run(
-    diffIds: readonly string[],
-    sources: readonly (LayerSource | undefined)[],
-  ): Promise<string[]> {
+  async run(): Promise<string[]> {
+    const { diffIds, sources } = this.#request;
     const { signal } = this.#failed;
     try {
       for (let i = this.#names.length; i < diffIds.length; i++) {
@@ -100,10 +164,8 @@ export class LayerAdder {
       this.#failed.abort(error);
     }
     await Promise.all(this.#running);
-    // The cache may be all that holds the space, and the kubelet retries the pull.
-    if (signal.reason?.code === "ENOSPC")
-      await this.#sharing.openCache()?.shrink(0).catch(warnAboutCache);
-    else await this.#grownCache?.shrink().catch(warnAboutCache);
+    this.#writeBehind?.[Symbol.dispose]();
+    await updateCache(() => removeGarbage(this.#grownCache?.shrink() ?? []));
     signal.throwIfAborted();
     return await Promise.all(this.#names);
   }
@@ -117,64 +179,40 @@ export class LayerAdder {
   #useStored(diffId: string): boolean {
     const name = this.#store.find(diffId, this.#knownNames());
     if (name === undefined) return false;
-    this.#lease.layers.push(name);
+    this.#request.lease.layers.push(name);
     this.#names.push(name);
     return true;
   }
 
-  /** Appends the next layer, or starts to unpack it. */
+  /**
+   * Waits until no one else works on the next layer, and appends it or starts to unpack it. In that
+   * case it keeps its claims until others can use the result.
+   */
   async #start(diffId: string, source: LayerSource | undefined): Promise<void> {
     if (source === undefined) await Promise.all(this.#names);
     if (this.#useStored(diffId)) return;
     if (source === undefined) throw new Error(`layer ${diffId} is missing`);
-    const unusable = new Set<string>();
-    for (;;) {
-      const shared = await this.#findOrUnpack(diffId, source, unusable);
-      if (shared === undefined || (await this.#link(diffId, shared, source))) return;
-      unusable.add(shared.dir);
-    }
-  }
-
-  /**
-   * Waits until no one else works on the layer, and returns a copy that can be linked. If there is
-   * none, it appends the layer itself, and keeps its claims until others can link the result.
-   */
-  async #findOrUnpack(
-    diffId: string,
-    source: LayerSource,
-    unusable: ReadonlySet<string>,
-  ): Promise<SharedLayer | undefined> {
     const { remote } = source;
     const { signal } = this.#failed;
-    const isUsable = async (shared: SharedLayer) =>
-      !unusable.has(shared.dir) && (await mayUse(source, shared));
     // Pulls wait only for the same blob of the same registry, so a registry that hangs delays no
     // pull from another.
     const key = remote === undefined ? diffId : `${remote.origin.registry} ${remote.origin.blob}`;
     const canClaim = remote?.canClaim ?? true;
     using claims = new DisposableStack();
-    const clusterClaim = claims.use(canClaim ? await this.#sharing.claim(key, signal) : undefined);
-    if (this.#useStored(diffId)) return undefined;
+    if (canClaim) claims.use(await this.#sharing.claim(key, signal));
+    if (this.#useStored(diffId)) return;
     for (const shared of this.#sharing.onOtherNodes(diffId, this.#knownNames()))
-      if (await isUsable(shared)) return shared;
+      if (await this.#hold(shared, source)) return await this.#append(diffId, shared, source);
 
-    const cache = remote && this.#sharing.openCache();
-    if (remote && cache) {
-      if (canClaim && remote.isAnonymous)
-        claims.use(await claim(join(cache.dir, "claims"), key, signal));
-      const shared = describeShared(() => cache.find(remote.origin, diffId, this.#knownNames()));
-      if (shared !== undefined && (await isUsable(shared))) return { ...shared, cache };
+    const cache = this.#mayCache ? this.#sharing.cacheForNewLayers() : undefined;
+    if (cache && canClaim) claims.use(await claim(join(cache.dir, "claims"), key, signal));
+    const cached = remote && this.#sharing.inCache(remote.origin, diffId, this.#knownNames());
+    if (cached && (await this.#hold(cached, source))) {
+      // It may have lain there for months.
+      if (await checkIntact(cached)) return await this.#append(diffId, cached, source);
+      this.#store.discard(cached);
     }
-    this.#track(
-      this.#unpack(
-        diffId,
-        source,
-        remote?.isAnonymous ? cache : undefined,
-        clusterClaim,
-        claims.move(),
-      ),
-    );
-    return undefined;
+    this.#track(this.#unpack(diffId, source, cache ?? this.#sharing.clusterPool, claims.move()));
   }
 
   #track(work: Promise<void>): void {
@@ -190,71 +228,59 @@ export class LayerAdder {
     return () => Promise.all(lower);
   }
 
-  /**
-   * Appends the next layer as links to a shared copy. Returns false if that fails, as when the copy
-   * is deleted meanwhile.
-   */
-  async #link(
-    diffId: string,
-    { dir, info, cache }: SharedLayer,
-    source: LayerSource,
-  ): Promise<boolean> {
-    try {
-      const name = await this.#store.create(
-        diffId,
-        this.#lowerNames(),
-        this.#lease,
-        async (diff) => {
-          await runInThread("link", {
-            from: join(dir, "diff"),
-            to: this.#sharing.linkable(diff),
-            entries: info.entries,
-          });
-          return info;
-        },
-      );
-      this.#names.push(name);
-    } catch (error) {
-      this.#failed.signal.throwIfAborted();
-      log.info("Failed to link a shared layer; trying its next source", {
-        layer: diffId,
-        from: dir,
-        err: errorMessage(error),
-      });
-      await cache?.remove(dir).catch(warnAboutCache);
-      return false;
-    }
-    source.onShared?.();
-    await cache?.markUsed(dir).catch(warnAboutCache);
-    return true;
+  /** Takes a lease on a shared layer. Returns false if it is gone, or is not for this pull. */
+  async #hold(shared: SharedLayer, source: LayerSource): Promise<boolean> {
+    return (await mayUse(source, shared)) && this.#store.hold(shared, this.#request.lease);
   }
 
-  /**
-   * Appends a promise of the next layer at once, and then unpacks the layer and adds it to `cache`.
-   */
+  /** Appends a shared layer that the node holds. */
+  async #append(diffId: string, shared: SharedLayer, source: LayerSource): Promise<void> {
+    const { pool, id, info } = shared;
+    const name = await this.#store.nameFor(diffId, info, this.#lowerNames());
+    this.#store.add(name, shared, this.#request.lease);
+    this.#names.push(name);
+    source.onShared?.();
+    if (!(pool instanceof LayerCache)) return;
+    this.#grownCache = pool;
+    await updateCache(() => pool.markUsed(id, info));
+  }
+
+  /** Appends a promise of the next layer at once, and then unpacks the layer into `pool`. */
   async #unpack(
     diffId: string,
     source: LayerSource,
-    cache: LayerCache | undefined,
-    clusterClaim: Disposable | undefined,
+    pool: LayerPool,
     claims: Disposable,
   ): Promise<void> {
     using _claims = claims;
     const index = this.#names.length;
-    const lowerNames = this.#lowerNames();
-    let info: LayerInfo | undefined;
-    const unpacked = this.#store.create(diffId, lowerNames, this.#lease, async (diff) => {
+    const created = this.#create(diffId, source, pool, this.#lowerNames());
+    this.#names.push(created);
+    this.#names[index] = await created;
+  }
+
+  /** Returns the layer's name. */
+  async #create(
+    diffId: string,
+    source: LayerSource,
+    pool: LayerPool,
+    lowerNames: () => Promise<string[]>,
+  ): Promise<string> {
+    const { lease, isByUser } = this.#request;
+    const cache = pool instanceof LayerCache ? pool : undefined;
+    this.usedCache ??= cache;
+    if (isByUser) this.#writeBehind ??= writeBehind(pool.dir);
+    let name = "";
+    let info: LayerInfo;
+    const layer = await this.#store.addToPool(pool, lease, async (diff) => {
       info = await this.#unpackInThread(diffId, source, diff, lowerNames);
-      return info;
+      name = await this.#store.nameFor(diffId, info, lowerNames);
+      return { info, key: cache?.keyOf(info.origin!, name) ?? digestHex(name) };
     });
-    this.#names.push(unpacked);
-    const name = await unpacked;
-    this.#names[index] = name;
-    clusterClaim?.[Symbol.dispose]();
-    if (cache !== undefined)
-      await this.#addToCache(cache, name, { ...info!, origin: source.remote!.origin }).catch(
-        warnAboutCache,
-      );
+    this.#store.add(name, layer, lease);
+    this.#grownCache ??= cache;
+    await updateCache(() => cache?.offer(layer.id, info));
+    return name;
   }
 
   async #unpackInThread(
@@ -266,8 +292,9 @@ export class LayerAdder {
     const { signal } = this.#failed;
     await using blob = source.open(signal);
     const questions = {
-      async bytesAfter(offset: number) {
+      bytesAfter: async (offset: number) => {
         signal.throwIfAborted();
+        await this.#request.makeRoom();
         return Math.min(await blob.bytesAfter(offset), MAX_READ);
       },
       lowerDirs: async () => this.#store.lowerDirs(await lowerNames()),
@@ -283,16 +310,6 @@ export class LayerAdder {
       // A failed download explains a failure to unpack, so its error takes precedence.
       await blob.waitForEnd();
     }
-  }
-
-  #addToCache(
-    cache: LayerCache,
-    name: string,
-    info: LayerInfo & { origin: LayerOrigin },
-  ): Promise<void> {
-    const from = this.#sharing.linkable(join(this.#store.dirOf(name), "diff"));
-    this.#grownCache = cache;
-    return cache.add(name, info, (to) => runInThread("link", { from, to, entries: info.entries }));
   }
 }
 

@@ -22,9 +22,9 @@ test("a new Bun replaces the image, and the old layer stays while a container us
     names: [`${BUN_REPOSITORY}:latest`],
     pinned: true,
   });
-  const image = await ensureBunImage(store, new Set([digestOf(old)]));
+  const image = await ensureBunImage(store, () => new Set([digestOf(old)]));
   expect(store.list().map((i) => i.id)).toEqual([image.id]);
   expect(image.id).not.toBe(before.id);
   expect([...image.layers, digestOf(old)].filter((l) => !store.hasLayer(l))).toEqual([]);
-  expect(await ensureBunImage(store, new Set())).toEqual(image);
+  expect(await ensureBunImage(store, () => new Set())).toEqual(image);
 });

@@ -1,5 +1,5 @@
 // The image kubun.dev/bun: a root with nothing but the Bun that runs kubun and its libraries. The
-// big files are links to those of the host, so it costs no space, and pods share the program's
+// program is a link to the host's where that is safe, so it costs no space, and pods share its
 // memory.
 import {
   chmodSync,
@@ -22,18 +22,27 @@ import { architecture, type ImageConfig } from "./oci.ts";
 import type { ImageRecord, ImageStore } from "./store.ts";
 
 export const BUN_REPOSITORY = "kubun.dev/bun";
+export const BUN_IMAGE = `${BUN_REPOSITORY}:latest`;
 
 const CA_BUNDLE = "/etc/ssl/certs/ca-certificates.crt";
 const BUN = "/usr/local/bin/bun";
 
-/** Hard-links a file, or copies it if that fails. */
-function linkOrCopy(source: string, target: string): number {
-  mkdirSync(dirname(target), { recursive: true, mode: 0o755 });
+/** Returns false if the files are on different file systems, or belong to another user. */
+function tryLink(source: string, target: string): boolean {
   try {
     linkSync(source, target);
+    return true;
   } catch (error) {
-    if (!["EXDEV", "EPERM", "EMLINK"].includes((error as NodeJS.ErrnoException).code ?? ""))
-      throw error;
+    if (["EXDEV", "EPERM", "EMLINK"].includes((error as NodeJS.ErrnoException).code ?? ""))
+      return false;
+    throw error;
+  }
+}
+
+/** Returns the file's size in bytes. */
+function addFile(source: string, target: string, mayLink: boolean): number {
+  mkdirSync(dirname(target), { recursive: true, mode: 0o755 });
+  if (!mayLink || !tryLink(source, target)) {
     copyFileSync(source, target, constants.COPYFILE_FICLONE);
     chmodSync(target, 0o755);
   }
@@ -67,15 +76,16 @@ function fingerprint(list: readonly HostFile[]): string {
     return [target, s.dev, s.ino, s.size, s.mtimeMs];
   });
   return digestOf(
-    JSON.stringify(["kubun.dev/bun", 1, bunVersion, bunRevision, bunProgram().isKubun, identities]),
+    JSON.stringify(["kubun.dev/bun", 2, bunVersion, bunRevision, bunProgram().isKubun, identities]),
   );
 }
 
 /**
  * Writes the image's root file system into `root`. Returns the total size of the host files in
  * bytes.
+ * @param linksProgram false where a `chown -R` of the user's would reach the host's file
  */
-function writeRoot(root: string, list: readonly HostFile[]): number {
+function writeRoot(root: string, list: readonly HostFile[], linksProgram: boolean): number {
   let size = 0;
   // A merged /usr, as on Debian, so that both library paths work.
   for (const name of ["bin", "lib", "lib64", "sbin"]) {
@@ -84,7 +94,8 @@ function writeRoot(root: string, list: readonly HostFile[]): number {
   }
   for (const { source, target } of list) {
     const destination = join(root, target.replace(/^\/(bin|lib|lib64|sbin)\//, "/usr/$1/"));
-    if (!existsSync(destination)) size += linkOrCopy(source, destination);
+    if (!existsSync(destination))
+      size += addFile(source, destination, linksProgram && target === BUN);
   }
   for (const name of ["dev", "proc", "sys", "etc", "root", "app", "home", "var/tmp"])
     mkdirSync(join(root, name), { recursive: true, mode: 0o755 });
@@ -128,17 +139,16 @@ function config(layer: string): ImageConfig {
  */
 export async function ensureBunImage(
   store: ImageStore,
-  inUse: ReadonlySet<string>,
+  inUse: () => ReadonlySet<string>,
 ): Promise<ImageRecord> {
   const list = hostFiles();
   const layer = fingerprint(list);
-  const name = `${BUN_REPOSITORY}:latest`;
-  const present = store.find(name);
+  const present = store.find(BUN_IMAGE);
   if (present?.layers.includes(layer) && store.hasLayer(layer)) return present;
   using _lease = store.lease([layer]);
-  await store.buildLayer(layer, (diff) => writeRoot(diff, list));
-  if (present !== undefined) await store.remove(present.id, inUse);
-  return store.add({ config: config(layer), names: [name], pinned: true });
+  await store.buildLayer(layer, (diff, isInDataDir) => writeRoot(diff, list, !isInDataDir));
+  if (present !== undefined) await store.remove(present.id, inUse());
+  return store.add({ config: config(layer), names: [BUN_IMAGE], pinned: true });
 }
 
 /** Identifies the image's content. It changes with Bun or its libraries. */
@@ -149,6 +159,6 @@ export const bunFingerprint = (): string => fingerprint(hostFiles());
  * image into containerd.
  */
 export function writeBunRoot(root: string): { config: ImageConfig["config"] } {
-  writeRoot(root, hostFiles());
+  writeRoot(root, hostFiles(), true);
   return { config: config("").config };
 }

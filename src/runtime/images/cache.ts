@@ -1,86 +1,50 @@
-// A user's cache of layers for later clusters. It has only layers that were pulled without
-// credentials. No cluster depends on it: a node links a layer's files into its own store, and
-// checks that it got them all.
+// A user's pool of the layers that kubelets pulled without credentials. Containers of all the
+// user's clusters mount them from here. The cache itself has a lease on the most recent ones, which
+// keeps them for later clusters. Beyond what layer-pool.ts describes, it has:
 //
-//   layers/<hex>  a layer (layer-dir.ts). The directory's mtime is the time of its last use
-//   claims/       the layers that are being downloaded (claim.ts)
-//   tmp/          layers that are being added or deleted; each is locked by its process
-import {
-  lstatSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  renameSync,
-  type Stats,
-  statSync,
-} from "node:fs";
-import { utimes } from "node:fs/promises";
+//   layers/<id>/leases/cache  that lease. Its mtime is the time of the layer's last use
+//   layers/<id>/offered       exists while other clusters may take the layer
+//   holders/                  the nodes that have leases (cache-holders.ts)
+//   claims/                   the layers that are being downloaded (claim.ts)
+import { hash } from "node:crypto";
+import { existsSync, rmSync, statfsSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { digestOf } from "../../api/rules/image-manifest.ts";
-import { tryLockDirectory } from "../../platform/file-lock.ts";
+import { GIB } from "../../platform/byte-size.ts";
+import { mknod, setXattr } from "../../platform/ffi.ts";
 import { readText } from "../../platform/files.ts";
-import { isInUserNamespace } from "../../platform/linux/own-user-namespace.ts";
-import { machineRoot } from "../../platform/machine-root.ts";
-import { removeTree } from "../../platform/remove-tree.ts";
-import { bytesOf, resolveSymlinks, toByteString } from "./bytes.ts";
-import {
-  type FoundLayer,
-  findLayerIn,
-  type LayerInfo,
-  type LayerOrigin,
-  readLayerInfo,
-  writeLayerInfo,
-} from "./layer-dir.ts";
-import { linkTarget } from "./merged-layers.ts";
-import { digestHex } from "./oci.ts";
-import { LayerSyncer } from "./unsynced.ts";
+import { AbandonedHolders } from "./cache-holders.ts";
+import { type LayerInfo, type LayerOrigin, readLayerInfo } from "./layer-dir.ts";
+import { type IsStale, LayerPool, prefixOf } from "./layer-pool.ts";
+import { opaqueAttribute } from "./merged-layers.ts";
 
-export interface CacheSettings {
-  readonly dir: string;
-  /** The size limit in bytes. */
-  readonly maxSize: number;
-}
+/** The holder of the cache's own leases. */
+const CACHE = "cache";
+/** Bytes that each file counts beyond its content, so that the limit also bounds empty files. */
+const ENTRY_OVERHEAD = 512;
+/** The default limit is this share of the file system, up to this number of bytes. */
+const DEFAULT_SHARE = 0.1;
+const MAX_DEFAULT_SIZE = 10 * GIB;
+/**
+ * The share of the file system's bytes and inodes that the cache leaves free. Below it, a kubelet
+ * with upstream's defaults deletes images and evicts pods.
+ */
+const MIN_FREE_SHARE = 0.15;
 
 export interface CacheEntry {
-  readonly dir: string;
+  readonly id: string;
   /** Bytes; undefined for a damaged entry. */
   readonly size: number | undefined;
+  readonly inodes: number;
   /** Milliseconds since the epoch. */
   readonly lastUsed: number;
 }
 
-/** Bytes that each file counts beyond its content, so that the limit also bounds empty files. */
-const ENTRY_OVERHEAD = 512;
-/**
- * Milliseconds for which a temporary directory is left alone, because its process may not have
- * locked it yet.
- */
-const MIN_LEFTOVER_AGE = 10_000;
-const STICKY = 0o1000;
+export interface Shortage {
+  readonly bytes: number;
+  readonly inodes: number;
+}
 
 const cachedSize = ({ size, entries }: LayerInfo): number => size + entries * ENTRY_OVERHEAD;
-
-const codeOf = (error: unknown): string => (error as NodeJS.ErrnoException).code ?? "";
-
-function pathsIn(dir: string): string[] {
-  try {
-    return readdirSync(dir).map((name) => join(dir, name));
-  } catch (error) {
-    if (codeOf(error) === "ENOENT") return [];
-    throw error;
-  }
-}
-
-/** The layers in the cache at `dir`. */
-export function listCache(dir: string): CacheEntry[] {
-  return pathsIn(join(dir, "layers")).flatMap((entry) => {
-    const stats = statSync(entry, { throwIfNoEntry: false });
-    const info = readLayerInfo(entry);
-    return stats === undefined
-      ? []
-      : { dir: entry, size: info && cachedSize(info), lastUsed: stats.mtimeMs };
-  });
-}
 
 /** Selects the damaged entries, and the least recently used ones beyond `maxSize` bytes. */
 export function selectEvictions(entries: readonly CacheEntry[], maxSize: number): CacheEntry[] {
@@ -93,135 +57,141 @@ export function selectEvictions(entries: readonly CacheEntry[], maxSize: number)
     });
 }
 
-/** Whether only root can replace what a directory or symbolic link leads to. */
-const isRootOnly = (stats: Stats): boolean =>
-  stats.uid === 0 &&
-  (stats.isSymbolicLink() || (stats.mode & 0o022) === 0 || (stats.mode & STICKY) !== 0);
-
-/**
- * Creates the cache's directory, and returns its path without symbolic links.
- * @throws Error if another user could read it, or could change what root finds there
- */
-export function openCacheDir(path: string): string {
-  const root = machineRoot();
-  const isRootOfInitialUserNamespace = process.geteuid!() === 0 && !isInUserNamespace();
-  const resolved = resolveSymlinks(toByteString(path), (at) => {
-    const component = bytesOf(root + at);
-    if (lstatSync(component, { throwIfNoEntry: false }) === undefined)
-      mkdirSync(component, { recursive: true, mode: at === toByteString(path) ? 0o700 : 0o755 });
-    if (isRootOfInitialUserNamespace && !isRootOnly(lstatSync(component)))
-      throw new Error(`users other than root can change ${bytesOf(at)}`);
-    return linkTarget(root + at);
-  });
-  const dir = root + bytesOf(resolved).toString();
-  const { uid, mode } = lstatSync(dir);
-  if (uid !== process.geteuid!() || (mode & 0o077) !== 0)
-    throw new Error(`${path} must belong to this user and have the mode 0700`);
-  return dir;
+/** Selects the least recently used entries that make up for a shortage. */
+export function selectToFree(entries: readonly CacheEntry[], shortage: Shortage): CacheEntry[] {
+  let { bytes, inodes } = shortage;
+  return entries
+    .toSorted((a, b) => a.lastUsed - b.lastUsed)
+    .filter((entry) => {
+      const isNeeded = bytes > 0 || inodes > 0;
+      bytes -= entry.size ?? 0;
+      inodes -= entry.inodes;
+      return isNeeded;
+    });
 }
 
-export class LayerCache {
-  readonly dir: string;
-  readonly #maxSize: number;
-  readonly #syncer: LayerSyncer;
+export class LayerCache extends LayerPool {
+  readonly #maxSize: number | undefined;
   /** The owners of a layer's files on disk depend on the user namespace that unpacked it. */
   readonly #idMaps = [readText("/proc/self/uid_map"), readText("/proc/self/gid_map")];
+  #isProbed = false;
 
-  /** @param settings with a directory from `openCacheDir` */
-  constructor({ dir, maxSize }: CacheSettings) {
-    this.dir = dir;
+  /**
+   * @param dir a directory from `openCacheDir`
+   * @param holder from a `Registration`; absent for a process that uses no layers
+   * @param maxSize the limit in bytes, if it is not the default
+   */
+  constructor(dir: string, holder: string = CACHE, maxSize?: number) {
+    super(dir, holder);
     this.#maxSize = maxSize;
-    this.#syncer = new LayerSyncer(dir);
   }
 
-  waitForSync(): Promise<void> {
-    return this.#syncer.waitForSync();
+  get maxSize(): number {
+    if (this.#maxSize !== undefined) return this.#maxSize;
+    const { blocks, bsize } = statfsSync(this.dir);
+    return Math.min(MAX_DEFAULT_SIZE, blocks * bsize * DEFAULT_SHARE);
   }
 
-  #dirOf({ registry, blob }: LayerOrigin, name: string): string {
-    return join(
-      this.dir,
-      "layers",
-      digestHex(digestOf(JSON.stringify([this.#idMaps, registry, blob, name]))),
+  /** @throws Error if the file system cannot hold layers, as overlayfs and NFS cannot */
+  probe(): void {
+    if (this.#isProbed) return;
+    const work = this.makeWorkDir();
+    try {
+      mknod(join(work, "whiteout"), "char", 0, 0, 0);
+      setXattr(work, opaqueAttribute, Buffer.from("y"));
+      this.#isProbed = true;
+    } finally {
+      rmSync(work, { recursive: true, force: true });
+    }
+  }
+
+  /** The prefix of the IDs of a layer that was downloaded as this blob from this registry. */
+  keyOf({ registry, blob }: LayerOrigin, name: string): string {
+    return hash("sha256", JSON.stringify([this.#idMaps, registry, blob, name])).slice(0, 32);
+  }
+
+  #idsOf(origin: LayerOrigin, name: string): string[] {
+    const key = this.keyOf(origin, name);
+    return this.list().filter((id) => prefixOf(id) === key);
+  }
+
+  /** Returns the ID of a layer that other clusters may take. */
+  find(origin: LayerOrigin, name: string): string | undefined {
+    return this.#idsOf(origin, name).find(
+      (id) =>
+        existsSync(join(this.dirOf(id), "offered")) && readLayerInfo(this.dirOf(id)) !== undefined,
     );
   }
 
-  /** Finds a layer that was downloaded as the same blob from the same registry. */
-  find(
-    origin: LayerOrigin,
-    diffId: string,
-    lower: readonly string[] | undefined,
-  ): FoundLayer | undefined {
-    return findLayerIn((name) => this.#dirOf(origin, name), diffId, lower);
+  /** Lets other clusters take a new layer. Call {@link shrink} after the last one of an image. */
+  offer(id: string, info: LayerInfo): void {
+    writeFileSync(join(this.dirOf(id), "offered"), "");
+    this.markUsed(id, info);
   }
 
-  async markUsed(entry: string): Promise<void> {
+  markUsed(id: string, info: LayerInfo): void {
+    if (cachedSize(info) > this.maxSize || !this.lease(id, CACHE)) return;
     const now = new Date();
-    await utimes(entry, now, now);
-    // The process that added the layer may have been killed before it synced.
-    this.#syncer.add(entry);
+    utimesSync(this.leaseFile(id, CACHE), now, now);
   }
 
   /**
-   * Adds a layer. Call {@link shrink} after the last layer of an image.
-   * @param fill creates the directory `diff` with the layer's files
+   * Stops keeping and offering a layer, so that the next pull downloads it. The next sweep deletes
+   * it, unless a node uses it.
    */
-  async add(
-    name: string,
-    info: LayerInfo & { origin: LayerOrigin },
-    fill: (diff: string) => Promise<void>,
-  ): Promise<void> {
-    if (cachedSize(info) > this.#maxSize) return;
-    const entry = this.#dirOf(info.origin, name);
-    if (readLayerInfo(entry) !== undefined) return this.markUsed(entry);
-    await this.remove(entry);
-    await this.#inTempDir(async (work) => {
-      const layer = join(work, "layer");
-      mkdirSync(layer, 0o700);
-      await fill(join(layer, "diff"));
-      writeLayerInfo(layer, info);
-      mkdirSync(join(this.dir, "layers"), { recursive: true, mode: 0o700 });
-      renameSync(layer, entry);
+  withdraw(origin: LayerOrigin, name: string): void {
+    for (const id of this.#idsOf(origin, name)) {
+      rmSync(join(this.dirOf(id), "offered"), { force: true });
+      rmSync(this.leaseFile(id, CACHE), { force: true });
+    }
+  }
+
+  /** The layers that the cache keeps for later clusters, whether or not a node uses them now. */
+  entries(): CacheEntry[] {
+    return this.list().flatMap((id) => {
+      const stats = statSync(this.leaseFile(id, CACHE), { throwIfNoEntry: false });
+      if (stats === undefined) return [];
+      const info = readLayerInfo(this.dirOf(id));
+      const size = info && cachedSize(info);
+      return { id, size, inodes: info?.entries ?? 0, lastUsed: stats.mtimeMs };
     });
-    await this.markUsed(entry);
   }
 
-  /**
-   * Evicts layers until the rest has at most `maxSize` bytes, and deletes what killed processes
-   * left. It reads every entry.
-   */
-  async shrink(maxSize: number = this.#maxSize): Promise<void> {
-    for (const { dir } of selectEvictions(listCache(this.dir), maxSize)) await this.remove(dir);
-    for (const work of pathsIn(join(this.dir, "tmp"))) {
-      try {
-        if (Date.now() - statSync(work).mtimeMs < MIN_LEFTOVER_AGE) continue;
-        using lock = tryLockDirectory(work);
-        if (lock !== undefined) await removeTree(work);
-      } catch (error) {
-        if (codeOf(error) !== "ENOENT") throw error;
-      }
-    }
+  #evict(entries: readonly CacheEntry[]): string[] {
+    return entries.flatMap(({ id }) => this.release(id, [CACHE]));
   }
 
-  async remove(entry: string): Promise<void> {
-    if (lstatSync(entry, { throwIfNoEntry: false }) === undefined) return;
-    try {
-      await this.#inTempDir(async (trash) => renameSync(entry, join(trash, "layer")));
-    } catch (error) {
-      // A full disk has no room for a directory. Readers notice a layer that is partly deleted.
-      if (codeOf(error) === "ENOSPC") await removeTree(entry);
-      else if (codeOf(error) !== "ENOENT") throw error;
-    }
+  /** Evicts layers until the rest has at most `maxSize` bytes. Returns the garbage. */
+  shrink(maxSize: number = this.maxSize): string[] {
+    return this.#evict(selectEvictions(this.entries(), maxSize));
   }
 
-  async #inTempDir(work: (dir: string) => Promise<void>): Promise<void> {
-    mkdirSync(join(this.dir, "tmp"), { recursive: true, mode: 0o700 });
-    const dir = mkdtempSync(join(this.dir, "tmp", "w-"));
-    using _lock = tryLockDirectory(dir);
-    try {
-      await work(dir);
-    } finally {
-      await removeTree(dir);
-    }
+  /** Also ends the leases of nodes that no longer exist. */
+  override sweep(isStale: IsStale = () => false): string[] {
+    using abandoned = new AbandonedHolders(this.dir);
+    return super.sweep(
+      (holder, id) => holder !== CACHE && (abandoned.has(holder) || isStale(holder, id)),
+    );
+  }
+
+  /** Evicts every layer, and returns the garbage. Nodes keep those that they use. */
+  clear(): string[] {
+    this.shrink(-1);
+    return this.sweep();
+  }
+
+  /** What the file system lacks of the room that the cache leaves free; undefined if nothing. */
+  shortage(): Shortage | undefined {
+    const { blocks, bavail, bsize, files, ffree } = statfsSync(this.dir);
+    const bytes = (blocks * MIN_FREE_SHARE - bavail) * bsize;
+    const inodes = files * MIN_FREE_SHARE - ffree;
+    return bytes > 0 || inodes > 0 ? { bytes, inodes } : undefined;
+  }
+
+  /** Evicts layers that no node uses, to make up for a shortage. Returns the garbage. */
+  giveWay(shortage: Shortage): string[] {
+    const garbage = this.sweep();
+    const unused = this.entries().filter(({ id }) => this.holdersOf(id).length === 1);
+    return [...garbage, ...this.#evict(selectToFree(unused, shortage))];
   }
 }

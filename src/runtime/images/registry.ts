@@ -1,7 +1,12 @@
 // Pulls images by the distribution protocol (opencontainers/distribution-spec),
 // with bearer tokens or basic authentication.
 import { decodeManifest } from "../../api/codec/image-manifest.ts";
-import type { Descriptor, Manifest, ManifestOrIndex } from "../../api/rules/image-manifest.ts";
+import {
+  type Descriptor,
+  digestOf,
+  type Manifest,
+  type ManifestOrIndex,
+} from "../../api/rules/image-manifest.ts";
 import {
   formatReference,
   parseReference,
@@ -92,22 +97,30 @@ export class Puller {
     this.#clock = clock;
   }
 
-  /** Pulls and unpacks an image. Rejects with containerd's error messages. */
-  pull(name: string, credentials?: Credentials): Promise<ImageRecord> {
+  /**
+   * Pulls and unpacks an image. Rejects with containerd's error messages.
+   * @param isByUser false for a kubelet's pull
+   */
+  pull(name: string, credentials?: Credentials, isByUser = false): Promise<ImageRecord> {
     const reference = parseReference(name);
     const key = JSON.stringify([
       formatReference(reference),
       credentials && Object.values(credentials),
+      isByUser,
     ]);
     let work = this.#running.get(key);
     if (work === undefined) {
-      work = this.#pull(reference, credentials).finally(() => this.#running.delete(key));
+      work = this.#pull(reference, credentials, isByUser).finally(() => this.#running.delete(key));
       this.#running.set(key, work);
     }
     return work;
   }
 
-  async #pull(reference: Reference, credentials: Credentials | undefined): Promise<ImageRecord> {
+  async #pull(
+    reference: Reference,
+    credentials: Credentials | undefined,
+    isByUser: boolean,
+  ): Promise<ImageRecord> {
     const name = formatReference(reference);
     let session: Session;
     let resolved: ResolvedReference;
@@ -131,6 +144,7 @@ export class Puller {
         `the image's manifest lists ${layers.length} layers, but its config lists ${ids.length}`,
       );
     using lease = this.#store.lease(ids);
+    const isUsers = isByUser || this.#store.wasAddedByUser(digestOf(configBytes));
     return this.#store.add({
       config,
       configBytes,
@@ -139,7 +153,8 @@ export class Puller {
       nestedManifests: nested,
       names: reference.digest === undefined ? [name] : [],
       repositories: [repository(reference)],
-      layers: await this.#layers(reference, session, ids, layers, lease),
+      pulledByKubelet: !isUsers,
+      layers: await this.#layers(reference, session, ids, layers, lease, isUsers),
     });
   }
 
@@ -188,6 +203,7 @@ export class Puller {
     ids: readonly string[],
     layers: readonly Descriptor[],
     lease: LayerLease,
+    isByUser: boolean,
   ): Promise<string[]> {
     const total = this.#store
       .missingLayerIndexes(ids)
@@ -204,7 +220,7 @@ export class Puller {
         onShared: () => onProgress(layer.size),
       }),
     );
-    return await this.#store.addLayers(ids, sources, lease);
+    return await this.#store.addLayers(ids, sources, lease, isByUser);
   }
 }
 

@@ -4,15 +4,21 @@ import { afterEach, beforeEach, describe, expect, spyOn, test } from "bun:test";
 import {
   chmodSync,
   chownSync,
+  closeSync,
   existsSync,
   lchownSync,
+  linkSync,
   mkdirSync,
   mkdtempSync,
+  openSync,
   readdirSync,
   readFileSync,
+  realpathSync,
+  renameSync,
   rmSync,
   statSync,
   symlinkSync,
+  truncateSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -20,21 +26,28 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { digestOf } from "../../api/rules/image-manifest.ts";
-import { listXattrs, setXattr } from "../../platform/ffi.ts";
-import { detachMount, mount } from "../../platform/linux/mount.ts";
+import { libc, listXattrs, ptr, setXattr } from "../../platform/ffi.ts";
+import { detachMount, mount, mountOverlay } from "../../platform/linux/mount.ts";
+import { mustRun } from "../../platform/process.ts";
 import { lacks } from "../../testing/needs.ts";
 import { until } from "../../testing/until.ts";
 import { repackLayer } from "../build/repack.ts";
-import { dockerArchive, ociParts, tarOf } from "../testing/archives.ts";
+import { configOf, dockerArchive, ociParts, tarOf } from "../testing/archives.ts";
 import { rawTar } from "../testing/random-layers.ts";
 import { MockRegistry } from "../testing/registry.ts";
 import { importArchive } from "./archive.ts";
-import { LayerCache, listCache, openCacheDir } from "./cache.ts";
+import { LayerCache } from "./cache.ts";
+import { openCacheDir } from "./cache-dir.ts";
 import { unpackLayer } from "./layer.ts";
-import { countEntries, linkTree } from "./link-tree.ts";
+import { namesIn } from "./layer-pool.ts";
+import { copyLayerTree, hasOutsideLinks, summarizeTree } from "./layer-tree.ts";
 import { Puller } from "./registry.ts";
 import { hostsOf } from "./registry-hosts.ts";
 import { ImageStore } from "./store.ts";
+
+/** Stops a file system at once, and with this flag also drops what its journal has not written. */
+const EXT4_IOC_SHUTDOWN = 0x8004587dn;
+const NO_LOG_FLUSH = 2;
 
 describe.skipIf(lacks("root"))("shared layers", () => {
   let stack: DisposableStack;
@@ -51,11 +64,28 @@ describe.skipIf(lacks("root"))("shared layers", () => {
   afterEach(() => stack.dispose());
 
   /** The stores of a cluster's two nodes. */
-  function cluster(name: string, maxSize = 1 << 30): [ImageStore, ImageStore] {
-    const roots = [1, 2].map((node) => join(dir, name, `node${node}`));
-    const sharing = { stores: () => roots, cache: { dir: join(dir, "cache"), maxSize } };
-    return [new ImageStore(roots[0]!, sharing), new ImageStore(roots[1]!, sharing)];
+  function cluster(name: string, maxSize = 1 << 30, cache = "cache"): [ImageStore, ImageStore] {
+    const roots = new Map(["node1", "node2"].map((node) => [node, join(dir, name, node)]));
+    const open = (node: string): ImageStore => {
+      const store = new ImageStore(roots.get(node)!, {
+        node,
+        stores: () => roots,
+        cache: {
+          dir: join(dir, cache),
+          maxSize,
+          tokenFile: join(dir, name, `${node}.token`),
+          formerDir: join(dir, "former"),
+        },
+      });
+      stack.defer(() => store.close());
+      return store;
+    };
+    return [open("node1"), open("node2")];
   }
+
+  /** The real path of a file of an image's top layer. */
+  const fileOf = (store: ImageStore, image: string, file: string): string =>
+    realpathSync(join(store.lowerDirs(store.find(image)!)[0]!, file));
 
   function mountTmpfs(path: string, options: string): string {
     mkdirSync(path);
@@ -87,10 +117,19 @@ describe.skipIf(lacks("root"))("shared layers", () => {
 
   const downloadsOf = (blob: string): number =>
     registry.requests.filter(({ method, name }) => method === "GET" && name === blob).length;
-  const cachedFiles = (): string[] =>
-    listCache(join(dir, "cache"))
-      .flatMap((entry) => readdirSync(join(entry.dir, "diff")))
+  /** The files of all layers in a pool. */
+  const filesIn = (pool: string): string[] =>
+    namesIn(join(dir, pool, "layers"))
+      .flatMap((id) => readdirSync(join(dir, pool, "layers", id, "diff")))
       .sort();
+  /** The files of the layers that the cache keeps for later clusters. */
+  function cachedFiles(): string[] {
+    const cache = new LayerCache(join(dir, "cache"));
+    return cache
+      .entries()
+      .flatMap(({ id }) => readdirSync(join(cache.dirOf(id), "diff")))
+      .sort();
+  }
 
   test("a pull reads the whole cache once, and leaves it within its limit", async () => {
     using shrink = spyOn(LayerCache.prototype, "shrink");
@@ -98,7 +137,7 @@ describe.skipIf(lacks("root"))("shared layers", () => {
     const { name } = await push("app", ["a", "b", "c", "d"]);
     await new Puller(store).pull(name);
     expect(shrink).toHaveBeenCalledTimes(1);
-    expect(listCache(join(dir, "cache"))).toHaveLength(2);
+    expect(cachedFiles()).toHaveLength(2);
   });
 
   test("concurrent pulls of different images, nodes and clusters download a layer once", async () => {
@@ -123,13 +162,13 @@ describe.skipIf(lacks("root"))("shared layers", () => {
       return new Response(Readable.from(body()) as unknown as BodyInit);
     };
     const pull = new Puller(store).pull(name);
-    const tmp = join(store.root, "tmp");
+    const tmp = join(dir, "cache/tmp");
     const upper = digestOf(await layerWith("upper"));
     await until(
       "both layers",
       () =>
         store.hasLayer(upper) &&
-        readdirSync(tmp).some((work) => existsSync(join(tmp, work, "diff/lower"))),
+        namesIn(tmp).some((work) => existsSync(join(tmp, work, "diff/lower"))),
     );
     expect(readdirSync(join(store.root, "layers"))).toEqual([upper.slice(7)]);
     release.resolve();
@@ -170,7 +209,7 @@ describe.skipIf(lacks("root"))("shared layers", () => {
       const [first] = cluster("one");
       await new Puller(first).pull(name);
       await first.waitForSync();
-      const entry = listCache(join(dir, "cache"))[0]!.dir;
+      const entry = join(fileOf(first, name, "a"), "../..");
       rmSync(join(entry, "synced"));
       if (state !== "deleted") writeFileSync(join(entry, "unsynced"), "another boot");
       await new Puller(cluster("two")[0]).pull(name);
@@ -190,14 +229,14 @@ describe.skipIf(lacks("root"))("shared layers", () => {
     const store = cluster("small")[0];
     await new Puller(store).pull((await push("app", ["a"])).name);
     expect(cachedFiles()).toEqual(["a"]);
-    await expect(
-      new Puller(store).pull((await push("app", ["large"], 2 << 20)).name),
-    ).rejects.toThrow("ENOSPC");
+    const large = await push("app", ["large"], 2 << 20);
+    await expect(new Puller(store).pull(large.name, undefined, true)).rejects.toThrow("ENOSPC");
     expect([
       readdirSync(join(store.root, "layers")).length,
       readdirSync(join(store.root, "tmp")),
+      readdirSync(join(store.root, "pool/tmp")),
       cachedFiles(),
-    ]).toEqual([1, [], []]);
+    ]).toEqual([1, [], [], []]);
   });
 
   test("a full cache fails no pull", async () => {
@@ -208,7 +247,142 @@ describe.skipIf(lacks("root"))("shared layers", () => {
     expect([cachedFiles(), readdirSync(join(dir, "cache/tmp"))]).toEqual([[], []]);
   });
 
-  test("links, and copies on another file system, keep all that a layer has", async () => {
+  test("a cache on overlayfs, which cannot hold whiteouts, gets no layer", async () => {
+    const [cache, lower, upper, work] = ["cache", "lower", "upper", "work"].map((n) =>
+      join(dir, n),
+    );
+    for (const path of [cache, lower, upper, work]) mkdirSync(path!, 0o700);
+    mountOverlay(cache!, [lower!], upper!, work!);
+    stack.adopt(cache!, detachMount);
+    await new Puller(cluster("one")[0]).pull((await push("app", ["a"])).name);
+    expect([filesIn("cache"), filesIn("one/node1/pool")]).toEqual([[], ["a"]]);
+  });
+
+  test("the cache gives way to a pull, and to other files that fill the disk", async () => {
+    mountTmpfs(join(dir, "cache"), "size=4m,mode=700");
+    const [old] = cluster("old");
+    for (const name of ["a", "b", "c"])
+      await new Puller(old).pull((await push("app", [name], 1 << 20)).name);
+    old.close();
+    rmSync(join(dir, "old"), { recursive: true });
+    const [store] = cluster("cache/new");
+    await store.maintain(() => new Set());
+    expect(filesIn("cache")).toEqual(["a", "b", "c"]);
+    writeFileSync(join(dir, "cache/volume"), Buffer.alloc(512 << 10));
+    await store.maintain(() => new Set());
+    expect(filesIn("cache")).toEqual(["b", "c"]);
+    await new Puller(store).pull((await push("app", ["large"], 2 << 20)).name);
+    expect(filesIn("cache")).toContain("large");
+  });
+
+  test("removing an image frees its space, also on a full disk and after its last container", async () => {
+    const disk = mountTmpfs(join(dir, "disk"), "size=4m");
+    const [store] = cluster("disk/one", undefined, "disk/cache");
+    const [a, b] = [await push("app", ["a"], 1 << 20), await push("app", ["b"], 1 << 20)];
+    for (const { name } of [a, b]) await new Puller(store).pull(name);
+    let inUse: Set<string>;
+    {
+      using lease = store.lease();
+      inUse = new Set(store.holdLayers(store.find(b.name)!.layers, lease));
+    }
+    expect(() => writeFileSync(join(disk, "rest"), Buffer.alloc(4 << 20))).toThrow("ENOSPC");
+    for (const { name } of [a, b]) await store.remove(name, inUse);
+    await store.maintain(() => inUse);
+    expect(filesIn("disk/cache")).toEqual(["b"]);
+    await store.maintain(() => new Set());
+    expect([filesIn("disk/cache"), cluster("disk/one")[0].list()]).toEqual([[], []]);
+  });
+
+  test("after an image is removed, a pull replaces a damaged layer that others still use", async () => {
+    const [a, b] = [await push("app", ["a", "top"]), await push("app", ["b", "top"])];
+    const [store, second] = cluster("one");
+    const [other] = cluster("two");
+    for (const node of [store, second, other])
+      for (const { name } of [a, b]) await new Puller(node).pull(name);
+    truncateSync(fileOf(store, a.name, "top"));
+    for (const node of [store, second]) await node.remove(a.name);
+    for (const node of [store, second, cluster("three")[0]]) {
+      await new Puller(node).pull(a.name);
+      expect(readFileSync(fileOf(node, a.name, "top"))).toHaveLength(1000);
+    }
+    expect(downloadsOf(a.blobs[1]!)).toBe(2);
+  });
+
+  test("an image that a user pulls or keeps moves into the data directory, once for all nodes", async () => {
+    const [a, b] = [await push("app", ["a"]), await push("app", ["b"])];
+    const nodes = cluster("one");
+    await new Puller(cluster("two")[0]).pull(a.name);
+    for (const node of nodes) await new Puller(node).pull(b.name);
+    await Promise.all(nodes.map((node) => new Puller(node).pull(a.name, undefined, true)));
+    await Promise.all(nodes.map((node) => node.keep(node.find(b.name)!)));
+    // A kubelet's pull does not make it the kubelet's.
+    await new Puller(nodes[0]).pull(a.name);
+    expect([...a.blobs, ...b.blobs].map(downloadsOf)).toEqual([1, 1]);
+    expect(filesIn("one/node1/pool")).toEqual(["a", "b"]);
+    rmSync(join(dir, "cache"), { recursive: true });
+    renameSync(join(dir, "one"), join(dir, "moved"));
+    for (const node of cluster("moved"))
+      expect(node.list().map(({ pulledByKubelet }) => pulledByKubelet)).toEqual([
+        undefined,
+        undefined,
+      ]);
+  });
+
+  test("a layer that an earlier release has shared by hard links is copied for new containers", async () => {
+    const tar = await layerWith("a");
+    const name = digestOf(tar);
+    const layerIn = (store: string) => join(dir, store, "layers", name.slice(7));
+    const layers = ["former", "one/node1", "one/node2", "alone/node1"].map(layerIn);
+    for (const layer of layers) {
+      mkdirSync(join(layer, "diff"), { recursive: true, mode: 0o700 });
+      for (const [file, text] of Object.entries({ fits: "any", synced: "", size: "1" }))
+        writeFileSync(join(layer, file), text);
+    }
+    const [cached, first, second, alone] = layers.map((layer) => join(layer, "diff"));
+    writeFileSync(join(first!, "a"), "a");
+    linkSync(join(first!, "a"), join(second!, "a"));
+    writeFileSync(join(alone!, "a"), "a");
+    linkSync(join(alone!, "a"), join(cached!, "a"));
+    const nodes = [...cluster("one"), cluster("alone")[0]];
+    for (const node of nodes) {
+      node.add({ config: configOf([tar]), names: ["app:1"] });
+      using lease = node.lease([name]);
+      await node.unshareLayers([name], lease);
+      expect(statSync(fileOf(node, "app:1", "a")).nlink).toBe(1);
+    }
+    expect([filesIn("one/node1/pool"), filesIn("alone/node1/pool")]).toEqual([["a"], []]);
+    // Containers of the earlier release know the layer by its name.
+    const replaced = () => namesIn(join(nodes[0]!.root, "replaced")).length;
+    await nodes[0]!.collect(new Set([name]));
+    expect(replaced()).toBe(1);
+    await nodes[0]!.maintain(() => new Set());
+    expect([replaced(), readFileSync(fileOf(nodes[0]!, "app:1", "a"), "utf8")]).toEqual([0, "a"]);
+  });
+
+  test.skipIf(lacks("mkfs.ext4", "/dev/loop-control"))(
+    "a load that has returned survives a power cut",
+    async () => {
+      const [file, disk, archive] = ["disk.img", "disk", "app.tar"].map((name) => join(dir, name));
+      const script = 'truncate -s 32M "$0"; mkfs.ext4 -q "$0"; mkdir "$1"; mount -o loop "$0" "$1"';
+      await mustRun(["sh", "-ec", script, file!, disk!]);
+      stack.adopt(disk!, detachMount);
+      const nodes = cluster("disk/one");
+      for (const version of ["old", "new"]) {
+        writeFileSync(archive!, await dockerArchive("app:1", [await layerWith(version)]));
+        await Promise.all(nodes.map((node) => importArchive(node, archive!)));
+      }
+      const fd = openSync(disk!, "r");
+      const result = libc().ioctl(fd, EXT4_IOC_SHUTDOWN, ptr(Uint32Array.of(NO_LOG_FLUSH)));
+      closeSync(fd);
+      expect(result).toBe(0);
+      await mustRun(["sh", "-ec", 'umount "$1"; mount -o loop "$0" "$1"', file!, disk!]);
+      expect(await mustRun(["find", disk!, "-name", "unsynced"])).toBe("");
+      for (const node of cluster("disk/one"))
+        expect(readFileSync(fileOf(node, "app:1", "new"))).toEqual(Buffer.alloc(1000, "new"));
+    },
+  );
+
+  test("copies, also on another file system, keep all that a layer has", async () => {
     const xattrs = new Map([["user.note", Buffer.from("kept")]]);
     const tar = rawTar([
       { name: ".wh.removed", type: "file" },
@@ -231,15 +405,13 @@ describe.skipIf(lacks("root"))("shared layers", () => {
     mkdirSync(original);
     await unpackLayer(Readable.from([tar]), original);
     for (const to of [
-      join(dir, "linked"),
+      join(dir, "near"),
       join(mountTmpfs(join(dir, "other"), "size=1m"), "copied"),
     ]) {
-      linkTree(original, to, countEntries(original));
+      copyLayerTree(original, to);
       expect(await buffer(repackLayer(to))).toEqual(await buffer(repackLayer(original)));
+      expect([summarizeTree(to).entries, hasOutsideLinks(to)]).toEqual([6, false]);
     }
-    expect(() => linkTree(original, join(dir, "short"), 7)).toThrow(
-      "is incomplete: it has 6 of 7 files",
-    );
   });
 
   test("a default ACL above a store or the cache reaches no layer", async () => {

@@ -28,7 +28,7 @@ import {
   tarOf,
 } from "../testing/archives.ts";
 import { addTars } from "../testing/layers.ts";
-import { importArchive } from "./archive.ts";
+import { extentSource, importArchive } from "./archive.ts";
 import { resolveInside, unpackLayer } from "./layer.ts";
 import { architecture } from "./oci.ts";
 import { type ImageRecord, ImageStore } from "./store.ts";
@@ -358,20 +358,28 @@ describe.skipIf(lacks("root"))("the store", () => {
     const file = join(dir, `archive-${n++}`);
     writeFileSync(file, await dockerArchive("a:1", tars));
     const store = new ImageStore(at);
-    const [image] = await importArchive(store, file);
+    using lease = store.lease();
+    const sources = tars.map((tar, i) => {
+      writeFileSync(`${file}.${i}`, tar);
+      return extentSource({ file: `${file}.${i}`, start: 0, size: tar.length }, () => {});
+    });
+    // Only a kubelet's pull returns before its layers are synced.
+    const config = configOf(tars);
+    const names = await store.addLayers(config.rootfs.diff_ids, sources, lease, false);
+    const image = store.add({ config, names: ["a:1"], layers: names, pulledByKubelet: true });
     const marks = () =>
-      image!.layers
+      image.layers
         .map((layer) => join(at, "layers", layer.slice(7), "unsynced"))
         .filter((mark) => existsSync(mark));
     expect(marks().length).toBe(2);
     // A restarted runtime finds the files that the previous one wrote.
-    expect(new ImageStore(at).find("a:1")?.id).toBe(image!.id);
+    expect(new ImageStore(at).find("a:1")?.id).toBe(image.id);
 
     // The upper layer has a marker from another boot, and a file that a power cut has damaged.
     writeFileSync(marks()[1]!, "");
-    writeFileSync(join(store.lowerDirs(image!)[0]!, "etc/two"), "");
+    writeFileSync(join(store.lowerDirs(image)[0]!, "etc/two"), "");
     const booted = new ImageStore(at);
-    expect([booted.list(), booted.missingLayerIndexes(image!.layers)]).toEqual([[], [1]]);
+    expect([booted.list(), booted.missingLayerIndexes(image.layers)]).toEqual([[], [1]]);
     await importArchive(booted, file);
     expect(readFileSync(join(booted.lowerDirs(booted.find("a:1")!)[0]!, "etc/two"), "utf8")).toBe(
       "22",
@@ -415,11 +423,8 @@ describe.skipIf(lacks("root"))("the store", () => {
         `${file} can't be imported: ${words}`,
       );
     }
-    expect([store.list(), readdirSync(join(at, "layers")), readdirSync(join(at, "tmp"))]).toEqual([
-      [],
-      [],
-      [],
-    ]);
+    const left = ["layers", "tmp", "pool/layers", "pool/tmp"].map((sub) => join(at, sub));
+    expect([...store.list(), ...left.flatMap((path) => readdirSync(path))]).toEqual([]);
   });
 
   test("a damaged layer leaves nothing behind", async () => {
@@ -432,7 +437,7 @@ describe.skipIf(lacks("root"))("the store", () => {
     await expect(
       addTars(store, [gzipSync(tar!).subarray(0, 40)], [digestOf(tar!)]),
     ).rejects.toThrow();
-    expect([...readdirSync(join(at, "layers")), ...readdirSync(join(at, "tmp"))]).toEqual([]);
+    expect(["layers", "tmp", "pool/tmp"].flatMap((sub) => readdirSync(join(at, sub)))).toEqual([]);
   });
 
   test("a file that is not an archive is rejected", async () => {

@@ -1,12 +1,11 @@
 // The image store of one node. Manifests and configs are blobs named by their digest. A layer is
-// unpacked once, and shared by all images. The store is complete by itself: what it has in common
-// with other stores are hard links (sharing.ts).
+// unpacked once, and shared by all images and with other stores (sharing.ts).
 //
 //   images.json         the image records, with their tags and digests
 //   blobs/sha256/<hex>  manifests and configs
-//   layers/<hex>        unpacked layers (layer-dir.ts)
-//   claims/             in the first node's store: the layers that a node of the cluster is adding
-//                       (claim.ts)
+//   layers/<hex>        links to unpacked layers (layer-store.ts)
+//   pool/               in the first node's store: the cluster's layers (layer-pool.ts)
+//   replaced/           directories of earlier releases that only containers still use
 //   tmp/                work in progress; emptied on open
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
@@ -20,12 +19,13 @@ import {
 } from "../../api/rules/image-reference.ts";
 import { readJson, writeDurable } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
-import { errorMessage } from "../model/errors.ts";
 import type { LayerSource } from "./add-layers.ts";
+import { LayerCache } from "./cache.ts";
+import { codeOf, removeGarbage } from "./layer-pool.ts";
 import { type LayerLease, LayerStore } from "./layer-store.ts";
-import { countEntries, linkTree, makeLayerRoot } from "./link-tree.ts";
+import { makeLayerRoot, summarizeTree } from "./layer-tree.ts";
 import { digestHex, type ImageConfig, isSha256, parseStoredConfig } from "./oci.ts";
-import { Sharing, type SharingOptions } from "./sharing.ts";
+import { mountablePath, Sharing, type SharingOptions } from "./sharing.ts";
 import { Transfers } from "./transfers.ts";
 
 export interface ImageRecord {
@@ -46,6 +46,11 @@ export interface ImageRecord {
   layers: string[];
   /** A pinned image is never removed, and is recreated if it is missing. */
   pinned?: boolean;
+  /**
+   * Set while only a kubelet has asked for the image. It may then be collected, and its layers may
+   * be in the cache. Images of earlier releases count as a user's.
+   */
+  pulledByKubelet?: boolean;
 }
 
 interface Table {
@@ -69,9 +74,13 @@ export interface NewImage {
   /** Repositories under which the manifest's digest is known. */
   repositories?: readonly string[];
   pinned?: boolean;
+  pulledByKubelet?: boolean;
   /** The layer names, if they differ from the config's diff_ids. */
   layers?: readonly string[];
 }
+
+const isUsersImage = ({ pinned, pulledByKubelet }: ImageRecord): boolean =>
+  !pinned && !pulledByKubelet;
 
 export class ImageStore {
   readonly root: string;
@@ -82,29 +91,38 @@ export class ImageStore {
   readonly #sharing: Sharing;
 
   /** Opens or creates a store. Only one process may have it open. */
-  constructor(root: string, sharing: SharingOptions = {}) {
+  constructor(root: string, sharing?: SharingOptions) {
     this.root = root;
     mkdirSync(join(root, "blobs/sha256"), { recursive: true, mode: 0o711 });
     const table = readJson<Table>(join(root, "images.json"));
     if (table !== undefined && table.version !== 1)
       throw new Error(`${root}/images.json was written by a newer version (${table.version})`);
-    this.#layers = new LayerStore(root);
     this.#sharing = new Sharing(root, sharing);
+    this.#layers = new LayerStore(root, this.#sharing);
     for (const image of table?.images ?? []) {
-      if (image.layers.every((layer) => this.hasLayer(layer))) this.#images.set(image.id, image);
-      else
-        logger("cri-runtime").warn(
-          "Ignoring an image with missing layers; pull, build or import it again",
-          {
-            image: image.tags[0] ?? image.id,
-          },
-        );
+      this.#images.set(image.id, image);
+      this.#dropIfIncomplete(image);
     }
   }
 
+  /** Returns whether it has dropped the image. */
+  #dropIfIncomplete(image: ImageRecord): boolean {
+    if (image.layers.every((layer) => this.hasLayer(layer))) return false;
+    logger("cri-runtime").warn(
+      "Ignoring an image with missing layers; pull, build or import it again",
+      { image: image.tags[0] ?? image.id },
+    );
+    return this.#images.delete(image.id);
+  }
+
   /** Waits until all unpacked layers are synced to disk. */
-  async waitForSync(): Promise<void> {
-    await Promise.all([this.#layers.waitForSync(), this.#sharing.waitForSync()]);
+  waitForSync(): Promise<void> {
+    return this.#layers.waitForSync();
+  }
+
+  /** The store keeps its leases for as long as its directory exists. */
+  close(): void {
+    this.#sharing[Symbol.dispose]();
   }
 
   list(): ImageRecord[] {
@@ -113,6 +131,12 @@ export class ImageStore {
 
   /** Finds an image by tag, digest, ID or unique ID prefix. */
   find(name: string): ImageRecord | undefined {
+    const image = this.#findRecord(name);
+    // Someone may have deleted the cache.
+    return image && !isUsersImage(image) && this.#dropIfIncomplete(image) ? undefined : image;
+  }
+
+  #findRecord(name: string): ImageRecord | undefined {
     const bare = name.replace(/^sha256:/, "");
     if (/^[0-9a-f]{4,64}$/.test(bare)) {
       const matches = this.list().filter((i) => i.id.startsWith(`sha256:${bare}`));
@@ -150,6 +174,51 @@ export class ImageStore {
     return this.#layers.lowerDirs(image.layers);
   }
 
+  /** Replaces the layers that an earlier release has shared by hard links with copies. */
+  async unshareLayers(names: readonly string[], lease: LayerLease): Promise<void> {
+    for (const name of names.filter((name) => this.#layers.idOf(name) === name)) {
+      const { Relocator } = await import("./relocate.ts");
+      await new Relocator(this.#layers, this.#sharing).unshare(name, lease);
+    }
+  }
+
+  /**
+   * Adds the directories that layers have now to `lease`. Returns their IDs, by which a container
+   * that mounts them reports them as in use.
+   */
+  holdLayers(names: readonly string[], lease: LayerLease): string[] {
+    const ids = names.map((name) => this.#layers.idOf(name));
+    lease.layers.push(...ids);
+    return ids;
+  }
+
+  /**
+   * The space that the images' layers take, for each file system. The first is that of the store.
+   */
+  usage(): { dir: string; bytes: number; inodes: number }[] {
+    const cache = this.#sharing.openCache();
+    const own = { dir: this.root, bytes: 0, inodes: 0 };
+    const cached =
+      cache && this.#sharing.isOnOtherDisk(cache) ? { ...own, dir: mountablePath(cache.dir) } : own;
+    for (const name of this.#layersOfImages()) {
+      const total = this.#layers.pooled(name)?.pool instanceof LayerCache ? cached : own;
+      const { size, entries } = this.#layers.describe(name);
+      total.bytes += size;
+      total.inodes += entries;
+    }
+    return [...new Set([own, cached])];
+  }
+
+  #layersOfImages(images: readonly ImageRecord[] = this.list()): Set<string> {
+    return new Set(images.flatMap(({ layers }) => layers));
+  }
+
+  /** Whether a user has added the image with this ID. */
+  wasAddedByUser(id: string): boolean {
+    const image = this.#images.get(id);
+    return image !== undefined && isUsersImage(image);
+  }
+
   hasLayer(layer: string): boolean {
     return this.#layers.has(layer);
   }
@@ -183,20 +252,43 @@ export class ImageStore {
   /**
    * Adds an image's missing layers, and returns all layer names, lowest first. Leading layers
    * without a source are taken from an existing image.
+   * @param isByUser false for a kubelet's pull, which may use the cache and is synced later
    * @throws Error if no image has them, or a digest does not match.
    */
   async addLayers(
     diffIds: readonly string[],
     sources: readonly (LayerSource | undefined)[],
     lease: LayerLease,
+    isByUser = true,
   ): Promise<string[]> {
     const firstWithSource = diffIds.findIndex((_, i) => sources[i] !== undefined);
     const base = this.#storedBaseLayers(
       diffIds.slice(0, firstWithSource < 0 ? diffIds.length : firstWithSource),
     );
     lease.layers.push(...base, ...diffIds);
-    const { LayerAdder } = await import("./add-layers.ts");
-    return await new LayerAdder(this.#layers, this.#sharing, lease, base).run(diffIds, sources);
+    const { addLayers } = await import("./add-layers.ts");
+    return await addLayers(this.#layers, this.#sharing, {
+      diffIds,
+      sources,
+      base,
+      lease,
+      isByUser,
+      isUsersLayer: (name) => this.list().some((i) => isUsersImage(i) && i.layers.includes(name)),
+      makeRoom: () => this.#sharing.makeRoom(),
+    });
+  }
+
+  /** Makes an image that a kubelet pulled the user's: it moves into the data directory, and stays. */
+  async keep({ id, layers }: ImageRecord): Promise<void> {
+    using lease = this.lease(layers);
+    const { Relocator } = await import("./relocate.ts");
+    const relocator = new Relocator(this.#layers, this.#sharing);
+    for (const name of new Set(layers)) await relocator.moveOutOfCache(name, lease);
+    await this.#layers.sync(layers);
+    const image = this.#images.get(id);
+    if (image === undefined) throw new Error(`the image ${id} was removed meanwhile`);
+    delete image.pulledByKubelet;
+    this.#save();
   }
 
   /** Returns the layers of a stored image that starts with the same diff IDs. */
@@ -213,39 +305,34 @@ export class ImageStore {
   }
 
   /**
-   * Adds a layer of a few files without a tar, or links another node's copy. It starts no thread.
-   * @param fill writes the layer's files into `diff`, and returns their total size in bytes
+   * Adds a layer of a few files without a tar, or uses another node's. It starts no thread. The
+   * layer is gone if the cache is deleted.
+   * @param fill writes the layer's files into `diff`, and returns their total size in bytes.
+   *   `isInDataDir` says whether the owner of a cluster's data directory may change them
    */
-  async buildLayer(layer: string, fill: (diff: string) => number): Promise<void> {
-    using lease = this.lease([layer]);
-    using _claim = await this.#sharing.claim(layer);
-    const noLowerLayers = async () => [];
-    for (const { dir, info } of this.#sharing.onOtherNodes(layer, [])) {
-      try {
-        await this.#layers.create(layer, noLowerLayers, lease, async (diff) => {
-          linkTree(join(dir, "diff"), this.#sharing.linkable(diff), info.entries);
-          return info;
-        });
-        return;
-      } catch (error) {
-        logger("cri-runtime").info("Failed to link a shared layer; trying its next source", {
-          layer,
-          from: dir,
-          err: errorMessage(error),
-        });
-      }
-    }
-    await this.#layers.create(layer, noLowerLayers, lease, async (diff) => {
+  async buildLayer(
+    name: string,
+    fill: (diff: string, isInDataDir: boolean) => number,
+  ): Promise<void> {
+    using lease = this.lease([name]);
+    using _claim = await this.#sharing.claim(name);
+    for (const shared of this.#sharing.named(name))
+      if (this.#layers.hold(shared, lease)) return this.#layers.add(name, shared, lease);
+    const cache = this.#sharing.cacheForNewLayers();
+    const pool = cache ?? this.#sharing.clusterPool;
+    const layer = await this.#layers.addToPool(pool, lease, async (diff) => {
       makeLayerRoot(diff);
-      const size = fill(this.#sharing.linkable(diff));
-      return { fits: "any", size, entries: countEntries(diff) };
+      const size = fill(diff, cache === undefined && this.#sharing.isInCluster);
+      return { info: { fits: "any", size, ...summarizeTree(diff) }, key: digestHex(name) };
     });
+    this.#layers.add(name, layer, lease);
   }
 
   /** Removes the layers created under a lease, unless they are now used elsewhere. */
   async releaseAndPrune(lease: LayerLease): Promise<void> {
     lease[Symbol.dispose]();
-    for (const layer of lease.createdLayers) await this.#removeLayer(layer, new Set());
+    const unused = new Set(lease.createdLayers).difference(this.#layersOfImages());
+    await removeGarbage([...unused].flatMap((name) => this.#layers.removeUnused(name)));
   }
 
   /** Adds or renames an image whose layers are already stored. */
@@ -275,7 +362,8 @@ export class ImageStore {
       other.digests = other.digests.filter((d) => !digests.includes(d));
     }
     const nestedManifests = [...new Set([...(before?.nestedManifests ?? []), ...nested])];
-    const size = configBytes.length + layers.reduce((sum, l) => sum + this.#layers.sizeOf(l), 0);
+    const sizes = layers.map((layer) => this.#layers.describe(layer).size);
+    const size = sizes.reduce((sum, bytes) => sum + bytes, configBytes.length);
     const record: ImageRecord = {
       id,
       tags: [...new Set([...(before?.tags ?? []), ...tags])],
@@ -284,6 +372,7 @@ export class ImageStore {
       size,
       layers,
       ...(image.pinned ? { pinned: true } : {}),
+      ...(image.pulledByKubelet && !this.wasAddedByUser(id) && { pulledByKubelet: true }),
     };
     this.#images.set(id, record);
     this.#save();
@@ -291,8 +380,9 @@ export class ImageStore {
   }
 
   /**
-   * Removes an image and its unused layers, or only untags it if it has other names. Layers in
-   * `inUse` are kept.
+   * Removes an image and its unused layers, or only untags it if it has other names. The
+   * cache gives them up too.
+   * @param inUse the layers of all containers, which are kept
    */
   async remove(name: string, inUse: ReadonlySet<string> = new Set()): Promise<boolean> {
     const image = this.find(name);
@@ -305,14 +395,51 @@ export class ImageStore {
       return true;
     }
     this.#images.delete(image.id);
-    this.#save();
-    await this.#collect(inUse);
+    const remaining = this.#layersOfImages();
+    for (const layer of image.layers) {
+      const { origin } = this.#layers.describe(layer);
+      if (origin && !remaining.has(layer)) this.#sharing.openCache()?.withdraw(origin, layer);
+    }
+    // On a full disk the table is saved last. Until then it has an image without layers.
+    const isSaved = this.#trySave();
+    await this.collect(inUse);
+    if (!isSaved) this.#save();
+    await this.#checkLayers(image.layers.filter((layer) => remaining.has(layer)));
     return true;
   }
 
-  /** Removes layers and blobs that nothing refers to. */
-  async #collect(inUse: ReadonlySet<string>): Promise<void> {
-    for (const layer of this.#layers.list()) await this.#removeLayer(layer, inUse);
+  /** An image may be removed because it is damaged. The next pull then replaces what others share. */
+  async #checkLayers(names: readonly string[]): Promise<void> {
+    using _lease = this.lease(names);
+    for (const layer of [...new Set(names)].flatMap((name) => this.#layers.pooled(name) ?? [])) {
+      const { checkIntact } = await import("./relocate.ts");
+      await checkIntact(layer);
+    }
+  }
+
+  /**
+   * Gives back the space that has become free to take. Call it often: it costs little otherwise.
+   * @param inUse returns the layers of all containers
+   */
+  async maintain(inUse: () => ReadonlySet<string>): Promise<void> {
+    if (this.#layers.hasGarbage(inUse)) await this.collect(inUse());
+    await this.#sharing.makeRoom();
+  }
+
+  /** Deletes the cached layers that no node uses. */
+  async clearCache(): Promise<void> {
+    await this.#sharing.clearCache();
+  }
+
+  /** Removes layers and blobs that nothing refers to, also those that other clusters have left. */
+  async collect(inUse: ReadonlySet<string>): Promise<void> {
+    const garbage = this.#layers.sweep(this.#layersOfImages(), inUse);
+    this.#removeUnusedBlobs();
+    await removeGarbage(garbage);
+    await this.#sharing.removeFormerCache();
+  }
+
+  #removeUnusedBlobs(): void {
     const digests = this.list().flatMap((i) => [
       i.id,
       ...i.digests.map((d) => d.slice(d.indexOf("@") + 1)),
@@ -324,12 +451,6 @@ export class ImageStore {
     }
   }
 
-  async #removeLayer(layer: string, inUse: ReadonlySet<string>): Promise<void> {
-    // Checked for each layer, because images may be added between removals.
-    if (!inUse.has(layer) && !this.list().some(({ layers }) => layers.includes(layer)))
-      await this.#layers.remove(layer);
-  }
-
   #blob(digest: string): string {
     return join(this.root, "blobs/sha256", digestHex(digest));
   }
@@ -339,6 +460,17 @@ export class ImageStore {
     const digest = digestOf(bytes);
     if (this.readBlob(digest) === undefined) writeDurable(this.#blob(digest), bytes);
     return digest;
+  }
+
+  /** Returns false if the disk is full. */
+  #trySave(): boolean {
+    try {
+      this.#save();
+      return true;
+    } catch (error) {
+      if (codeOf(error) === "ENOSPC" || codeOf(error) === "EDQUOT") return false;
+      throw error;
+    }
   }
 
   #save(): void {

@@ -5,7 +5,13 @@ import { unpackArchive } from "./archive-files.ts";
 import { decompressed, hashed } from "./compression.ts";
 import { unpackLayer } from "./layer.ts";
 import type { LayerInfo } from "./layer-dir.ts";
-import { countEntries, linkTree, makeLayerRoot } from "./link-tree.ts";
+import {
+  copyLayerTree,
+  hasOutsideLinks,
+  makeLayerRoot,
+  summarizeTree,
+  type TreeSummary,
+} from "./layer-tree.ts";
 import { MergedLayers } from "./merged-layers.ts";
 
 /** Bytes of one read: few enough to stay in the CPU's cache while they are hashed and written. */
@@ -75,18 +81,17 @@ export const tasks = {
     const digest = `sha256:${hash.digest("hex")}`;
     if (digest !== diffId)
       throw new Error(`layer is corrupt: its digest is ${digest}, expected ${diffId}`);
-    return { fits: lower === undefined ? "any" : "same", size, entries: countEntries(diff) };
+    return { fits: lower === undefined ? "any" : "same", size, ...summarizeTree(diff) };
   },
 
-  link: async ({
-    from,
-    to,
-    entries,
-  }: {
-    from: string;
-    to: string;
-    entries: number;
-  }): Promise<void> => linkTree(from, to, entries),
+  async copy({ from, to }: { from: string; to: string }): Promise<TreeSummary> {
+    copyLayerTree(from, to);
+    return summarizeTree(to);
+  },
+
+  summarize: async (diff: string): Promise<TreeSummary> => summarizeTree(diff),
+
+  hasOutsideLinks: async (diff: string): Promise<boolean> => hasOutsideLinks(diff),
 
   extract: ({
     file,

@@ -1,42 +1,66 @@
 // Layers are used before they are synced to disk. Until the sync, each has a marker file with the
 // boot ID. A marker from another boot means that the layer may be incomplete. After the sync, the
 // marker is renamed to "synced".
-import { existsSync, renameSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { renameSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { logger } from "../../platform/log.ts";
-import { mustRun } from "../../platform/process.ts";
+import { mustRun, run } from "../../platform/process.ts";
 import { errorMessage } from "../model/errors.ts";
 
 /** Milliseconds to batch layers into one sync. */
 const SYNC_DELAY = 5000;
+/** Milliseconds between the syncs that run while layers are unpacked. */
+const WRITE_BEHIND_PAUSE = 100;
 
-/**
- * Distinguishes a marker from that of a later layer in the same place. Undefined if there is none.
- */
-function markerIdentity(layerDir: string): string | undefined {
-  const stats = statSync(join(layerDir, "unsynced"), { bigint: true, throwIfNoEntry: false });
-  return stats && `${stats.ino} ${stats.ctimeNs}`;
-}
+const markerOf = (layerDir: string) =>
+  statSync(join(layerDir, "unsynced"), { bigint: true, throwIfNoEntry: false });
 
 function markSynced(layerDir: string): void {
   try {
     renameSync(join(layerDir, "unsynced"), join(layerDir, "synced"));
   } catch (error) {
-    // Other processes also sync and evict the layers of the cache.
+    // Other processes also sync and delete shared layers.
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
   }
 }
 
+/** Writes layers to disk, and then renames their markers. The renames are not synced. */
+export async function syncLayers(layerDirs: readonly string[]): Promise<void> {
+  const unsynced = layerDirs.flatMap((dir) => {
+    const marker = markerOf(dir);
+    return marker === undefined ? [] : { dir, marker };
+  });
+  if (unsynced.length === 0) return;
+  const fileSystems = new Map(unsynced.map(({ dir, marker }) => [marker.dev, dirname(dir)]));
+  // Use a subprocess, because syncfs(2) blocks.
+  await mustRun(["sync", "-f", ...fileSystems.values()]);
+  for (const { dir } of unsynced) markSynced(dir);
+}
+
+/**
+ * Keeps syncing the file system of `dir` until the result is disposed of, so that the disk works
+ * while layers are unpacked. The final sync reports any error.
+ */
+export function writeBehind(dir: string): Disposable {
+  let isActive = true;
+  const sync = async (): Promise<void> => {
+    await run(["sync", "-f", dir]).catch(() => undefined);
+    if (isActive) timer.refresh();
+  };
+  const timer = setTimeout(sync, WRITE_BEHIND_PAUSE).unref();
+  return {
+    [Symbol.dispose]() {
+      isActive = false;
+      clearTimeout(timer);
+    },
+  };
+}
+
+/** Syncs in the background the layers that can be pulled again. */
 export class LayerSyncer {
-  readonly #root: string;
   readonly #layerDirs = new Set<string>();
   #timer: ReturnType<typeof setTimeout> | undefined;
   #work: Promise<void> = Promise.resolve();
-
-  /** @param root A directory on the file system that has the layers. */
-  constructor(root: string) {
-    this.#root = root;
-  }
 
   /** Schedules a sync, after which the layer's marker is renamed. */
   add(layerDir: string): void {
@@ -56,14 +80,7 @@ export class LayerSyncer {
     const layerDirs = [...this.#layerDirs];
     this.#layerDirs.clear();
     try {
-      const markers = layerDirs
-        .map((dir) => ({ dir, identity: markerIdentity(dir) }))
-        .filter(({ identity }) => identity !== undefined);
-      if (markers.length === 0 || !existsSync(this.#root)) return;
-      // Use a subprocess, because syncfs(2) blocks.
-      await mustRun(["sync", "-f", this.#root]);
-      for (const { dir, identity } of markers)
-        if (markerIdentity(dir) === identity) markSynced(dir);
+      await syncLayers(layerDirs);
     } catch (error) {
       logger("cri-runtime").warn(
         "Failed to sync image layers to disk; they will have to be pulled again after a power failure",

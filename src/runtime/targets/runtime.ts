@@ -3,6 +3,7 @@
 import { existsSync, mkdirSync } from "node:fs";
 import { struct } from "../../api/codec/go-types.ts";
 import { decodeReply } from "../../api/codec/reply.ts";
+import { KEEP_IMAGE_ANNOTATION } from "../../api/rules/image-reference.ts";
 import { tryLockFile } from "../../platform/file-lock.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { connect, createClient } from "../../rpc/client.ts";
@@ -92,9 +93,11 @@ export async function remoteTarget(
       },
       async pull(name: string, login?: Login) {
         const { image } = await cri.imageStatus({ image: { image: name } });
-        if (image !== undefined) return;
+        const isKubelets = image?.spec?.annotations[KEEP_IMAGE_ANNOTATION] === "false";
+        if (image !== undefined && !isKubelets) return;
+        const spec = { image: name, annotations: { [KEEP_IMAGE_ANNOTATION]: "true" } };
         try {
-          await cri.pullImage({ image: { image: name }, auth: login }, { timeout: TIMEOUT });
+          await cri.pullImage({ image: spec, auth: login }, { timeout: TIMEOUT });
         } catch (error) {
           throw missingImageError(name, error);
         }
@@ -207,10 +210,12 @@ export async function localTarget(root: string, sharing?: SharingOptions): Promi
       return ids;
     },
     async pull(name, login) {
-      if (store.find(name) !== undefined) return;
+      const present = store.find(name);
+      if (present?.pulledByKubelet) await store.keep(present);
+      if (present !== undefined) return;
       const { Puller } = await import("../images/registry.ts");
       try {
-        await new Puller(store).pull(name, login && { ...login, auth: "" });
+        await new Puller(store).pull(name, login && { ...login, auth: "" }, true);
       } catch (error) {
         throw missingImageError(name, error);
       }
@@ -247,6 +252,7 @@ export async function localTarget(root: string, sharing?: SharingOptions): Promi
     transfers: async () => store.transfers.list(),
     async [Symbol.asyncDispose]() {
       await store.waitForSync();
+      store.close();
       lock[Symbol.dispose]();
     },
   };

@@ -39,7 +39,7 @@ export interface NodeImages extends AsyncDisposable {
   unused(): Promise<string[]>;
   /** Removes the unused images that have no tag. Returns their IDs. */
   prune(): Promise<string[]>;
-  /** Pulls an image unless it is present. */
+  /** Pulls an image unless it is present. Either way, the kubelet no longer collects it. */
   pull(name: string, login?: Login): Promise<void>;
   /** The pulls and imports under way, where the runtime reports them. */
   transfers(): Promise<Transfer[]>;

@@ -174,6 +174,7 @@ export function listing(root: string, untimed: ReadonlySet<string>): Record<stri
       const time = untimed.has(path.slice(1)) ? "" : s.mtimeNs;
       found[JSON.stringify(path)] = [
         s.mode.toString(8),
+        s.isDirectory() ? "" : s.nlink,
         s.uid,
         s.gid,
         time,

@@ -30,6 +30,7 @@ export const releases = {
   second: "597c5941",
   third: "81ae7b28",
   latest: "f5a6a5db",
+  hardLinks: "e3175e433",
 } as const;
 
 /** A shallow clone lacks earlier releases. */

@@ -185,3 +185,7 @@ export function firewallRoot(): string {
 
 /** conda-forge's Node.js, which runs wrangler and stands in for the image `node`. */
 export const nodeJsDirectory: string = condaDirectory("nodejs");
+
+/** Debian's cron, which is not installed, so that it does not run on the machine. */
+export const cronProgram = (): string =>
+  join(fromDebian("cron", `cron-${ownRelease()}`, "apt-get download cron"), "usr/sbin/cron");
