@@ -1,6 +1,6 @@
-// The image of the job benchmark. Like a language's runtime image, it has many small files and a
-// few large ones, and compresses to about two fifths. It is written once, below .cache/.
-import { createHash, randomFillSync } from "node:crypto";
+// The image of the job benchmark: directories of this machine's /usr, in a fixed order that mixes
+// programs, libraries, sources and documents. It is written once, below .cache/.
+import { createHash, hash, randomBytes } from "node:crypto";
 import {
   createReadStream,
   createWriteStream,
@@ -11,18 +11,18 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import { type Descriptor, digestOf, MediaType } from "../../src/api/rules/image-manifest.ts";
 import { MIB } from "../../src/platform/byte-size.ts";
 import { TarFile } from "../../src/runtime/build/tar-file.ts";
+import { toByteString } from "../../src/runtime/images/bytes.ts";
 import { architecture } from "../../src/runtime/images/oci.ts";
-import { root } from "../cluster.ts";
+import { ok, root } from "../cluster.ts";
 
 export const IMAGE_NAME = "job:1";
-const FILES_PER_MIB = 30;
-const FILES_PER_DIRECTORY = 8;
+const SOURCE = "/usr";
 
 export interface JobImage {
   /** As `docker save` writes it, and the same after a change in the last layer. */
@@ -40,30 +40,60 @@ interface Layer {
   diffId: string;
 }
 
-/** Of every 64 bytes, 20 are random. */
-function content(size: number): Buffer {
-  const bytes = randomFillSync(Buffer.allocUnsafe(size));
-  for (let at = 0; at < size; at += 64)
-    bytes.fill(97 + (bytes[at]! & 7), at, Math.min(size, at + 44));
-  return bytes;
+interface SourceFile {
+  path: string;
+  size: number;
+  mode: number;
 }
 
-function writeLayer(file: string, top: string, mebibytes: number): Layer {
+/** The regular files below SOURCE, those of a directory together. */
+async function listSource(): Promise<string[]> {
+  const paths = (await ok(["find", SOURCE, "-xdev", "-type", "f", "-print0"])).split("\0");
+  const directories = Map.groupBy(paths.sort(), (path) => hash("sha1", dirname(path)));
+  return [...directories.keys()].sort().flatMap((key) => directories.get(key)!);
+}
+
+/** Yields the files without end. */
+function* cycle(paths: readonly string[]): Generator<SourceFile, never> {
+  for (;;)
+    for (const path of paths) {
+      // A name that is not UTF-8 is not found again.
+      const stats = statSync(path, { throwIfNoEntry: false });
+      if (stats !== undefined) yield { path, size: stats.size, mode: stats.mode & 0o777 };
+    }
+}
+
+function writeLayer(
+  file: string,
+  top: string,
+  mebibytes: number,
+  source: Iterator<SourceFile, never>,
+): Layer {
   using tar = new TarFile(file);
-  tar.add({ name: `${top}/`, type: "directory", mode: 0o755 });
+  const added = new Set<string>();
+  const addDirectory = (name: string): void => {
+    if (name === "." || added.has(name)) return;
+    addDirectory(dirname(name));
+    added.add(name);
+    tar.add({ name: `${toByteString(name)}/`, type: "directory", mode: 0o755 });
+  };
+  addDirectory(top);
   tar.add(
     { name: `${top}/busybox`, type: "file", mode: 0o755 },
     readFileSync(Bun.which("busybox")!),
   );
-  for (let i = 0; i < mebibytes * FILES_PER_MIB; i++) {
-    const parent = `${top}/package${Math.floor(i / 400)}`;
-    const directory = `${parent}/lib${Math.floor(i / FILES_PER_DIRECTORY)}`;
-    if (i % 400 === 0) tar.add({ name: `${parent}/`, type: "directory", mode: 0o755 });
-    if (i % FILES_PER_DIRECTORY === 0)
-      tar.add({ name: `${directory}/`, type: "directory", mode: 0o755 });
-    // One file in 200 has 60% of the bytes.
-    const size = (MIB / FILES_PER_MIB) * (i % 200 === 199 ? 120 : 0.8 * Math.random());
-    tar.add({ name: `${directory}/file${i}`, type: "file", mode: 0o644 }, content(Math.ceil(size)));
+  tar.add({ name: `${top}/version`, type: "file", mode: 0o644 }, randomBytes(16));
+  let round = 0;
+  for (let left = mebibytes * MIB; left > 0; ) {
+    const { path, size, mode } = source.next().value;
+    // One huge file would leave no room for the small ones, which cost the most.
+    if (size > (mebibytes * MIB) / 4) continue;
+    if (added.has(`${top}/${round}${path}`)) round++;
+    const name = `${top}/${round}${path}`;
+    addDirectory(dirname(name));
+    added.add(name);
+    tar.addFile({ name: toByteString(name), type: "file", mode }, path, size);
+    left -= size;
   }
   return { file, diffId: tar.finish() };
 }
@@ -110,17 +140,18 @@ async function compress({ file }: Layer): Promise<Descriptor> {
 }
 
 export async function jobImage(mebibytes: number): Promise<JobImage> {
-  const dir = join(root, ".cache/bench-job", `${mebibytes}`);
+  const dir = join(root, ".cache/bench-job", `usr-${mebibytes}`);
   const index = join(dir, "image.json");
   if (existsSync(index)) return JSON.parse(readFileSync(index, "utf8")) as JobImage;
   console.error(`writing an image of ${mebibytes} MiB to ${dir}`);
   rmSync(dir, { recursive: true, force: true });
   mkdirSync(dir, { recursive: true });
+  const source = cycle(await listSource());
   const base = [
-    writeLayer(join(dir, "0.tar"), "usr", 0.4 * mebibytes),
-    writeLayer(join(dir, "1.tar"), "opt", 0.59 * mebibytes),
+    writeLayer(join(dir, "0.tar"), "usr", 0.4 * mebibytes, source),
+    writeLayer(join(dir, "1.tar"), "opt", 0.59 * mebibytes, source),
   ];
-  const layers = [...base, writeLayer(join(dir, "2.tar"), "app", 1)];
+  const layers = [...base, writeLayer(join(dir, "2.tar"), "app", 1, source)];
   const descriptors = await Promise.all(layers.map(compress));
   const config = configOf(layers);
   const configDescriptor = {
@@ -140,7 +171,7 @@ export async function jobImage(mebibytes: number): Promise<JobImage> {
     archive: writeArchive(join(dir, "image.tar"), layers),
     changedArchive: writeArchive(join(dir, "changed.tar"), [
       ...base,
-      writeLayer(join(dir, "3.tar"), "app", 1),
+      writeLayer(join(dir, "3.tar"), "app", 1, source),
     ]),
     layers: layers.map(({ file }) => file),
     blobs: {
