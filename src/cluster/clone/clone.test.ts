@@ -279,7 +279,7 @@ test("layers and volumes are copies", async () => {
     ),
   ).toEqual([false, false, false]);
   fs.rmSync(source.path, { recursive: true });
-  const files = [`layers/${aa}/diff/bin/sh`, `layers/${bb}`, "tmp"].map(
+  const files = [`layers/${aa}/diff/bin/sh`, `layers/${bb}`, "tmp/w-1"].map(
     (path) => `${store}/${path}`,
   );
   const others = ["node/kubelet/image_manager/pulled/x", "node/kubelet/pods", "node/pki"];

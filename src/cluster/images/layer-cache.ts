@@ -41,6 +41,7 @@ const remove = (dirs: readonly string[]): Promise<void> =>
 function removeIfEmpty({ dir }: LayerCache): void {
   if (["holders", "layers", "tmp"].some((name) => namesIn(join(dir, name)).length > 0)) return;
   for (const name of ["claims", "holders", "layers", "tmp", ""]) removeDirIfEmpty(join(dir, name));
+  if (!process.env.KUBUN_HOME) removeDirIfEmpty(dirname(layerCacheDir()));
 }
 
 /** Empties the cache. Clusters keep their layers, and may go on pulling meanwhile. */

@@ -8,6 +8,7 @@ import { fetchGeneration } from "../control-plane/machines/fence.ts";
 import { MEMBERSHIP_FILE, readMembership } from "../control-plane/machines/membership.ts";
 import { readMachineRecords } from "../control-plane/machines/records.ts";
 import { PRE_RECOVERY_DIR } from "../control-plane/machines/recover.ts";
+import { purgeWithLayers } from "../images/layer-cache.ts";
 import { enrollControlPlane, rejoinControlPlane } from "../join/control-plane.ts";
 import { abandonJoin } from "../join/control-plane-leave.ts";
 import { checkServer, discover } from "../join/discovery.ts";
@@ -96,7 +97,8 @@ async function rollBackJoin(dir: DataDir): Promise<void> {
   const cluster = dir.read();
   if (!cluster || !readMembership(dir)?.joining) return;
   await takeDown(dir, { gracePeriod: 0 });
-  if (await abandonJoin(dir, cluster).catch(() => false)) await dir.purge({ keepsVolumes: true });
+  if (await abandonJoin(dir, cluster).catch(() => false))
+    await purgeWithLayers(dir, () => dir.purge({ keepsVolumes: true }));
   else
     process.stderr.write(
       `The join could not be undone: run the same line again to complete it, or ${remedy("leave")}.\n`,

@@ -8,6 +8,7 @@ import {
   SERVERS_FILE,
   storedGeneration,
 } from "../control-plane/machines/server-list.ts";
+import { purgeWithLayers } from "../images/layer-cache.ts";
 import { checkServer, discover } from "../join/discovery.ts";
 import type { JoinNodeOptions } from "../join/enroll.ts";
 import {
@@ -49,7 +50,7 @@ async function undoJoin(dir: DataDir, isNewNode: boolean): Promise<void> {
   await takeDown(dir, { gracePeriod: 0 });
   // Delete the Node only if this join created it.
   if (isNewNode) for (const line of await tryDeregister(dir)) process.stderr.write(`${line}\n`);
-  await dir.purge({ keepsVolumes: true });
+  await purgeWithLayers(dir, () => dir.purge({ keepsVolumes: true }));
 }
 
 const mainProcess = (

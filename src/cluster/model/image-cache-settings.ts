@@ -1,6 +1,7 @@
 // The setting of the layer cache's size.
 import { optionalText } from "../../api/options/option.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
+import { environmentVariable } from "../../platform/process-info.ts";
 import type { Setting } from "./setting.ts";
 import { machineSetting } from "./setting.ts";
 
@@ -25,7 +26,7 @@ export const imageCacheSize: Setting<string | undefined> = machineSetting<string
 
 /** The size in the environment, as a part of a request. @throws UsageError if it is invalid */
 export function imageCacheSizeFromEnvironment(): { imageCacheSize?: string } {
-  const given = process.env[VARIABLE];
+  const given = environmentVariable(VARIABLE);
   if (!given) return {};
   if (SIZE.test(given)) return { imageCacheSize: given };
   throw new UsageError(`invalid value ${JSON.stringify(given)} for ${VARIABLE}: ${EXPECTED}`);

@@ -4,7 +4,6 @@
 import { createHash } from "node:crypto";
 import { existsSync, lstatSync, mkdirSync, statSync, symlinkSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
-import { toBytes } from "../../api/quantity.ts";
 import { isWithin, type NodePaths, type PathMapping } from "../../kubelet/model/node-paths.ts";
 import { readText } from "../../platform/files.ts";
 import {
@@ -20,10 +19,11 @@ import { realPath } from "../../platform/real-path.ts";
 import { LOCAL_PATH_ROOT } from "../../provisioner/volume-types.ts";
 import { netnsDir as containerdNetnsDir } from "../../runtime/containerd/config.ts";
 import { openCacheDir } from "../../runtime/images/cache-dir.ts";
+import { Registration } from "../../runtime/images/cache-holders.ts";
 import { poolDirIn } from "../../runtime/images/sharing.ts";
 import { netnsDir as embeddedNetnsDir } from "../../runtime/model/layout.ts";
 import { hostNamespaceFile } from "../hosts/namespaces.ts";
-import { imageStoreOf, layerCacheDir } from "../images/layer-sharing.ts";
+import { imageStoreOf, layerSharing } from "../images/layer-sharing.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { firstNodeAddress, type NodeHome, nodeName, volumesDirOf } from "../model/node-layout.ts";
@@ -138,10 +138,12 @@ function sharedLayerDirs(cluster: ClusterFile, home: NodeHome): string[] {
   if (cluster.runtime !== "embedded") return [];
   const pool = poolDirIn(imageStoreOf(dirname(home.runtimeDir)));
   mkdirSync(pool, { recursive: true, mode: 0o700 });
-  const isCacheOff = toBytes(cluster.imageCacheSize ?? "1") === 0;
-  if (isCacheOff && !existsSync(layerCacheDir())) return [realPath(pool)];
+  const { dir, maxSize, tokenFile } = layerSharing(home, cluster.imageCacheSize).cache!;
+  if (maxSize === 0 && !existsSync(dir)) return [realPath(pool)];
   try {
-    const cache = openCacheDir(layerCacheDir());
+    const cache = openCacheDir(dir);
+    // A cache without holders is deleted with the last cluster, and the mount would go stale.
+    using _registration = new Registration(cache, tokenFile);
     // Its mount point would be created among the user's files.
     const isHidden = mountsOfNode(cluster, home.index).some(({ nodePath }) =>
       isWithin(cache, nodePath),

@@ -177,7 +177,9 @@ describe.skipIf(lacks("root"))("a registry", () => {
     await until(
       "only the second layer to be downloading",
       // That layer has a directory for its blob and one for its files.
-      () => store.hasLayer(diff_ids[0]!) && readdirSync(join(store.root, "tmp")).length === 2,
+      () =>
+        store.hasLayer(diff_ids[0]!) &&
+        ["tmp", "pool/tmp"].every((dir) => readdirSync(join(store.root, dir)).length === 1),
     );
     await store.remove("other:1");
     expect(store.hasLayer(digestOf(other))).toBe(false);
