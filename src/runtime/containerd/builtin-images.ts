@@ -6,8 +6,9 @@ import { pollUntil } from "../../platform/time/wait.ts";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
 import { ImageService, RuntimeService } from "../../rpc/gen/cri/runtime_pb.ts";
 import { BUN_REPOSITORY } from "../images/bun.ts";
+import { SYSTEM_IMAGE } from "../sandbox/system-image.ts";
 import { type ContainerdPaths, PAUSE_IMAGE } from "./config.ts";
-import { isBunCurrent, putBun, putPause, type StoredImage } from "./images.ts";
+import { isBunCurrent, putBun, putPause, putSystem, type StoredImage } from "./images.ts";
 
 const BUN_IMAGE = `${BUN_REPOSITORY}:latest`;
 
@@ -25,7 +26,8 @@ export async function ensureBuiltinImage(
   const id = await currentId();
   if (id && (name !== BUN_IMAGE || isBunCurrent(paths)))
     return { name, id, durable: Promise.resolve() };
-  const stored = await (name === BUN_IMAGE ? putBun : putPause)(paths, channel);
+  const put = { [BUN_IMAGE]: putBun, [SYSTEM_IMAGE]: putSystem }[name] ?? putPause;
+  const stored = await put(paths, channel);
   // The CRI plugin learns of new images asynchronously.
   await pollUntil(async () => (await currentId()) === stored.id, { interval: 2 });
   return stored;
@@ -58,7 +60,8 @@ let lastCall: Promise<unknown> = Promise.resolve();
 
 /** Takes the place of a pull from kubun.dev, which is no registry. Returns the image's ID. */
 export async function provideBuiltinImage(socket: string, name: string): Promise<string> {
-  if (!builtinImages.includes(name))
+  // Only kind clusters need the system image, so it is stored on request.
+  if (!builtinImages.includes(name) && name !== SYSTEM_IMAGE)
     throw new Error(`${name} not found: the built-in images are ${builtinImages.join(" and ")}`);
   const call = lastCall.then(() => provide(socket, name));
   lastCall = Promise.allSettled([call]);

@@ -24,6 +24,7 @@ import { hashed } from "../images/compression.ts";
 import { architecture, type ImageConfig, type ProcessDefaults } from "../images/oci.ts";
 import { endOfArchive, paddingOf, tarHeader } from "../images/tar-writer.ts";
 import { pauseProgram } from "../sandbox/pause.ts";
+import { SYSTEM_IMAGE, writeSystemRoot } from "../sandbox/system-image.ts";
 import { type ContainerdPaths, PAUSE_IMAGE } from "./config.ts";
 import { ContainerdStore, gcRefs } from "./store.ts";
 
@@ -132,6 +133,10 @@ export async function putPause(paths: ContainerdPaths, channel: Channel): Promis
     return { Entrypoint: ["/pause"] };
   });
   return { name: PAUSE_IMAGE, ...image };
+}
+
+export async function putSystem(paths: ContainerdPaths, channel: Channel): Promise<StoredImage> {
+  return { name: SYSTEM_IMAGE, ...(await putImage(paths, channel, SYSTEM_IMAGE, writeSystemRoot)) };
 }
 
 const bunMarker = (paths: ContainerdPaths) => join(paths.root, "kubun-bun-image");

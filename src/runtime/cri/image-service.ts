@@ -10,6 +10,7 @@ import { wrapPullError } from "../images/errors.ts";
 import type { Puller } from "../images/registry.ts";
 import type { ImageStore } from "../images/store.ts";
 import * as layout from "../model/layout.ts";
+import { addSystemImage, SYSTEM_IMAGE } from "../sandbox/system-image.ts";
 import { inBatches } from "./batches.ts";
 import { imageItem, verboseInfo } from "./convert.ts";
 
@@ -71,6 +72,7 @@ export function imageService(o: ImageServiceOptions): Service {
       const known = images.find(name);
       // Built-in images are not in any registry.
       if (known?.pinned) return { imageRef: known.id };
+      if (name === SYSTEM_IMAGE) return { imageRef: (await addSystemImage(images)).id };
       try {
         if (known === undefined && normalizeReference(name) === BUN_IMAGE) {
           const { id } = await ensureBunImage(images, () => o.containers.layersInUse());
