@@ -96,6 +96,8 @@ export class Kubelet implements Component {
   #shutdown: NodeShutdown | undefined;
   #runtimeError: string | undefined = "the container runtime has not responded yet";
   readonly #background: { stop(): void }[] = [];
+  /** By UID: the static pods that `adaptPod` has changed, until the Node is registered. */
+  readonly #heldPods = new Map<string, coreV1.Pod>();
   #stopped = false;
 
   constructor(options: KubeletOptions) {
@@ -211,9 +213,12 @@ export class Kubelet implements Component {
       log: this.#log,
       clock: this.#clock,
       onPodChanged: (uid) => this.#pods?.runtimeChanged(uid),
-      // An external runtime may have pods of other kubelets.
-      onPodObserved: (pod) =>
-        (pod.owner === undefined || pod.owner === o.rootDir) && links.update(pod),
+      onPodObserved(pod) {
+        // An external runtime may have pods of other kubelets.
+        if (pod.owner !== undefined && pod.owner !== o.rootDir) return;
+        links.update(pod);
+        o.onPodObserved?.(pod);
+      },
       onRuntimeError: (text) => this.#setRuntimeError(text),
     });
     this.#pleg = pleg;
@@ -328,9 +333,11 @@ export class Kubelet implements Component {
     await Promise.all([pleg.start(), this.#serve(context, manager)]);
     this.#devices.restore([...pleg.pods.values()].filter(({ owner }) => owner === o.rootDir));
     const mirrors = await this.#staticPods(manager, context, node);
+    const put = (pod: coreV1.Pod): void =>
+      isMirrorPod(pod) ? mirrors?.putMirror(pod) : manager.put(o.adaptPod?.(pod) ?? pod);
     informer.on({
-      add: (pod) => (isMirrorPod(pod) ? mirrors?.putMirror(pod) : manager.put(pod)),
-      update: (_, pod) => (isMirrorPod(pod) ? mirrors?.putMirror(pod) : manager.put(pod)),
+      add: put,
+      update: (_, pod) => put(pod),
       delete: (pod) => (isMirrorPod(pod) ? mirrors?.deleteMirror(pod) : manager.delete(pod)),
     });
     informer.start();
@@ -338,6 +345,8 @@ export class Kubelet implements Component {
     // Admission needs the registered Node.
     void Promise.all([informer.synced, registered]).then(() => {
       if (this.#stopped) return;
+      for (const pod of this.#heldPods.values()) manager.put(pod);
+      this.#heldPods.clear();
       mirrors?.markSynced();
       manager.markSynced();
     });
@@ -502,10 +511,14 @@ export class Kubelet implements Component {
       log: this.#log,
       clock: this.#clock,
       put: (pod) => {
-        manager.put(pod);
+        const adapted = this.#options.adaptPod?.(pod) ?? pod;
+        // Nothing waits for such a pod, so it leaves the CPU to the node's registration.
+        if (adapted !== pod && !manager.isSynced) this.#heldPods.set(pod.metadata.uid!, adapted);
+        else manager.put(adapted);
         reconciler.putStatic(pod);
       },
       delete: (pod) => {
+        this.#heldPods.delete(pod.metadata.uid!);
         manager.delete(pod);
         reconciler.deleteStatic(pod);
       },

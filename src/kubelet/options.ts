@@ -2,6 +2,7 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { FlagValues } from "../api/options/settings.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Clock } from "../platform/time/clock.ts";
+import type { RuntimePod } from "../pod/runtime-pod.ts";
 import type { NodeCredentialSource } from "./images/credentials.ts";
 import type { PullWrapper } from "./images/manager.ts";
 import type { NodePaths } from "./model/node-paths.ts";
@@ -65,6 +66,10 @@ export interface KubeletOptions
   onSandboxNetworkReady?: (pod: coreV1.Pod, addresses: readonly string[]) => Promise<void>;
   /** What may not work for a pod on this node. Each becomes an Event when its sandbox is created. */
   podWarnings?: ((pod: coreV1.Pod) => readonly PodWarning[]) | undefined;
+  /** Returns what runs in place of a pod's spec. The API keeps the original. */
+  adaptPod?: ((pod: coreV1.Pod) => coreV1.Pod) | undefined;
+  /** Called with each state of a pod that is read from the runtime. */
+  onPodObserved?: ((pod: RuntimePod) => void) | undefined;
   /** The clock of periodic work, probes, backoff and grace periods. Default: the machine's. */
   clock?: Clock;
 }

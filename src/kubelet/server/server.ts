@@ -179,6 +179,8 @@ const debugging = new Set([
   "configz",
   "flagz",
 ]);
+/** The routes of the read-only port. */
+const readOnly = new Set(["healthz", "pods", "metrics", "stats"]);
 /** The supported Upgrade protocols. */
 const protocols = new Set(["websocket", "spdy/3.1"]);
 /** The header size limit in bytes. It is large because exec commands are in the URL. */
@@ -193,6 +195,7 @@ export class KubeletServer {
   readonly health = new HealthResults();
   readonly #authorizer: Authorizer;
   #listener: Http2Listener | undefined;
+  #readOnlyListener: Http2Listener | undefined;
 
   private constructor(options: KubeletServerOptions) {
     this.options = options;
@@ -220,6 +223,10 @@ export class KubeletServer {
         );
       await server.#listen(0);
     }
+    await server.#listenReadOnly().catch(async (cause: Error) => {
+      await server.stop();
+      throw new Error(`the kubelet failed to open its read-only port: ${cause.message}`, { cause });
+    });
     options.serving.onListening?.(
       [options.nodeName, ...options.context.hostIPs],
       server.#listener!,
@@ -254,6 +261,18 @@ export class KubeletServer {
     );
   }
 
+  async #listenReadOnly(): Promise<void> {
+    const { host, readOnlyPort: port } = this.options.serving;
+    if (!port) return;
+    const request = (exchange: Exchange, fields: readonly string[]): StreamListener => {
+      const head = requestHead(fields);
+      const reply = new Reply(exchange, head);
+      void this.#request(head, reply, undefined, undefined);
+      return reply.streamListener;
+    };
+    this.#readOnlyListener = await listen({ host, port }, { request, request1: request });
+  }
+
   /** Returns what is wrong with the kubelet, if anything, and records the result. */
   checkHealth(): string | undefined {
     const healthError = this.options.healthError();
@@ -274,7 +293,7 @@ export class KubeletServer {
 
   async stop(): Promise<void> {
     this.cpuRates.stop();
-    await this.#listener?.close();
+    await Promise.all([this.#listener?.close(), this.#readOnlyListener?.close()]);
   }
 
   #onStream(
@@ -293,10 +312,17 @@ export class KubeletServer {
     return listener;
   }
 
-  async #request(head: RequestHead, reply: Reply, peer: Peer, body: Body): Promise<void> {
+  /** @param peer undefined on the read-only port */
+  async #request(
+    head: RequestHead,
+    reply: Reply,
+    peer: Peer | undefined,
+    body: Body,
+  ): Promise<void> {
     try {
       const { url, parts } = this.#parse(head.url);
-      await this.#authorize(peer, head, url.pathname);
+      if (peer) await this.#authorize(peer, head, url.pathname);
+      else if (!readOnly.has(parts[0] ?? "")) throw new HttpError(404, "404 page not found\n");
       this.#checkEnabled(parts[0]);
       const { componentInfo } = this.options;
       if (enabledZPagePaths(componentInfo.gates).includes(url.pathname)) {

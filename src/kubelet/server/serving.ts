@@ -14,6 +14,8 @@ export interface ServingOptions {
   /** With 0, the kernel picks a free port. */
   port: number;
   tls: ServingTls;
+  /** A port that serves pods, statistics and metrics to anyone, over plain HTTP. */
+  readOnlyPort?: number | undefined;
   /** Take another port when this one is in use. */
   fallbackToFreePort?: boolean;
   /**
