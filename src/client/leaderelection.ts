@@ -29,6 +29,21 @@ const JITTER_FACTOR = 1.2;
 /** A timer that is late by more milliseconds than this means that the process was stalled. */
 const STALL_THRESHOLD = 100;
 
+/**
+ * Returns the durations with their defaults. Throws a RangeError unless leaseDuration >
+ * renewDeadline > retryPeriod × 1.2.
+ */
+export function checkElectionTiming(
+  given: Partial<Settings<typeof electionOptions>>,
+): Settings<typeof electionOptions> {
+  const timing = withDefaults(electionOptions, given);
+  if (timing.leaseDuration <= timing.renewDeadline)
+    throw new RangeError("leaseDuration must be greater than renewDeadline");
+  if (timing.renewDeadline <= JITTER_FACTOR * timing.retryPeriod)
+    throw new RangeError("renewDeadline must be greater than retryPeriod*JitterFactor");
+  return timing;
+}
+
 export class LeaderElector {
   readonly #transport: ApiTransport;
   readonly #options: LeaderElectionOptions;
@@ -44,20 +59,16 @@ export class LeaderElector {
   #observed: { lease?: coordinationV1.Lease; text: string; at: number } = { text: "", at: 0 };
   #reportedLeader: string | undefined;
 
-  /** Throws a RangeError unless leaseDuration > renewDeadline > retryPeriod × 1.2. */
+  /** Throws as `checkElectionTiming` does. */
   constructor(transport: ApiTransport, options: LeaderElectionOptions) {
     this.#transport = transport;
     this.#options = options;
     this.#clock = options.clock ?? realClock;
     this.#log = options.log ?? logger("leaderelection");
-    const { leaseDuration, renewDeadline, retryPeriod } = withDefaults(electionOptions, options);
+    const { leaseDuration, renewDeadline, retryPeriod } = checkElectionTiming(options);
     this.#leaseDuration = leaseDuration;
     this.#renewDeadline = renewDeadline;
     this.#retryPeriod = retryPeriod;
-    if (this.#leaseDuration <= this.#renewDeadline)
-      throw new RangeError("leaseDuration must be greater than renewDeadline");
-    if (this.#renewDeadline <= JITTER_FACTOR * this.#retryPeriod)
-      throw new RangeError("renewDeadline must be greater than retryPeriod*JitterFactor");
   }
 
   get isLeader(): boolean {

@@ -13,6 +13,21 @@ const TOKEN_SECONDS = 3600;
 /** A token is renewed this many milliseconds before it expires. */
 const RENEWAL_MARGIN = 360_000;
 
+export async function ensureServiceAccount(
+  transport: ApiTransport,
+  namespace: string,
+  name: string,
+): Promise<void> {
+  const account: core.ServiceAccount = {
+    apiVersion: "v1",
+    kind: "ServiceAccount",
+    metadata: { name, namespace },
+  };
+  await transport.create({ ...serviceAccounts, namespace }, account).catch((error: unknown) => {
+    if (!isAlreadyExists(error)) throw error;
+  });
+}
+
 /** Requests a token, creating the service account if necessary. */
 async function requestServiceAccountToken(
   transport: ApiTransport,
@@ -29,14 +44,7 @@ async function requestServiceAccountToken(
     transport.create<authentication.TokenRequest>({ ...target, name, subresource: "token" }, body);
   const { status } = await requestToken().catch(async (error: unknown) => {
     if (!isNotFound(error)) throw error;
-    const account: core.ServiceAccount = {
-      apiVersion: "v1",
-      kind: "ServiceAccount",
-      metadata: { name, namespace },
-    };
-    await transport.create(target, account).catch((e: unknown) => {
-      if (!isAlreadyExists(e)) throw e;
-    });
+    await ensureServiceAccount(transport, namespace, name);
     return requestToken();
   });
   return { value: status!.token, until: Date.parse(status!.expirationTimestamp) - RENEWAL_MARGIN };

@@ -3,7 +3,7 @@ import { dirname, resolve } from "node:path";
 import { readTextFile } from "../platform/text-file.ts";
 import { defaultCacheConfig } from "./cache.ts";
 import { type Corefile, readCorefile } from "./corefile/corefile.ts";
-import { configMapFiles, diskFiles, type Files } from "./files.ts";
+import { configMapFiles, diskFiles, type Files, type Locate } from "./files.ts";
 import type { ServerConfig } from "./model/config.ts";
 import type { UpstreamAddress } from "./model/upstream.ts";
 import type { DnsSettings } from "./settings.ts";
@@ -42,10 +42,14 @@ const parseConfiguration = (text: string, files: Files, domain: string): Configu
 });
 
 /** Throws an Error with the path and line if the Corefile is invalid or unsupported. */
-export function loadCorefile(path: string, domain: string): Configuration {
+export function loadCorefile(path: string, domain: string, locate?: Locate): Configuration {
   const file = resolve(path);
   try {
-    return parseConfiguration(readTextFile(file), diskFiles(dirname(file)), domain);
+    return parseConfiguration(
+      readTextFile(locate?.(file) ?? file),
+      diskFiles(dirname(file), locate),
+      domain,
+    );
   } catch (error) {
     throw new Error(`${path}: ${(error as Error).message}`, { cause: error });
   }

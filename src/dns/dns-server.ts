@@ -22,6 +22,7 @@ import {
   loadCorefile,
   loadFromConfigMap,
 } from "./configuration.ts";
+import type { Locate } from "./files.ts";
 import { Handler } from "./handler.ts";
 import { type ListenAddress, Listener } from "./listener.ts";
 import { Metrics } from "./metrics.ts";
@@ -48,7 +49,7 @@ export interface DnsServerOptions extends Partial<DnsSettings> {
    * The Corefile's location: a file, or the key "Corefile" of a ConfigMap. While it exists, it
    * overrides the upstream settings.
    */
-  corefile?: { path: string } | { namespace: string; name: string };
+  corefile?: { path: string; locate?: Locate } | { namespace: string; name: string };
   /** The timeout of one attempt at one upstream server, in milliseconds. Default: 1500. */
   upstreamTimeout?: number;
   log?: Logger;
@@ -156,14 +157,15 @@ export class DnsServer implements Component {
     const { corefile, domain } = this.#options;
     if (!corefile) return await this.#apply(this.#defaultConfiguration);
     if ("path" in corefile) {
-      const file = new ReloadingFile(corefile.path);
+      const { path, locate } = corefile;
+      const file = new ReloadingFile(locate?.(path) ?? path);
       let lastText = file.text(Date.now());
-      await this.#apply(loadCorefile(corefile.path, domain));
+      await this.#apply(loadCorefile(path, domain, locate));
       this.#reloadTimer = setInterval(() => {
         const text = file.text(Date.now());
         if (text === lastText) return;
         lastText = text;
-        void this.#reload(() => loadCorefile(corefile.path, domain));
+        void this.#reload(() => loadCorefile(path, domain, locate));
       }, RELOAD_INTERVAL);
       this.#reloadTimer.unref?.();
       return;

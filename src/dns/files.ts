@@ -48,9 +48,12 @@ function reloadingReaders(
   };
 }
 
+/** Returns where this process finds an absolute path of the Corefile's file system. */
+export type Locate = (path: string) => string;
+
 /** Resolves relative paths against `directory`. */
-export function diskFiles(directory: string): Files {
-  const resolvePath = (path: string) => resolve(directory, path);
+export function diskFiles(directory: string, locate: Locate = (path) => path): Files {
+  const resolvePath = (path: string) => locate(resolve(directory, path));
   return {
     ...reloadingReaders((path) => {
       const file = new ReloadingFile(resolvePath(path));

@@ -8,7 +8,7 @@ import type { Handler } from "./handler.ts";
 import type { Metrics } from "./metrics.ts";
 import type { Answer } from "./model/answer.ts";
 import { FairScheduler } from "./model/fair-queue.ts";
-import { MainThreadUdp, type UdpServer } from "./udp/main-thread.ts";
+import { type Enter, MainThreadUdp, stayInNamespace, type UdpServer } from "./udp/main-thread.ts";
 import { UdpThread } from "./udp/thread.ts";
 import type { Zone } from "./zone.ts";
 
@@ -17,6 +17,7 @@ export interface ListenAddress {
   host: string;
   /** 0 picks a port that is free for both UDP and TCP. */
   port: number;
+  enter?: Enter;
 }
 
 /** A longer query has unique options, such as a cookie, so caching its response is useless. */
@@ -67,11 +68,13 @@ export class Listener {
    * @param options.useThread whether a thread of its own serves UDP, which only speeds up answers
    *   from the zone
    */
-  async open({ host, port }: ListenAddress, { useThread = true } = {}): Promise<void> {
+  async open(address: ListenAddress, { useThread = true } = {}): Promise<void> {
+    const { host, port, enter = stayInNamespace } = address;
     for (let attempt = 1; ; attempt++) {
-      this.#udp = await this.#bind(host, port, useThread);
+      this.#udp = await this.#bind({ host, port, enter }, useThread);
+      const boundPort = this.#udp.port;
       try {
-        this.#tcp = this.#listen(host, this.#udp.port);
+        this.#tcp = enter(() => this.#listen(host, boundPort));
         return;
       } catch (error) {
         await this.#udp.close();
@@ -81,7 +84,10 @@ export class Listener {
     }
   }
 
-  async #bind(host: string, port: number, useThread: boolean): Promise<UdpServer> {
+  async #bind(
+    { host, port, enter }: Required<ListenAddress>,
+    useThread: boolean,
+  ): Promise<UdpServer> {
     const options = {
       answer: (data: Uint8Array, from: string) => this.#answer(data, false, from),
       isCacheable: (data: Uint8Array) => data.length < MAX_CACHEABLE_QUERY_SIZE,
@@ -93,9 +99,10 @@ export class Listener {
     };
     const address = parseAddress(host);
     try {
-      return address && useThread && !isDeno
+      // Servers for several namespaces share a process, where a thread each would cost much memory.
+      return address && useThread && !isDeno && enter === stayInNamespace
         ? new UdpThread(address, port, options)
-        : await MainThreadUdp.open({ host, port }, options);
+        : await MainThreadUdp.open({ host, port }, options, enter);
     } catch (error) {
       throw listenError(error, host, port);
     }

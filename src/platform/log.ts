@@ -27,6 +27,24 @@ export function setVerbosity(level: number): void {
   processSettings.verbosity = level;
 }
 
+type Write = (line: string) => void;
+
+const verbosityByName = new Map<string, number>();
+const copyByName = new Map<string, Write>();
+
+/** Raises the verbosity of the loggers of this name above that of the process, or resets it. */
+export function setLoggerVerbosity(name: string, level: number | undefined): void {
+  verbosityByName.set(name, level ?? 0);
+}
+
+/** Sends the lines of the loggers of this name to a second writer too. */
+export function copyLog(name: string, write: Write): Disposable {
+  copyByName.set(name, write);
+  return {
+    [Symbol.dispose]: () => void (copyByName.get(name) === write && copyByName.delete(name)),
+  };
+}
+
 /** Redirects log lines, and returns a function that restores the previous writer. */
 export function setLogWriter(next: (line: string) => void): () => void {
   const before = processSettings.write;
@@ -87,26 +105,32 @@ function format(fields?: Fields): string {
   return text;
 }
 
-function writeProblem(severity: "W" | "E", name: string, text: string): void {
-  settingsOf(name).write(`${header(severity, name)}${text}\n`);
-  for (const listener of problemListeners) listener(`${name}: ${text}`);
-}
-
-/** Creates a component's logger. `name` takes the place of klog's file name. */
-export function logger(name: string): Logger {
+/**
+ * Creates a component's logger. `name` takes the place of klog's file name.
+ * @param copyTo gets this logger's lines too, in place of the writer of `copyLog`
+ */
+export function logger(name: string, copyTo?: Write): Logger {
+  const isEnabled = (level: number): boolean =>
+    level <= settingsOf(name).verbosity || level <= (verbosityByName.get(name) ?? 0);
+  const write = (line: string): void => {
+    settingsOf(name).write(line);
+    (copyTo ?? copyByName.get(name))?.(line);
+  };
+  const writeProblem = (severity: "W" | "E", text: string): void => {
+    write(`${header(severity, name)}${text}\n`);
+    for (const listener of problemListeners) listener(`${name}: ${text}`);
+  };
   return {
     info(message, fields, level = 0) {
-      const { verbosity, write } = settingsOf(name);
-      if (level <= verbosity) write(`${header("I", name)}${message}${format(fields)}\n`);
+      if (isEnabled(level)) write(`${header("I", name)}${message}${format(fields)}\n`);
     },
     warn(message, fields) {
-      writeProblem("W", name, `${message}${format(fields)}`);
+      writeProblem("W", `${message}${format(fields)}`);
     },
     error(message, error, fields) {
       const cause = error === undefined ? "" : ` err=${value(error)}`;
-      writeProblem("E", name, `${message}${cause}${format(fields)}`);
-      const { verbosity, write } = settingsOf(name);
-      if (verbosity >= 4 && error instanceof Error && error.stack) write(`${error.stack}\n`);
+      writeProblem("E", `${message}${cause}${format(fields)}`);
+      if (isEnabled(4) && error instanceof Error && error.stack) write(`${error.stack}\n`);
     },
   };
 }

@@ -46,8 +46,6 @@ export interface ProvisionerOptions {
   nodeName: string;
   /** The parent directory of the volumes. */
   root: string;
-  /** If set, it also stands in for kind's local-path-provisioner, with this parent directory. */
-  localPathRoot?: string | undefined;
   log?: Logger;
 }
 
@@ -67,7 +65,11 @@ const VOLUME_KEY_PREFIX = "volume ";
 export class Provisioner implements Component {
   readonly name = "kubun-provisioner";
   readonly #options: ProvisionerOptions;
-  readonly #pools: readonly Pool[];
+  readonly #ownPool: Pool;
+  /** Where new volumes go. */
+  #poolsInUse: readonly Pool[];
+  /** Where volumes may be. */
+  #pools: readonly Pool[];
   readonly #log: Logger;
   readonly #informers: InformerFactory;
   readonly #events: EventRecorder;
@@ -78,11 +80,9 @@ export class Provisioner implements Component {
 
   constructor(options: ProvisionerOptions) {
     this.#options = options;
-    const { root, localPathRoot } = options;
-    this.#pools = [
-      { type: localVolumes, root },
-      ...(localPathRoot ? [{ type: localPathVolumes, root: localPathRoot }] : []),
-    ];
+    this.#ownPool = { type: localVolumes, root: options.root };
+    this.#poolsInUse = [this.#ownPool];
+    this.#pools = [this.#ownPool];
     this.#log = options.log ?? logger("kubun-provisioner");
     this.#informers = new InformerFactory(options.transport, { log: this.#log });
     this.#events = new EventRecorder(options.transport, {
@@ -109,6 +109,21 @@ export class Provisioner implements Component {
       this.#synced = true;
       this.#queue.start();
     });
+  }
+
+  /**
+   * Makes this provisioner stand in for kind's local-path-provisioner, or no longer.
+   * @param current the parent directory of new volumes
+   * @param all the parent directories whose volumes are deleted with their PVCs
+   */
+  setLocalPathRoots(current: string | undefined, all: readonly string[]): void {
+    const poolOf = (root: string): Pool => ({ type: localPathVolumes, root });
+    this.#poolsInUse = current ? [this.#ownPool, poolOf(current)] : [this.#ownPool];
+    this.#pools = [this.#ownPool, ...all.map(poolOf)];
+    for (const claim of this.#informers.for(persistentVolumeClaims).lister.list())
+      this.#queue.add(CLAIM_KEY_PREFIX + keyOf(claim));
+    for (const { metadata } of this.#informers.for(persistentVolumes).lister.list())
+      this.#queue.add(VOLUME_KEY_PREFIX + metadata.name);
   }
 
   notReady(): string | undefined {
@@ -139,7 +154,7 @@ export class Provisioner implements Component {
       .for(persistentVolumeClaims)
       .lister.get(key.slice(CLAIM_KEY_PREFIX.length));
     if (!claim) return;
-    const pool = this.#pools.find(({ type }) =>
+    const pool = this.#poolsInUse.find(({ type }) =>
       shouldProvision(claim, this.#options.nodeName, type),
     );
     await (pool ? this.#provision(pool, claim) : this.#expand(claim));

@@ -231,6 +231,7 @@ export class ResultHandler {
         return;
       }
     }
+    this.#options.log.info("Attempting to bind pod to node", { pod: info.key, node }, 3);
     this.#bindings++;
     try {
       const extender = this.#options.pluginRunner.extendersFor(info.pod).find((e) => e.isBinder);
@@ -282,6 +283,7 @@ export class ResultHandler {
       performance.now() - startedAt,
     );
     this.#options.metrics.observePodScheduled(this.#options.clock.elapsed() - firstSeen, attempts);
+    this.#options.log.info("Successfully bound pod to node", { pod: info.key, node, attempts }, 2);
     const message = `Successfully assigned ${namespace}/${name} to ${node}`;
     this.#options
       .recorderOf(info)
@@ -345,6 +347,7 @@ export class ResultHandler {
   }
 
   #warn(info: PodInfo, message: string): void {
+    this.#options.log.info("Unable to schedule pod; waiting", { pod: info.key, err: message }, 2);
     this.#options
       .recorderOf(info)
       .event(referenceTo(info.pod, podKind), "Warning", "FailedScheduling", message, {

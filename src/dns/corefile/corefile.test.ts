@@ -78,7 +78,9 @@ test("kubeadm's Corefile is accepted, with warnings for the settings that flags 
       },
     },
   ]);
-  expect(warnings.map((n) => n.slice(0, 22))).toEqual(["line 3: health: it is "]);
+  expect(warnings).toEqual([]);
+  const moved = read(KUBEADM.replace("health {", "health :8081 {"));
+  expect(moved.warnings.map((n) => n.slice(0, 22))).toEqual(["line 3: health: it is "]);
 });
 
 test("server blocks have zones of their own, snippets, files, variables and comments", () => {

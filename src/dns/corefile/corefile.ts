@@ -207,7 +207,11 @@ function parseServerBlock(
     else if (Object.hasOwn(alwaysEnabled, d.name)) {
       if (d.name === "loadbalance" && d.args.length > 0 && d.args[0] !== "round_robin")
         throw directiveError(d, `${d.args[0]} is not supported, only round_robin is`);
-      const isDefault = d.name === "prometheus" && d.args.join() === ":9153";
+      // Both are in kubeadm's Corefile.
+      const isDefault =
+        d.name === "prometheus"
+          ? d.args.join() === ":9153"
+          : d.args.length === 0 && d.options.every(({ name }) => name === "lameduck");
       if (alwaysEnabled[d.name] && !isDefault && d.args.length + d.options.length > 0)
         warn(d, alwaysEnabled[d.name]!);
       if (d.name === "prometheus" && /^(localhost|127\.[\d.]+|\[::1\]):/.test(d.args[0] ?? ""))

@@ -7,6 +7,11 @@ import type { Answer } from "../model/answer.ts";
 import { countAnswer, isIPv6Client } from "../model/counts.ts";
 import { FairScheduler } from "../model/fair-queue.ts";
 
+/** Wraps the creation of a socket, as to enter another network namespace. */
+export type Enter = <T>(open: () => T) => T;
+
+export const stayInNamespace: Enter = (open) => open();
+
 export interface UdpOptions {
   /** Returns undefined to drop the query. */
   answer(data: Uint8Array, from: string): Answer | Promise<Answer | undefined> | undefined;
@@ -56,18 +61,24 @@ export class MainThreadUdp implements UdpServer {
   }
 
   /** Throws an Error with code EADDRINUSE or EACCES. */
-  static async open(at: HostPort, options: UdpOptions): Promise<MainThreadUdp> {
+  static async open(
+    at: HostPort,
+    options: UdpOptions,
+    enter = stayInNamespace,
+  ): Promise<MainThreadUdp> {
     const udp = new MainThreadUdp(options);
-    udp.#socket = await bindUdp(at, {
-      data: (socket, data, port, address) => udp.#onDatagram(socket, data, port, address),
-      drain: (socket) => {
-        for (const { data, port, address } of udp.#unsent.splice(0))
-          udp.#send(socket, data, port, address);
-      },
-      // Errors are expected: replying to a client that has closed its socket causes an ICMP port
-      // unreachable error.
-      error: (error) => options.log.info("UDP socket error", { err: error.message }, 4),
-    });
+    udp.#socket = await enter(() =>
+      bindUdp(at, {
+        data: (socket, data, port, address) => udp.#onDatagram(socket, data, port, address),
+        drain: (socket) => {
+          for (const { data, port, address } of udp.#unsent.splice(0))
+            udp.#send(socket, data, port, address);
+        },
+        // Errors are expected: replying to a client that has closed its socket causes an ICMP port
+        // unreachable error.
+        error: (error) => options.log.info("UDP socket error", { err: error.message }, 4),
+      }),
+    );
     return udp;
   }
 
