@@ -62,9 +62,17 @@ async function runSteps(start: StartupContext): Promise<StatusSources> {
   const addons = addonContext(start, machine, plane, await machine.publishPorts?.(plane));
   await revokeControlPlaneTokens(start, addons);
   await prepareNodes(start, machine, plane, addons.runSetupTask);
+  const kind =
+    start.cluster.kindAddons && machine.nodeIp
+      ? new (await import("./kind/contents/furnish.ts")).KindFurnisher(
+          addons,
+          start.nodeArguments.proxyArgs,
+        )
+      : undefined;
   const firstNodeStarted = Promise.all([
     startFirstNode(start, machine, plane),
     startAddons("onApiServerReady", addons),
+    kind?.createConfiguration(),
   ]);
   // Worker nodes must wait until the first node has set up the mounts that they share.
   if (machine.nodeHosts.sharesMounts) await firstNodeStarted;
@@ -73,7 +81,8 @@ async function runSteps(start: StartupContext): Promise<StatusSources> {
     startWorkerNodes(start, machine, plane),
   ]);
   await addons.runSetupTask("secrets-encryption", () => rewriteSecrets(addons.api, start.dir));
-  await Promise.all([startAddons("onNodesReady", addons), machine.furnishNodes?.(addons)]);
+  kind?.writeFiles();
+  await startAddons("onNodesReady", addons);
   if (start.previous.pid !== undefined) await terminateLeftovers(start.dir);
   await finishStart(start, plane.clientServer, {
     runtimeEndpoint: runtimeEndpointOf(start),
@@ -82,6 +91,7 @@ async function runSteps(start: StartupContext): Promise<StatusSources> {
   await startAddons("onStarted", addons);
   await startMembership(start, plane);
   await startRotationParticipant(start, plane);
+  await kind?.createWorkloads();
   return {
     dir: start.dir,
     cluster: start.cluster,

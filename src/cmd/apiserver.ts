@@ -8,11 +8,8 @@ import type { ExternalSigner } from "../apiserver/auth/external-signer.ts";
 import type { ApiServerOptions } from "../apiserver/mod.ts";
 import { apiServerOptions } from "../apiserver/model/settings.ts";
 import { checkEndpoints, etcdTls, waitForStore } from "../client/external-etcd.ts";
-import {
-  apiServerFlags,
-  openAccessControl,
-  readFlagFile,
-} from "../cluster/components/apiserver/flags.ts";
+import { apiServerFlags, openAccessControl } from "../cluster/components/apiserver/flags.ts";
+import { readFlagFile } from "../cluster/components/model/flag-file.ts";
 import { unusedApiserverFlags } from "../cluster/components/upstream/apiserver.ts";
 import { explainersFor } from "../cluster/model/explainers.ts";
 import { serveConsole } from "../console/mod.ts";

@@ -161,7 +161,11 @@ name: dev
 `,
     read: async (file) =>
       (await readSpecFile((await flagsOf(up, file)).values.config as string)).values,
-    expected: { port: 7443, featureGates: { MemoryQoS: false }, kubeletArgs: ["max-pods=250"] },
+    expected: {
+      port: 7443,
+      featureGates: { MemoryQoS: false },
+      kubeadm: { kubelet: { maxPods: 250 } },
+    },
     isUntyped: true,
   },
   "static pod": {

@@ -1,5 +1,6 @@
 // Stands in for kubeadm on a node, with the commands that kind calls and those that scripts use
 // on a running node.
+import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { parseArgs } from "node:util";
 import { LATEST_VERSION, releaseOf } from "../api/version.ts";
@@ -38,6 +39,8 @@ async function startNode(name: "init" | "join", file: string): Promise<void> {
   const { translateKubeadmConf } = await import("../cluster/kind/config/kubeadm-conf.ts");
   const conf = await translateKubeadmConf(readTextFile(file), name, hostname());
   for (const warning of conf.warnings) process.stderr.write(`warning: ${warning}\n`);
+  if (conf.patchesDirectory && !existsSync(conf.patchesDirectory))
+    throw new UsageError(`patches.directory: ${conf.patchesDirectory} does not exist`);
   try {
     if (name === "init") await (await import("../cluster/kind/node-image/init.ts")).init(conf);
     else await (await import("../cluster/kind/node-image/join.ts")).join(conf);

@@ -465,6 +465,12 @@ export const commandGroups: readonly Group[] = [
         load: async () => (await import("./crictl.ts")).default,
       },
       {
+        name: "kubelet-service",
+        needsBun: true,
+        summary: "Starts and stops the kubelet of an isolated node (used by its systemctl)",
+        load: async () => (await import("./kubelet-service.ts")).default,
+      },
+      {
         name: "balancer",
         summary: "Runs the control plane's load balancer (used by up --control-planes)",
         load: async () => (await import("./balancer.ts")).default,

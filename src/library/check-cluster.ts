@@ -1,5 +1,6 @@
 // The temporary cluster of `kubun check`: a control plane and three strict simulated nodes in this
 // process, on a clock that only the check advances.
+
 import type { CustomResourceDefinition } from "../api/gen/apiextensions/v1.ts";
 import type { KubernetesVersion } from "../api/version.ts";
 import { taskThread } from "../apiserver/offload/thread.ts";
@@ -8,10 +9,11 @@ import type { CheckReport } from "../check/model/report.ts";
 import type { CheckRequest } from "../check/model/request.ts";
 import { builtin } from "../client/resources.ts";
 import type { ApiTransport, Target, WriteOptions } from "../client/transport.ts";
-import { ADMINS, adminBinding } from "../cluster/addons/kubeadm-admins.ts";
+import { adminBinding } from "../cluster/addons/kubeadm-admins.ts";
 import { createIfMissing } from "../cluster/addons/objects.ts";
 import { createClasses, createSimulation } from "../cluster/addons/simulated-cluster.ts";
 import { controlPlane } from "../cluster/control-plane/control-plane.ts";
+import { ADMINS } from "../cluster/model/kubeadm.ts";
 import { ComponentGroup } from "../platform/component-group.ts";
 import { setLogWriter } from "../platform/log.ts";
 import { nextTurn, sleep } from "../platform/time/timers.ts";

@@ -99,19 +99,27 @@ const WRITER = {
 };
 
 const inHistory = await releaseInHistory(releases.latest);
+const isolatedInHistory = await releaseInHistory(releases.hardLinks);
 
-for (const [title, roles, needs] of [
-  ["a kind cluster", ["control-plane", "worker"], []],
+for (const [title, commit, roles, needs] of [
+  ["a kind cluster", releases.latest, ["control-plane", "worker"], [inHistory]],
   [
     "in test:all, one with three control planes",
+    releases.latest,
     ["control-plane", "control-plane", "control-plane", "worker"],
-    [exhaustive],
+    [inHistory, exhaustive],
+  ],
+  [
+    "in test:all, one",
+    releases.hardLinks,
+    ["control-plane", "worker"],
+    [isolatedInHistory, exhaustive],
   ],
 ] as const)
-  test.skipIf(lacks(...containers, "slirp4netns", "kubectl", inHistory, ...needs))(
-    `${title} of ${releases.latest} keeps its addresses and volumes, and gets the nodes of this version`,
+  test.skipIf(lacks(...containers, "slirp4netns", "kubectl", ...needs))(
+    `${title} of ${commit} keeps its addresses and volumes, and gets the nodes of this version`,
     async () => {
-      await using release = await checkOutRelease(releases.latest);
+      await using release = await checkOutRelease(commit);
       await using network = await TestNetwork.create();
       const host = await network.host("laptop");
       const sh = (script: string, stdin?: object): Promise<string> =>
@@ -127,6 +135,15 @@ for (const [title, roles, needs] of [
           expect(await sh("kubectl exec writer -- /busybox cat /data/log")).toBe(text),
         );
 
+      /** The names of the cluster's own objects and of kubeadm's files. */
+      async function contents(): Promise<string[]> {
+        const kinds = "deploy,ds,svc,sa,cm,roles,rolebindings,clusterroles,clusterrolebindings,sc";
+        const names = await sh(`kubectl get ${kinds} -A -o name
+          kubectl get pods -n kube-system -o jsonpath='{range .items[*]}{.spec.containers[0].image} {.status.phase}{"\\n"}{end}'
+          kubun hosts exec --name kind kind-control-plane -- find /etc/kubernetes -type f`);
+        return names.split("\n").sort();
+      }
+
       host.install(release.program);
       // The release's packages are links to these directories.
       const extraMounts = [join(root, "node_modules"), peerCache].map((path) => ({
@@ -134,11 +151,13 @@ for (const [title, roles, needs] of [
         containerPath: path,
         readOnly: true,
       }));
-      await sh("kubun kind create cluster --config -", {
-        kind: "Cluster",
-        apiVersion: "kind.x-k8s.io/v1alpha4",
-        nodes: roles.map((role) => ({ role, extraMounts })),
-      });
+      const create = () =>
+        sh("kubun kind create cluster --config -", {
+          kind: "Cluster",
+          apiVersion: "kind.x-k8s.io/v1alpha4",
+          nodes: roles.map((role) => ({ role, extraMounts })),
+        });
+      await create();
       await sh(
         "mkdir box; cp $(command -v busybox) box; kubun image build box -t box:local --name kind",
       );
@@ -151,7 +170,10 @@ for (const [title, roles, needs] of [
       const before = await addresses();
 
       host.install(program);
-      expect(await sh("kubun up --detach --name kind")).toContain("an earlier release started it");
+      const up = "kubun up --detach --name kind";
+      // That release may have the version number of this checkout, and would then keep running.
+      if (commit === releases.hardLinks) await sh(`kubun down --name kind; ${up}`);
+      else expect(await sh(up)).toContain("an earlier release started it");
       await expectLog("started\nstopped\nstarted\n");
       expect(await addresses()).toBe(before);
       await eventually(() =>
@@ -160,6 +182,14 @@ for (const [title, roles, needs] of [
       expect(
         await sh("kubun hosts exec --name kind kind-worker -- cat /proc/1/root/etc/hostname"),
       ).toBe("kind-worker\n");
+      if (commit === releases.hardLinks) {
+        await sh("kubectl -n kube-system rollout status deploy/coredns ds/kube-proxy ds/kindnet");
+        await sh("kubectl -n kube-system wait --for=condition=Ready pods --all --timeout=100s");
+        const upgraded = await contents();
+        await sh("kubun kind delete cluster");
+        await create();
+        await eventually(async () => expect(await contents()).toEqual(upgraded));
+      }
       await sh("kubun status --name kind; kubun kind delete cluster");
     },
     900_000,

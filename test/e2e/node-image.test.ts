@@ -2,7 +2,7 @@
 //
 // @needs network
 // @peers docker debian-root
-// @slow-peers nodejs
+// @slow-peers nodejs upstream
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,6 +12,7 @@ import { exhaustive, isExhaustive, lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";
 import { run } from "./support/cluster.ts";
 import { buildNodeImage, DockerHost, NODE_IMAGE } from "./support/docker-host.ts";
+import { kubeadmSettings, testKubeadmNode } from "./support/kubeadm-node.ts";
 import { checkCrictl, checkKubeadm } from "./support/node-programs.ts";
 import { root } from "./support/tools.ts";
 
@@ -91,7 +92,7 @@ describe.skipIf(lacks("root", "containerd", "runc", "mmdebstrap", "busybox", "do
     const details = async (): Promise<string> =>
       (
         await host.run(
-          "kubectl get nodes,pods,events -o wide || true; for n in $(kind get nodes); do docker exec $n journalctl -u kubelet -n 20 || true; done",
+          "kubectl get nodes,pods,events -o wide || true; for n in $(kind get nodes); do docker exec $n journalctl -u kubun -n 20 || true; done",
         )
       ).stdout;
     const expectOutput = (script: string, pattern: RegExp | string): Promise<void> =>
@@ -123,12 +124,17 @@ describe.skipIf(lacks("root", "containerd", "runc", "mmdebstrap", "busybox", "do
           labels: { tier: "edge" },
           extraPortMappings: [{ containerPort: 80, hostPort: 8080 }],
         };
-        const kubeadmConfigPatches = ["kind: KubeletConfiguration\nmaxPods: 42"];
+        const kubeadmConfigPatches = [
+          "kind: KubeletConfiguration\nmaxPods: 42",
+          ...kubeadmSettings.patches,
+        ];
+        const hostPath = await host.sh(`${kubeadmSettings.script("~/settings")}; echo ~/settings`);
+        const extraMounts = [{ hostPath, containerPath: "/settings" }];
         const containerdConfigPatches = [REGISTRY_MIRROR];
         await host.sh(
           `${CREATE} --wait 100s`,
           config({
-            nodes: [{ role: "control-plane" }, worker, { role: "worker" }],
+            nodes: [{ role: "control-plane", extraMounts }, worker, { role: "worker" }],
             kubeadmConfigPatches,
             containerdConfigPatches,
           }),
@@ -337,6 +343,17 @@ describe.skipIf(lacks("root", "containerd", "runc", "mmdebstrap", "busybox", "do
           "listening on port 8080",
         );
       });
+
+      describe("kubeadm's files and objects:", () =>
+        testKubeadmNode({
+          sh: (script) => host.sh(script),
+          exec: (node) => `docker exec ${node}`,
+          load: (image, dir) =>
+            host.sh(`tar -C ${dir} -c . | docker import - ${image}
+            kind load docker-image ${image} --nodes kind-control-plane`),
+          name: "kind",
+          busybox: "/bin/busybox",
+        }));
 
       test("the cluster comes back after a restart in which its nodes swap their IPs", async () => {
         const nodes = (await host.sh("kind get nodes")).split("\n");

@@ -52,6 +52,8 @@ export interface NodeContext {
 
 /** Each function loads its code with `import()`, so that a disabled add-on costs nothing. */
 export interface Addon {
+  /** Whether a kind cluster has the objects of kubeadm and kind instead, and runs no hook. */
+  isReplacedInKind?: true;
   /** Runs once the API server is serving, while the first node starts. */
   onApiServerReady?(context: ControlPlaneContext): Promise<unknown> | undefined;
   /** Runs in the control plane's process, once this machine's nodes are Ready. */

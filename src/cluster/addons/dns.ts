@@ -117,12 +117,20 @@ export async function startJoinedDns(
  * to the user, and stays.
  */
 export async function removeDns(api: ApiTransport): Promise<void> {
+  if ((await listSlices(api)).length === 0) return;
+  const service = await getIfExists(api, serviceTarget);
+  if (service && !(service.spec as { selector?: object }).selector) await api.delete(serviceTarget);
+  await removeDnsSlices(api);
+}
+
+async function listSlices(api: ApiTransport): Promise<string[]> {
   const { name: _, ...slices } = dnsSliceTarget;
   const { items } = await api.list(slices, {
     labelSelector: `${SERVICE_NAME_LABEL}=${DNS_SERVICE_NAME},${MANAGED_BY_LABEL}=${DNS_SLICE_MANAGER}`,
   });
-  if (items.length === 0) return;
-  const service = await getIfExists(api, serviceTarget);
-  if (service && !(service.spec as { selector?: object }).selector) await api.delete(serviceTarget);
-  for (const { metadata } of items) await api.delete({ ...slices, name: metadata.name! });
+  return items.map(({ metadata }) => metadata.name!);
+}
+
+export async function removeDnsSlices(api: ApiTransport): Promise<void> {
+  for (const name of await listSlices(api)) await api.delete({ ...dnsSliceTarget, name });
 }

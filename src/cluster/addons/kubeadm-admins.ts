@@ -1,9 +1,10 @@
 // kubeadm's administrators are not in system:masters: they get their permissions through RBAC.
+
 import { builtin } from "../../client/resources.ts";
+import { ADMINS } from "../model/kubeadm.ts";
 import type { AddonObject } from "./objects.ts";
 
 const RBAC = "rbac.authorization.k8s.io";
-export const ADMINS = "kubeadm:cluster-admins";
 
 export const adminBinding: AddonObject = {
   target: { ...builtin("rbac.authorization.k8s.io/v1/ClusterRoleBinding"), name: ADMINS },

@@ -41,7 +41,7 @@ export async function publishControlPlane(
 export function nodeSystemPods(
   { kubelet, nodeName }: { kubelet: ApiTransport; nodeName: string },
   { dataDir, index, address }: { dataDir: string; index: number; address: string },
-  cluster: Pick<ClusterSpec, "network" | "disable" | "kindAddons">,
+  cluster: Pick<ClusterSpec, "network" | "disable">,
   components: () => readonly Component[],
 ): { publisher: Component; logs: ComponentLogs } {
   const templates = nodePods(cluster);

@@ -17,6 +17,7 @@ const removeSystemPods: NonNullable<Addon["uninstall"]> = async (api) =>
 
 export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
   dns: {
+    isReplacedInKind: true,
     onApiServerReady: async (context) =>
       context.nodeIp &&
       roleOf(context.cluster) === "first" &&
@@ -37,20 +38,17 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
       ]),
   },
   provisioner: {
-    onApiServerReady: async ({ api, cluster, nodeIp, runSetupTask }) =>
+    isReplacedInKind: true,
+    onApiServerReady: async ({ api, nodeIp, runSetupTask }) =>
       nodeIp &&
-      !cluster.kindAddons &&
       runSetupTask("storage-class", async () =>
         (await loadClasses()).createClassOnce(api, "StorageClass"),
       ),
     async createNodeComponent({ transport, nodeName, dir }, { kindAddons }) {
-      const { Provisioner, LOCAL_PATH_ROOT } = await import("../../provisioner/mod.ts");
-      return new Provisioner({
-        transport,
-        nodeName,
-        root: volumesDirOf({ dir }),
-        localPathRoot: kindAddons ? LOCAL_PATH_ROOT : undefined,
-      });
+      const options = { transport, nodeName, root: volumesDirOf({ dir }) };
+      return kindAddons
+        ? new (await import("../built-in/local-path.ts")).LocalPathProvisioner(options)
+        : new (await import("../../provisioner/mod.ts")).Provisioner(options);
     },
     uninstall: async (api) => (await loadClasses()).removeClass(api, "StorageClass"),
   },
@@ -65,6 +63,7 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
   // This add-on only creates the Services. The control plane and each node's kube-proxy open the
   // metrics ports themselves.
   "metrics-endpoints": {
+    isReplacedInKind: true,
     onApiServerReady: async ({ api, nodeIp, runSetupTask }) =>
       nodeIp &&
       runSetupTask("metrics-services", async () =>
@@ -105,6 +104,7 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
   },
   // Each node publishes its own components: see `startNode`.
   "system-pods": {
+    isReplacedInKind: true,
     async onNodesReady(context) {
       const { cluster, previous, nodeIp, api, runSetupTask } = context;
       if (nodeIp && cluster.systemPods)

@@ -128,7 +128,7 @@ export class Pki {
   }
 
   /** Loads the CA, or creates one. Throws if ca.crt exists without ca.key. */
-  static open(dir: string): Pki {
+  static open(dir: string, commonName = "kubernetes"): Pki {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
     const [certFile, keyFile] = [join(dir, "ca.crt"), join(dir, "ca.key")];
     if (existsSync(certFile) && existsSync(keyFile)) {
@@ -141,7 +141,7 @@ export class Pki {
       throw new Error(
         `${keyFile} is missing, but ${certFile} exists: restore the key, or delete the pki directory to create a new CA`,
       );
-    const pair = issueCertificate(caSpec("kubernetes"));
+    const pair = issueCertificate(caSpec(commonName));
     writeDurable(keyFile, pair.key, PRIVATE);
     writeDurable(certFile, pair.cert);
     return new Pki(dir, pair);
@@ -225,12 +225,15 @@ export class Pki {
     const cert = new X509Certificate(pair.cert);
     if (Date.parse(cert.validTo) - Date.now() < RENEW_BEFORE) return false;
     if (!findIssuer(this.ca.cert, pair.cert)) return false;
+    const subject = cert.subject.split("\n");
+    if (spec.organizations?.some((name) => !subject.includes(`O=${name}`))) return false;
     const names = new Set(
       (cert.subjectAltName ?? "").split(", ").map((n) => n.replace(/^(DNS|IP Address):/, "")),
     );
     // Earlier releases included host names that are not valid in a certificate.
     if (cert.subjectAltName && !names.values().every(isCertificateHost)) return false;
-    return (spec.hosts ?? []).every((h) => names.has(h));
+    // A certificate spells out the zeros of an IPv6 address.
+    return (spec.hosts ?? []).every((h) => names.has(h) || (isIP(h) === 6 && cert.checkIP(h)));
   }
 
   #sign({ commonName, organizations, hosts, peer }: LeafSpec, keys: Keys): KeyPair {

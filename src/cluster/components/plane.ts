@@ -1,6 +1,6 @@
 // Converts a ClusterSpec's component arguments to options for the API server, the controller
 // manager and the scheduler.
-import { extname } from "node:path";
+import { extname, isAbsolute } from "node:path";
 import { settingsOf } from "../../api/options/settings.ts";
 import type { ApiServerOptions } from "../../apiserver/mod.ts";
 import { type PortSettings, portOptions } from "../model/port-settings.ts";
@@ -9,7 +9,7 @@ import { type ApiServerBase, configureApiServer } from "./apiserver/configure.ts
 import { apiServerFlags } from "./apiserver/flags.ts";
 import { configureControllers, controllerManagerFlags } from "./controller-manager.ts";
 import { type ComponentFlags, resolveArguments, type Warn } from "./model/arguments.ts";
-import { locatePaths, mapPaths } from "./model/paths.ts";
+import { locatePath, mapPaths } from "./model/paths.ts";
 import { configureScheduler, type SchedulerFactory, schedulerFlags } from "./scheduler.ts";
 
 export interface Files {
@@ -17,7 +17,14 @@ export interface Files {
   dataDir?: string | undefined;
   /** Added to the name of the audit log, which replicas on one machine can't share. */
   logSuffix?: string | undefined;
+  /** Whether absolute paths are as this process sees them. By default they are the machine's. */
+  hasLocalPaths?: boolean;
 }
+
+const locate = (c: ComponentFlags, args: readonly string[], files: Files): string[] =>
+  mapPaths(c, args, (path, use) =>
+    files.hasLocalPaths && isAbsolute(path) ? path : locatePath(path, use, files.dataDir ?? "."),
+  );
 
 export function apiServerOptionsOf(
   spec: ClusterSpec,
@@ -25,14 +32,14 @@ export function apiServerOptionsOf(
   files: Files,
   warn: Warn,
 ): Promise<Partial<ApiServerOptions>> {
-  const { dataDir = ".", logSuffix = "" } = files;
+  const { logSuffix = "" } = files;
   const args = [
     ...(spec.apiServerArgs ?? []),
     ...(spec.encryptionKey ? [`encryption-provider-config=${ENCRYPTION_FILE}`] : []),
   ];
   const withSuffix = (path: string) =>
     path.slice(0, path.length - extname(path).length) + logSuffix + extname(path);
-  const located = locatePaths(apiServerFlags, args, dataDir);
+  const located = locate(apiServerFlags, args, files);
   return configureApiServer(
     base,
     mapPaths(apiServerFlags, located, (path, use) => (use === "output" ? withSuffix(path) : path)),
@@ -45,11 +52,11 @@ export const controllerOptionsOf = (spec: ClusterSpec, warn: Warn) =>
 
 export function schedulerFactoryOf(
   spec: ClusterSpec,
-  { dataDir = "." }: Files,
+  files: Files,
   warn: Warn,
 ): Promise<SchedulerFactory> {
   return configureScheduler(
-    locatePaths(schedulerFlags, spec.schedulerArgs ?? [], dataDir),
+    locate(schedulerFlags, spec.schedulerArgs ?? [], files),
     spec.schedulerConfig,
     spec,
     warn,
@@ -58,7 +65,7 @@ export function schedulerFactoryOf(
 
 export async function portSettingsOf(
   spec: ClusterSpec,
-  { dataDir = "." }: Files,
+  files: Files,
 ): Promise<Record<"kube-controller-manager" | "kube-scheduler", PortSettings>> {
   // Discard warnings here, because they are already logged when each component is configured.
   const resolvePortSettings = async (
@@ -67,7 +74,7 @@ export async function portSettingsOf(
   ): Promise<PortSettings> =>
     settingsOf(
       portOptions,
-      (await resolveArguments(flags, locatePaths(flags, args, dataDir), spec, () => {})).values,
+      (await resolveArguments(flags, locate(flags, args, files), spec, () => {})).values,
     );
   return {
     "kube-controller-manager": await resolvePortSettings(

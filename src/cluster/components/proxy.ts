@@ -1,6 +1,10 @@
 // kube-proxy's flags that work both in its own command and inside a cluster.
+
 import { gatesOf } from "../../api/features/gates.ts";
 import { bool, choice, lenient, type Option, text } from "../../api/options/option.ts";
+import { joinHostPort } from "../../api/rules/ip.ts";
+import { metricsPorts } from "../../api/rules/metrics-ports.ts";
+import { isIP } from "../../platform/ip-version.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
 import { checkNodePortAddresses } from "../../proxy/node-port-addresses.ts";
 import { proxyOptions } from "../../proxy/settings.ts";
@@ -10,6 +14,7 @@ import {
   clusterManagedFlag,
   resolveArguments,
   sharedVerbosityFlag,
+  splitArgument,
   type Warn,
   withFieldInErrors,
 } from "./model/arguments.ts";
@@ -29,6 +34,18 @@ export const hostAndPort = (s: string) => ({
   host: s.slice(0, Math.max(0, s.lastIndexOf(":"))),
   port: Number(s.slice(s.lastIndexOf(":") + 1)),
 });
+
+const defaultPorts: Readonly<Record<string, number>> = {
+  "metrics-bind-address": metricsPorts["kube-proxy"],
+  "healthz-bind-address": 10256,
+};
+
+/** Completes an address that is only an IP, as a KubeProxyConfiguration may have it. */
+export function withDefaultPort(argument: string): string {
+  const [flag, value = ""] = splitArgument(argument);
+  const port = isIP(value) !== 0 && defaultPorts[flag];
+  return port ? `${flag}=${joinHostPort(value, port)}` : argument;
+}
 
 export const proxyFlags = {
   name: "proxy",

@@ -227,9 +227,9 @@ export async function createApiServer(
   return api;
 }
 
-type Transports = RunningControlPlane["transport"];
+export type Transports = RunningControlPlane["transport"];
 
-async function controllersOf(
+export async function controllersOf(
   spec: ClusterSpec,
   pki: PlanePki,
   transport: Transports,
@@ -239,7 +239,11 @@ async function controllersOf(
     ? await (await loadFlagParsers()).controllerOptionsOf(spec, warnAs("kube-controller-manager"))
     : undefined;
   const asAccount = (account: string) =>
-    transport(`system:serviceaccount:kube-system:${account}`, "system:serviceaccounts");
+    transport(
+      `system:serviceaccount:kube-system:${account}`,
+      "system:serviceaccounts",
+      "system:serviceaccounts:kube-system",
+    );
   const deletions = options.testControls?.kubectlDeletions;
   return () =>
     new ControllerManager({
@@ -273,7 +277,7 @@ async function controllersOf(
     });
 }
 
-async function calicoControllersOf(
+export async function calicoControllersOf(
   transport: Transports,
   { clock }: ControlPlaneOptions,
 ): Promise<() => Component> {
@@ -282,7 +286,7 @@ async function calicoControllersOf(
     new KubeControllers({ transport: transport("system:calico-kube-controllers"), clock });
 }
 
-async function schedulerOf(
+export async function schedulerOf(
   spec: ClusterSpec,
   transport: Transports,
   options: ControlPlaneOptions,

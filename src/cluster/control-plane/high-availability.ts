@@ -6,7 +6,7 @@ import { join } from "node:path";
 import type { LinkConfig } from "../../network/kernel/links.ts";
 import { enforceLinkConfig } from "../../network/watcher.ts";
 import type { Component } from "../../platform/component.ts";
-import { adminSpec, issueApiServerCertificates } from "../certificates/api-server.ts";
+import { issueApiServerCertificates } from "../certificates/api-server.ts";
 import { transportWithCertificate } from "../certificates/client.ts";
 import { Pki } from "../certificates/pki.ts";
 import type { Renewal } from "../certificates/renewal.ts";
@@ -17,6 +17,7 @@ import {
   FIRST_CONTROL_PLANE_INDEX,
   hostNamespaceFile,
 } from "../hosts/namespaces.ts";
+import { adminSpecOf } from "../kubeadm/node.ts";
 import { maintainKubeconfigs } from "../kubeconfig/kubeconfig.ts";
 import { replicaLogFile } from "../logs/files.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
@@ -27,11 +28,12 @@ import { clusterFeatures, type FeatureSpec } from "../model/upgrade.ts";
 import { ProcessGroup } from "../processes/process-group.ts";
 import type { ComponentStatus } from "../processes/status-socket.ts";
 import { BalancerProcess } from "./balancer-process.ts";
-import type {
-  ControlPlane,
-  ControlPlaneAddresses,
-  ControlPlaneNode,
-  ControlPlaneStartOptions,
+import {
+  type ControlPlane,
+  type ControlPlaneAddresses,
+  type ControlPlaneNode,
+  type ControlPlaneStartOptions,
+  prepareKubeadmNode,
 } from "./single.ts";
 import { markEtcdScalingUp, moveEtcdDataToFirstReplica } from "./store-growth.ts";
 
@@ -110,6 +112,7 @@ async function issueCertificates(
   hosts: readonly string[],
 ) {
   const [pki, etcd] = [Pki.open(dir.file("pki")), Pki.open(dir.file("pki/etcd"))];
+  const adminSpec = adminSpecOf(dir, cluster);
   await pki.pregenerateRsaLeaf(adminSpec);
   const admin = renewal.issue(pki, adminSpec);
   issueApiServerCertificates(renewal, pki, dir, cluster, [...addresses, ...hosts]);
@@ -193,6 +196,8 @@ export async function startControlPlanes(
       progress.run("certificates", () => issueCertificates(renewal, dir, cluster, ips, hosts)),
       start(planes),
     ]);
+    const superAdmin =
+      node && (await prepareKubeadmNode({ dir, cluster, renewal }, pki, balancer.port, node.root));
     await Promise.all([
       progress.run(
         balancer.name,
@@ -223,7 +228,7 @@ export async function startControlPlanes(
     );
     // Nodes and add-ons have their own certificates, so this process always acts as the
     // administrator.
-    const api = transportWithCertificate(admin, server, pki.caBundle);
+    const api = transportWithCertificate(superAdmin ?? admin, server, pki.caBundle);
     return { pki, server, clientServer, components, transport: () => api };
   } catch (e) {
     for (const c of components.reverse()) await c.stop();

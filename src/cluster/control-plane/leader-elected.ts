@@ -1,4 +1,6 @@
+import type { Settings } from "../../api/options/settings.ts";
 import { LeaderElector } from "../../client/leaderelection.ts";
+import type { electionOptions } from "../../client/settings.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
@@ -16,6 +18,8 @@ export interface LeaderElectedOptions {
    * `enableLeaderElection`.
    */
   identity?: string | undefined;
+  /** Overrides the durations of the election. */
+  timing?: Partial<Settings<typeof electionOptions>>;
   transport: ApiTransport;
   /**
    * Creates a new instance for each term as leader, because the previous one's caches are stale.
@@ -77,12 +81,13 @@ export class LeaderElected implements Component {
     identity: string,
   ): Promise<void> {
     const { signal } = this.#stop;
-    const { lease, transport, make } = this.#options;
+    const { lease, timing, transport, make } = this.#options;
     while (!signal.aborted) {
       const component = make();
       this.#component = component;
       const failed = new AbortController();
       const elector = new Elector(transport, {
+        ...timing,
         namespace: "kube-system",
         name: lease,
         identity,

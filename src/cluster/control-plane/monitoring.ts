@@ -19,6 +19,8 @@ export interface MetricsProvider extends Component {
 interface MonitoringOptions {
   /** False for the library, whose clusters must not take the machine's well-known ports. */
   servesComponentMetrics?: boolean;
+  /** Replaces upstream's port on loopback and at the advertised address. */
+  metricsAddress?: { host: string; port: number };
   dataDir?: string | undefined;
   listen: readonly { host: string }[];
   advertiseAddress?: string | undefined;
@@ -74,7 +76,10 @@ export class Monitoring {
     if (!options.servesComponentMetrics || !serving || !isAddonEnabled(spec, "metrics-endpoints"))
       return [];
     const { MetricsPort } = await import("./metrics-port.ts");
-    const hosts = [...new Set(["127.0.0.1", podFacingAddress(options) ?? "127.0.0.1"])];
+    const { metricsAddress } = options;
+    const hosts = metricsAddress
+      ? [metricsAddress.host]
+      : [...new Set(["127.0.0.1", podFacingAddress(options) ?? "127.0.0.1"])];
     const hasArguments = spec.schedulerArgs?.length || spec.controllerManagerArgs?.length;
     const settings = hasArguments
       ? await (await import("../components/plane.ts")).portSettingsOf(spec, options)
@@ -93,7 +98,7 @@ export class Monitoring {
         component,
         componentInfo: () => this.#current.get(name)!.described,
         hosts,
-        port: metricsPorts[name],
+        port: metricsAddress?.port ?? metricsPorts[name],
         serving,
         settings: settings?.[name],
         clientCa: caBundle,

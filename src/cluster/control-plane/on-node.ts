@@ -1,25 +1,27 @@
 import type { Component } from "../../platform/component.ts";
-import { adminSpec, issueApiServerCertificates } from "../certificates/api-server.ts";
+import { issueApiServerCertificates } from "../certificates/api-server.ts";
 import { transportWithCertificate } from "../certificates/client.ts";
 import { Pki } from "../certificates/pki.ts";
+import { adminSpecOf } from "../kubeadm/node.ts";
 import { maintainKubeconfigs } from "../kubeconfig/kubeconfig.ts";
 import { pickSpec } from "../model/spec-values.ts";
 import { clusterFeatures } from "../model/upgrade.ts";
 import { MAIN_LOG } from "../processes/launch.ts";
 import { ProcessGroup, type StepReceiver } from "../processes/process-group.ts";
 import { type ReplicaSettings, replicaRunDir, replicaSettingsFile } from "./high-availability.ts";
-import type {
-  ControlPlane,
-  ControlPlaneAddresses,
-  ControlPlaneNode,
-  ControlPlaneStartOptions,
+import {
+  type ControlPlane,
+  type ControlPlaneAddresses,
+  type ControlPlaneNode,
+  type ControlPlaneStartOptions,
+  prepareKubeadmNode,
 } from "./single.ts";
 
 /** Like `startControlPlane`. `cluster.port` must not be 0. */
 export async function startControlPlaneOnNode(
   { dir, cluster, kubeconfig, verbosity, renewal, progress }: ControlPlaneStartOptions,
   { ips, listen }: ControlPlaneAddresses,
-  { enterCommand, clientServer }: ControlPlaneNode,
+  { enterCommand, root, clientServer }: ControlPlaneNode,
 ): Promise<ControlPlane> {
   const settings: ReplicaSettings = {
     index: 0,
@@ -61,6 +63,8 @@ export async function startControlPlaneOnNode(
     issueApiServerCertificates(renewal, pki, dir, cluster, ips);
     return pki;
   });
+  const adminSpec = adminSpecOf(dir, cluster);
+  const superAdmin = await prepareKubeadmNode({ dir, cluster, renewal }, pki, cluster.port, root);
   try {
     await progress.interruptible(
       Promise.all([component.start(), pki.pregenerateRsaLeaf(adminSpec)]),
@@ -72,7 +76,7 @@ export async function startControlPlaneOnNode(
       { server: clientServer, caPem: pki.caBundle },
       admin,
     );
-    const api = transportWithCertificate(admin, server, pki.caBundle);
+    const api = transportWithCertificate(superAdmin ?? admin, server, pki.caBundle);
     return { pki, server, clientServer, components: [component], transport: () => api };
   } catch (error) {
     await component.stop();

@@ -11,9 +11,11 @@ import { waitForStore } from "../../client/external-etcd.ts";
 import { pingStore } from "../../client/ping-store.ts";
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
+import type { Store } from "../../store/mod.ts";
 import { watchApiServerCertificates } from "../certificates/api-server.ts";
 import { Pki } from "../certificates/pki.ts";
 import { Renewal } from "../certificates/renewal.ts";
+import { controlPlaneHost, hasKubeadmFiles } from "../kubeadm/node.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
@@ -45,6 +47,8 @@ interface OpenMember {
     client(): StoreClient;
     readonly member?: { onFatalError(error: Error): void };
   };
+  /** The same, unless it is an external etcd. */
+  builtIn?: Store;
   membersAdded?: Promise<void>;
 }
 
@@ -63,7 +67,7 @@ async function openMember(
   if (isAlone(plane)) {
     const store = await standaloneStore(dir);
     await store.start();
-    return { store };
+    return { store, builtIn: store };
   }
   const [{ Store }, pki] = await Promise.all([
     import("../../store/mod.ts"),
@@ -106,8 +110,12 @@ async function openMember(
   if (!isJoining) await store.start();
   certificate.onRenewed((pair) => store.useCertificate(pair));
   return isScalingUp && plane.index === 0
-    ? { store, membersAdded: addEtcdMembers(store, plane.hosts.map(memberUrl), dir, abort.signal) }
-    : { store };
+    ? {
+        store,
+        builtIn: store,
+        membersAdded: addEtcdMembers(store, plane.hosts.map(memberUrl), dir, abort.signal),
+      }
+    : { store, builtIn: store };
 }
 
 /** Milliseconds that etcd has to answer a status check. */
@@ -176,7 +184,7 @@ export async function startReplica(
   const renewal = new Renewal();
   const stop = () => renewal.stop().then(() => group.stop());
   try {
-    const { store, membersAdded } = await progress.run("etcd", () =>
+    const { store, builtIn, membersAdded } = await progress.run("etcd", () =>
       openMember(dir, cluster, plane, renewal, stopRequested),
     );
     group.adopt(store);
@@ -199,7 +207,8 @@ export async function startReplica(
     if (!(await waitForStore(client, stopRequested))) return running;
     const host = plane.hosts[plane.index]!;
     const pki = watchApiServerCertificates(renewal, Pki.open(dir.file("pki")), dir);
-    await controlPlane({ ...cluster, ...clusterFeatures(plane) }, pki, client, {
+    const spec = { ...cluster, ...clusterFeatures(plane) };
+    const options = {
       group,
       dataDir: dir.path,
       ...identityOf(dir, plane),
@@ -207,8 +216,17 @@ export async function startReplica(
       listen: (plane.listen ?? [host, "127.0.0.1"]).map((host) => ({ host, port: plane.port })),
       advertiseAddress: host,
       servesComponentMetrics: true,
-      controllerOptions: { deleteHostPath: (path) => deleteHostPath(cluster, path) },
-    });
+      controllerOptions: { deleteHostPath: (path: string) => deleteHostPath(cluster, path) },
+    };
+    if (hasKubeadmFiles(dir, cluster)) {
+      const { controlPlaneFromManifests } = await import("./from-manifests.ts");
+      await controlPlaneFromManifests(controlPlaneHost(spec, plane.port), pki, client, {
+        ...options,
+        replica: plane.index,
+        etcd: builtIn && { store: builtIn, servesClients: isAlone(plane) },
+        isNew: dir.read()?.server === undefined,
+      });
+    } else await controlPlane(spec, pki, client, options);
     await Promise.race([membersAdded, stopRequested]);
     return running;
   } catch (e) {

@@ -8,9 +8,18 @@ import { ComponentGroup } from "../../platform/component-group.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import { urlPort } from "../../platform/url-port.ts";
 import type { Store } from "../../store/mod.ts";
-import { ADMIN_GROUP, adminSpec, issueApiServerCertificates } from "../certificates/api-server.ts";
+import { ADMIN_GROUP, issueApiServerCertificates } from "../certificates/api-server.ts";
+import { transportWithCertificate } from "../certificates/client.ts";
 import { Pki } from "../certificates/pki.ts";
-import type { Renewal } from "../certificates/renewal.ts";
+import type { PlanePki } from "../certificates/plane-pki.ts";
+import type { Certificate, Renewal } from "../certificates/renewal.ts";
+import {
+  adminSpecOf,
+  type ControlPlaneHost,
+  controlPlaneHost,
+  hasKubeadmFiles,
+  isLoadBalancer,
+} from "../kubeadm/node.ts";
 import { maintainKubeconfigs } from "../kubeconfig/kubeconfig.ts";
 import type { ClusterFile, ResolvedCluster } from "../model/cluster-file.ts";
 import { roleOf } from "../model/cluster-file.ts";
@@ -21,7 +30,8 @@ import { SpecError } from "../model/spec-error.ts";
 import { versionOf } from "../model/upgrade.ts";
 import { serveStore } from "../processes/store-socket.ts";
 import type { Progress } from "../progress/progress.ts";
-import { controlPlane } from "./control-plane.ts";
+import { controlPlane, type RunningControlPlane } from "./control-plane.ts";
+import type { ManifestPlaneOptions } from "./from-manifests.ts";
 import { deleteHostPath } from "./host-path.ts";
 import { Fence } from "./machines/fence.ts";
 import { ControlPlaneMachine, type MachineOptions } from "./machines/machine.ts";
@@ -106,13 +116,57 @@ export interface ControlPlaneAddresses {
 export interface ControlPlaneNode {
   /** @param netns the file of a replica's own network namespace */
   enterCommand(netns?: string): string[];
+  /** Where this process sees the node's root directory. */
+  root: string;
   /** See `ControlPlane`. */
   clientServer: string;
 }
 
+/**
+ * Writes kubeadm's files if this is a kind cluster. Returns the certificate that this process uses
+ * there, because the administrator has no permissions until kubeadm's objects exist.
+ */
+export async function prepareKubeadmNode(
+  options: Pick<ControlPlaneStartOptions, "dir" | "cluster" | "renewal">,
+  pki: Pki,
+  port: number,
+  root: string,
+): Promise<Certificate | undefined> {
+  if (!hasKubeadmFiles(options.dir, options.cluster)) return undefined;
+  const { prepareControlPlaneNode } = await import("../kubeadm/control-plane-files.ts");
+  return prepareControlPlaneNode(options, pki, controlPlaneHost(options.cluster, port), root);
+}
+
+/** What the main process needs of a control plane that runs in it. */
+interface LocalPlane extends Omit<RunningControlPlane, "api"> {
+  server: string;
+  addListenAddress?: ControlPlane["addListenAddress"];
+}
+
+async function startLocal(...args: Parameters<typeof controlPlane>): Promise<LocalPlane> {
+  const { api, ...plane } = await controlPlane(...args);
+  return { ...plane, server: api.address!, addListenAddress: (host) => api.addListenAddress(host) };
+}
+
+/** The API server may be restarted or replaced, so this process reaches it as any client does. */
+async function startFromManifests(
+  host: ControlPlaneHost,
+  pki: PlanePki,
+  client: StoreClient,
+  options: ManifestPlaneOptions,
+  superAdmin: Certificate,
+): Promise<LocalPlane> {
+  const { controlPlaneFromManifests } = await import("./from-manifests.ts");
+  await controlPlaneFromManifests(host, pki, client, options);
+  const server = `https://127.0.0.1:${host.port}`;
+  const api = transportWithCertificate(superAdmin, server, pki.caBundle ?? pki.ca.cert);
+  // The manifests decide about leader election.
+  return { server, transport: () => api, enableLeaderElection: async () => {} };
+}
+
 /** Starts the components in order. After a failure, those that already run are stopped. */
 export async function startControlPlane(
-  { dir, cluster, kubeconfig, renewal, progress }: ControlPlaneStartOptions,
+  { dir, cluster, previous, kubeconfig, renewal, progress }: ControlPlaneStartOptions,
   { ips, listen, address }: ControlPlaneAddresses,
 ): Promise<ControlPlane> {
   const group = new ComponentGroup(progress);
@@ -131,6 +185,7 @@ export async function startControlPlane(
         const pki = Pki.open(dir.file("pki"));
         // The admin key is generated while the control plane starts. A failure is reported where
         // the key is needed.
+        const adminSpec = adminSpecOf(dir, cluster);
         const admin = pki.pregenerateRsaLeaf(adminSpec).then(() => renewal.issue(pki, adminSpec));
         admin.catch(() => undefined);
         return {
@@ -145,35 +200,38 @@ export async function startControlPlane(
     const test = cluster.testing
       ? testParts(client, { hasRealNodes: cluster.runtime !== "none" })
       : undefined;
-    const { api, transport, enableLeaderElection } = await controlPlane(
-      cluster,
-      certificates,
-      test?.store ?? client,
-      {
-        group,
-        clock: test?.clock,
-        testControls: test?.testing,
-        dataDir: dir.path,
-        historyDir: dir.file(HISTORY_DIR),
-        listen: listen.map((host) => ({ host, port: cluster.port })),
-        advertiseAddress: ips[0],
-        servesComponentMetrics: true,
-        controllerOptions: { deleteHostPath: (path) => deleteHostPath(cluster, path) },
-        electionIdentity: membership && electionIdentity(memberOptions.name, membership),
+    const options = {
+      group,
+      clock: test?.clock,
+      testControls: test?.testing,
+      dataDir: dir.path,
+      historyDir: dir.file(HISTORY_DIR),
+      listen: listen.map((host) => ({ host, port: cluster.port })),
+      advertiseAddress: ips[0],
+      servesComponentMetrics: true,
+      controllerOptions: { deleteHostPath: (path: string) => deleteHostPath(cluster, path) },
+      electionIdentity: membership && electionIdentity(memberOptions.name, membership),
+    };
+    const superAdmin = await prepareKubeadmNode({ dir, cluster, renewal }, pki, cluster.port, "");
+    const host = controlPlaneHost(cluster, cluster.port);
+    const builtIn = store.standalone ?? store.member?.store;
+    // A store that is about to get peers leaves its usual ports to the member that it becomes.
+    const servesClients = !membership && !isLoadBalancer(host.endpoint);
+    const etcd = builtIn && { store: builtIn, servesClients };
+    const isNew = previous.server === undefined;
+    const starting = superAdmin
+      ? startFromManifests(host, certificates, client, { ...options, etcd, isNew }, superAdmin)
+      : startLocal(cluster, certificates, test?.store ?? client, options);
+    const { server, transport, enableLeaderElection, addListenAddress } = await starting.catch(
+      (e: unknown) => {
+        throw explainPortInUse(e, cluster.port);
       },
-    ).catch((e: unknown) => {
-      throw explainPortInUse(e, cluster.port);
-    });
-    await maintainKubeconfigs(
-      dir,
-      kubeconfig,
-      { server: api.address!, caPem: pki.caBundle },
-      await admin,
     );
+    await maintainKubeconfigs(dir, kubeconfig, { server, caPem: pki.caBundle }, await admin);
     const machine = new ControlPlaneMachine({
       ...memberOptions,
       hasJoined: roleOf(cluster) === "control-plane",
-      port: urlPort(api.address!),
+      port: urlPort(server),
       endpoint: ips[0] ?? address,
       ca: pki.caBundle,
       apiCertificate: () => pki.readLeaf("apiserver").cert,
@@ -187,13 +245,13 @@ export async function startControlPlane(
     });
     return {
       pki,
-      server: api.address!,
-      clientServer: api.address!,
+      server,
+      clientServer: server,
       components: group.members,
       clock: test?.clock,
       transport,
       machine,
-      addListenAddress: (host) => api.addListenAddress(host),
+      addListenAddress,
     };
   });
 }

@@ -18,7 +18,7 @@ export class ClusterConnection {
     this.ca = ca;
   }
 
-  transport(user: Pick<RestConfig, "cert" | "key" | "token">): HttpTransport {
+  transport(user: Pick<RestConfig, "cert" | "key" | "token" | "tokenFile">): HttpTransport {
     return new HttpTransport(
       { server: this.pool.current, ca: this.ca, tlsServerName: API_SERVER_NAME, ...user },
       { fetch: this.pool.fetch },

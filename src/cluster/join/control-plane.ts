@@ -12,7 +12,6 @@ import { ignoreNotFound, readmitNode } from "../../controllers/nodejoin/removal.
 import { writeDurable } from "../../platform/files.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { urlPort } from "../../platform/url-port.ts";
-import { adminSpec } from "../certificates/api-server.ts";
 import { Pki } from "../certificates/pki.ts";
 import { adminApi } from "../control-plane/machines/admin.ts";
 import {
@@ -33,6 +32,7 @@ import { readMachineRecords } from "../control-plane/machines/records.ts";
 import { PRE_RECOVERY_DIR } from "../control-plane/machines/recover.ts";
 import { SERVERS_FILE } from "../control-plane/machines/server-list.ts";
 import { etcdClientTls } from "../control-plane/machines/store-member.ts";
+import { adminSpecOf } from "../kubeadm/node.ts";
 import { cidrsUsedOnMachine } from "../machine/claims.ts";
 import { freePort } from "../machine/free-port.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
@@ -186,7 +186,7 @@ export async function enrollControlPlane(
   const cluster = dir.create(settings);
   try {
     unpack(dir, bundle);
-    Pki.open(dir.file("pki")).leaf(adminSpec);
+    Pki.open(dir.file("pki")).leaf(adminSpecOf(dir, cluster));
     using api = adminApi(dir, cluster, [server]);
     const membership = await buildMembership(api, server, name, discovery.nodeName === name);
     if (!settings.etcd) await checkEtcd(dir, membership.joining!.endpoints, name);

@@ -149,6 +149,8 @@ export class NodeIdentity implements NodeCredentials, Component {
   readonly name = "certificates";
   readonly nodeName: string;
   readonly ca: string;
+  readonly server: string;
+  readonly connect: NodeCredentials["connect"];
   readonly kubelet: HttpTransport;
   readonly agent: HttpTransport;
   readonly serving: RequestedCertificate;
@@ -163,6 +165,8 @@ export class NodeIdentity implements NodeCredentials, Component {
   constructor({ connection, nodeName, address, dir, token, clock = realClock }: IdentityOptions) {
     this.nodeName = nodeName;
     this.ca = connection.ca;
+    this.server = connection.pool.current;
+    this.connect = (user) => connection.transport(user);
     this.#clock = clock;
     const stored = (name: string, request: CertificateRequest) =>
       new RequestedCertificate(join(dir, "pki", `${name}.pem`), request, this.ca);

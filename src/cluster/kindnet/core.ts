@@ -4,9 +4,6 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { familyOf } from "../../api/rules/ip.ts";
 import type { CniPlugin } from "../../network/cni.ts";
 
-/** kind creates this ConfigMap from release/node/kind/manifests/default-cni.yaml. */
-export const kindnetConfigMap = { namespace: "kube-system", name: "kindnet" } as const;
-
 /** The host's side of the `ptp` plugin's interfaces. */
 export const KINDNET_LINKS = "veth*";
 

@@ -1,22 +1,18 @@
-// The counterpart of kind's kindnetd. kind does not tell a node about disableDefaultCNI: it only
-// leaves out a manifest, after the first node has started. So this network starts when that
-// manifest's object appears.
+// The pod network of kind's kindnetd, which runs while the container of its DaemonSet does.
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { Informer } from "../../client/informer.ts";
-import { configMaps, nodes } from "../../client/resources.ts";
+import { nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { CNI_VERSION } from "../../network/cni.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import { Nft } from "../../network/nft.ts";
 import { Resync } from "../../network/resync.ts";
-import { backgroundComponent, type Component } from "../../platform/component.ts";
+import type { Component } from "../../platform/component.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { realClock } from "../../platform/time/clock.ts";
-import { requestRestart } from "../processes/restart.ts";
 import {
-  kindnetConfigMap,
   kindnetPlugins,
   masqueradeScript,
   ROUTE_PROTOCOL,
@@ -107,26 +103,4 @@ export class Kindnet implements Component {
       this.#problem = message;
     }
   }
-}
-
-/** Calls `start` once, when kind has installed its pod network. */
-export function whenKindnetIsInstalled(
-  transport: ApiTransport,
-  start: () => Promise<void>,
-): Component {
-  const { namespace, name } = kindnetConfigMap;
-  const informer = new Informer<core.ConfigMap>(transport, configMaps, {
-    namespace,
-    fieldSelector: `metadata.name=${name}`,
-  });
-  let started: Promise<void> | undefined;
-  informer.on({
-    add() {
-      started ??= start().catch((error: Error) =>
-        requestRestart(`the pod network failed to start: ${error.message}`),
-      );
-    },
-  });
-  informer.start();
-  return backgroundComponent("kindnet installation", () => informer.stop().then(() => started));
 }

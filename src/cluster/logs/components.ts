@@ -14,6 +14,7 @@ export const loggersByComponent: Readonly<Record<string, readonly string[]>> = {
   gateway: ["gateway"],
   "kubun-provisioner": ["kubun-provisioner", "provisioner"],
   flannel: ["flannel"],
+  kindnet: ["kindnet"],
   calico: ["calico", "calico-node", "felix", "bgp", "bfd"],
   "calico-kube-controllers": ["calico-kube-controllers"],
   simulate: ["simulation"],

@@ -18,6 +18,7 @@ export interface ClusterSettings
     | "disable"
     | "systemPods"
     | "kindAddons"
+    | "kubeadm"
     | "kubeletArgs"
     | "proxyArgs"
     | "serviceLoadBalancing"

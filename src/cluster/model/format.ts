@@ -8,7 +8,7 @@ import { isSameValue, specToValues } from "./spec-values.ts";
 import { needsVersionedFormat } from "./upgrade.ts";
 
 /** The newest format that this release reads. */
-export const FORMAT = 7;
+export const FORMAT = 8;
 
 /** The settings that releases with format 1 honor, or can safely ignore. */
 const inFormat1 =
@@ -26,6 +26,8 @@ export const hasPerNodeSettings = ({ isolateNodes, perNode = [] }: ClusterFile):
  * is safe.
  */
 export function formatOf(cluster: ClusterFile): number {
+  // An older release would pull the images of the system pods, and run a second control plane.
+  if (cluster.kindAddons) return 8;
   // An older release would move the first node into the pod CIDR.
   if (cluster.firstNodeIp) return 7;
   if (hasPerNodeSettings(cluster)) return 6;

@@ -58,6 +58,7 @@ export function clusterSettings(
     disable,
     systemPods: cluster.systemPods,
     kindAddons: cluster.kindAddons,
+    kubeadm: cluster.kubeadm,
     kubeletArgs,
     proxyArgs,
     serviceLoadBalancing: cluster.serviceLoadBalancing,

@@ -16,6 +16,7 @@ import { parseClusterName } from "./cluster-name.ts";
 import type { CidrsV6 } from "./dual-stack.ts";
 import { etcdSettings } from "./etcd-settings.ts";
 import { historySize } from "./history-settings.ts";
+import { kubeadmSetting } from "./kubeadm.ts";
 import { networkSettings } from "./network-settings.ts";
 import { nodeFlags, topologySettings } from "./node-spec.ts";
 import { perNodeSettings } from "./per-node.ts";
@@ -182,10 +183,11 @@ export const specSettings = {
   kindAddons: clusterSetting("addons.kind", "never", {
     ...bool(
       false,
-      "run kind's local-path provisioner, and its pod network if there is no other; kind's clusters have this",
+      "have the files, objects and system pods of kubeadm and kind; kind's clusters have this",
     ),
     hidden: true,
   }),
+  kubeadm: kubeadmSetting,
   registry: clusterSetting("registry.enabled", "restart", registryOptions.registry),
   registryPort: clusterSetting("registry.port", "restart", {
     ...registryOptions.registryPort,

@@ -2,6 +2,7 @@
 
 import { AGENT_GROUP, AGENT_PREFIX, NODE_GROUP, NODE_PREFIX } from "../../api/rules/node-join.ts";
 import type { ServerPool } from "../../client/failover.ts";
+import { HttpTransport, type RestConfig } from "../../client/http.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { transportWithCertificate } from "../certificates/client.ts";
 import type { LeafSpec } from "../certificates/pki.ts";
@@ -14,8 +15,13 @@ export interface NodeCredentials {
   readonly nodeName: string;
   /** PEM of the cluster's CA certificate. */
   readonly ca: string;
+  /** The URL at which the node reached the API server when it started. */
+  readonly server: string;
+  /** Returns a client of the API with other credentials, which the caller closes. */
+  readonly connect: (user: Pick<RestConfig, "tokenFile">) => HttpTransport;
   /** The API, authenticated as `system:node:NAME`. */
   readonly kubelet: ApiTransport;
+  readonly kubeletCertificate: RenewedCertificate;
   /** The API as `system:kubun-agent:NAME`, for every other component of the node. */
   readonly agent: ApiTransport;
   /** The certificate of `agent`, by which the node also pulls from the cluster's registry. */
@@ -54,10 +60,15 @@ export function issuedCredentials(
   const transport = (certificate: Certificate) =>
     transportWithCertificate(certificate, pool.current, ca, pool.fetch);
   const agentCertificate = obtain(agent);
+  const kubeletCertificate = obtain(kubelet);
   return {
     nodeName,
     ca,
-    kubelet: transport(obtain(kubelet)),
+    server: pool.current,
+    connect: (user) =>
+      new HttpTransport({ server: pool.current, ca, ...user }, { fetch: pool.fetch }),
+    kubelet: transport(kubeletCertificate),
+    kubeletCertificate,
     agent: transport(agentCertificate),
     agentCertificate,
     serving: obtain(serving),

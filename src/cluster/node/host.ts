@@ -9,6 +9,7 @@ import { unshareHostname } from "../../platform/linux/netns.ts";
 import { machineRoot } from "../../platform/machine-root.ts";
 import { resolveInside } from "../../runtime/images/layer.ts";
 import { uplinkOf } from "../hosts/namespaces.ts";
+import { isInNodeImage } from "../kubeadm/node.ts";
 import { shareMounts } from "../machine/shared-mounts.ts";
 import { procFile, setSysctl } from "../machine/sysctls.ts";
 import { type MachineUplink, nodeUplink, uplinkTo } from "../machine/uplink.ts";
@@ -68,6 +69,8 @@ export interface Host extends NodeHome {
   readonly homeDir?: string;
   /** How many nodes have the directories of this machine. None if they are isolated. */
   readonly sharingNodes: number;
+  /** Whether its /etc and /run are the node's own, and not the user's. */
+  readonly hasOwnRoot: boolean;
   /** The Docker configuration file of --docker-config. */
   readonly dockerConfig?: string | undefined;
   /** The value of --image-cache-size. */
@@ -87,6 +90,7 @@ export const hostBase = (dir: DataDir, cluster: ClusterFile, index: number) => (
   id: cluster.id,
   dataDir: dir.path,
   owner: cluster.owner,
+  hasOwnRoot: cluster.isolateNodes === true || isInNodeImage(dir.path),
   dockerConfig:
     cluster.dockerConfig && resolveInside(machineRoot(), resolve(dir.path, cluster.dockerConfig)),
   sharingNodes: cluster.isolateNodes ? 0 : (cluster.nodes ?? 1),

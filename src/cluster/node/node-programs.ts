@@ -18,12 +18,15 @@ import { runtimeSocket } from "./runtime.ts";
 export const REBOOT_FIFO = "/run/kubun-reboot";
 
 /** On a machine with systemd, `reboot`, `shutdown` and others are links to systemctl. */
-const SYSTEMCTL = `#!/bin/sh
-words=
+const systemctl = (): string => `#!/bin/sh
+kubelet() { ${selfCommand("kubelet-service").map(shellQuote).join(" ")} "$1"; }
+words= print=echo
 for word; do
   case $word in
     -r | --reboot) words="reboot $words" ;;
-    -f | -i | -q | --force | --no-block | --no-wall | --quiet) ;;
+    -q | --quiet) print=: ;;
+    -f | -i | --force | --no-block | --no-pager | --no-wall) ;;
+    kubelet.service) words="\${words}kubelet " ;;
     *) words="$words$word " ;;
   esac
 done
@@ -31,8 +34,14 @@ case "\${0##*/} \${words% }" in
   "systemctl reboot" | "systemctl start reboot.target" | "reboot " | "shutdown reboot now")
     [ -p ${REBOOT_FIFO} ] && echo 1<>${REBOOT_FIFO} ;;
   "systemctl daemon-reload") ;;
+  "systemctl start kubelet" | "systemctl stop kubelet" | "systemctl restart kubelet")
+    kubelet "\${words%% *}" >/dev/null ;;
+  "systemctl is-active kubelet" | "systemctl status kubelet")
+    state=$(kubelet status) || exit
+    $print "$state"
+    [ "$state" = active ] || exit 3 ;;
   *)
-    echo "\${0##*/} $*: this node of kubun has no systemd, and can only reboot" >&2
+    echo "\${0##*/} $*: this node of kubun has no systemd, and can only reboot, and start and stop the kubelet" >&2
     exit 1 ;;
 esac
 `;
@@ -49,7 +58,7 @@ function programsOf(cluster: ClusterFile, home: NodeHome): Map<string, string> {
   const programs = new Map<string, string>();
   // The PID 1 of an earlier release has no FIFO, and needs the machine's `reboot -f`.
   if (nodeHasFile(home.index, REBOOT_FIFO))
-    for (const dir of ["/usr/bin", "/bin"]) programs.set(`${dir}/systemctl`, SYSTEMCTL);
+    for (const dir of ["/usr/bin", "/bin"]) programs.set(`${dir}/systemctl`, systemctl());
   if (!machineHas("crictl")) programs.set("/usr/local/bin/crictl", wrapper(selfCommand("crictl")));
   if (cluster.kindAddons && !machineHas("kubeadm")) {
     const version = `KUBUN_KUBERNETES_VERSION=${versionOf(cluster)}`;

@@ -40,6 +40,9 @@ const baseOf = (index: number): string => `/run/kubun-nodes/${index}`;
 
 const treeOf = (index: number): MountTree => new MountTree(join(baseOf(index), "root"));
 
+/** Where the main process sees the root directory of a node that runs. */
+export const nodeRootOf = (index: number): string => treeOf(index).root;
+
 /** What the node's init needs to enter it. */
 export interface NodeRoot {
   tree: MountTree;

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { nthAddressInCidr } from "../../api/rules/ip.ts";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import { FlowsOnDemand } from "../../calico/flow-logs/on-demand.ts";
+import type { KubeletOptions } from "../../kubelet/mod.ts";
 import { bridgeName } from "../../network/bridge.ts";
 import { writeCniConfig } from "../../network/cni.ts";
 import type { Uplink } from "../../network/pod-network.ts";
@@ -17,9 +18,11 @@ import { realPath } from "../../platform/real-path.ts";
 import { urlPort } from "../../platform/url-port.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
 import { Proxy as KubeProxy } from "../../proxy/mod.ts";
+import type { Http2Listener } from "../../rpc/transport/server.ts";
 import { reconcileAttachments } from "../../runtime/cni/attachments.ts";
 import { hostPortPlugin } from "../../runtime/cni/hostport-plugin.ts";
 import { nodeAddons } from "../addons/table.ts";
+import type { BuiltInContainers } from "../built-in/containers.ts";
 import { layerSharing } from "../images/layer-sharing.ts";
 import { KINDNET_LINKS } from "../kindnet/core.ts";
 import { usedCidrsWithin } from "../machine/claims.ts";
@@ -41,6 +44,7 @@ import type { Host } from "./host.ts";
 import { HostDnsRelay, hostDnsAddress } from "./host-dns-relay.ts";
 import { imageHooks } from "./image-hooks.ts";
 import { KernelReconciler } from "./kernel-reconciler.ts";
+import { KubeletService, serveKubeletSocket } from "./kubelet-service.ts";
 import { MachineLinks } from "./machine-links.ts";
 import { NetworkDaemon } from "./network-daemon.ts";
 import { NodeReconciler } from "./node-reconciler.ts";
@@ -82,7 +86,7 @@ export async function startNode(
   const background = new ComponentGroup();
   const stop = (): Promise<void> => background.stop().then(() => group.stop());
   interrupt?.addEventListener("abort", () => void stop());
-  const { runtimeEndpoint, links } = await group.rollBackOnError(() =>
+  const { runtimeEndpoint, links, builtIn } = await group.rollBackOnError(() =>
     background.rollBackOnError(() =>
       startComponents(group, background, credentials, host, settings, progress),
     ),
@@ -95,12 +99,20 @@ export async function startNode(
         member === links ? links.isActive : member.notReady() !== undefined;
       return [
         ...group.members.filter((member) => !(member instanceof FlowsOnDemand)),
+        ...(builtIn?.components ?? []),
         ...background.members.filter(isShown),
       ];
     },
     checkNetwork: async () => links?.check(),
     stop,
   };
+}
+
+interface StartedComponents {
+  runtimeEndpoint: string;
+  links: MachineLinks | undefined;
+  /** Set in a kind cluster. */
+  builtIn: { readonly components: Component[] } | undefined;
 }
 
 async function startComponents(
@@ -110,7 +122,7 @@ async function startComponents(
   host: Host,
   settings: NodeSettings,
   progress: Progress,
-): Promise<{ runtimeEndpoint: string; links: MachineLinks | undefined }> {
+): Promise<StartedComponents> {
   const { nodeName, ca, agent, serving } = credentials;
   const { cluster } = settings;
   const podCidrs = host.podCidrs ?? (await obtainPodCidrs(credentials, host, settings));
@@ -171,7 +183,7 @@ async function startComponents(
         },
         network.inProcessPlugins,
         // The kubelet is created before the runtime starts, and so before any pod.
-        (containerId) => kubelet.expectExit(containerId),
+        (containerId) => kubelet.current?.expectExit(containerId),
       ),
     ]);
   const kindUplink = offersKindnet(cluster) ? await nodeUplink(host.address) : undefined;
@@ -186,25 +198,28 @@ async function startComponents(
     ipv4Only,
   });
   group.adopt(flows);
-  let enforcesPolicies = isBuiltInNetwork;
+  const createFelix = () =>
+    new Felix({
+      transport: agent,
+      nodeName,
+      tableName: policyTable(host.id),
+      podNetworks: routedLinks ? [] : podCidrs,
+      bridge: podLinks,
+      ipv4Only,
+      setSysctl: kernel.setSysctl,
+      ...(agent.host ? failsafePortsFor(agent.host, ownAddresses()) : {}),
+    });
+  // On kind's default network, the pod of kindnet enforces policies.
+  const hasOwnFelix = isBuiltInNetwork && !(cluster.kindAddons && !cluster.network);
+  let felix = hasOwnFelix ? createFelix() : undefined;
   const admit: InstanceType<typeof Felix>["admit"] = async (pod, addresses) => {
-    if (!enforcesPolicies) return;
+    if (!felix) return;
     flows.admit(pod, addresses);
     return felix.admit(pod, addresses);
   };
-  const felix = new Felix({
-    transport: agent,
-    nodeName,
-    tableName: policyTable(host.id),
-    podNetworks: routedLinks ? [] : podCidrs,
-    bridge: podLinks,
-    ipv4Only,
-    setSysctl: kernel.setSysctl,
-    ...(agent.host ? failsafePortsFor(agent.host, ownAddresses()) : {}),
-  });
   const members = (): Component[] => [...group.members, ...background.members];
   const systemPods =
-    cluster.systemPods && isAddonEnabled(cluster, "system-pods")
+    cluster.systemPods && !cluster.kindAddons && isAddonEnabled(cluster, "system-pods")
       ? (await import("../addons/system-pods.ts")).nodeSystemPods(
           credentials,
           host,
@@ -225,7 +240,13 @@ async function startComponents(
   // Nodes with an external runtime cannot be isolated.
   const couldBeIsolated = host.sharingNodes > 0 && runtime.kind !== "external";
   const sharedHost = { paths: directories.paths, hasOtherNodes: host.sharingNodes > 1 };
-  const kubelet: InstanceType<typeof Kubelet> = new Kubelet({
+  let listener: Pick<Http2Listener, "useCertificate"> | undefined;
+  serving.onRenewed((pair) => kubelet.current && listener?.useCertificate(pair));
+  const withCertificate = (options: KubeletOptions): KubeletOptions => ({
+    ...options,
+    serving: { ...options.serving!, tls: { ...serving.current, clientCa: ca } },
+  });
+  const kubeletOptions: KubeletOptions = {
     transport: credentials.kubelet,
     nodeName,
     nodeIP: addressV6 ? `${host.address},${addressV6}` : host.address,
@@ -241,7 +262,9 @@ async function startComponents(
       port: overrides?.kubelet.port ?? 10250,
       tls: { ...serving.current, clientCa: ca },
       fallbackToFreePort: true,
-      onListening: (_, listener) => serving.onRenewed((pair) => listener.useCertificate(pair)),
+      onListening: (_, opened) => {
+        listener = opened;
+      },
     },
     clusterDNS: [nthAddressInCidr(cluster.serviceCidr, 10)],
     hostDnsRelay: {
@@ -257,10 +280,24 @@ async function startComponents(
     ...(runtime.kind === "embedded" ? {} : { imageGCHighThresholdPercent: 100 }),
     onSandboxNetworkReady: isBuiltInNetwork || kindUplink ? admit : undefined,
     componentLogs: systemPods?.logs,
+    adaptPod: (pod) => builtIn?.adaptPod(pod) ?? pod,
+    onPodObserved: (pod) => builtIn?.observe(pod),
     listFlows: isBuiltInNetwork ? (request) => flows.list(request) : undefined,
     ...overrides?.kubelet.options,
     nodeLabels,
-  });
+  };
+  const files = cluster.kindAddons
+    ? new (await import("./kubelet-files.ts")).KubeletFiles({
+        credentials,
+        settings,
+        base: kubeletOptions,
+        hasOwnRoot: host.hasOwnRoot,
+      })
+    : undefined;
+  await files?.write();
+  const kubelet: KubeletService = new KubeletService(
+    async () => files?.createKubelet() ?? { kubelet: new Kubelet(withCertificate(kubeletOptions)) },
+  );
   const metricsHosts = [
     "127.0.0.1",
     ...(isAddonEnabled(cluster, "metrics-endpoints") ? [host.address] : []),
@@ -284,7 +321,25 @@ async function startComponents(
       status: metricsHosts.map((host) => ({ host, port: metricsPorts["kube-proxy"] })),
     },
   };
-  const proxy = new KubeProxy(overrides?.proxy(proxyOptions) ?? proxyOptions);
+  const proxy =
+    isAddonEnabled(cluster, "kube-proxy") &&
+    !cluster.kindAddons &&
+    new KubeProxy(overrides?.proxy(proxyOptions) ?? proxyOptions);
+  const builtIn: BuiltInContainers | undefined = cluster.kindAddons
+    ? (await import("./kind-addons.ts")).kindAddons({
+        credentials,
+        host,
+        cluster,
+        runtime,
+        proxyOptions,
+        podCidrs,
+        kindnetMtu: kindUplink?.mtu,
+        createFelix,
+        onFelixChanged: (current) => {
+          felix = current;
+        },
+      })
+    : undefined;
   const networkRequirements = host.uplinkTo && podNet.underlayRequirements;
   const kubeletPort = () => (kubelet.address ? urlPort(kubelet.address) : 10250);
   const links: MachineLinks | undefined =
@@ -300,7 +355,7 @@ async function startComponents(
         network,
         kubeletPort,
       },
-      mayBlockProbes: () => felix.hasHostEndpoints,
+      mayBlockProbes: () => felix?.hasHostEndpoints ?? false,
       onSynced: () => nodeReconciler.syncNow(),
     });
   const nodeReconciler = new NodeReconciler({
@@ -309,7 +364,7 @@ async function startComponents(
     dir: host.dir,
     labels: nodeLabels,
     machineNetworkStatus: () => links?.networkStatus,
-    syncNode: () => kubelet.syncNode(),
+    syncNode: () => kubelet.current?.syncNode(),
     onPodCidrsAssigned: (cidrs) =>
       mayChangePodCidr &&
       cidrs.join() !== podCidrs.join() &&
@@ -345,40 +400,29 @@ async function startComponents(
     grantAccess(realPath(host.runDir), host.owner, Access.search);
     grantAccess(realPath(runtime.endpoint), host.owner, Access.connect);
   };
-  if (kindUplink) {
-    const { Kindnet, whenKindnetIsInstalled } = await import("../kindnet/kindnet.ts");
-    const kindnet = new Kindnet({
-      transport: agent,
-      nodeName,
-      podCidrs,
-      clusterPodCidrs: cidrsOf(cluster, "podCidr"),
-      mtu: kindUplink.mtu,
-    });
-    const start = async (): Promise<void> => {
-      enforcesPolicies = true;
-      await group.startTogether([kindnet, felix]);
-    };
-    background.adopt(whenKindnetIsInstalled(agent, start));
-  }
+  const startKubelet = async (): Promise<void> => {
+    await startRuntime();
+    if (builtIn) await background.start(builtIn);
+    await group.start(kubelet);
+    if (host.hasOwnRoot) background.adopt(serveKubeletSocket(kubelet));
+  };
   await Promise.all([
-    startRuntime().then(() => group.start(kubelet)),
-    ...[
-      ...reconcilers,
-      ...(isAddonEnabled(cluster, "kube-proxy") ? [proxy] : []),
-      ...(isBuiltInNetwork ? [felix] : []),
-      ...addons,
-    ].map((component) => group.start(component)),
+    startKubelet(),
+    ...[...reconcilers, ...(proxy ? [proxy] : []), ...(felix ? [felix] : []), ...addons].map(
+      (component) => group.start(component),
+    ),
     // This waits for the Node that the kubelet registers.
     daemon && group.start(daemon),
   ]);
   if (systemPods) await background.start(systemPods.publisher);
-  return { runtimeEndpoint: runtime.endpoint, links };
+  return { runtimeEndpoint: runtime.endpoint, links, builtIn };
 }
 
 /** Combines the cluster's and this machine's --kubelet-arg and --proxy-arg. */
 async function componentOverrides(settings: NodeSettings) {
   const layers = [settings.cluster, settings];
-  if (!layers.some(hasNodeArguments)) return undefined;
+  // A kind cluster has them in its files and objects.
+  if (settings.cluster.kindAddons || !layers.some(hasNodeArguments)) return undefined;
   const { configureNode } = await import("../components/node.ts");
   return configureNode(layers, settings.cluster, (warning) => logger("kubelet").warn(warning));
 }

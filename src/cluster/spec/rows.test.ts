@@ -95,6 +95,7 @@ const samples: Record<SettingKey, string> = {
   registry: "true",
   registryPort: "5555",
   kindAddons: "true",
+  kubeadm: '{"kubelet":{"maxPods":9}}',
   systemPods: "true",
   gatewayApi: String(!specSettings.gatewayApi.fallback),
   ingressClass: "nginx",

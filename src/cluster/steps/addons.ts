@@ -51,7 +51,9 @@ export async function startAddons(
   phase: "onApiServerReady" | "onNodesReady" | "onStarted",
   context: ControlPlaneContext,
 ): Promise<void> {
-  const starts = Object.entries(addons).map(([name, { [phase]: start, uninstall }]) => {
+  const starts = Object.entries(addons).map(([name, addon]) => {
+    const { [phase]: start, uninstall } = addon;
+    if (addon.isReplacedInKind && context.cluster.kindAddons) return undefined;
     if (isAddonEnabled(context.cluster, name)) return start?.(context);
     return phase === "onNodesReady" && uninstall
       ? context.runSetupTask(`${name}-removal`, () => uninstall(context.api))

@@ -1,5 +1,6 @@
 // The steps that differ for isolated nodes. This process shares the network namespace of the first
 // node, and nothing else.
+
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { joinHostPort } from "../../api/rules/ip.ts";
@@ -21,6 +22,7 @@ import { firstNodeAddress, firstPodCidrs, nodeName, nodeNames } from "../model/n
 import { nodeHostsFile } from "../namespaces/port-protocol.ts";
 import { IsolatedHosts } from "../node/isolated-hosts.ts";
 import type { NodeHosts } from "../node/node-hosts.ts";
+import { nodeRootOf } from "../node/node-root.ts";
 import { publishMappedPorts } from "./host-ports.ts";
 import type { PreparedMachine } from "./prepared-machine.ts";
 import type { StartupContext } from "./start.ts";
@@ -82,6 +84,7 @@ async function startControlPlane(
   const clientHost = (cluster.kindAddons && boundAddress(cluster)) || "127.0.0.1";
   const node: ControlPlaneNode = {
     enterCommand: (netns) => hosts.enterCommand(0, { cgroup: "control-plane", netns }),
+    root: nodeRootOf(0),
     clientServer: `https://${joinHostPort(clientHost, clientPort)}`,
   };
   const address = firstNodeAddress(cluster);
@@ -120,8 +123,5 @@ export async function prepareIsolatedNodes(context: StartupContext): Promise<Pre
     firewallOpened: undefined,
     startControlPlane: () => startControlPlane(context, net, nodeHosts),
     publishPorts: (plane) => publishMappedPorts(context, plane, nodeAddress),
-    furnishNodes: async (addons) =>
-      cluster.kindAddons &&
-      (await import("../kind/contents/furnish.ts")).furnishKindCluster(addons),
   };
 }

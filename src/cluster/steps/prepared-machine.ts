@@ -1,6 +1,6 @@
 import type { FirewallReconciler } from "../../network/firewall/reconciler.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
-import type { ControlPlaneContext, PublishedPorts } from "../addons/addon.ts";
+import type { PublishedPorts } from "../addons/addon.ts";
 import type { ControlPlane } from "../control-plane/single.ts";
 import type { HostNetwork } from "../hosts/addresses.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
@@ -28,6 +28,4 @@ export interface PreparedMachine {
   startControlPlane?(): Promise<ControlPlane>;
   /** Forwards ports from the machine to a cluster that has a network of its own. */
   publishPorts?(plane: ControlPlane): Promise<PublishedPorts>;
-  /** Adds the files and objects that a node image would bring, once the nodes have booted. */
-  furnishNodes?(addons: ControlPlaneContext): Promise<unknown>;
 }

@@ -1,7 +1,6 @@
 // The pods in kube-system that stand for kubun's components, with the names and labels of kubeadm
 // and kind.
 import { cidrsOf } from "../model/dual-stack.ts";
-import { offersKindnet } from "../model/network-choice.ts";
 import { type ClusterSpec, isAddonEnabled, type NetworkChoice } from "../model/spec.ts";
 
 export const NAMESPACE = "kube-system";
@@ -63,7 +62,7 @@ const networkPods: Readonly<Partial<Record<NetworkChoice["name"], SystemPod>>> =
     prefix: "kindnet",
     container: "kindnet-cni",
     labels: { app: "kindnet", "k8s-app": "kindnet", tier: "node" },
-    components: ["felix", "machine-network", "kindnet"],
+    components: ["felix", "machine-network"],
   },
   flannel: {
     prefix: "kube-flannel-ds",
@@ -79,9 +78,7 @@ const networkPods: Readonly<Partial<Record<NetworkChoice["name"], SystemPod>>> =
   },
 };
 
-export const nodePods = (
-  cluster: Pick<ClusterSpec, "network" | "disable" | "kindAddons">,
-): SystemPod[] =>
+export const nodePods = (cluster: Pick<ClusterSpec, "network" | "disable">): SystemPod[] =>
   (isAddonEnabled(cluster, "kube-proxy") ? [proxyPod] : []).concat(
-    networkPods[offersKindnet(cluster) ? "bridge" : (cluster.network?.name ?? "bridge")] ?? [],
+    networkPods[cluster.network?.name ?? "bridge"] ?? [],
   );

@@ -34,7 +34,7 @@ const flags = {
   image: optionalText("IMAGE", "node image, whose tag selects the Kubernetes version"),
   kubeconfig: kubeconfigFlag,
   retain: bool(false, "keep the cluster's logs and data if it fails to start"),
-  wait: duration(0, "not needed: the command always waits until the cluster is ready"),
+  wait: duration(0, "how long to wait for the system pods; the nodes are always waited for"),
 };
 
 async function readConfig(file: string): Promise<KindConfig> {
@@ -92,7 +92,9 @@ async function create(values: FlagValues<typeof flags & typeof globalFlags>): Pr
     throw new Error(withKindFieldNames(message, plan.fieldPaths) + hint, { cause });
   }
   log(` ✓ Started Kubernetes ${plan.values.kubernetesVersion} with kubun`);
-  await exportKubeconfig(existingCluster(name), kubeconfig);
+  const created = existingCluster(name);
+  await exportKubeconfig(created, kubeconfig);
+  if (values.wait > 0) await (await import("./wait.ts")).waitForSystemPods(created, values.wait);
   const file = values.kubeconfig ? ` --kubeconfig ${shellQuote(values.kubeconfig)}` : "";
   log(`You can now use your cluster with:\n\nkubectl cluster-info --context kind-${name}${file}`);
 }

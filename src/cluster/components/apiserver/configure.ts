@@ -4,7 +4,8 @@ import { gatesOf } from "../../../api/features/gates.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import type { ApiServerOptions } from "../../../apiserver/mod.ts";
 import { resolveArguments, type Warn, withFieldInErrors } from "../model/arguments.ts";
-import { apiServerFlags, openAccessControl, readFlagFile } from "./flags.ts";
+import { readFlagFile } from "../model/flag-file.ts";
+import { apiServerFlags, openAccessControl } from "./flags.ts";
 
 /** The options that the cluster sets. Arguments can extend or override them. */
 export type ApiServerBase = Pick<

@@ -1,6 +1,5 @@
 // The API server's flags that work both in its own command and inside a cluster.
 
-import { readFileSync } from "node:fs";
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import { emulatedVersion } from "../../../api/features/option.ts";
 import { bool, list, type Option, optionalText, text } from "../../../api/options/option.ts";
@@ -16,6 +15,7 @@ import {
   sharedVerbosityFlag,
   type Warn,
 } from "../model/arguments.ts";
+import { readFlagFile } from "../model/flag-file.ts";
 import { forFlags, ignoredFlag } from "../model/unused-flags.ts";
 import { unusedApiserverFlags } from "../upstream/apiserver.ts";
 import { admissionFlags, openAdmission } from "./admission-flags.ts";
@@ -155,20 +155,6 @@ export async function openAccessControl(
     bootstrapTokens: o["enable-bootstrap-token-auth"],
     audit: await auditOptions(o, warn, gates),
   } satisfies Partial<ApiServerOptions>;
-}
-
-export function readFlagFile(
-  flag: string,
-  path: string,
-  load: (path: string) => string = (file) => readFileSync(file, "utf8"),
-): string {
-  try {
-    return load(path);
-  } catch (error) {
-    throw new UsageError(
-      `invalid value ${JSON.stringify(path)} for flag --${flag}: ${(error as Error).message}`,
-    );
-  }
 }
 
 /** Reads a file that people edit, as opposed to a key or certificate. */

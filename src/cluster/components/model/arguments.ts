@@ -23,6 +23,7 @@ import {
   flagsOfConfig,
   readConfig,
 } from "./component-config.ts";
+import { isFileOnlyFlag } from "./file-only-flags.ts";
 import { gateWarnings } from "./gate-warnings.ts";
 import {
   checkUnused,
@@ -90,6 +91,10 @@ export async function withFieldInErrors<T>(
       : error;
   }
 }
+
+/** The message of an error, without the field that `withFieldInErrors` has put before it. */
+export const withoutFieldInErrors = (error: Error): string =>
+  error instanceof SpecError ? error.message.replace(/^\w+\.args: /, "") : error.message;
 
 /** Returns the arguments' values by flag name, without defaults. */
 function parse(c: ComponentFlags, args: readonly string[], warn?: Warn): Record<string, unknown> {
@@ -177,10 +182,16 @@ export interface ResolvedArguments<F extends Options, S extends Options> {
 export async function resolveArguments<F extends Options, S extends Options>(
   c: ComponentFlags<F, S>,
   args: readonly string[],
-  cluster: FeatureSpec,
+  cluster: FeatureSpec & { kindAddons?: boolean | undefined },
   warn: Warn,
 ): Promise<ResolvedArguments<F, S>> {
-  const overrides = parse(c, args, warn);
+  const isReadFromFiles = (argument: string): boolean =>
+    cluster.kindAddons === true && isFileOnlyFlag(c.name, splitArgument(argument)[0]);
+  const overrides = parse(
+    c,
+    args.filter((argument) => !isReadFromFiles(argument)),
+    warn,
+  );
   const values = {
     ...Object.fromEntries(
       Object.entries(flagTableOf(c)).map(([name, { fallback }]) => [name, fallback]),

@@ -8,7 +8,14 @@ import type { NodeOverrides } from "../../model/per-node.ts";
 import { SpecDraft } from "./draft.ts";
 import { translateFeatures } from "./features.ts";
 import { FieldError } from "./field-error.ts";
-import { clusterRules, componentRules, nodeRules, type Rule, translateChanges } from "./kubeadm.ts";
+import {
+  clusterRules,
+  componentRules,
+  keepDocuments,
+  nodeRules,
+  type Rule,
+  translateChanges,
+} from "./kubeadm.ts";
 import * as templates from "./kubeadm-documents.ts";
 import { type NodeRegistration, withRole } from "./nodes.ts";
 import { argumentsByName, type Json, type PatchedDocument } from "./patched-document.ts";
@@ -24,13 +31,11 @@ export interface BootstrapToken {
 }
 
 export interface KubeadmConf extends Translation {
-  /** By kind. */
-  documents: Readonly<Record<string, Json | undefined>>;
-  clusterName: string;
   /** HOST:PORT of the first control plane node, or of the load balancer. */
   endpoint: string;
   isControlPlane: boolean;
   node: NodeOverrides & { name: string };
+  patchesDirectory: string | undefined;
   /** Those to create, or the one to join with. */
   tokens: BootstrapToken[];
 }
@@ -69,7 +74,7 @@ export async function translateKubeadmConf(
   command: KubeadmCommand,
   hostname: string,
 ): Promise<KubeadmConf> {
-  const documents: KubeadmConf["documents"] = Object.fromEntries(
+  const documents: Record<string, Json | undefined> = Object.fromEntries(
     (parseDocuments(text) as Json[]).map((each) => [each.kind, each]),
   );
   const ownKind = command === "init" ? "InitConfiguration" : "JoinConfiguration";
@@ -124,18 +129,19 @@ export async function translateKubeadmConf(
       handledElsewhere(/^(kubernetesVersion|clusterName|controlPlaneEndpoint)$/),
       ...clusterRules(template, nodeFiles, draft),
     ]);
-    await translate(templates.kubeletConfiguration(), [
-      handledElsewhere(/^(address|healthzBindAddress)$/),
-      ...componentRules("kubeletArgs", draft),
-    ]);
-    await translate(templates.proxyConfiguration(), componentRules("proxyArgs", draft));
+    await translate(templates.kubeletConfiguration(), componentRules("kubelet", draft));
+    await translate(templates.proxyConfiguration(), componentRules("proxy", draft));
+    keepDocuments(draft, {
+      cluster,
+      kubelet: documents.KubeletConfiguration,
+      proxy: documents.KubeProxyConfiguration,
+    });
   }
 
   const isControlPlane = command === "init" || own.controlPlane !== undefined;
   return {
     ...translationOf(draft),
-    documents,
-    clusterName: String(cluster.clusterName ?? "kubernetes"),
+    patchesDirectory: node.patchesDirectory,
     endpoint: String(cluster.controlPlaneEndpoint),
     isControlPlane,
     // kind itself removes the taint and the label from an only node.

@@ -1,7 +1,6 @@
 // The documents that kind gives kubeadm, with the fields that patches replace or add to.
 import { minorOf } from "../../../api/version.ts";
-import { kubeletConfig } from "../../components/upstream/kubelet.ts";
-import { proxyConfig } from "../../components/upstream/proxy.ts";
+import { kindFields } from "../../kubeadm/documents.ts";
 import { argumentList } from "./kubeadm-patches.ts";
 import { type Json, PatchedDocument } from "./patched-document.ts";
 
@@ -19,11 +18,11 @@ export const clusterConfiguration = (apiVersion: string): PatchedDocument =>
     apiVersion,
     kind: "ClusterConfiguration",
     apiServer: {
-      certSANs: ["localhost", "127.0.0.1"],
-      extraArgs: argumentsIn(apiVersion, { "runtime-config": "" }),
+      certSANs: kindFields.certSANs,
+      extraArgs: argumentsIn(apiVersion, kindFields.apiServer),
     },
     controllerManager: {
-      extraArgs: argumentsIn(apiVersion, { "enable-hostpath-provisioner": "true" }),
+      extraArgs: argumentsIn(apiVersion, kindFields.controllerManager),
     },
     scheduler: { extraArgs: argumentsIn(apiVersion, {}) },
     networking: { podSubnet: "", serviceSubnet: "" },
@@ -45,33 +44,7 @@ export const nodeConfiguration = (apiVersion: string, isFirst: boolean): Patched
   });
 
 export const kubeletConfiguration = (): PatchedDocument =>
-  new PatchedDocument(
-    {
-      apiVersion: kubeletConfig.apiVersion,
-      kind: kubeletConfig.kind,
-      cgroupDriver: "systemd",
-      cgroupRoot: "/kubelet",
-      failSwapOn: false,
-      imageGCHighThresholdPercent: 100,
-      evictionHard: {
-        "nodefs.available": "0%",
-        "nodefs.inodesFree": "0%",
-        "imagefs.available": "0%",
-      },
-      featureGates: {},
-    },
-    1,
-  );
+  new PatchedDocument({ ...kindFields.kubelet, featureGates: {} }, 1);
 
 export const proxyConfiguration = (): PatchedDocument =>
-  new PatchedDocument(
-    {
-      apiVersion: proxyConfig.apiVersion,
-      kind: proxyConfig.kind,
-      mode: "iptables",
-      iptables: { minSyncPeriod: "1s" },
-      conntrack: { maxPerCore: 0 },
-      featureGates: {},
-    },
-    1,
-  );
+  new PatchedDocument({ ...kindFields.proxy, featureGates: {} }, 1);

@@ -1,23 +1,29 @@
 // Translates what patches change in kubeadm's configuration. Import it lazily: it loads every
 // component's flags.
+import { resolve } from "node:path";
 import { validateShape } from "../../../api/config/shape.ts";
+import { isWithin } from "../../../kubelet/model/node-paths.ts";
 import { apiServerFlags } from "../../components/apiserver/flags.ts";
 import { controllerManagerFlags } from "../../components/controller-manager.ts";
 import { kubeletFlags } from "../../components/kubelet.ts";
-import { mapPaths } from "../../components/model/paths.ts";
+import { isFileOnlyFlag } from "../../components/model/file-only-flags.ts";
+import { mapPaths, type PathUse } from "../../components/model/paths.ts";
 import { proxyFlags } from "../../components/proxy.ts";
 import { schedulerFlags } from "../../components/scheduler.ts";
+import { flagOf } from "../../kubeadm/command-line.ts";
+import { PKI_DIR } from "../../kubeadm/node.ts";
+import type { KubeadmDocuments } from "../../model/kubeadm.ts";
 import { splitPair } from "../../model/setting-values.ts";
 import { argumentsOf, argumentsOfField, translateArgument } from "./arguments.ts";
 import { type ControlPlaneFiles, type ExtraVolume, machinePath } from "./control-plane-files.ts";
 import type { SpecDraft } from "./draft.ts";
-import { withFieldPath } from "./field-error.ts";
+import { FieldError, withFieldPath } from "./field-error.ts";
 import * as documents from "./kubeadm-documents.ts";
 import { applyPatches, type Patch, patchesOf } from "./kubeadm-patches.ts";
 import { setSubnet } from "./networking.ts";
 import type { NodeRegistration } from "./nodes.ts";
 import type { FieldChange, Json, PatchedDocument } from "./patched-document.ts";
-import type { KindConfig, NamedNode } from "./types.ts";
+import type { KindConfig, KindMount, NamedNode } from "./types.ts";
 
 /** Translates the fields whose dotted path matches. The first match counts. */
 export type Rule = readonly [field: RegExp, translate: (change: FieldChange) => unknown];
@@ -48,6 +54,24 @@ const ignore =
   ({ fieldPath }: FieldChange) =>
     draft.warn(fieldPath, `ignored: ${why}`);
 
+const refuse = (why: string) => (): never => {
+  throw new Error(`is not supported: ${why}`);
+};
+
+const only =
+  (usual: unknown) =>
+  ({ value }: FieldChange): void => {
+    if (value !== usual) throw new Error(`must be ${usual}`);
+  };
+
+/** The static pod manifests are made from the document itself. */
+const inManifests = (): void => {};
+
+/** Keeps a patched document, or adds to what is kept. */
+export function keepDocuments(draft: SpecDraft, documents: KubeadmDocuments): void {
+  draft.values.kubeadm = { ...draft.values.kubeadm, ...documents };
+}
+
 export function clusterRules(
   document: PatchedDocument,
   files: Omit<ControlPlaneFiles, "volumes">,
@@ -64,16 +88,20 @@ export function clusterRules(
     );
     for (const rawArgument of argumentsOf(change)) {
       const argument = await translateArgument(flags, rawArgument, change.fieldPath, draft);
-      for (const mapped of mapPaths(flags, argument ? [argument] : [], (path, use) =>
-        machinePath(path, use, { ...files, volumes }),
-      ))
-        draft.add(key, mapped, change.fieldPath);
+      if (!argument || isFileOnlyFlag(flags.name, flagOf(argument))) continue;
+      // The spec has the machine's paths, by which a backup finds the files.
+      const onMachine = (path: string, use: PathUse) =>
+        machinePath(path, use, { ...files, volumes });
+      draft.add(key, mapPaths(flags, [argument], onMachine)[0]!, change.fieldPath);
     }
   }
   return [
     [/^(apiServer|controllerManager|scheduler)\.extraArgs\./, addArguments],
-    // extraVolumes need no translation: `addArguments` uses them to resolve file paths in flags.
-    [/^(apiServer|controllerManager|scheduler)\.extraVolumes$/, () => {}],
+    [/^(apiServer|controllerManager|scheduler)\.extraVolumes$/, inManifests],
+    [/^etcd\.local\.(server|peer)CertSANs$/, ({ value }) => strings(value)],
+    [/^etcd\.local\.extraArgs\.listen-(client|metrics)-urls$/, inManifests],
+    [/^clusterName$/, inManifests],
+    [/\.extraEnvs$/, ignore(draft, "built-in components do not read their pod's environment")],
     [
       /^apiServer\.certSANs$/,
       ({ value, fieldPath }) => draft.add("tlsSans", strings(value).join(), fieldPath),
@@ -100,20 +128,16 @@ export function clusterRules(
     ],
     [
       /^(dns\.|etcd\.local\.)?image(Repository|Tag)$/,
-      ignore(draft, "the components do not run from images"),
+      ignore(draft, "the images of the components are built in"),
     ],
-    [
-      /^etcd\.local\./,
-      ignore(
-        draft,
-        "etcd runs in the API server's process with its own settings, and has no metrics port",
-      ),
-    ],
+    [/^etcd\.local\./, ignore(draft, "only the ports of the built-in etcd can be changed")],
+    [/^etcd\.external\./, refuse("kubun's kind clusters have their own etcd")],
+    [/^certificatesDir$/, only(PKI_DIR)],
     [
       /^(caC|c)ertificateValidityPeriod$/,
       ignore(draft, "the cluster renews its certificates itself"),
     ],
-    [/^(clusterName|apiServer\.timeoutForControlPlane)$/, ignore(draft, "kubeadm does not run")],
+    [/^/, ignore(draft, "kubeadm does not run")],
   ];
 }
 
@@ -155,6 +179,9 @@ export function nodeRules(node: NodeRegistration, draft: SpecDraft): Rule[] {
       ({ key = "", value: text, effect }) => `${key}${text ? `=${text}` : ""}:${effect}`,
     );
   }
+  function setPatches({ value }: FieldChange): void {
+    node.patchesDirectory = resolve("/", validateShape<string>(value, "string", "reject"));
+  }
   function skipPhases({ value, fieldPath }: FieldChange): void {
     for (const phase of strings(value)) {
       if (!Object.hasOwn(addonsByPhase, phase)) throw new Error(`${phase} cannot be skipped`);
@@ -171,25 +198,21 @@ export function nodeRules(node: NodeRegistration, draft: SpecDraft): Rule[] {
     [/^nodeRegistration\.taints$/, setTaints],
     [/^nodeRegistration\.name$/, ({ value }) => (node.name = String(value))],
     [/^skipPhases$/, skipPhases],
-    [
-      /^(timeouts\.|nodeRegistration\.(ignorePreflightErrors|imagePull))/,
-      ignore(draft, "kubeadm does not run"),
-    ],
+    [/^patches\.directory$/, setPatches],
+    [/\blocalAPIEndpoint\.bindPort$/, only(6443)],
+    [/^dryRun$/, only(false)],
+    [/^/, ignore(draft, "kubeadm does not run")],
   ];
 }
 
-export function componentRules(key: "kubeletArgs" | "proxyArgs", draft: SpecDraft): Rule[] {
-  const flags = key === "kubeletArgs" ? kubeletFlags : proxyFlags;
-  async function addArguments(change: FieldChange): Promise<void> {
-    for (const rawArgument of await argumentsOfField(flags, change)) {
-      const argument = await translateArgument(flags, rawArgument, change.fieldPath, draft);
-      if (argument) draft.add(key, argument, change.fieldPath);
-    }
+/** These only check the fields, because the component's file is made from the document itself. */
+export function componentRules(component: "kubelet" | "proxy", draft: SpecDraft): Rule[] {
+  const flags = component === "kubelet" ? kubeletFlags : proxyFlags;
+  async function check(change: FieldChange): Promise<void> {
+    for (const argument of await argumentsOfField(flags, change, draft))
+      await translateArgument(flags, argument, change.fieldPath, draft);
   }
-  return [
-    [/^maxParallelImagePulls$/, ignore(draft, "pulls are not throttled")],
-    [/^/, addArguments],
-  ];
+  return [[/^/, check]];
 }
 
 export async function translateChanges(
@@ -197,11 +220,23 @@ export async function translateChanges(
   rules: readonly Rule[],
 ): Promise<void> {
   for (const change of changes.filter(({ value }) => value !== undefined))
-    await withFieldPath(change.fieldPath, () => {
-      const [, translate] = rules.find(([field]) => field.test(change.path.join("."))) ?? [];
-      if (!translate) throw new Error("kubun has no such setting");
-      return translate(change);
-    });
+    await withFieldPath(change.fieldPath, () =>
+      rules.find(([field]) => field.test(change.path.join(".")))?.[1](change),
+    );
+}
+
+/** As kubeadm, it fails for a directory that the node does not have. */
+function checkPatchesDirectory(
+  directory: string,
+  { extraMounts = [], fieldPath }: NamedNode,
+): void {
+  const overlaps = ({ containerPath = "" }: KindMount): boolean =>
+    isWithin(directory, resolve(containerPath)) || isWithin(resolve(containerPath), directory);
+  if (!extraMounts.some(overlaps))
+    throw new FieldError(
+      `${fieldPath}.extraMounts`,
+      `must have ${directory}, the patches.directory`,
+    );
 }
 
 export interface KubeadmContext extends Pick<ControlPlaneFiles, "cwd" | "logDir"> {
@@ -240,9 +275,20 @@ export async function translateKubeadm(
     const cluster = documents.clusterConfiguration(apiVersion);
     const files = { ...directories, mounts: node.extraMounts ?? [] };
     await translate(cluster, [endpointRule(node.name), ...clusterRules(cluster, files, draft)]);
-    await translate(documents.kubeletConfiguration(), componentRules("kubeletArgs", draft));
-    await translate(documents.proxyConfiguration(), componentRules("proxyArgs", draft));
+    const kubelet = documents.kubeletConfiguration();
+    await translate(kubelet, componentRules("kubelet", draft));
+    const proxy = documents.proxyConfiguration();
+    await translate(proxy, componentRules("proxy", draft));
+    for (const [key, { changes, value }] of Object.entries({ cluster, kubelet, proxy }))
+      if (changes.length > 0) keepDocuments(draft, { [key]: value });
   }
+  const patchDirectories = [...nodes].flatMap(([node, { name, patchesDirectory }]) => {
+    if (patchesDirectory === undefined) return [];
+    checkPatchesDirectory(patchesDirectory, node);
+    return [[name, patchesDirectory] as const];
+  });
+  if (patchDirectories.length > 0)
+    keepDocuments(draft, { patchDirectories: Object.fromEntries(patchDirectories) });
   for (const { fieldPath, kind = "document without a kind", apiVersion: version } of unused)
     draft.warn(
       fieldPath,

@@ -6,7 +6,6 @@ import type { SpecDraft } from "./draft.ts";
 import { FieldError, USE_NODE_IMAGE } from "./field-error.ts";
 import type { KindConfig, KindMount, KindPortMapping, NamedNode } from "./types.ts";
 
-export const MANIFESTS_DIR = "/etc/kubernetes/manifests";
 const ROLE = "node-role.kubernetes.io/control-plane";
 const NO_LOAD_BALANCERS = "node.kubernetes.io/exclude-from-external-load-balancers";
 
@@ -19,6 +18,8 @@ export interface NodeRegistration {
   /** From --register-with-taints. */
   kubeletTaints?: string[];
   kubeletArgs: string[];
+  /** kubeadm's `patches.directory`. */
+  patchesDirectory?: string;
 }
 
 /** The nodes with kind's names. Control plane nodes come first. */
@@ -47,7 +48,7 @@ export function namedNodes({ nodes }: KindConfig, cluster: string): NamedNode[] 
  * no load balancer exclusion label.
  */
 export function withRole(
-  { kubeletTaints, ...node }: NodeRegistration,
+  { kubeletTaints, patchesDirectory: _, ...node }: NodeRegistration,
   role: NamedNode["role"],
   isOnlyNode: boolean,
 ): NodeOverrides {

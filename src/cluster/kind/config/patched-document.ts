@@ -1,6 +1,7 @@
 import { deepEqual, isObject } from "../../../api/equal.ts";
+import type { Json } from "../../model/kubeadm.ts";
 
-export type Json = Record<string, unknown>;
+export type { Json };
 
 export interface FieldChange {
   path: readonly string[];

@@ -15,10 +15,7 @@ async function translated(
   return translate(config, { name: "t", cwd: "/project", logDir: "/data/log", ...options });
 }
 
-const usualArgs = (node: string): string[] => [
-  `provider-id=kind://docker/t/${node}`,
-  "pod-manifest-path=/etc/kubernetes/manifests",
-];
+const usualArgs = (node: string): string[] => [`provider-id=kind://docker/t/${node}`];
 const patches = (...documents: string[]): string =>
   `kubeadmConfigPatches: ${JSON.stringify(documents.map((fields) => `{${fields}}`))}`;
 const apiServer = (fields: string): string =>
@@ -31,7 +28,7 @@ describe("nodes", () => {
     expect(values).toMatchObject({
       nodes: 1,
       isolateNodes: true,
-      systemPods: true,
+      kindAddons: true,
       kubernetesVersion: LATEST_VERSION,
     });
     expect(values.perNode).toEqual([
@@ -150,8 +147,7 @@ describe("kubeadm patches", () => {
       `${shared}\nnodes: [{}, {role: worker, ${patches("kind: KubeletConfiguration, maxPods: 1")}}]`,
     );
     expect(values).toMatchObject({
-      kubeletArgs: ["max-pods=9"],
-      proxyArgs: ["metrics-bind-address=0.0.0.0:10249"],
+      kubeadm: { kubelet: { maxPods: 9 }, proxy: { metricsBindAddress: "0.0.0.0" } },
       perNode: [
         {
           labels: { "ingress-ready": "true" },
@@ -173,7 +169,7 @@ describe("kubeadm patches", () => {
     const { values } = await translated(
       `${patch}\nnodes: [{extraMounts: [{hostPath: policy.yaml, containerPath: /etc/p/a.yaml}]}]`,
     );
-    expect(values.apiServerArgs?.slice(1)).toEqual([
+    expect(values.apiServerArgs).toEqual([
       "audit-policy-file=/project/policy.yaml",
       "audit-log-path=/data/log/a.log",
     ]);
@@ -192,7 +188,6 @@ describe("kubeadm patches", () => {
     );
     expect(values.schedulerArgs).toBeUndefined();
     expect(warnings.map((warning) => warning.split(": ")[1])).toEqual([
-      "scheduler.extraArgs.v",
       "scheduler.extraArgs.kube-api-qps",
     ]);
   });
@@ -207,10 +202,14 @@ test.each([
     2,
   ],
   [patches("kind: ClusterConfiguration, controlPlaneEndpoint: 't-control-plane:6443'"), 0],
+  [apiServer("extraEnvs: [{name: A}]"), 1],
+  [patches("kind: KubeletConfiguration, readOnlyPort: 10255"), 0],
   [containerd(`[${CRI}.registry]\nconfig_path = ""`), 0],
 ])("%s is harmless, and changes no setting", async (fields, count) => {
   const { values, warnings } = await translated(fields);
-  expect([values, warnings.length]).toEqual([(await translated("")).values, count]);
+  // The documents are kept as they are, for kubeadm's files and ConfigMaps.
+  const { kubeadm: _, ...settings } = values;
+  expect([settings, warnings.length]).toEqual([(await translated("")).values, count]);
 });
 
 test.each([
@@ -312,7 +311,10 @@ test.each([
     patches("kind: ClusterConfiguration, controlPlaneEndpoint: 'lb.test:443'"),
     "controlPlaneEndpoint: must be t-control-plane:6443",
   ],
-  [apiServer("extraEnvs: [{name: A}]"), "apiServer.extraEnvs: kubun has no such setting"],
+  [
+    patches("kind: InitConfiguration, patches: {directory: /none}"),
+    "nodes[0].extraMounts: must have /none",
+  ],
   [
     patches("kind: KubeletConfiguration, tracing: {endpoint: a}"),
     "kubeadmConfigPatches[0]: tracing: kubun has no such setting",

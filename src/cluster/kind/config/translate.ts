@@ -6,7 +6,6 @@ import { translateFeatures } from "./features.ts";
 import { versionOfImages } from "./image.ts";
 import { translateNetworking } from "./networking.ts";
 import {
-  MANIFESTS_DIR,
   type NodeRegistration,
   namedNodes,
   translateMount,
@@ -45,14 +44,12 @@ export interface Translation {
 }
 
 /**
- * Defaults that match kind. The built-in Ingress controller and metrics API are disabled, because
- * users of kind install their own.
+ * Defaults that match kind. The built-in Ingress controller is disabled, because users of kind
+ * install their own.
  */
 export const kindDefaults: SpecValues = {
-  systemPods: true,
   kindAddons: true,
   disable: ["gateway"],
-  apiServerArgs: ["runtime-config=metrics.k8s.io/v1beta1=false,metrics.k8s.io/v1=false"],
 };
 
 const hasKubeadmPatches = (owner: KubeadmPatches): boolean =>
@@ -110,10 +107,7 @@ export async function translate(
       {
         name: node.name,
         labels: { ...node.labels },
-        kubeletArgs: [
-          `provider-id=kind://docker/${name}/${node.name}`,
-          `pod-manifest-path=${MANIFESTS_DIR}`,
-        ],
+        kubeletArgs: [`provider-id=kind://docker/${name}/${node.name}`],
       },
     ]),
   );

@@ -1,124 +1,152 @@
-// Gives a cluster of isolated nodes the files and objects that kubeadm and kind's manifests give
-// one of the node image.
+// Gives a kind cluster what `kubeadm init` and kind add to a running control plane.
+
 import { readFileSync } from "node:fs";
-import { joinHostPort } from "../../../api/rules/ip.ts";
-import { builtin } from "../../../client/resources.ts";
+import { releaseOf } from "../../../api/version.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
 import { urlPort } from "../../../platform/url-port.ts";
-import { localPathVolumes } from "../../../provisioner/volume-types.ts";
 import type { ControlPlaneContext } from "../../addons/addon.ts";
-import { createDefault, createIfMissing, kubeSystem, runOnce } from "../../addons/objects.ts";
-import type { ClusterFile } from "../../model/cluster-file.ts";
-import { cidrsOf } from "../../model/dual-stack.ts";
-import { nodeName, nodeNames } from "../../model/node-layout.ts";
-import { isAddonEnabled } from "../../model/spec.ts";
-import { versionOf } from "../../model/upgrade.ts";
-import { writeNodeFile } from "../../node/node-root.ts";
-import { publishClusterInfo } from "../../tokens/published.ts";
+import { getIfExists, kubeSystem } from "../../addons/objects.ts";
+import { credentialFiles } from "../../kubeadm/credentials.ts";
+import { writeGeneratedFiles } from "../../kubeadm/generated-files.ts";
+import { BUILT_IN_ANNOTATION, imageOf, SYSTEM_NAMESPACE } from "../../kubeadm/images.ts";
 import {
-  clusterConfiguration,
-  kubeadmApiVersion,
-  kubeletConfiguration,
-  proxyConfiguration,
-} from "../config/kubeadm-documents.ts";
-import { adminConfFiles, type NodeFile, pkiFiles, pkiNodeFile } from "./node-files.ts";
-import { createKubeadmObjects } from "./objects.ts";
-
-const OBJECTS_CREATED = "kubun.dev/kind-objects-created";
+  type ControlPlaneHost,
+  controlPlaneHost,
+  hasKubeadmFiles,
+  isInNodeImage,
+  KUBERNETES_DIR,
+} from "../../kubeadm/node.ts";
+import type { Manifest } from "../../kubeadm/objects.ts";
+import { Patches } from "../../kubeadm/patches.ts";
+import { roleOf } from "../../model/cluster-file.ts";
+import { nodeNames } from "../../model/node-layout.ts";
+import { versionOf } from "../../model/upgrade.ts";
+import { nodeRootOf, writeNodeFile } from "../../node/node-root.ts";
+import { publishClusterInfo } from "../../tokens/published.ts";
+import { desiredObjects, installObjects, isWorkload, removeStandIns } from "./install.ts";
 
 /**
- * kind's documents with the cluster's names and networks. They lack the changes of the user's
- * patches.
+ * An annotation of kube-system, with the Kubernetes release that the objects were made for. Objects
+ * that a user edits or deletes afterwards stay so.
  */
-function kubeadmDocuments(
-  cluster: ClusterFile,
-  clusterName: string,
-  endpoint: string,
-  kubernetesVersion: string,
-) {
-  const [podSubnet, serviceSubnet] = [
-    cidrsOf(cluster, "podCidr").join(),
-    cidrsOf(cluster, "serviceCidr").join(),
-  ];
-  const networking = { podSubnet, serviceSubnet, dnsDomain: cluster.clusterDomain };
-  const template = clusterConfiguration(kubeadmApiVersion(versionOf(cluster))).value;
-  return {
-    ClusterConfiguration: {
-      ...template,
-      clusterName,
-      controlPlaneEndpoint: endpoint,
-      kubernetesVersion,
-      networking,
-    },
-    KubeletConfiguration: { ...kubeletConfiguration().value, clusterDomain: cluster.clusterDomain },
-    KubeProxyConfiguration: {
-      ...proxyConfiguration().value,
-      mode: "nftables",
-      clusterCIDR: podSubnet,
-    },
+const INSTALLED = "kubun.dev/kubeadm-objects";
+
+const proxyTarget = {
+  group: "apps",
+  version: "v1",
+  resource: "daemonsets",
+  namespace: SYSTEM_NAMESPACE,
+  name: "kube-proxy",
+};
+
+/** Gives kube-proxy the tag of another release, unless the user has replaced its image. */
+async function upgradeProxy(api: ApiTransport, before: string, image: string): Promise<void> {
+  const live = await getIfExists(api, proxyTarget);
+  const oldImage = image.replace(/[^:]*$/, before);
+  if (!JSON.stringify(live?.spec ?? {}).includes(`"image":"${oldImage}"`)) return;
+  const template = {
+    metadata: { annotations: { [BUILT_IN_ANNOTATION]: image } },
+    spec: { containers: [{ name: "kube-proxy", image }] },
   };
+  await api.patch(proxyTarget, "strategic", { spec: { template } });
 }
 
-/** As release/node/kind/manifests/default-storage.yaml. */
-function createStorageObjects(api: ApiTransport): Promise<unknown> {
-  const namespace = { name: "local-path-storage" };
-  const storageClass = {
-    metadata: {
-      name: "standard",
-      annotations: { "storageclass.kubernetes.io/is-default-class": "true" },
-    },
-    provisioner: localPathVolumes.provisioner,
-    reclaimPolicy: "Delete",
-    volumeBindingMode: "WaitForFirstConsumer",
-  };
-  return Promise.all([
-    createIfMissing(api, {
-      target: { ...builtin("v1/Namespace"), ...namespace },
-      object: { metadata: namespace },
-    }),
-    createDefault(api, {
-      target: { ...builtin("storage.k8s.io/v1/StorageClass"), name: "standard" },
-      object: storageClass,
-    }),
-  ]);
-}
+export class KindFurnisher {
+  readonly #context: ControlPlaneContext;
+  readonly #host: ControlPlaneHost;
+  readonly #proxyArgs: readonly string[];
+  readonly #release: string;
+  /** Set once the objects that they need exist. */
+  #workloads: readonly Manifest[] | undefined;
 
-export async function furnishKindCluster({
-  dir,
-  cluster,
-  plane,
-  api,
-  runSetupTask,
-}: ControlPlaneContext): Promise<void> {
-  const name = cluster.name ?? "kind";
-  const endpoint = joinHostPort(nodeName(cluster, 0), urlPort(plane.server));
-  const ca = readFileSync(dir.file("pki/ca.crt"), "utf8");
-  await runSetupTask("kind-objects", async () => {
-    const { gitVersion } = (await api.raw("/version")) as { gitVersion: string };
-    const version = gitVersion.replace(/[-+].*/, "");
-    const everyNode: NodeFile[] = [
-      pkiNodeFile("ca.crt", ca),
-      { path: "/kind/version", text: `${version}\n`, mode: 0o644 },
-    ];
-    const controlPlane = [
-      ...everyNode,
-      ...pkiFiles(dir),
-      ...adminConfFiles(dir, name, `https://${endpoint}`),
-    ];
+  constructor(context: ControlPlaneContext, proxyArgs: readonly string[] = []) {
+    this.#context = context;
+    this.#host = controlPlaneHost(context.cluster, urlPort(context.plane.server));
+    this.#proxyArgs = proxyArgs;
+    this.#release = releaseOf(versionOf(context.cluster));
+  }
+
+  /** Runs while the nodes start. */
+  async createConfiguration(): Promise<void> {
+    const { dir, api, cluster, runSetupTask } = this.#context;
+    if (roleOf(cluster) !== "first") return;
+    const ca = readFileSync(dir.file("pki/ca.crt"), "utf8");
+    await runSetupTask("kind-objects", () =>
+      Promise.all([
+        // Written at each start, because a clone has another CA than its source.
+        publishClusterInfo(api, `https://${this.#host.endpoint}`, ca),
+        this.#installConfiguration(),
+      ]),
+    );
+  }
+
+  /** Call it last, so that the start of the pods delays nothing else. */
+  async createWorkloads(): Promise<void> {
+    const { cluster, runSetupTask } = this.#context;
+    if (roleOf(cluster) === "first")
+      await runSetupTask("kind-addons", () => this.#installWorkloads());
+  }
+
+  /** Adds admin.conf, and copies each certificate again when it is renewed. */
+  writeFiles(): void {
+    const { dir, cluster, renewal } = this.#context;
+    if (!hasKubeadmFiles(dir, cluster)) return;
+    const writeCredentials = (): void => {
+      const files = credentialFiles(dir, this.#host);
+      for (let index = 0; index < cluster.controlPlanes; index++)
+        writeGeneratedFiles(this.#rootOf(index), KUBERNETES_DIR, files);
+    };
+    writeCredentials();
+    for (const certificate of renewal.certificates) certificate.onRenewed(writeCredentials);
+    if (!cluster.isolateNodes) return;
     for (const index of nodeNames(cluster).keys())
-      for (const { path, text, mode } of index < (cluster.controlPlanes ?? 1)
-        ? controlPlane
-        : everyNode)
-        writeNodeFile(cluster, index, path, text, mode);
-    await Promise.all([
-      // Written at each start, because a clone has another CA than its source.
-      publishClusterInfo(api, `https://${endpoint}`, ca),
-      runOnce(api, kubeSystem, OBJECTS_CREATED, () =>
-        Promise.all([
-          createKubeadmObjects(api, kubeadmDocuments(cluster, name, endpoint, version)),
-          isAddonEnabled(cluster, "provisioner") && createStorageObjects(api),
-        ]),
-      ),
-    ]);
-  });
+      writeNodeFile(cluster, index, "/kind/version", `${this.#release}\n`, 0o644);
+  }
+
+  #rootOf(index: number): string {
+    return this.#context.cluster.isolateNodes ? nodeRootOf(index) : "";
+  }
+
+  async #installedRelease(): Promise<string | undefined> {
+    return (await this.#context.api.get(kubeSystem)).metadata.annotations?.[INSTALLED];
+  }
+
+  get #isExisting(): boolean {
+    const { server, restoredFrom } = this.#context.previous;
+    return server !== undefined || restoredFrom !== undefined;
+  }
+
+  /** Creates all but the workloads, and returns those. */
+  async #installConfiguration(): Promise<readonly Manifest[]> {
+    const { dir, api, cluster } = this.#context;
+    if (await this.#installedRelease()) return [];
+    const objects = await desiredObjects(api, {
+      host: this.#host,
+      patches: new Patches(cluster.kubeadm, this.#host.name, this.#rootOf(0)),
+      proxyArgs: this.#proxyArgs,
+      isInNodeImage: isInNodeImage(dir.path),
+      isExisting: this.#isExisting,
+    });
+    await installObjects(
+      api,
+      objects.filter((each) => !isWorkload(each)),
+      cluster.clusterDomain,
+    );
+    this.#workloads = objects.filter(isWorkload);
+    return this.#workloads;
+  }
+
+  async #installWorkloads(): Promise<void> {
+    const { api, cluster } = this.#context;
+    const installed = await this.#installedRelease();
+    if (installed === this.#release) return;
+    if (installed) await upgradeProxy(api, installed, imageOf("kube-proxy", versionOf(cluster)));
+    else {
+      const workloads = this.#workloads ?? (await this.#installConfiguration());
+      await installObjects(api, workloads, cluster.clusterDomain);
+      if (this.#isExisting) await removeStandIns(api);
+    }
+    const annotations = { [INSTALLED]: this.#release };
+    await api.patch(kubeSystem, "merge", { metadata: { annotations } });
+  }
 }

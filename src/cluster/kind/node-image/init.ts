@@ -1,5 +1,6 @@
 // `kubeadm init` in the node image.
 import { existsSync, readFileSync } from "node:fs";
+import { encodeYaml } from "../../../api/codec/yaml.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { familyOf } from "../../../api/rules/ip.ts";
 import { HttpTransport } from "../../../client/http.ts";
@@ -14,25 +15,24 @@ import {
   prepareForPeers,
 } from "../../join/control-plane-token.ts";
 import { fetchUnverifiedCa, parseServer } from "../../join/discovery.ts";
+import { kindnetObjects, storageObjects } from "../../kubeadm/addons.ts";
+import { controlPlaneHost, isLoadBalancer, pkiFile } from "../../kubeadm/node.ts";
+import type { Manifest } from "../../kubeadm/objects.ts";
 import { upCommand } from "../../lifecycle/launch-options.ts";
 import { hostOf } from "../../machine/uplink.ts";
 import type { SpecValues } from "../../model/spec.ts";
 import { CONTAINERD_SOCKET } from "../../node/runtime.ts";
-import { publishClusterInfo } from "../../tokens/published.ts";
 import { createToken } from "../../tokens/secrets.ts";
 import type { KubeadmConf } from "../config/kubeadm-conf.ts";
-import { MANIFESTS_DIR } from "../config/nodes.ts";
-import { adminConfFiles, pkiFile, pkiFiles } from "../contents/node-files.ts";
-import { createKubeadmObjects } from "../contents/objects.ts";
 import { controlPlaneToken } from "./control-plane-token.ts";
-import { writeFiles } from "./files.ts";
+import { writeFile } from "./files.ts";
 import { dataDir, startService } from "./service.ts";
 
 /** Milliseconds, as for kubeadm's uploaded certificates. */
 const CONTROL_PLANE_TOKEN_TTL = 7_200_000;
 const ENDPOINT_TIMEOUT = 60_000;
 
-const specOf = ({ values, node }: KubeadmConf, host: string): SpecValues => ({
+const specOf = ({ values, node, patchesDirectory }: KubeadmConf, host: string): SpecValues => ({
   ...values,
   containerRuntimeEndpoint: CONTAINERD_SOCKET,
   network: "none",
@@ -40,12 +40,12 @@ const specOf = ({ values, node }: KubeadmConf, host: string): SpecValues => ({
   // image.
   disable: [...(values.disable ?? []), "load-balancers", "image-sync"],
   tlsSans: [...(values.tlsSans ?? []), host],
-  kubeletArgs: [
-    `pod-manifest-path=${MANIFESTS_DIR}`,
-    "pod-logs-dir=/var/log/pods",
-    ...(values.kubeletArgs ?? []),
-  ],
+  kubeletArgs: ["pod-logs-dir=/var/log/pods"],
   perNode: [node],
+  kubeadm: {
+    ...values.kubeadm,
+    ...(patchesDirectory && { patchDirectories: { [node.name]: patchesDirectory } }),
+  },
 });
 
 /** The shell looks the address up at each start, because a container may get another one. */
@@ -68,6 +68,16 @@ async function admitControlPlanes(api: ApiTransport): Promise<void> {
   await uploadBundle(api, id, bundleOf(dataDir, cluster, cluster.port!), key);
 }
 
+/** kind applies these after `kubeadm init`, and leaves out the first with disableDefaultCNI. */
+function writeKindManifests(): void {
+  const cluster = dataDir.read()!;
+  const host = controlPlaneHost(cluster, cluster.port!);
+  const write = (name: string, objects: readonly Manifest[]): void =>
+    writeFile(`/kind/manifests/${name}.yaml`, objects.map(encodeYaml).join("---\n"));
+  write("default-cni", kindnetObjects(host));
+  write("default-storage", storageObjects(host));
+}
+
 export async function init(conf: KubeadmConf): Promise<void> {
   const mounted = ["ca.crt", "sa.key", "front-proxy-ca.crt", "apiserver.crt"]
     .map(pkiFile)
@@ -81,16 +91,10 @@ export async function init(conf: KubeadmConf): Promise<void> {
   const command = upCommand(dataDir.path, spec, { detach: false, verbosity: 1 });
   await startService(`${command.map(shellQuote).join(" ")} ${nodeIpFlag(String(spec.podCidr))}`);
 
-  const config = await loadKubeconfig(dataDir.file("admin.kubeconfig"));
-  const api = new HttpTransport(config);
-  await Promise.all([
-    publishClusterInfo(api, server, config.ca!),
-    createKubeadmObjects(api, conf.documents),
-    ...conf.tokens.map((token) => createToken(api, token)),
-  ]);
-  // Nothing else tells the first node that there are other control planes.
-  if (hostOf(server).endsWith("-external-load-balancer")) await admitControlPlanes(api);
-  writeFiles(...pkiFiles(dataDir), ...adminConfFiles(dataDir, conf.clusterName, server));
+  const api = new HttpTransport(await loadKubeconfig(dataDir.file("admin.kubeconfig")));
+  await Promise.all(conf.tokens.map((token) => createToken(api, token)));
+  if (isLoadBalancer(conf.endpoint)) await admitControlPlanes(api);
+  writeKindManifests();
   // A load balancer forwards requests only after its health checks, and kind does not repeat its
   // next ones.
   await retry(() => fetchUnverifiedCa(server), { interval: 100, timeout: ENDPOINT_TIMEOUT });

@@ -6,24 +6,32 @@ import { loadKubeconfig } from "../../../client/kubeconfig.ts";
 import { nodes } from "../../../client/resources.ts";
 import { selfCommand } from "../../../platform/program.ts";
 import { shellQuote } from "../../../platform/shell-word.ts";
+import { isFileOnlyFlag } from "../../components/model/file-only-flags.ts";
 import { fetchUnverifiedCa, parseServer } from "../../join/discovery.ts";
+import { flagOf } from "../../kubeadm/command-line.ts";
+import { ADMIN_CONF, EXTRA_ARGS_FILE, pkiFile } from "../../kubeadm/node.ts";
+import { PATCHES_VARIABLE } from "../../kubeadm/patches.ts";
 import { CONTAINERD_SOCKET } from "../../node/runtime.ts";
 import { fetchSettings } from "../../tokens/published.ts";
 import { caHashOf, formatToken, type JoinToken } from "../../tokens/text.ts";
 import { FieldError } from "../config/field-error.ts";
 import type { KubeadmConf } from "../config/kubeadm-conf.ts";
-import { ADMIN_CONF, pkiFile, pkiFiles, pkiNodeFile } from "../contents/node-files.ts";
 import { controlPlaneToken } from "./control-plane-token.ts";
-import { writeFiles } from "./files.ts";
+import { writeFile } from "./files.ts";
 import { dataDir, startService } from "./service.ts";
 
 function startJoin(
   server: string,
   token: JoinToken,
-  node: KubeadmConf["node"],
+  { node, patchesDirectory }: Pick<KubeadmConf, "node" | "patchesDirectory">,
   ...flags: string[]
 ): Promise<void> {
   const { name, labels = {}, taints = [], kubeletArgs = [] } = node;
+  // `kubun join` refuses these before it knows that the cluster is kind's.
+  const isFileOnly = (argument: string): boolean => isFileOnlyFlag("kubelet", flagOf(argument));
+  const extraArgs = kubeletArgs.filter(isFileOnly).map((argument) => `--${argument}`);
+  if (extraArgs.length > 0)
+    writeFile(EXTRA_ARGS_FILE, `KUBELET_EXTRA_ARGS="${extraArgs.join(" ")}"\n`);
   const command = selfCommand(
     "join",
     server,
@@ -32,25 +40,32 @@ function startJoin(
     `--node-name=${name}`,
     ...Object.entries(labels).map(([key, value]) => `--node-label=${key}=${value}`),
     ...taints.map((taint) => `--node-taint=${taint}`),
-    ...kubeletArgs.map((argument) => `--kubelet-arg=${argument}`),
+    ...kubeletArgs
+      .filter((argument) => !isFileOnly(argument))
+      .map((argument) => `--kubelet-arg=${argument}`),
     "--v=1",
     ...flags,
   );
   // Every user of the host can read a command line.
-  return startService(`env KUBUN_TOKEN=${formatToken(token)} ${command.map(shellQuote).join(" ")}`);
+  const variables = [
+    `KUBUN_TOKEN=${formatToken(token)}`,
+    ...(patchesDirectory ? [`${PATCHES_VARIABLE}=${patchesDirectory}`] : []),
+  ];
+  return startService(["env", ...variables, ...command].map(shellQuote).join(" "));
 }
 
-async function joinWorker(server: string, { tokens: [token], node }: KubeadmConf): Promise<void> {
+async function joinWorker(server: string, conf: KubeadmConf): Promise<void> {
+  const [token] = conf.tokens;
   if (!token)
     throw new FieldError("JoinConfiguration: discovery.bootstrapToken.token", "is required");
   // kind sets unsafeSkipCAVerification.
   const { ca } = await fetchUnverifiedCa(server);
-  writeFiles(pkiNodeFile("ca.crt", ca));
-  await startJoin(server, { ...token, caHash: caHashOf(ca) }, node);
+  await startJoin(server, { ...token, caHash: caHashOf(ca) }, conf);
 }
 
 /** kind has copied admin.conf and the CA from the first node. */
-async function joinControlPlane(server: string, { node }: KubeadmConf): Promise<void> {
+async function joinControlPlane(server: string, conf: KubeadmConf): Promise<void> {
+  const { node } = conf;
   const config = await loadKubeconfig(ADMIN_CONF);
   const api = new HttpTransport(config);
   const token = {
@@ -65,9 +80,13 @@ async function joinControlPlane(server: string, { node }: KubeadmConf): Promise<
   const labels = Object.fromEntries(
     Object.entries(node.labels ?? {}).filter(([key]) => !isReservedNodeLabel(key)),
   );
-  await startJoin(server, token, { ...node, labels, kubeletArgs }, "--control-plane");
+  await startJoin(
+    server,
+    token,
+    { ...conf, node: { ...node, labels, kubeletArgs } },
+    "--control-plane",
+  );
   await api.patch({ ...nodes, name: node.name }, "merge", { metadata: { labels: node.labels } });
-  writeFiles(...pkiFiles(dataDir));
 }
 
 export const join = (conf: KubeadmConf): Promise<void> =>

@@ -1,4 +1,5 @@
-// Runs `kubun up` or `kubun join` as the kubelet.service of the node image (release/node).
+// Runs `kubun up` or `kubun join` as the kubun.service of the node image (release/node).
+
 import { existsSync, mkdirSync, rmSync, symlinkSync } from "node:fs";
 import { dirname } from "node:path";
 import { UsageError } from "../../../api/options/usage-error.ts";
@@ -6,12 +7,15 @@ import { writeDurable } from "../../../platform/files.ts";
 import { run } from "../../../platform/process.ts";
 import { provideBuiltinImage } from "../../../runtime/containerd/builtin-images.ts";
 import { PAUSE_IMAGE } from "../../../runtime/containerd/config.ts";
+import { NODE_IMAGE_DATA_DIR } from "../../kubeadm/node.ts";
 import { DataDir } from "../../model/data-dir.ts";
 import { CONTAINERD_SOCKET } from "../../node/runtime.ts";
 
-export const dataDir: DataDir = new DataDir("/var/lib/kubun/kind");
+export const dataDir: DataDir = new DataDir(NODE_IMAGE_DATA_DIR);
 
-const UNIT = "kubelet.service";
+const UNIT = "kubun.service";
+/** Needs UNIT, and so starts it. */
+const KUBELET_UNIT = "kubelet.service";
 const SCRIPT = "/etc/kubernetes/start-kubun";
 
 /**
@@ -58,7 +62,7 @@ export async function startService(commandLine: string): Promise<void> {
     );
   });
   writeDurable(SCRIPT, `exec ${commandLine}\n`, 0o600);
-  if ((await run(["systemctl", "start", UNIT])).code === 0) return;
+  if ((await run(["systemctl", "start", KUBELET_UNIT])).code === 0) return;
   rmSync(SCRIPT);
   await run(["systemctl", "stop", UNIT]);
   await run(["journalctl", "--sync"]);

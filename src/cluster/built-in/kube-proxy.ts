@@ -1,0 +1,63 @@
+// kube-proxy's container.
+import { UsageError } from "../../api/options/usage-error.ts";
+import { metricsPorts } from "../../api/rules/metrics-ports.ts";
+import type { HttpTransport } from "../../client/http.ts";
+import { setLoggerVerbosity } from "../../platform/log.ts";
+import { Proxy as KubeProxy, type ProxyOptions } from "../../proxy/mod.ts";
+import { expandConfig } from "../components/model/arguments.ts";
+import { mapPaths } from "../components/model/paths.ts";
+import { configureProxy, proxyFlags, withDefaultPort } from "../components/proxy.ts";
+import { Arguments, parseCommandLine } from "../kubeadm/command-line.ts";
+import type { FeatureSpec } from "../model/upgrade.ts";
+import { type BuiltInContainer, type ContainerComponent, fileIn } from "./container.ts";
+
+const modes: readonly string[] = ["iptables", "ipvs", "nftables"];
+
+export interface KubeProxyOptions {
+  /** The API, as the pod's ServiceAccount. */
+  transport: HttpTransport;
+  /** What the node's network needs. */
+  base: ProxyOptions;
+  cluster: FeatureSpec;
+  /** The cluster's pod CIDRs. */
+  clusterCidr: string;
+  /** The wildcard address of the node's IP families. */
+  anyAddress: string;
+}
+
+export async function kubeProxyComponent(
+  container: BuiltInContainer,
+  { transport, base, cluster, clusterCidr, anyAddress }: KubeProxyOptions,
+): Promise<ContainerComponent> {
+  const { log } = container;
+  const warn = (warning: string): void => log.warn(warning);
+  const flags = parseCommandLine(container.words);
+  const located = mapPaths(proxyFlags, flags, (path) => fileIn(container, path));
+  const args = new Arguments(await expandConfig(proxyFlags, located, undefined, warn));
+  setLoggerVerbosity("kube-proxy", args.takeInteger("v"));
+  args.take("kubeconfig");
+  const mode = args.take("proxy-mode") ?? "iptables";
+  if (!modes.includes(mode))
+    throw new UsageError(`mode: ${JSON.stringify(mode)} must be one of ${modes.join(", ")}`);
+  // kind sets this for the iptables mode.
+  args.drop((argument) => argument === "iptables-min-sync-period=1s");
+  const nodeName = args.take("hostname-override") ?? base.nodeName;
+  const cidrs = args.take("cluster-cidr") ?? clusterCidr;
+  const configure = await configureProxy(args.rest.map(withDefaultPort), cluster, warn);
+  const status = {
+    health: [{ host: anyAddress, port: 10256 }],
+    status: [{ host: "127.0.0.1", port: metricsPorts["kube-proxy"] }],
+  };
+  const podCidrs = cidrs === clusterCidr ? base.podCidrs : cidrs.split(",");
+  const proxy = new KubeProxy(configure({ ...base, transport, nodeName, podCidrs, status, log }));
+  return {
+    name: proxy.name,
+    notReady: () => proxy.notReady(),
+    start() {
+      log.info("Using nftables Proxier", { configuredMode: mode });
+      return proxy.start();
+    },
+    // As upstream, its rules stay.
+    stop: () => proxy.stop().finally(() => transport.close()),
+  };
+}

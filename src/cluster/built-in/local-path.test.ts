@@ -1,0 +1,19 @@
+import { expect, test } from "bun:test";
+import { ANY_NODE } from "../kubeadm/addons.ts";
+import { localPathsOf } from "./local-path.ts";
+
+test("a node has its own paths, or those for nodes that are not listed", () => {
+  const nodePathMap = [
+    { node: ANY_NODE, paths: ["/usual/"] },
+    { node: "full", paths: [] },
+  ];
+  const config = JSON.stringify({ nodePathMap });
+  expect([localPathsOf(config, "full"), localPathsOf(config, "other")]).toEqual([[], ["/usual"]]);
+});
+
+test.each([
+  [{ nodePathMap: [{ node: "other", paths: ["data"] }] }, "path must start with /"],
+  [{ sharedFileSystemPath: "/shared" }, "sharedFileSystemPath is not supported"],
+])("%j is rejected", (config, message) => {
+  expect(() => localPathsOf(JSON.stringify(config), "node")).toThrow(message);
+});

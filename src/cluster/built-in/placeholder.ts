@@ -1,0 +1,50 @@
+// What the kubelet runs for a pod with a built-in image: the pod as it is, but with a program that
+// only waits. That program's command line says which component has to run. Pure.
+import type * as core from "../../api/gen/core/v1.ts";
+import { PLACEHOLDER_PROGRAM, SYSTEM_IMAGE } from "../../runtime/sandbox/system-image.ts";
+import { argumentsOf, builtInComponentOf } from "../kubeadm/images.ts";
+
+/** Seconds. A failed component ends its container, so frequent probes would only cost CPU. */
+const MIN_PROBE_PERIOD = 10;
+
+const toolVolume = (index: number): string => `kubun-programs-${index}`;
+
+function placeholderOf(container: core.Container, component: string): core.Container {
+  // The process has a watchdog, and the startup probe would delay readiness by ten seconds.
+  const { livenessProbe: _, startupProbe: __, readinessProbe, ...rest } = container;
+  const periodSeconds = Math.max(readinessProbe?.periodSeconds ?? 0, MIN_PROBE_PERIOD);
+  return {
+    ...rest,
+    image: SYSTEM_IMAGE,
+    imagePullPolicy: "IfNotPresent",
+    command: [PLACEHOLDER_PROGRAM, component],
+    args: argumentsOf(container),
+    // Compiling a filter takes longer than the rest of the container's start.
+    securityContext: { ...container.securityContext, seccompProfile: { type: "Unconfined" } },
+    ...(readinessProbe && { readinessProbe: { ...readinessProbe, periodSeconds } }),
+  };
+}
+
+/**
+ * Returns any other pod unchanged.
+ * @param programDirs the node's directories of programs and libraries. etcd's container gets them,
+ *   for `etcdctl` and a shell
+ */
+export function withPlaceholders(pod: core.Pod, programDirs: readonly string[]): core.Pod {
+  const components = pod.spec.containers.map((container) => builtInComponentOf(pod, container));
+  if (!components.some(Boolean)) return pod;
+  const dirs = components.includes("etcd") ? programDirs : [];
+  const mounts = dirs.map((mountPath, i) => ({ name: toolVolume(i), mountPath, readOnly: true }));
+  const volumes = dirs.map((path, i) => ({ name: toolVolume(i), hostPath: { path } }));
+  const containers = pod.spec.containers.map((container, i) => {
+    const component = components[i];
+    if (!component) return container;
+    const placeholder = placeholderOf(container, component);
+    if (component !== "etcd") return placeholder;
+    return { ...placeholder, volumeMounts: [...mounts, ...(container.volumeMounts ?? [])] };
+  });
+  return {
+    ...pod,
+    spec: { ...pod.spec, containers, volumes: [...(pod.spec.volumes ?? []), ...volumes] },
+  };
+}

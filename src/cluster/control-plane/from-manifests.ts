@@ -1,0 +1,258 @@
+// The control plane of a kind cluster: it runs what /etc/kubernetes/manifests says, and restarts a
+// component when its manifest changes. It reads the files itself, so that it neither waits for the
+// kubelet nor ends with it. The kubelet runs a placeholder container for each built-in component.
+import { hash } from "node:crypto";
+import { type FSWatcher, mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { gatesOf } from "../../api/features/gates.ts";
+import type * as core from "../../api/gen/core/v1.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
+import type { StoreClient } from "../../client/etcd.ts";
+import { StaticPods } from "../../kubelet/config/static-pods.ts";
+import { backgroundComponent, type Component } from "../../platform/component.ts";
+import type { ComponentGroup } from "../../platform/component-group.ts";
+import { readJson } from "../../platform/files.ts";
+import { logger, setLoggerVerbosity } from "../../platform/log.ts";
+import { isProcessAlive } from "../../platform/process.ts";
+import { realClock } from "../../platform/time/clock.ts";
+import { watchDirectory } from "../../platform/watch-directory.ts";
+import { type ContainerRecord, recordsDir } from "../built-in/container.ts";
+import type { PlanePki } from "../certificates/plane-pki.ts";
+import {
+  builtInComponentOf,
+  type ControlPlaneComponent,
+  controlPlaneComponents,
+  SYSTEM_NAMESPACE,
+} from "../kubeadm/images.ts";
+import { type ControlPlaneHost, MANIFESTS_DIR } from "../kubeadm/node.ts";
+import { clusterFeatures } from "../model/upgrade.ts";
+import type { ControlPlaneOptions } from "./control-plane.ts";
+import { type Manifest, ManifestArguments } from "./manifest-arguments.ts";
+import {
+  type BuiltInApiServer,
+  type ManifestContext,
+  startApiServer,
+  startControllerManager,
+  startScheduler,
+} from "./manifest-components.ts";
+import { type EtcdPortsOptions, serveEtcdPorts, usesClusterData } from "./manifest-etcd.ts";
+import { type Desired, ManifestUnit } from "./manifest-unit.ts";
+
+const log = logger("kubun");
+
+/** A component restarts with the one that it calls in the process. */
+const dependencies: Readonly<Partial<Record<ControlPlaneComponent, ControlPlaneComponent>>> = {
+  "kube-apiserver": "etcd",
+  "kube-controller-manager": "kube-apiserver",
+  "kube-scheduler": "kube-apiserver",
+};
+
+export interface ManifestPlaneOptions extends ControlPlaneOptions {
+  dataDir: string;
+  /** Distinguishes the replicas on one node. */
+  replica?: number;
+  /** Undefined with an external etcd. */
+  etcd: EtcdPortsOptions | undefined;
+  /** Whether the cluster is being created, so that every invalid manifest fails the start. */
+  isNew: boolean;
+}
+
+/**
+ * It is the same at every start, so that a control plane that was killed does not wait until its
+ * own Leases expire.
+ */
+function electionIdentity({ cluster, name }: ControlPlaneHost, replica: number): string {
+  const digits = hash("sha256", `${cluster.id} ${name} ${replica}`);
+  return `${name}_${digits.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, "$1-$2-$3-$4-$5")}`;
+}
+
+class ManifestPlane {
+  readonly units = Object.fromEntries(
+    controlPlaneComponents.map((name) => [name, new ManifestUnit(name)]),
+  ) as Readonly<Record<ControlPlaneComponent, ManifestUnit>>;
+  readonly #context: ManifestContext;
+  readonly #store: StoreClient;
+  readonly #etcd: EtcdPortsOptions | undefined;
+  readonly #files: StaticPods;
+  /** By UID. */
+  readonly #pods = new Map<string, core.Pod>();
+  /** What each unit was last started for: see `#keyOf`. */
+  readonly #keys = new Map<ControlPlaneComponent, string>();
+  #server: BuiltInApiServer | undefined;
+  #watcher: FSWatcher | undefined;
+  #reconciling: Promise<unknown> = Promise.resolve();
+  #isFollowing = false;
+
+  constructor(context: ManifestContext, store: StoreClient, etcd: EtcdPortsOptions | undefined) {
+    this.#context = context;
+    this.#store = store;
+    this.#etcd = etcd;
+    this.#files = new StaticPods({
+      path: MANIFESTS_DIR,
+      nodeName: context.host.name,
+      gates: gatesOf(clusterFeatures(context.host.cluster)),
+      log,
+      clock: realClock,
+      put: (pod) => {
+        this.#pods.set(pod.metadata.uid!, pod);
+        this.#requestReconcile();
+      },
+      delete: (pod) => {
+        this.#pods.delete(pod.metadata.uid!);
+        this.#requestReconcile();
+      },
+    });
+  }
+
+  readManifests(): Promise<void> {
+    return this.#files.start();
+  }
+
+  async run(name: ControlPlaneComponent): Promise<void> {
+    this.#keys.set(name, this.#keyOf(name));
+    await this.units[name].run(this.#desiredOf(name));
+  }
+
+  /** Opens etcd's ports, which the start does not need, and applies changes from now on. */
+  follow(): void {
+    const dir = recordsDir(this.#context.host.cluster.runDir);
+    const readRecords = (): void => {
+      for (const unit of Object.values(this.units)) {
+        const record = readJson<ContainerRecord>(join(dir, unit.name));
+        if (record && isProcessAlive(record.process)) unit.setContainer(record);
+      }
+      this.#requestReconcile();
+    };
+    mkdirSync(dir, { recursive: true, mode: 0o700 });
+    this.#watcher = watchDirectory(dir, readRecords);
+    this.#isFollowing = true;
+    readRecords();
+  }
+
+  async stop(): Promise<void> {
+    this.#isFollowing = false;
+    this.#files.stop();
+    this.#watcher?.close();
+    await this.#reconciling;
+  }
+
+  #requestReconcile(): void {
+    this.#reconciling = this.#reconciling
+      .then(() => this.#reconcile())
+      .catch((error: unknown) => log.error("Failed to apply the static pod manifests", error));
+  }
+
+  async #reconcile(): Promise<void> {
+    if (!this.#isFollowing) return;
+    const changed = controlPlaneComponents.filter(
+      (name) => this.#keyOf(name) !== this.#keys.get(name),
+    );
+    for (const name of changed.toReversed()) await this.units[name].halt();
+    if (changed.includes("kube-apiserver")) this.#server = undefined;
+    for (const name of changed) if (this.#isFollowing) await this.run(name);
+  }
+
+  #keyOf(name: ControlPlaneComponent): string {
+    const dependency = dependencies[name];
+    const own = `${this.#podOf(name)?.metadata.uid} ${this.units[name].restarts}`;
+    return dependency ? `${own} ${this.#keyOf(dependency)}` : own;
+  }
+
+  /** Of two files with one pod, such as an editor's backup, the one that changed last counts. */
+  #podOf(name: ControlPlaneComponent): core.Pod | undefined {
+    const podName = `${name}-${this.#context.host.name}`;
+    return [...this.#pods.values()].findLast(
+      ({ metadata }) => metadata.namespace === SYSTEM_NAMESPACE && metadata.name === podName,
+    );
+  }
+
+  #manifestOf(component: ControlPlaneComponent): Manifest | undefined {
+    const pod = this.#podOf(component);
+    const container = pod?.spec.containers.find(
+      (each) => builtInComponentOf(pod, each) === component,
+    );
+    return pod && container && { component, pod, container };
+  }
+
+  #desiredOf(name: ControlPlaneComponent): Desired {
+    const manifest = this.#manifestOf(name);
+    return {
+      podUid: this.#podOf(name)?.metadata.uid,
+      start: manifest && ((group) => this.#start(manifest, group)),
+    };
+  }
+
+  /** The cluster's own store, unless etcd's manifest is gone or means another etcd. */
+  get #builtInStore(): StoreClient | undefined {
+    if (!this.#etcd) return this.#store;
+    const manifest = this.#manifestOf("etcd");
+    const isOwn = manifest && usesClusterData(new ManifestArguments(manifest, this.#context.host));
+    return isOwn ? this.#store : undefined;
+  }
+
+  async #start(manifest: Manifest, group: ComponentGroup): Promise<Component> {
+    const { component } = manifest;
+    const context = this.#context;
+    const args = new ManifestArguments(manifest, context.host);
+    if (component === "etcd") {
+      if (!this.#etcd) throw new UsageError("the cluster has an external etcd");
+      return serveEtcdPorts(args, this.#etcd, group);
+    }
+    setLoggerVerbosity(component, args.takeInteger("v"));
+    for (const argument of args.rest) logger(component).info(`FLAG: --${argument}`, undefined, 2);
+    if (component === "kube-scheduler") return startScheduler(args, context, this.#server, group);
+    if (component === "kube-controller-manager")
+      return startControllerManager(args, context, this.#server, group);
+    this.#server = await startApiServer(args, context, this.#builtInStore, group);
+    return this.#server.api;
+  }
+}
+
+/**
+ * Like `controlPlane`. The node must have kubeadm's files.
+ * @throws Error if the built-in API server cannot start
+ */
+export async function controlPlaneFromManifests(
+  host: ControlPlaneHost,
+  pki: PlanePki,
+  store: StoreClient,
+  { replica = 0, etcd, isNew, ...options }: ManifestPlaneOptions,
+): Promise<void> {
+  const { group } = options;
+  const context = {
+    host,
+    pki,
+    options: { ...options, electionIdentity: electionIdentity(host, replica) },
+  };
+  const plane = new ManifestPlane(context, store, etcd);
+  const start = (name: ControlPlaneComponent, isRequired: boolean): Promise<unknown> => {
+    const unit = plane.units[name];
+    const step: Component = {
+      name,
+      get address() {
+        return unit.address;
+      },
+      notReady: () => unit.notReady(),
+      stop: () => unit.stop(),
+      async start() {
+        await plane.run(name);
+        if (isRequired && unit.failure) throw unit.failure;
+      },
+    };
+    return group.start(step, ({ address }) => (name === "kube-apiserver" && address) || "");
+  };
+  const hidden = (name: string, stop: () => Promise<void>): Component => ({
+    ...backgroundComponent(name, stop),
+    childStatuses: async () => [],
+  });
+  group.adopt(hidden("etcd ports", () => plane.units.etcd.stop()));
+  try {
+    await plane.readManifests();
+    await start("kube-apiserver", true);
+    await Promise.all([start("kube-controller-manager", isNew), start("kube-scheduler", isNew)]);
+  } finally {
+    // It stops first, so that it restarts nothing while the others stop.
+    group.adopt(hidden("static pod manifests", () => plane.stop()));
+  }
+  plane.follow();
+}

@@ -1,0 +1,93 @@
+// What etcd.yaml configures of the built-in etcd: its ports. The data stays in the cluster's data
+// directory, where backups and other members find it.
+import { withDefaults } from "../../api/options/settings.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { backgroundComponent, type Component } from "../../platform/component.ts";
+import type { ComponentGroup } from "../../platform/component-group.ts";
+import { logger } from "../../platform/log.ts";
+import type { TlsServerOptions } from "../../rpc/model/types.ts";
+import { publishMember } from "../../store/member/publish.ts";
+import { storeOptions } from "../../store/member/settings.ts";
+import type { Store } from "../../store/mod.ts";
+import { flagOf } from "../kubeadm/command-line.ts";
+import { ETCD_DATA_DIR } from "../kubeadm/documents.ts";
+import type { ManifestArguments } from "./manifest-arguments.ts";
+
+const log = logger("etcd");
+
+interface ListenUrl {
+  host: string;
+  port: number;
+  isSecure: boolean;
+}
+
+function takeUrls(args: ManifestArguments, flag: string): ListenUrl[] {
+  return (args.take(flag)?.split(",") ?? []).map((text) => {
+    const url = URL.parse(text);
+    if (!url?.port || !/^https?:$/.test(url.protocol))
+      throw new UsageError(`invalid value ${JSON.stringify(text)} for flag --${flag}`);
+    const host = url.hostname.replace(/^\[|\]$/g, "");
+    return { host, port: Number(url.port), isSecure: url.protocol === "https:" };
+  });
+}
+
+/** Whether the manifest means the cluster's data, and not a snapshot that was restored elsewhere. */
+export const usesClusterData = (args: ManifestArguments): boolean =>
+  args.takePath("data-dir") === ETCD_DATA_DIR;
+
+function takeTls(args: ManifestArguments): TlsServerOptions | undefined {
+  const pair = args.takeKeyPair("cert-file", "key-file");
+  const clientCa = args.takeFile("trusted-ca-file");
+  args.take("client-cert-auth");
+  // As in etcd, a trusted CA alone makes client certificates required.
+  return pair && { ...pair, ...(clientCa && { clientCa, requireClientCert: true }) };
+}
+
+export interface EtcdPortsOptions {
+  store: Store;
+  /** False for a member of a larger cluster, which has opened its client port itself. */
+  servesClients: boolean;
+}
+
+/** Adds the listeners to the group. */
+export async function serveEtcdPorts(
+  args: ManifestArguments,
+  { store, servesClients }: EtcdPortsOptions,
+  group: ComponentGroup,
+): Promise<Component> {
+  if (!usesClusterData(args))
+    throw new UsageError(
+      `--data-dir must lead to ${ETCD_DATA_DIR}: restore a snapshot with 'kubun restore'`,
+    );
+  const tls = takeTls(args);
+  const clientUrls = takeUrls(args, "listen-client-urls");
+  const metricsUrls = takeUrls(args, "listen-metrics-urls");
+  const advertiseClientUrls = args.take("advertise-client-urls")?.split(",") ?? [];
+  const name = args.take("name") ?? "default";
+  if (!tls && clientUrls.some(({ isSecure }) => isSecure))
+    throw new UsageError("an https URL in --listen-client-urls needs --cert-file and --key-file");
+  for (const argument of args.rest.filter((each) => !args.isUsual(each)))
+    log.warn(
+      `--${flagOf(argument)} is ignored: only the ports of the built-in etcd can be changed`,
+    );
+
+  const [{ serveEtcd }, { serveHealth }] = await Promise.all([
+    import("../../store/server/server.ts"),
+    import("../../store/server/http.ts"),
+  ]);
+  const settings = { ...withDefaults(storeOptions, {}), name, advertiseClientUrls };
+  const urlsBySecurity = Map.groupBy(servesClients ? clientUrls : [], (url) => url.isSecure);
+  for (const [isSecure, urls] of urlsBySecurity) {
+    const server = await serveEtcd(store.member, urls, { ...settings, ...(isSecure && { tls }) });
+    store.methods = server.methods;
+    for (const listener of server.listeners)
+      group.adopt(backgroundComponent("etcd client port", () => listener.close(100)));
+  }
+  for (const { host, port, isSecure } of metricsUrls) {
+    const server = serveHealth(store, { host, port }, isSecure ? tls : undefined);
+    group.adopt(backgroundComponent("etcd metrics port", () => server.stop()));
+  }
+  if (servesClients) await publishMember(store.member, name, advertiseClientUrls);
+  log.info("Ready to serve client requests", { urls: advertiseClientUrls.join() });
+  return store;
+}

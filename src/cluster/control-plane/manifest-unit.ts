@@ -1,0 +1,113 @@
+// One component of a control plane that follows its manifests: what runs of it, and its container.
+import type { Component } from "../../platform/component.ts";
+import { ComponentGroup } from "../../platform/component-group.ts";
+import { copyLog, logger } from "../../platform/log.ts";
+import { type ContainerRecord, endContainer, writeToLog } from "../built-in/container.ts";
+import { withoutFieldInErrors } from "../components/model/arguments.ts";
+import type { ControlPlaneComponent } from "../kubeadm/images.ts";
+import { manifestFile } from "../kubeadm/node.ts";
+
+/** The lines that are kept for a container that has not started yet. */
+const MAX_PENDING_LINES = 1000;
+
+/** What the manifests ask for. */
+export interface Desired {
+  /** The UID of the static pod, which changes with its file. Undefined without a manifest. */
+  podUid: string | undefined;
+  /** Undefined if an ordinary container runs the component. Adds what it starts to the group. */
+  start: ((group: ComponentGroup) => Promise<Component>) | undefined;
+}
+
+export class ManifestUnit {
+  readonly name: ControlPlaneComponent;
+  /** Raised when the kubelet has replaced the container, which asks for a restart. */
+  restarts = 0;
+  readonly #logCopy: Disposable;
+  #desired: Desired | undefined;
+  #group: ComponentGroup | undefined;
+  #running: Component | undefined;
+  #failure: Error | undefined;
+  #container: ContainerRecord | undefined;
+  #pendingLines: string[] = [];
+
+  constructor(name: ControlPlaneComponent) {
+    this.name = name;
+    this.#logCopy = copyLog(name, (line) => this.#writeLog(line));
+  }
+
+  get address(): string | undefined {
+    return this.#isInContainer ? "in its container" : this.#running?.address;
+  }
+
+  get failure(): Error | undefined {
+    return this.#failure;
+  }
+
+  get #isInContainer(): boolean {
+    return this.#desired?.podUid !== undefined && !this.#desired.start;
+  }
+
+  notReady(): string | undefined {
+    if (this.#running) return this.#running.notReady();
+    if (this.#isInContainer) return undefined;
+    if (this.#desired && !this.#desired.podUid)
+      return `${manifestFile(this.name)} has no valid pod`;
+    return this.#failure?.message ?? "restarting";
+  }
+
+  /** Never rejects: see `failure`. */
+  async run(desired: Desired): Promise<void> {
+    if (desired.podUid !== this.#desired?.podUid) this.#pendingLines = [];
+    this.#desired = desired;
+    this.#failure = undefined;
+    const group = new ComponentGroup();
+    this.#group = group;
+    try {
+      this.#running = await desired.start?.(group);
+    } catch (cause) {
+      await group.stop();
+      const problem = withoutFieldInErrors(cause as Error);
+      this.#failure = new Error(`${manifestFile(this.name)}: ${problem}`, { cause });
+      logger(this.name).error("Failed to start", this.#failure);
+      this.#endContainerIfFailed();
+    }
+  }
+
+  async halt(): Promise<void> {
+    this.#running = undefined;
+    await this.#group?.stop();
+  }
+
+  async stop(): Promise<void> {
+    await this.halt();
+    this.#logCopy[Symbol.dispose]();
+  }
+
+  /** Takes the container that the kubelet runs for this component. */
+  setContainer(container: ContainerRecord): void {
+    const before = this.#container;
+    if (before?.id === container.id) return;
+    this.#container = container;
+    if (before?.podUid === container.podUid) {
+      this.restarts++;
+      return;
+    }
+    if (!this.#ownContainer) return;
+    writeToLog(container, this.#pendingLines.splice(0).join(""));
+    this.#endContainerIfFailed();
+  }
+
+  /** Undefined while the kubelet still runs the container of an earlier manifest. */
+  get #ownContainer(): ContainerRecord | undefined {
+    return this.#container?.podUid === this.#desired?.podUid ? this.#container : undefined;
+  }
+
+  #writeLog(line: string): void {
+    if (this.#ownContainer) writeToLog(this.#ownContainer, line);
+    else if (this.#pendingLines.length < MAX_PENDING_LINES) this.#pendingLines.push(line);
+  }
+
+  #endContainerIfFailed(): void {
+    if (this.#failure && this.#ownContainer) endContainer(this.#ownContainer);
+  }
+}

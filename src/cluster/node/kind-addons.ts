@@ -1,0 +1,113 @@
+// The components of a node that a kind cluster runs as pods.
+import { cleanup, type Felix } from "../../calico/felix/mod.ts";
+import type { HttpTransport } from "../../client/http.ts";
+import { ComponentGroup } from "../../platform/component-group.ts";
+import { copyLog } from "../../platform/log.ts";
+import type { ProxyOptions } from "../../proxy/mod.ts";
+import { SYSTEM_IMAGE } from "../../runtime/sandbox/system-image.ts";
+import {
+  type BuiltInContainer,
+  type ContainerComponent,
+  rootOf,
+  writeToLog,
+} from "../built-in/container.ts";
+import { BuiltInContainers } from "../built-in/containers.ts";
+import { TOKEN_DIR } from "../kubeadm/addons.ts";
+import type { ClusterSettings } from "../model/cluster-settings.ts";
+import { cidrsOf, hasIPv6 } from "../model/dual-stack.ts";
+import { policyTable } from "../model/node-layout.ts";
+import type { NodeCredentials } from "./credentials.ts";
+import type { Host } from "./host.ts";
+import { hostDnsAddress } from "./host-dns-relay.ts";
+import type { NodeRuntime } from "./runtime.ts";
+
+export interface KindAddonOptions {
+  credentials: NodeCredentials;
+  host: Host;
+  cluster: ClusterSettings;
+  runtime: NodeRuntime;
+  proxyOptions: ProxyOptions;
+  podCidrs: readonly string[];
+  /** Set if kindnet makes the pod network too. Otherwise it only enforces policies. */
+  kindnetMtu: number | undefined;
+  createFelix(): Felix;
+  /** Called with the Felix that enforces policies, and with undefined when it has stopped. */
+  onFelixChanged(felix: Felix | undefined): void;
+}
+
+async function kindnetComponent(
+  container: BuiltInContainer,
+  options: KindAddonOptions,
+): Promise<ContainerComponent> {
+  const { credentials, host, cluster, podCidrs, kindnetMtu: mtu, onFelixChanged } = options;
+  const clusterPodCidrs = container.env.POD_SUBNET?.split(",") ?? cidrsOf(cluster, "podCidr");
+  const felix = options.createFelix();
+  const network =
+    mtu !== undefined &&
+    new (await import("../kindnet/kindnet.ts")).Kindnet({
+      transport: credentials.agent,
+      nodeName: credentials.nodeName,
+      podCidrs,
+      clusterPodCidrs,
+      mtu,
+    });
+  const group = new ComponentGroup();
+  const logCopies = new DisposableStack();
+  return {
+    name: network ? network.name : felix.name,
+    notReady: () => group.notReady(),
+    async start() {
+      container.log.info("Starting", { podSubnet: clusterPodCidrs.join() });
+      for (const name of ["kindnet", felix.name])
+        logCopies.use(copyLog(name, (line) => writeToLog(container, line)));
+      onFelixChanged(felix);
+      await group.startTogether(network ? [network, felix] : [felix]);
+    },
+    async stop() {
+      onFelixChanged(undefined);
+      await group.stop();
+      logCopies.dispose();
+    },
+    // As in kind, the CNI configuration and the routes stay, and policies are no longer enforced.
+    cleanUp: () => cleanup(policyTable(host.id)),
+  };
+}
+
+/** Not yet started. */
+export function kindAddons(options: KindAddonOptions): BuiltInContainers {
+  const { credentials, host, cluster, runtime } = options;
+  const anyAddress = hasIPv6(cluster) ? "::" : "0.0.0.0";
+  const asServiceAccount = (container: BuiltInContainer): HttpTransport =>
+    credentials.connect({ tokenFile: `${rootOf(container)}${TOKEN_DIR}/token` });
+  return new BuiltInContainers({
+    runtimeEndpoint: runtime.endpoint,
+    runDir: host.runDir,
+    provideImage: async (cri) =>
+      runtime.kind === "embedded"
+        ? cri.image.pullImage({ image: { image: SYSTEM_IMAGE } })
+        : (await import("../../runtime/containerd/builtin-images.ts")).provideBuiltinImage(
+            runtime.endpoint,
+            SYSTEM_IMAGE,
+          ),
+    factories: {
+      "kube-proxy": async (container) =>
+        (await import("../built-in/kube-proxy.ts")).kubeProxyComponent(container, {
+          transport: asServiceAccount(container),
+          base: options.proxyOptions,
+          cluster,
+          clusterCidr: cidrsOf(cluster, "podCidr").join(),
+          anyAddress,
+        }),
+      coredns: async (container) =>
+        (await import("../built-in/coredns.ts")).corednsComponent(container, {
+          transport: asServiceAccount(container),
+          domain: cluster.clusterDomain,
+          host: anyAddress,
+          relayAddress: hostDnsAddress(host),
+        }),
+      kindnetd: (container) => kindnetComponent(container, options),
+      "local-path-provisioner": async (container) =>
+        (await import("../built-in/local-path.ts")).localPathComponent(container),
+    },
+  });
+}

@@ -1,0 +1,23 @@
+// The socket on which `systemctl` reaches the kubelet of a node that has a root directory of its own.
+import { directFetch } from "../../platform/runtime/direct-fetch.ts";
+
+/** release/node/etc/systemd/system/kubelet.service has this path too. */
+export const KUBELET_SOCKET = "/run/kubun-kubelet.sock";
+
+export const kubeletVerbs = ["start", "stop", "restart", "status"] as const;
+export type KubeletVerb = (typeof kubeletVerbs)[number];
+
+/** As `systemctl is-active` prints it. */
+export type KubeletState = "active" | "inactive" | "failed";
+
+/** Resolves with the state once the verb is done. Rejects with the kubelet's error. */
+export async function callKubeletService(verb: KubeletVerb): Promise<KubeletState> {
+  const response = await directFetch(`http://kubelet/${verb}`, {
+    method: "POST",
+    unix: KUBELET_SOCKET,
+    keepalive: false,
+  });
+  const text = (await response.text()).trim();
+  if (!response.ok) throw new Error(text);
+  return text as KubeletState;
+}
