@@ -169,11 +169,12 @@ for (const [title, commit, roles, needs] of [
       await expectLog("started\n");
       const before = await addresses();
 
-      host.install(program);
-      const up = "kubun up --detach --name kind";
       // That release may have the version number of this checkout, and would then keep running.
-      if (commit === releases.hardLinks) await sh(`kubun down --name kind; ${up}`);
-      else expect(await sh(up)).toContain("an earlier release started it");
+      const isStopped = commit === releases.hardLinks;
+      if (isStopped) await sh("kubun down --name kind");
+      host.install(program);
+      const output = await sh("kubun up --detach --name kind");
+      if (!isStopped) expect(output).toContain("an earlier release started it");
       await expectLog("started\nstopped\nstarted\n");
       expect(await addresses()).toBe(before);
       await eventually(() =>
