@@ -16,12 +16,11 @@ if (isExecutable && process.execPath.endsWith("/bun"))
     BUN_BE_BUN: "1",
   });
 
-// envtest's etcd also runs the API server. This comes before the imports below, which a restart
-// would repeat.
+// envtest's etcd also runs the API server, and so does a check. This comes before the imports
+// below, which a restart would repeat.
 if (
   isExecutable &&
-  process.env.KUBUN_ENVTEST &&
-  process.argv[2] === "etcd" &&
+  (process.argv[2] === "check" || (process.env.KUBUN_ENVTEST && process.argv[2] === "etcd")) &&
   process.argv[3] !== "--help"
 )
   restartWithEngineOptions(shortLivedEngineOptions);

@@ -38,7 +38,8 @@ export class Workspace implements AsyncDisposable {
     const inherited = Object.entries(env).filter(
       ([name]) => !/^(HELM_(KUBE|NAMESPACE|DRIVER|DEBUG)|KUBERNETES_)/.test(name),
     );
-    this.#env = { ...Object.fromEntries(inherited), KUBECONFIG: "/dev/null" };
+    // Helm spends a third of its short life on garbage collection.
+    this.#env = { GOGC: "800", ...Object.fromEntries(inherited), KUBECONFIG: "/dev/null" };
     mkdirSync(this.#path, { mode: 0o700 });
     mkdirSync(join(this.#path, "running"));
   }
