@@ -2,16 +2,17 @@
 // process, on a clock that only the check advances.
 
 import type { CustomResourceDefinition } from "../api/gen/apiextensions/v1.ts";
+import { LOCAL_PROVISIONER } from "../api/rules/local-volumes.ts";
 import type { KubernetesVersion } from "../api/version.ts";
 import { taskThread } from "../apiserver/offload/thread.ts";
 import { type CheckCluster, type CheckControls, runCheck } from "../check/mod.ts";
 import type { CheckReport } from "../check/model/report.ts";
 import type { CheckRequest } from "../check/model/request.ts";
-import { builtin } from "../client/resources.ts";
+import { builtin, storageClasses } from "../client/resources.ts";
 import type { ApiTransport, Target, WriteOptions } from "../client/transport.ts";
 import { adminBinding } from "../cluster/addons/kubeadm-admins.ts";
 import { createIfMissing } from "../cluster/addons/objects.ts";
-import { createClasses, createSimulation } from "../cluster/addons/simulated-cluster.ts";
+import { createSimulation } from "../cluster/addons/simulated-cluster.ts";
 import { controlPlane } from "../cluster/control-plane/control-plane.ts";
 import { ADMINS } from "../cluster/model/kubeadm.ts";
 import { ComponentGroup } from "../platform/component-group.ts";
@@ -39,6 +40,17 @@ const isSettled = ({ status }: CustomResourceDefinition): boolean =>
   (status?.conditions ?? []).some((each) =>
     ["Established=True", "NamesAccepted=False"].includes(`${each.type}=${each.status}`),
   );
+
+/** Not "standard", which a chart may bring: Helm would refuse to take it over. */
+const defaultClass = {
+  metadata: {
+    name: "kubun-check",
+    annotations: { "storageclass.kubernetes.io/is-default-class": "true" },
+  },
+  provisioner: LOCAL_PROVISIONER,
+  volumeBindingMode: "WaitForFirstConsumer",
+  allowVolumeExpansion: true,
+};
 
 const administrator = { name: "kubernetes-admin", groups: [ADMINS, "system:authenticated"] };
 
@@ -94,7 +106,7 @@ class Activity {
 async function startCluster(kubernetesVersion: KubernetesVersion): Promise<CheckCluster> {
   const spec = specOf({
     kubernetesVersion,
-    disable: ["console", "runtime-class"],
+    disable: ["console"],
     // The check reads no Endpoints, and does the work of the others itself: see check/run/jobs.ts.
     controllerManagerArgs: ["controllers=*,-endpoint,-cronjob,-ttl-after-finished"],
   });
@@ -129,9 +141,11 @@ async function startCluster(kubernetesVersion: KubernetesVersion): Promise<Check
     });
     await Promise.all([
       group.start(simulation),
-      createClasses(spec, root),
+      root.create(storageClasses, defaultClass),
       createIfMissing(root, adminBinding),
     ]);
+    // Of two default StorageClasses, the newer counts.
+    clock.advance(1000);
     await activity.idle();
     return {
       api: api.transport(administrator),

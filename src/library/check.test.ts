@@ -382,6 +382,50 @@ describe("what the input expects from elsewhere", () => {
     ]);
   });
 
+  test("is assumed also under a policy that would refuse a stand-in", async () => {
+    const policy = "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy";
+    const resourceRules = [
+      {
+        apiGroups: [""],
+        apiVersions: ["v1"],
+        operations: ["CREATE"],
+        resources: ["namespaces", "secrets"],
+      },
+    ];
+    const report = await checkOf(
+      [
+        deployment("web", { container: reading("db", "password") }),
+        deployment("broken", { container: { image: "Main" } }),
+        workload("StatefulSet", "db", {
+          metadata: { namespace: "shop" },
+          spec: { volumeClaimTemplates: [{ metadata: { name: "data" }, spec: claimSpec() }] },
+        }),
+      ],
+      {
+        with: [
+          object(policy, "none", {
+            spec: { matchConstraints: { resourceRules }, validations: [{ expression: "false" }] },
+          }),
+          object(`${policy}Binding`, "none", {
+            spec: { policyName: "none", validationActions: ["Deny"] },
+          }),
+          object(
+            "storage.k8s.io/v1/StorageClass",
+            "standard",
+            { provisioner: "kubernetes.io/no-provisioner" },
+            { annotations: { "storageclass.kubernetes.io/is-default-class": "true" } },
+          ),
+        ],
+      },
+    );
+    expect(report.findings.map((finding) => finding.object?.name)).toEqual(["broken"]);
+    expect(report.notChecked).toEqual([
+      "Namespace shop is assumed to exist",
+      "a PersistentVolume for the PVC data-db-0 is assumed to exist",
+      "what needs Secret db, because a policy or quota refused its stand-in",
+    ]);
+  });
+
   test("is never called: webhooks and aggregated APIs", async () => {
     let connections = 0;
     using server = Bun.listen({
@@ -420,6 +464,7 @@ describe("what the input expects from elsewhere", () => {
         },
       }),
       object("example.com/v2/Widget", "w"),
+      service("of-operator"),
       object("v1/Service", "api", { spec: { type: "ExternalName", externalName: "localhost" } }),
       object("apiregistration.k8s.io/v1/APIService", "v1.api.example.com", {
         spec: {
@@ -437,6 +482,7 @@ describe("what the input expects from elsewhere", () => {
       "no operator acts on Widget (example.com)",
       "the aggregated API v1.api.example.com was not called",
       "the conversion webhook of widgets.example.com was not called",
+      "the pods of Service of-operator are assumed to come from elsewhere",
       "the webhook policy.example.com was not called",
     ]);
   });
@@ -567,6 +613,7 @@ test.each([
   [`${fileOf([deployment("web")])}\n---\nkind: Pod\n\tname: x\n`, /\.yaml:4: /],
   ["# Comment\n---\n\nkind: Pod\nmetadata: {name: x}\n", /\.yaml:4: the object has no apiVersion$/],
   ["kind: Secret\nstringData:\n  password: *hunter2\n", /\.yaml:\d: not valid YAML$/],
+  ["apiVersion: a/b/c\nkind: Pod\n", /\.yaml:1: unexpected GroupVersion string/],
   ["", /found no Kubernetes objects/],
 ])("input that cannot be read is rejected with its place: %j", async (text, message) => {
   await expect(checkOf(text)).rejects.toThrow(message);
@@ -593,5 +640,11 @@ test("the child process of a Node.js program runs a check, and passes its errors
   });
   await expect(startCheck({ ...request, paths: ["absent"] })).rejects.toThrow(
     "absent: no such file or directory",
+  );
+});
+
+test("an invalid namespace ends the check", async () => {
+  await expect(check(write([deployment("web")]), { namespace: "My team" })).rejects.toThrow(
+    "is not an RFC 1123 label",
   );
 });

@@ -89,6 +89,9 @@ test("a chart is upgraded from a Git revision, with that revision's values, and 
         spec: { ttlSecondsAfterFinished: 0 },
       }),
     ],
+    "chart/templates/class.yaml": [
+      object("storage.k8s.io/v1/StorageClass", "standard", { provisioner: "kubun.dev/local" }),
+    ],
     "chart/templates/monitor.yaml": [object("example.com/v1/Monitor", "web")],
     "production.yaml": "tier: a\n",
   });
@@ -100,7 +103,7 @@ test("a chart is upgraded from a Git revision, with that revision's values, and 
   ).toEqual({
     code: 1,
     stderr: "",
-    stdout: `Kubernetes 1.35; 4 objects
+    stdout: `Kubernetes 1.35; 5 objects
 ✓ install
 ✗ upgrade from main
   chart/templates/web.yaml: Deployment web: spec.selector: field is immutable

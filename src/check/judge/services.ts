@@ -3,7 +3,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
 import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
 import { selectorFromSet } from "../../api/rules/selectors.ts";
-import { isKind, podTemplateOf, refOf } from "../model/manifest.ts";
+import { CRD, isKind, podTemplateOf, refOf } from "../model/manifest.ts";
 import { type Problem, unchecked } from "../model/problem.ts";
 import type { ClusterState } from "../model/state.ts";
 import { isBuiltin } from "../plan/kinds.ts";
@@ -45,7 +45,8 @@ function selectorProblem(service: core.Service, state: ClusterState): Problem[] 
     selector.matches(pod.metadata.labels);
   const workload = state.objects.find((object) => isSelected(podTemplateOf(object)));
   if (workload?.kind === "Job" || workload?.kind === "CronJob") return [];
-  if (!workload && (namespace === "kube-system" || !state.objects.every(isBuiltin)))
+  const hasOperator = state.objects.some((object) => !isBuiltin(object) || isKind(object, CRD));
+  if (!workload && (namespace === "kube-system" || hasOperator))
     return [unchecked(`the pods of Service ${name} are assumed to come from elsewhere`)];
   const labels = Object.entries(service.spec.selector!).map((label) => label.join("="));
   const message = `has no endpoints: no ready pod has the labels ${labels.join(",")}`;

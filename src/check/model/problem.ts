@@ -8,6 +8,8 @@ export interface Problem {
   readonly object?: ObjectRef | undefined;
   /** The path of the field at fault, such as "spec.containers[0].image". */
   readonly field?: string | undefined;
+  /** For a problem without an object. */
+  readonly place?: { readonly file: string; readonly line?: number };
   readonly message: string;
   readonly details?: readonly string[];
 }

@@ -3,6 +3,7 @@ import type * as apps from "../../api/gen/apps/v1.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
 import type * as policy from "../../api/gen/policy/v1.ts";
+import type * as storage from "../../api/gen/storage/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 
 export interface ClusterState {
@@ -15,6 +16,7 @@ export interface ClusterState {
   readonly nodes: readonly core.Node[];
   readonly claims: readonly core.PersistentVolumeClaim[];
   readonly volumes: readonly core.PersistentVolume[];
+  readonly storageClasses: readonly storage.StorageClass[];
   readonly slices: readonly discovery.EndpointSlice[];
   readonly budgets: readonly policy.PodDisruptionBudget[];
 }

@@ -12,9 +12,12 @@ import { type Reference, type ReferencedKind, referencesOf } from "./references.
 export interface Assumption {
   /** Created unless the cluster has it already. */
   readonly object: KubeObject;
-  /** The entry under "Not checked". */
-  readonly note: string;
+  /** The entry under "Not checked", unless the input brings the object later. */
+  readonly note?: string;
 }
+
+const NO_PROVISIONER = "kubernetes.io/no-provisioner";
+const ASSUMED_PATH = "/assumed";
 
 const dataOf = (keys: readonly string[], value: string): Record<string, string> =>
   Object.fromEntries(keys.map((key) => [key, value]));
@@ -36,7 +39,7 @@ const standIns: Readonly<Record<ReferencedKind, (keys: readonly string[]) => obj
   }),
 };
 
-export function assumeObject({ group, kind, namespace, name, keys }: Reference): Assumption {
+function assumeObject({ group, kind, namespace, name, keys }: Reference): Assumption {
   const object = {
     apiVersion: group ? `${group}/v1` : "v1",
     kind,
@@ -46,6 +49,9 @@ export function assumeObject({ group, kind, namespace, name, keys }: Reference):
   const withKeys = keys.length > 0 ? `, with ${keys.join(", ")}` : "";
   return { object, note: `${titleOf({ kind, name })} is assumed to exist${withKeys}` };
 }
+
+export const assumeNamespace = (name: string): Assumption =>
+  assumeObject({ group: "", kind: "Namespace", name, keys: [] });
 
 function assumeCrd(resources: readonly KubeObject[]): Assumption {
   const group = groupOf(resources[0]!);
@@ -130,12 +136,12 @@ export function assumeObjects(manifests: readonly Manifest[]): Assumption[] {
 }
 
 /** Volumes for the PVCs that wait for one that an administrator creates. */
-export function assumeVolumes({ claims, volumes, objects }: ClusterState): Assumption[] {
-  const inputVolumes = objects.filter((object) => isKind(object, "/PersistentVolume"));
-  const inputClasses = new Set((inputVolumes as core.PersistentVolume[]).map(storageClassOf));
+export function assumeVolumes({ claims, volumes, storageClasses }: ClusterState): Assumption[] {
+  const given = volumes.filter(({ spec }) => spec.hostPath?.path !== ASSUMED_PATH);
+  const inputClasses = new Set(given.map(storageClassOf));
   const staticClasses = new Set(
-    objects
-      .filter((object) => "provisioner" in object && object.provisioner === NO_PROVISIONER)
+    storageClasses
+      .filter(({ provisioner }) => provisioner === NO_PROVISIONER)
       .map(({ metadata }) => metadata.name),
   );
   const names = new Set(volumes.map(({ metadata }) => metadata.name));
@@ -159,14 +165,12 @@ export function assumeVolumes({ claims, volumes, objects }: ClusterState): Assum
         volumeMode: claim.spec.volumeMode,
         storageClassName: storageClassOf(claim),
         claimRef: { namespace, name },
-        hostPath: { path: "/assumed" },
+        hostPath: { path: ASSUMED_PATH },
       },
     };
     return { object, note: `a PersistentVolume for the PVC ${name} is assumed to exist` };
   });
 }
-
-const NO_PROVISIONER = "kubernetes.io/no-provisioner";
 
 /** What runs in a real cluster and not here, for the objects that were written. */
 export function notesOn(objects: readonly KubeObject[]): string[] {

@@ -41,6 +41,8 @@ function problemOf(value: unknown): string | undefined {
   const isText = (field: unknown): boolean => typeof field === "string" && field !== "";
   const missing = ["apiVersion", "kind"].find((field) => !isText(value[field]));
   if (missing) return `the object has no ${missing}`;
+  if (String(value.apiVersion).split("/").length > 2)
+    return `unexpected GroupVersion string: ${value.apiVersion}`;
   const { name, generateName, namespace } = isMap(value.metadata) ? value.metadata : ({} as Fields);
   if (!isText(name ?? generateName)) return "metadata.name is missing, or is not a string";
   return typeof (namespace ?? "") === "string" ? undefined : "metadata.namespace is not a string";

@@ -18,7 +18,7 @@ export interface VersionResult {
 const stepOrder: readonly CheckStepName[] = ["install", "upgrade", "drain", "uninstall"];
 
 function findingOf(
-  { severity, object, field, message, details = [] }: Problem,
+  { severity, object, field, place, message, details = [] }: Problem,
   step: CheckStepName,
   source: Manifest | undefined,
   redact: Redact,
@@ -27,8 +27,8 @@ function findingOf(
   return {
     severity: severity as CheckFinding["severity"],
     step,
-    file: source?.file,
-    line: source?.document && lineOf(source.document, field),
+    file: source?.file ?? place?.file,
+    line: source?.document ? lineOf(source.document, field) : place?.line,
     object: object && { kind: object.kind, namespace: object.namespace, name: object.name },
     message: redact(message, isAboutSecret),
     details: details.map((detail) => redact(detail, isAboutSecret)),

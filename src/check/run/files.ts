@@ -83,7 +83,11 @@ async function buildKustomization(directory: Location, workspace: Workspace): Pr
   if (built.code !== 0) built = await workspace.run([...command, directory.path]);
   if (built.code !== 0) {
     const message = built.stderr.slice(Math.max(0, built.stderr.search(/^error: /im))).trim();
-    throw new InputError(`${directory.name}: ${message.replace(/^error: /i, "")}`);
+    // kustomize quotes the literals of a secretGenerator.
+    const cause = message
+      .replace(/^error: /i, "")
+      .replace(/(?<=loading KV pairs: )(?!.*no such file).*/s, "a generator has an invalid source");
+    throw new InputError(`${directory.name}: ${cause}`);
   }
   const originals = new Map<string, Manifest[]>();
   return parseFile(built.stdout, directory.name).map(({ object }) => {

@@ -1,8 +1,8 @@
 // Installs, upgrades and uninstalls a chart with the user's Helm.
 import type { KubeObject } from "../../api/object.ts";
 import { deletionProblems, isTerminating } from "../judge/deletions.ts";
+import { helmProblems } from "../judge/helm.ts";
 import { shortfallOf } from "../judge/readiness.ts";
-import { unservedProblem } from "../judge/requests.ts";
 import { workloadProblems } from "../judge/workloads.ts";
 import { CRD, isHelmHook, isKind, type Manifest } from "../model/manifest.ts";
 import { hasErrors, type Problem } from "../model/problem.ts";
@@ -18,6 +18,9 @@ export interface HelmContext {
   /** The variables with which Helm reaches the trial's cluster. */
   readonly env: Record<string, string>;
 }
+
+/** Helm would parse the OpenAPI documents only to learn that the server validates fields itself. */
+const NO_OPENAPI = "--disable-openapi-validation";
 
 /** Later objects depend on what a controller does for these. */
 const awaitedKinds = [CRD, "/Namespace", "/ResourceQuota"];
@@ -52,11 +55,11 @@ export class HelmDeployer implements Deployer {
   }
 
   install(): Promise<Outcome> {
-    return this.#helm(["install", ...chartArguments(this.#chart)]);
+    return this.#helm(["install", ...chartArguments(this.#chart), NO_OPENAPI]);
   }
 
   upgrade(): Promise<Outcome> {
-    return this.#helm(["upgrade", ...chartArguments(this.#chart)]);
+    return this.#helm(["upgrade", ...chartArguments(this.#chart), NO_OPENAPI]);
   }
 
   uninstall(): Promise<Outcome> {
@@ -101,7 +104,8 @@ export class HelmDeployer implements Deployer {
           isComplete: true,
           problems: problems.filter(({ severity }) => severity !== "error"),
         };
-      if (!hasErrors(problems)) problems.push(...this.#problemsIn(helmErrorOf(stderr)));
+      if (!hasErrors(problems))
+        problems.push(...helmProblems(helmErrorOf(stderr), this.#chart.name, this.manifests));
       return { isComplete: false, problems };
     } catch (error) {
       if (!stuck.signal.aborted) throw error;
@@ -110,13 +114,5 @@ export class HelmDeployer implements Deployer {
     } finally {
       trial.recorder.onWrite = async () => {};
     }
-  }
-
-  /** For a failure that no refused request explains. */
-  #problemsIn(message: string): Problem[] {
-    const unserved = this.manifests
-      .map(({ object }) => unservedProblem(object))
-      .filter((problem) => message.includes(problem.message));
-    return unserved.length > 0 ? unserved : [{ severity: "error", message }];
   }
 }

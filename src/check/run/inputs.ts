@@ -119,6 +119,10 @@ class InputReader {
 
 /** @throws InputError */
 export async function readInputs(request: CheckRequest, workspace: Workspace): Promise<Inputs> {
+  if (!/^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/.test(request.namespace))
+    throw new InputError(
+      `the namespace ${JSON.stringify(request.namespace)} is not an RFC 1123 label`,
+    );
   const reader = new InputReader(request, workspace);
   const locations = request.paths.map((path) => reader.locate(path));
   const values = request.values.map((file) => reader.locate(file).path);

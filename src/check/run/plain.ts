@@ -2,8 +2,9 @@
 import { apiVersion, type KubeObject } from "../../api/object.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { unservedProblem } from "../judge/requests.ts";
-import { idOf, isKind, type Manifest, refOf, type ServedKind } from "../model/manifest.ts";
+import { groupOf, idOf, isKind, type Manifest, refOf, type ServedKind } from "../model/manifest.ts";
 import { hasErrors, type Problem } from "../model/problem.ts";
+import { definedKinds } from "../plan/kinds.ts";
 import { asStrictNode } from "../plan/nodes.ts";
 import { inStages } from "../plan/order.ts";
 import type { Deployer, Outcome } from "./deployer.ts";
@@ -40,13 +41,16 @@ export class PlainDeployer implements Deployer {
 
   async install(): Promise<Outcome> {
     const problems: Problem[] = [];
+    const crds = definedKinds(this.manifests);
     const refusedIds = new Set<string>();
     for (const stage of inStages(this.manifests)) {
       const kinds = this.#trial.kinds();
       for (const { object } of stage) {
         const kind = kinds.of(object);
-        // The objects of a refused namespace would only repeat its error.
+        // The objects of a refused namespace or CRD would only repeat its error.
+        const crd = crds.get(`${groupOf(object)}/${object.kind}`);
         if (refusedIds.has(`/Namespace//${object.metadata.namespace}`)) continue;
+        if (crd && refusedIds.has(idOf(crd))) continue;
         const found = kind ? await this.#apply(toApply(object), kind) : [unservedProblem(object)];
         if (hasErrors(found)) refusedIds.add(idOf(object));
         problems.push(...found);

@@ -2,11 +2,12 @@
 // does not hide what a drain or an uninstall would find.
 import type { KubeObject } from "../../api/object.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
+import { helmProblems } from "../judge/helm.ts";
 import { InputError, isHelmHook, isKind, type Manifest, titleOf } from "../model/manifest.ts";
 import { hasErrors, type Problem, type StepResult, unchecked } from "../model/problem.ts";
 import type { CheckStepName } from "../model/report.ts";
 import type { CheckRequest } from "../model/request.ts";
-import { assumeCrds, assumeObjects } from "../plan/assumptions.ts";
+import { assumeCrds, assumeNamespace } from "../plan/assumptions.ts";
 import { inNamespaces } from "../plan/kinds.ts";
 import { lineOf, Sources } from "../report/locate.ts";
 import type { VersionResult } from "../report/merge.ts";
@@ -93,10 +94,19 @@ class Site implements AsyncDisposable {
     const manifests = rendered.flat().filter(({ object }) => !isHelmHook(object));
     if (manifests.some(({ object }) => isKind(object, "/Node")))
       trial.standIns.mayChangeNodes = false;
-    // Their other references stay open, because the input may bring those objects.
-    const namespaces = assumeObjects(manifests)
-      .filter(({ object }) => isKind(object, "/Namespace"))
-      .map(({ object }) => ({ object: this.deployerOf(head, []).adoptable(object), note: "" }));
+    // Namespaces come before the policies that could refuse a stand-in. Other references stay
+    // open, because the input may bring those objects.
+    const ofInput = "manifests" in head ? head.manifests : [];
+    const names = new Set([
+      this.#context.request.namespace,
+      ...[...manifests, ...ofInput].flatMap(({ object }) => object.metadata.namespace || []),
+    ]);
+    for (const { object } of manifests)
+      if (isKind(object, "/Namespace")) names.delete(object.metadata.name!);
+    const deployer = this.deployerOf(head, []);
+    const namespaces = [...names].map((name) => ({
+      object: deployer.adoptable(assumeNamespace(name).object),
+    }));
     await trial.standIns.create([...namespaces, ...assumeCrds(manifests, trial.kinds())]);
     const { problems } = await new PlainDeployer(manifests, trial).install();
     const refusal = problems.find(({ severity }) => severity === "error");
@@ -214,10 +224,13 @@ export async function runScenario(
       secrets: [...site.trial.recorder.secrets, ...(upgraded?.secrets ?? [])],
     };
   } catch (error) {
-    if (!(error instanceof IncompatibleChart)) throw error;
+    if (!(error instanceof IncompatibleChart && "chart" in inputs.head)) throw error;
     const message = error.message.replace(/ v\d[\d.]*$/, "");
     const steps = [
-      resultOf("install", { isComplete: false, problems: [{ severity: "error", message }] }),
+      resultOf("install", {
+        isComplete: false,
+        problems: helmProblems(message, inputs.head.chart.name, []),
+      }),
       ...(request.base === undefined ? [] : [skipped("upgrade")]),
       skipped("drain"),
       skipped("uninstall"),

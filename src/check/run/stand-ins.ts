@@ -2,7 +2,7 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { condition } from "../../api/rules/conditions.ts";
-import { isAlreadyExists, StatusError } from "../../api/status.ts";
+import { StatusError } from "../../api/status.ts";
 import { nodes, pods } from "../../client/resources.ts";
 import { isTerminating, operatorFinalizers } from "../judge/deletions.ts";
 import { idOf, refOf, titleOf } from "../model/manifest.ts";
@@ -11,7 +11,7 @@ import { type Assumption, assumeVolumes } from "../plan/assumptions.ts";
 import { isBuiltin, Kinds } from "../plan/kinds.ts";
 import { NodePlanner } from "../plan/nodes.ts";
 import type { CheckCluster } from "./cluster.ts";
-import type { NamedTarget } from "./recorder.ts";
+import type { NamedTarget, Recorder } from "./recorder.ts";
 
 export class StandIns {
   readonly notes = new Set<string>();
@@ -20,11 +20,13 @@ export class StandIns {
   /** If the user describes nodes, no others are assumed. */
   mayChangeNodes = true;
   readonly #cluster: CheckCluster;
+  readonly #recorder: Recorder;
   readonly #created = new Set<string>();
   readonly #nodePlanner = new NodePlanner();
 
-  constructor(cluster: CheckCluster) {
+  constructor(cluster: CheckCluster, recorder: Recorder) {
     this.#cluster = cluster;
+    this.#recorder = recorder;
   }
 
   #targetOf(object: KubeObject, kinds: Kinds): NamedTarget {
@@ -35,34 +37,36 @@ export class StandIns {
 
   /** Creates the objects that the cluster lacks, and returns them. */
   async create(assumptions: readonly Assumption[]): Promise<KubeObject[]> {
-    const { api } = this.#cluster;
     const kinds = new Kinds(this.#cluster.kinds());
     const created: KubeObject[] = [];
-    for (const { object, note } of assumptions) {
-      if (!kinds.of(object)) continue;
-      const { name, ...collection } = this.#targetOf(object, kinds);
-      const id = idOf(object);
-      try {
-        await api.create(collection, object);
-        this.#created.add(id);
-        created.push(object);
-      } catch (error) {
-        if (!(error instanceof StatusError)) throw error;
-        if (/is forbidden/.test(error.message)) {
-          this.refused.add(id);
-          this.notes.add(
-            `the pods that need ${titleOf(refOf(object))}, which could not be assumed`,
-          );
-        }
-        // If the name is invalid, the object that refers to it fails too, with a better message.
-        if (!isAlreadyExists(error) || !this.#created.has(id)) continue;
-        // The upgrade may read more keys than the base.
-        if ("data" in object || "stringData" in object)
-          await api.patch({ ...collection, name }, "merge", object);
-      }
+    for (const { object, note } of assumptions.filter((each) => kinds.of(each.object))) {
+      const target = this.#targetOf(object, kinds);
+      const exists = await this.#recorder.get(target);
+      if (!exists && (await this.#create(object, target))) created.push(object);
+      if (!this.#created.has(idOf(object))) continue;
+      // The upgrade may read more keys than the base.
+      if (exists && ("data" in object || "stringData" in object))
+        await this.#cluster.api.patch(target, "merge", object);
       if (note) this.notes.add(note);
     }
     return created;
+  }
+
+  async #create(object: KubeObject, { name, ...collection }: NamedTarget): Promise<boolean> {
+    try {
+      await this.#cluster.api.create(collection, object);
+      this.#created.add(idOf(object));
+      return true;
+    } catch (error) {
+      if (!(error instanceof StatusError)) throw error;
+      // If the name is invalid, the object that refers to it fails too, with a better message.
+      if (!/ is forbidden: /.test(error.message)) return false;
+      this.refused.add(idOf(object));
+      this.notes.add(
+        `what needs ${titleOf(refOf(object))}, because a policy or quota refused its stand-in`,
+      );
+      return false;
+    }
   }
 
   /** Does what others would do for a cluster that is stuck. Returns whether there was anything. */

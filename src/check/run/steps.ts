@@ -6,7 +6,7 @@ import { outageProblems, serviceProblems, servingServices } from "../judge/servi
 import { workloadProblems } from "../judge/workloads.ts";
 import { idOf, idOfRef, isHelmHook, type Manifest, refOf } from "../model/manifest.ts";
 import { hasErrors, type Problem, unchecked } from "../model/problem.ts";
-import { assumeCrds, assumeObject, assumeObjects, notesOn } from "../plan/assumptions.ts";
+import { assumeCrds, assumeNamespace, assumeObjects, notesOn } from "../plan/assumptions.ts";
 import type { Deployer, Outcome } from "./deployer.ts";
 import { expireJobs, runCronJobs } from "./jobs.ts";
 import type { Trial } from "./trial.ts";
@@ -20,10 +20,9 @@ export async function prepare(
   deployer: Deployer,
   next: readonly Manifest[] = [],
 ): Promise<void> {
-  const { manifests, ownNamespace: name } = deployer;
-  const own = name ? [assumeObject({ group: "", kind: "Namespace", name, keys: [] })] : [];
+  const { manifests, ownNamespace } = deployer;
   const assumptions = [
-    ...own.map(({ object }) => ({ object, note: "" })),
+    ...(ownNamespace ? [{ object: assumeNamespace(ownNamespace).object }] : []),
     ...assumeCrds(manifests, trial.kinds(), next),
     ...assumeObjects(manifests),
   ];

@@ -40,7 +40,7 @@ export class Trial {
   constructor(cluster: CheckCluster, signal: AbortSignal) {
     this.cluster = cluster;
     this.recorder = new Recorder(cluster);
-    this.standIns = new StandIns(cluster);
+    this.standIns = new StandIns(cluster, this.recorder);
     this.#signal = signal;
   }
 
@@ -68,6 +68,7 @@ export class Trial {
       nodes: await this.list(resources.nodes),
       claims: await this.list(resources.persistentVolumeClaims),
       volumes: await this.list(resources.persistentVolumes),
+      storageClasses: await this.list(resources.storageClasses),
       slices: await this.list(resources.endpointSlices),
       budgets: await this.list(resources.podDisruptionBudgets),
     };
