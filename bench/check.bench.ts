@@ -1,0 +1,136 @@
+// What `kubun check` and its peers find, and how long a check takes.
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { deployment, fileOf, object, reading, service } from "../src/check/testing.ts";
+import { Cluster } from "../src/library/mod.ts";
+import { mustRun, type RunResult, run } from "../src/platform/process.ts";
+import { executable } from "../src/testing/executable.ts";
+import { type Case, cases, NAMESPACE } from "./check/cases.ts";
+import { type OpenApi, writeSchemas } from "./check/schemas.ts";
+import { findPeer } from "./peers.ts";
+import { type BenchOptions, type Row, runGroups, spread } from "./report.ts";
+
+const ONE_VERSION = "--kubernetes-version=1.35";
+
+const row = (metric: string, seconds: number[], aim = ""): Row => ({
+  name: "check",
+  metric,
+  unit: "s",
+  ours: spread(seconds),
+  peer: null,
+  peerValue: null,
+  ratio: null,
+  aim,
+});
+
+async function timed<T>(work: () => Promise<T>): Promise<[result: T, seconds: number]> {
+  const started = performance.now();
+  const result = await work();
+  return [result, (performance.now() - started) / 1000];
+}
+
+function writeChart(path: string, templates: readonly object[]): string {
+  mkdirSync(join(path, "templates"), { recursive: true });
+  writeFileSync(join(path, "Chart.yaml"), "apiVersion: v2\nname: web\nversion: 1.0.0\n");
+  writeFileSync(join(path, "templates/all.yaml"), `${fileOf(templates)}\n`);
+  return path;
+}
+
+/** Runs each tool on one case. Helm's dry run gets a cluster that has the base installed. */
+async function runTools(
+  { templates, base, surroundings = [] }: Case,
+  cwd: string,
+  kubeconform: string,
+): Promise<Record<string, [RunResult, number]>> {
+  writeChart(join(cwd, "new"), templates);
+  writeFileSync(join(cwd, "with.yaml"), fileOf(surroundings));
+  await using cluster = await Cluster.start({ kubernetesVersion: "1.35" });
+  await cluster.apply([object("v1/Namespace", NAMESPACE), ...surroundings]);
+  const env = {
+    ...process.env,
+    KUBECONFIG: await cluster.kubeconfig(),
+    KUBECACHEDIR: cwd,
+    HELM_NAMESPACE: NAMESPACE,
+  };
+  const options = { cwd, env };
+  if (base) await mustRun(["helm", "install", "web", writeChart(join(cwd, "old"), base)], options);
+  const api = (await cluster.client.transport.raw("/openapi/v2")) as OpenApi;
+  const schemas = writeSchemas(api, join(cwd, "schemas"));
+  const check = [executable, "check", "new", ONE_VERSION, "-n", NAMESPACE, "--with=with.yaml"];
+  const validate = 'helm template web new | "$0" -strict -schema-location "$1"';
+  const commands = {
+    "kubun check": base ? [...check, "--base=old"] : check,
+    kubeconform: ["sh", "-c", validate, kubeconform, schemas],
+    "helm lint": ["helm", "lint", "new", "--kube-version=1.35.0"],
+    "helm --dry-run=server": ["helm", "upgrade", "--install", "web", "new", "--dry-run=server"],
+  };
+  const results: Record<string, [RunResult, number]> = {};
+  for (const [tool, command] of Object.entries(commands))
+    results[tool] = await timed(() => run(command, options));
+  return results;
+}
+
+async function peers(directory: string, { quick }: BenchOptions): Promise<Row[]> {
+  const kubeconform = findPeer("kubeconform", "-v");
+  if (!kubeconform) return [];
+  const seconds: Record<string, number[]> = {};
+  for (const each of quick ? cases.slice(0, 3) : cases) {
+    const results = await runTools(each, mkdtempSync(join(directory, "case-")), kubeconform.path);
+    const [ours] = results["kubun check"]!;
+    if (ours.code !== (each.error ? 1 : 0) || !ours.stdout.includes(each.error ?? ""))
+      throw new Error(`${each.title}: ${ours.stdout}${ours.stderr}`);
+    for (const [tool, [, took]] of Object.entries(results))
+      seconds[tool] = [...(seconds[tool] ?? []), took];
+    const verdicts = Object.entries(results).map(([tool, [{ code, stdout, stderr }]]) => {
+      const warns = /\[WARNING\]|^Warning|level=WARN/m.test(stdout + stderr);
+      return `${tool}: ${code !== 0 ? "error" : warns ? "warning" : "-"}`;
+    });
+    console.error(`${each.title}: ${verdicts.join(", ")}`);
+  }
+  return Object.entries(seconds).map(([tool, values]) => row(tool, values));
+}
+
+async function chart(cwd: string, { quick }: BenchOptions): Promise<Row[]> {
+  await mustRun(["helm", "create", "web"], { cwd });
+  cpSync(join(cwd, "web"), join(cwd, "old"), { recursive: true });
+  writeFileSync(join(cwd, "web/production.yaml"), "replicaCount: 2\nimage: {tag: v2}\n");
+  writeFileSync(join(cwd, "old/production.yaml"), "replicaCount: 2\nimage: {tag: v1}\n");
+  const command = [executable, "check", "web", "--base=old", "--values=web/production.yaml"];
+  const seconds: number[] = [];
+  for (let i = 0; i < (quick ? 1 : 3); i++)
+    seconds.push((await timed(() => mustRun(command, { cwd })))[1]);
+  return [row("a chart with an upgrade, on three versions", seconds, "under 5 s")];
+}
+
+async function scale(cwd: string, { quick }: BenchOptions): Promise<Row[]> {
+  const application = (name: string): object[] => [
+    deployment(name, { container: reading(name, "password") }),
+    service(name),
+    object("v1/Secret", name, { stringData: { password: `password of ${name}` } }),
+    object("v1/ConfigMap", name),
+  ];
+  const rows: Row[] = [];
+  for (const count of quick ? [500] : [1000, 5000]) {
+    const objects = Array.from({ length: count / 4 }, (_, i) => application(`app-${i}`)).flat();
+    const [, seconds] = await timed(() =>
+      mustRun([executable, "check", "-", ONE_VERSION], { cwd, input: fileOf(objects) }),
+    );
+    rows.push(row(`${count} objects, on one version`, [seconds], "linear"));
+  }
+  return rows;
+}
+
+export default async function check(options: BenchOptions): Promise<Row[]> {
+  const directory = mkdtempSync(join(tmpdir(), "kubun-bench-"));
+  try {
+    const groups = {
+      peers: () => peers(directory, options),
+      chart: () => chart(directory, options),
+      scale: () => scale(directory, options),
+    };
+    return await runGroups(groups, options);
+  } finally {
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
