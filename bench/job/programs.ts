@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseDuration } from "../../src/api/codec/time.ts";
 import { digestOf, MediaType } from "../../src/api/rules/image-manifest.ts";
+import { namesIn } from "../../src/runtime/images/layer-pool.ts";
 import { until } from "../../src/testing/until.ts";
 import { ok } from "../cluster.ts";
 import { IMAGE_NAME, type JobImage } from "./image.ts";
@@ -114,11 +115,23 @@ class KindCluster {
   }
 }
 
+/** Mounts a new file system, in a file below `dir`. */
+async function mountDisk(dir: string, mountPoint: string): Promise<AsyncDisposable> {
+  const script = 'truncate -s 8G "$0"; mkfs.ext4 -q "$0"; mkdir -p "$1"; mount -o loop "$0" "$1"';
+  await ok(["sh", "-ec", script, join(dir, "disk.img"), mountPoint]);
+  return { [Symbol.asyncDispose]: async () => void (await ok(["umount", "--lazy", mountPoint])) };
+}
+
+/** @param isSplit puts the data directory on another file system than the layer cache */
 export async function measureKubun(
   program: string,
   image: JobImage,
   dir: string,
+  isSplit: boolean,
 ): Promise<Figures> {
+  const home = join(dir, "home");
+  const clusters = join(home, "clusters");
+  await using _disk = isSplit ? await mountDisk(dir, clusters) : undefined;
   using registry = serveRegistry(image);
   const cluster = new KindCluster(program, dir);
   const figures: Figures = {};
@@ -130,10 +143,12 @@ export async function measureKubun(
     figures.delete = await timed(() => cluster.kind("delete", "cluster"));
     figures.job = create + figures.load + run + figures.delete;
 
+    const trash = join(home, "layers/tmp");
+    await until("the end of the deletion", () => namesIn(trash).length === 0);
     await settle(dir);
     await cluster.create();
     figures.pull = await cluster.pull(registry.name);
-    figures.disk = await diskMiB(dir);
+    figures.disk = (await diskMiB(home)) + (isSplit ? await diskMiB(clusters) : 0);
     await cluster.kind("delete", "cluster");
 
     await settle(dir);
