@@ -45,6 +45,7 @@ const signatures = {
   setxattr: { args: [T.ptr, T.ptr, T.ptr, T.u64, T.i32], returns: T.i32 },
   lgetxattr: { args: [T.ptr, T.ptr, T.ptr, T.u64], returns: T.i64 },
   llistxattr: { args: [T.ptr, T.ptr, T.u64], returns: T.i64 },
+  futimens: { args: [T.i32, T.ptr], returns: T.i32 },
   utimensat: { args: [T.i32, T.ptr, T.ptr, T.i32], returns: T.i32 },
   socket: { args: [T.i32, T.i32, T.i32], returns: T.i32 },
   connect: { args: [T.i32, T.ptr, T.u32], returns: T.i32 },
@@ -249,13 +250,27 @@ const AT_SYMLINK_NOFOLLOW = 0x100;
 
 /** Sets atime and mtime, in nanoseconds since the epoch, without following a symbolic link. */
 export function setFileTimes(path: Path, time: bigint): void {
-  const second = 1_000_000_000n;
-  const nanos = ((time % second) + second) % second;
-  const both = BigInt64Array.of((time - nanos) / second, nanos, (time - nanos) / second, nanos);
   checkSyscall(
-    libc().utimensat(AT_FDCWD, ptr(cstring(path)), ptr(both), AT_SYMLINK_NOFOLLOW),
+    libc().utimensat(AT_FDCWD, ptr(cstring(path)), ptr(timespecsOf(time)), AT_SYMLINK_NOFOLLOW),
     `utimensat ${pathText(path)}`,
   );
+}
+
+/** `setFileTimes` for an open file. */
+export function setOpenFileTimes(fd: number, time: bigint): void {
+  checkSyscall(libc().futimens(fd, ptr(timespecsOf(time))), "futimens");
+}
+
+const timespecs = new BigInt64Array(4);
+
+/** The same time for access and modification. The next call overwrites the result. */
+function timespecsOf(time: bigint): BigInt64Array {
+  const second = 1_000_000_000n;
+  const nanos = ((time % second) + second) % second;
+  timespecs.fill((time - nanos) / second);
+  timespecs[1] = nanos;
+  timespecs[3] = nanos;
+  return timespecs;
 }
 
 const AF_UNIX = 1;

@@ -6,6 +6,8 @@ import {
   closeSync,
   constants,
   copyFileSync,
+  fchmodSync,
+  fchownSync,
   ftruncateSync,
   lchownSync,
   linkSync,
@@ -23,6 +25,7 @@ import {
   mknod,
   SystemError,
   setFileTimes,
+  setOpenFileTimes,
   setXattr,
 } from "../../platform/ffi.ts";
 import { isInUserNamespace } from "../../platform/linux/own-user-namespace.ts";
@@ -118,7 +121,10 @@ class LayerWriter {
       setXattr(bytesOf(this.#root + directory), opaqueAttribute, Buffer.from("y"));
     else if (base.startsWith(WHITEOUT))
       await this.#whiteout(directory, base.slice(WHITEOUT.length));
-    else await this.#createEntry(`${this.#root}${directory}/${base}`, entry);
+    else {
+      await this.#createEntry(`${this.#root}${directory}/${base}`, entry);
+      if (entry.type === "directory") this.#resolvedDirs.set(`/${name}`, `${directory}/${base}`);
+    }
   }
 
   /** Directory times are set last, because creating their contents changes them. */
@@ -195,8 +201,7 @@ class LayerWriter {
           setXattr(bytesOf(path), opaqueAttribute, Buffer.from("y"));
         break;
       case "file":
-        await this.#write(fd ?? createFile(path), entry);
-        break;
+        return await this.#write(fd ?? createFile(path), path, entry);
       case "link":
         // A hard link shares the attributes of its target, which has a separate entry.
         return this.#link(path, entry.linkname);
@@ -222,8 +227,8 @@ class LayerWriter {
     this.#attributes(path, entry);
   }
 
-  /** Writes a file's content, and closes it. */
-  async #write(fd: number, entry: TarEntry): Promise<void> {
+  /** Writes a file's content and attributes, and closes it. */
+  async #write(fd: number, path: string, entry: TarEntry): Promise<void> {
     try {
       let end = 0;
       for await (const { at, bytes } of entry.content()) {
@@ -233,6 +238,7 @@ class LayerWriter {
         this.size += bytes.length;
       }
       if (end < entry.size) ftruncateSync(fd, entry.size);
+      this.#attributes(path, entry, fd);
     } finally {
       closeSync(fd);
     }
@@ -256,9 +262,11 @@ class LayerWriter {
     this.#copyAttributes(found, path);
   }
 
-  #attributes(path: string, entry: TarEntry): void {
+  /** @param fd the open file, which saves a lookup of the path for each attribute */
+  #attributes(path: string, entry: TarEntry, fd?: number): void {
     try {
-      lchownSync(bytesOf(path), entry.uid, entry.gid);
+      if (fd !== undefined) fchownSync(fd, entry.uid, entry.gid);
+      else lchownSync(bytesOf(path), entry.uid, entry.gid);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "EINVAL") throw error;
       const owner = `${entry.uid}:${entry.gid}`;
@@ -268,11 +276,13 @@ class LayerWriter {
       );
     }
     // chown clears the set-user-ID bit and the file's capabilities, so both come after it.
-    if (entry.type !== "symlink") chmodSync(bytesOf(path), entry.mode);
+    if (fd !== undefined) fchmodSync(fd, entry.mode);
+    else if (entry.type !== "symlink") chmodSync(bytesOf(path), entry.mode);
     for (const [name, value] of entry.xattrs) setAttribute(path, name, value);
     // As in containerd, a time before the epoch or beyond 64 bits of nanoseconds becomes the epoch.
     const time = entry.mtime < 0n || entry.mtime >= 2n ** 63n ? 0n : entry.mtime;
     if (entry.type === "directory") this.#dirTimes.set(path, time);
+    else if (fd !== undefined) setOpenFileTimes(fd, time);
     else setFileTimes(bytesOf(path), time);
   }
 }
