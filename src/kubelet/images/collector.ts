@@ -72,6 +72,8 @@ export class ImageCollector {
   readonly #log: Logger;
   readonly #settings: CollectorSettings;
   #timer: Timer | undefined;
+  /** Kept between periodic collections, because a runtime may read many files to report them. */
+  #fileSystems: readonly pb.FilesystemUsage[] | undefined;
 
   constructor(
     cri: Cri,
@@ -106,6 +108,7 @@ export class ImageCollector {
   }
 
   async collect(now = this.#clock.now(), all = false): Promise<void> {
+    this.#fileSystems = undefined;
     const candidates = await this.#findCandidates(now);
     const bytes = all ? Number.POSITIVE_INFINITY : await this.#bytesToFree();
     const age = all ? 0 : this.#settings.imageMinimumGCAge;
@@ -130,6 +133,7 @@ export class ImageCollector {
       await this.#remove(chosen);
       return chosen.length > 0;
     } catch (error) {
+      this.#fileSystems = undefined;
       this.#log.warn("Image garbage collection failed", { err: formatRpcError(error) });
       return false;
     }
@@ -147,8 +151,8 @@ export class ImageCollector {
   async #bytesToFree(): Promise<number> {
     const { imageGCHighThresholdPercent: high, imageGCLowThresholdPercent: low } = this.#settings;
     if (high === 100) return 0;
-    const info = await this.#cri.image.imageFsInfo({});
-    const excesses = info.imageFilesystems.map(({ fsId }) => {
+    this.#fileSystems ??= (await this.#cri.image.imageFsInfo({})).imageFilesystems;
+    const excesses = this.#fileSystems.map(({ fsId }) => {
       if (!fsId?.mountpoint) return 0;
       const { total, available } = fileSystemCapacity(fsId.mountpoint);
       const isHigh = total > 0 && 100 * (1 - available / total) >= high;

@@ -132,6 +132,8 @@ class LayerAdder {
   readonly #failed = new AbortController();
   /** The names of the layers so far, lowest first; a promise while a layer is being unpacked. */
   readonly #names: (string | Promise<string>)[];
+  /** By index, the names that layers will have whose cached copy is still being checked. */
+  readonly #expectedNames = new Map<number, string>();
   /** The work that was started and has not ended. These promises never reject. */
   readonly #running = new Set<Promise<void>>();
   /** The cache, once it keeps a layer of this image. */
@@ -172,7 +174,8 @@ class LayerAdder {
 
   /** The names so far, unless a layer is still being unpacked. */
   #knownNames(): string[] | undefined {
-    return this.#names.every((name) => typeof name === "string") ? [...this.#names] : undefined;
+    const names = this.#names.map((name, i) => this.#expectedNames.get(i) ?? name);
+    return names.every((name) => typeof name === "string") ? names : undefined;
   }
 
   /** Appends the next layer if the store has it. */
@@ -202,17 +205,42 @@ class LayerAdder {
     if (canClaim) claims.use(await this.#sharing.claim(key, signal));
     if (this.#useStored(diffId)) return;
     for (const shared of this.#sharing.onOtherNodes(diffId, this.#knownNames()))
-      if (await this.#hold(shared, source)) return await this.#append(diffId, shared, source);
+      if (await this.#hold(shared, source)) {
+        const name = await this.#store.nameFor(diffId, shared.info, this.#lowerNames());
+        this.#names.push(await this.#use(name, shared, source));
+        return;
+      }
 
     const cache = this.#mayCache ? this.#sharing.cacheForNewLayers() : undefined;
     if (cache && canClaim) claims.use(await claim(join(cache.dir, "claims"), key, signal));
     const cached = remote && this.#sharing.inCache(remote.origin, diffId, this.#knownNames());
-    if (cached && (await this.#hold(cached, source))) {
+    const lowerNames = this.#lowerNames();
+    const unpack = () =>
+      this.#unpack(diffId, source, cache ?? this.#sharing.clusterPool, lowerNames);
+    if (!cached || !(await this.#hold(cached, source))) return this.#append(unpack, claims.move());
+
+    const known = this.#knownNames();
+    const name = await this.#store.nameFor(diffId, cached.info, async () => known ?? lowerNames());
+    this.#expectedNames.set(this.#names.length, name);
+    this.#request.lease.layers.push(name);
+    this.#append(async () => {
       // It may have lain there for months.
-      if (await checkIntact(cached)) return await this.#append(diffId, cached, source);
+      if (await checkIntact(cached)) return await this.#use(name, cached, source);
       this.#store.discard(cached);
-    }
-    this.#track(this.#unpack(diffId, source, cache ?? this.#sharing.clusterPool, claims.move()));
+      return await unpack();
+    }, claims.move());
+  }
+
+  /** Appends a promise of the next layer's name, and releases the claims when it is settled. */
+  #append(create: () => Promise<string>, claims: Disposable): void {
+    const index = this.#names.length;
+    const created = create().finally(() => claims[Symbol.dispose]());
+    this.#names.push(created);
+    this.#track(
+      created.then((name) => {
+        this.#names[index] = name;
+      }),
+    );
   }
 
   #track(work: Promise<void>): void {
@@ -233,34 +261,20 @@ class LayerAdder {
     return (await mayUse(source, shared)) && this.#store.hold(shared, this.#request.lease);
   }
 
-  /** Appends a shared layer that the node holds. */
-  async #append(diffId: string, shared: SharedLayer, source: LayerSource): Promise<void> {
+  /** Adds a shared layer that the node holds to the store, and returns `name`. */
+  async #use(name: string, shared: SharedLayer, source: LayerSource): Promise<string> {
     const { pool, id, info } = shared;
-    const name = await this.#store.nameFor(diffId, info, this.#lowerNames());
     this.#store.add(name, shared, this.#request.lease);
-    this.#names.push(name);
     source.onShared?.();
-    if (!(pool instanceof LayerCache)) return;
-    this.#grownCache = pool;
-    await updateCache(() => pool.markUsed(id, info));
+    if (pool instanceof LayerCache) {
+      this.#grownCache = pool;
+      await updateCache(() => pool.markUsed(id, info));
+    }
+    return name;
   }
 
-  /** Appends a promise of the next layer at once, and then unpacks the layer into `pool`. */
+  /** Unpacks a layer into `pool`, and returns its name. */
   async #unpack(
-    diffId: string,
-    source: LayerSource,
-    pool: LayerPool,
-    claims: Disposable,
-  ): Promise<void> {
-    using _claims = claims;
-    const index = this.#names.length;
-    const created = this.#create(diffId, source, pool, this.#lowerNames());
-    this.#names.push(created);
-    this.#names[index] = await created;
-  }
-
-  /** Returns the layer's name. */
-  async #create(
     diffId: string,
     source: LayerSource,
     pool: LayerPool,
