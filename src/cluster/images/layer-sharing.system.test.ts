@@ -364,6 +364,17 @@ class Machine implements AsyncDisposable {
     await removeGarbage(this.#cache.clear());
   }
 
+  /** The leases of a deleted data directory keep nothing. */
+  async deleteAndPrune(): Promise<void> {
+    this.history.push("pull, delete all clusters, and prune the cache");
+    const { nodes } = this.#clusters.at(-1)!;
+    for (const name of nodes[0]!.images) await this.#remove(nodes[0]!, name, undefined);
+    await this.#add(nodes[0]!, pick(this.#imagesOfKind("public")), false, undefined);
+    for (const index of this.#clusters.keys()) await this.#replace(index, "new");
+    await removeGarbage(this.#cache.clear());
+    expect(this.#cache.list()).toEqual([]);
+  }
+
   async round(): Promise<void> {
     const draw = random();
     if (draw < 0.04) await this.cutPower();
@@ -450,6 +461,7 @@ test.skipIf(lacks("root"))(
         await machine[disturb]();
         for (let i = 0; i < 2; i++) await machine.round();
       }
+      await machine.deleteAndPrune();
     } catch (error) {
       console.error(machine.history.join("\n"));
       throw error;
