@@ -20,6 +20,8 @@ const MIB = 2 ** 20;
 const PERIOD = 5000;
 const FIRST_PERIOD = 1000;
 const IDLE_SAMPLES = 2;
+/** The milliseconds after which a cluster's own pods have started. */
+const SETTLE_TIME = 15_000;
 /** The CPU share up to which a process is idle. It allows for lease renewals and probes. */
 const IDLE_CPU_SHARE = 0.05;
 /**
@@ -59,7 +61,9 @@ export class MemoryReleasePolicy {
  * small cluster's memory.
  */
 export function shrinkWhenIdle(): void {
-  const memory = new MemoryReleasePolicy();
+  let memory = new MemoryReleasePolicy();
+  // The first release may come before that work, so a new policy releases once more.
+  setTimeout(() => (memory = new MemoryReleasePolicy()), SETTLE_TIME).unref();
   let before = process.cpuUsage();
   // Sample more often until the first release, so that the JIT code from startup is dropped sooner.
   let period = FIRST_PERIOD;
