@@ -11,7 +11,7 @@ env:
 jobs:
   test:
     uses: ./.github/workflows/test.yml
-  smoke:
+  readme:
     uses: ./.github/workflows/smoke.yml
 
   build:
@@ -29,64 +29,74 @@ jobs:
       - uses: actions/upload-pages-artifact@v4
         with: { path: dist/playground }
 
+  executables:
+    needs: build
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { runner: ubuntu-24.04, platform: linux-x64 }
+          - { runner: ubuntu-24.04, platform: linux-x64-musl }
+          - { runner: ubuntu-24.04-arm, platform: linux-arm64 }
+          - { runner: ubuntu-24.04-arm, platform: linux-arm64-musl }
+          - { runner: macos-15-intel, platform: darwin-x64 }
+          - { runner: macos-latest, platform: darwin-arm64 }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+        with: { persist-credentials: false }
+      - uses: actions/download-artifact@v5
+        with: { name: release, path: dist/release }
+      - run: release/smoke --executable dist/release/kubun-${{ matrix.platform }}
+
   images:
-    needs: [test, smoke, build]
+    needs: build
     strategy:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
-    permissions: { contents: read, packages: write }
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
         with: { persist-credentials: false }
       - uses: actions/download-artifact@v5
         with: { name: release, path: dist/release }
       - run: scripts/run install
-      - run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
-        env: { TOKEN: "${{ github.token }}" }
       - run: bin/bun scripts/publish.ts images "$IMAGE" "--docker-flag=--label=org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
+      # Only the x86-64 runner comes with kind.
+      - uses: helm/kind-action@v1
+        with: { install_only: true, version: v0.32.0 }
+      - run: bin/bun scripts/publish.ts try "$IMAGE"
+      - uses: actions/upload-artifact@v4
+        with: { name: "images-${{ matrix.runner }}", path: dist/images }
 
-  manifests:
-    needs: images
+  # Nothing is published before this job. If it fails, run it again: each step skips what is done.
+  publish:
+    needs: [test, readme, executables, images]
     runs-on: ubuntu-24.04
-    permissions: { contents: read, packages: write }
-    steps:
-      - uses: actions/checkout@v5
-        with: { persist-credentials: false }
-      - run: scripts/run install
-      - run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
-        env: { TOKEN: "${{ github.token }}" }
-      - run: bin/bun scripts/publish.ts manifests "$IMAGE"
-
-  files:
-    needs: manifests
-    runs-on: ubuntu-24.04
-    permissions: { contents: write }
+    # npm's trusted publishing takes the job's OIDC token.
+    permissions: { contents: write, packages: write, id-token: write }
     steps:
       - uses: actions/checkout@v5
         with: { persist-credentials: false }
       - uses: actions/download-artifact@v5
         with: { name: release, path: dist/release }
-      - run: scripts/run install
-      - run: bin/bun scripts/publish.ts files
-        env: { GH_TOKEN: "${{ github.token }}" }
-
-  package:
-    needs: files
-    runs-on: ubuntu-24.04
-    steps:
-      - uses: actions/checkout@v5
-        with: { persist-credentials: false }
       - uses: actions/download-artifact@v5
-        with: { name: release, path: dist/release }
+        with: { pattern: images-*, merge-multiple: true, path: dist/images }
       - run: scripts/run install
       - uses: actions/setup-node@v5
-        with: { node-version: 24, registry-url: "https://registry.npmjs.org" }
+        with: { node-version: 24, package-manager-cache: false }
+      - run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+        env: { TOKEN: "${{ github.token }}" }
       - run: bin/bun scripts/publish.ts package
-        env: { NODE_AUTH_TOKEN: "${{ secrets.NPM_TOKEN }}" }
+      - run: bin/bun scripts/publish.ts push "$IMAGE"
+      - run: bin/bun scripts/publish.ts files
+        env: { GH_TOKEN: "${{ github.token }}" }
+      - run: bin/bun scripts/publish.ts manifests "$IMAGE"
 
   playground:
-    needs: files
+    needs: publish
     runs-on: ubuntu-24.04
     permissions: { pages: write, id-token: write }
     environment: github-pages

@@ -157,6 +157,7 @@ describe.skipIf(
       npm_config_noproxy: "127.0.0.1",
     };
     await publish(["package"], env);
+    expect(await publish(["package"], env)).toContain("npm already has");
 
     await using host = await bootHost("package");
     const project = join(host.dir, "lib/jo");
@@ -189,10 +190,9 @@ describe.skipIf(
       return ["docker-registry", "serve", join(scratch, "registry.yaml")];
     };
     mkdirSync(dir);
+    const address = `127.0.0.1:${await freePort()}`;
+    const images = [`${address}/kubun`, `--kubernetes=${LATEST_VERSION}`];
     await withBuildDaemon(dir, async (env) => {
-      const address = `127.0.0.1:${await freePort()}`;
-      await using _registry = Bun.spawn(serve(address), { stdout: "ignore", stderr: "ignore" });
-      const images = [`${address}/kubun`, `--kubernetes=${LATEST_VERSION}`];
       const dockerFlags = [
         "--network=host",
         `--build-arg=BASE=${BASE}`,
@@ -202,10 +202,19 @@ describe.skipIf(
         ["images", ...images, ...dockerFlags.map((flag) => `--docker-flag=${flag}`)],
         env,
       );
-      await publish(
-        ["manifests", ...images, `--arch=${process.arch.replace("x64", "amd64")}`],
-        env,
+    });
+    {
+      await using runner = await DockerHost.boot(dir);
+      await runner.sh(
+        `cd '${checkout}'; '${process.execPath}' scripts/publish.ts try ${images.join(" ")}`,
       );
+    }
+    // The job that publishes has only the archives.
+    await withBuildDaemon(join(scratch, "publishing-docker"), async (env) => {
+      await using _registry = Bun.spawn(serve(address), { stdout: "ignore", stderr: "ignore" });
+      const architecture = `--arch=${process.arch.replace("x64", "amd64")}`;
+      for (const step of ["push", "push", "manifests", "manifests"])
+        await publish([step, ...images, architecture], env);
     });
 
     // A Docker without images, on a machine whose registry has the same storage.
