@@ -1,6 +1,6 @@
 // Generates the licenses and notices of all that kubun's executable and bundles contain, from the
 // installed packages.
-import { existsSync, readdirSync, realpathSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { readJson, readText } from "../../platform/files.ts";
 
@@ -67,11 +67,10 @@ BoringSSL, ICU, zstd, Brotli and other libraries under permissive licenses.
   Bun's source     https://github.com/oven-sh/bun/tree/bun-v${version}
   Its libraries    https://github.com/oven-sh/bun/blob/bun-v${version}/LICENSE.md
   WebKit's source  https://github.com/oven-sh/WebKit
-  LGPL 2           https://www.gnu.org/licenses/old-licenses/lgpl-2.0.txt
-  LGPL 2.1         https://www.gnu.org/licenses/old-licenses/lgpl-2.1.txt
 
-You may modify the LGPL's parts and relink kubun with them. Build Bun as its LICENSE.md describes, and run kubun's
-scripts/build.ts with that Bun. 'kubun version' names the commit of kubun's source.`;
+Both versions of the LGPL follow. You may modify the LGPL's parts and relink kubun with them. Build Bun as its
+LICENSE.md describes, and run kubun's scripts/build.ts with that Bun.
+'kubun version' names the commit of kubun's source.`;
 
 const ASSEMBLYSCRIPT_NOTICE = `The WebAssembly kernels contain parts of AssemblyScript's standard library, which is under the Apache License 2.0 above.
 Its authors are listed at https://github.com/AssemblyScript/assemblyscript/blob/main/NOTICE`;
@@ -127,9 +126,13 @@ export function packageNotices(root: string): PackageNotice[] {
 export function noticesOf(root: string): string {
   const bun = manifestOf(root).dependencies?.bun ?? "";
   const byText = Map.groupBy(packageNotices(root), ({ text }) => text);
+  const licenseText = (name: string): string =>
+    readFileSync(join(root, `src/cmd/executable/licenses/${name}.txt`), "utf8").trimEnd();
   const sections = [
     ["kubun: Apache-2.0", readText(join(root, "LICENSE"))?.trimEnd() ?? ""],
     [`Bun ${bun}`, bunNotice(bun)],
+    ["WebKit: LGPL-2.0", licenseText("LGPL-2.0")],
+    ["TinyCC: LGPL-2.1", licenseText("LGPL-2.1")],
     ["API definitions", apiNotice()],
     ["AssemblyScript", ASSEMBLYSCRIPT_NOTICE],
     ...[...byText].map(([text, packages]) => [packages.map(({ title }) => title).join("\n"), text]),
