@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { displayName } from "../src/cluster/model/component-names.ts";
-import { problemKinds } from "../src/cluster/model/problems.ts";
+import { type ProblemKind, problemKinds } from "../src/cluster/model/problems.ts";
 import { settingRows } from "../src/cluster/model/spec.ts";
 import { formatDefault } from "../src/cmd/model/help.ts";
 import { commandGroups, commands } from "../src/cmd/table.ts";
@@ -102,13 +102,64 @@ function commandsPage(): Page {
   );
 }
 
+/** What each problem's subject and detail stand for. */
+const problemPlaceholders: Readonly<Record<keyof typeof problemKinds, readonly string[]>> = {
+  NotResponding: ["PID"],
+  ComponentUnhealthy: ["COMPONENT"],
+  Restarting: ["PID"],
+  NamespacesLost: ["PID"],
+  CrashLoop: ["PROCESS"],
+  QuorumLost: ["N"],
+  ControlPlaneDown: ["NAME"],
+  Superseded: ["URL"],
+  UpgradeIncomplete: ["MACHINES", "VERSION"],
+  TwoEtcdMembers: ["NAMES"],
+  JoinIncomplete: ["NAME"],
+  KubeconfigUnusable: ["FILE"],
+  KubeconfigMissing: ["FILE", "does not exist or cannot be read"],
+  CertificateExpiring: ["FILE", "DATE"],
+  CertificateExpired: ["FILE", "DATE"],
+  CAExpiring: ["FILE", "DATE"],
+  CAExpired: ["FILE", "DATE"],
+  RotationUnfinished: ["TIME"],
+  CADamaged: ["DIR"],
+  ServiceAccountKeyDamaged: ["DIR"],
+  StoreLogMissing: ["DIR"],
+  StoreDamaged: ["DIR"],
+  RestrictionNotEnforced: ["a setting asks for a restriction that kubun does not enforce"],
+  BackupFailing: ["TARGET"],
+  DiskNearlyFull: ["DIR", "SIZE"],
+  DiskFull: ["DIR", "SIZE"],
+  InodesLow: ["DIR", "N"],
+  InodesExhausted: ["DIR", "N"],
+  NodeNotReady: ["NAME"],
+  PodNetworkDown: ["NAME"],
+  PodNetworkFailing: ["NAME"],
+  ApiServerUnreachable: ["https://HOST:6443"],
+  NodeCannotStartPods: ["NAME"],
+  PodSandboxFailing: ["NAME", "a pod"],
+  NodeFull: ["NAME", "N"],
+  AllNodesCordoned: ["NAME"],
+};
+
+/** A message as Markdown, with its commands and URLs as code. */
+function asSentence(message: string): string {
+  const text = message.replace(/'(kubun [^']*)'|(?<= )(--[a-z-]+|https:\S+)/g, "`$1$2`");
+  return /^(etcd|\w+\.\w)/.test(text) ? text : text[0]!.toUpperCase() + text.slice(1);
+}
+
 function problemsPage(): Page {
-  const rows = Object.entries(problemKinds).map(
-    ([code, kind]) =>
-      `| \`${code}\` | ${kind.severity}${"preventsStart" in kind ? ", prevents a start" : ""} |`,
-  );
+  const rows = Object.keys(problemKinds).map((name) => {
+    const code = name as keyof typeof problemKinds;
+    const { severity, message, remedy } = problemKinds[code] as ProblemKind;
+    const [subject = "", detail = "REASON"] = problemPlaceholders[code];
+    const effect = "preventsStart" in problemKinds[code] ? ", prevents a start" : "";
+    const cells = [message(subject, detail), remedy(subject)].map(asSentence);
+    return `| \`${code}\` | ${severity}${effect} | ${cells.join(" | ")} |`;
+  });
+  const header = ["| Code | Severity | Meaning | Remedy |", "| --- | --- | --- | --- |"];
   return page("docs/reference/health.md", (before) =>
-    withPart(before, "problems", ["| Code | Severity |", "| --- | --- |", ...rows]),
+    withPart(before, "problems", [...header, ...rows]),
   );
 }
 

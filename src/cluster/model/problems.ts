@@ -3,7 +3,7 @@
 import { urlPort } from "../../platform/url-port.ts";
 import { remedy, startRemedy } from "./remedy.ts";
 
-interface ProblemKind {
+export interface ProblemKind {
   /** An error makes the cluster not ready. A warning does not. */
   severity: "error" | "warning";
   /** Whether `up` refuses to start the cluster. */
