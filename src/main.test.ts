@@ -28,9 +28,13 @@ const rows: [line: string, code: number, says: RegExp][] = [
   [
     "version",
     0,
-    /\ncommit ([0-9a-f]{40}(-dirty)?|unknown)\nnote v1\.35\.\d+ is only a default: 'up --name' starts v1\.\d+\.\d+, /,
+    /\ncommit ([0-9a-f]{40}(-dirty)?|unknown)\ndefault v1\.\d+\.\d+ for 'up --name', .*\ndefault v1\.35\.\d+ for 'up' without /,
   ],
-  ["licenses", 0, /Apache License.*JavaScriptCore.*LGPL.*\nhono \d.*Permission is hereby granted/s],
+  [
+    "licenses",
+    0,
+    /Apache License.*JavaScriptCore.*GNU LIBRARY GENERAL.*GNU LESSER GENERAL.*\nhono \d.*Permission is hereby granted/s,
+  ],
   ["status --version", 0, all],
   ["kubelet --version", 0, KUBERNETES],
   ["kube-apiserver version", 0, KUBERNETES],

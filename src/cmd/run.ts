@@ -34,8 +34,9 @@ export default command({
   name: "run",
   summary: "Runs a command with a temporary cluster, and deletes the cluster afterwards",
   usage: "-- COMMAND [ARGUMENT...]",
-  description: `The command gets KUBECONFIG and KUBUN_CLUSTER, and its exit code becomes kubun's.
-By default the cluster has one simulated node, and needs neither root nor Linux.`,
+  description: `The command gets KUBECONFIG and KUBUN_CLUSTER, and kubun returns its exit code.
+By default the cluster has one simulated node, and needs neither root nor Linux.
+The other settings of 'kubun up' work too.`,
   examples: [
     ["kubun run -- pytest", "Run tests against a control plane with a simulated node"],
     [

@@ -5,8 +5,10 @@ import { command } from "./model/flags.ts";
 import { output } from "./model/shared-flags.ts";
 import { versions } from "./version-flag.ts";
 
-/** A line of its own, without the words by which scripts find the other lines. */
-const NOTE = `note ${releaseOf(DEFAULT_VERSION)} is only a default: 'up --name' starts ${releaseOf(LATEST_VERSION)}, and 'status' shows a cluster's version\n`;
+/** These lines lack the words by which scripts find the others. */
+const DEFAULTS = `default ${releaseOf(LATEST_VERSION)} for 'up --name', 'kind' and the node image
+default ${releaseOf(DEFAULT_VERSION)} for 'up' without a name, 'run', 'envtest' and the library
+`;
 
 export default command({
   name: "version",
@@ -17,7 +19,7 @@ export default command({
     const all = { ...versions(), commit: ownCommit() };
     const lines = Object.entries(all).map(([name, version]) => `${name} ${version}\n`);
     process.stdout.write(
-      output === "json" ? `${JSON.stringify(all, null, 2)}\n` : lines.join("") + NOTE,
+      output === "json" ? `${JSON.stringify(all, null, 2)}\n` : lines.join("") + DEFAULTS,
     );
   },
 });

@@ -1,5 +1,6 @@
 // The flags of `kubun run`. Most are those of `up`.
 
+import { DEFAULT_VERSION, kubernetesVersions } from "../../api/version.ts";
 import type { SpecValues, specSettings } from "../../cluster/model/spec.ts";
 import { bool, type FlagTable, optionalText } from "../model/flags.ts";
 import { allFlags, type flags } from "../up/flags.ts";
@@ -8,8 +9,14 @@ import { allFlags, type flags } from "../up/flags.ts";
 const RESERVED_FLAGS =
   /^(name|data-dir|kubeconfig|detach|detached-child|preload|request|control-plane-only)$/;
 
+/** What a test commonly sets. The other flags of `up` work too, and its help has them. */
+const SHOWN_FLAGS =
+  /^(kubernetes-version|feature-gates|(simulated-|strict-|isolate-)?nodes|network|apiserver-arg|manifests|disable|gateway-api|registry|port|testing|config|v)$/;
+
 /** Help texts for the flags whose default differs in `run`. */
 const help: Readonly<Record<string, string>> = {
+  "kubernetes-version": `Kubernetes version to run as: ${kubernetesVersions.join(", ")} or latest (default: ${DEFAULT_VERSION})`,
+  "feature-gates": "feature gates for all components, as NAME=true|false pairs",
   nodes: "number of nodes that run containers (default: none)",
   "simulated-nodes":
     "number of simulated nodes, whose pods report Running without containers (default: 1 without --nodes)",
@@ -20,10 +27,10 @@ const help: Readonly<Record<string, string>> = {
 const inheritedFlags: FlagTable = Object.fromEntries(
   Object.entries(allFlags as FlagTable)
     .filter(([name]) => !RESERVED_FLAGS.test(name))
-    .map(([name, flag]) => [
-      name,
-      help[name] ? { ...flag, help: help[name], show: () => "" } : flag,
-    ]),
+    .map(([name, flag]) => {
+      if (!SHOWN_FLAGS.test(name)) return [name, { ...flag, hidden: true }];
+      return [name, help[name] ? { ...flag, help: help[name], show: () => "" } : flag];
+    }),
 );
 
 const runOnlyFlags = {
