@@ -131,6 +131,7 @@ export const allowedSkips: readonly AllowedSkip[] = [
   { file: "test/e2e/control-plane-machines.test.ts", name: "in every way", reason: SLOW },
   { file: "test/e2e/generations.test.ts", name: "in every way", reason: SLOW },
   { file: "test/e2e/rotation.test.ts", name: "other shapes of cluster", reason: SLOW },
+  { file: "test/e2e/install.test.ts", name: "npm 12 install", reason: SLOW },
   { file: "test/e2e/install.test.ts", name: "npm install from git", reason: SLOW },
   { file: "test/e2e/install.test.ts", name: "a fresh project passes", reason: SLOW },
   { file: "test/e2e/release.test.ts", reason: SLOW },

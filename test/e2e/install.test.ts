@@ -3,6 +3,7 @@
 //
 // @needs network
 // @peers deno
+// @slow-peers nodejs
 
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import {
@@ -27,7 +28,7 @@ import { ok, run, TestCluster, until } from "./support/cluster.ts";
 import { visitConsole } from "./support/console.ts";
 import { machineState } from "./support/machine.ts";
 import { OwnMachine } from "./support/own-machine.ts";
-import { kubectlOnPath, onDeno, root } from "./support/tools.ts";
+import { kubectlOnPath, nodeJsDirectory, onDeno, root } from "./support/tools.ts";
 import { checkViteProject } from "./support/vite-project.ts";
 
 // Each test installs packages and compiles kubun, beside other tests that have priority.
@@ -182,7 +183,25 @@ async function useOnNode(dir: string): Promise<void> {
   expect(existsSync(kubeconfig)).toBe(false);
 }
 
+/** npm 12 refuses git URLs and install scripts unless they are allowed. */
+const npm12 = [
+  ...["env", `PATH=${nodeJsDirectory}/bin:${process.env.PATH}`],
+  ...["npx", "--yes", "npm@12.2.3"],
+];
+
 const sources: { title: string; install: string[]; start: string[]; needs?: Need[] }[] = [
+  {
+    title: "npm 12 install FILE",
+    install: [...npm12, "install", file],
+    start: ["npx", "kubun"],
+    needs: [exhaustive],
+  },
+  {
+    title: "npm 12 install from git",
+    install: [...npm12, "install", "--allow-git=root", git],
+    start: ["npx", "kubun"],
+    needs: [repository, exhaustive],
+  },
   {
     title: "npm install FILE, without install scripts",
     install: ["npm", "install", "--ignore-scripts", file],
@@ -221,14 +240,15 @@ for (const { title, install, start, needs = [] } of sources)
       );
       expect(pages.filter((link) => !resolves(join(dir, "node_modules/kubun"), link))).toEqual([]);
     }
-    if (install[0] === "npm") await useOnNode(dir);
+    const manager = install[0] === bun ? bun : "npm";
+    if (manager === "npm") await useOnNode(dir);
     await using machine = await OwnMachine.boot();
     await runExample(
       ["env", "-C", dir, ...start],
       join(dir, "node_modules/kubun/examples"),
       machine,
     );
-    await ok([...install.slice(0, 1), "remove", "kubun"], { cwd: dir, env });
+    await ok([manager, "remove", "kubun"], { cwd: dir, env });
     expect(
       readdirSync(dir)
         .filter((name) => name === "node_modules")
