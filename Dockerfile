@@ -87,7 +87,7 @@ RUN --mount=type=bind,from=executable,source=/release,target=/release \
  && mkdir /kind \
  && KUBUN_KUBERNETES_VERSION=$KUBERNETES_VERSION kubeadm version -o short >/kind/version
 COPY release/node/ /
-RUN chmod 755 /usr/local/bin/entrypoint && systemctl enable kubelet.service
+RUN chmod 755 /usr/local/bin/entrypoint /usr/local/bin/kubelet && systemctl enable kubelet.service
 
 LABEL org.opencontainers.image.title=kubun-node
 ENV container=docker KUBUN_CLUSTER=/var/lib/kubun/kind KUBUN_KUBERNETES_VERSION=$KUBERNETES_VERSION

@@ -128,19 +128,26 @@ export class ControllerManager implements Component {
     const build = async (name: string) => {
       const descriptor = controllerDescriptors[name]!;
       const usedInformers: UsedInformers = new Set();
-      const controllerTransport =
+      const connect = (): typeof transport =>
         descriptor.serviceAccount && transportAs
           ? this.metrics.requests.wrap(transportAs(descriptor.serviceAccount))
           : transport;
+      let controllerTransport: typeof transport | undefined;
       const controller = await descriptor.create(
         {
           ...ctx,
-          transport: controllerTransport,
+          get transport() {
+            controllerTransport ??= connect();
+            return controllerTransport;
+          },
           informers: trackingInformers(informers, usedInformers),
         },
         settings,
       );
-      return controller ? [{ name, controller, usedInformers: [...usedInformers] }] : [];
+      if (!controller) return [];
+      // This may create a ServiceAccount, which a controller that is turned off does not have.
+      controllerTransport ??= connect();
+      return [{ name, controller, usedInformers: [...usedInformers] }];
     };
     const built = (await Promise.all(names.map(build))).flat();
     this.#controllers = built.map(({ controller }) => controller);

@@ -8,6 +8,7 @@ import type { PullWrapper } from "./images/manager.ts";
 import type { NodePaths } from "./model/node-paths.ts";
 import type { PodWarning } from "./pod/context.ts";
 import type { DnsRelay } from "./pod/dns.ts";
+import type { AdaptStatus } from "./pod/status-manager.ts";
 import type { ComponentLogs } from "./server/logs.ts";
 import type { ServingOptions } from "./server/serving.ts";
 import type { KubeletSettings } from "./settings.ts";
@@ -68,6 +69,8 @@ export interface KubeletOptions
   podWarnings?: ((pod: coreV1.Pod) => readonly PodWarning[]) | undefined;
   /** Returns what runs in place of a pod's spec. The API keeps the original. */
   adaptPod?: ((pod: coreV1.Pod) => coreV1.Pod) | undefined;
+  /** Returns what the API gets in place of the status of a pod, which `adaptPod` may have changed. */
+  adaptStatus?: AdaptStatus | undefined;
   /** Called with each state of a pod that is read from the runtime. */
   onPodObserved?: ((pod: RuntimePod) => void) | undefined;
   /** The clock of periodic work, probes, backoff and grace periods. Default: the machine's. */

@@ -90,7 +90,7 @@ export function podContext(
   const { cri, runtimeName, runtimeVersion, pleg, objects, events, hostIPs } = deps;
   const { serviceInformer, allocatable, memoryLimit, topology, machine, log, clock } = deps;
   const tokens = new TokenManager(o.transport, () => clock.now());
-  const statuses = new StatusManager(o.transport, log, clock);
+  const statuses = new StatusManager(o.transport, log, clock, o.adaptStatus);
   const resources = {
     cpu: allocatable.cpu!,
     memory: allocatable.memory!,

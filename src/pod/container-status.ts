@@ -7,6 +7,7 @@ import { isSidecar } from "../api/rules/pods.ts";
 import { shouldRestartAfterExit } from "../api/rules/restarts.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { Buffer } from "../platform/buffer.ts";
+import { isStaticPod } from "./labels.ts";
 import { isRestartingAll, removedForRestart } from "./restart-all.ts";
 import { findContainer, type RuntimeContainer, type RuntimePod } from "./runtime-pod.ts";
 
@@ -197,7 +198,8 @@ function containerStatus(
       ? { readOnly: true, recursiveReadOnly: isRecursive(m) ? "Enabled" : "Disabled" }
       : {}),
   }));
-  if (mounts.length > 0) status.volumeMounts = mounts;
+  // Upstream leaves them out for a static pod.
+  if (mounts.length > 0 && !isStaticPod(pod)) status.volumeMounts = mounts;
   if (current) {
     const { limits, requests } = view.resources?.(current) ?? c.resources ?? {};
     const claims = c.resources?.claims;

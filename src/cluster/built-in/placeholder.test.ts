@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
 import { PLACEHOLDER_PROGRAM, SYSTEM_IMAGE } from "../../runtime/sandbox/system-image.ts";
 import { BUILT_IN_ANNOTATION } from "../kubeadm/images.ts";
-import { withPlaceholders } from "./placeholder.ts";
+import { withoutPlaceholders, withPlaceholders } from "./placeholder.ts";
 
 const IMAGE = "registry.k8s.io/kube-scheduler:v1.35.0";
 const SIDECAR = { name: "sidecar", image: "box" };
@@ -33,6 +33,12 @@ test("a built-in container waits with its component's command line, and a sideca
   });
   expect(main?.volumeMounts).toBeUndefined();
   expect(sidecar).toBe(SIDECAR);
+});
+
+test("the status names the spec's image", () => {
+  const containerStatuses = [{ name: "main", image: SYSTEM_IMAGE }, SIDECAR];
+  const status = withoutPlaceholders(podOf(), { containerStatuses } as core.PodStatus);
+  expect<unknown>(status.containerStatuses).toEqual([{ name: "main", image: IMAGE }, SIDECAR]);
 });
 
 test.each([

@@ -2,7 +2,7 @@
 // only waits. That program's command line says which component has to run. Pure.
 import type * as core from "../../api/gen/core/v1.ts";
 import { PLACEHOLDER_PROGRAM, SYSTEM_IMAGE } from "../../runtime/sandbox/system-image.ts";
-import { argumentsOf, builtInComponentOf } from "../kubeadm/images.ts";
+import { argumentsOf, BUILT_IN_ANNOTATION, builtInComponentOf } from "../kubeadm/images.ts";
 
 /** Seconds. A failed component ends its container, so frequent probes would only cost CPU. */
 const MIN_PROBE_PERIOD = 10;
@@ -47,4 +47,17 @@ export function withPlaceholders(pod: core.Pod, programDirs: readonly string[]):
     ...pod,
     spec: { ...pod.spec, containers, volumes: [...(pod.spec.volumes ?? []), ...volumes] },
   };
+}
+
+/**
+ * Returns a status that fits the pod's spec in the API.
+ * @param pod a result of `withPlaceholders`
+ */
+export function withoutPlaceholders(pod: core.Pod, status: core.PodStatus): core.PodStatus {
+  const image = pod.metadata.annotations?.[BUILT_IN_ANNOTATION];
+  if (image === undefined || status.containerStatuses === undefined) return status;
+  const containerStatuses = status.containerStatuses.map((container) =>
+    container.image === SYSTEM_IMAGE ? { ...container, image } : container,
+  );
+  return { ...status, containerStatuses };
 }

@@ -179,15 +179,16 @@ async function connect(
   const config = await loadKubeconfig(kubeconfig);
   const accountOf = (user: string): string | undefined =>
     user.startsWith(ACCOUNT_PREFIX) ? user.slice(ACCOUNT_PREFIX.length) : undefined;
+  // As upstream, a controller has its ServiceAccount before it has anything to write.
+  const create = (api: ApiTransport, account: string): void =>
+    void ensureServiceAccount(api, "kube-system", account).catch((err: unknown) =>
+      logger(name).warn("Failed to create a ServiceAccount", { account, err }),
+    );
   if (server && !server.isAudited && isUsualKubeconfig(config, name, context, server)) {
     const transport = inProcess(server.api);
-    const create = (account: string): void =>
-      void ensureServiceAccount(transport(`system:${name}`), "kube-system", account).catch(
-        (err: unknown) => logger(name).warn("Failed to create a ServiceAccount", { account, err }),
-      );
     return (user, ...groups) => {
       const account = accountOf(user);
-      if (account) create(account);
+      if (account) create(transport(`system:${name}`), account);
       return transport(user, ...groups);
     };
   }
@@ -206,7 +207,9 @@ async function connect(
   );
   return (user): ApiTransport => {
     const account = accountOf(user);
-    return account ? accounts.forServiceAccount(account) : own;
+    if (!account) return own;
+    create(own, account);
+    return accounts.forServiceAccount(account);
   };
 }
 

@@ -6,6 +6,8 @@ export interface KubeconfigFields {
   /** PEM. */
   ca: string;
   user: string;
+  /** By default, USER@CLUSTER without a namespace. */
+  context?: { name: string; namespace: string };
   /** The fields of the user's entry. */
   credentials: Readonly<Record<string, string>>;
 }
@@ -17,7 +19,8 @@ const scalar = (text: string): string =>
 
 export function kubeconfigText(fields: KubeconfigFields): string {
   const cluster = scalar(fields.clusterName);
-  const context = scalar(`${fields.user}@${fields.clusterName}`);
+  const context = scalar(fields.context?.name ?? `${fields.user}@${fields.clusterName}`);
+  const namespace = fields.context ? `    namespace: ${fields.context.namespace}\n` : "";
   const credentials = Object.entries(fields.credentials).map(
     ([name, value]) => `    ${name}: ${value}\n`,
   );
@@ -30,7 +33,7 @@ clusters:
 contexts:
 - context:
     cluster: ${cluster}
-    user: ${fields.user}
+${namespace}    user: ${fields.user}
   name: ${context}
 current-context: ${context}
 kind: Config

@@ -31,6 +31,12 @@ import type { KubeletRun } from "./kubelet-service.ts";
 const log = logger("kubelet");
 
 const KUBELET_CONF = `${KUBERNETES_DIR}/kubelet.conf`;
+/** Those of the kubeconfig that upstream's kubelet writes when it joins. */
+const BOOTSTRAPPED_NAMES = {
+  clusterName: "default-cluster",
+  user: "default-auth",
+  context: { name: "default-context", namespace: "default" },
+};
 const CLIENT_PEM = "pki/kubelet-client-current.pem";
 
 /** The words of a variable in a file of systemd's `EnvironmentFile`. */
@@ -129,6 +135,7 @@ export class KubeletFiles {
       ca: credentials.ca,
       user: `system:node:${credentials.nodeName}`,
       credentials: { "client-certificate": pem, "client-key": pem },
+      ...(credentials.nodeName !== settings.cluster.firstNode && BOOTSTRAPPED_NAMES),
     });
   }
 

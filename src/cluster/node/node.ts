@@ -281,6 +281,7 @@ async function startComponents(
     onSandboxNetworkReady: isBuiltInNetwork || kindUplink ? admit : undefined,
     componentLogs: systemPods?.logs,
     adaptPod: (pod) => builtIn?.adaptPod(pod) ?? pod,
+    adaptStatus: (pod, status) => builtIn?.adaptStatus(pod, status) ?? status,
     onPodObserved: (pod) => builtIn?.observe(pod),
     listFlows: isBuiltInNetwork ? (request) => flows.list(request) : undefined,
     ...overrides?.kubelet.options,

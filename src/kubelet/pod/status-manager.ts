@@ -30,14 +30,18 @@ interface Entry {
   isRemoved: boolean;
 }
 
+export type AdaptStatus = (pod: coreV1.Pod, status: coreV1.PodStatus) => coreV1.PodStatus;
+
 export class StatusManager {
+  readonly #adapt: AdaptStatus | undefined;
   readonly #clock: Clock;
   readonly #transport: ApiTransport;
   readonly #log: Logger;
   readonly #entries = new Map<string, Entry>();
   readonly #stop = new AbortController();
 
-  constructor(transport: ApiTransport, log: Logger, clock: Clock = realClock) {
+  constructor(transport: ApiTransport, log: Logger, clock: Clock = realClock, adapt?: AdaptStatus) {
+    this.#adapt = adapt;
     this.#clock = clock;
     this.#transport = transport;
     this.#log = log;
@@ -51,7 +55,7 @@ export class StatusManager {
       entry = this.#entry(pod, isStaticPod(pod) ? undefined : uid);
       this.#entries.set(uid, entry);
     }
-    entry.pendingStatus = status;
+    entry.pendingStatus = this.#adapt?.(pod, status) ?? status;
     entry.clearResizeEvaluation ||= clearResizeEvaluation;
     if (entry.uid) entry.writing ??= this.#write(entry);
   }
