@@ -34,6 +34,7 @@ async function buildGoClients(): Promise<void> {
 export const peers = {
   "compiled-clients": buildCompiledClients,
   cron: tools.cronProgram,
+  coredns: () => fetchFromCondaForge("coredns"),
   // scripts/machine has no network, and has installed what it can.
   "debian-packages": () => process.env.KUBUN_MACHINE || installPackages(testPackages),
   "debian-root": tools.debianRoot,

@@ -4,6 +4,7 @@ import { cached, must, peerCache } from "./peer-cache.ts";
 
 /** Each peer's package and version. */
 export const condaPackages = {
+  coredns: "coredns=1.8.4",
   grpcurl: "grpcurl=1.9.3",
   minio: "minio-server=2025.01.20.14.49.07",
   nodejs: "nodejs=26.10.0",

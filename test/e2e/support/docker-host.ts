@@ -130,6 +130,8 @@ export interface BuildOptions {
   compiles?: boolean;
   /** Further shell commands that need the network. */
   script?: string;
+  /** A minor version of Kubernetes. */
+  version?: string;
 }
 
 /**
@@ -157,7 +159,7 @@ const layersEntry = (): string =>
 /** @param dir for Docker's data; the caller removes it */
 export async function buildNodeImage(
   dir: string,
-  { compiles = false, script = "" }: BuildOptions = {},
+  { compiles = false, script = "", version = "latest" }: BuildOptions = {},
 ): Promise<void> {
   const data = join(dir, "data");
   const layers = join(peerCache, layersEntry());
@@ -170,6 +172,7 @@ export async function buildNodeImage(
     const options = commandOptions(dir);
     const flags = compiles ? await compilingFlags(dir) : precompiledFlags(dir);
     flags.push(`--tag=${NODE_IMAGE}`, "--network=host", `--build-arg=BASE=${BASE}`);
+    flags.push(`--build-arg=KUBERNETES_VERSION=${version}`);
     await ok(["docker", "build", ...flags, "."], options);
     await ok(["sh", "-ec", script], options);
   });

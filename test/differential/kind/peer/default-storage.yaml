@@ -1,0 +1,4 @@
+# The peer has no provisioner.
+apiVersion: v1
+kind: Namespace
+metadata: { name: local-path-storage }
