@@ -8,7 +8,7 @@ import { ExecutableCache } from "../src/cmd/executable/cache.ts";
 import { bool, parseFlags, text, UsageError } from "../src/cmd/model/flags.ts";
 import { type Benchmark, type Row, table } from "./report.ts";
 
-const withBaseline = ["boot", "gateway", "job", "streams"];
+const withBaseline = ["boot", "gateway", "job", "kind", "streams"];
 
 const flags = {
   quick: bool(false, "end within a minute"),
