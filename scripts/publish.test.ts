@@ -12,8 +12,8 @@ import { notesOf } from "./changelog.ts";
 const root = join(import.meta.dirname, "..");
 const dir = mkdtempSync(join(tmpdir(), "kubun-publish-"));
 afterAll(() => rmSync(dir, { recursive: true }));
-for (const program of ["docker", "gh"])
-  writeFileSync(join(dir, program), '#!/bin/sh\necho "$*"\n', { mode: 0o755 });
+const release = join(dir, "release");
+writeFileSync(join(dir, "docker"), '#!/bin/sh\necho "$*"\n', { mode: 0o755 });
 
 const publish = (...args: string[]): Promise<RunResult> =>
   run([process.execPath, join(root, "scripts/publish.ts"), ...args], { env: { PATH: dir } });
@@ -54,18 +54,32 @@ test("each Kubernetes version gets a node image for both architectures", async (
   expect(lines.map((line) => /--tag=(\S+)/.exec(line)?.[1])).toEqual(pinned);
 });
 
-test("the GitHub release gets every file, and this version's notes", async () => {
-  const release = join(dir, "release");
-  mkdirSync(release);
+/** The calls of `gh` by the step `files`, if `gh release view` runs this line. */
+async function releaseCalls(view: string): Promise<string> {
+  const script = `#!/bin/sh\nif [ "$2" = view ]; then ${view}; else echo "$*"; fi\n`;
+  writeFileSync(join(dir, "gh"), script, { mode: 0o755 });
+  mkdirSync(release, { recursive: true });
   writeFileSync(join(release, "SHA256SUMS"), "");
-  const { stdout } = await publish("files", `--from=${release}`);
-  expect(stdout).toStartWith(`release create v${VERSION} --verify-tag `);
-  expect(stdout).toEndWith(
-    `--notes=${notesOf(readFileSync(join(root, "CHANGELOG.md"), "utf8"), VERSION)} ${release}/SHA256SUMS\n`,
-  );
+  return (await publish("files", `--from=${release}`)).stdout;
+}
+
+const COMPLETION = `release upload v${VERSION} --clobber ${release}/SHA256SUMS
+release edit v${VERSION} --draft=false
+`;
+
+test("the GitHub release gets this version's notes, and is a draft until it has every file", async () => {
+  const calls = await releaseCalls("exit 1");
+  const notes = notesOf(readFileSync(join(root, "CHANGELOG.md"), "utf8"), VERSION);
+  expect(calls).toStartWith(`release create v${VERSION} --draft --verify-tag `);
+  expect(calls).toEndWith(`--notes=${notes}\n${COMPLETION}`);
 });
 
-test("the action in kind/ has the inputs and outputs of the main one, except those for kubun up", () => {
+test("a second run completes a draft, and leaves a published release alone", async () => {
+  expect(await releaseCalls("echo true")).toBe(COMPLETION);
+  expect(await releaseCalls("echo false")).toBe(`v${VERSION} is already published\n`);
+});
+
+test("the action in kind/ has the inputs and outputs of the main one, except those for kubun up and check", () => {
   const namesIn = (file: string): string[] => {
     const { inputs, outputs } = Bun.YAML.parse(readFileSync(join(root, file), "utf8")) as Record<
       string,
@@ -73,5 +87,5 @@ test("the action in kind/ has the inputs and outputs of the main one, except tho
     >;
     return Object.keys({ ...inputs, ...outputs });
   };
-  expect(["args", "start", ...namesIn("kind/action.yml")]).toEqual(namesIn("action.yml"));
+  expect(["args", "start", "check", ...namesIn("kind/action.yml")]).toEqual(namesIn("action.yml"));
 });
