@@ -144,7 +144,8 @@ const problemPlaceholders: Readonly<Record<keyof typeof problemKinds, readonly s
 
 /** A message as Markdown, with its commands and URLs as code. */
 function asSentence(message: string): string {
-  const text = message.replace(/'(kubun [^']*)'|(?<= )(--[a-z-]+|https:\S+)/g, "`$1$2`");
+  const named = message.replaceAll("'kubun up ", "'kubun up --name NAME ");
+  const text = named.replace(/'(kubun [^']*)'|(?<= )(--[a-z-]+|https:\S+)/g, "`$1$2`");
   return /^(etcd|\w+\.\w)/.test(text) ? text : text[0]!.toUpperCase() + text.slice(1);
 }
 
