@@ -85,6 +85,7 @@ export const allowedSkips: readonly AllowedSkip[] = [
   { file: "test/e2e/dual-stack.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/components.test.ts", name: "over Debian's etcd", reason: SLOW },
   { file: "test/e2e/isolated-nodes.test.ts", name: "in test:all", reason: SLOW },
+  { file: "test/e2e/kind.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/node-image.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/node-boundary.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/isolated-lifecycle.test.ts", name: "in test:all", reason: SLOW },
