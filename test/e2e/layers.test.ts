@@ -170,7 +170,10 @@ describe.skipIf(lacks(...needs, exhaustive))("in test:all", () => {
     async () => {
       const layers = generatedLayers();
       const pulled = await push("gen:1", layers.map(rawTar));
-      const archive = await writeImage("loaded:1", layers.map(rawTar));
+      // It needs an ID of its own. As upstream, a kubelet that has pulled an image lets a pod use it
+      // under another repository's name only after a pull from there.
+      const marker = await tarOf([{ name: "loaded", content: "" }]);
+      const archive = await writeImage("loaded:1", [...layers.map(rawTar), marker]);
       // containerd gives implicit directories the time of unpacking.
       const untimed = impliedDirs(layers);
       const withoutTime = (line: string): string =>
