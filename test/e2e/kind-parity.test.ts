@@ -94,7 +94,7 @@ const differences: Readonly<Record<string, RegExp>> = {
   "Programs of a node":
     / file: (\/kind\/(kubeadm\.conf|manifests)|\/etc\/kubernetes\/start-kubun)$/,
   "Container runtime": /^runtime: /,
-  "Pod network": / file: \/etc\/cni\/net\.d\/|^object: ConfigMap kube-system kindnet$/,
+  "Pod network": / file: \/etc\/cni\/net\.d\//,
   "LoadBalancer Services": /^loadBalancer: /,
   "Bootstrap tokens": /^object: Secret kube-system bootstrap-token-/,
 };
@@ -123,7 +123,10 @@ async function observe(sh: Shell): Promise<{ facts: Set<string>; addresses: stri
       (text, address, i) => text.replaceAll(address, `ADDRESS${i}`),
       await sh(script!),
     );
-    const lines = named.replace(/pvc-[\w-]{36}/g, "pvc-UID").split("\n");
+    const lines = named
+      .replace(/pvc-[\w-]{36}/g, "pvc-UID")
+      .replace(/^(Pod .*(coredns-\w+|kindnet|kube-proxy|provisioner-\w+))-\w{5}$/gm, "$1-ID")
+      .split("\n");
     for (const line of lines.filter(Boolean))
       facts.add(`${topic}: ${line.trim().replace(/ +/g, " ")}`);
   }
