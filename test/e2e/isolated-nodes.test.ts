@@ -21,8 +21,11 @@ const FILES_AND_NETWORK = `
   find /run/etc /mnt /var/log; ip -o link; ip -4 route show table all; nft list ruleset; hostname
   cat /proc/sys/net/ipv4/ip_forward /proc/self/mountinfo`;
 
-const LEFTOVERS =
-  "ps -eo stat=,comm= | awk '$1 !~ /Z/ && $2 !~ /^(ps|awk)$/ { print $2 }'; ss -Hltun; find /sys/fs/cgroup /run /var/lib -name 'kubun*'";
+/** ps runs alone: in a pipeline it can list the next command, which is `sh` until its exec. */
+const LEFTOVERS = `
+  processes=$(ps -eo stat=,comm=)
+  echo "$processes" | awk '$1 !~ /Z/ && $2 != "ps" { print $2 }'
+  ss -Hltun; find /sys/fs/cgroup /run /var/lib -name 'kubun*'`;
 
 const MOUNT_IN_TMP = "/tmp/kubun-isolated-mount";
 
