@@ -18,7 +18,8 @@ export function volumeTests(subject: () => KubeletFixture): void {
     await node.configMap("live", { a: "old" });
     await node.run(
       "live",
-      "while [ $(cat /v/a) = old ]; do sleep 0.02; done; cat /v/a; ls /v",
+      // The link for a new key is made after the content has changed.
+      "until [ -e /v/b ]; do sleep 0.02; done; cat /v/a; ls /v",
       { volumeMounts: [{ name: "v", mountPath: "/v" }] },
       {
         restartPolicy: "Never",
