@@ -8,7 +8,7 @@ import { containers, lacks } from "./needs.ts";
 import { until } from "./until.ts";
 
 /** Takes a second to exit, and then prints the uptime. */
-const SLOW = "trap 'sleep 1; cat /proc/uptime; exit 0' TERM; while :; do sleep 0.1; done";
+const SLOW = "trap 'sleep 1; cat /proc/uptime; exit 0' TERM; echo up; while :; do sleep 0.1; done";
 const MESSAGE = "Pod was terminated in response to imminent node shutdown.";
 
 const condition = (of: coreV1.Pod | coreV1.Node, type: string) =>
@@ -44,6 +44,7 @@ describe.skipIf(lacks(...containers, "dbus-daemon"))("a machine that shuts down"
     await node.run("low", SLOW, {}, spec);
     await node.run("high", SLOW, {}, { ...spec, priority: 5000 });
     for (const name of ["low", "high"]) await node.waitForReady(name);
+    for (const name of ["low", "high"]) await node.waitForUp(name);
     logind.emitPrepareForShutdown(true);
     await until("the lock is given back", () => logind.inhibitors === 0);
 
@@ -56,9 +57,9 @@ describe.skipIf(lacks(...containers, "dbus-daemon"))("a machine that shuts down"
         message: MESSAGE,
       });
     }
-    expect(
-      Number.parseFloat(await node.logs("high")) - Number.parseFloat(await node.logs("low")),
-    ).toBeGreaterThan(0.9);
+    const uptimeAtExit = async (name: string): Promise<number> =>
+      Number.parseFloat((await node.logs(name)).replace("up\n", ""));
+    expect((await uptimeAtExit("high")) - (await uptimeAtExit("low"))).toBeGreaterThan(0.9);
 
     const ready = await until("the node is not Ready", async () => {
       const found = condition(await node.node(), "Ready");

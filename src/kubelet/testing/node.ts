@@ -203,6 +203,15 @@ export class TestNode implements AsyncDisposable {
     return answer.text();
   }
 
+  /**
+   * Waits until a container has printed the line "up". A Ready pod's shell may not have set its
+   * traps yet, and as PID 1 it then never gets the signal.
+   */
+  async waitForUp(name: string, container = "c"): Promise<void> {
+    const log = (): Promise<string> => this.logs(name, "", container);
+    await until(`${name} prints "up"`, async () => /^up$/m.test(await log()), { details: log });
+  }
+
   /** The events about a pod, as "Reason: message". */
   async events(name: string): Promise<string[]> {
     const list = await this.api.list<coreV1.Event>(coreEvents);

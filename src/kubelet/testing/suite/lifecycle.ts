@@ -36,12 +36,13 @@ export function lifecycleTests(subject: () => KubeletFixture): void {
   test("runs the preStop hook, sends the stop signal, then deletes the pod", async () => {
     const { node } = subject();
     await node.configMap("hook", {});
+    const afterTrap = "until [ -e /tmp/up ]; do sleep 0.02; done; echo post > /proc/1/fd/1";
     await node.run(
       "hooked",
-      "trap 'echo term; sleep 0.1; exit 0' TERM; while true; do sleep 0.05; done",
+      "trap 'echo term; sleep 0.1; exit 0' TERM; touch /tmp/up; while true; do sleep 0.05; done",
       {
         lifecycle: {
-          postStart: { exec: { command: ["sh", "-c", "echo post > /proc/1/fd/1"] } },
+          postStart: { exec: { command: ["sh", "-c", afterTrap] } },
           preStop: { exec: { command: ["sh", "-c", "echo pre > /proc/1/fd/1"] } },
         },
       },
@@ -68,6 +69,7 @@ export function lifecycleTests(subject: () => KubeletFixture): void {
       "trap 'sleep 1.3; echo saved; exit 0' TERM; echo up; while true; do sleep 0.05; done",
     );
     await node.waitForReady("saver");
+    await node.waitForUp("saver");
     const log = (await node.get("/containerLogs/default/saver/c?follow=true")).text();
     await node.api.delete(
       { ...pods, namespace: "default", name: "saver" },

@@ -80,7 +80,7 @@ export function recoveryTests(subject: () => KubeletFixture): void {
     mkdirSync(saved);
     const pod = await node.run(
       "orphan",
-      "trap 'sleep 2.3; touch /saved/program; exit 0' TERM; while true; do sleep 0.05; done",
+      "trap 'sleep 2.3; touch /saved/program; exit 0' TERM; echo up; while true; do sleep 0.05; done",
       {
         volumeMounts: [{ name: "saved", mountPath: "/saved" }],
         lifecycle: { preStop: { exec: { command: ["touch", "/saved/hook"] } } },
@@ -92,6 +92,7 @@ export function recoveryTests(subject: () => KubeletFixture): void {
       },
     );
     await node.waitForReady("orphan");
+    await node.waitForUp("orphan");
     await node.kubelet.stop();
     await node.api.delete(
       { ...pods, namespace: "default", name: "orphan" },
@@ -140,7 +141,7 @@ export function recoveryTests(subject: () => KubeletFixture): void {
     };
     const mount = { volumeMounts: [{ name: "saved", mountPath: "/saved" }] };
     const saves = (name: string) =>
-      `trap 'sleep 0.2; echo ${name} >> /saved/order; exit 0' TERM; while true; do sleep 0.05; done`;
+      `trap 'sleep 0.2; echo ${name} >> /saved/order; exit 0' TERM; echo up; while true; do sleep 0.05; done`;
     const preStop = { exec: { command: ["sh", "-c", "echo hook >> /saved/order"] } };
     const sidecar = {
       name: "side",
@@ -157,6 +158,7 @@ export function recoveryTests(subject: () => KubeletFixture): void {
     );
     await node.run("deaf", "", { command: ["sleep", "1000"] }, volume);
     await Promise.all(["heeds", "deaf"].map((n) => node.waitForReady(n)));
+    await Promise.all(["side", "c"].map((name) => node.waitForUp("heeds", name)));
     await node.kubelet.stop();
     await terminatePods({
       kubernetesVersion: DEFAULT_VERSION,
