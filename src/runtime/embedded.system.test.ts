@@ -23,7 +23,7 @@ import {
 import { Code, RpcError } from "../rpc/model/types.ts";
 import { containers, lacks } from "../testing/needs.ts";
 import { freePort } from "../testing/ports.ts";
-import { until } from "../testing/until.ts";
+import { eventually, until } from "../testing/until.ts";
 import * as layout from "./model/layout.ts";
 import { removeAll } from "./remove-all.ts";
 import { busyboxLayer, dockerArchive, tarOf } from "./testing/archives.ts";
@@ -169,7 +169,7 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     const id = await startContainer(
       host,
       pod,
-      "ls -ld /data; cat /data/there; echo; echo x > /data/new && echo x > /new/place/new && ls /mounted; echo x > /root",
+      "exec 2>&1; ls -ld /data; cat /data/there; echo; echo x > /data/new && echo x > /new/place/new && ls /mounted; echo x > /root",
       {
         image: { image: "test.local/volumes:1" },
         mounts: [{ containerPath: "/mounted", hostPath: join(host.dir, "mounted") }],
@@ -373,7 +373,8 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     const namespaceOptions = { pid: NamespaceMode.POD };
     const pod = await runPod(host, { linux: { securityContext: { namespaceOptions } } } as never);
     const linux = { securityContext: { namespaceOptions } };
-    await startContainer(host, pod, "sleep 4321", { linux } as never);
+    const first = await startContainer(host, pod, "echo up; sleep 4321", { linux } as never);
+    await until("the first container's shell", async () => (await logOf(host, first)) === "up");
     const second = await startContainer(host, pod, "ps", { linux } as never);
     await waitForExit(host, second);
     const log = await logOf(host, second);
@@ -630,7 +631,8 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
       readFileSync(join(host.options.root, "containers", id, file), "utf8");
     process.kill(Number(read("conmon.pid")), "SIGKILL");
     await until("the exit to be recorded", () => JSON.parse(read("state.json")).exit);
-    expect(identifyProcess(Number(read("pid")))).toBeUndefined();
+    // A process leaves its cgroup's list before it becomes a zombie.
+    await eventually(() => expect(identifyProcess(Number(read("pid")))).toBeUndefined());
     expect(await statusOf(host, id)).toMatchObject({
       exitCode: 255,
       message: "conmon, which records the container's output and exit code, has exited",

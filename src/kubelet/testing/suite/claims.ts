@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { pods, resource, resourceClaims } from "../../../client/resources.ts";
-import { until } from "../../../testing/until.ts";
+import { eventually, until } from "../../../testing/until.ts";
 import { DRIVER, testDriver } from "../device-driver.ts";
 import { container } from "../node.ts";
 import type { KubeletFixture } from "./subject.ts";
@@ -53,7 +53,8 @@ export function claimTests(subject: () => KubeletFixture): void {
           "has run",
           (p) => container(p)?.state?.terminated ?? container(p)?.lastState?.terminated,
         );
-        expect(await node.logs("claims")).toContain("first");
+        // The log may already be that of the next instance.
+        await eventually(async () => expect(await node.logs("claims")).toContain("first"));
       }
       expect(driver.calls).toEqual(["prepare card"]);
       await node.delete("claims");

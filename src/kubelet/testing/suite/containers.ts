@@ -166,6 +166,11 @@ export function containerTests(subject: () => KubeletFixture): void {
             image: "kubun.test/busybox:1",
             restartPolicy: "Always",
             command: ["sh", "-c", say("side")],
+            // Without a probe, the sidecar counts as started before its shell has written.
+            startupProbe: {
+              exec: { command: ["sh", "-c", "until grep -qs side /e/log; do sleep 0.02; done"] },
+              timeoutSeconds: 60,
+            },
             volumeMounts,
           },
           {
@@ -175,7 +180,7 @@ export function containerTests(subject: () => KubeletFixture): void {
             volumeMounts,
           },
         ],
-        terminationGracePeriodSeconds: 5,
+        terminationGracePeriodSeconds: 60,
       },
     );
     const pod = await node.waitForReady("beside");
