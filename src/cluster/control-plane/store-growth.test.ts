@@ -70,14 +70,17 @@ test("a single-member store grows to three, even if the first member is stopped 
     expect([...membership.configuration.voters]).toHaveLength(3);
     expect(membership.members.flatMap((m) => m.peerUrls).sort()).toEqual([...urls].sort());
     for (const store of stores) {
-      const { count } = await store
-        .client()
-        .range(bytes("k"), { end: bytes("l"), countOnly: true });
+      // A slow disk can cause an election, which fails the requests in flight.
+      const { count } = await eventually(() =>
+        store.client().range(bytes("k"), { end: bytes("l"), countOnly: true }),
+      );
       expect(count).toBe(50);
     }
     // With three members, any two keep serving.
     await stores.shift()!.stop();
-    await stores[0]!.client().txn([], [{ type: "put", key: bytes("after"), value: bytes("v") }]);
+    await eventually(() =>
+      stores[0]!.client().txn([], [{ type: "put", key: bytes("after"), value: bytes("v") }]),
+    );
     // Growing the store again changes nothing.
     first = member(0);
     await first.start();

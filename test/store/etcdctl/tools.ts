@@ -28,7 +28,7 @@ export function tools(): void {
 
     for (const kind of kinds) {
       test(`lock is held until exit, then passes to the next waiter (${kind})`, async () => {
-        await using first = start(kind, "lock", "l", "--ttl=2");
+        await using first = start(kind, "lock", "l", "--ttl=60");
         const [, key] = await first.printed(/^(l\/[0-9a-f]+)\n/);
         await using second = start(kind, "lock", "l", "--ttl=2");
         const waitForContenders = async (n: number) =>
@@ -45,7 +45,7 @@ export function tools(): void {
           kind,
           "lock",
           "l",
-          "--ttl=2",
+          "--ttl=60",
           "--",
           "sh",
           "-c",

@@ -83,6 +83,29 @@ export const leaderOf = (
   until("a leader", () => currentLeader(among), { details: () => cluster.logs() });
 
 /**
+ * Makes a write at the leader, and records it with the load's. Returns its revision, or undefined
+ * if it was not acknowledged, as during an election.
+ */
+async function writeEnd(cluster: StoreCluster, load: Load): Promise<number | undefined> {
+  const { endpoint } = await leaderOf(cluster);
+  const change = { key: `${PREFIX}end`, value: load.value() };
+  const request = { key: bytes(change.key), value: bytes(change.value) };
+  const done = await load.call(() =>
+    withChannel(endpoint, (channel) => createClient(KV, channel).put(request, { timeout: 5000 })),
+  );
+  if (!done) return undefined;
+  const revision = done.response && Number(done.response.header!.revision);
+  load.writes.push({
+    client: -1,
+    call: done.call,
+    return: done.return,
+    changes: [change],
+    revision,
+  });
+  return revision;
+}
+
+/**
  * Stops the load. Throws unless all members have the same history, it is linearizable, and every
  * watcher saw it.
  *
@@ -97,22 +120,8 @@ export async function verifyHistory(
   await load.stop();
   await compaction?.stop();
   await allServing(cluster);
-  const leader = await leaderOf(cluster);
   // A last write, so that every watch of the prefix has an end to reach.
-  const call = load.now();
-  const end = await withChannel(leader.endpoint, (channel) =>
-    createClient(KV, channel).put(
-      { key: bytes(`${PREFIX}end`), value: bytes("end") },
-      { timeout: 5000 },
-    ),
-  );
-  const ended = {
-    client: -1,
-    call,
-    return: load.now(),
-    changes: [{ key: `${PREFIX}end`, value: "end" }],
-  };
-  const last = Number(end.header!.revision);
+  const last = await until("the last write", () => writeEnd(cluster, load));
   // Watch each member's history from its compaction revision.
   const compacted = compaction && (async (_endpoint: string, revision: number) => revision);
   const views = cluster.members.map((m) => new Watcher([m.endpoint], PREFIX, { compacted }));
@@ -136,8 +145,7 @@ export async function verifyHistory(
   for (const [i, view] of views.entries())
     assertComplete(`the history of ${cluster.members[i]!.name}`, view);
   for (const [i, w] of watchers.entries()) assertComplete(`watch ${i} of ${w.streams} streams`, w);
-  const writes = [...load.writes, { ...ended, revision: last }];
-  assertNoViolations("what clients were told", checkRevisions(history, writes, load.reads));
+  assertNoViolations("what clients were told", checkRevisions(history, load.writes, load.reads));
   assertLinearizable(load.operations);
   const agreed = await sameHashes(cluster, last);
   if (!compaction) return;

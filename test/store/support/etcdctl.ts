@@ -189,6 +189,8 @@ export class Terminal {
     until: last,
     save,
   }: Background): Promise<string> {
+    // The store may still count the watcher of a command that has just exited.
+    if (watching) await until("earlier watchers to end", async () => (await this.#watchers()) <= 0);
     const before = watching ? await this.#watchers() : 0;
     await using child = this.#start(background, stdin ?? "");
     if (watching)
