@@ -114,7 +114,7 @@ describe.skipIf(lacks(...hosts, "nft", "curl"))("flanneld", () => {
     );
     first.kill("SIGTERM");
     expect(await first.exited).toBe(0);
-    expect(await a.canPing(b)).toBe(true);
+    expect(await a.getsReply(b)).toBe(true);
   });
 
   test("takes its subnet from the node of its pod, and its configuration from a file", async () => {

@@ -130,7 +130,7 @@ describe.skipIf(lacks(...hosts))("flannel", () => {
     ]) {
       await a.run("sh", "-ec", fault);
       await until(`this is mended: ${fault}`, async () => deepEqual(await tables(), before));
-      expect(await Promise.all([a.canPing(b), a.canPing(b, 6)])).toEqual([true, true]);
+      expect(await Promise.all([a.getsReply(b), a.getsReply(b, 6)])).toEqual([true, true]);
     }
   });
 
@@ -169,13 +169,13 @@ describe.skipIf(lacks(...hosts))("flannel", () => {
       end: bytes("/coreos.com/network/subnets0"),
     });
     const key = kvs.find((kv) => Buffer.from(kv.key).includes("10.244.2.0"))!.key;
-    expect(await a.canPing(b)).toBe(true);
+    expect(await a.getsReply(b)).toBe(true);
     await store.txn([], [{ type: "delete", key }]);
     await until(
       "nobody has a route to it",
       async () => !(await a.run("ip", "route")).includes("10.244.2.0"),
     );
-    expect(await a.canPing(c)).toBe(true);
+    expect(await a.getsReply(c)).toBe(true);
     await store.close();
     await a.run("ip", "route", "delete", "10.244.3.0/24");
     await until("what the store said last is done", () => a.canPing(c));

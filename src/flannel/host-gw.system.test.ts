@@ -35,7 +35,7 @@ describe.skipIf(lacks(...hosts))("host-gw", () => {
     const [a, b, c] = hosts as [TestHost, TestHost, TestHost];
     const { apply } = await join([a, b, c]);
     const reached = () =>
-      Promise.all([a.canPing(b), b.canPing(c, 6), c.canPing(a), a.canPing(c, 6)]);
+      Promise.all([a.getsReply(b), b.getsReply(c, 6), c.getsReply(a), a.getsReply(c, 6)]);
     await apply();
     expect(await reached()).toEqual([true, true, true, true]);
     expect(await apply()).toEqual([[], [], []]);
@@ -65,7 +65,7 @@ describe.skipIf(lacks(...hosts))("host-gw", () => {
     await expect(apply()).rejects.toThrow(
       /^no route to 10\.244\.\d\.0\/24: its host 10\.9\.\d\.\d is not on the link of eth0, which host-gw requires; .*; no route to fd44:\d::\/64: its host fd09/,
     );
-    expect(await a.canPing(b)).toBe(true);
+    expect(await a.getsReply(b)).toBe(true);
     expect(await a.canPing(far)).toBe(false);
   });
 });

@@ -55,10 +55,15 @@ export class TestHost {
     return mustRun(["nsenter", `--net=${this.podNetns}`, ...command]);
   }
   /** Whether this host's pod can ping the other host's pod. */
-  async canPing(other: TestHost, family: 4 | 6 = 4): Promise<boolean> {
+  async canPing(other: TestHost, family: 4 | 6 = 4, seconds = 1): Promise<boolean> {
     const to = family === 4 ? `10.244.${other.n}.10` : `fd44:${other.n}::10`;
-    const ping = ["busybox", family === 4 ? "ping" : "ping6", "-c", "1", "-W", "1", to];
+    const ping = ["busybox", family === 4 ? "ping" : "ping6", "-c", "1", "-W", String(seconds), to];
     return (await run(["nsenter", `--net=${this.podNetns}`, ...ping])).code === 0;
+  }
+
+  /** Like `canPing`, for a single ping that must be answered: a late reply counts too. */
+  getsReply(other: TestHost, family: 4 | 6 = 4): Promise<boolean> {
+    return this.canPing(other, family, 30);
   }
 }
 

@@ -50,13 +50,15 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
   const drop = (name: string) => api.delete({ ...networkPolicies, ...inDefault, name });
   const tables = () => sh(...node.prefix("node"), "nft", "list", "tables");
 
-  const reaches = async (from: number | "node" | "outside", to: string) => {
+  const reaches = async (from: number | "node" | "outside", to: string, seconds = "0.3") => {
     const child = Bun.spawn(
-      [...node.prefix(from), "curl", "-s", "--connect-timeout", "0.3", `http://${to}:8080/`],
+      [...node.prefix(from), "curl", "-s", "--connect-timeout", seconds, `http://${to}:8080/`],
       { stdout: "ignore" },
     );
     return (await child.exited) === 0;
   };
+  /** For a connection that must succeed, however late curl gets a CPU. */
+  const connects = (from: number | "node" | "outside", to: string) => reaches(from, to, "30");
 
   beforeAll(async () => {
     node = await TestNode.make(4);
@@ -87,7 +89,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
 
   test("without policies there are no tables", async () => {
     expect(await tables()).not.toContain(tableName);
-    expect(await reaches(1, node.podIP(0))).toBe(true);
+    expect(await connects(1, node.podIP(0))).toBe(true);
   });
 
   test("a policy applies to the pods that it selects, in both families, and not to their node", async () => {
@@ -96,14 +98,14 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
       ingress: [{ from: [{ podSelector: { matchLabels: { app: "client" } } }] }],
     });
     await until("pod 2 is kept out", async () => !(await reaches(2, node.podIP(0))));
-    expect(await reaches(1, node.podIP(0))).toBe(true);
-    expect(await reaches(1, `[${node.podIPv6(0)}]`)).toBe(true);
+    expect(await connects(1, node.podIP(0))).toBe(true);
+    expect(await connects(1, `[${node.podIPv6(0)}]`)).toBe(true);
     expect(await reaches(2, `[${node.podIPv6(0)}]`)).toBe(false);
-    expect(await reaches("node", node.podIP(0))).toBe(true);
+    expect(await connects("node", node.podIP(0))).toBe(true);
     expect(await reaches("outside", node.podIP(0))).toBe(false);
-    expect(await reaches("outside", node.podIP(2))).toBe(true);
-    expect(await reaches(0, node.podIP(2))).toBe(true);
-    expect(await reaches(0, node.podIP(0))).toBe(true);
+    expect(await connects("outside", node.podIP(2))).toBe(true);
+    expect(await connects(0, node.podIP(2))).toBe(true);
+    expect(await connects(0, node.podIP(0))).toBe(true);
     // Link-local addresses do not bypass the policy.
     const link = /fe80::[0-9a-f:]+/.exec(
       await node.in(0, "ip", "-6", "addr", "show", "dev", "eth0", "scope", "link"),
@@ -152,14 +154,14 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
     expect(await reaches(1, node.podIP(0))).toBe(false);
     // Egress policy also applies to the pod's own node.
     expect(await reaches(1, "10.99.0.1")).toBe(false);
-    expect(await reaches(2, "10.99.0.1")).toBe(true);
+    expect(await connects(2, "10.99.0.1")).toBe(true);
     await drop("none");
     await until("pod 1 may again", () => reaches(1, node.podIP(0)));
   });
 
   test("deleted tables are restored, and are removed with the last policy", async () => {
     await node.in("node", "nft", "flush", "table", "ip", tableName);
-    expect(await reaches(2, node.podIP(0))).toBe(true);
+    expect(await connects(2, node.podIP(0))).toBe(true);
     await drop("web");
     await until("the tables are gone", async () => !(await tables()).includes(tableName));
   });

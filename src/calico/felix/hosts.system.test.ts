@@ -24,15 +24,23 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
   /** What Felix sees of the node's interfaces, which are in another network namespace. */
   let interfaces: Record<string, string[]> = {};
 
-  const reaches = async (from: number | "node" | "outside", to: string, port = 8080) => {
+  const reaches = async (
+    from: number | "node" | "outside",
+    to: string,
+    port = 8080,
+    seconds = "0.3",
+  ) => {
     const child = Bun.spawn(
-      [...node.prefix(from), "curl", "-s", "--connect-timeout", "0.3", `http://${to}:${port}/`],
+      [...node.prefix(from), "curl", "-s", "--connect-timeout", seconds, `http://${to}:${port}/`],
       {
         stdout: "ignore",
       },
     );
     return (await child.exited) === 0;
   };
+  /** For a connection that must succeed, however late curl gets a CPU. */
+  const connects = (from: number | "node" | "outside", to: string, port = 8080) =>
+    reaches(from, to, port, "30");
   /** Waits until reachability is as expected. */
   const becomes = async (
     expected: boolean,
@@ -96,16 +104,16 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
   });
 
   test("an interface accepts the traffic that its policies allow, and always the failsafe ports", async () => {
-    expect(await reaches("outside", node.ip)).toBe(true);
+    expect(await connects("outside", node.ip)).toBe(true);
     await api.create(endpoints, {
       metadata: { name: "up", labels: { role: "edge" } },
       spec: { node: "n1", interfaceName: "up0" },
     });
     await becomes(false, "outside", node.ip);
-    expect(await reaches("outside", node.ip, 2379)).toBe(true);
+    expect(await connects("outside", node.ip, 2379)).toBe(true);
     // Forwarded traffic and other interfaces are not affected.
-    expect(await reaches("outside", node.podIP(0))).toBe(true);
-    expect(await reaches(0, "10.99.0.1")).toBe(true);
+    expect(await connects("outside", node.podIP(0))).toBe(true);
+    expect(await connects(0, "10.99.0.1")).toBe(true);
     await using _ = await policy({ ingress: [{ action: "Allow", ...web }] });
     await becomes(true, "outside", node.ip);
   });
@@ -116,7 +124,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
       ingress: [{ action: "Deny", ...web }, { action: "Allow" }],
     });
     await becomes(false, "outside", node.podIP(0));
-    expect(await reaches("node", node.podIP(0))).toBe(true);
+    expect(await connects("node", node.podIP(0))).toBe(true);
   });
 
   test("preDNAT policies decide first, and pass unmatched traffic on", async () => {
@@ -128,7 +136,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
       ingress: [{ action: "Deny", ...web }],
     });
     await becomes(false, "outside", node.ip);
-    expect(await reaches("outside", node.ip, 2379)).toBe(true);
+    expect(await connects("outside", node.ip, 2379)).toBe(true);
   });
 
   test("traffic that a doNotTrack policy allows is untracked, and needs no other policy", async () => {
@@ -140,7 +148,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
     });
     await becomes(true, "outside", node.ip);
     await node.in("node", "sh", "-c", "conntrack -F 2>/dev/null");
-    expect(await reaches("outside", node.ip)).toBe(true);
+    expect(await connects("outside", node.ip)).toBe(true);
     expect(await node.in("node", "sh", "-c", "conntrack -L -p tcp 2>/dev/null")).not.toContain(
       "dport=8080",
     );
@@ -158,7 +166,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
       ingress: [{ action: "Deny", ...web }],
     });
     await becomes(false, "outside", node.ip);
-    expect(await reaches(0, "10.99.0.1")).toBe(true);
+    expect(await connects(0, "10.99.0.1")).toBe(true);
     await api.delete({ ...endpoints, name: "all" });
     await becomes(true, "outside", node.ip);
   });

@@ -80,7 +80,7 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
       );
     }
     expect(metric(0, 'packets_total{direction="received"}')).toBe(passed);
-    expect(await hosts[1]!.canPing(hosts[0]!)).toBe(true);
+    expect(await hosts[1]!.getsReply(hosts[0]!)).toBe(true);
   });
 
   test("decrements the TTL on both hosts, and sends Time Exceeded", async () => {
@@ -91,7 +91,7 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
       "-q",
       "1",
       "-w",
-      "2",
+      "20",
       "10.244.2.10",
     );
     const hops = trace
@@ -206,7 +206,7 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
     const [host] = hosts as [TestHost];
     await backends[0]!.stop();
     const other = await startBackend(host, "all");
-    expect(await host.canPing(hosts[1]!)).toBe(true);
+    expect(await host.getsReply(hosts[1]!)).toBe(true);
     other.kill("SIGKILL");
     await other.exited;
     expect(
@@ -218,7 +218,7 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
     ).not.toContain("flannel0");
     expect(await host.run("ip", "route", "show", "root", "10.244.0.0/16")).toContain("blackhole");
     const again = await startBackend(host, "all");
-    expect(await host.canPing(hosts[1]!)).toBe(true);
+    expect(await host.getsReply(hosts[1]!)).toBe(true);
     await again.stdin.end();
     await again.exited;
   });

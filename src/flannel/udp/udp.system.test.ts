@@ -40,7 +40,8 @@ describe.skipIf(lacks(...hosts))("udp", () => {
   };
   const pairs = () =>
     hosts.flatMap((a) => hosts.filter((b) => a !== b).map((b) => [a, b] as const));
-  const reached = () => Promise.all(pairs().flatMap(([a, b]) => [a.canPing(b), a.canPing(b, 6)]));
+  const reached = () =>
+    Promise.all(pairs().flatMap(([a, b]) => [a.getsReply(b), a.getsReply(b, 6)]));
 
   test("pods of three hosts reach each other over both families, and a second sync changes nothing", async () => {
     const { apply } = await udp();
@@ -53,7 +54,7 @@ describe.skipIf(lacks(...hosts))("udp", () => {
     await hosts[0]!.runInPod("busybox", "ping", "-A", "-q", "-c", "200", "10.244.2.10");
     const read = (thread: string, file: string) =>
       readFileSync(`/proc/self/task/${thread}/${file}`, "utf8");
-    await until("all three workers to stay asleep", async () => {
+    const areAsleep = async (): Promise<boolean> => {
       const workers = readdirSync("/proc/self/task").filter(
         (thread) => read(thread, "comm") === "flannel-udp\n",
       );
@@ -70,7 +71,10 @@ describe.skipIf(lacks(...hosts))("udp", () => {
         workers.length >= 3 &&
         states().every((state, i) => state.includes("sleeping") && state === before[i])
       );
-    });
+    };
+    // A thread can exit between the listing and the read.
+    const isGone = (error: unknown): boolean => /ENOENT|ESRCH/.test(String(error));
+    await until("all three workers to stay asleep", areAsleep, { isRetriable: isGone });
   });
 
   test("kernel state that another program removed or changed is restored", async () => {
@@ -94,8 +98,8 @@ describe.skipIf(lacks(...hosts))("udp", () => {
         done!.length > 0,
         others,
         await apply(),
-        await host.canPing(hosts[1]!),
-        await host.canPing(hosts[2]!, 6),
+        await host.getsReply(hosts[1]!),
+        await host.getsReply(hosts[2]!, 6),
       ];
     }
     expect(outcome).toEqual(

@@ -31,7 +31,8 @@ describe.skipIf(lacks(...hosts))("vxlan", () => {
     connect(hosts, (h) => Vxlan.make({ config: options, external: h.external, ip: h.ip }));
   const pairs = () =>
     hosts.flatMap((a) => hosts.filter((b) => a !== b).map((b) => [a, b] as const));
-  const reached = () => Promise.all(pairs().flatMap(([a, b]) => [a.canPing(b), a.canPing(b, 6)]));
+  const reached = () =>
+    Promise.all(pairs().flatMap(([a, b]) => [a.getsReply(b), a.getsReply(b, 6)]));
   const allReachable = Array(12).fill(true);
 
   test("pods of three hosts reach each other over both families, and a second sync changes nothing", async () => {
@@ -78,8 +79,8 @@ describe.skipIf(lacks(...hosts))("vxlan", () => {
         done!.length > 0,
         others,
         await apply(),
-        await host.canPing(hosts[1]!),
-        await host.canPing(hosts[2]!, 6),
+        await host.getsReply(hosts[1]!),
+        await host.getsReply(hosts[2]!, 6),
       ];
     }
     expect(outcome).toEqual(
@@ -101,7 +102,7 @@ describe.skipIf(lacks(...hosts))("vxlan", () => {
     for (const backend of settings) {
       const { apply } = await vxlan(config(backend));
       await apply();
-      expect([backend, await hosts[0]!.canPing(hosts[1]!), await apply()]).toEqual([
+      expect([backend, await hosts[0]!.getsReply(hosts[1]!), await apply()]).toEqual([
         backend,
         true,
         [[], [], []],
@@ -178,10 +179,10 @@ describe.skipIf(lacks(...hosts))("vxlan", () => {
     );
     expect(await attempt(own)).toContain("is also that of 10.9.0.1");
     expect(await hosts[0]!.canPing(hosts[1]!)).toBe(false);
-    expect(await hosts[0]!.canPing(hosts[2]!)).toBe(true);
+    expect(await hosts[0]!.getsReply(hosts[2]!)).toBe(true);
     expect(third).not.toEqual(second);
     expect(await attempt(second)).toBe("");
-    expect(await hosts[0]!.canPing(hosts[1]!)).toBe(true);
+    expect(await hosts[0]!.getsReply(hosts[1]!)).toBe(true);
   });
 
   test("the routes to a host that left are removed", async () => {
@@ -198,6 +199,6 @@ describe.skipIf(lacks(...hosts))("vxlan", () => {
         "ip route; ip -6 route; ip neighbour show dev flannel.1; bridge fdb show dev flannel.1",
       ),
     ).not.toMatch(/10\.244\.2\.|fd44:2::|10\.9\.0\.2\b/);
-    expect(await hosts[0]!.canPing(hosts[2]!)).toBe(true);
+    expect(await hosts[0]!.getsReply(hosts[2]!)).toBe(true);
   });
 });
