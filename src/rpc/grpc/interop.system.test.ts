@@ -8,7 +8,7 @@ import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
 import { lacks } from "../../testing/needs.ts";
 import { freePorts } from "../../testing/ports.ts";
-import { DEADLINE, untilTrue } from "../../testing/until.ts";
+import { DEADLINE, eventually, untilTrue } from "../../testing/until.ts";
 import { connect, createClient } from "../client.ts";
 import { RuntimeService } from "../gen/cri/runtime_pb.ts";
 import {
@@ -267,15 +267,17 @@ test.skipIf(lacks("etcd"))(
         await new Promise((resolve) => stop.signal.addEventListener("abort", resolve));
       }
       let events = 0;
+      const puts: Promise<unknown>[] = [];
       for await (const response of createClient(Watch, channel).watch(requests())) {
         // 2 MB of values exceed both the flow control window and etcd's frame size.
         if (response.created)
           for (let i = 0; i < 1000; i++)
-            kv.put({ key: bytes(`w${i}`), value: new Uint8Array(2000) });
+            puts.push(kv.put({ key: bytes(`w${i}`), value: new Uint8Array(2000) }));
         events += response.events.length;
         if (events === 1000) break;
       }
       stop.abort();
+      await Promise.all(puts);
       expect((await kv.range({ key: bytes("w"), rangeEnd: bytes("x") })).kvs.length).toBe(1000);
     } finally {
       etcd.kill("SIGKILL");
@@ -466,7 +468,9 @@ test.skipIf(lacks("root", "containerd"))(
       using channel = connect({ unix: socket });
       await channel.ready(AbortSignal.timeout(DEADLINE));
       const runtime = createClient(RuntimeService, channel);
-      expect((await runtime.version({})).runtimeName).toBe("containerd");
+      // The socket accepts calls before the CRI plugin is initialized.
+      const { runtimeName } = await eventually(() => runtime.version({}));
+      expect(runtimeName).toBe("containerd");
       const unknown = await runtime
         .containerStatus({ containerId: "nothing" })
         .catch((error) => error as RpcError);

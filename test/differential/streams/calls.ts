@@ -21,13 +21,21 @@ export interface Call {
 const OPEN_PORT = 8000;
 const CLOSED_PORT = 8001;
 
+/** The test waits for the log's last line, so the port must be open before that. */
+const SCRIPT = [
+  `busybox nc -ll -p ${OPEN_PORT} -e busybox seq 30000 &`,
+  `until grep -qis ':${OPEN_PORT.toString(16)} ' /proc/net/tcp /proc/net/tcp6; do sleep 0.02; done`,
+  "seq 20000",
+  "wait",
+].join("\n");
+
 export const podSpec = {
   terminationGracePeriodSeconds: 0,
   containers: [
     {
       name: "main",
       image: IMAGE,
-      command: ["sh", "-c", `seq 20000; exec busybox nc -ll -p ${OPEN_PORT} -e busybox seq 30000`],
+      command: ["sh", "-c", SCRIPT],
     },
     { name: "waiting", image: "kubun.test/absent:1", imagePullPolicy: "Never" },
   ],
