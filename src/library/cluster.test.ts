@@ -6,6 +6,7 @@ import { existsSync } from "node:fs";
 import { Cluster, collection, isForbidden, isNotFound, type KubeObject, type Stage } from "kubun";
 import { certificateRequest } from "../testing/certificates.ts";
 import { lacks } from "../testing/needs.ts";
+import { eventually } from "../testing/until.ts";
 
 const web = (replicas: number) => `
   apiVersion: apps/v1
@@ -148,11 +149,14 @@ test("waitFor waits for a missing object, and reports its status on a timeout", 
   });
   expect((await waiting).metadata.name).toBe("late");
   await cluster.apply(web(1));
-  const late = cluster.waitFor("apps/v1/Deployment", "web", "Available", { timeout: 200 });
-  expect(late).rejects.toThrow(
-    "waited 0.2 s for Deployment default/web, which does not meet the condition: Available=False",
+  // The controller may need longer than the timeout to write the condition.
+  await eventually(() =>
+    expect(
+      cluster.waitFor("apps/v1/Deployment", "web", "Available", { timeout: 200 }),
+    ).rejects.toThrow(
+      "waited 0.2 s for Deployment default/web, which does not meet the condition: Available=False",
+    ),
   );
-  await late.catch(() => {});
   expect(cluster.waitFor("v1/Pod", "none", "Ready", { timeout: 1 })).rejects.toThrow(
     "Pod default/none, which does not exist",
   );
