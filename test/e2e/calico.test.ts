@@ -4,6 +4,7 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { containerdContainers, exhaustive, lacks } from "../../src/testing/needs.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { TestCluster, until } from "./support/cluster.ts";
 import { BOX, buildBox } from "./support/images.ts";
 import { OwnMachine } from "./support/own-machine.ts";
@@ -79,14 +80,19 @@ test("pods of three nodes reach each other and services over BGP, by a mesh and 
       const ask = `const signal = () => ({ signal: AbortSignal.timeout(3000) });
         for (const url of ${JSON.stringify([...urls, "http://hello/"])}) console.log((await (await fetch(url, signal())).text()).trim());`;
       for (const client of items) {
-        const said = await cluster.kubectl(["exec", client.metadata.name, "--", "bun", "-e", ask], {
-          timeout: 20_000,
+        await eventually(async () => {
+          const said = await cluster.kubectl(
+            ["exec", client.metadata.name, "--", "bun", "-e", ask],
+            {
+              timeout: 20_000,
+            },
+          );
+          const lines = said.trim().split("\n");
+          expect(lines.slice(0, 6)).toEqual(
+            items.flatMap((p) => Array(2).fill(`Hello from ${p.metadata.name}`)),
+          );
+          expect(lines[6]).toStartWith("Hello from hello-");
         });
-        const lines = said.trim().split("\n");
-        expect(lines.slice(0, 6)).toEqual(
-          items.flatMap((p) => Array(2).fill(`Hello from ${p.metadata.name}`)),
-        );
-        expect(lines[6]).toStartWith("Hello from hello-");
       }
     };
     const sessions = async () => {

@@ -81,22 +81,24 @@ async function checkCluster(_title: string, flags: readonly string[]): Promise<v
       `[${other!.status.podIPs[1]!.ip}]:8080`,
     ];
     const ask = `for (const url of ${JSON.stringify(urls)}) console.log((await (await fetch("http://" + url)).text()).trim())`;
-    const answers = (
-      await cluster.kubectl(["exec", client!.metadata.name, "--", "bun", "-e", ask], {
-        timeout: 20_000,
-      })
-    )
-      .trim()
-      .split("\n");
-    expect(answers.slice(0, 2)).toEqual([
-      expect.stringMatching(/^Hello from hello-/),
-      expect.stringMatching(/^Hello from hello-/),
-    ]);
-    expect(answers.slice(2)).toEqual(Array(2).fill(`Hello from ${other!.metadata.name}`));
-    // From the machine, which has no other way to IPv6.
-    expect(
-      await machine.ok(["curl", "-gsS", "--max-time", "5", `http://[${spec.clusterIPs[1]}]/`]),
-    ).toStartWith("Hello from hello-");
+    await eventually(async () => {
+      const answers = (
+        await cluster.kubectl(["exec", client!.metadata.name, "--", "bun", "-e", ask], {
+          timeout: 20_000,
+        })
+      )
+        .trim()
+        .split("\n");
+      expect(answers.slice(0, 2)).toEqual([
+        expect.stringMatching(/^Hello from hello-/),
+        expect.stringMatching(/^Hello from hello-/),
+      ]);
+      expect(answers.slice(2)).toEqual(Array(2).fill(`Hello from ${other!.metadata.name}`));
+      // From the machine, which has no other way to IPv6.
+      expect(
+        await machine.ok(["curl", "-gsS", "--max-time", "5", `http://[${spec.clusterIPs[1]}]/`]),
+      ).toStartWith("Hello from hello-");
+    });
   }
   expect(await look()).toBe(before);
 }

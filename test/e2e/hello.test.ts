@@ -37,9 +37,12 @@ test("the page is served over the ClusterIP from the host, by more than one pod"
   await until("the service to be there", () =>
     ok(["curl", "-sS", "--max-time", "5", `http://${ip}/`]),
   );
-  // Each request goes to any of three.
-  for (let i = 0; i < 100 && answers.size < 2; i++)
-    answers.add(await ok(["curl", "-sS", "--max-time", "5", `http://${ip}/`]));
+  // Each request goes to any of the endpoints that kube-proxy has seen so far, and none may fail.
+  await until(
+    "a second pod to answer",
+    async () => answers.add(await ok(["curl", "-sS", "--max-time", "5", `http://${ip}/`])).size > 1,
+    { isRetriable: () => false },
+  );
   for (const a of answers) expect(a).toMatch(/^Hello from hello-/);
   expect(answers.size).toBeGreaterThan(1);
 });

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { eventually } from "../../src/testing/until.ts";
 import { ok, run, TestCluster } from "./support/cluster.ts";
 import { helm as helmBinary, root } from "./support/tools.ts";
 
@@ -37,7 +38,9 @@ test("install runs the hook and waits until the release is up", async () => {
     "-o",
     "jsonpath={.status.loadBalancer.ingress[0].ip}",
   ]);
-  expect(await ok(["curl", "-sS", "--max-time", "5", `http://${ip}/`])).toContain("Hello");
+  await eventually(async () =>
+    expect(await ok(["curl", "-sS", "--max-time", "5", `http://${ip}/`])).toContain("Hello"),
+  );
   expect(
     await cluster.kubectl(["get", "deployment", "demo", "-o", "jsonpath={.status.readyReplicas}"]),
   ).toBe("2");

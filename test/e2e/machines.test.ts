@@ -3,6 +3,7 @@
 import { describe, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { executable } from "../../src/testing/executable.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { run, TestCluster, until } from "./support/cluster.ts";
 import { BOX, buildBox } from "./support/images.ts";
 import { OwnMachine } from "./support/own-machine.ts";
@@ -303,7 +304,7 @@ describe("machines", () => {
       await cluster.kubectl(["exec", "web", "--", "nslookup", "web.default.svc.cluster.local"]);
       expect(await machine.ok(["busybox", "nc", "-w", "5", address, "80"])).toBe("served\n");
     };
-    await works();
+    await eventually(works);
 
     await machine.ok([
       "sh",

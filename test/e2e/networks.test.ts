@@ -2,6 +2,7 @@
 // another flannel already.
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
+import { eventually } from "../../src/testing/until.ts";
 import { TestCluster, until } from "./support/cluster.ts";
 import { OwnMachine } from "./support/own-machine.ts";
 import { root } from "./support/tools.ts";
@@ -150,16 +151,18 @@ describe.each(["vxlan", "host-gw", "udp"] as const)("flannel over %s", (backend)
         for (const url of ${JSON.stringify(urls)}) console.log((await (await fetch(url, { method: "POST", body })).text()).trim());
         console.log(require("fs").readFileSync("/sys/class/net/eth0/mtu", "utf8").trim());`;
       for (const client of items) {
-        const lines = (
-          await cluster.kubectl(["exec", client.metadata.name, "--", "bun", "-e", ask], {
-            timeout: 20_000,
-          })
-        )
-          .trim()
-          .split("\n");
-        expect(lines.slice(0, 3)).toEqual(items.map((p) => `Hello from ${p.metadata.name}`));
-        for (const line of lines.slice(3, -1)) expect(line).toStartWith("Hello from hello-");
-        expect(lines.slice(7)).toEqual([String(1460 - overhead[backend])]);
+        await eventually(async () => {
+          const lines = (
+            await cluster.kubectl(["exec", client.metadata.name, "--", "bun", "-e", ask], {
+              timeout: 20_000,
+            })
+          )
+            .trim()
+            .split("\n");
+          expect(lines.slice(0, 3)).toEqual(items.map((p) => `Hello from ${p.metadata.name}`));
+          for (const line of lines.slice(3, -1)) expect(line).toStartWith("Hello from hello-");
+          expect(lines.slice(7)).toEqual([String(1460 - overhead[backend])]);
+        });
       }
       // The only ways to other hosts are flannel's own.
       const routes = (

@@ -88,7 +88,8 @@ test("a chart with definitions, webhooks and a controller gives teams their name
     metadata: { name: "blue" },
     spec: { owner: "ann", pods: 1 },
   };
-  await cluster.kubectl(["apply", "-f", "-"], { stdin: JSON.stringify(old) });
+  // The conversion webhook gets its endpoint a moment after Helm has seen its pod become Ready.
+  await eventually(() => cluster.kubectl(["apply", "-f", "-"], { stdin: JSON.stringify(old) }));
   await until(
     "its namespace",
     async () => (await field(["team", "blue"], ".status.namespace")) === "blue",

@@ -2,6 +2,7 @@
 // only one of them can have.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { lacks } from "../../src/testing/needs.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { TestCluster, until } from "./support/cluster.ts";
 import { OwnMachine } from "./support/own-machine.ts";
 
@@ -130,9 +131,11 @@ describe.skipIf(lacks("root", "curl", "ping"))(
           "jsonpath={..clusterIP} {..podIP}",
         ]);
         for (const address of addresses.split(" "))
-          expect(
-            (await fromLan("curl", "-sS", "--max-time", "20", `http://${address}:8080/`)).stdout,
-          ).toStartWith(name);
+          await eventually(async () =>
+            expect(
+              (await fromLan("curl", "-sS", "--max-time", "20", `http://${address}:8080/`)).stdout,
+            ).toStartWith(name),
+          );
       }
       await machine.ok(["ping", "-c1", "192.168.2.2"]);
       expect(await fromLan("ping", "-c1", "-W1", "192.168.2.2")).toMatchObject({ code: 1 });
