@@ -4,6 +4,7 @@ import { describe, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { lacks, type Need } from "../../src/testing/needs.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { program, TestCluster, until } from "./support/cluster.ts";
 import { LabApi } from "./support/flannel/api.ts";
 import { BareHost, checksum } from "./support/flannel/bare-host.ts";
@@ -185,8 +186,11 @@ for (const peer of [ours, theirs])
       }
       await allReach(pods, ["address", "addressV6"]);
       // Docker may start later, or another program may flush the chain.
-      await net.lab.hosts[0]!.ok(["nft", "flush", "chain", "ip", "filter", "FORWARD"]);
-      expect(await pods[0]!.pings(pods[1]!.address!)).toBe(false);
+      // The repair can come before the ping.
+      await eventually(async () => {
+        await net.lab.hosts[0]!.ok(["nft", "flush", "chain", "ip", "filter", "FORWARD"]);
+        expect(await pods[0]!.pings(pods[1]!.address!)).toBe(false);
+      });
       await allReach(pods);
     },
   );
@@ -342,11 +346,14 @@ for (const type of backends)
           .split("\n")
           .filter((r) => r.startsWith("10.5.") && !r.includes("dev cni0"));
         expect(ways.length).toBeGreaterThan(0);
-        await net.lab.ip(
-          ways.map((way) => `route delete ${way.replace(" onlink", "")}`),
-          a.name,
-        );
-        expect(await pods[0].pings(pods[1].address!)).toBe(false);
+        // The repair can come before the ping.
+        await eventually(async () => {
+          await net.lab.ip(
+            ways.map((way) => `route delete ${way.replace(" onlink", "")}`),
+            a.name,
+          );
+          expect(await pods[0].pings(pods[1].address!)).toBe(false);
+        });
         await allReach(pods);
         await net.store.start();
 
