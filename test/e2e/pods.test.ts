@@ -364,15 +364,19 @@ describe("life of a pod", () => {
   });
 
   test("hooks run after the start and before the stop, and termination waits for its grace", async () => {
+    const script =
+      "trap 'echo term >> /v/hooks; exit 0' TERM; echo > /tmp/trapped; while true; do sleep 0.1; done";
+    // The shell ignores SIGTERM until it has its trap, so the pod must not be Ready before.
+    const postStart = "until [ -e /tmp/trapped ]; do sleep 0.1; done; echo post >> /v/hooks";
     await create("hooks", {
       // A deletion that waited for the whole grace period would outlast the test.
       terminationGracePeriodSeconds: 3600,
       volumes: [{ name: "v", hostPath: { path: cluster.dir } }],
       containers: [
-        box("trap 'echo term >> /v/hooks; exit 0' TERM; while true; do sleep 0.1; done", {
+        box(script, {
           volumeMounts: [{ name: "v", mountPath: "/v" }],
           lifecycle: {
-            postStart: { exec: { command: ["sh", "-c", "echo post >> /v/hooks"] } },
+            postStart: { exec: { command: ["sh", "-c", postStart] } },
             preStop: { exec: { command: ["sh", "-c", "echo pre >> /v/hooks"] } },
           },
         }),

@@ -75,10 +75,14 @@ describe("surroundings", () => {
     });
     const httpGet = { path: "/", port: 8080 };
     const probes = { readinessProbe: { httpGet, periodSeconds: 1 }, livenessProbe: { httpGet } };
-    await cluster.kubectl(["create", "-f", "-"], {
-      stdin: pod("web", { ...probes, lifecycle: { postStart: { httpGet } } }),
-    });
+    await cluster.kubectl(["create", "-f", "-"], { stdin: pod("web", probes) });
     await cluster.kubectl(["wait", "--for=condition=Ready", "pod/web", "--timeout=100s"]);
+    // A hook runs once, and its own container may not listen yet.
+    const host = await cluster.kubectl(["get", "pod", "web", "-o", "jsonpath={.status.podIP}"]);
+    await cluster.kubectl(["create", "-f", "-"], {
+      stdin: pod("hooked", { lifecycle: { postStart: { httpGet: { ...httpGet, host } } } }),
+    });
+    await cluster.kubectl(["wait", "--for=condition=Ready", "pod/hooked", "--timeout=100s"]);
     expect(await cluster.kubectl(["logs", "web"])).toBe("here\n");
     expect(await cluster.kubectl(["exec", "web", "--", "bun", "-e", "console.log('ran')"])).toBe(
       "ran\n",
