@@ -157,7 +157,7 @@ describe.skipIf(lacks(...needs))("three control plane machines and a worker", ()
         "worker worker Ready",
       ]);
       expect(await pid()).toBe(before);
-      expect(await leadersAmong([one, two, three])).toEqual([1, 1]);
+      await eventually(async () => expect(await leadersAmong([one, two, three])).toEqual([1, 1]));
       expect(await kubectl(three, "get secret before -o jsonpath={.data.key}")).toBe(btoa("value"));
       await until("the audit log", () =>
         readFileSync(join(three.dir, "log/audit.log"), "utf8").includes("/secrets/before"),

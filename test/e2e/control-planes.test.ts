@@ -26,6 +26,16 @@ interface Row {
 const planes = ["control-plane-1", "control-plane-2", "control-plane-3"];
 const configMaps = { group: "", version: "v1", resource: "configmaps", namespace: "default" };
 
+/** Repeats the write during a failover, in which an attempt can be stored and still fail. */
+async function createConfigMap(cluster: TestCluster, name: string): Promise<void> {
+  await until(`the ConfigMap ${name} to be written`, async () => {
+    const { code, stderr } = await cluster.tryKubectl(["create", "configmap", name], {
+      timeout: 20_000,
+    });
+    return code === 0 || stderr.includes("already exists");
+  });
+}
+
 /** Writes continuously, and records the acknowledged writes. */
 class Writer {
   readonly acknowledged: string[] = [];
@@ -291,15 +301,7 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
       const { pid } = (await row(plane, "etcd"))!;
       process.kill(pid, "SIGSTOP");
       try {
-        await until(
-          `a write without ${plane}`,
-          async () =>
-            (
-              await cluster.tryKubectl(["create", "configmap", `without-${plane}`], {
-                timeout: 20_000,
-              })
-            ).code === 0,
-        );
+        await createConfigMap(cluster, `without-${plane}`);
         expect(
           await cluster.kubectl(["get", "configmap", `without-${plane}`, "-o", "name"]),
         ).toContain(plane);
@@ -313,7 +315,8 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
   test("the controllers and the scheduler fail over when their control plane is killed", async () => {
     const manager = await until("a leader", () => leads("kube-controller-manager"));
     const pid = await kill(manager.node);
-    await cluster.kubectl(["scale", "deployment/hello", "--replicas=4"]);
+    // That plane may have led etcd too, and a write that was sent to it is lost.
+    await eventually(() => cluster.kubectl(["scale", "deployment/hello", "--replicas=4"]));
     await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
     for (const component of ["kube-controller-manager", "kube-scheduler"])
       await eventually(async () =>
@@ -479,10 +482,7 @@ describe.skipIf(lacks("etcdctl"))("one control plane that becomes three, and the
       );
     // The one that had it all alone.
     process.kill(members[0]!.pid, "SIGKILL");
-    await until(
-      "a write without it",
-      async () => (await cluster.tryKubectl(["create", "configmap", "without"])).code === 0,
-    );
+    await createConfigMap(cluster, "without");
     await until("it again", async () => (await components()).every((r) => r.healthy));
     expect(await cluster.kubectl(["get", "configmap", "without", "-o", "name"])).toContain(
       "without",
@@ -496,10 +496,7 @@ describe.skipIf(lacks("etcdctl"))("one control plane that becomes three, and the
     // Stop both of the oldest members. The others have all their data.
     for (const { pid } of five.slice(0, 2)) process.kill(pid, "SIGSTOP");
     try {
-      const created = async () =>
-        (await cluster.tryKubectl(["create", "configmap", "without-two"], { timeout: 20_000 }))
-          .code === 0;
-      await until("a write without two", created);
+      await createConfigMap(cluster, "without-two");
       expect(await cluster.kubectl(["get", "configmap", "without", "-o", "name"])).toContain(
         "without",
       );
