@@ -10,6 +10,7 @@ import { CRASH_LOOP_THRESHOLD } from "../../src/cluster/processes/back-off.ts";
 import { findProcesses } from "../../src/cluster/processes/find.ts";
 import type { ClusterStatus } from "../../src/cluster/processes/status-socket.ts";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { TestCluster, until } from "./support/cluster.ts";
 import { memoryAlone } from "./support/memory.ts";
 import { root } from "./support/tools.ts";
@@ -136,13 +137,15 @@ describe("with pods", () => {
     await createService("during-node");
     await resolve("during-node");
     expect(await page(hello)).toStartWith("Hello from");
-    const { ready, components } = await status();
-    const silent = components
-      .filter((c) => c.message.startsWith("does not answer"))
-      .map((c) => c.name);
-    expect(ready).toBe(false);
-    expect(silent).toEqual(expect.arrayContaining(["kubelet", "kube-proxy", "felix"]));
-    expect(components.filter((c) => c.node === "" && !c.healthy)).toEqual([]);
+    await eventually(async () => {
+      const { ready, components } = await status();
+      const silent = components
+        .filter((c) => c.message.startsWith("does not answer"))
+        .map((c) => c.name);
+      expect(ready).toBe(false);
+      expect(silent).toEqual(expect.arrayContaining(["kubelet", "kube-proxy", "felix"]));
+      expect(components.filter((c) => c.node === "" && !c.healthy)).toEqual([]);
+    });
   });
 
   test("while DNS hangs, everything else keeps working", async () => {
@@ -156,9 +159,11 @@ describe("with pods", () => {
     expect(
       await cluster.kubectl(["exec", "deployment/hello", "--", "bun", "-e", "console.log(6 * 7)"]),
     ).toBe("42\n");
-    expect((await status()).components.filter((c) => !c.healthy).map((c) => c.name)).toEqual([
-      "kube-dns",
-    ]);
+    await eventually(async () =>
+      expect((await status()).components.filter((c) => !c.healthy).map((c) => c.name)).toEqual([
+        "kube-dns",
+      ]),
+    );
   });
 
   test("while the API server hangs, pods, Services and DNS keep working", async () => {

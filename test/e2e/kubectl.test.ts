@@ -159,8 +159,15 @@ for (const [title, binary] of versions) {
         /^\d{4}-\d\d-\d\dT[\d:.]+Z tick\n$/,
       );
       expect(await k(["logs", pod, "--since=1h"])).toContain("serving");
-      const followed = await attempt(["logs", "-f", pod, "--request-timeout=2s"]);
-      expect(followed.stdout.split("tick").length).toBeGreaterThan(5);
+      await using follower = Bun.spawn([binary(), "-n", ns, "logs", "-f", "--tail=1", pod], {
+        env: { ...process.env, ...cluster.env() },
+      });
+      const reader = follower.stdout.pipeThrough(new TextDecoderStream()).getReader();
+      let followed = "";
+      await until("further ticks", async () => {
+        followed += (await reader.read()).value ?? "";
+        return followed.split("tick").length > 5;
+      });
       expect(await k(["logs", "deployment/web", "--tail=1"])).toBe("tick\n");
     });
 

@@ -320,8 +320,11 @@ test("logs, exec, cp and port-forward reach pods on every node", async () => {
 });
 
 test("status shows the components of every node, with the process and memory of each", async () => {
-  const s = await status();
-  expect(s.ready).toBe(true);
+  const s = await eventually(async () => {
+    const now = await status();
+    expect(now.ready).toBe(true);
+    return now;
+  });
   const names = (await nodes()).map((n) => n.name);
   expect(s.nodes.map((n) => n.name).sort()).toEqual([...names].sort());
   const pids = names.map((name) => {

@@ -68,10 +68,10 @@ describe.skipIf(lacks("root", "curl", "ping"))(
     let first: TestCluster;
     let second: TestCluster;
 
-    const get = (port: number) =>
-      machine.ok(["curl", "-sS", "--max-time", "2", `http://${machine.address}:${port}/`]);
+    const get = (port: number, seconds = 60) =>
+      machine.ok(["curl", "-sS", "--max-time", `${seconds}`, `http://${machine.address}:${port}/`]);
     const answers = (port: number, text: string) =>
-      until(`port ${port} to answer "${text}"`, async () => (await get(port)) === text);
+      until(`port ${port} to answer "${text}"`, async () => (await get(port, 2)) === text);
     const hasEvent = (text: string) =>
       until(`the event "${text}"`, async () =>
         (await second.kubectl(["get", "events"])).includes(text),

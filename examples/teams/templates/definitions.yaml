@@ -89,7 +89,6 @@ webhooks:
     sideEffects: None
     # A pod without its label is better than no pod while the webhook is down.
     failurePolicy: Ignore
-    timeoutSeconds: 2
     namespaceSelector:
       matchExpressions: [{key: team, operator: Exists}]
     rules:
