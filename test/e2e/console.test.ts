@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { type User, userOf } from "../../src/console/testing/user.ts";
 import { type BrowserPage, openPage } from "../../src/testing/chromium.ts";
 import { isExhaustive, lacks } from "../../src/testing/needs.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { program, TestCluster, until } from "./support/cluster.ts";
 import { buildBox } from "./support/images.ts";
 import { root } from "./support/tools.ts";
@@ -144,9 +145,11 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
     await page.until(`document.querySelector(".user").textContent === "kubernetes-admin"`);
     const rows = `[...document.querySelectorAll("tr")].map((row) => row.innerText).filter((text) => text.includes("control-plane-"))`;
     await page.until(`${rows}.length === 3`);
-    const told = await page.evaluate<string[]>(rows);
-    expect(told.filter((row) => row.includes("leader"))).toHaveLength(1);
-    expect(told.filter((row) => /[\d.]+ ms|local/.test(row))).toHaveLength(3);
+    await eventually(async () => {
+      const told = await page.evaluate<string[]>(rows);
+      expect(told.filter((row) => row.includes("leader"))).toHaveLength(1);
+      expect(told.filter((row) => /[\d.]+ ms|local/.test(row))).toHaveLength(3);
+    });
   });
 
   test("up and status name the console, and kubun console opens it signed in and leaves no code in the URL", async () => {
@@ -187,10 +190,12 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
 
   test("a crashing pod shows its exit code and last log lines first, and is not green", async () => {
     await go("#/pods/shop/PAYMENTS");
-    await page.until(
-      `/Container api exited with code 3.*FATAL cannot connect.*BackOff/s.test(document.querySelector(".summary > :first-child").innerText)`,
-    );
-    expect(await page.evaluate<number>("document.querySelectorAll('main .good').length")).toBe(0);
+    await eventually(async () => {
+      await page.until(
+        `/Container api exited with code 3.*FATAL cannot connect.*BackOff/s.test(document.querySelector(".summary > :first-child").innerText)`,
+      );
+      expect(await page.evaluate<number>("document.querySelectorAll('main .good').length")).toBe(0);
+    });
   });
 
   test("kubectl's changes appear at once", async () => {
@@ -323,12 +328,14 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
     await go(`#/nodes/-/${node}`);
     await user.clickAndConfirm("Drain");
     await page.waitForText("Cordoned");
-    expect(
-      await field(
-        ".items[*].metadata.labels.app",
-        "pods",
-        `--field-selector=spec.nodeName=${node}`,
-      ),
-    ).toBe("log-agent");
+    await eventually(async () =>
+      expect(
+        await field(
+          ".items[*].metadata.labels.app",
+          "pods",
+          `--field-selector=spec.nodeName=${node}`,
+        ),
+      ).toBe("log-agent"),
+    );
   });
 });

@@ -4,6 +4,7 @@
 // @slow-peers upstream
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { containers, lacks } from "../../src/testing/needs.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
 import { kubeadmSettings, testKubeadmNode } from "./support/kubeadm-node.ts";
 import { addUser, runAsUser } from "./support/sudo-user.ts";
@@ -113,7 +114,7 @@ describe.skipIf(
       `echo hello >site/index.html; echo '${POD}' | kubectl create -f -; kubectl wait --for=condition=Ready --timeout=2m pod/web`,
     );
     expect(await user("curl -s --retry 5 --retry-all-errors http://127.0.0.1")).toBe("hello\n");
-    await user("sudo sh -c 'test -s logs/pods/default_web_*/web/0.log'");
+    await eventually(() => user("sudo sh -c 'test -s logs/pods/default_web_*/web/0.log'"));
   });
 
   test("export logs saves those of components and pods", async () => {
