@@ -9,6 +9,7 @@ import { nthAddressInCidr } from "../../src/api/rules/ip.ts";
 import { CRASH_LOOP_THRESHOLD } from "../../src/cluster/processes/back-off.ts";
 import { findProcesses } from "../../src/cluster/processes/find.ts";
 import type { ClusterStatus } from "../../src/cluster/processes/status-socket.ts";
+import { parentPidOf } from "../../src/platform/process-table.ts";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";
 import { TestCluster, until } from "./support/cluster.ts";
@@ -35,8 +36,14 @@ function processes(): Record<"main" | "node" | "dns" | "supervisor", number[]> {
   const found = findProcesses((args) =>
     args.includes(`--data-dir=${cluster.dataDir}`) ? { args } : undefined,
   );
+  // A child has its parent's command line until it executes its own program.
+  const own = found.filter(({ args, process }) => {
+    const parent = parentPidOf(process.pid);
+    const parentArgs = found.find((other) => other.process.pid === parent)?.args;
+    return parent !== undefined && !Bun.deepEquals(parentArgs, args);
+  });
   const pids = (matches: (args: readonly string[]) => boolean) =>
-    found.filter(({ args }) => matches(args)).map(({ process }) => process.pid);
+    own.filter(({ args }) => matches(args)).map(({ process }) => process.pid);
   return {
     main: pids((args) => args.includes("up") && !args.includes("kubun-supervisor")),
     node: pids((args) => args.includes("node")),

@@ -96,7 +96,11 @@ test.skipIf(lacks("sudo", "chromium", "git"))(
 
     const processes = (): Promise<string> =>
       user("pgrep -u root -f 'dist/kubun (up|node|addon dns)|conmon'");
-    const before = await processes();
+    // A child has its parent's command line until it executes its own program.
+    const before = await until("two equal lists of processes", async () => {
+      const listed = await processes();
+      return listed === (await processes()) && listed;
+    });
     expect(await user("echo >>src/main.ts; kubun status")).toContain("compiling");
     expect(await user("kubectl exec deployment/hello -- bun -p 6*7")).toBe("42\n");
     await until("the same processes", async () => (await processes()) === before);

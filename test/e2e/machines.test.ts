@@ -20,7 +20,7 @@ describe("machines", () => {
       await machine.ok(["sh", "-c", `${sleep} >/dev/null 2>&1 & touch /run/mark`]);
       expect(existsSync("/run/mark")).toBe(false);
       expect(await machine.ok(["ls", "/sys/class/net"])).toBe("eth0\nfar0\nlo\n");
-      expect(await sleeping()).toBe(true);
+      await eventually(async () => expect(await sleeping()).toBe(true));
     }
     await until("its processes to end", async () => !(await sleeping()));
     expect(await run(["ip", "-4", "addr"])).toEqual(here);

@@ -115,7 +115,7 @@ for (const [who, needsOfUser] of [
 
     test("the control plane runs in the node, with a CPU share of its own", async () => {
       const script =
-        'for command in control-plane node; do grep -hE ":cpu[,:]|^0::" /proc/$(pgrep -f " $command --data-di[r]")/cgroup | head -1; done';
+        'for command in control-plane node; do grep -hE ":cpu[,:]|^0::" /proc/$(pgrep -of " $command --data-di[r]")/cgroup | head -1; done';
       expect(
         await sh(`kubun hosts exec --name kind kind-control-plane -- sh -c '${script}'`),
       ).toMatch(/:\/control-plane\n.*:\/init\n$/);

@@ -5,7 +5,7 @@ import {
   type ProcessId,
   signalProcess,
 } from "../../platform/process.ts";
-import { allPids, commandLineOf } from "../../platform/process-table.ts";
+import { allPids, commandLineOf, parentPidOf } from "../../platform/process-table.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 
 const log = logger("kubun");
@@ -25,6 +25,17 @@ export function findProcesses<T extends object>(
     const found = args && match(args);
     const process = found && identifyProcess(pid);
     return found && process ? [{ ...found, process }] : [];
+  });
+}
+
+/**
+ * Leaves out the processes whose parent is in the list, and those that are gone. A child has its
+ * parent's command line until it executes its own program.
+ */
+export function withoutChildren(list: readonly ProcessId[]): ProcessId[] {
+  return list.filter((process) => {
+    const parent = parentPidOf(process.pid);
+    return parent !== undefined && !list.some(({ pid }) => pid === parent);
   });
 }
 

@@ -16,7 +16,7 @@ import { caFingerprint } from "../certificates/pki.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { DetachedMessage, Progress } from "../progress/progress.ts";
 import { BACKOFF_RESET_UPTIME, CRASH_LOOP_THRESHOLD, restartDelay } from "./back-off.ts";
-import { findProcesses, terminateProcesses } from "./find.ts";
+import { findProcesses, terminateProcesses, withoutChildren } from "./find.ts";
 import { DATA_DIR_FLAG_PREFIX, type GroupCommand, launch, WAITING_SHELL } from "./launch.ts";
 import {
   type ComponentStatus,
@@ -162,12 +162,12 @@ export class ProcessGroup {
   async adopt(index: number): Promise<boolean> {
     if (this.#children.has(index)) return false;
     const found = this.#findProcesses(index);
-    const [first] = found;
+    const [first, ...others] = withoutChildren(found);
     if (!first) return false;
     const { file, text } = this.#settings(index);
     const hasSameSettings = existsSync(file) && readFileSync(file, "utf8") === text;
     const statuses =
-      hasSameSettings && found.length === 1
+      hasSameSettings && others.length === 0
         ? await reconnectComponents(this.#options.runDir(index), ADOPT_TIMEOUT).catch(() => [])
         : [];
     if (!statuses.some((row) => row.pid === ownPidOf(first.pid))) {
