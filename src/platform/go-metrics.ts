@@ -10,11 +10,9 @@ export function runtimeMetrics(): string {
     "gauge",
     [[{}, process.memoryUsage().heapUsed]],
   );
-  if (!isLinux) return heap;
+  const threads = isLinux ? processField("status", "Threads:") : undefined;
+  if (threads === undefined) return heap;
   return (
-    heap +
-    metricFamily("go_threads", "Number of OS threads.", "gauge", [
-      [{}, Number(processField("status", "Threads:"))],
-    ])
+    heap + metricFamily("go_threads", "Number of OS threads.", "gauge", [[{}, Number(threads)]])
   );
 }

@@ -1,17 +1,18 @@
 // The process_* metrics of Prometheus' client libraries.
 // Components that share a process report the same values.
 
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { metricFamily } from "./metrics.ts";
+import { procFile } from "./process-table.ts";
 import { isLinux } from "./system.ts";
 
 /** A number in a file of /proc/self. Linux only. */
 export const processField = (file: string, name: string): string | undefined =>
-  new RegExp(`^${name}\\s+(\\d+)`, "m").exec(readFileSync(`/proc/self/${file}`, "utf8"))?.[1];
+  new RegExp(`^${name}\\s+(\\d+)`, "m").exec(procFile("self", file) ?? "")?.[1];
 
 /** Linux only. */
 export const openFdCount = (): number => readdirSync("/proc/self/fd").length;
-/** A soft limit by its name in /proc/self/limits; -1 if it is unlimited. Linux only. */
+/** A soft limit by its name in /proc/self/limits; -1 if it is unlimited or unknown. Linux only. */
 export const softLimit = (name: string): number => Number(processField("limits", name) ?? -1);
 
 function cpuSeconds(): number {

@@ -1,8 +1,8 @@
 // Runs programs, and tracks processes safely across PID reuse.
 
-import { readFileSync } from "node:fs";
 import { processInfo } from "./darwin/processes.ts";
-import { procStat } from "./process-table.ts";
+import { readText } from "./files.ts";
+import { procFile, procStat } from "./process-table.ts";
 import { withoutOomProtection } from "./runtime/oom-score.ts";
 import { runtime } from "./runtime/runtime.ts";
 import { isLinux } from "./system.ts";
@@ -82,13 +82,8 @@ export async function killAfter(processes: readonly ProcessId[], grace: number):
  * signals that it handles (pid_namespaces(7)). Also true if the process is gone.
  */
 export function reactsToSignal(pid: number, signal: number): boolean {
-  let status: string;
-  try {
-    status = readFileSync(`/proc/${pid}/status`, "utf8");
-  } catch (error) {
-    if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return true;
-    throw error;
-  }
+  const status = procFile(pid, "status");
+  if (status === undefined) return true;
   const has = (set: string) => {
     const mask = BigInt(`0x${new RegExp(`^${set}:\\s*([0-9a-f]+)`, "m").exec(status)?.[1] ?? "0"}`);
     return ((mask >> BigInt(signal - 1)) & 1n) === 1n;
@@ -101,9 +96,10 @@ export function reactsToSignal(pid: number, signal: number): boolean {
 
 let boot: string | undefined;
 
-/** The kernel's boot ID, which changes with each boot. */
+/** The kernel's boot ID, which changes with each boot. Without one, as in gVisor, its boot time. */
 export function bootId(): string {
-  boot ??= readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
+  boot ??= readText("/proc/sys/kernel/random/boot_id")?.trim();
+  boot ??= /^btime \d+/m.exec(readText("/proc/stat") ?? "")?.[0] ?? "unknown";
   return boot;
 }
 

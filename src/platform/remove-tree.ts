@@ -1,8 +1,9 @@
 // A recursive delete for directories that may contain mounts or have concurrent writers.
-import { closeSync, constants, fstatSync, openSync, readFileSync, rmdirSync } from "node:fs";
+import { closeSync, constants, fstatSync, openSync, rmdirSync } from "node:fs";
 import { readdir, rmdir, unlink } from "node:fs/promises";
 import { basename, dirname, resolve } from "node:path";
 import { pathOfFd, pathOnlyFlag } from "./files.ts";
+import { procFile } from "./process-table.ts";
 import { isLinux } from "./system.ts";
 
 /** O_PATH sends no request to the server of a mount, which may never answer. */
@@ -28,14 +29,16 @@ interface OpenDirectory {
   handle: Buffer;
 }
 
+/** The mnt_id, or else the device: macOS has no bind mounts, and gVisor reports no mnt_id. */
+function mountOf(fd: number): string {
+  const info = isLinux ? procFile("self", `fdinfo/${fd}`) : undefined;
+  return /^mnt_id:\s*(\d+)$/m.exec(info ?? "")?.[1] ?? `device ${fstatSync(fd).dev}`;
+}
+
 function open(at: string | Buffer, path: string): OpenDirectory {
   const fd = openSync(at, directoryFlags);
   try {
-    // macOS has no bind mounts.
-    const mount = isLinux
-      ? /^mnt_id:\s*(\d+)$/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, "utf8"))![1]!
-      : String(fstatSync(fd).dev);
-    return { fd, path, mount, handle: Buffer.from(pathOfFd(fd, at)) };
+    return { fd, path, mount: mountOf(fd), handle: Buffer.from(pathOfFd(fd, at)) };
   } catch (error) {
     closeSync(fd);
     throw error;

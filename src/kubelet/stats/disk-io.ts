@@ -1,6 +1,6 @@
 // Block device I/O of the node and of cgroups (the kernel's Documentation/admin-guide: iostats,
 // cgroup-v2 and cgroup-v1/blkio-controller).
-import { readFileSync } from "node:fs";
+import { readText } from "../../platform/files.ts";
 import { cgroupFile, cgroups } from "../../platform/linux/cgroup.ts";
 
 export interface DiskIo {
@@ -95,7 +95,7 @@ export function parseBlkio(operations: string, bytes: string): DiskIo[] {
 }
 
 /** The node's block devices that have been used. */
-export const nodeDisks = (): Disk[] => parseDiskStats(readFileSync("/proc/diskstats", "utf8"));
+export const nodeDisks = (): Disk[] => parseDiskStats(readText("/proc/diskstats") ?? "");
 
 /**
  * Returns a cgroup's I/O on `disks`. Under cgroup v1, recent kernels count only devices for which a

@@ -70,8 +70,7 @@ const nodeInterfaces = (): InterfaceStats[] =>
   }));
 
 /** Returns the name of the interface that has the node's default route. */
-const mainInterface = () =>
-  /^(\S+)\t00000000\t/m.exec(readFileSync("/proc/net/route", "utf8"))?.[1];
+const mainInterface = () => /^(\S+)\t00000000\t/m.exec(readProcFile("/proc/net/route") ?? "")?.[1];
 
 export const nodeNetwork = () => network(nodeInterfaces(), mainInterface());
 

@@ -1,9 +1,9 @@
 // Without CAP_SYS_RESOURCE, a process cannot lower oom_score_adj below its inherited minimum
 // (proc(5)).
 
-import { readFileSync } from "node:fs";
 import { isInUserNamespace } from "../../platform/linux/own-user-namespace.ts";
 import type { Logger } from "../../platform/log.ts";
+import { procFile } from "../../platform/process-table.ts";
 import { ownCapabilities } from "./capabilities.ts";
 
 let warned = false;
@@ -14,7 +14,7 @@ let warned = false;
  */
 export function oomScoreFloor(log: Logger): number | undefined {
   if (ownCapabilities().has("CAP_SYS_RESOURCE") && !isInUserNamespace()) return undefined;
-  const own = Number(readFileSync("/proc/self/oom_score_adj", "utf8"));
+  const own = Number(procFile("self", "oom_score_adj") ?? 0);
   if (!warned) {
     warned = true;
     log.warn(
