@@ -16,7 +16,7 @@ import { Informer } from "../client/informer.ts";
 import { RestClientMetrics } from "../client/request-metrics.ts";
 import { pods, services } from "../client/resources.ts";
 import type { Component } from "../platform/component.ts";
-import { cgroups, hasController } from "../platform/linux/cgroup.ts";
+import { canLimit, cgroups } from "../platform/linux/cgroup.ts";
 import { makePrivateDirectory } from "../platform/linux/private-directory.ts";
 import { logger } from "../platform/log.ts";
 import type { Histogram } from "../platform/metrics.ts";
@@ -126,13 +126,15 @@ export class Kubelet implements Component {
     if (
       (this.#options.cpuManagerPolicy === "static" ||
         this.#options.memoryManagerPolicy === "Static") &&
-      !hasController("cpuset")
+      !canLimit("cpuset")
     )
       throw new UsageError(
-        "the static CPU and memory manager policies need the cpuset cgroup controller, which this machine lacks",
+        "the static CPU and memory manager policies need the cpuset cgroup controller, which this machine lacks or does not let the kubelet use",
       );
-    if (this.#options.podPidsLimit > 0 && !hasController("pids"))
-      this.#log.warn("--pod-max-pids is not enforced: this machine has no pids cgroup controller");
+    if (this.#options.podPidsLimit > 0 && !canLimit("pids"))
+      this.#log.warn(
+        "--pod-max-pids is not enforced: this machine has no usable pids cgroup controller",
+      );
     if (
       Object.keys(this.#options.defaultPodSysctls).length > 0 &&
       !gatesOf(this.#options).enabled("DefaultPodSysctls")

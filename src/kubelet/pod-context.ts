@@ -14,7 +14,7 @@ import {
   secrets,
 } from "../client/resources.ts";
 import { trustBundlesIn } from "../client/served-versions.ts";
-import { hasController } from "../platform/linux/cgroup.ts";
+import { canLimit, cgroupsError } from "../platform/linux/cgroup.ts";
 import type { Logger } from "../platform/log.ts";
 import type { Clock } from "../platform/time/clock.ts";
 import { Backoff } from "../pod/backoff.ts";
@@ -40,7 +40,7 @@ import type { KubeletOptions } from "./options.ts";
 import type { CsiDrivers } from "./plugins/csi-drivers.ts";
 import { csiHost } from "./plugins/csi-host.ts";
 import type { DeviceManager } from "./plugins/devices.ts";
-import { PodCgroups } from "./pod/cgroup.ts";
+import { podCgroups } from "./pod/cgroup.ts";
 import { type PodContext, recorder } from "./pod/context.ts";
 import { hostDns } from "./pod/host-dns.ts";
 import { StatusManager } from "./pod/status-manager.ts";
@@ -200,7 +200,7 @@ export function podContext(
         devices: deps.devices,
         drivers: deps.deviceDrivers,
       }),
-    cgroups: new PodCgroups(
+    cgroups: podCgroups(
       layout,
       {
         pids: o.podPidsLimit,
@@ -219,7 +219,8 @@ export function podContext(
       podLogsDir: logDirectories(o).podLogsDir,
       paths: o.paths,
       ...layout,
-      hasController,
+      hasController: canLimit,
+      cgroupsError: cgroupsError(),
       selinux: deps.selinux,
       hostname: machine.hostname,
       clusterDomain: o.clusterDomain,

@@ -28,7 +28,8 @@ import { errorMessage } from "./model/errors.ts";
 import { EventStream } from "./model/events.ts";
 import * as layout from "./model/layout.ts";
 import type { HostPathOf } from "./oci/cdi.ts";
-import { findOciRuntime, OciRuntime } from "./oci/runtime.ts";
+import { type ProcessGroups, processGroups } from "./oci/process-groups.ts";
+import { findOciRuntime, type OciRuntime } from "./oci/runtime.ts";
 import { Sandboxes } from "./sandbox/sandboxes.ts";
 import { StreamingServer } from "./streaming/server.ts";
 
@@ -144,7 +145,8 @@ export class EmbeddedRuntime implements Component {
       // An interrupted OCI runtime leaves orphans in the container, which cannot exit until they
       // are reaped.
       adoptOrphans();
-      const oci = new OciRuntime(o.ociRuntime ?? findOciRuntime(), layout.runcRoot(o));
+      const groups = processGroups(o);
+      const oci = groups.ociRuntime(o.ociRuntime ?? findOciRuntime());
       const settings: layout.Settings = {
         version: 1,
         clusterId: o.clusterId,
@@ -154,20 +156,20 @@ export class EmbeddedRuntime implements Component {
         cgroupParent: o.cgroupParent,
       };
       writeAtomic(layout.settingsFile(o), JSON.stringify(settings, undefined, 1));
-      return await this.#serve(oci, lock);
+      return await this.#serve(oci, groups, lock);
     } catch (error) {
       lock[Symbol.dispose]();
       throw error;
     }
   }
 
-  async #serve(oci: OciRuntime, lock: FileLock): Promise<Running> {
+  async #serve(oci: OciRuntime, groups: ProcessGroups, lock: FileLock): Promise<Running> {
     const o = this.#options;
     const log = logger("cri-runtime");
     const events = new EventStream();
     const images = new ImageStore(layout.images(o), o.sharing);
-    const sandboxes = new Sandboxes({ ...o, oci, events, log });
-    const containers = new Containers({ ...o, oci, images, sandboxes, events, log });
+    const sandboxes = new Sandboxes({ ...o, oci, groups, events, log });
+    const containers = new Containers({ ...o, oci, groups, images, sandboxes, events, log });
     const streaming = new StreamingServer(log);
     const plugins = o.installedPlugins && new InstalledPlugins(o.installedPlugins);
     plugins?.start();

@@ -11,6 +11,7 @@ import { killCgroup, removeCgroup } from "../platform/linux/cgroup.ts";
 import { detachAllUnder } from "../platform/linux/mount.ts";
 import { logger } from "../platform/log.ts";
 import { identifyProcess, killAfter, type ProcessId } from "../platform/process.ts";
+import { commandLineOf } from "../platform/process-table.ts";
 import { realPath } from "../platform/real-path.ts";
 import { removeDirIfEmpty, removeTree } from "../platform/remove-tree.ts";
 import { loadConfig } from "./cni/config.ts";
@@ -21,6 +22,7 @@ import { errorMessage } from "./model/errors.ts";
 import * as layout from "./model/layout.ts";
 import { profileName, removeProfile } from "./oci/apparmor.ts";
 import { removeExposedRoot } from "./oci/expose-root.ts";
+import { removeNamespaceGroup } from "./oci/process-groups.ts";
 import { findOciRuntime, OciRuntime } from "./oci/runtime.ts";
 import { decodeSandbox } from "./sandbox/record.ts";
 import { releaseKernelState } from "./sandbox/sandboxes.ts";
@@ -60,8 +62,7 @@ function findConmonProcesses(paths: layout.RuntimePaths): ProcessId[] {
     const process = existsSync(file)
       ? identifyProcess(Number(readFileSync(file, "utf8")))
       : undefined;
-    if (process && readFileSync(`/proc/${process.pid}/cmdline`, "utf8").includes(id))
-      found.push(process);
+    if (process && commandLineOf(process.pid)?.includes(id)) found.push(process);
   }
   return found;
 }
@@ -156,6 +157,7 @@ export async function removeAll(unresolved: RemoveAllOptions): Promise<void> {
   const binDirs = withDefaults(runtimeOptions, settings).cniBinDirs;
   const conmons = findConmonProcesses(options);
   for (const parent of parents) await killCgroup(parent);
+  for (const id of entries(layout.groups(options))) await removeNamespaceGroup(options, id);
   const ociContainers = entries(layout.runcRoot(options));
   if (ociContainers.length > 0) {
     const oci = new OciRuntime(settings.ociRuntime ?? findOciRuntime(), layout.runcRoot(options));

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { evaluate } from "./checks.ts";
 import type { Facts } from "./facts.ts";
 import { canStart } from "./finding.ts";
+import { simulatedCommand } from "./no-containers.ts";
 
 const good: Facts = {
   root: true,
@@ -47,6 +48,7 @@ const rows: [check: string, state: string, facts: Partial<Facts>, message: strin
       "missing",
       { namespacesError: "unshare failed: Operation not permitted" },
       "a container needs --privileged",
+      simulatedCommand([]),
     ],
     [
       "overlayfs",
@@ -83,14 +85,26 @@ const rows: [check: string, state: string, facts: Partial<Facts>, message: strin
     ],
     [
       "cgroups",
-      "missing",
+      "warning",
       { cgroups: { ...good.cgroups, error: "EROFS: read-only file system" } },
-      "cannot create a cgroup (EROFS",
+      "cannot create a cgroup (EROFS: read-only file system), so CPU, memory",
     ],
     [
       "cgroups",
       "missing",
-      { cgroups: { version: 2, controllers: ["memory", "pids"] } },
+      { cgroups: { ...good.cgroups, error: "EROFS: read-only file system", areRequired: true } },
+      "use --runtime embedded",
+    ],
+    [
+      "cgroups",
+      "warning",
+      { cgroups: { version: 2, controllers: [] } },
+      "no cpu or memory or pids controller",
+    ],
+    [
+      "cgroups",
+      "missing",
+      { cgroups: { version: 2, controllers: ["memory", "pids"], areRequired: true } },
       "no cpu controller",
     ],
     [

@@ -2,7 +2,7 @@
 // firewall, DNS, kubectl and system limits.
 import { kubernetesVersions, minorOf } from "../../api/version.ts";
 import type { Facts } from "./facts.ts";
-import { applyRules, type Check, missing, ok, type Rule, warning } from "./finding.ts";
+import { applyRules, type Check, canStart, missing, ok, type Rule, warning } from "./finding.ts";
 import { nodeRules } from "./node-checks.ts";
 
 /** Below these limits, a few programs that watch files exhaust a user's inotify quota. */
@@ -14,7 +14,7 @@ const rules: readonly Rule<Facts>[] = [
     name: "root",
     evaluate: ({ root, rootless, sudoCommand }) => {
       if (root) return ok("this user is root");
-      if (rootless?.length === 0) return ok("this user can run a node without root");
+      if (rootless && canStart(rootless)) return ok("this user can run a node without root");
       return missing(
         "a node needs root, or what is listed as rootless; 'kubun up --name NAME --control-plane-only --simulated-nodes 1' does not",
         sudoCommand,

@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import type { KubernetesVersion } from "../../api/version.ts";
 import { listBlockingChains, lockedChains } from "../../network/firewall/firewall.ts";
 import { run } from "../../platform/process.ts";
+import { procFile } from "../../platform/process-table.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { chooseNetworks, type Networks } from "../machine/choose-networks.ts";
 import { cidrsUsedOnMachine, nameServers } from "../machine/claims.ts";
@@ -22,14 +23,15 @@ import { sudoCommand } from "../model/sudo.ts";
 import { versionOf } from "../model/upgrade.ts";
 import { CONTAINERD_SOCKET } from "../node/runtime.ts";
 import type { Check } from "./finding.ts";
+import { isSudoUseless, simulatedCommand } from "./no-containers.ts";
 import { gatherNodeFacts, type NodeFacts } from "./node-facts.ts";
 import { containerd, findMissingPackages } from "./packages.ts";
-import { gatherRootlessFacts, rootlessProblems } from "./rootless.ts";
+import { gatherRootlessFacts, rootlessProblems, rootlessWarnings } from "./rootless.ts";
 
 export interface Facts extends NodeFacts {
-  /** The command line that reruns `kubun doctor` as root. */
+  /** The command line that reruns `kubun doctor` as root, unless root could do no more. */
   sudoCommand: string;
-  /** The reasons why an ordinary user cannot run a node. Undefined for root. */
+  /** Why an ordinary user cannot run a node, and what such a node lacks. Undefined for root. */
   rootless?: readonly Check[] | undefined;
   /** The API server URL of the cluster in the data directory, if that cluster is running. */
   runningServerUrl?: string;
@@ -96,16 +98,15 @@ export async function gatherFacts(dir: DataDir): Promise<Facts> {
       ? listBlockingChains().catch((e: unknown) => ({ error: messageOf(e) }))
       : [],
   ]);
-  const openFiles = /^Max open files\s+\d+\s+(\d+)/m.exec(
-    readFileSync("/proc/self/limits", "utf8"),
-  )?.[1];
+  const openFiles = /^Max open files\s+\d+\s+(\d+)/m.exec(procFile("self", "limits") ?? "")?.[1];
+  const rootless = isRoot() ? undefined : gatherRootlessFacts([]);
   const clock =
     clockProblem(Date.now(), validitiesOf(dir.file("pki"))) ??
     clockBehindWarning(Date.now(), installTime());
   return {
     ...node,
-    sudoCommand: sudoCommand(),
-    rootless: isRoot() ? undefined : rootlessProblems(gatherRootlessFacts([])),
+    sudoCommand: isSudoUseless() ? simulatedCommand() : sudoCommand(),
+    rootless: rootless && [...rootlessProblems(rootless), ...rootlessWarnings(rootless)],
     ...(runningServerUrl ? { runningServerUrl } : {}),
     containerd: existsSync(CONTAINERD_SOCKET)
       ? "running"

@@ -3,10 +3,13 @@
 
 import { formatFreeSpace, GIB, MIB } from "../../platform/byte-size.ts";
 import { missing, ok, type Rule, warning } from "./finding.ts";
+import { namespacesRefusal, simulatedCommand } from "./no-containers.ts";
 import type { NodeFacts } from "./node-facts.ts";
 
 const MIN_INODES = 1000;
 const IN_CONTAINER = "a container needs --privileged";
+export const WITHOUT_CGROUPS =
+  "CPU, memory, huge page and process limits, CPU shares and device rules have no effect";
 const notTested = warning("not tested, which needs root");
 
 /** The oldest supported minor version of 1.x. */
@@ -30,10 +33,7 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
   {
     name: "namespaces",
     evaluate: ({ root, namespacesError }) => {
-      if (namespacesError)
-        return missing(
-          `cannot create a pod's namespaces, bridge and veth pair (${namespacesError}); ${IN_CONTAINER}`,
-        );
+      if (namespacesError) return missing(namespacesRefusal(namespacesError), simulatedCommand());
       return root ? ok("a pod's namespaces, bridge and veth pair can be created") : notTested;
     },
   },
@@ -56,13 +56,24 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
   },
   {
     name: "cgroups",
-    evaluate: ({ root, cgroups: { version, controllers, error, rootHasProcesses } }) => {
+    evaluate: ({
+      root,
+      cgroups: { version, controllers, error, areRequired, rootHasProcesses },
+      isRootless,
+    }) => {
       if (controllers.length === 0 && version === 1)
         return missing("no cgroups are mounted", "sudo mount -t cgroup2 none /sys/fs/cgroup");
-      if (error) return missing(`cannot create a cgroup (${error}); ${IN_CONTAINER}`);
-      if (!controllers.includes("cpu"))
+      if (error && areRequired)
         return missing(
-          `cgroup v${version} has no cpu controller, which every container needs: enable it, or delegate it to this container`,
+          `cannot create a cgroup (${error}), which this container runtime needs: use --runtime embedded, which runs pods without limits`,
+        );
+      // `up` has printed the reason before it entered the namespaces, where this is only the effect.
+      if (error && isRootless) return ok("none");
+      if (error) return warning(`cannot create a cgroup (${error}), so ${WITHOUT_CGROUPS}`);
+      const absent = ["cpu", "memory", "pids"].filter((name) => !controllers.includes(name));
+      if (absent.includes("cpu"))
+        return (areRequired ? missing : warning)(
+          `cgroup v${version} has no ${absent.join(" or ")} controller, so those limits have no effect: enable it, or delegate it to this container`,
         );
       if (!controllers.includes("memory"))
         return warning(

@@ -6,19 +6,19 @@ import type { Family } from "../../api/rules/ip.ts";
 import { Nft } from "../../network/nft.ts";
 import { findMissingExpressions, type OptionalExpression } from "../../network/nft-expressions.ts";
 import { readText } from "../../platform/files.ts";
-import { cgroups, hasController } from "../../platform/linux/cgroup.ts";
+import { cgroups, cgroupsError, hasController } from "../../platform/linux/cgroup.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { isCgroupRootOccupied } from "../machine/cgroup-root.ts";
 import { supportsDiskImage } from "../machine/runtime-fs.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { isRoot } from "../model/owner.ts";
+import { isRootless } from "../model/user.ts";
 import { findPackageManager } from "./package-managers.ts";
 import { findMissingPackages, installCommand, packagesByRuntime } from "./packages.ts";
 import {
   type OciRuntimeFacts,
   type OverlayFailure,
   probeBridgeNetfilter,
-  probeCgroup,
   probeCniPlugins,
   probeNamespaces,
   probeOciRuntime,
@@ -36,6 +36,8 @@ export interface NodeRequirements {
 /** The results of the probes. An error field is undefined if its probe succeeded or was not run. */
 export interface NodeFacts {
   root: boolean;
+  /** Whether this is root only of a rootless cluster's namespaces. */
+  isRootless?: boolean;
   /** Whether the data directory holds a cluster already. */
   clusterExists: boolean;
   missingPackages: { name: string; why: string }[];
@@ -47,7 +49,14 @@ export interface NodeFacts {
   namespacesError?: string;
   overlay?: OverlayFailure;
   supportsDiskImage: boolean;
-  cgroups: { version: 1 | 2; controllers: string[]; error?: string; rootHasProcesses?: boolean };
+  cgroups: {
+    version: 1 | 2;
+    controllers: string[];
+    error?: string;
+    /** Only the embedded runtime can run containers without cgroups. */
+    areRequired?: boolean;
+    rootHasProcesses?: boolean;
+  };
   /** Undefined where the runtime is external, or packages are missing. */
   ociRuntime?: OciRuntimeFacts;
   nftablesError?: string;
@@ -95,27 +104,20 @@ export async function gatherNodeFacts(
   const manager = missing.length > 0 ? findPackageManager() : undefined;
   const families: Family[] = dualStack ? ["IPv4", "IPv6"] : ["IPv4"];
   const canRunNft = root && which("nft") !== undefined;
-  const [
-    nftables,
-    namespacesError,
-    overlay,
-    ociRuntime,
-    bridgeNetfilter,
-    cgroupError,
-    cniPluginsError,
-  ] = await Promise.all([
-    canRunNft ? probeNftables(families) : undefined,
-    root ? probeNamespaces() : undefined,
-    root && runtime !== "external" ? probeOverlay(directory) : undefined,
-    runtime !== "external" && missing.length === 0 ? probeOciRuntime(runtime) : undefined,
-    probeBridgeNetfilter(),
-    root ? probeCgroup() : undefined,
-    runtime === "containerd" && missing.length === 0 ? probeCniPlugins() : undefined,
-  ]);
+  const [nftables, namespacesError, overlay, ociRuntime, bridgeNetfilter, cniPluginsError] =
+    await Promise.all([
+      canRunNft ? probeNftables(families) : undefined,
+      root ? probeNamespaces() : undefined,
+      root && runtime !== "external" ? probeOverlay(directory) : undefined,
+      runtime !== "external" && missing.length === 0 ? probeOciRuntime(runtime) : undefined,
+      probeBridgeNetfilter(),
+      runtime === "containerd" && missing.length === 0 ? probeCniPlugins() : undefined,
+    ]);
   const { version, hierarchies } = cgroups();
   const { bavail, bsize, files, ffree } = statfsSync(directory);
   return {
     root,
+    isRootless: isRootless(),
     clusterExists: dir.read() !== undefined,
     missingPackages: missing.map(({ name, why }) => ({ name, why })),
     installCommand: manager && installCommand(manager, missing),
@@ -127,7 +129,8 @@ export async function gatherNodeFacts(
       version,
       controllers:
         hierarchies.length > 0 ? ["cpu", "memory", "pids", "cpuset"].filter(hasController) : [],
-      error: cgroupError,
+      error: root ? cgroupsError() : undefined,
+      areRequired: runtime !== "embedded",
       rootHasProcesses: isCgroupRootOccupied(),
     },
     ociRuntime,

@@ -1,7 +1,8 @@
 // Probes the kernel features and programs that a node needs, without changing the machine. A failed
 // probe returns the reason.
 
-import { accessSync, constants, existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { release } from "node:os";
 import { join } from "node:path";
 import type { Family } from "../../api/rules/ip.ts";
 import { policyBase } from "../../calico/felix/rules/base.ts";
@@ -9,7 +10,6 @@ import { CNI_VERSION } from "../../network/cni.ts";
 import { Nft } from "../../network/nft.ts";
 import type { OptionalExpression } from "../../network/nft-expressions.ts";
 import { type NftBase, NftTable } from "../../network/table.ts";
-import { cgroupDirs } from "../../platform/linux/cgroup.ts";
 import { run } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { needsChainPerService, proxyBase } from "../../proxy/table.ts";
@@ -80,19 +80,6 @@ export async function probeOverlay(parent: string): Promise<OverlayFailure | und
     };
   } finally {
     rmSync(dir, { recursive: true, force: true });
-  }
-}
-
-/**
- * Checks that every cgroup hierarchy is writable. It creates no cgroup, because one would stay
- * behind if this process were killed.
- */
-export function probeCgroup(): string | undefined {
-  try {
-    for (const root of cgroupDirs("/")) accessSync(root, constants.W_OK);
-    return undefined;
-  } catch (error) {
-    return reasonOf(error);
   }
 }
 
@@ -199,9 +186,8 @@ export async function probeBridgeNetfilter(): Promise<
   "loaded" | "loadable" | "unknown" | "absent"
 > {
   if (existsSync("/proc/sys/net/bridge/bridge-nf-call-iptables")) return "loaded";
-  const release = readFileSync("/proc/sys/kernel/osrelease", "utf8").trim();
   // A container has no view of the host's modules.
-  if (!which("modprobe") || !existsSync(`/lib/modules/${release}`)) return "unknown";
+  if (!which("modprobe") || !existsSync(`/lib/modules/${release()}`)) return "unknown";
   return (await failureOf(["modprobe", "--dry-run", "br_netfilter"])) === undefined
     ? "loadable"
     : "absent";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { type RootlessFacts, rootlessProblems } from "./rootless.ts";
+import { type RootlessFacts, rootlessProblems, rootlessWarnings } from "./rootless.ts";
 
 const session = {
   version: 2,
@@ -30,13 +30,23 @@ test.each<[string, Partial<RootlessFacts>]>([
     { userNamespaceError: "No space left", sysctls: ["user.max_user_namespaces=15000"] },
   ],
   ["--add-subuids", { subordinateIdCount: 0 }],
-  ["systemd.unified_cgroup_hierarchy=1", { cgroup: { ...session, version: 1 } }],
-  ["enable-linger jo", { cgroup: { ...session, hasUserManager: false } }],
-  ["Delegate=cpu", { cgroup: { ...session, controllers: ["memory", "pids"] } }],
   ["modprobe br_netfilter", { hasBridgeNetfilter: false }],
   ["/dev/net/tun", { hasTun: false }],
 ])("the advice names %s", (advice, facts) => {
   expect(
     rootlessProblems({ ...good, ...facts }).map(({ message, fix }) => `${message} ${fix}`),
   ).toEqual([expect.stringContaining(advice)]);
+});
+
+test.each<[string, RootlessFacts["cgroup"]]>([
+  ["systemd.unified_cgroup_hierarchy=1", { ...session, version: 1 }],
+  ["enable-linger jo", { ...session, hasUserManager: false }],
+  ["not writable", { ...session, isReadOnly: true }],
+  ["Delegate=cpu", { ...session, controllers: ["memory", "pids"] }],
+])("a node runs without delegated cgroups, and the warning names %s", (advice, cgroup) => {
+  expect(rootlessProblems({ ...good, cgroup })).toEqual([]);
+  const warnings = rootlessWarnings({ ...good, cgroup });
+  expect(warnings.map(({ message, fix }) => `${message} ${fix}`)).toEqual([
+    expect.stringMatching(new RegExp(`no effect.*${advice}`, "s")),
+  ]);
 });

@@ -1,8 +1,9 @@
 // Whether an ordinary user can run a node on this machine, and what an administrator has to do if
 // not.
 import { accessSync, constants, existsSync } from "node:fs";
+import { release } from "node:os";
 import { readText } from "../../platform/files.ts";
-import { cgroupDirs, cgroups } from "../../platform/linux/cgroup.ts";
+import { cgroups, cgroupWriteError } from "../../platform/linux/cgroup.ts";
 import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import {
@@ -12,7 +13,8 @@ import {
   userManagerCgroup,
 } from "../namespaces/delegation.ts";
 import { subordinateIds, userName } from "../namespaces/id-map.ts";
-import { applyRules, type Check, missing, ok, type Rule } from "./finding.ts";
+import { applyRules, type Check, missing, ok, type Rule, warning } from "./finding.ts";
+import { WITHOUT_CGROUPS } from "./node-checks.ts";
 import { findPackageManager } from "./package-managers.ts";
 import { findMissingPackages, installCommand, type SystemPackage } from "./packages.ts";
 
@@ -61,12 +63,20 @@ export interface RootlessFacts {
    */
   cgroup:
     | { chosen: string; isWritable: boolean }
-    | { version: 1 | 2; hasUserManager: boolean; controllers: readonly string[] };
+    | {
+        version: 1 | 2;
+        hasUserManager: boolean;
+        isReadOnly?: boolean;
+        controllers: readonly string[];
+      };
   hasBridgeNetfilter: boolean;
   hasTun: boolean;
 }
 
 const DELEGATE = "/etc/systemd/system/user@.service.d";
+
+const withoutCgroups = (reason: string): string =>
+  `pods of this user get no cgroups, so ${WITHOUT_CGROUPS}: ${reason}`;
 
 const rules: readonly Rule<RootlessFacts>[] = [
   {
@@ -111,19 +121,24 @@ const rules: readonly Rule<RootlessFacts>[] = [
           ? ok(cgroup.chosen)
           : missing(`KUBUN_CGROUP=${cgroup.chosen} is not a cgroup of this user`);
       if (cgroup.version === 1)
-        return missing(
-          "systemd delegates only cgroup v2: boot with systemd.unified_cgroup_hierarchy=1",
+        return warning(
+          withoutCgroups(
+            "systemd delegates only cgroup v2. For limits, boot with systemd.unified_cgroup_hierarchy=1",
+          ),
         );
       if (!cgroup.hasUserManager)
-        return missing(
-          "no systemd user session was found in $XDG_RUNTIME_DIR: log in directly instead of with su, or name a delegated cgroup in KUBUN_CGROUP",
+        return warning(
+          withoutCgroups(
+            "no systemd user session was found in $XDG_RUNTIME_DIR. For limits, log in directly instead of with su, or name a delegated cgroup in KUBUN_CGROUP",
+          ),
           user
             ? `sudo loginctl enable-linger ${user}; export XDG_RUNTIME_DIR=/run/user/$(id -u)`
             : undefined,
         );
+      if (cgroup.isReadOnly) return warning(withoutCgroups("the user's cgroup is not writable"));
       if (cgroup.controllers.includes("cpu")) return ok("delegated by systemd");
-      return missing(
-        "systemd does not delegate the cpu controller to users",
+      return warning(
+        "without root, CPU limits have no effect: systemd does not delegate the cpu controller to users",
         `sudo mkdir -p ${DELEGATE}; printf '[Service]\\nDelegate=cpu cpuset io memory pids\\n' | sudo tee ${DELEGATE}/delegate.conf; sudo systemctl daemon-reload`,
       );
     },
@@ -179,7 +194,7 @@ export function gatherRootlessFacts(packages: readonly SystemPackage[]): Rootles
     subordinateIds(kind, user).reduce((sum, [, size]) => sum + size, 0);
   return {
     user,
-    kernel: sysctl("kernel.osrelease") ?? "",
+    kernel: release(),
     missingPackages: [...new Set(absent.map(({ name }) => name))],
     installCommand: manager && installCommand(manager, absent),
     sysctls: Object.entries(restrictions).flatMap(([name, [off, on]]) =>
@@ -188,16 +203,21 @@ export function gatherRootlessFacts(packages: readonly SystemPackage[]): Rootles
     userNamespaceError: probeUserNamespace(),
     subordinateIdCount: Math.min(count("uid"), count("gid")),
     cgroup: chosen
-      ? { chosen, isWritable: cgroupDirs(chosen).every(isWritable) }
+      ? { chosen, isWritable: cgroupWriteError(chosen) === undefined }
       : {
           version: cgroups().version,
           hasUserManager: hasUserManager(),
+          isReadOnly: cgroupWriteError(userManagerCgroup()) !== undefined,
           controllers: controllersOf(userManagerCgroup()),
         },
     hasBridgeNetfilter: existsSync("/proc/sys/net/bridge/bridge-nf-call-iptables"),
     hasTun: isWritable("/dev/net/tun"),
   };
 }
+
+/** Returns what a node lacks when this user runs it, if anything. */
+export const rootlessWarnings = (facts: RootlessFacts): Check[] =>
+  applyRules(rules, facts).filter(({ state }) => state === "warning");
 
 /** Returns the reasons why this user cannot run a node, if any. */
 export const rootlessProblems = (facts: RootlessFacts): Check[] =>

@@ -86,7 +86,7 @@ export async function planCreation(
     return { ...(await translate(config, options)), name, dataDir, usesSudo };
   };
   const userPlan = await planIn(namedClusterDir(name), false);
-  const reason = whyNotRootless(userPlan.values);
+  const reason = await whyNotRootless(userPlan.values);
   if (!reason) return userPlan;
   await checkSudo(reason);
   return planIn(

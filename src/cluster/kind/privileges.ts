@@ -4,25 +4,33 @@ import { readText } from "../../platform/files.ts";
 import { run } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { renderChecks } from "../doctor/finding.ts";
+import { checkSudoHelps } from "../doctor/no-containers.ts";
 import { packagesByRuntime } from "../doctor/packages.ts";
-import { gatherRootlessFacts, rootlessProblems } from "../doctor/rootless.ts";
+import { gatherRootlessFacts, rootlessProblems, rootlessWarnings } from "../doctor/rootless.ts";
 import { isIPv6Only } from "../model/dual-stack.ts";
 import type { SpecValues } from "../model/spec.ts";
 import { specFromValues } from "../model/spec-values.ts";
 import { isRoot } from "../model/user.ts";
 
-/** Why this user cannot run the cluster without root, as lines. Empty if it can. */
-export function whyNotRootless(values: SpecValues): string {
+/**
+ * Why this user does not run the cluster without root, as lines. Empty if it does. Where only root
+ * gets resource limits, sudo is preferred if it works.
+ */
+export async function whyNotRootless(values: SpecValues): Promise<string> {
   if (isRoot()) return "";
   const lowestPort = Number(readText("/proc/sys/net/ipv4/ip_unprivileged_port_start") ?? 1024);
   const privileged = values.portMappings?.find(({ hostPort }) => hostPort && hostPort < lowestPort);
   if (privileged) return `Only root can listen on port ${privileged.hostPort}.\n`;
   if ((values.controlPlanes ?? 1) > 1) return "Several control plane nodes need root.\n";
   if (isIPv6Only(specFromValues(values))) return "An IPv6-only cluster needs root.\n";
-  const problems = rootlessProblems(gatherRootlessFacts(packagesByRuntime.embedded));
-  return problems.length > 0
-    ? `To run nodes without root, this machine needs:\n${renderChecks(problems)}`
-    : "";
+  const facts = gatherRootlessFacts(packagesByRuntime.embedded);
+  const problems = rootlessProblems(facts);
+  if (problems.length > 0) {
+    checkSudoHelps();
+    return `To run nodes without root, this machine needs:\n${renderChecks(problems)}`;
+  }
+  const warnings = rootlessWarnings(facts);
+  return warnings.length > 0 && (await canSudo()) ? renderChecks(warnings) : "";
 }
 
 export const canSudo = async (): Promise<boolean> =>

@@ -4,7 +4,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { cgroups } from "../../platform/linux/cgroup.ts";
+import { cgroups, cgroupsError } from "../../platform/linux/cgroup.ts";
 
 const ROOT = "/sys/fs/cgroup";
 /** Processes may fork while they are moved. */
@@ -15,11 +15,12 @@ const words = (file: string): string[] =>
 const codeOf = (error: unknown) => (error as NodeJS.ErrnoException).code;
 
 /**
- * Whether the root group is a container's, and holds processes. The machine's root group has no
+ * Whether the root group is a container's, is writable, and holds processes. The machine's root group has no
  * cgroup.type.
  */
 export const isCgroupRootOccupied = (): boolean =>
   cgroups().version === 2 &&
+  cgroupsError() === undefined &&
   existsSync(join(ROOT, "cgroup.type")) &&
   words("cgroup.procs").length > 0;
 

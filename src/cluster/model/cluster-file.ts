@@ -53,6 +53,8 @@ export interface ClusterConfig extends ClusterSpec {
 /** The namespaces in which a whole cluster runs. */
 export interface ClusterNamespaces {
   cgroup?: string;
+  /** Set if the machine gave the cluster no cgroup. `cgroup` then only names its processes. */
+  withoutCgroups?: boolean;
   /** The process that keeps them open. */
   holder?: ProcessId | undefined;
   /** NAMESPACE_LAYOUT of the release that created them. */

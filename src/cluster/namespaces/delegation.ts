@@ -16,7 +16,9 @@ import { readText } from "../../platform/files.ts";
 import {
   cgroupDir,
   cgroupDirs,
+  cgroupPids,
   cgroups,
+  cgroupWriteError,
   createCgroup,
   killCgroup,
   removeCgroup,
@@ -25,15 +27,12 @@ import { enableControllers } from "../../platform/linux/cgroup-limits.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
 import { delegateCgroupRoot } from "../machine/cgroup-root.ts";
 import { isRoot } from "../model/user.ts";
+import { type Groups, KILL_TIMEOUT, type SpawnCommand } from "./groups.ts";
 
 export const HOST_CGROUP = "host";
 export const NODE_CGROUP = "node";
 export const INIT_CGROUP = "node/init";
 
-/**
- * Milliseconds for the kernel to end the processes of a cluster, with their mounts and networks.
- */
-const KILL_TIMEOUT = 60_000;
 /**
  * Seconds that systemd gives the processes at logout and shutdown. A container's first process
  * often ignores SIGTERM.
@@ -50,6 +49,12 @@ export const hasUserManager = (): boolean =>
 export const userManagerCgroup = (uid = process.getuid!()): string =>
   `/user.slice/user-${uid}.slice/user@${uid}.service`;
 
+/** Whether the user's systemd can give a cluster a scope with cgroups below it. */
+export const hasDelegatedCgroup = (): boolean =>
+  cgroups().version === 2 &&
+  hasUserManager() &&
+  cgroupWriteError(userManagerCgroup()) === undefined;
+
 export const controllersOf = (group: string): string[] =>
   (readText(join(cgroupDir("", group) ?? "/nonexistent", "cgroup.controllers")) ?? "")
     .split(/\s+/)
@@ -65,17 +70,12 @@ const isScope = (group: string): boolean => group.endsWith(".scope");
 
 const SCRIPT = "KUBUN_SCRIPT";
 
-export interface SpawnCommand {
-  argv: string[];
-  env: Record<string, string>;
-}
-
 /**
  * Runs a shell script, in a new systemd scope if `scope` (extra systemd-run arguments) is given.
  * The script is passed in an environment variable, because systemd-run may expand variables in
  * arguments.
  */
-function launchScript(script: string, scope?: readonly string[]): SpawnCommand {
+export function launchScript(script: string, scope?: readonly string[]): SpawnCommand {
   const shell = ["sh", "-ec", `eval "$${SCRIPT}"`];
   const env = { [SCRIPT]: `unset ${SCRIPT}\n${script}` };
   return {
@@ -89,8 +89,7 @@ function launchScript(script: string, scope?: readonly string[]): SpawnCommand {
 export const execLine = (argv: readonly string[]): string =>
   `exec ${argv.map(shellQuote).join(" ")}`;
 
-/** Starts the first process of a cluster. */
-export function firstProcessCommand(clusterId: string, argv: readonly string[]): SpawnCommand {
+function firstProcessCommand(clusterId: string, argv: readonly string[]): SpawnCommand {
   const properties = [
     "Delegate=yes",
     "TasksMax=infinity",
@@ -107,7 +106,7 @@ export function firstProcessCommand(clusterId: string, argv: readonly string[]):
 }
 
 /** Shell commands with which a script moves itself to a cgroup. */
-export const joinCgroupCommands = (group: string): string[] =>
+const joinCgroupCommands = (group: string): string[] =>
   Array.from(
     new Set(cgroupDirs(group)),
     (dir) => `echo 0 >${shellQuote(join(dir, "cgroup.procs"))}`,
@@ -119,15 +118,16 @@ const CGROUP_ROOT = "/sys/fs/cgroup";
  * Shell commands that mount the machine's hierarchies again, so that they begin at the root of a
  * new cgroup namespace.
  */
-export function mountCgroupsCommands(): string[] {
+export function mountCgroupsCommands(access: "ro" | "rw"): string[] {
   const { version, hierarchies } = cgroups();
-  if (version === 2) return [`mount -n -t cgroup2 cgroup2 ${CGROUP_ROOT}`];
+  if (version === 2 || hierarchies.length === 0)
+    return [`mount -n -o ${access} -t cgroup2 cgroup2 ${CGROUP_ROOT}`];
   const visible = [
     ...new Map(hierarchies.map((hierarchy) => [hierarchy.mountPoint, hierarchy])).values(),
   ];
   const mounts = visible.map(({ mountPoint, controllers }) => {
     const names = controllers.filter((name) => !name.startsWith("release_agent=")).join();
-    return `mount -n -t ${names ? `cgroup -o ${names}` : "cgroup2"} cgroup ${shellQuote(mountPoint)}`;
+    return `mount -n -o ${access} -t ${names ? `cgroup -o ${names}` : "cgroup2"} cgroup ${shellQuote(mountPoint)}`;
   });
   const mountPoints = visible.map(({ mountPoint }) => shellQuote(mountPoint));
   return [
@@ -141,7 +141,7 @@ export function mountCgroupsCommands(): string[] {
  * Runs a script in one of a cluster's cgroups. A user may move a process only within the delegated
  * cgroup subtree, so systemd-run first moves the process out of the login session's cgroup.
  */
-export function commandInCgroup(group: string, child: string, script: string): SpawnCommand {
+function commandInCgroup(group: string, child: string, script: string): SpawnCommand {
   return launchScript(
     [...joinCgroupCommands(join(group, child)), script].join("\n"),
     isScope(group) ? [] : undefined,
@@ -149,7 +149,7 @@ export function commandInCgroup(group: string, child: string, script: string): S
 }
 
 /** The cgroup of a cluster whose first process has this ID. */
-export function clusterCgroupOf(clusterId: string, pid: number): string {
+function clusterCgroupOf(clusterId: string, pid: number): string {
   const parent = configuredCgroupParent();
   const group = parent
     ? join("/", parent, nameOf(clusterId))
@@ -163,7 +163,7 @@ export function clusterCgroupOf(clusterId: string, pid: number): string {
  * Creates the cgroup of a cluster that root runs, and enables its controllers. A rootless cluster
  * gets a delegated one.
  */
-export function createClusterCgroup(group: string): void {
+function createClusterCgroup(group: string): void {
   delegateCgroupRoot();
   createCgroup(group);
   if (cgroups().version === 2) return enableControllers(group);
@@ -175,7 +175,7 @@ export function createClusterCgroup(group: string): void {
   writeFileSync(join(cpuset, "cgroup.clone_children"), "1");
 }
 
-export function createOpenCgroup(group: string): void {
+function createOpenCgroup(group: string): void {
   createCgroup(group);
   // Whatever the umask, containers that are not root have to reach their cgroups below it.
   for (const dir of cgroupDirs(group)) chmodSync(dir, 0o755);
@@ -185,7 +185,7 @@ export function createOpenCgroup(group: string): void {
  * Moves the only process of a cgroup to a new child, so that the cgroup can pass its controllers
  * on.
  */
-export function moveToChildCgroup(group: string, child: string, pid: number): void {
+function moveToChildCgroup(group: string, child: string, pid: number): void {
   createOpenCgroup(join(group, child));
   for (const dir of cgroupDirs(join(group, child)))
     writeFileSync(join(dir, "cgroup.procs"), String(pid));
@@ -193,14 +193,31 @@ export function moveToChildCgroup(group: string, child: string, pid: number): vo
 }
 
 /** Enables all controllers for the children of a cgroup that has no process of its own. */
-export function passOnControllers(group: string): void {
+function passOnControllers(group: string): void {
   if (cgroups().version === 1) return;
   const names = controllersOf(group).map((name) => `+${name}`);
   writeFileSync(join(cgroupDir("", group)!, "cgroup.subtree_control"), names.join(" "));
 }
 
-/** Kills all processes left in a cluster's cgroup, and removes it. */
-export async function removeClusterCgroup(group: string): Promise<void> {
-  await killCgroup(group, KILL_TIMEOUT);
-  await removeCgroup(group, KILL_TIMEOUT);
-}
+export const cgroupGroups: Groups = {
+  firstProcessCommand,
+  recordOf: (clusterId, pid) => ({ cgroup: clusterCgroupOf(clusterId, pid) }),
+  createForCluster(group, pid) {
+    if (isRoot()) createClusterCgroup(group);
+    moveToChildCgroup(group, NODE_CGROUP, pid);
+    createCgroup(join(group, HOST_CGROUP));
+  },
+  moveToChild: moveToChildCgroup,
+  create: createOpenCgroup,
+  passOnControllers,
+  joinCommands: joinCgroupCommands,
+  environmentOf: () => [],
+  commandIn: commandInCgroup,
+  mountCommands: () => mountCgroupsCommands("rw"),
+  contains: (group, pid) => cgroupPids(group).includes(pid),
+  canJoin: (group) => cgroupWriteError(join(group, INIT_CGROUP)) === undefined,
+  async remove(group) {
+    await killCgroup(group, KILL_TIMEOUT);
+    await removeCgroup(group, KILL_TIMEOUT);
+  },
+};

@@ -8,7 +8,7 @@ import type { Readable, Writable } from "node:stream";
 import { readText } from "../../platform/files.ts";
 import { mustRun, runSync } from "../../platform/process.ts";
 import { isRealRoot } from "../model/user.ts";
-import type { SpawnCommand } from "./delegation.ts";
+import type { SpawnCommand } from "./groups.ts";
 
 export type IdKind = "uid" | "gid";
 export type IdRange = readonly [start: number, count: number];

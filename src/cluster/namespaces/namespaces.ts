@@ -9,7 +9,6 @@ import { spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { readText } from "../../platform/files.ts";
-import { cgroupPids, createCgroup } from "../../platform/linux/cgroup.ts";
 import { identifyProcess, isProcessAlive, run } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { realPath } from "../../platform/real-path.ts";
@@ -28,21 +27,9 @@ import {
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { ISOLATED_VARIABLE, isRoot, ROOTLESS_VARIABLE } from "../model/user.ts";
 import { runForwardingSignals } from "../processes/foreground.ts";
-import {
-  clusterCgroupOf,
-  commandInCgroup,
-  createClusterCgroup,
-  execLine,
-  firstProcessCommand,
-  HOST_CGROUP,
-  INIT_CGROUP,
-  isClusterCgroup,
-  mountCgroupsCommands,
-  moveToChildCgroup,
-  NODE_CGROUP,
-  removeClusterCgroup,
-  type SpawnCommand,
-} from "./delegation.ts";
+import { groupsForNewNamespaces, groupsOf } from "./choose-groups.ts";
+import { execLine, HOST_CGROUP, INIT_CGROUP, isClusterCgroup, NODE_CGROUP } from "./delegation.ts";
+import type { Groups, SpawnCommand } from "./groups.ts";
 import { removeAsMappedRoot, UserNamespaceProcess } from "./id-map.ts";
 import { MACHINE_RUN, machinePath, OWN_RESOLV_CONF } from "./machine-paths.ts";
 import { dialerSocket, forwarderSocket } from "./port-protocol.ts";
@@ -120,7 +107,12 @@ function routerCommands(cluster: ClusterFile): string[] {
 }
 
 /** The script of the first process in the new namespaces. It keeps running, to hold them open. */
-function holderScript(dir: DataDir, cluster: ClusterFile, userPaths: readonly string[]): string {
+function holderScript(
+  dir: DataDir,
+  cluster: ClusterFile,
+  userPaths: readonly string[],
+  groups: Groups,
+): string {
   // The new /run is staged at the cgroup mount point, which is mounted over afterwards anyway.
   const stage = "/sys/fs/cgroup";
   const resolvConf = existsSync("/etc/resolv.conf")
@@ -142,7 +134,7 @@ function holderScript(dir: DataDir, cluster: ClusterFile, userPaths: readonly st
     ...(resolvConf.startsWith("/run/") ? [] : [`mount --bind ${ownResolvConf} /etc/resolv.conf`]),
     ...linkCommands(userPaths),
     ...(cluster.isolateNodes ? routerCommands(cluster) : ["mount -t sysfs sysfs /sys"]),
-    ...mountCgroupsCommands(),
+    ...groups.mountCommands(),
     "mount --make-rshared /",
     "ip link set lo up",
     `ip address add ${DNS_RELAY.host}/32 dev lo`,
@@ -160,17 +152,18 @@ export function namespacesExist(cluster: ClusterFile): boolean {
     cgroup !== undefined &&
     isClusterCgroup(cluster.id, cgroup) &&
     isProcessAlive(holder) &&
-    cgroupPids(cgroup).includes(holder.pid)
+    groupsOf(cluster).contains(cgroup, holder.pid)
   );
 }
 
 /**
  * Whether the namespaces exist and are fully set up. False if a command was killed while creating
- * or removing them.
+ * or removing them, or if their cgroup has become read-only.
  */
 export const canUseNamespaces = (cluster: ClusterFile): boolean =>
   namespacesExist(cluster) &&
   !hasOutdatedNamespaces(cluster) &&
+  groupsOf(cluster).canJoin(namespacesOf(cluster).cgroup!) &&
   (isRunning(cluster) ||
     existsSync(rootOfNamespaces(cluster) + realPath(forwarderSocket(cluster.runDir))));
 
@@ -208,7 +201,7 @@ async function connect(
   const restartLoop = (argv: readonly string[]) =>
     `while kill -0 ${pid}; do ${argv.map(shellQuote).join(" ")} || true; sleep 1; done &`;
   const script = [uplinkCommand(helper, pid), forwarder, dialer].map(restartLoop).join("\n");
-  const { argv, env } = commandInCgroup(cgroup, HOST_CGROUP, script);
+  const { argv, env } = groupsOf(cluster).commandIn(cgroup, HOST_CGROUP, script);
   const log = dir.openLog(LOG);
   spawn(argv[0]!, argv.slice(1), {
     cwd: "/",
@@ -234,6 +227,7 @@ async function connect(
 export async function createNamespaces(dir: DataDir, userPaths: readonly string[]): Promise<void> {
   const cluster = dir.read()!;
   mkdirSync(cluster.runDir, { recursive: true, mode: 0o700 });
+  const groups = groupsForNewNamespaces();
   // This runs after the IDs are mapped, so that the files of /proc/net and /sys belong to the
   // namespace's root.
   const unshareCommand = [
@@ -246,25 +240,28 @@ export async function createNamespaces(dir: DataDir, userPaths: readonly string[
     "--propagation=slave",
     "sh",
     "-ec",
-    holderScript(dir, cluster, userPaths),
+    holderScript(dir, cluster, userPaths, groups),
   ];
   const holder = new UserNamespaceProcess(unshareCommand, (argv) =>
-    firstProcessCommand(cluster.id, argv),
+    groups.firstProcessCommand(cluster.id, argv),
   );
   try {
     await holder.nextLine();
-    const cgroup = clusterCgroupOf(cluster.id, holder.pid);
+    const group = groups.recordOf(cluster.id, holder.pid);
+    const { cgroup } = group;
     const recorded = {
       ...cluster,
-      ...namespaceFields({ cgroup, holder: identifyProcess(holder.pid), layout: NAMESPACE_LAYOUT }),
+      ...namespaceFields({
+        ...group,
+        holder: identifyProcess(holder.pid),
+        layout: NAMESPACE_LAYOUT,
+      }),
     };
     dir.write(recorded);
-    if (isRoot()) createClusterCgroup(cgroup);
-    moveToChildCgroup(cgroup, NODE_CGROUP, holder.pid);
+    groups.createForCluster(cgroup, holder.pid);
     await holder.release();
     await holder.nextLine();
-    moveToChildCgroup(join(cgroup, NODE_CGROUP), "init", holder.pid);
-    createCgroup(join(cgroup, HOST_CGROUP));
+    groups.moveToChild(join(cgroup, NODE_CGROUP), "init", holder.pid);
     await connect(dir, recorded, cgroup, holder.pid);
   } catch (error) {
     throw new Error(
@@ -290,7 +287,7 @@ function inNamespaces(cluster: ClusterFile, command: readonly string[], cwd = "/
     "--uts",
     "--cgroup",
   ];
-  const { argv, env } = commandInCgroup(
+  const { argv, env } = groupsOf(cluster).commandIn(
     cgroup!,
     INIT_CGROUP,
     execLine([...enter, "sh", "-c", 'cd "$0" && exec "$@"', cwd, ...command]),
@@ -316,7 +313,7 @@ export function runInNamespaces(cluster: ClusterFile, command: readonly string[]
 export async function removeNamespaces(dir: DataDir, cluster: ClusterFile): Promise<void> {
   const { cgroup } = namespacesOf(cluster);
   if (cgroup !== undefined && isClusterCgroup(cluster.id, cgroup))
-    await removeClusterCgroup(cgroup);
+    await groupsOf(cluster).remove(cgroup);
   if (!isRoot() && cgroup !== undefined && existsSync(cluster.runDir))
     await removeAsMappedRoot([cluster.runDir]);
   await finishStop(dir, cluster, namespaceFields({}));

@@ -11,15 +11,10 @@ import { shellQuote } from "../../platform/shell-word.ts";
 import { hostNamespace } from "../hosts/namespaces.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { type NodeHome, nodeHome, nodeName } from "../model/node-layout.ts";
-import {
-  createOpenCgroup,
-  execLine,
-  joinCgroupCommands,
-  mountCgroupsCommands,
-  passOnControllers,
-  removeClusterCgroup,
-} from "../namespaces/delegation.ts";
+import { cgroupRootOf, type NodeHome, nodeHome, nodeName } from "../model/node-layout.ts";
+import { groupsOf } from "../namespaces/choose-groups.ts";
+import { execLine } from "../namespaces/delegation.ts";
+import type { Groups } from "../namespaces/groups.ts";
 import { WAITING_SHELL } from "../processes/launch.ts";
 import type { EnterOptions } from "./node-hosts.ts";
 import { REBOOT_FIFO, writeNodePrograms } from "./node-programs.ts";
@@ -49,7 +44,8 @@ const INIT_LOOP = `trap exit ${REBOOT_SIGNAL}
 while :; do { read _ <>${REBOOT_FIFO} && kill -${REBOOT_SIGNAL} 1 || sleep 2147483647; } & wait; done`;
 
 /** The script of PID 1. It closes its output once the node is ready. */
-function initScript({ tree, aliases }: NodeRoot): string {
+function initScript({ tree, aliases }: NodeRoot, groups: Groups, marks: readonly string[]): string {
+  const environment = ['PATH="$PATH"', ...marks].join(" ");
   return [
     `PATH=$PATH:${systemDirectories.join(":")}`,
     "umask 022",
@@ -57,7 +53,7 @@ function initScript({ tree, aliases }: NodeRoot): string {
     `pivot_root ${shellQuote(tree.root)} ${shellQuote(tree.ensureDirectory(OLD_ROOT))}`,
     "cd /",
     `umount -n -l ${OLD_ROOT}`,
-    ...mountCgroupsCommands(),
+    ...groups.mountCommands(),
     // The aliases come after this, so that a mount at either of their paths appears at the other.
     "mount -n --make-rshared /",
     ...aliases.map(
@@ -66,7 +62,7 @@ function initScript({ tree, aliases }: NodeRoot): string {
     ),
     `mkfifo -m 600 ${REBOOT_FIFO}`,
     `echo ${BOOTED}`,
-    `exec env -i PATH="$PATH" sh -c ${shellQuote(INIT_LOOP)} init >/dev/null 2>&1`,
+    `exec env -i ${environment} sh -c ${shellQuote(INIT_LOOP)} init >/dev/null 2>&1`,
   ].join("\n");
 }
 
@@ -76,11 +72,14 @@ const shell = (...lines: string[]): string[] => ["sh", "-ec", lines.join("\n")];
  * Starts PID 1, and prints its PID. It gets a session of its own, because the supervisor kills the
  * main process's whole group.
  */
-function bootCommand(cgroup: string, root: NodeRoot): string[] {
-  const init = ["setsid", "unshare", "--mount", "--propagation=slave", ...shell(initScript(root))];
+function bootCommand(cluster: ClusterFile, cgroup: string, root: NodeRoot): string[] {
+  const groups = groupsOf(cluster);
+  const marks = [cgroupRootOf(cluster.id), cgroup].flatMap(groups.environmentOf);
+  const script = initScript(root, groups, marks);
+  const init = ["setsid", "unshare", "--mount", "--propagation=slave", ...shell(script)];
   // The first child of the process that has unshared the PID namespace is its PID 1.
   const parent = shell(
-    ...joinCgroupCommands(join(cgroup, "init")),
+    ...groups.joinCommands(join(cgroup, "init")),
     `${init.map(shellQuote).join(" ")} &`,
     "echo $!",
   );
@@ -89,14 +88,14 @@ function bootCommand(cgroup: string, root: NodeRoot): string[] {
     ...Object.entries(root.namespaces).map(([kind, file]) => `--${kind}=${file}`),
   ];
   return shell(
-    ...joinCgroupCommands(cgroup),
+    ...groups.joinCommands(cgroup),
     execLine([...enter, "unshare", "--cgroup", "--pid", ...parent]),
   );
 }
 
 /** Kills the node's processes, as a power cut does. Idempotent. */
 export async function haltNode(cluster: ClusterFile, home: NodeHome): Promise<void> {
-  await removeClusterCgroup(cgroupOf(cluster, home.index));
+  await groupsOf(cluster).remove(cgroupOf(cluster, home.index));
   unmountNodeRoot(home.index);
   // On a machine, a reboot empties /run. The runtimes learn from that that their pods are gone.
   for (const path of [embeddedPaths(home).runDir, containerdPaths(home).state])
@@ -113,17 +112,18 @@ export async function bootNode(
   const home = nodeHome(dir, cluster, index);
   if (initOf(cluster, index)) return writeNodePrograms(cluster, home);
   const cgroup = cgroupOf(cluster, index);
+  const groups = groupsOf(cluster);
   await haltNode(cluster, home);
   const root = await mountNodeRoot(dir, cluster, home, address);
-  for (const path of [cgroup, join(cgroup, "init")]) createOpenCgroup(path);
-  const { stdout, stderr } = await run(bootCommand(cgroup, root));
+  for (const path of [cgroup, join(cgroup, "init")]) groups.create(path);
+  const { stdout, stderr } = await run(bootCommand(cluster, cgroup, root));
   const pid = /^\d+$/m.exec(stdout)?.[0];
   const init = pid && stdout.includes(BOOTED) ? identifyProcess(Number(pid)) : undefined;
   if (!init)
     throw new Error(
       `node ${nodeName(cluster, index)} did not boot: ${stderr.trim() || "its first process exited"}`,
     );
-  passOnControllers(cgroup);
+  groups.passOnControllers(cgroup);
   writeNodePrograms(cluster, home);
   writeAtomic(initFile(cluster, index), JSON.stringify(init));
 }
@@ -143,7 +143,8 @@ export function enterNodeCommand(
   const init = initOf(cluster, index);
   if (!init) throw new Error(`node ${nodeName(cluster, index)} is not running`);
   const group = join(cgroupOf(cluster, index), cgroup);
-  createOpenCgroup(group);
+  const groups = groupsOf(cluster);
+  groups.create(group);
   const namespaces = [
     "--pid",
     "--mount",
@@ -165,7 +166,7 @@ export function enterNodeCommand(
   const machineRoot = isUsers ? [] : ["exec 9</", `export ${MACHINE_ROOT_VARIABLE}=9`];
   return [
     ...shell(
-      ...joinCgroupCommands(group),
+      ...groups.joinCommands(group),
       ...machineRoot,
       "unset TMPDIR",
       `${execLine(enter)} "$@"`,

@@ -3,8 +3,9 @@
 import { existsSync } from "node:fs";
 import { tryLockDirectory } from "../../platform/file-lock.ts";
 import { renderChecks } from "../doctor/finding.ts";
-import { installPackages, isolationPackages, packagesByRuntime } from "../doctor/packages.ts";
-import { gatherRootlessFacts, rootlessProblems } from "../doctor/rootless.ts";
+import { checkNamespaces, checkSudoHelps, installNodePackages } from "../doctor/no-containers.ts";
+import { isolationPackages, packagesByRuntime } from "../doctor/packages.ts";
+import { gatherRootlessFacts, rootlessProblems, rootlessWarnings } from "../doctor/rootless.ts";
 import { hostCidrOf, hostNetwork } from "../hosts/addresses.ts";
 import { userKubeconfigs } from "../kubeconfig/user-config.ts";
 import { freePort } from "../machine/free-port.ts";
@@ -41,8 +42,11 @@ function checkRootless(spec: ResolvedSpec, stored: ClusterFile | undefined): voi
   if (spec.nodeIp || (boundAddress(spec) && !spec.isolateNodes))
     throw needsRootError("a node on one address of this machine");
   if (stored && namespacesExist(stored)) return;
-  const problems = rootlessProblems(gatherRootlessFacts(packagesByRuntime.embedded));
-  if (problems.length === 0) return;
+  const facts = gatherRootlessFacts(packagesByRuntime.embedded);
+  const problems = rootlessProblems(facts);
+  if (problems.length === 0)
+    return void process.stdout.write(renderChecks(rootlessWarnings(facts)));
+  checkSudoHelps();
   const list = renderChecks(problems);
   throw needsRoot(
     `a node needs root for containers and their networks. For pods that are only simulated, add --control-plane-only --simulated-nodes 1.\nTo run a node without root, this machine needs:\n${list}A cluster that root runs needs none of this`,
@@ -131,7 +135,7 @@ export async function upInNamespaces(up: PendingUp): Promise<number> {
   const { dir, spec, request } = up;
   const stored = dir.read();
   if (isRoot())
-    installPackages([
+    await installNodePackages([
       ...packagesByRuntime[spec.runtime === "containerd" ? "containerd" : "embedded"],
       ...isolationPackages,
     ]);
@@ -154,6 +158,10 @@ export async function upInNamespaces(up: PendingUp): Promise<number> {
     if (isRoot()) await prepareAsRoot(dir);
     code = await runInNamespaces(dir.read()!, up.commandFor(innerRequest));
     return code;
+  } catch (error) {
+    // Probe only now, so that a machine that works does not wait for it.
+    if (isRoot()) await checkNamespaces();
+    throw error;
   } finally {
     const cluster = dir.read();
     // After a usage error, keep the namespaces if a different `up` command created them.

@@ -129,7 +129,7 @@ export async function podUsages(
   return Promise.all(
     pods.map(async (pod): Promise<PodUsage> => {
       const podContainers = containers.filter((c) => c.podUid === pod.metadata.uid);
-      const usage = podUsage(context, pod);
+      const usage = podUsage(context, pod, podContainers);
       const storage = isDisk ? await podStorage(context, pod) : undefined;
       const toStats = (c: ContainerUsage): ContainerStats => ({
         name: c.container,

@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { podQos } from "../../api/rules/qos.ts";
 import { podRequests } from "../../api/rules/resources.ts";
-import { cgroupDir } from "../../platform/linux/cgroup.ts";
+import { cgroupDir, cgroupsError } from "../../platform/linux/cgroup.ts";
 import {
   type CgroupLimits,
   limitCgroup,
@@ -42,7 +42,29 @@ export interface PodLimits {
   hasExclusiveCpus(pod: coreV1.Pod): boolean;
 }
 
-export class PodCgroups {
+export type PodCgroups = Pick<ManagedPodCgroups, keyof ManagedPodCgroups>;
+
+const nothing = async (): Promise<void> => {};
+
+const noPodCgroups: PodCgroups = {
+  start: nothing,
+  hasMemoryFile: () => false,
+  updateQosShares: nothing,
+  create: nothing,
+  resize: nothing,
+  remove: nothing,
+  removeOrphaned: nothing,
+};
+
+/** The pods' cgroups, or a stand-in without effect where the kubelet cannot create any. */
+export function podCgroups(layout: CgroupLayout, limits: PodLimits, log: Logger): PodCgroups {
+  const reason = cgroupsError();
+  if (reason === undefined) return new ManagedPodCgroups(layout, limits, log);
+  log.warn("Cannot create cgroups; pods run without resource limits", { reason });
+  return noPodCgroups;
+}
+
+class ManagedPodCgroups {
   readonly #limits: PodLimits;
   readonly #layout: CgroupLayout;
   readonly #log: Logger;

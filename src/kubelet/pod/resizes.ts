@@ -14,6 +14,7 @@ import { podCgroup } from "../model/cgroup-names.ts";
 import type { MemoryVolumes } from "../volumes/memory-volumes.ts";
 import { linuxResources } from "./config.ts";
 import { type PodContext, recorder } from "./context.ts";
+import { unenforcedLimitEvents } from "./unenforced.ts";
 
 type ResizeContext = Pick<PodContext, "cri" | "cgroups" | "node" | "events">;
 
@@ -122,6 +123,7 @@ export class ResizeActuator extends ActuatedResources {
     this.podSpec = pod.spec;
     for (const volume of volumes) if (volume.to > volume.from) this.#volumes!.resize(pod, volume);
     if (!isResize) return true;
+    for (const event of unenforcedLimitEvents(pod, ctx.node)) recorder(ctx, pod)(...event);
     recorder(ctx, pod)(
       "Normal",
       "ResizeCompleted",

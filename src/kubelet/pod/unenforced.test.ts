@@ -33,6 +33,22 @@ test("without the memory controller a container gets its other limits, and its p
   expect(unenforcedSettingEvents(makePod(), node)).toEqual([]);
 });
 
+test("without cgroups, each limit that needs one gets an event, and so does MKNOD", () => {
+  const limits = { memory: "1Gi", "hugepages-2Mi": "2Mi", "ephemeral-storage": "1Gi" };
+  const securityContext = { capabilities: { add: ["MKNOD"] } };
+  const pod = makePod({
+    resources: { limits: { cpu: "1" } },
+    containers: [{ name: "a", resources: { limits }, securityContext }],
+  });
+  const node = { hasController: () => false, cgroupsError: "EROFS", selinux: "absent" as const };
+  expect(unenforcedSettingEvents(pod, node).map(([, , message]) => message)).toEqual([
+    "The cpu limit is not enforced: the node cannot create cgroups (EROFS).",
+    "The hugepages-2Mi limit is not enforced: the node cannot create cgroups (EROFS).",
+    "The memory limit is not enforced: the node cannot create cgroups (EROFS).",
+    expect.stringContaining("MKNOD"),
+  ]);
+});
+
 test("seLinuxOptions that have no effect are reported", () => {
   const on = (selinux: EnforcementSupport["selinux"]) =>
     reasons(labeled, { hasController: () => true, selinux });

@@ -132,7 +132,7 @@ export async function resourceMetrics(context: PodContext, pods: PodManager): Pr
   });
   const podsByUid = new Map(pods.pods.map((pod) => [pod.metadata.uid, pod]));
   const byPod = pods.pods.flatMap((pod) => {
-    const usage = podUsage(context, pod);
+    const usage = podUsage(context, pod, containers);
     return usage
       ? [
           [

@@ -2,6 +2,7 @@
 // not count.
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { cgroupFile, cgroups } from "../../platform/linux/cgroup.ts";
+import { ifReadable } from "../../platform/linux/process-search.ts";
 import { procStat } from "../../platform/process-table.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
 
@@ -27,17 +28,6 @@ const taskStates: Readonly<Record<string, keyof ProcessStats["tasks"]>> = {
 
 /** Files to read before other work gets a turn. A server can have 100,000 sockets. */
 const READS_PER_TURN = 500;
-
-/** Returns undefined if the process has exited, or belongs to a user whom we may not inspect. */
-function ifReadable<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch (error) {
-    const { code = "" } = error as NodeJS.ErrnoException;
-    if (["ENOENT", "ESRCH", "EACCES", "EPERM"].includes(code)) return undefined;
-    throw error;
-  }
-}
 
 /** Processes of another PID namespace are listed as 0. */
 const idsIn = (path: string, file: string): number[] =>

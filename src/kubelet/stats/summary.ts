@@ -1,8 +1,8 @@
 // GET /stats/summary (k8s.io/kubelet/pkg/apis/stats/v1alpha1).
 
-import { readFileSync } from "node:fs";
-import { availableParallelism } from "node:os";
+import { availableParallelism, uptime } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { readText } from "../../platform/files.ts";
 import { type DiskUsage, sumOfUsage } from "../../platform/linux/disk-usage.ts";
 import { containerCgroup, podCgroup, podsCgroup } from "../model/cgroup-names.ts";
 import { fileSystemCapacity } from "../node/machine.ts";
@@ -105,10 +105,13 @@ function podUsageStats(
   rateOf: RateOf,
 ) {
   const { uid, name, namespace } = pod.metadata;
-  const usage = podUsage(context, pod);
+  const usage = podUsage(context, pod, containers);
   const cgroup = podCgroup(context.node, pod);
   const createdAt = context.pleg.get(uid!).sandboxes[0]?.createdAt;
-  const rate = rateOf(cgroup, createdAt && Date.now() - createdAt);
+  const reported = containers.flatMap(({ nanoCores }) => nanoCores ?? []);
+  const rate =
+    rateOf(cgroup, createdAt && Date.now() - createdAt) ??
+    (reported.length > 0 ? reported.reduce((sum, each) => sum + each) : undefined);
   return {
     podRef: { name, namespace, uid },
     startTime: pod.status?.startTime,
@@ -134,7 +137,7 @@ async function podStats(
 ) {
   const [storage, net] = await Promise.all([podStorage(context, pod), podNetwork(context, pod)]);
   const stats = podUsageStats(context, pod, containers, rateOf);
-  const processes = podUsage(context, pod)?.processes;
+  const processes = podUsage(context, pod, containers)?.processes;
   const time = iso(Date.now());
   const disk = diskOf(context.node.rootDir);
   const fsStats = {
@@ -234,9 +237,7 @@ export async function summary(
   return {
     node: {
       nodeName,
-      startTime: iso(
-        Date.now() - Number(readFileSync("/proc/uptime", "utf8").split(" ")[0]) * 1000,
-      ),
+      startTime: iso(Date.now() - uptime() * 1000),
       systemContainers: systemContainers(context, rateOf),
       ...usageStats(nodeUsage(), rateOf("node"), pressure(context, "/")),
       ...others,
@@ -250,11 +251,14 @@ export async function summary(
   };
 }
 
+/** The highest pid_max of a 64-bit kernel. */
+const PID_MAX_LIMIT = 2 ** 22;
+
 /** Returns the machine's PID limit and process count. */
 export function rlimitStats(): { time: string; maxpid: number; curproc: number } {
   const limits = ["pid_max", "threads-max"].map((name) =>
-    Number(readFileSync(`/proc/sys/kernel/${name}`, "utf8")),
+    Number(readText(`/proc/sys/kernel/${name}`) ?? PID_MAX_LIMIT),
   );
-  const running = readFileSync("/proc/loadavg", "utf8").split(" ")[3]!.split("/")[1];
+  const running = /\/(\d+)/.exec(readText("/proc/loadavg") ?? "")?.[1] ?? 0;
   return { time: iso(Date.now()), maxpid: Math.min(...limits), curproc: Number(running) };
 }

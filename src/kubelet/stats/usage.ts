@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { allContainers } from "../../api/rules/pods.ts";
+import { readText } from "../../platform/files.ts";
 import { cgroupUsage } from "../../platform/linux/cgroup.ts";
 import type { DiskUsage } from "../../platform/linux/disk-usage.ts";
 import { POD_UID_LABEL } from "../../pod/labels.ts";
@@ -157,7 +158,7 @@ export function nodeUsage(): Usage {
   const info = readFileSync("/proc/meminfo", "utf8");
   const kb = (name: string) =>
     Number(new RegExp(`^${name}:\\s+(\\d+) kB`, "m").exec(info)?.[1] ?? 0) * 1024;
-  const counters = readFileSync("/proc/vmstat", "utf8");
+  const counters = readText("/proc/vmstat") ?? "";
   const counted = (name: string) =>
     Number(new RegExp(`^${name} (\\d+)`, "m").exec(counters)?.[1] ?? 0);
   const memory = kb("MemTotal") - kb("MemFree");
@@ -191,8 +192,32 @@ export function kubeletProcessUsage(): Usage {
   };
 }
 
-export const podUsage = ({ node }: Pick<PodContext, "node">, pod: coreV1.Pod): Usage | undefined =>
-  readCgroupUsage(podCgroup(node, pod));
+function sumOfUsages(usages: readonly Usage[]): Usage | undefined {
+  if (usages.length === 0) return undefined;
+  const sum = (field: keyof Usage): number =>
+    usages.reduce((total, usage) => total + (usage[field] ?? 0), 0);
+  return {
+    cpu: sum("cpu"),
+    memory: sum("memory"),
+    workingSet: sum("workingSet"),
+    rss: sum("rss"),
+    pageFaults: sum("pageFaults"),
+    majorPageFaults: sum("majorPageFaults"),
+    time: Math.max(...usages.map(({ time }) => time)),
+  };
+}
+
+/**
+ * The usage of a pod's cgroup or, as upstream without one, the sum over its running containers.
+ * @param containers may include those of other pods
+ */
+export const podUsage = (
+  { node }: Pick<PodContext, "node">,
+  pod: coreV1.Pod,
+  containers: readonly ContainerUsage[],
+): Usage | undefined =>
+  readCgroupUsage(podCgroup(node, pod)) ??
+  sumOfUsages(containers.filter(({ podUid }) => podUid === pod.metadata.uid));
 
 /** Returns a cgroup's usage, or undefined if the cgroup does not exist. */
 export function readCgroupUsage(path: string): Usage | undefined {

@@ -1,5 +1,13 @@
 // cgroup v1 (including hybrid layouts) and v2.
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync } from "node:fs";
+import {
+  accessSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmdirSync,
+} from "node:fs";
 import { retry } from "../time/wait.ts";
 
 const ROOT = "/sys/fs/cgroup";
@@ -64,6 +72,34 @@ export function hasController(name: string): boolean {
 export const cgroupDirs = (path: string): string[] =>
   cgroups().hierarchies.map((h) => `${h.mountPoint}/${path.replace(/^\/+/, "")}`);
 
+/**
+ * Why this process cannot create cgroups below `path`; undefined if it can. It creates none,
+ * because one would stay behind if this process were killed.
+ */
+export function cgroupWriteError(path: string): string | undefined {
+  const dirs = cgroupDirs(path);
+  if (dirs.length === 0) return "no cgroups are mounted";
+  try {
+    for (const dir of dirs) accessSync(dir, constants.W_OK);
+    return undefined;
+  } catch (error) {
+    // Node appends the system call and the path.
+    return (error as Error).message.replace(/, \w+ '.*$/s, "");
+  }
+}
+
+let probed: { error: string | undefined } | undefined;
+
+/** Why containers that this process starts get no cgroups; undefined if they do. Probed once. */
+export function cgroupsError(): string | undefined {
+  probed ??= { error: cgroupWriteError("/") };
+  return probed.error;
+}
+
+/** Whether the limits of a controller have an effect on containers. */
+export const canLimit = (controller: string): boolean =>
+  cgroupsError() === undefined && hasController(controller);
+
 /** Returns `fallback` if the cgroup or process disappears during the read. */
 function unlessGone<T>(read: () => T, fallback: T): T {
   try {
@@ -120,12 +156,16 @@ export async function killCgroup(path: string, timeout = 5000): Promise<void> {
 
 /**
  * Removes a cgroup and its descendants in every hierarchy. Its processes must have exited; EBUSY is
- * retried.
+ * retried. It stays in a hierarchy that has become read-only.
  */
 export async function removeCgroup(path: string, timeout = 2000): Promise<void> {
   const remove = (): void => {
     for (const top of cgroupDirs(path))
-      while (existsSync(top)) for (const dir of tree(top)) rmdirSync(dir);
+      try {
+        while (existsSync(top)) for (const dir of tree(top)) rmdirSync(dir);
+      } catch (error) {
+        if ((error as NodeJS.ErrnoException).code !== "EROFS") throw error;
+      }
   };
   await retry(remove, {
     interval: 5,
@@ -250,6 +290,8 @@ export function memoryOfProcesses(
 
 /** The usage of a cgroup and its descendants; undefined if it was removed. */
 export function cgroupUsage(path: string): CgroupUsage | undefined {
+  // What is left from a time when cgroups were writable holds no container.
+  if (cgroupsError() !== undefined) return undefined;
   const { version } = cgroups();
   const dir = cgroupDir(version === 2 ? "" : "cpuacct", path) ?? cgroupDir("memory", path);
   if (dir === undefined || !existsSync(dir)) return undefined;

@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { readJson, writeAtomic } from "../../platform/files.ts";
-import { hasController, killCgroup, oomKills } from "../../platform/linux/cgroup.ts";
+import type { CgroupUsage } from "../../platform/linux/cgroup.ts";
 import type { Logger } from "../../platform/log.ts";
 import { bootId, identifyProcess, isProcessAlive, signalProcess } from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
@@ -26,7 +26,8 @@ import { signalName, signalNumber } from "../model/signals.ts";
 import { AppArmor, profileName } from "../oci/apparmor.ts";
 import type { HostPathOf } from "../oci/cdi.ts";
 import { exposeRoot, removeExposedRoot } from "../oci/expose-root.ts";
-import { dropUnsupportedLimits, toOciResources } from "../oci/resources.ts";
+import { type ProcessGroups, processGroups, removeNamespaceGroup } from "../oci/process-groups.ts";
+import { toOciResources } from "../oci/resources.ts";
 import type { OciRuntime } from "../oci/runtime.ts";
 import type { OciSpec } from "../oci/types.ts";
 import type { SandboxRecord } from "../sandbox/record.ts";
@@ -50,6 +51,7 @@ export interface ContainersOptions extends layout.RuntimePaths {
   clusterId: string;
   hostPathOf?: HostPathOf;
   oci: OciRuntime;
+  groups: ProcessGroups;
   images: ImageStore;
   sandboxes: Sandboxes;
   events: EventStream;
@@ -114,6 +116,7 @@ export class Containers {
         this.#all.set(id, entry);
         this.#recover(entry.record);
         this.#reconcile(entry);
+        this.#replaceIfRegrouped(entry.record);
       } catch (error) {
         this.#options.log.warn("Removing a partially created container", {
           containerID: id,
@@ -159,6 +162,10 @@ export class Containers {
 
   dir(record: ContainerRecord): string {
     return this.#dir(record.id);
+  }
+
+  usage(record: ContainerRecord): CgroupUsage | undefined {
+    return record.exit === undefined ? this.#groupsOf(record).usage(record) : undefined;
   }
 
   layersInUse(): Set<string> {
@@ -212,7 +219,6 @@ export class Containers {
       );
       checkSandbox();
       if (users) exposeRoot(spec, id, users.hostId);
-      spec.linux.resources = dropUnsupportedLimits(spec.linux.resources, hasController);
       const criStop =
         config.stopSignal === Signal.RUNTIME_DEFAULT ? "" : signalName(config.stopSignal);
       const logPath =
@@ -228,11 +234,13 @@ export class Containers {
         imageLayers: layers,
         user,
         cgroupPath,
+        groupKind: this.#options.groups.kind,
         ...(logPath === undefined ? {} : { logPath }),
         stopSignal: criStop || imageConfig.config?.StopSignal || "SIGTERM",
       };
       if (logPath !== undefined) mkdirSync(dirname(logPath), { recursive: true, mode: 0o755 });
-      writeFileSync(join(dir, "config.json"), JSON.stringify(spec), { mode: 0o600 });
+      const adapted = this.#options.groups.adaptSpec(spec);
+      writeFileSync(join(dir, "config.json"), JSON.stringify(adapted), { mode: 0o600 });
       this.#save(record);
       const entry: Entry = { record, exited: Promise.withResolvers() };
       entry.creating = this.#createProcess(entry, spec.process.terminal ?? false);
@@ -300,9 +308,7 @@ export class Containers {
       }
       if (await this.#exitsWithin(entry, timeout)) return;
     }
-    signalProcess(record.init, "SIGKILL");
-    // In a shared or host PID namespace, other processes survive the init process.
-    await killCgroup(record.cgroupPath, KILL_TIMEOUT);
+    await this.#kill(record);
     if (!(await this.#exitsWithin(entry, KILL_TIMEOUT))) {
       throw new RpcError(
         Code.DeadlineExceeded,
@@ -336,11 +342,7 @@ export class Containers {
     await this.#entry(id).creating;
     if (record.exit !== undefined)
       throw new RpcError(Code.Unknown, `container ${JSON.stringify(record.id)} is not running`);
-    await this.#options.oci.update(
-      record.id,
-      this.dir(record),
-      dropUnsupportedLimits(toOciResources(linux), hasController),
-    );
+    await this.#groupsOf(record).setLimits(this.#options.oci, record, toOciResources(linux));
     if (record.config.linux !== undefined)
       record.config.linux.resources = mergeResources(record.config.linux.resources, linux);
     this.#save(record);
@@ -379,6 +381,27 @@ export class Containers {
   /** Returns the OCI configuration that a container was created with. */
   spec(record: ContainerRecord): OciSpec {
     return JSON.parse(readFileSync(join(this.dir(record), "config.json"), "utf8")) as OciSpec;
+  }
+
+  #groupsOf({ groupKind = "cgroup" }: ContainerRecord): ProcessGroups {
+    const { groups } = this.#options;
+    return groupKind === groups.kind ? groups : processGroups(this.#options, groupKind);
+  }
+
+  /**
+   * Makes the kubelet replace the pod of a container that was started before the machine gained or
+   * lost its cgroups. The container would lack its limits, or accept no exec session.
+   */
+  #replaceIfRegrouped(record: ContainerRecord): void {
+    const { groups, sandboxes } = this.#options;
+    if (record.exit === undefined && this.#groupsOf(record) !== groups)
+      sandboxes.markNotReady(sandboxes.get(record.sandboxId));
+  }
+
+  async #kill(record: ContainerRecord): Promise<void> {
+    if (record.init !== undefined) signalProcess(record.init, "SIGKILL");
+    // In a shared or host PID namespace, other processes survive the init process.
+    await this.#groupsOf(record).kill(record, KILL_TIMEOUT);
   }
 
   #dir(id: string): string {
@@ -423,6 +446,7 @@ export class Containers {
       stdinOnce: record.config.stdinOnce,
       runtime: this.#options.oci,
     });
+    this.#options.groups.track(record, pid);
     record.init = identifyProcess(pid) ?? { pid, start: "" };
     this.#save(record);
   }
@@ -433,11 +457,11 @@ export class Containers {
     const pidPath = pidFile(this.dir(record));
     if (record.init === undefined && existsSync(pidPath)) {
       const found = identifyProcess(Number(readFileSync(pidPath, "utf8")));
-      if (
-        found !== undefined &&
-        readFileSync(`/proc/${found.pid}/cgroup`, "utf8").includes(record.id)
-      )
+      const groups = this.#groupsOf(record);
+      if (found !== undefined && groups.isInit(record, found.pid)) {
+        groups.track(record, found.pid);
         record.init = found;
+      }
     }
     if (
       record.startedAt === undefined &&
@@ -470,8 +494,7 @@ export class Containers {
     if (record.exit !== undefined || entry.starting) return;
     const file = this.#exits.read(record.id);
     if (file !== undefined) {
-      // conmon may report the exit before the OOM kill, so check the cgroup too.
-      const oom = existsSync(join(this.dir(record), "oom")) || oomKills(record.cgroupPath) > 0n;
+      const oom = this.#groupsOf(record).wasOomKilled(record);
       this.#finish(entry, {
         ...file,
         reason: oom ? "OOMKilled" : file.code === 0 ? "Completed" : "Error",
@@ -512,7 +535,7 @@ export class Containers {
     if (hasExitFile()) return this.#reconcile(entry);
     // As in containerd without a shim: the container would lose its output, and look healthy.
     const isOrphaned = isRunning(record);
-    if (isOrphaned) await killCgroup(record.cgroupPath, KILL_TIMEOUT);
+    if (isOrphaned) await this.#kill(record);
     const message = isOrphaned ? CONMON_EXITED : "";
     this.#finish(entry, { code: UNKNOWN_EXIT, at: now(), reason: "Unknown", message });
   }
@@ -544,7 +567,9 @@ export class Containers {
   }
 
   async #reap(record: ContainerRecord): Promise<void> {
-    await killCgroup(record.cgroupPath);
+    const groups = this.#groupsOf(record);
+    await groups.kill(record);
+    groups.release(record.id);
     await this.#options.oci.delete(record.id);
     removeExposedRoot(record.id);
     unmountRootfs(this.dir(record));
@@ -575,6 +600,7 @@ export class Containers {
   async #removeState(id: string): Promise<void> {
     const dir = this.#dir(id);
     await this.#options.oci.delete(id);
+    await removeNamespaceGroup(this.#options, id);
     removeExposedRoot(id);
     unmountRootfs(dir);
     unmountImages(dir);

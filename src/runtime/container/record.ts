@@ -6,6 +6,7 @@ import {
   ContainerState,
 } from "../../rpc/gen/cri/runtime_pb.ts";
 import { decodeConfig, encodeConfig, type StoredConfig } from "../model/stored-config.ts";
+import type { GroupKind } from "../oci/process-groups.ts";
 import type { ResolvedUser } from "../oci/user.ts";
 
 export interface Exit {
@@ -32,6 +33,8 @@ export interface ContainerRecord {
   imageLayers: string[];
   user: ResolvedUser;
   cgroupPath: string;
+  /** What holds its processes together. Absent in records of releases that knew only cgroups. */
+  groupKind?: GroupKind;
   logPath?: string;
   /** The image's stop signal, or SIGTERM. */
   stopSignal: string;

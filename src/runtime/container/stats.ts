@@ -32,8 +32,11 @@ export class StatsCollector {
     this.#samples.delete(id);
   }
 
-  async container(record: ContainerRecord, dir: string): Promise<ContainerStats> {
-    const usage = record.exit === undefined ? cgroupUsage(record.cgroupPath) : undefined;
+  async container(
+    record: ContainerRecord,
+    dir: string,
+    usage: CgroupUsage | undefined,
+  ): Promise<ContainerStats> {
     const disk = await diskUsage(upperOf(dir));
     return {
       attributes: {

@@ -78,13 +78,16 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
     }
   }
 
+  const containerStats = (record: ContainerRecord) =>
+    o.stats.container(record, containers.dir(record), containers.usage(record));
+
   const sandboxStats = async (id: string) => {
     const record = sandboxes.get(id);
     const liveContainers = containers.listBySandbox(record.id).filter((c) => c.exit === undefined);
     return o.stats.sandbox(
       record,
       sandboxes.cgroupParent(record),
-      await Promise.all(liveContainers.map((c) => o.stats.container(c, containers.dir(c)))),
+      await Promise.all(liveContainers.map(containerStats)),
     );
   };
 
@@ -105,7 +108,7 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
       containers
         .list(matchesContainer(filter))
         .filter((c) => c.exit === undefined && c.startedAt !== undefined)
-        .map((c) => o.stats.container(c, containers.dir(c))),
+        .map(containerStats),
     );
 
   const listSandboxStats = (filter?: pb.PodSandboxStatsFilter) =>
@@ -283,7 +286,7 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
 
     containerStats: async ({ containerId }) => {
       const record = containers.get(containerId);
-      return { stats: await o.stats.container(record, containers.dir(record)) };
+      return { stats: await containerStats(record) };
     },
 
     listContainerStats: async ({ filter }) => ({ stats: await listContainerStats(filter) }),

@@ -19,6 +19,9 @@ export const containerDir = (p: RuntimePaths, id: string): string => join(p.root
 /** conmon writes a file with the exit code here when a container ends. */
 export const exits = (p: RuntimePaths): string => join(p.root, "exits");
 export const runcRoot = (p: RuntimePaths): string => join(p.runDir, "oci");
+/** The pinned namespaces that identify the processes of containers without a cgroup. */
+export const groups = (p: RuntimePaths): string => join(p.runDir, "groups");
+export const groupFile = (p: RuntimePaths, container: string): string => join(groups(p), container);
 export const namespaceDir = (p: RuntimePaths, sandbox: string): string =>
   join(p.runDir, "ns", sandbox);
 /**

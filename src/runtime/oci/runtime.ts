@@ -39,8 +39,11 @@ export class OciRuntime {
   readonly path: string;
   readonly root: string;
   readonly #isRunc: boolean;
+  readonly #flags: readonly string[];
 
-  constructor(path: string, root: string) {
+  /** @param flags more global flags */
+  constructor(path: string, root: string, flags: readonly string[] = []) {
+    this.#flags = flags;
     this.path = path;
     this.root = root;
     this.#isRunc = path.endsWith("/runc");
@@ -48,7 +51,7 @@ export class OciRuntime {
 
   /** The global flags, which precede the subcommand. */
   get globalFlags(): string[] {
-    return ["--root", this.root];
+    return ["--root", this.root, ...this.#flags];
   }
 
   /**
@@ -117,8 +120,11 @@ export class OciRuntime {
     const { code, stdout, stderr } = await run(this.command("delete", "--force", id), {
       timeout: TIMEOUT,
     });
-    if (code !== 0 && existsSync(join(this.root, id)))
-      throw new Error(lastMessage(stderr || stdout));
+    if (code === 0 || !existsSync(join(this.root, id))) return;
+    const message = lastMessage(stderr || stdout);
+    // The container has ended, but its cgroup cannot be removed since the hierarchy is read-only.
+    if (!/read-only file system/i.test(message)) throw new Error(message);
+    rmSync(join(this.root, id), { recursive: true, force: true });
   }
 
   async update(id: string, bundle: string, resources: OciResources): Promise<void> {

@@ -106,7 +106,7 @@ export interface OciSpec {
     namespaces: OciNamespace[];
     uidMappings?: OciIdMapping[];
     gidMappings?: OciIdMapping[];
-    cgroupsPath: string;
+    cgroupsPath?: string;
     resources: OciResources;
     devices?: OciDevice[];
     maskedPaths?: string[];

@@ -2,14 +2,13 @@
 // container of its own, with nothing else in its root.
 import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { hasController } from "../../platform/linux/cgroup.ts";
 import type { Logger } from "../../platform/log.ts";
 import { identifyProcess, type ProcessId } from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { spawnToFiles } from "../../platform/runtime/spawn.ts";
 import { exposeRoot, removeExposedRoot } from "../oci/expose-root.ts";
 import { oomScoreFloor } from "../oci/oom.ts";
-import { dropUnsupportedLimits } from "../oci/resources.ts";
+import type { ProcessGroups } from "../oci/process-groups.ts";
 import { lastMessage, type OciRuntime } from "../oci/runtime.ts";
 import { sharedNamespaces } from "../oci/spec.ts";
 import type { OciSpec } from "../oci/types.ts";
@@ -33,7 +32,7 @@ const bundle = (dir: string) => join(dir, "holder");
 
 /** Starts the pause container, named by the sandbox ID. */
 export async function startPauseContainer(
-  runtime: OciRuntime,
+  { oci: runtime, groups }: { oci: OciRuntime; groups: ProcessGroups },
   sandbox: SandboxRecord,
   dir: string,
   cgroupPath: string,
@@ -81,15 +80,12 @@ export async function startPauseContainer(
         { type: "pid" },
       ],
       cgroupsPath: cgroupPath,
-      resources: dropUnsupportedLimits(
-        { cpu: { shares: 2 }, devices: [{ allow: false, access: "rwm" }] },
-        hasController,
-      ),
+      resources: { cpu: { shares: 2 }, devices: [{ allow: false, access: "rwm" }] },
     },
   };
   for (const name of ["proc", "dev"]) mkdirSync(join(rootfs, name), { recursive: true });
   if (range) exposeRoot(spec, id, range.hostId);
-  writeFileSync(join(bundle(dir), "config.json"), JSON.stringify(spec));
+  writeFileSync(join(bundle(dir), "config.json"), JSON.stringify(groups.adaptSpec(spec)));
   const pidFile = join(bundle(dir), "pid");
   const logFile = join(bundle(dir), "log");
   if (

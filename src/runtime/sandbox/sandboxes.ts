@@ -49,6 +49,7 @@ import { errorMessage, notFound, wrap } from "../model/errors.ts";
 import type { EventStream } from "../model/events.ts";
 import { newId } from "../model/ids.ts";
 import * as layout from "../model/layout.ts";
+import type { ProcessGroups } from "../oci/process-groups.ts";
 import type { OciRuntime } from "../oci/runtime.ts";
 import { podHostname, writeSandboxFiles } from "./files.ts";
 import { removePauseContainer, startPauseContainer } from "./pause-container.ts";
@@ -62,6 +63,7 @@ export interface SandboxOptions extends layout.RuntimePaths, PluginSources {
   /** The default parent cgroup. */
   cgroupParent: string;
   oci: OciRuntime;
+  groups: ProcessGroups;
   events: EventStream;
   log: Logger;
 }
@@ -259,7 +261,7 @@ export class Sandboxes implements AttachmentSource {
         }
         if (options?.pid === NamespaceMode.POD) {
           record.holder = await startPauseContainer(
-            this.#options.oci,
+            this.#options,
             record,
             dir,
             `${this.cgroupParent(record)}/${id}`,

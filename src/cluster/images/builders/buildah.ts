@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { normalizeReference, parseReference } from "../../../api/rules/image-reference.ts";
-import { cgroups } from "../../../platform/linux/cgroup.ts";
+import { cgroups, cgroupsError } from "../../../platform/linux/cgroup.ts";
 import { which } from "../../../platform/runtime/which.ts";
 import { writeArchive } from "../../../runtime/build/archive.ts";
 import { stageContext } from "../../../runtime/build/stage.ts";
@@ -39,9 +39,16 @@ function callersAuthFile(): string | undefined {
   return [`/run/user/${user.uid}/containers/auth.json`, ...inHome].find((file) => existsSync(file));
 }
 
-/** crun, the default, refuses the hybrid cgroup layout. */
-const runtimeFlags = (): string[] =>
-  cgroups().version === 1 && which("runc") ? ["--runtime=runc"] : [];
+function runtimeFlags(): string[] {
+  const hasRunc = which("runc") !== undefined;
+  // For other users than root, Buildah gets along without cgroups by itself.
+  if (isRoot() && cgroupsError() !== undefined)
+    return hasRunc
+      ? ["--runtime=runc", "--runtime-flag=rootless=true"]
+      : ["--runtime-flag=cgroup-manager=disabled"];
+  // crun, the default, refuses the hybrid cgroup layout.
+  return cgroups().version === 1 && hasRunc ? ["--runtime=runc"] : [];
+}
 
 /** Translates a `docker build` flag to a form that every version of Buildah accepts. */
 function forBuildah(flag: BuildFlag): BuildFlag[] {

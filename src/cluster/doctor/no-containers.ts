@@ -1,0 +1,55 @@
+// The refusal of a node on a machine where no container can run, such as an unprivileged container.
+import { UsageError } from "../../api/options/usage-error.ts";
+import { procFile } from "../../platform/process-table.ts";
+import { commandLine } from "../model/remedy.ts";
+import { originalArgs } from "../model/typed-words.ts";
+import { isRoot } from "../model/user.ts";
+import { findMissingPackages, installPackages, type SystemPackage } from "./packages.ts";
+import { probeNamespaces } from "./probes.ts";
+
+/** The command that does what the user has asked for, with a simulated node. */
+export function simulatedCommand(typed: readonly string[] = originalArgs()): string {
+  if (typed[0] === "run") {
+    const command = typed.includes("--") ? typed.slice(typed.indexOf("--") + 1) : ["COMMAND"];
+    return commandLine(["run", "--", ...command], false);
+  }
+  const flags = ["--name", "simulated", "--control-plane-only", "--simulated-nodes", "1"];
+  return commandLine(["up", "--detach", ...flags], false);
+}
+
+export const namespacesRefusal = (error: string): string =>
+  `cannot create a pod's namespaces, bridge and veth pair (${error}); a container needs --privileged, and gVisor cannot run a node`;
+
+export const noContainersError = (reason: string): UsageError =>
+  new UsageError(
+    `pods cannot run on this machine: ${reason}.\nSimulated nodes, which run no containers, work here:\n  ${simulatedCommand()}`,
+  );
+
+/** Throws UsageError if root cannot create a pod's namespaces. */
+export async function checkNamespaces(): Promise<void> {
+  const error = await probeNamespaces();
+  if (error !== undefined) throw noContainersError(namespacesRefusal(error));
+}
+
+/** Installs the missing packages of a node, unless it could not run with them either. */
+export async function installNodePackages(packages: readonly SystemPackage[]): Promise<void> {
+  if (findMissingPackages(packages).length === 0) return;
+  if (isRoot()) await checkNamespaces();
+  installPackages(packages);
+}
+
+const CAP_SYS_ADMIN = 21n;
+
+/** Whether root's capabilities, as sudo would give them, are too few for namespaces. */
+export function isSudoUseless(): boolean {
+  const bounding = /^CapBnd:\s*([0-9a-f]+)/m.exec(procFile("self", "status") ?? "")?.[1];
+  return bounding !== undefined && ((BigInt(`0x${bounding}`) >> CAP_SYS_ADMIN) & 1n) === 0n;
+}
+
+/** Throws UsageError in place of the advice to use sudo, where that would not help. */
+export function checkSudoHelps(): void {
+  if (isSudoUseless())
+    throw noContainersError(
+      "even root lacks CAP_SYS_ADMIN, so it cannot create a pod's namespaces; a container needs --privileged",
+    );
+}
