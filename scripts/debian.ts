@@ -98,6 +98,7 @@ export const testPackages: readonly SystemPackage[] = [
   { name: "e2fsprogs", why: "file systems on loop devices", files: ["mkfs.ext4"] },
   { name: "uidmap", why: "maps the users of a rootless node", files: ["newuidmap"] },
   { name: "slirp4netns", why: "the network of a rootless node", files: ["slirp4netns"] },
+  { name: "runsc", why: "gVisor, a sandbox in which no container can run", files: ["runsc"] },
   { name: "sudo", why: "how users become root", files: ["sudo"] },
   { name: "unzip", why: "unpacks kubectl 1.35 and Helm", files: ["unzip"] },
 ];

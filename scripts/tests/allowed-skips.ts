@@ -93,6 +93,7 @@ export const allowedSkips: readonly AllowedSkip[] = [
     file: "test/e2e/kind-parity.test.ts",
     reason: "builds the node image a second time; test:all runs it",
   },
+  { file: "test/e2e/sandboxes.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/rootless.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/system-pods.test.ts", name: "each control plane replica", reason: SLOW },
   { file: "test/e2e/disturbances.test.ts", name: "in test:all", reason: SLOW },

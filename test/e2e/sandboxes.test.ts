@@ -1,0 +1,354 @@
+// Restricted machines, as sandboxes and microVMs are: read-only cgroups, a kernel without nftables,
+// an unprivileged container, and gVisor.
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { join } from "node:path";
+import { containers, exhaustive, lacks } from "../../src/testing/needs.ts";
+import { program, until } from "./support/cluster.ts";
+import { type TestHost, TestNetwork } from "./support/hosts.ts";
+import { addUser, UID, userCommand } from "./support/ordinary-user.ts";
+import { root } from "./support/tools.ts";
+
+const remountCgroups = (access: "ro" | "rw") =>
+  `for top in $(findmnt -nlo TARGET -t cgroup,cgroup2 | sort -u); do mount -o remount,bind,${access} $top; done`;
+
+const KUBECONFIG = "export KUBECONFIG=$HOME/.kubun/admin.kubeconfig";
+const BUILD_BOX = `mkdir -p box/bin; cp $(command -v busybox) box/bin
+  for name in sh sleep setsid unshare nsenter wget nslookup nc cat mknod true; do ln -s busybox box/bin/$name; done
+  kubun image build box -t box:local; rm -r box`;
+
+const pod = (name: string, script: string, spec: object = {}, container: object = {}) => ({
+  apiVersion: "v1",
+  kind: "Pod",
+  metadata: { name, labels: { app: name } },
+  spec: {
+    terminationGracePeriodSeconds: 0,
+    containers: [{ name, image: "box:local", command: ["sh", "-c", script], ...container }],
+    ...spec,
+  },
+});
+
+const list = (...items: object[]) => JSON.stringify({ apiVersion: "v1", kind: "List", items });
+
+const ECHO = `Bun.udpSocket({ port: 7000, socket: { data: (s, data, port, ip) => s.send("echo " + data, port, ip) } })`;
+
+const workload = list(
+  {
+    apiVersion: "v1",
+    kind: "PersistentVolumeClaim",
+    metadata: { name: "data" },
+    spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Mi" } } },
+  },
+  pod(
+    "client",
+    "echo stored >/data/file; exec sleep 9999",
+    { volumes: [{ name: "data", persistentVolumeClaim: { claimName: "data" } }] },
+    { volumeMounts: [{ name: "data", mountPath: "/data" }] },
+  ),
+  pod(
+    "echo",
+    "",
+    { runtimeClassName: "bun" },
+    {
+      image: "kubun.dev/bun",
+      imagePullPolicy: "IfNotPresent",
+      command: undefined,
+      args: ["-e", ECHO],
+    },
+  ),
+  {
+    apiVersion: "v1",
+    kind: "Service",
+    metadata: { name: "echo" },
+    spec: { selector: { app: "echo" }, ports: [{ port: 7, targetPort: 7000, protocol: "UDP" }] },
+  },
+);
+
+/** Starts a daemon that has left its parent, its session and its environment. */
+const daemon = (seconds: number, wrapper = "") =>
+  `(${wrapper} setsid /bin/busybox env -i /bin/sleep ${seconds} >/dev/null 2>&1 </dev/null &)`;
+
+/** Nothing ends these daemons together with the container's first process. */
+const hostPid = pod(
+  "host-pid",
+  `${daemon(7001)}; ${daemon(7002, "unshare -m")}; exec sleep 7000`,
+  { hostPID: true },
+  {
+    securityContext: {
+      capabilities: { add: ["SYS_ADMIN"] },
+      appArmorProfile: { type: "Unconfined" },
+    },
+  },
+);
+
+/** A machine, and a user of it. */
+class Shell {
+  readonly host: TestHost;
+  readonly #command: (script: string) => string[];
+
+  constructor(
+    host: TestHost,
+    command = (script: string) => ["sh", "-ec", `${KUBECONFIG}; ${script}`],
+  ) {
+    this.host = host;
+    this.#command = command;
+  }
+
+  run(script: string, stdin?: string): Promise<string> {
+    return this.host.ok(this.#command(script), { stdin, timeout: 300_000 });
+  }
+
+  async answers(script: string, expected: string | RegExp): Promise<void> {
+    await until(script, async () => expect(await this.run(script)).toMatch(expected) ?? true);
+  }
+
+  async start(manifest: string): Promise<void> {
+    await this.run("kubectl apply -f -", manifest);
+    await this.run("kubectl wait pod --all --for=condition=Ready --timeout=3m");
+  }
+
+  /** Waits until exactly these of the test's `sleep 7…` processes run. */
+  async sleepersAre(...expected: number[]): Promise<void> {
+    const script = "ps -eo args= | sed -n 's,^[/a-z]*sleep \\(7...\\)$,\\1,p' | sort | xargs";
+    await this.answers(script, new RegExp(`^${expected.join(" ")}\n$`));
+  }
+
+  /** The machine's processes, links, mounts and runtime directories. */
+  state(): Promise<string> {
+    return this.host.sh(`ps -eo stat=,comm= | awk '$1 !~ /Z/ && $2 !~ /^(sh|ps|awk)$/ { print $2 }'
+      ip -br link | cut -d' ' -f1; grep -e ' ${this.host.dir}' -e ' /run/' /proc/self/mounts || true
+      find /run -path '*kubun*' ! -type d`);
+  }
+
+  async isAgain(before: string): Promise<void> {
+    await until(
+      "the machine to be as before",
+      async () => expect(await this.state()).toBe(before) ?? true,
+    );
+  }
+
+  /** Kills every process of kubun, and the programs of this name. */
+  async killKubun(others = "kubun"): Promise<void> {
+    await this.host.sh(
+      `pids=$(ps -eo pid=,comm=,args= | awk '$2 ~ /^(kubun|${others})/ { print $1 }')
+      kill -STOP $pids || true; kill -KILL $pids || true`,
+    );
+  }
+}
+
+/** What a node does on every machine. */
+async function expectWorkingCluster(shell: Shell): Promise<void> {
+  await shell.run(`${BUILD_BOX}; kubectl apply -f ${root}/examples/hello`);
+  await shell.run("kubectl rollout status deployment/hello --timeout=3m");
+  await shell.start(workload);
+  const [ip, port] = (
+    await shell.run(
+      "kubectl get service hello -o jsonpath='{.spec.clusterIP} {.spec.ports[0].nodePort}'",
+    )
+  ).split(" ");
+  await shell.answers(`curl -fsS -m 5 http://${ip}/`, /^Hello from hello-/);
+  await shell.answers(`curl -fsS -m 5 http://${shell.host.address}:${port}/`, /^Hello from hello-/);
+  const inClient = "kubectl exec client --";
+  await shell.answers(`${inClient} nslookup -type=a hello.default.svc.cluster.local`, ip!);
+  await shell.answers(`${inClient} wget -qO- http://hello`, /^Hello from hello-/);
+  const ask = `const s = await Bun.udpSocket({ socket: { data(_, d) { console.log(String(d)); process.exit() } } });
+    s.send("ping", 7, process.env.IP); setTimeout(process.exit, 2000, 1)`;
+  await shell.answers(
+    `IP=$(kubectl get service echo -o jsonpath={.spec.clusterIP})
+    kubectl exec deployment/hello -- bun -e '${ask.replace("process.env.IP", `"'$IP'"`)}'`,
+    "echo ping",
+  );
+  await shell.answers("cat .kubun/node/volumes/*/file", "stored");
+}
+
+let network: TestNetwork;
+
+describe.skipIf(lacks(...containers, "curl", "findmnt"))("a node", () => {
+  beforeAll(async () => {
+    network = await TestNetwork.create();
+  });
+  afterAll(() => network?.[Symbol.asyncDispose]());
+
+  describe("with read-only cgroups", () => {
+    let shell: Shell;
+    let before: string;
+
+    beforeAll(async () => {
+      shell = new Shell(await network.host("no-cgroups"));
+      await shell.run(remountCgroups("ro"));
+      before = await shell.state();
+    });
+
+    test("is refused for containerd", async () => {
+      expect(await shell.run("! kubun up --detach --runtime containerd 2>&1")).toContain(
+        "use --runtime embedded",
+      );
+    });
+
+    test("runs pods, and says that limits have no effect", async () => {
+      const warning = /^! cgroups +cannot create a cgroup \(EROFS.*limits.* have no effect$/im;
+      expect(await shell.run("kubun up --detach")).toMatch(warning);
+      expect(await shell.run("kubun doctor")).toMatch(warning);
+      await expectWorkingCluster(shell);
+      await shell.answers(
+        "kubectl get events --field-selector reason=LimitNotEnforced",
+        /pod\/hello-.*The memory limit is not enforced: the node cannot create cgroups/,
+      );
+    });
+
+    test("reports usage from /proc", async () => {
+      await shell.answers("kubectl top pod echo --no-headers", /^echo +\d+m +[1-9]\d*Mi/);
+      await shell.run(`kubectl get --raw /api/v1/nodes/no-cgroups/proxy/metrics/cadvisor |
+        grep '^container_memory_working_set_bytes{container="echo"'`);
+      const { pods } = JSON.parse(
+        await shell.run("kubectl get --raw /api/v1/nodes/no-cgroups/proxy/stats/summary"),
+      ) as { pods: { podRef: { name: string }; memory: { workingSetBytes: number } }[] };
+      const echo = pods.find(({ podRef }) => podRef.name === "echo");
+      expect(echo?.memory.workingSetBytes).toBeGreaterThan(2 ** 20);
+    });
+
+    test("completes a resize, and says that it has no effect", async () => {
+      await shell.run(`pod=$(kubectl get pod -l app=hello -o name | head -n 1)
+        kubectl patch $pod --subresource resize -p '{"spec":{"containers":[{"name":"server","resources":{"limits":{"cpu":"1"}}}]}}'
+        kubectl wait $pod --for=jsonpath='{.status.containerStatuses[0].resources.limits.cpu}'=1 --timeout=2m`);
+      await shell.answers("kubectl get events", "The cpu limit is not enforced");
+    });
+
+    test("lets no container create the node of a disk", async () => {
+      expect(await shell.run("! kubectl exec client -- mknod /dev/disk b 8 0 2>&1")).toContain(
+        "Operation not permitted",
+      );
+    });
+
+    test("ends all processes of a container, and no others", async () => {
+      const shared = pod("shared", "", {
+        shareProcessNamespace: true,
+        restartPolicy: "Never",
+        containers: [
+          ["first", `${daemon(7011)}; exec sleep 7010`],
+          ["second", `${daemon(7021)}; exec sleep 7020`],
+        ].map(([name, script]) => ({ name, image: "box:local", command: ["sh", "-c", script] })),
+      });
+      await shell.start(list(hostPid, shared));
+      await shell.run(`kubectl exec host-pid -- sh -c '${daemon(7003)}'`);
+      await shell.sleepersAre(7000, 7001, 7002, 7003, 7010, 7011, 7020, 7021);
+
+      await shell.run("kill -9 $(ps -eo pid=,args= | awk '/ sleep 701[0]$/ { print $1 }')");
+      await shell.sleepersAre(7000, 7001, 7002, 7003, 7020, 7021);
+      await shell.run("kubectl delete pod host-pid");
+      await shell.sleepersAre(7020, 7021);
+    });
+
+    test("replaces its pods when cgroups become writable, and again when they do not", async () => {
+      await shell.run("kubectl delete deployment/hello pod/echo pod/client pod/shared --now");
+      await shell.start(list(hostPid));
+      const cgroupsOfPod = "grep -c kubepods /proc/$(pgrep -xf 'sleep 7000')/cgroup || true";
+      for (const [access, inCgroup] of [
+        ["rw", /^[1-9]/],
+        ["ro", /^0/],
+      ] as const) {
+        await shell.killKubun();
+        await shell.run(remountCgroups(access));
+        await shell.run("kubun up --detach");
+        await shell.answers(cgroupsOfPod, inCgroup);
+        await shell.sleepersAre(7000, 7001, 7002);
+        await shell.answers("kubectl exec host-pid -- sh -c 'echo entered'", "entered");
+      }
+    });
+
+    test("leaves nothing after down, even if kubun and conmon were killed", async () => {
+      await shell.killKubun("conmon");
+      await shell.run("kubun down --purge --grace-period 0");
+      await shell.isAgain(before);
+    });
+  });
+
+  for (const [nodes, flags, needs] of [
+    ["a node", "", []],
+    ["isolated nodes", "--isolate-nodes --nodes 2", [exhaustive]],
+  ] as const)
+    test.skipIf(lacks("setpriv", "newuidmap", "slirp4netns", "/etc/subuid", ...needs))(
+      `of a user without a delegated cgroup: down ends ${nodes} after kubun was killed${needs.length > 0 ? " in test:all" : ""}`,
+      async () => {
+        const host = await network.host(`user${needs.length}`);
+        const home = await addUser(host);
+        const shell = new Shell(host, (script) =>
+          userCommand(home, `unset KUBUN_CGROUP; ${script}`),
+        );
+        const before = await shell.state();
+        expect(await shell.run(`kubun up --detach ${flags}`)).toMatch(
+          /^! cgroups +pods of this user get no cgroups/im,
+        );
+        await shell.run(BUILD_BOX);
+        const script = `${daemon(7001)}; exec sleep 7000`;
+        const spec = { hostPID: true, securityContext: { runAsUser: 1000 } };
+        await shell.start(list(pod("box", script, flags ? spec : { ...spec, hostPID: false })));
+        await shell.answers(
+          "kubectl exec box -- nslookup -type=a kubernetes.default.svc.cluster.local",
+          "Name:",
+        );
+        await shell.sleepersAre(7000, 7001);
+
+        // The pod's processes belong to another user ID, and survive.
+        await host.sh(`kill -9 $(ps -u ${UID} -o pid=) || true`);
+        await shell.run("kubun down --purge");
+        await shell.isAgain(before);
+      },
+    );
+
+  test.skipIf(lacks("slirp4netns", exhaustive))(
+    "of kind runs with read-only cgroups in test:all",
+    async () => {
+      const shell = new Shell(await network.host("kind"), (script) => ["sh", "-ec", script]);
+      await shell.run(remountCgroups("ro"));
+      const before = await shell.state();
+      await shell.run(`kubun kind create cluster; kubectl apply -f ${root}/examples/hello
+        kubectl rollout status deployment/hello --timeout=3m`);
+      await shell.run("kubun kind delete cluster");
+      await shell.isAgain(before);
+    },
+  );
+});
+
+const DOCKER_CAPABILITIES =
+  "chown dac_override fowner fsetid kill setgid setuid setpcap net_bind_service net_raw sys_chroot mknod audit_write setfcap";
+
+const sandboxes: [name: string, need: string, wrapper: string[]][] = [
+  [
+    "with Docker's default capabilities",
+    "setpriv",
+    ["setpriv", `--bounding-set=-all,+${DOCKER_CAPABILITIES.replaceAll(" ", ",+")}`],
+  ],
+  ["under gVisor", "runsc", ["runsc", "--network=none", "--ignore-cgroups", "do"]],
+];
+
+describe("where no container can run", () => {
+  for (const [name, need, wrapper] of sandboxes)
+    test.skipIf(lacks("root", "curl", "openssl", need))(
+      `${name}, a node is refused, and simulated nodes, check and envtest work`,
+      async () => {
+        await using own = await TestNetwork.create();
+        const host = await own.host("sandbox");
+        const script = join(import.meta.dir, "support/no-containers.sh");
+        const output = await host.ok(
+          [...wrapper, "env", `TMPDIR=${host.home}`, "sh", script, ...program, root],
+          { timeout: 400_000 },
+        );
+        const refusal = (command: string) =>
+          expect.stringContaining(
+            `= ${command}: exit code 2, 3 lines: kubun: pods cannot run on this machine: cannot create a pod's namespaces`,
+          );
+        expect(output.match(/^= .*/gm)).toEqual([
+          refusal("run"),
+          "= the example rolled out",
+          refusal("up"),
+          "= the cluster is healthy",
+          "= kind is refused",
+          "= doctor has the command",
+          "= check passed",
+          "= envtest served",
+          "= clusters left: 0",
+          "= files left: 0",
+        ]);
+      },
+    );
+});
