@@ -127,6 +127,9 @@ const problemPlaceholders: Readonly<Record<keyof typeof problemKinds, readonly s
   StoreLogMissing: ["DIR"],
   StoreDamaged: ["DIR"],
   RestrictionNotEnforced: ["a setting asks for a restriction that kubun does not enforce"],
+  NetworkPoliciesNotEnforced: [
+    "network policies are not enforced on node NAME, where kube-proxy runs in userspace mode",
+  ],
   BackupFailing: ["TARGET"],
   DiskNearlyFull: ["DIR", "SIZE"],
   DiskFull: ["DIR", "SIZE"],

@@ -1,4 +1,4 @@
-// `kubun proxy`: kube-proxy in its nftables mode, with upstream's flags.
+// `kubun proxy`: kube-proxy, with upstream's flags.
 
 import { gatesOf } from "../api/features/gates.ts";
 import { settingsOf } from "../api/options/settings.ts";
@@ -86,6 +86,7 @@ export default componentCommand({
         userAgent: userAgentOf("kube-proxy", settings.kubernetesVersion),
       }),
       nodeName: o["hostname-override"] || nodeNameOf(),
+      mode: o["proxy-mode"],
       tableName: o["nftables-table"],
       podCidrs,
       flags,

@@ -137,7 +137,7 @@ export function flannelNetwork(backend: BackendType): PodNetwork {
           // kube-proxy opens the firewall and masquerades egress, but treats hosts as part of the
           // cluster. Flannel must masquerade between hosts and pods, because replies would
           // otherwise take another path and arrive from an unexpected address.
-          traffic: { masquerade: true, forward: false },
+          ...(node.hasNftables !== false && { traffic: { masquerade: true, forward: false } }),
         });
       return {
         daemon,
@@ -161,9 +161,9 @@ export function flannelNetwork(backend: BackendType): PodNetwork {
         ...devices.map((device) => `link del ${device}`),
       ]);
       const tables = tablesOf(cluster.clusterId);
-      await new Nft().delete({ family: "ip", name: tables.IPv4 });
+      await new Nft().deleteIfPresent({ family: "ip", name: tables.IPv4 });
       if (networks.some(({ family }) => family === "IPv6"))
-        await new Nft().delete({ family: "ip6", name: tables.IPv6 });
+        await new Nft().deleteIfPresent({ family: "ip6", name: tables.IPv6 });
       await bridge.remove(cluster);
     },
   };

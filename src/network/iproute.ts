@@ -40,9 +40,14 @@ function parseErrors(stderr: string): Map<number, string> {
 
 export class IpRoute {
   readonly #prefix: readonly string[];
-  /** @param prefix a command prefix, such as `nsenter --net=FILE` */
-  constructor(prefix: readonly string[] = []) {
+  readonly #options: readonly string[];
+  /**
+   * @param prefix a command prefix, such as `nsenter --net=FILE`
+   * @param options global options for all commands, such as -6
+   */
+  constructor(prefix: readonly string[] = [], options: readonly string[] = []) {
     this.#prefix = prefix;
+    this.#options = options;
   }
 
   /**
@@ -100,6 +105,7 @@ export class IpRoute {
     const argv = [
       ...this.#prefix,
       program,
+      ...this.#options,
       ...options,
       ...(force ? ["-force"] : []),
       "-batch",

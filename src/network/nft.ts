@@ -4,9 +4,10 @@
 import { SystemError } from "../platform/ffi.ts";
 import { inNamespace } from "../platform/linux/netns.ts";
 import { applyNftBatch } from "../platform/linux/nft-batch.ts";
-import { nftablesGeneration } from "../platform/linux/nft-generation.ts";
+import { kernelLacksNftables, nftablesGeneration } from "../platform/linux/nft-generation.ts";
 import { countRules } from "../platform/linux/nft-rules.ts";
 import { run as runProgram } from "../platform/process.ts";
+import { which } from "../platform/runtime/which.ts";
 import { elementCommands, type SetChange } from "./commands.ts";
 import { describeError, type ElementMessage, elementMessages } from "./element-messages.ts";
 import { setTypeOf } from "./set-type.ts";
@@ -30,10 +31,16 @@ async function run(command: string[], input?: string): Promise<string> {
 }
 
 /**
+ * Whether nft cannot be used here, so that there is no table to find or to remove. Ask only after
+ * nft has failed.
+ */
+export const lacksNftables = (): boolean => !which("nft") || kernelLacksNftables();
+
+/**
  * The path of the network namespace that a command prefix enters: "" without a prefix, or undefined
  * for an unknown prefix.
  */
-function namespaceOf(prefix: readonly string[]): string | undefined {
+export function namespaceOf(prefix: readonly string[]): string | undefined {
   const [program, file = "", ...rest] = prefix;
   if (program === undefined) return "";
   if (
@@ -177,8 +184,14 @@ export class Nft {
       );
     } catch (e) {
       if (/No such file or directory/.test((e as Error).message)) return undefined;
+      if (lacksNftables()) return undefined;
       throw e;
     }
+  }
+
+  /** Like `delete`, but it also works on a kernel without the table's family, or without nftables. */
+  async deleteIfPresent(id: NftTableId): Promise<void> {
+    if ((await this.list(id)) !== undefined) await this.delete(id);
   }
 
   /** Deletes a table, if it exists. */

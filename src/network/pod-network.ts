@@ -52,6 +52,8 @@ export interface NetworkNode {
   hasJoined: boolean;
   /** The underlay's MTU. The pod MTU is this value minus any tunnel overhead. */
   mtu: number;
+  /** False on a node that runs without nftables. kube-proxy then masquerades egress. */
+  hasNftables?: boolean;
   /** Returns an API transport with the permissions of the node's agent. */
   transport(): ApiTransport;
 }

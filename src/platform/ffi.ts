@@ -50,6 +50,20 @@ const signatures = {
   socket: { args: [T.i32, T.i32, T.i32], returns: T.i32 },
   connect: { args: [T.i32, T.ptr, T.u32], returns: T.i32 },
   bind: { args: [T.i32, T.ptr, T.u32], returns: T.i32 },
+  listen: { args: [T.i32, T.i32], returns: T.i32 },
+  accept4: { args: [T.i32, T.ptr, T.ptr, T.i32], returns: T.i32 },
+  send: { args: [T.i32, T.ptr, T.u32, T.i32], returns: T.i32 },
+  recv: { args: [T.i32, T.ptr, T.u32, T.i32], returns: T.i32 },
+  sendmsg: { args: [T.i32, T.ptr, T.i32], returns: T.i32 },
+  recvmsg: { args: [T.i32, T.ptr, T.i32], returns: T.i32 },
+  pipe2: { args: [T.ptr, T.i32], returns: T.i32 },
+  fcntl: { args: [T.i32, T.i32, T.i32], returns: T.i32 },
+  splice: { args: [T.i32, T.ptr, T.i32, T.ptr, T.u32, T.u32], returns: T.i32 },
+  epoll_create1: { args: [T.i32], returns: T.i32 },
+  epoll_ctl: { args: [T.i32, T.i32, T.i32, T.ptr], returns: T.i32 },
+  epoll_wait: { args: [T.i32, T.ptr, T.i32, T.i32], returns: T.i32 },
+  getrlimit: { args: [T.i32, T.ptr], returns: T.i32 },
+  close: { args: [T.i32], returns: T.i32 },
   getsockname: { args: [T.i32, T.ptr, T.ptr], returns: T.i32 },
   getpeername: { args: [T.i32, T.ptr, T.ptr], returns: T.i32 },
   shutdown: { args: [T.i32, T.i32], returns: T.i32 },
@@ -111,11 +125,15 @@ export const Errno = {
   EEXIST: 17,
   ENODEV: 19,
   EINVAL: 22,
+  ENFILE: 23,
+  EMFILE: 24,
   ENOSPC: 28,
   ENOSYS: 38,
   EBADFD: 77,
   EMSGSIZE: 90,
+  EPROTONOSUPPORT: 93,
   ENOTSUP: 95,
+  EAFNOSUPPORT: 97,
   EADDRINUSE: 98,
   EADDRNOTAVAIL: 99,
   ENETUNREACH: 101,
@@ -170,6 +188,9 @@ const pathText = (path: Path): string =>
 
 /** Returns a second descriptor of the same open file, which the caller owns. */
 export const duplicate = (fd: number): number => checkSyscall(libc().dup(fd), "dup");
+
+/** Closes a descriptor that libc made. */
+export const closeDescriptor = (fd: number): void => void libc().close(fd);
 
 const lock = { shared: 1, exclusive: 2 } as const;
 const LOCK_NB = 4;

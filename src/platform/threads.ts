@@ -8,6 +8,7 @@ export const threadFiles = [
   "dns/udp/worker.ts",
   "flannel/udp/worker.ts",
   "kubelet/volumes/ownership-worker.ts",
+  "network/relay/worker.ts",
   "runtime/images/worker.ts",
 ] as const;
 

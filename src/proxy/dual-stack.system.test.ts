@@ -1,12 +1,13 @@
 // Services of IPv6 and of both families, in the kernel.
-import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { DEFAULT_VERSION } from "../api/version.ts";
 import { endpointSlices, services } from "../client/resources.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { lacks } from "../testing/needs.ts";
-import { eventually } from "../testing/until.ts";
+import { eventually, untilTrue } from "../testing/until.ts";
 import { cleanup, Proxy as KubeProxy } from "./mod.ts";
+import { describeModes } from "./testing/modes.ts";
 import { service, slice, TestNode } from "./testing.ts";
 
 const inDefault = { namespace: "default" };
@@ -17,9 +18,10 @@ const ports = [
   { name: "echo", port: 8080, protocol: "UDP" as const },
 ];
 
-describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))(
+describeModes(
   "Services of both families",
-  () => {
+  lacks("root", "ip", "nft", "curl", "conntrack"),
+  (mode, test) => {
     const tableName = "kubun-dual-test";
     let node: TestNode;
     let api: MemoryApi;
@@ -65,6 +67,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))(
       api = new MemoryApi();
       proxy = new KubeProxy({
         kubernetesVersion: DEFAULT_VERSION,
+        mode,
         transport: api,
         nodeName: "n1",
         tableName,
@@ -91,10 +94,13 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))(
         },
         0,
       );
-      await untilAnswer(`pod0 ${node.podIPv6(2)}`, () => node.get(2, "[fd96::10]"));
-      await untilAnswer(`pod0 ${node.podIP(2)}`, () => node.get(2, "10.96.0.10"));
-      expect(await node.queryUdp(2, "fd96::10", 53)).toBe(`pod0 ${node.podIPv6(2)}`);
-      expect(await node.queryUdp(2, "10.96.0.10", 53)).toBe(`pod0 ${node.podIP(2)}`);
+      const keepsClient = mode === "nftables";
+      const client = keepsClient ? node.podIP(2) : "10.99.0.1";
+      const clientV6 = keepsClient ? node.podIPv6(2) : "fd99::1";
+      await untilAnswer(`pod0 ${clientV6}`, () => node.get(2, "[fd96::10]"));
+      await untilAnswer(`pod0 ${client}`, () => node.get(2, "10.96.0.10"));
+      expect(await node.queryUdp(2, "fd96::10", 53)).toBe(`pod0 ${clientV6}`);
+      expect(await node.queryUdp(2, "10.96.0.10", 53)).toBe(`pod0 ${client}`);
       // A pod that reaches itself, the node, and a client from elsewhere.
       expect(await node.get(0, "[fd96::10]")).toBe("pod0 fd99::1");
       expect(await node.get("node", "[fd96::10]")).toStartWith("pod0");
@@ -113,7 +119,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))(
       );
     });
 
-    test("a NodePort is served on the node's addresses of both families, and on loopback only for IPv4", async () => {
+    test("a NodePort is served on the node's addresses of both families, and with nftables on loopback only for IPv4", async () => {
       const np = [
         { ...http, nodePort: 30_012 },
         { ...echo, nodePort: 30_012 },
@@ -133,7 +139,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))(
         expect(await node.get("node", `${address}:30012`)).toStartWith("pod1");
       expect(await node.queryUdp("outside", node.ipv6, 30_012)).toStartWith("pod1");
       expect(await node.get("node", "[::1]:30012").catch((e: Error) => e.message)).toMatch(
-        /refused|Could ?n.t connect|Failed to connect/,
+        mode === "nftables" ? /refused|Could ?n.t connect|Failed to connect/ : /^pod1/,
       );
     });
 
@@ -156,7 +162,14 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))(
         await move(pod);
         await untilAnswer(`pod${pod}`, () => node.get(2, "[fd96::13]"));
         await move(pod, other);
-        await untilAnswer(`default/sticky/tcp/http__fd99..${other + 2}/8080`, rules);
+        if (mode === "nftables")
+          await untilAnswer(`default/sticky/tcp/http__fd99..${other + 2}/8080`, rules);
+        else {
+          await untilTrue(() => api.drained);
+          // The second runs a sync that starts after the change.
+          await proxy.resync();
+          await proxy.resync();
+        }
         expect(await node.get(2, "[fd96::13]")).toStartWith(`pod${pod}`);
       }
     });

@@ -5,7 +5,7 @@ import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import type { Family } from "../api/rules/ip.ts";
 import type { ListedRoute } from "../network/kernel/routes.ts";
 import type { Maglev } from "../network/maglev/maglev.ts";
-import type { Nft } from "../network/nft.ts";
+import { Nft } from "../network/nft.ts";
 import { localNetworks } from "../network/route-sets.ts";
 import { NftTable } from "../network/table.ts";
 import { familySyntax, networksOf } from "./family.ts";
@@ -220,4 +220,10 @@ export class FamilyTable {
     for (const [key, ports] of this.#ports)
       if (ports.some((p) => p.protocol === "udp")) this.#udpChanged.add(key);
   }
+}
+
+/** Deletes a proxy's tables, if they exist. */
+export async function deleteTables(name: string, commandPrefix: readonly string[]): Promise<void> {
+  const nft = new Nft(commandPrefix);
+  for (const { ip } of Object.values(familySyntax)) await nft.deleteIfPresent({ family: ip, name });
 }

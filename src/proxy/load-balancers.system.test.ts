@@ -1,5 +1,5 @@
 // Load balancer IPs, topology hints, Service CIDRs and SCTP, in the kernel.
-import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { DEFAULT_VERSION } from "../api/version.ts";
 import { endpointSlices, nodes, serviceCidrs, services } from "../client/resources.ts";
@@ -7,14 +7,16 @@ import { MemoryApi } from "../testing/memory-api.ts";
 import { lacks } from "../testing/needs.ts";
 import { eventually, untilTrue } from "../testing/until.ts";
 import { Proxy as KubeProxy } from "./mod.ts";
+import { describeModes, unserved } from "./testing/modes.ts";
 import { service, sh, slice, TestNode } from "./testing.ts";
 
 const inDefault = { namespace: "default" };
 const http = { port: 80, protocol: "TCP" } as coreV1.ServicePort;
 
-describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack", "perl"))(
+describeModes(
   "The proxy in the kernel",
-  () => {
+  lacks("root", "ip", "nft", "curl", "conntrack", "perl"),
+  (mode, test) => {
     let node: TestNode;
     let api: MemoryApi;
     let proxy: InstanceType<typeof KubeProxy>;
@@ -59,6 +61,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack", "perl"))(
       });
       proxy = new KubeProxy({
         kubernetesVersion: DEFAULT_VERSION,
+        mode,
         transport: api,
         nodeName: "n1",
         tableName: "kubun-balancer-test",
@@ -84,14 +87,14 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack", "perl"))(
       await api.create({ ...services, ...inDefault }, closed);
       await untilAnswer(/^pod0/, 2, "10.96.0.1");
       for (const from of ["outside", "node", 2] as const)
-        await untilAnswer(/timed out/, from, "10.96.255.1");
+        await untilAnswer(unserved[mode], from, "10.96.255.1");
       const open = balancer("lb", "10.96.255.1", {
         clusterIP: "10.96.0.1",
         loadBalancerSourceRanges: ["10.98.0.0/24"],
       });
       await api.update({ ...services, ...inDefault, name: "lb" }, open);
       await untilAnswer(/^pod0/, "outside", "10.96.255.1");
-      await untilAnswer(/timed out/, 2, "10.96.255.1");
+      await untilAnswer(unserved[mode], 2, "10.96.255.1");
       // The source ranges do not apply to the cluster IP.
       await untilAnswer(/^pod0/, 2, "10.96.0.1");
     });
@@ -110,32 +113,13 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack", "perl"))(
       await untilAnswer(/timed out|No route|Failed|Could/, 2, "10.210.0.9");
       await api.create(serviceCidrs, { metadata: { name: "more" }, spec: { cidrs: [more] } });
       await untilAnswer(unreachable, 2, "10.210.0.9");
-      expect(
-        await node.in(
-          "node",
-          "nft",
-          "list",
-          "set",
-          "ip",
-          "kubun-balancer-test",
-          "service-networks",
-        ),
-      ).toContain(more);
+      const rejected = () =>
+        mode === "nftables"
+          ? node.in("node", "nft", "list", "set", "ip", "kubun-balancer-test", "service-networks")
+          : node.in("node", "ip", "route", "show", "type", "unreachable");
+      await eventually(async () => expect(await rejected()).toContain(more));
       await api.delete({ ...serviceCidrs, name: "more" });
-      await untilTrue(
-        async () =>
-          !(
-            await node.in(
-              "node",
-              "nft",
-              "list",
-              "set",
-              "ip",
-              "kubun-balancer-test",
-              "service-networks",
-            )
-          ).includes(more),
-      );
+      await untilTrue(async () => !(await rejected()).includes(more));
     });
 
     test("sends clients to endpoints that are meant for its zone, also when its node moves to another", async () => {

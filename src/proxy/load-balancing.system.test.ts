@@ -1,5 +1,5 @@
 // Two hosts with the same Services: the kernel of each must pick the same endpoint for a flow.
-import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { DEFAULT_VERSION } from "../api/version.ts";
 import { coreEvents, endpointSlices, services } from "../client/resources.ts";
@@ -8,6 +8,7 @@ import { lacks } from "../testing/needs.ts";
 import { untilTrue } from "../testing/until.ts";
 import { Proxy as KubeProxy } from "./mod.ts";
 import { LOAD_BALANCING_ANNOTATION } from "./settings.ts";
+import { describeModes } from "./testing/modes.ts";
 import { service, slice, TestNode } from "./testing.ts";
 
 const inDefault = { namespace: "default" };
@@ -29,9 +30,30 @@ const START_FLOWS = `use Socket; use Fcntl; my ($protocol, $ip, $port, @sources)
     send($s, "?", 0) if $protocol eq "udp";
   }`;
 
-describe.skipIf(lacks("root", "ip", "nft", "conntrack", "perl"))(
+const ASK_ENDPOINTS = `use Socket; my ($protocol, $ip, $port, @sources) = @ARGV; alarm 60;
+  for (@sources) {
+    my ($from, $from_port) = split /:/;
+    socket(my $s, AF_INET, $protocol eq "tcp" ? SOCK_STREAM : SOCK_DGRAM, 0) or die $!;
+    setsockopt($s, SOL_SOCKET, SO_REUSEADDR, 1);
+    bind($s, sockaddr_in($from_port, inet_aton($from))) or die $!;
+    connect($s, sockaddr_in($port, inet_aton($ip))) or die $!;
+    send($s, "?", 0) if $protocol eq "udp";
+    sysread($s, my $answer, 100) or die $!;
+    print "$answer ";
+    # A reset frees the port for the next test at once.
+    setsockopt($s, SOL_SOCKET, SO_LINGER, pack("ii", 1, 0));
+  }`;
+
+/** Each endpoint answers with its address. */
+const SERVE_ENDPOINTS = `for (const hostname of ${JSON.stringify(backends)}) {
+    Bun.listen({ hostname, port: 80, socket: { open: (s) => void s.write(hostname), data() {} } });
+    await Bun.udpSocket({ hostname, port: 80, socket: { data: (s, _, p, a) => s.send(hostname, p, a) } });
+  }`;
+
+describeModes(
   "Consistent hashing on two hosts",
-  () => {
+  lacks("root", "ip", "nft", "conntrack", "perl"),
+  (mode, test) => {
     const api = new MemoryApi();
     const hosts: TestNode[] = [];
     const proxies: InstanceType<typeof KubeProxy>[] = [];
@@ -39,7 +61,7 @@ describe.skipIf(lacks("root", "ip", "nft", "conntrack", "perl"))(
     async function create(
       name: string,
       n: number,
-      mode?: string,
+      balancing?: string,
       spec: Partial<coreV1.ServiceSpec> = {},
     ): Promise<void> {
       const ports = protocols.map((protocol) => ({
@@ -55,14 +77,21 @@ describe.skipIf(lacks("root", "ip", "nft", "conntrack", "perl"))(
         ports,
         ...spec,
       });
-      if (mode) base.metadata.annotations = { [LOAD_BALANCING_ANNOTATION]: mode };
+      if (balancing) base.metadata.annotations = { [LOAD_BALANCING_ANNOTATION]: balancing };
       await api.create({ ...services, ...inDefault }, base);
       const endpoints = backends.map((ip) => ({ ip }));
       await api.create({ ...endpointSlices, ...inDefault }, slice(name, endpoints, ports));
     }
 
+    /** The endpoint that answers a flow from each source. */
+    const answered: typeof tracked = async (host, protocol, ip, port, sources) => {
+      const flows = ["-e", ASK_ENDPOINTS, protocol, ip, String(port), ...sources];
+      return (await hosts[host]!.in("outside", "perl", ...flows)).trim().split(" ");
+    };
+    const picked = mode === "nftables" ? tracked : answered;
+
     /** The endpoint that the host's kernel picks for a flow from each source. */
-    async function picked(
+    async function tracked(
       host: number,
       protocol: string,
       ip: string,
@@ -117,9 +146,16 @@ describe.skipIf(lacks("root", "ip", "nft", "conntrack", "perl"))(
           "-c",
           clients.map((ip) => `ip addr add ${ip}/24 dev eth0`).join(" && "),
         );
+        if (nodeName === "n2")
+          await host.in("node", "ip", "addr", "add", `${hostIPs[1]}/24`, "dev", "up0");
+        if (mode === "userspace") {
+          await host.in("node", "ip", "route", "add", "local", "10.99.0.8/29", "dev", "lo");
+          await host.start("node", SERVE_ENDPOINTS);
+        }
         proxies.push(
           new KubeProxy({
             kubernetesVersion: DEFAULT_VERSION,
+            mode,
             transport: api,
             nodeName,
             tableName: "t",
@@ -129,7 +165,6 @@ describe.skipIf(lacks("root", "ip", "nft", "conntrack", "perl"))(
         );
         await proxies.at(-1)!.start();
       }
-      await hosts[1]!.in("node", "ip", "addr", "add", `${hostIPs[1]}/24`, "dev", "up0");
     });
     afterAll(async () => {
       await Promise.all(proxies.map((proxy) => proxy.stop()));
@@ -138,14 +173,12 @@ describe.skipIf(lacks("root", "ip", "nft", "conntrack", "perl"))(
 
     const oneClient = Array.from({ length: TRIES }, (_, i) => `${clients[0]}:${40000 + 2 * i}`);
 
-    test.each(["tcp", "udp"])(
-      "a node port sends a %s flow to the same endpoint on both, and one client to all endpoints",
-      async (protocol) => {
+    for (const protocol of ["tcp", "udp"])
+      test(`a node port sends a ${protocol} flow to the same endpoint on both, and one client to all endpoints`, async () => {
         const first = await picked(0, protocol, hostIPs[0]!, 30001, oneClient);
         expect(await picked(1, protocol, hostIPs[1]!, 30001, oneClient)).toEqual(first);
         expect(new Set(first)).toEqual(new Set(backends));
-      },
-    );
+      });
 
     test("flow-hash picks the same endpoint at the cluster IP, the external IP and the node port", async () => {
       const first = await picked(0, "tcp", "10.96.0.2", 80, oneClient);
@@ -154,15 +187,13 @@ describe.skipIf(lacks("root", "ip", "nft", "conntrack", "perl"))(
       expect(new Set(first)).toEqual(new Set(backends));
     });
 
-    test.each([3, 4])(
-      "client-hash sends a client to one endpoint, whatever the host, protocol and port (Service %i)",
-      async (n) => {
+    for (const n of [3, 4])
+      test(`client-hash sends a client to one endpoint, whatever the host, protocol and port (Service ${n})`, async () => {
         const from = (port: number) => clients.map((ip) => `${ip}:${port}`);
         const first = await picked(0, "tcp", `10.96.0.${n}`, 80, from(41000));
         expect(await picked(1, "udp", hostIPs[1]!, 30000 + n, from(42000))).toEqual(first);
         expect(new Set(first).size).toBeGreaterThan(1);
-      },
-    );
+      });
 
     test("an invalid annotation gets an Event", async () => {
       const reported = async () =>

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { Maglev } from "../network/maglev/maglev.ts";
-import { annotationError, type Hash } from "./load-balancing.ts";
+import { type Hash, Maglev } from "../network/maglev/maglev.ts";
+import { annotationError } from "./load-balancing.ts";
 import { serviceFragment } from "./rules.ts";
 import { servicePorts } from "./service-ports.ts";
 import { LOAD_BALANCING_ANNOTATION, type LoadBalancing } from "./settings.ts";

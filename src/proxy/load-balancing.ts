@@ -1,12 +1,9 @@
 // Selects how a Service's new connections are balanced: at random, or by Maglev consistent hashing.
 
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { tableSize } from "../network/maglev/maglev.ts";
+import type { Hash } from "../network/maglev/maglev.ts";
 import type { OptionalExpression } from "../network/nft-expressions.ts";
 import { LOAD_BALANCING_ANNOTATION, type LoadBalancing, loadBalancingModes } from "./settings.ts";
-
-export const hashes = ["flow-hash", "client-hash"] as const;
-export type Hash = (typeof hashes)[number];
 
 const annotationOf = (service: coreV1.Service): string | undefined =>
   service.metadata.annotations?.[LOAD_BALANCING_ANNOTATION];
@@ -39,14 +36,6 @@ export function hashFor(mode: LoadBalancing, external: boolean): Hash | undefine
   if (mode === "auto") return external ? "flow-hash" : undefined;
   return mode === "random" ? undefined : mode;
 }
-
-/**
- * Returns the size of a Maglev table. Resizing remaps most keys. Conntrack keeps existing flows in
- * place, but not a client's next connection, so a client-hash table starts with room for 25
- * endpoints.
- */
-export const slotCount = (hash: Hash, endpoints: number): number =>
-  endpoints === 1 ? 1 : tableSize(hash === "client-hash" ? Math.max(endpoints, 25) : endpoints);
 
 /**
  * Returns the nftables expression for a packet's slot in a Maglev table. All nodes must compute the

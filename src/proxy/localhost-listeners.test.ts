@@ -3,7 +3,6 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { text } from "node:stream/consumers";
 import type { Logger } from "../platform/log.ts";
-import { realClock } from "../platform/time/clock.ts";
 import { LocalhostListeners } from "./localhost-listeners.ts";
 import type { ServicePort } from "./service-ports.ts";
 
@@ -20,7 +19,6 @@ test("a TCP NodePort is forwarded while it has endpoints, as soon as its port is
   let failures = 0;
   const metrics = { setListenerCount() {}, listenFailed: () => void failures++ };
   const listeners = new LocalhostListeners("IPv4", {
-    clock: realClock,
     log: { error() {} } as unknown as Logger,
     metrics,
   });
@@ -51,6 +49,6 @@ test("a TCP NodePort is forwarded while it has endpoints, as soon as its port is
       expect(await probe()).toBe("ECONNREFUSED");
     }
   } finally {
-    await Promise.all([listeners.sync([]), a.close(), b.close(), holder.close()]);
+    await Promise.all([listeners.stop(), a.close(), b.close(), holder.close()]);
   }
 });

@@ -3,6 +3,7 @@ import { componentMetrics, enableNativeHistograms } from "../api/features/compon
 import type { FeatureGates } from "../api/features/gates.ts";
 import type { Family } from "../api/rules/ip.ts";
 import { RestClientMetrics } from "../client/request-metrics.ts";
+import type { RelayCounts } from "../network/relay/relay.ts";
 import { exponentialBuckets, type Histogram, MetricSet } from "../platform/metrics.ts";
 
 export class Metrics {
@@ -56,6 +57,16 @@ export class Metrics {
     "kubeproxy_nftables_localhost_nodeport_listener_creation_failures_total",
     "Failed attempts to listen on a NodePort at localhost",
   );
+  readonly #relayed = this.#set.gauge(
+    "kubun_proxy_userspace_connections",
+    "Open TCP connections and UDP flows of the userspace mode",
+  );
+  readonly #overLimit = this.#set.counter(
+    "kubun_proxy_userspace_over_limit_total",
+    "TCP connections that the userspace mode reset because too many were open",
+  );
+  #relayCounts: (() => RelayCounts) | undefined;
+  #countedOverLimit = 0;
 
   constructor(gates: FeatureGates) {
     this.#gates = gates;
@@ -92,7 +103,18 @@ export class Metrics {
   listenFailed(family: Family): void {
     this.#listenFailures.inc(1, { ip_family: family });
   }
+  /** Reads the relay's counts at each scrape. */
+  observeRelay(counts: () => RelayCounts): void {
+    this.#relayCounts = counts;
+  }
+  #readRelay({ connections, flows, overLimit }: RelayCounts): void {
+    this.#relayed.set(connections, { protocol: "TCP" });
+    this.#relayed.set(flows, { protocol: "UDP" });
+    this.#overLimit.inc(Math.max(0, overLimit - this.#countedOverLimit));
+    this.#countedOverLimit = overLimit;
+  }
   text(): string {
+    if (this.#relayCounts) this.#readRelay(this.#relayCounts());
     return this.#set.text() + this.requests.text() + componentMetrics(this.#gates);
   }
 }

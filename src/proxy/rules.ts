@@ -2,18 +2,17 @@
 
 import { createHash } from "node:crypto";
 import type { Family } from "../api/rules/ip.ts";
-import type { Maglev } from "../network/maglev/maglev.ts";
+import { type Hash, type Maglev, slotCount } from "../network/maglev/maglev.ts";
 import type { OptionalExpression } from "../network/nft-expressions.ts";
 import type { NftFragment } from "../network/table.ts";
 import { familySyntax, hostPort } from "./family.ts";
+import { hashFor, randomExpression, slotExpression } from "./load-balancing.ts";
 import {
-  type Hash,
-  hashFor,
-  randomExpression,
-  slotCount,
-  slotExpression,
-} from "./load-balancing.ts";
-import type { Endpoint, ServicePort } from "./service-ports.ts";
+  type Endpoint,
+  externalEndpoints,
+  internalEndpoints,
+  type ServicePort,
+} from "./service-ports.ts";
 
 interface MutableFragment extends NftFragment {
   chains: Map<string, string[]>;
@@ -170,7 +169,7 @@ function addPort(
   // another node.
   const noEndpointsVerdict =
     p.cluster.length > 0 || p.local.length > 0 ? "drop" : "goto reject-chain";
-  const internal = p.internalPolicyLocal ? p.local : p.cluster;
+  const internal = internalEndpoints(p);
   // Most Services use only map elements, because nft rereads all chains and rules whenever one
   // changes.
   const fitsMaps = (endpoints: readonly Endpoint[]) =>
@@ -263,7 +262,7 @@ function addPort(
     if (p.nodePort > 0)
       elements.set(element("service-nodeports", p.protocol, p.nodePort), `goto ${externalChain}`);
   }
-  if ((p.externalPolicyLocal ? p.local : p.cluster).length === 0) {
+  if (externalEndpoints(p).length === 0) {
     for (const ip of allExternalIPs)
       elements.set(element("no-endpoint-services", ip, p.protocol, p.port), noEndpointsVerdict);
     if (p.nodePort > 0)

@@ -48,6 +48,14 @@ export interface ServicePort {
   local: Endpoint[];
 }
 
+/** The endpoints of a port's cluster IPs. */
+export const internalEndpoints = (p: ServicePort): Endpoint[] =>
+  p.internalPolicyLocal ? p.local : p.cluster;
+
+/** The endpoints of its node port and external addresses, for clients outside the cluster. */
+export const externalEndpoints = (p: ServicePort): Endpoint[] =>
+  p.externalPolicyLocal ? p.local : p.cluster;
+
 /** A Service or slice with one of these labels, of any value, is not proxied. */
 const skipLabels = ["service.kubernetes.io/service-proxy-name", "service.kubernetes.io/headless"];
 const isSkipped = ({ metadata }: coreV1.Service | discoveryV1.EndpointSlice) =>

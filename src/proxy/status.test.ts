@@ -9,6 +9,7 @@ const status = {
   componentInfo: described,
   notReady: () => undefined as string | undefined,
   isNodeTerminating: false,
+  mode: "nftables" as const,
   metrics: { text: () => "kubeproxy_x 1\n" },
 };
 const request = async (

@@ -2,12 +2,14 @@
 
 import { type ComponentInfo, enabledZPagePaths, zPageResponse } from "../api/features/z-pages.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import type { ProxyMode } from "../api/rules/proxy-mode.ts";
 import type { Logger } from "../platform/log.ts";
 import { type HttpServer, serveHttp } from "../platform/runtime/serve-http.ts";
 import type { HostPort } from "../platform/sockets.ts";
 import { type MetricSource, scrapeResponse } from "../rpc/prometheus/scrape.ts";
 
 export interface ProxyStatus {
+  readonly mode: ProxyMode;
   notReady(): string | undefined;
   /** Whether the node is about to be deleted, and should get no new connections. */
   readonly isNodeTerminating: boolean;
@@ -51,7 +53,7 @@ export function handleStatusRequest(
   const { pathname } = new URL(request.url);
   if (enabledZPagePaths(status.componentInfo.gates).includes(pathname))
     return zPageResponse(status.componentInfo, pathname, request.headers.get("accept"));
-  if (pathname === "/proxyMode") return new Response("nftables", { headers: plain });
+  if (pathname === "/proxyMode") return new Response(status.mode, { headers: plain });
   if (pathname !== "/metrics") return handleHealthRequest(status, request);
   return scrapeResponse(status.metrics, request.headers.get("accept"));
 }

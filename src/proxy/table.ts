@@ -1,11 +1,12 @@
 // The base of the proxy's nftables table: the sets, maps and chains that do not depend on Services.
 
 import type { Family } from "../api/rules/ip.ts";
+import { hashes, slotCount } from "../network/maglev/maglev.ts";
 import type { OptionalExpression } from "../network/nft-expressions.ts";
 import { withoutOverlaps } from "../network/route-sets.ts";
 import type { NftBase, NftFragment } from "../network/table.ts";
 import { familySyntax } from "./family.ts";
-import { hashes, randomExpression, slotCount, slotExpression } from "./load-balancing.ts";
+import { randomExpression, slotExpression } from "./load-balancing.ts";
 import { hashChain, localMatch, MAX_MAP_ENDPOINTS, randomChain } from "./rules.ts";
 
 /** All CIDRs must be of `family`. */

@@ -106,14 +106,20 @@ export class TestNode implements AsyncDisposable {
     const code = `
       const plain = (address) => address.replace("::ffff:", "");
       Bun.serve({ port: ${port}, hostname: "::", fetch: (r, s) => new Response("${name} " + plain(s.requestIP(r).address)) });
-      await Bun.udpSocket({ port: ${port}, hostname: "::", socket: { data(s, d, p, a) { s.send("${name} " + plain(a), p, a); } } });
-      console.log("up");`;
-    const child = Bun.spawn([...this.prefix(where), process.execPath, "-e", code], {
+      await Bun.udpSocket({ port: ${port}, hostname: "::", socket: { data(s, d, p, a) { s.send("${name} " + plain(a), p, a); } } });`;
+    await this.start(where, code);
+  }
+
+  /** Runs a server's code until the node is disposed of. Resolves when it has run to its end. */
+  async start(where: number | "node" | "outside", code: string): Promise<Bun.Subprocess> {
+    const command = [process.execPath, "-e", `${code}\nconsole.log("up");`];
+    const child = Bun.spawn([...this.prefix(where), ...command], {
       stdout: "pipe",
       stderr: "inherit",
     });
     this.#children.push(child);
     await child.stdout.getReader().read();
+    return child;
   }
 
   /** Returns the HTTP response "name client-address". Throws after `seconds`. */

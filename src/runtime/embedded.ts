@@ -15,6 +15,7 @@ import { waitAtMost } from "../platform/time/wait.ts";
 import { VERSION } from "../platform/version.ts";
 import { createRpcServer, type RpcListener } from "../rpc/server.ts";
 import { reconcileAttachments } from "./cni/attachments.ts";
+import { type HostPortDriver, nftablesHostPorts } from "./cni/hostport.ts";
 import { InstalledPlugins, type InstalledPluginsOptions } from "./cni/installed-plugins.ts";
 import { Containers } from "./container/containers.ts";
 import { StatsCollector } from "./container/stats.ts";
@@ -38,6 +39,8 @@ export interface EmbeddedRuntimeOptions extends layout.RuntimePaths {
   clusterId: string;
   /** False leaves the pods' links, routes and host ports as they are. Default true. */
   repairsNetwork?: boolean | undefined;
+  /** Default: nftables. */
+  hostPorts?: HostPortDriver | undefined;
   /** The path of the CRI socket, at most 107 bytes long. */
   socketPath: string;
   cniConfDir: string;
@@ -168,7 +171,8 @@ export class EmbeddedRuntime implements Component {
     const log = logger("cri-runtime");
     const events = new EventStream();
     const images = new ImageStore(layout.images(o), o.sharing);
-    const sandboxes = new Sandboxes({ ...o, oci, groups, events, log });
+    const { hostPorts = nftablesHostPorts } = o;
+    const sandboxes = new Sandboxes({ ...o, hostPorts, oci, groups, events, log });
     const containers = new Containers({ ...o, oci, groups, images, sandboxes, events, log });
     const streaming = new StreamingServer(log);
     const plugins = o.installedPlugins && new InstalledPlugins(o.installedPlugins);
@@ -221,7 +225,9 @@ export class EmbeddedRuntime implements Component {
       listener,
       plugins,
       stopRepairs:
-        o.repairsNetwork === false ? async () => {} : reconcileAttachments(o.clusterId, sandboxes),
+        o.repairsNetwork === false
+          ? async () => {}
+          : reconcileAttachments(o.clusterId, sandboxes, o.hostPorts),
       stopWatching: watchProcesses(sandboxes, containers, log),
       stopMaintenance: maintainImages(images, containers, log),
     };

@@ -67,3 +67,14 @@ export function build(
     }
   }
 }
+
+/**
+ * Picks the backend of a connection or flow: the one in the slot to which its key hashes.
+ *
+ *   key       u8 × length   such as the client's address and port
+ *   table     i32 × size    as `build` wrote it
+ */
+export function pick(key: usize, length: i32, table: usize, size: i32): i32 {
+  const slot = murmur3(key, length, 0x6b756275) % <u32>size;
+  return load<i32>(table + ((<usize>slot) << 2));
+}

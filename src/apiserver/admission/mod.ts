@@ -16,6 +16,7 @@ import { limitRanger } from "./limit-ranger.ts";
 import type { AdmissionPluginFactory, AdmissionSource } from "./model/admission.ts";
 import type { PluginConfigurations } from "./model/configuration.ts";
 import { namespaceLifecycle } from "./namespace-lifecycle.ts";
+import { warnIfNotEnforced } from "./network-policies.ts";
 import { nodeRestriction } from "./node-restriction/mod.ts";
 import { taintNodesByCondition } from "./nodes.ts";
 import {
@@ -114,6 +115,7 @@ const offByDefault: readonly string[] = [
 export const admissionPlugins: readonly string[] = Object.keys(table);
 
 export class Admission {
+  readonly #source: AdmissionSource;
   readonly #mutating: Chain;
   readonly #validating: Chain;
 
@@ -136,6 +138,7 @@ export class Admission {
     const plugins = Object.entries(table).flatMap(([name, make]) =>
       isOn(name) ? [[name, make(source, settings, configured)] as const] : [],
     );
+    this.#source = source;
     this.#mutating = new Chain("admit", plugins, source.metrics);
     this.#validating = new Chain("validate", plugins, source.metrics);
   }
@@ -147,6 +150,7 @@ export class Admission {
 
   /** The validating phase, which sees the final object. Throws a StatusError to deny. */
   async validate(request: AdmissionRequest): Promise<void> {
+    warnIfNotEnforced(this.#source, request);
     if (!request.context.skipAdmission) await this.#validating.run(request);
   }
 }

@@ -54,6 +54,8 @@ export interface FelixOptions extends Partial<FelixSettings> {
   ownInterfaces?: () => Interfaces;
   /** Settings that take precedence over every FelixConfiguration. */
   overrides?: FelixSpec;
+  /** Called when the first policy takes effect. */
+  onEnforcing?: () => void;
   clock?: Clock;
   log?: Logger;
 }
@@ -274,6 +276,7 @@ export class Felix implements Component {
   #enforce(): Enforcement {
     const { transport, bridge, setSysctl } = this.#options;
     if (bridge && !bridge.endsWith("*") && setSysctl) this.#enableBridgeNetfilter(setSysctl);
+    this.#options.onEnforcing?.();
     const enforcement = new Enforcement({
       ...this.#options,
       failsafe: this.#failsafe(),

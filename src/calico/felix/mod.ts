@@ -2,5 +2,5 @@
 // convert/ turns them into one model, graph/ computes what applies on this node, and rules/ renders
 // it for dataplane.ts.
 export { cleanup } from "./dataplane.ts";
-export { Felix, ownAddresses } from "./felix.ts";
+export { Felix, type FelixOptions, ownAddresses } from "./felix.ts";
 export { failsafePortsFor } from "./settings.ts";

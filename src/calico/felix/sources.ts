@@ -29,7 +29,7 @@ export interface PolicySink {
   setConfiguration(name: string, configuration: FelixConfiguration | undefined): void;
 }
 
-const policyKinds = [...policyDefinitions, clusterPolicyDefinition].map(
+export const policyKinds = [...policyDefinitions, clusterPolicyDefinition].map(
   ({ spec: { group, versions, names, scope } }) =>
     collection(
       group,

@@ -1,7 +1,10 @@
 // kube-proxy's container.
 import { UsageError } from "../../api/options/usage-error.ts";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
+import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
+import { UnenforcedPolicies } from "../../calico/felix/unenforced.ts";
 import type { HttpTransport } from "../../client/http.ts";
+import type { ApiTransport } from "../../client/transport.ts";
 import { setLoggerVerbosity } from "../../platform/log.ts";
 import { Proxy as KubeProxy, type ProxyOptions } from "../../proxy/mod.ts";
 import { expandConfig } from "../components/model/arguments.ts";
@@ -11,7 +14,7 @@ import { Arguments, parseCommandLine } from "../kubeadm/command-line.ts";
 import type { FeatureSpec } from "../model/upgrade.ts";
 import { type BuiltInContainer, type ContainerComponent, fileIn } from "./container.ts";
 
-const modes: readonly string[] = ["iptables", "ipvs", "nftables"];
+const modes: readonly string[] = ["iptables", "ipvs", "nftables", "userspace"];
 
 export interface KubeProxyOptions {
   /** The API, as the pod's ServiceAccount. */
@@ -23,11 +26,22 @@ export interface KubeProxyOptions {
   clusterCidr: string;
   /** The wildcard address of the node's IP families. */
   anyAddress: string;
+  /** The API, with the permissions of the node's agent. */
+  nodeTransport: ApiTransport;
+  onModeChosen(mode: ProxyMode): void;
 }
 
 export async function kubeProxyComponent(
   container: BuiltInContainer,
-  { transport, base, cluster, clusterCidr, anyAddress }: KubeProxyOptions,
+  {
+    transport,
+    base,
+    cluster,
+    clusterCidr,
+    anyAddress,
+    nodeTransport,
+    onModeChosen,
+  }: KubeProxyOptions,
 ): Promise<ContainerComponent> {
   const { log } = container;
   const warn = (warning: string): void => log.warn(warning);
@@ -49,15 +63,24 @@ export async function kubeProxyComponent(
     status: [{ host: "127.0.0.1", port: metricsPorts["kube-proxy"] }],
   };
   const podCidrs = cidrs === clusterCidr ? base.podCidrs : cidrs.split(",");
-  const proxy = new KubeProxy(configure({ ...base, transport, nodeName, podCidrs, status, log }));
+  const options = { transport, nodeName, podCidrs, status, log };
+  const proxy = new KubeProxy(
+    configure({ ...base, ...options, mode: mode === "userspace" ? mode : base.mode }),
+  );
+  // After an edit of the ConfigMap, Felix still runs, but cannot see the clients of Services.
+  const warnings =
+    proxy.mode === base.mode ? undefined : new UnenforcedPolicies(nodeTransport, base.nodeName);
   return {
     name: proxy.name,
     notReady: () => proxy.notReady(),
-    start() {
-      log.info("Using nftables Proxier", { configuredMode: mode });
-      return proxy.start();
+    async start() {
+      log.info(`Using ${proxy.mode} Proxier`, { configuredMode: mode });
+      onModeChosen(proxy.mode);
+      await Promise.all([proxy.start(), warnings?.start()]);
     },
     // As upstream, its rules stay.
-    stop: () => proxy.stop().finally(() => transport.close()),
+    async stop() {
+      await Promise.all([proxy.stop(), warnings?.stop()]).finally(() => transport.close());
+    },
   };
 }

@@ -8,7 +8,7 @@ import {
   withFieldInErrors,
 } from "./model/arguments.ts";
 import { locatePaths } from "./model/paths.ts";
-import { configureProxy, proxyFlags } from "./proxy.ts";
+import { configureProxy, proxyFlags, proxyModeOf } from "./proxy.ts";
 
 export type NodeArguments = Pick<ClusterSpec, "kubeletArgs" | "proxyArgs">;
 
@@ -45,5 +45,6 @@ export async function configureNode(
   return {
     kubelet: await configureKubelet(all("kubeletArgs"), cluster, warn),
     proxy: await configureProxy(all("proxyArgs"), cluster, warn),
+    proxyMode: proxyModeOf(all("proxyArgs")),
   };
 }

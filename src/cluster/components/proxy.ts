@@ -4,6 +4,7 @@ import { gatesOf } from "../../api/features/gates.ts";
 import { bool, choice, lenient, type Option, text } from "../../api/options/option.ts";
 import { joinHostPort } from "../../api/rules/ip.ts";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
+import { type ProxyMode, proxyModes } from "../../api/rules/proxy-mode.ts";
 import { isIP } from "../../platform/ip-version.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
 import { checkNodePortAddresses } from "../../proxy/node-port-addresses.ts";
@@ -50,7 +51,11 @@ export function withDefaultPort(argument: string): string {
 export const proxyFlags = {
   name: "proxy",
   flags: {
-    "proxy-mode": choice(["nftables"], "nftables", "proxy mode; only nftables is supported"),
+    "proxy-mode": choice(
+      proxyModes,
+      "nftables",
+      "proxy mode; userspace relays the traffic itself and needs no nftables, but hides the client's address",
+    ),
     "localhost-nodeports": bool(
       true,
       "serve NodePorts on 127.0.0.1 too; sets net.ipv4.conf.all.route_localnet",
@@ -71,6 +76,12 @@ export const proxyFlags = {
     cleanup: clusterManagedFlag("use 'kubun down'", "false"),
   },
 } satisfies ComponentFlags;
+
+/** The last --proxy-mode of arguments from `expandConfig`, if there is one. */
+export function proxyModeOf(args: readonly string[]): ProxyMode | undefined {
+  const value = args.map(splitArgument).findLast(([flag]) => flag === "proxy-mode")?.[1];
+  return proxyModes.find((mode) => mode === value);
+}
 
 /** Changes the options that the cluster gives kube-proxy. */
 export type ProxyOverrides = (base: ProxyOptions) => ProxyOptions;

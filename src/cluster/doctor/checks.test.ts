@@ -134,7 +134,7 @@ const rows: [check: string, state: string, facts: Partial<Facts>, message: strin
     ],
     [
       "nftables",
-      "missing",
+      "warning",
       { nftablesError: "Operation not supported" },
       "Operation not supported",
     ],
@@ -156,7 +156,7 @@ const rows: [check: string, state: string, facts: Partial<Facts>, message: strin
     ],
     [
       "bridges",
-      "missing",
+      "warning",
       { bridgeNetfilter: "absent" },
       "br_netfilter",
       "sudo modprobe br_netfilter",

@@ -10,6 +10,8 @@ const MIN_INODES = 1000;
 const IN_CONTAINER = "a container needs --privileged";
 export const WITHOUT_CGROUPS =
   "CPU, memory, huge page and process limits, CPU shares and device rules have no effect";
+const ONLY_USERSPACE =
+  "so kube-proxy can run only in userspace mode, and NetworkPolicies are not enforced";
 const notTested = warning("not tested, which needs root");
 
 /** The oldest supported minor version of 1.x. */
@@ -108,9 +110,11 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
     name: "nftables",
     evaluate: ({ root, nftablesError, policyRulesError, missingExpressions }) => {
       const advice =
-        "a node needs nft 1.0.2 or later, and a kernel with nftables, its ct, nat, masq and reject modules, and either numgen or hash";
+        "the nftables mode needs nft 1.0.2 or later, and a kernel with nftables, its ct, nat, masq and reject modules, and either numgen or hash";
       if (nftablesError)
-        return missing(`the rules for Services are rejected (${nftablesError}): ${advice}`);
+        return warning(
+          `the rules for Services are rejected (${nftablesError}), ${ONLY_USERSPACE}; ${advice}`,
+        );
       if (policyRulesError)
         return warning(
           `the rules for NetworkPolicies are rejected (${policyRulesError}), so policies cannot be enforced`,
@@ -135,8 +139,8 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
           ? warning(
               "the kernel module br_netfilter is not installed, so Services will not work with a CNI plugin that uses a bridge",
             )
-          : missing(
-              "the kernel module br_netfilter is not installed: install the modules of the running kernel",
+          : warning(
+              `the kernel module br_netfilter is not installed, ${ONLY_USERSPACE}: install the modules of the running kernel`,
               "sudo modprobe br_netfilter",
             ),
       })[bridgeNetfilter],

@@ -7,6 +7,7 @@ import { Nft } from "../../network/nft.ts";
 import { findMissingExpressions, type OptionalExpression } from "../../network/nft-expressions.ts";
 import { readText } from "../../platform/files.ts";
 import { cgroups, cgroupsError, hasController } from "../../platform/linux/cgroup.ts";
+import { kernelLacksNftables } from "../../platform/linux/nft-generation.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { isCgroupRootOccupied } from "../machine/cgroup-root.ts";
 import { supportsDiskImage } from "../machine/runtime-fs.ts";
@@ -14,7 +15,12 @@ import type { DataDir } from "../model/data-dir.ts";
 import { isRoot } from "../model/owner.ts";
 import { isRootless } from "../model/user.ts";
 import { findPackageManager } from "./package-managers.ts";
-import { findMissingPackages, installCommand, packagesByRuntime } from "./packages.ts";
+import {
+  findMissingPackages,
+  installCommand,
+  type packagesByRuntime,
+  packagesOfNode,
+} from "./packages.ts";
 import {
   type OciRuntimeFacts,
   type OverlayFailure,
@@ -31,6 +37,8 @@ export interface NodeRequirements {
   dualStack: boolean;
   /** Whether the user installs the CNI plugin, which may need no bridge. */
   hasOwnCni: boolean;
+  /** Whether the user has asked for kube-proxy's userspace mode. */
+  wantsUserspace?: boolean;
 }
 
 /** The results of the probes. An error field is undefined if its probe succeeded or was not run. */
@@ -76,6 +84,8 @@ export interface NodeFacts {
 const nearestDirectory = (path: string): string =>
   existsSync(path) && statSync(path).isDirectory() ? path : nearestDirectory(dirname(path));
 
+const NO_NFTABLES = "the kernel has no nftables";
+
 type NftablesFacts = Pick<NodeFacts, "nftablesError" | "policyRulesError" | "missingExpressions">;
 
 /**
@@ -83,8 +93,10 @@ type NftablesFacts = Pick<NodeFacts, "nftablesError" | "policyRulesError" | "mis
  * takes the kernel about 30 ms.
  */
 async function probeNftables(families: readonly Family[]): Promise<NftablesFacts> {
+  if (!which("nft")) return kernelLacksNftables() ? { nftablesError: NO_NFTABLES } : {};
   if (!(await probeRules(["services", "policies"], families, [])))
     return { missingExpressions: [] };
+  if (kernelLacksNftables()) return { nftablesError: NO_NFTABLES };
   const missingExpressions = await findMissingExpressions(new Nft());
   const [nftablesError, policyRulesError] = await Promise.all([
     probeRules(["services"], families, missingExpressions),
@@ -96,17 +108,16 @@ async function probeNftables(families: readonly Family[]): Promise<NftablesFacts
 /** Runs all probes concurrently. */
 export async function gatherNodeFacts(
   dir: DataDir,
-  { runtime, dualStack, hasOwnCni }: NodeRequirements,
+  { runtime, dualStack, hasOwnCni, wantsUserspace }: NodeRequirements,
 ): Promise<NodeFacts> {
   const root = isRoot();
   const directory = nearestDirectory(dir.path);
-  const missing = findMissingPackages(packagesByRuntime[runtime]);
+  const missing = findMissingPackages(packagesOfNode(runtime, wantsUserspace));
   const manager = missing.length > 0 ? findPackageManager() : undefined;
   const families: Family[] = dualStack ? ["IPv4", "IPv6"] : ["IPv4"];
-  const canRunNft = root && which("nft") !== undefined;
   const [nftables, namespacesError, overlay, ociRuntime, bridgeNetfilter, cniPluginsError] =
     await Promise.all([
-      canRunNft ? probeNftables(families) : undefined,
+      root ? probeNftables(families) : undefined,
       root ? probeNamespaces() : undefined,
       root && runtime !== "external" ? probeOverlay(directory) : undefined,
       runtime !== "external" && missing.length === 0 ? probeOciRuntime(runtime) : undefined,

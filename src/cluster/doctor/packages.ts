@@ -3,8 +3,10 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { cgroups } from "../../platform/linux/cgroup.ts";
+import { kernelLacksNftables } from "../../platform/linux/nft-generation.ts";
 import { runSync } from "../../platform/process.ts";
 import { systemDirectories, which } from "../../platform/runtime/which.ts";
+import { isLinux } from "../../platform/system.ts";
 import { ctrNames, runtimeOptions } from "../../runtime/settings.ts";
 import { findPackageManager, type ManagerName, type PackageManager } from "./package-managers.ts";
 
@@ -18,6 +20,8 @@ export interface SystemPackage {
   why: string;
   /** Program names or absolute paths. The package counts as installed if any of them exists. */
   files: readonly string[];
+  /** Whether a node needs it only in kube-proxy's nftables mode. */
+  isForNftables?: true;
   /** systemd units that installing it may enable or start. */
   services?: readonly string[];
 }
@@ -38,6 +42,7 @@ const nftables: SystemPackage = {
   name: "nftables",
   why: "implements Services and NetworkPolicies",
   files: ["nft"],
+  isForNftables: true,
 };
 const iproute: SystemPackage = {
   name: "iproute2",
@@ -55,6 +60,7 @@ const conntrack: SystemPackage = {
   },
   why: "finds stale UDP flows to removed endpoints",
   files: ["conntrack"],
+  isForNftables: true,
 };
 const ctr: SystemPackage = {
   name: "containerd",
@@ -97,6 +103,12 @@ export const packagesByRuntime = {
   external: [nftables, conntrack, iproute],
 } as const;
 
+export const packagesOfNode = (
+  runtime: keyof typeof packagesByRuntime,
+  wantsUserspace = false,
+): readonly SystemPackage[] =>
+  packagesByRuntime[runtime].filter(({ isForNftables }) => !(isForNftables && wantsUserspace));
+
 /** The additional packages that root needs for isolated nodes. */
 export const isolationPackages: readonly SystemPackage[] = [
   // Not pasta: when root runs it, it drops the privileges that it needs to join a process's network
@@ -138,7 +150,10 @@ function isUsable(file: string): boolean {
 export const findMissingPackages = (
   packages: readonly SystemPackage[],
   exists: (file: string) => boolean = isUsable,
-): readonly SystemPackage[] => packages.filter(({ files }) => !files.some(exists));
+): readonly SystemPackage[] =>
+  packages
+    .filter(({ files }) => !files.some(exists))
+    .filter(({ isForNftables }) => !(isForNftables && isLinux && kernelLacksNftables()));
 
 const namesFor = (
   manager: PackageManager,

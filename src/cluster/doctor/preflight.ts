@@ -6,14 +6,14 @@ import { applyRules, canStart, renderChecks } from "./finding.ts";
 import { installNodePackages, namespacesRefusal, noContainersError } from "./no-containers.ts";
 import { nodeRules } from "./node-checks.ts";
 import { gatherNodeFacts, type NodeFacts, type NodeRequirements } from "./node-facts.ts";
-import { packagesByRuntime } from "./packages.ts";
+import { packagesOfNode } from "./packages.ts";
 
 /**
  * Installs missing programs, runs the checks of `doctor` and prints their warnings. Throws
  * UsageError if no pod could start.
  */
 export async function preflight(dir: DataDir, needs: NodeRequirements): Promise<NodeFacts> {
-  await installNodePackages(packagesByRuntime[needs.runtime]);
+  await installNodePackages(packagesOfNode(needs.runtime, needs.wantsUserspace));
   const facts = await gatherNodeFacts(dir, needs);
   // The other failures follow from this one, and their remedies would not help.
   if (facts.namespacesError) throw noContainersError(namespacesRefusal(facts.namespacesError));

@@ -30,7 +30,6 @@ test.each<[string, Partial<RootlessFacts>]>([
     { userNamespaceError: "No space left", sysctls: ["user.max_user_namespaces=15000"] },
   ],
   ["--add-subuids", { subordinateIdCount: 0 }],
-  ["modprobe br_netfilter", { hasBridgeNetfilter: false }],
   ["/dev/net/tun", { hasTun: false }],
 ])("the advice names %s", (advice, facts) => {
   expect(
@@ -49,4 +48,8 @@ test.each<[string, RootlessFacts["cgroup"]]>([
   expect(warnings.map(({ message, fix }) => `${message} ${fix}`)).toEqual([
     expect.stringMatching(new RegExp(`no effect.*${advice}`, "s")),
   ]);
+});
+
+test("a node can run without br_netfilter, in kube-proxy's userspace mode", () => {
+  expect(rootlessProblems({ ...good, hasBridgeNetfilter: false })).toEqual([]);
 });

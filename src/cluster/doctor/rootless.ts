@@ -148,8 +148,8 @@ const rules: readonly Rule<RootlessFacts>[] = [
     evaluate: ({ hasBridgeNetfilter }) =>
       hasBridgeNetfilter
         ? ok("br_netfilter is loaded")
-        : missing(
-            "the kernel module br_netfilter is not loaded, which Services and NetworkPolicies need",
+        : warning(
+            "the kernel module br_netfilter is not loaded, so kube-proxy runs in userspace mode, and NetworkPolicies are not enforced",
             "sudo modprobe br_netfilter; echo br_netfilter | sudo tee /etc/modules-load.d/br_netfilter.conf",
           ),
   },

@@ -3,6 +3,7 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition, isReady } from "../../api/rules/conditions.ts";
 import { MACHINE_LABEL, POD_NETWORK_BROKEN } from "../../api/rules/node-join.ts";
+import { nodesWithoutPolicies, policiesNotEnforced } from "../../api/rules/proxy-mode.ts";
 import { type Problem, problem } from "../model/problems.ts";
 
 /** Conditions whose taints keep all ordinary pods off a node. */
@@ -101,6 +102,9 @@ export function nodeProblems(
   const problems = nodes.flatMap(
     (node) => nodeProblem(node, podsOn.get(node.metadata.name) ?? [], failures) ?? [],
   );
+  const unenforcing = nodesWithoutPolicies(nodes);
+  if (unenforcing.length > 0)
+    problems.push(problem("NetworkPoliciesNotEnforced", policiesNotEnforced(unenforcing)));
   const isCordoned = nodes.length > 0 && nodes.every((node) => node.spec?.unschedulable);
   return isCordoned
     ? [...problems, problem("AllNodesCordoned", nodes[0]!.metadata.name!)]

@@ -29,6 +29,7 @@ import { problem } from "../model/problems.ts";
 import { clusterFeatures } from "../model/upgrade.ts";
 import { machineHost } from "../node/machine-host.ts";
 import { type RunningNode, startNode } from "../node/node.ts";
+import { checkNoPolicies } from "../node/policy-check.ts";
 import { requestRestart } from "../processes/restart.ts";
 import { type ClusterStatus, componentStatuses } from "../processes/status-socket.ts";
 import { restartProblems } from "../processes/supervisor.ts";
@@ -219,6 +220,7 @@ export async function startWorker(
     await session[Symbol.asyncDispose]();
   };
   const run = async (reporter: Progress): Promise<void> => {
+    await checkNoPolicies(dir, () => identity.agent);
     await prepareForPods(dir, cluster, await podNetwork(cluster), reporter);
     const host = await machineHost(dir, cluster, cluster.worker.address);
     const agent = withOfflineCache(identity.agent, {

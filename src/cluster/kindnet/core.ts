@@ -15,7 +15,13 @@ export interface Route {
   gateway?: string;
 }
 
-export const kindnetPlugins = (podCidrs: readonly string[], mtu: number): CniPlugin[] => [
+const portmap: CniPlugin = { type: "portmap", capabilities: { portMappings: true } };
+
+export const kindnetPlugins = (
+  podCidrs: readonly string[],
+  mtu: number,
+  hostPortPlugins: readonly CniPlugin[] = [portmap],
+): CniPlugin[] => [
   {
     type: "ptp",
     mtu,
@@ -27,7 +33,7 @@ export const kindnetPlugins = (podCidrs: readonly string[], mtu: number): CniPlu
       routes: podCidrs.map((cidr) => ({ dst: familyOf(cidr) === "IPv4" ? "0.0.0.0/0" : "::/0" })),
     },
   },
-  { type: "portmap", capabilities: { portMappings: true } },
+  ...hostPortPlugins,
 ];
 
 /** A route for each pod CIDR whose node has an InternalIP of that family. */

@@ -4,7 +4,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { Informer } from "../../client/informer.ts";
 import { nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { CNI_VERSION } from "../../network/cni.ts";
+import { CNI_VERSION, type CniPlugin } from "../../network/cni.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import { Nft } from "../../network/nft.ts";
 import { Resync } from "../../network/resync.ts";
@@ -34,6 +34,9 @@ export interface KindnetOptions {
   podCidrs: readonly string[];
   clusterPodCidrs: readonly string[];
   mtu: number;
+  /** Without nftables, kube-proxy masquerades, and `hostPortPlugins` replace the portmap plugin. */
+  hasNftables: boolean;
+  hostPortPlugins: readonly CniPlugin[];
 }
 
 export class Kindnet implements Component {
@@ -50,15 +53,12 @@ export class Kindnet implements Component {
   }
 
   async start(): Promise<void> {
-    const { podCidrs, clusterPodCidrs, mtu } = this.#options;
-    await new Nft().apply(clusterPodCidrs.map(masqueradeScript).join(""));
+    const { podCidrs, clusterPodCidrs, mtu, hasNftables, hostPortPlugins } = this.#options;
+    const plugins = kindnetPlugins(podCidrs, mtu, hasNftables ? undefined : hostPortPlugins);
+    if (hasNftables) await new Nft().apply(clusterPodCidrs.map(masqueradeScript).join(""));
     writeAtomic(
       CONFIG_FILE,
-      JSON.stringify(
-        { cniVersion: CNI_VERSION, name: this.name, plugins: kindnetPlugins(podCidrs, mtu) },
-        null,
-        2,
-      ),
+      JSON.stringify({ cniVersion: CNI_VERSION, name: this.name, plugins }, null, 2),
     );
     const sync = (): void => this.#resync?.requestSync();
     this.#nodes.on({

@@ -12,6 +12,7 @@ import { isLinux } from "../../platform/system.ts";
 import { gateWarnings } from "../components/model/gate-warnings.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
 import { checkScaleDown } from "../deletion.ts";
+import type { NodeFacts } from "../doctor/node-facts.ts";
 import { preflight } from "../doctor/preflight.ts";
 import { diskProblems, stateProblems } from "../health/data-dir.ts";
 import { faultsFile } from "../hosts/faults.ts";
@@ -53,6 +54,7 @@ import { providerOf } from "../providers/choose.ts";
 import { checkArguments } from "../spec/check.ts";
 import { checkEncryption } from "../spec/encryption.ts";
 import { droppedItemWarnings } from "../spec/resolve.ts";
+import { chooseProxyMode, proxyModeInputs, requestedProxyMode } from "./proxy-mode.ts";
 
 /**
  * Throws a UsageError for a spec that this user, operating system or JavaScript runtime cannot
@@ -168,20 +170,19 @@ export async function checkSpecForAnyMachine(
   ];
 }
 
-/**
- * Throws a UsageError if the node could not run pods here. Returns whether images need a file
- * system of their own.
- */
-export async function checkNode(dir: DataDir, spec: ClusterSpec): Promise<boolean> {
+/** Throws a UsageError if the node could not run pods here. Returns undefined without a node. */
+export async function checkNode(dir: DataDir, spec: ClusterSpec): Promise<NodeFacts | undefined> {
   const { runtime = "embedded" } = spec;
-  if (runtime === "none") return false;
-  const { overlay } = await preflight(dir, {
+  if (runtime === "none") return undefined;
+  const facts = await preflight(dir, {
     runtime,
     dualStack: hasIPv6(spec),
     hasOwnCni: spec.network?.name === "none",
+    wantsUserspace: (await requestedProxyMode(dir, spec)) === "userspace",
   });
+  chooseProxyMode(await proxyModeInputs(dir, spec, facts));
   await checkNetwork(spec);
-  return Boolean(overlay);
+  return facts;
 }
 
 function throwIfProblem(found: Problem | undefined, state = ""): void {

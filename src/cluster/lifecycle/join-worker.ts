@@ -35,6 +35,7 @@ import { checkNode } from "./checks.ts";
 import { launch, resolveLocalSpec } from "./launch.ts";
 import type { LaunchOptions } from "./launch-options.ts";
 import { checkNodeArguments } from "./node-arguments.ts";
+import { recordProxyMode } from "./proxy-mode.ts";
 import { isRunningAndResponsive, readAfterStart } from "./version.ts";
 
 export interface JoinRequest extends LaunchOptions {
@@ -72,7 +73,7 @@ async function joinFirstTime(join: JoinRequest, onReady: () => Promise<void>): P
     );
   const discovery = await discover(server, token);
   await checkNodeArguments(nodeOptions, discovery.settings);
-  const needsRuntimeFs = await checkNode(dir, {
+  const facts = await checkNode(dir, {
     ...discovery.settings,
     ...storedOptions(nodeOptions),
   });
@@ -88,8 +89,10 @@ async function joinFirstTime(join: JoinRequest, onReady: () => Promise<void>): P
     .finally(() => checklist.close());
   let wasReady = false;
   try {
-    if (needsRuntimeFs) enableRuntimeFs(dir);
-    const main = mainProcess(join, resolveLocalSpec(dir, dir.read(), {}), () => {
+    if (facts?.overlay) enableRuntimeFs(dir);
+    const spec = resolveLocalSpec(dir, dir.read(), {});
+    if (facts) await recordProxyMode(dir, spec, facts);
+    const main = mainProcess(join, spec, () => {
       wasReady = true;
       return onReady();
     });
@@ -154,11 +157,12 @@ async function restart(
     throw new UsageError(
       `the node runs in the foreground or as a service, with the server ${stored.server}: for a service, pass the URL to 'kubun install join'; otherwise run 'kill ${stored.pid}' first, which leaves pods running`,
     );
-  await checkNode(dir, spec);
+  const facts = await checkNode(dir, spec);
   if (nodeOptions.nodeIp)
     await resolveNodeAddress(server, nodeOptions.nodeIp, familyOf(spec.podCidr));
   if (changesServer) await switchServer(server, dir, stored);
   if (token) await reenroll(dir, { ...stored, server }, token);
+  if (facts) await recordProxyMode(dir, spec, facts);
   return launch(mainProcess(join, spec, onReady), stored, join.detach || isUp);
 }
 

@@ -36,6 +36,7 @@ import {
 } from "./checks.ts";
 import { lastKubeconfig, launch, resolveLocalSpec } from "./launch.ts";
 import { type LaunchOptions, upCommand } from "./launch-options.ts";
+import { recordProxyMode } from "./proxy-mode.ts";
 import {
   fetchPeerVersions,
   isRunningAndResponsive,
@@ -159,11 +160,12 @@ async function tryUp(
       : (spawned ?? (preloads ? preloadDetached(dir, options.verbosity) : undefined));
   if (restartsForUpgrade && options.kubeconfig) checkWritable(options.kubeconfig);
   if (restartsForUpgrade) await checkRestartable(dir, stored, desired);
-  const needsRuntimeFs = await checkNode(dir, desired);
+  const facts = await checkNode(dir, desired);
   for (const note of await checkData(dir, stored, desired)) process.stdout.write(`${note}\n`);
 
   const spec = reserveCidrsAndPort(dir, stored, desired, changes, options.owner ?? sudoUser());
-  if (needsRuntimeFs) enableRuntimeFs(dir);
+  if (facts?.overlay) enableRuntimeFs(dir);
+  if (facts) await recordProxyMode(dir, spec, facts);
   if (upgrade)
     process.stdout.write(`upgrading from Kubernetes ${versionOf(stored)} to ${upgrade}\n`);
   const takenPort =

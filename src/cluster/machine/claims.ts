@@ -45,7 +45,7 @@ export interface Route {
  */
 const MIN_PREFIX_LENGTH = 8;
 
-const CLUSTER_LINK = /^k[bnfx]\d*-([0-9a-f]{8})$/;
+const CLUSTER_LINK = /^k[bdnfxst]\d*-([0-9a-f]{8})$/;
 
 /** The destinations of all but default routes. */
 export function cidrsUsedByRoutes(routes: readonly Route[]): UsedCidr[] {

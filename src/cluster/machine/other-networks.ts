@@ -54,7 +54,7 @@ function sourceNatTables(): string[] {
   // Listing a legacy table would create it.
   if (
     readText("/proc/net/ip_tables_names")?.includes("nat") &&
-    hasSourceNat(outputOf("iptables-legacy-save", "-t", "nat"))
+    hasSourceNat(outputOf("iptables-legacy-save", "-t", "nat").replace(/^-A KUBUN-.*$/gm, ""))
   )
     tables.push("nat of iptables-legacy");
   return tables.map((name) => `source NAT in the table ${name}`);

@@ -3,6 +3,7 @@
 import { mkdirSync } from "node:fs";
 import type { FirewallReconciler } from "../../network/firewall/reconciler.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
+import { serviceLink } from "../../proxy/userspace-names.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { hasIPv6 } from "../model/dual-stack.ts";
@@ -13,7 +14,7 @@ import { type BridgedNode, desiredBridgeConfig } from "./bridge.ts";
 import { delegateCgroupRoot } from "./cgroup-root.ts";
 import { mountRuntimeFs } from "./runtime-fs.ts";
 import { applicableSysctls, forwardingSysctlsV4, repairSysctls, setSysctl } from "./sysctls.ts";
-import { transitTables } from "./transit.ts";
+import { anyTransitGuard, transitTables } from "./transit.ts";
 
 /** Prepares the kernel and the file system, before anything else is changed. */
 export async function prepareForPods(
@@ -47,9 +48,11 @@ export async function firewallReconciler(
   node: BridgedNode | undefined,
 ): Promise<FirewallReconciler> {
   const { FirewallReconciler } = await import("../../network/firewall/reconciler.ts");
-  return new FirewallReconciler(proxyTable(cluster.id), links, {
+  const tag = proxyTable(cluster.id);
+  const isUserspace = cluster.proxyMode === "userspace";
+  return new FirewallReconciler(tag, isUserspace ? [...links, serviceLink(tag)] : links, {
     repair: () => repairSysctls(forwardingSysctlsV4, setSysctl),
     linkConfig: node && desiredBridgeConfig(cluster, node),
-    tables: transitTables(hasIPv6(cluster)),
+    tables: (isUserspace ? anyTransitGuard : transitTables)(hasIPv6(cluster)),
   });
 }

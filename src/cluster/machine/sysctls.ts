@@ -2,6 +2,7 @@
 
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
 import { readText } from "../../platform/files.ts";
 import type { ClusterSpec } from "../model/spec.ts";
 import { originalValues } from "./changes.ts";
@@ -63,16 +64,19 @@ export function ensureSysctl(key: string): boolean {
 }
 
 /**
- * With `--network none`, leaves out what the kernel lacks: the user's CNI plugin may need no
- * bridge, and so no br_netfilter.
+ * Leaves out the settings of br_netfilter in kube-proxy's userspace mode. With `--network none`,
+ * leaves out what the kernel lacks: the user's CNI plugin may need no bridge.
  */
-export const applicableSysctls = (
-  { network }: Pick<ClusterSpec, "network">,
+export function applicableSysctls(
+  { network, proxyMode }: Pick<ClusterSpec, "network"> & { proxyMode?: ProxyMode | undefined },
   sysctls: Sysctls,
-): Sysctls =>
-  network?.name === "none"
-    ? Object.fromEntries(Object.entries(sysctls).filter(([key]) => ensureSysctl(key)))
-    : sysctls;
+): Sysctls {
+  const applies = (key: string): boolean => {
+    if (proxyMode === "userspace") return !key.startsWith("net/bridge/");
+    return network?.name !== "none" || ensureSysctl(key);
+  };
+  return Object.fromEntries(Object.entries(sysctls).filter(([key]) => applies(key)));
+}
 
 /** Sets a sysctl after recording its original value. Returns whether it changed. */
 export function setSysctl(key: string, value: string): boolean {

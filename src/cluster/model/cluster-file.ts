@@ -47,6 +47,10 @@ export interface ClusterConfig extends ClusterSpec {
    * Set on a machine that joined the cluster as a worker. The spec then has only what `down` needs.
    */
   worker?: Worker;
+  /** Set if the last start chose kube-proxy's userspace mode for this machine's nodes. */
+  proxyMode?: "userspace" | undefined;
+  /** Set if it did so unasked, until the API is known to have no network policies. */
+  mustCheckPolicies?: true | undefined;
   createdAt: string;
 }
 

@@ -160,6 +160,12 @@ export const problemKinds = {
     message: (warning) => warning,
     remedy: () => "correct or remove the setting, and do not rely on it meanwhile",
   },
+  NetworkPoliciesNotEnforced: {
+    severity: "warning",
+    message: (warning) => warning,
+    remedy: () =>
+      `do not rely on them; they need the nftables mode, and ${remedy("doctor")} shows whether the machine supports it`,
+  },
   BackupFailing: {
     severity: "warning",
     message: (to, why) => `the scheduled backup to ${to} failed: ${why}`,

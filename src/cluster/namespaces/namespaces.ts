@@ -39,7 +39,7 @@ import {
   hasDefaultRoute,
   resolvConfOf,
   uplinkCommand,
-  uplinkRules,
+  uplinkSetup,
 } from "./uplink.ts";
 
 const LOG = "rootless.log";
@@ -138,7 +138,7 @@ function holderScript(
     "mount --make-rshared /",
     "ip link set lo up",
     `ip address add ${DNS_RELAY.host}/32 dev lo`,
-    `nft ${shellQuote(uplinkRules)}`,
+    uplinkSetup,
     "echo",
     "exec sleep 2147483647 >/dev/null 2>&1",
   ].join("\n");

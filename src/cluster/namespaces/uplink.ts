@@ -1,6 +1,7 @@
 // Outbound connectivity of a rootless cluster, through a user-mode network stack on the host:
 // slirp4netns or pasta.
 import { which } from "../../platform/runtime/which.ts";
+import { shellQuote } from "../../platform/shell-word.ts";
 
 /**
  * A prefix from the benchmarking range (RFC 2544). slirp4netns' default is also QEMU's and
@@ -87,8 +88,28 @@ const toDnsRelay = `ip daddr ${UPLINK_DNS} meta l4proto { tcp, udp } th dport 53
  * address, so other hosts are masqueraded. DNS queries go to the relay, because the helper's
  * forwarder asks only one of the machine's servers, and knows no node.
  */
-export const uplinkRules = `table ip kubun-uplink {
+const uplinkRules = `table ip kubun-uplink {
   chain prerouting { type nat hook prerouting priority -110; ${toDnsRelay}; }
   chain output { type nat hook output priority -110; ${toDnsRelay}; }
   chain postrouting { type nat hook postrouting priority 110; oifname "${LINK}" masquerade; }
 }`;
+
+const legacyRules = [
+  `POSTROUTING -o ${LINK} -j MASQUERADE`,
+  ...["PREROUTING", "OUTPUT"].flatMap((chain) =>
+    ["tcp", "udp"].map(
+      (protocol) =>
+        `${chain} -d ${UPLINK_DNS} -p ${protocol} --dport 53 -j DNAT --to ${DNS_RELAY.host}:${DNS_RELAY.port}`,
+    ),
+  ),
+];
+
+/**
+ * A shell command that installs those rules with nftables, or else with legacy iptables. Without
+ * NAT, the helper's own forwarder answers DNS queries, and proxy ARP leads replies to other hosts.
+ */
+export const uplinkSetup = [
+  `nft ${shellQuote(uplinkRules)} 2>/dev/null`,
+  `{ ${legacyRules.map((rule) => `iptables-legacy -t nat -A ${rule}`).join(" && ")}; } 2>/dev/null`,
+  "echo 1 >/proc/sys/net/ipv4/conf/default/proxy_arp",
+].join(" || ");

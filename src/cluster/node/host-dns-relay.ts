@@ -1,26 +1,18 @@
 // Lets pods with dnsPolicy Default use a DNS server that listens only on the machine's loopback, as
 // Docker's 127.0.0.11 does.
 //
-// Pods get a virtual address, which a DNAT rule leads to a forwarder on a free port. So port 53
+// Pods get a virtual address, which host-dns-routes.ts leads to a forwarder on a free port. So port 53
 // stays free for host-network pods, and nodes in network namespaces reach the forwarder by their
 // default route. Cluster DNS cannot do this job: a user's CoreDNS that replaces it would forward to
 // itself.
 import { familyOf } from "../../api/rules/ip.ts";
-import type { Listener } from "../../dns/listener.ts";
 import { hasOnlyLoopbackServers, inheritedDns } from "../../kubelet/pod/dns.ts";
-import { Nft } from "../../network/nft.ts";
 import { Resync } from "../../network/resync.ts";
-import { StaticTables } from "../../network/static-tables.ts";
-import type { NftBase } from "../../network/table.ts";
 import type { Component } from "../../platform/component.ts";
 import { readText } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { realClock } from "../../platform/time/clock.ts";
-import { familySyntax, hostPort } from "../../proxy/family.ts";
-import { hostDnsTable } from "../model/node-layout.ts";
-import type { Host } from "./host.ts";
-
-type RelayHost = Pick<Host, "id" | "address">;
+import type { DnsRoute, OpenDnsRoute, RelayHost } from "./host-dns-routes.ts";
 
 const log = logger("host-dns");
 
@@ -39,42 +31,22 @@ export function hostDnsAddress({ id, address }: RelayHost): string {
   return `169.254.${64 + ((number >>> 8) % 64)}.${number % 256}`;
 }
 
-function relayChains(host: RelayHost, port: number): NftBase {
-  const { ip } = familySyntax[familyOf(host.address)];
-  const to = (address: string, dport: number): string =>
-    `${ip} daddr ${address} meta l4proto { tcp, udp } th dport ${dport}`;
-  return {
-    chains: [
-      {
-        name: "relay",
-        hook: "nat hook prerouting priority dstnat",
-        rules: [`${to(hostDnsAddress(host), 53)} dnat to ${hostPort(host.address, port)}`],
-      },
-      // The node's address may be public, and must not become an open resolver.
-      {
-        name: "guard",
-        hook: "filter hook prerouting priority mangle",
-        rules: [`${to(host.address, port)} ct state new drop`],
-      },
-    ],
-  };
-}
-
 export class HostDnsRelay implements Component {
   readonly name = "host DNS relay";
   readonly #host: RelayHost;
   readonly #abort = new AbortController();
-  #listener: Listener | undefined;
-  #tables: StaticTables | undefined;
+  readonly #openRoute: OpenDnsRoute;
+  #route: DnsRoute | undefined;
   #resync: Resync | undefined;
   #failure: string | undefined;
 
-  constructor(host: RelayHost) {
+  constructor(host: RelayHost, openRoute: OpenDnsRoute) {
+    this.#openRoute = openRoute;
     this.#host = host;
   }
 
   async start(): Promise<void> {
-    const changed = (): boolean => this.#tables?.changed() ?? false;
+    const changed = (): boolean => this.#route?.changed() ?? false;
     this.#resync = new Resync(
       { clock: realClock, changed, period: PERIOD },
       () => this.#sync(),
@@ -89,14 +61,14 @@ export class HostDnsRelay implements Component {
   async stop(): Promise<void> {
     this.#abort.abort();
     await this.#resync?.stopped;
-    await this.#listener?.close();
+    await this.#route?.close();
   }
 
   async #sync(): Promise<void> {
     try {
-      if (!this.#tables && hasOnlyLoopbackServers(inheritedDns(readText)))
-        this.#tables = await this.#open();
-      if (this.#tables?.changed()) await this.#tables.ensure();
+      if (!this.#route && hasOnlyLoopbackServers(inheritedDns(readText)))
+        this.#route = await this.#openRoute(this.#host, hostDnsAddress(this.#host), log);
+      if (this.#route?.changed()) await this.#route.ensure();
       this.#failure = undefined;
     } catch (error) {
       if (!this.#failure)
@@ -106,16 +78,5 @@ export class HostDnsRelay implements Component {
         );
       this.#failure = (error as Error).message;
     }
-  }
-
-  async #open(): Promise<StaticTables> {
-    const host = this.#host;
-    const { openForwardingServer } = await import("../../dns/forwarding-server.ts");
-    this.#listener = await openForwardingServer(host.address, "/etc/resolv.conf", log);
-    const nft = new Nft();
-    const id = { family: familySyntax[familyOf(host.address)].ip, name: hostDnsTable(host.id) };
-    return new StaticTables(nft, () => nft.generation(), [
-      { id, base: relayChains(host, this.#listener.port) },
-    ]);
   }
 }

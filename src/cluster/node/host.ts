@@ -75,6 +75,8 @@ export interface Host extends NodeHome {
   readonly dockerConfig?: string | undefined;
   /** The value of --image-cache-size. */
   readonly imageCacheSize?: string | undefined;
+  /** The mode that the start has chosen for this machine. */
+  readonly proxyMode: ClusterFile["proxyMode"];
   /** Sets a kernel setting, by its path below /proc/sys, so that `down` can restore it. */
   setSysctl(key: string, value: string): void;
   /**
@@ -90,6 +92,7 @@ export const hostBase = (dir: DataDir, cluster: ClusterFile, index: number) => (
   id: cluster.id,
   dataDir: dir.path,
   owner: cluster.owner,
+  proxyMode: cluster.proxyMode,
   hasOwnRoot: cluster.isolateNodes === true || isInNodeImage(dir.path),
   dockerConfig:
     cluster.dockerConfig && resolveInside(machineRoot(), resolve(dir.path, cluster.dockerConfig)),

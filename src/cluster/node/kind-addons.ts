@@ -1,9 +1,11 @@
 // The components of a node that a kind cluster runs as pods.
-import { cleanup, type Felix } from "../../calico/felix/mod.ts";
+import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
+import { cleanup } from "../../calico/felix/mod.ts";
 import type { HttpTransport } from "../../client/http.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { copyLog } from "../../platform/log.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
+import { hostPortPlugin } from "../../runtime/cni/hostport-plugin.ts";
 import { SYSTEM_IMAGE } from "../../runtime/sandbox/system-image.ts";
 import {
   type BuiltInContainer,
@@ -17,6 +19,7 @@ import type { ClusterSettings } from "../model/cluster-settings.ts";
 import { cidrsOf, hasIPv6 } from "../model/dual-stack.ts";
 import { policyTable } from "../model/node-layout.ts";
 import type { NodeCredentials } from "./credentials.ts";
+import type { PolicyAgent } from "./datapath.ts";
 import type { Host } from "./host.ts";
 import { hostDnsAddress } from "./host-dns-relay.ts";
 import type { NodeRuntime } from "./runtime.ts";
@@ -30,9 +33,12 @@ export interface KindAddonOptions {
   podCidrs: readonly string[];
   /** Set if kindnet makes the pod network too. Otherwise it only enforces policies. */
   kindnetMtu: number | undefined;
-  createFelix(): Felix;
+  hasNftables: boolean;
+  /** Called with the mode of each kube-proxy that starts. */
+  onProxyModeChanged(mode: ProxyMode): void;
+  createFelix(): PolicyAgent;
   /** Called with the Felix that enforces policies, and with undefined when it has stopped. */
-  onFelixChanged(felix: Felix | undefined): void;
+  onFelixChanged(felix: PolicyAgent | undefined): void;
 }
 
 async function kindnetComponent(
@@ -50,6 +56,9 @@ async function kindnetComponent(
       podCidrs,
       clusterPodCidrs,
       mtu,
+      hasNftables: options.hasNftables,
+      // The embedded runtime opens host ports itself.
+      hostPortPlugins: options.runtime.kind === "containerd" ? [hostPortPlugin] : [],
     });
   const group = new ComponentGroup();
   const logCopies = new DisposableStack();
@@ -97,6 +106,8 @@ export function kindAddons(options: KindAddonOptions): BuiltInContainers {
           cluster,
           clusterCidr: cidrsOf(cluster, "podCidr").join(),
           anyAddress,
+          onModeChosen: options.onProxyModeChanged,
+          nodeTransport: credentials.agent,
         }),
       coredns: async (container) =>
         (await import("../built-in/coredns.ts")).corednsComponent(container, {

@@ -6,6 +6,7 @@ import {
   MACHINE_LABEL,
   POD_NETWORK_BROKEN,
 } from "../../api/rules/node-join.ts";
+import { PROXY_MODE_ANNOTATION, type ProxyMode } from "../../api/rules/proxy-mode.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { ATTACH_DETACH_ANNOTATION } from "./registration.ts";
 
@@ -93,6 +94,7 @@ export function nodePatch(
   saved: UserMetadata | undefined,
   machine: MachineNetworkStatus | undefined,
   now: number,
+  proxyMode?: ProxyMode,
 ): object | undefined {
   const { uid, labels: currentLabels, annotations: currentAnnotations } = node.metadata;
   const toRestore = saved?.uid === uid ? undefined : saved;
@@ -105,6 +107,7 @@ export function nodePatch(
     [ATTACH_DETACH_ANNOTATION]: "true",
     ...toRestore?.annotations,
     ...currentAnnotations,
+    [PROXY_MODE_ANNOTATION]: proxyMode === "userspace" ? proxyMode : undefined,
     ...(machine && { [MACHINE_ADDRESS_ANNOTATION]: machine.addresses }),
   });
   const network = machine && networkCondition(node, machine, now);

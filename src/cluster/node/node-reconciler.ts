@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
+import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
 import { Informer } from "../../client/informer.ts";
 import { nodes, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -33,6 +34,7 @@ export interface NodeReconcilerOptions {
    * in a network namespace.
    */
   machineNetworkStatus(): MachineNetworkStatus | undefined;
+  proxyMode(): ProxyMode;
   /** Makes the kubelet register the Node, or correct its status. */
   syncNode(): void;
   /** Called with the Node's pod CIDRs, also if they are unchanged. */
@@ -92,12 +94,12 @@ export class NodeReconciler implements Component {
   }
 
   async #sync(): Promise<void> {
-    const { transport, nodeName, machineNetworkStatus } = this.#options;
+    const { transport, nodeName, machineNetworkStatus, proxyMode } = this.#options;
     const node = this.#informer.lister.get(nodeName);
     this.#machine = machineNetworkStatus();
     if (!node) return;
     try {
-      const patch = nodePatch(node, this.#saved, this.#machine, realClock.now());
+      const patch = nodePatch(node, this.#saved, this.#machine, realClock.now(), proxyMode());
       // The agent may update only its Node's status, but that subresource also carries the
       // metadata.
       if (patch)

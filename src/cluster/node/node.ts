@@ -26,7 +26,6 @@ import type { BuiltInContainers } from "../built-in/containers.ts";
 import { layerSharing } from "../images/layer-sharing.ts";
 import { KINDNET_LINKS } from "../kindnet/core.ts";
 import { usedCidrsWithin } from "../machine/claims.ts";
-import { addIptablesHint } from "../machine/iptables-hint.ts";
 import { applicableSysctls, forwardingSysctlsV4, forwardingSysctlsV6 } from "../machine/sysctls.ts";
 import { nodeUplink } from "../machine/uplink.ts";
 import { cidrsOf, hasIPv6 } from "../model/dual-stack.ts";
@@ -36,10 +35,10 @@ import type { NodeSettings } from "../model/node-settings.ts";
 import { Access, grantAccess } from "../model/owner.ts";
 import { hasNodeArguments, isAddonEnabled } from "../model/spec.ts";
 import { clusterFeatures } from "../model/upgrade.ts";
-import { isInClusterNamespaces } from "../model/user.ts";
 import { requestRestart } from "../processes/restart.ts";
 import type { Progress } from "../progress/progress.ts";
 import type { NodeCredentials } from "./credentials.ts";
+import { datapathOf, type PolicyAgent } from "./datapath.ts";
 import type { Host } from "./host.ts";
 import { HostDnsRelay, hostDnsAddress } from "./host-dns-relay.ts";
 import { imageHooks } from "./image-hooks.ts";
@@ -132,16 +131,19 @@ async function startComponents(
   // Without a built-in pod network, the user's plugin writes the CNI configuration and enforces
   // policies.
   const isBuiltInNetwork = cluster.network?.name !== "none";
+  const overrides = await componentOverrides(settings);
+  const datapath = await datapathOf(host, overrides?.proxyMode);
+  const { proxyMode, hasNftables, hostPorts } = datapath;
   const kernel = await background.start(new KernelReconciler(host.setSysctl, hasIPv6(cluster)));
   const sysctls = {
     ...forwardingSysctlsV4,
     ...podNet.sysctls,
     ...(hasIPv6(cluster) ? forwardingSysctlsV6() : {}),
   };
-  for (const [key, value] of Object.entries(applicableSysctls(cluster, sysctls)))
+  for (const [key, value] of Object.entries(applicableSysctls({ ...cluster, proxyMode }, sysctls)))
     kernel.setSysctl(key, value);
   const reconcilers = await host.prepare({ name: nodeName, podCidrs, network: podNet });
-  addIptablesHint(hasIPv6(cluster), host.machineNetns === undefined && !isInClusterNamespaces());
+  datapath.addIptablesHint(hasIPv6(cluster));
   const network = await podNet.join({
     name: nodeName,
     clusterId: host.id,
@@ -156,6 +158,7 @@ async function startComponents(
     address: host.address,
     hasJoined: host.index === 0 && !host.podCidrs,
     mtu: host.mtu,
+    hasNftables,
     transport: () => agent,
   });
   kernel.linkConfig = network.linkConfig ?? {};
@@ -166,11 +169,11 @@ async function startComponents(
     writeCniConfig(cniConfDir, [...network.plugins(uplink), ...ports]);
   if (isBuiltInNetwork && !network.daemon) updateCniConfig();
   const sharing = layerSharing(host, host.imageCacheSize);
-  const overrides = await componentOverrides(settings);
-  const [{ Kubelet }, { Felix, failsafePortsFor, ownAddresses }, addons, runtime] =
+  const [{ Kubelet }, { failsafePortsFor, ownAddresses }, createPolicyAgent, addons, runtime] =
     await Promise.all([
       import("../../kubelet/mod.ts"),
       import("../../calico/felix/mod.ts"),
+      datapath.loadPolicyAgent(),
       nodeAddons(cluster, { nodeName, address: host.address, dir: host.dir, transport: agent }),
       makeRuntime(
         {
@@ -180,6 +183,7 @@ async function startComponents(
           runtime: settings.runtime,
           externalEndpoint: settings.runtimeEndpoint,
           sharing,
+          hostPorts,
         },
         network.inProcessPlugins,
         // The kubelet is created before the runtime starts, and so before any pod.
@@ -199,7 +203,7 @@ async function startComponents(
   });
   group.adopt(flows);
   const createFelix = () =>
-    new Felix({
+    createPolicyAgent({
       transport: agent,
       nodeName,
       tableName: policyTable(host.id),
@@ -212,7 +216,7 @@ async function startComponents(
   // On kind's default network, the pod of kindnet enforces policies.
   const hasOwnFelix = isBuiltInNetwork && !(cluster.kindAddons && !cluster.network);
   let felix = hasOwnFelix ? createFelix() : undefined;
-  const admit: InstanceType<typeof Felix>["admit"] = async (pod, addresses) => {
+  const admit: PolicyAgent["admit"] = async (pod, addresses) => {
     if (!felix) return;
     flows.admit(pod, addresses);
     return felix.admit(pod, addresses);
@@ -306,10 +310,12 @@ async function startComponents(
   const proxyOptions: ProxyOptions = {
     transport: agent,
     nodeName,
+    mode: proxyMode,
     tableName: proxyTable(host.id),
     ...clusterFeatures(cluster),
     podCidrs: [...cidrsOf(cluster, "podCidr"), ...host.hostNetworks],
     hostCidrs: host.hostNetworks,
+    nodeCidrs: cluster.hostCidr ? [cluster.hostCidr] : [],
     ...(network.masquerades ? { masqueradeCidrs: host.hostNetworks } : {}),
     serviceCidrs: cidrsOf(cluster, "serviceCidr"),
     serviceLoadBalancing: cluster.serviceLoadBalancing,
@@ -326,6 +332,7 @@ async function startComponents(
     isAddonEnabled(cluster, "kube-proxy") &&
     !cluster.kindAddons &&
     new KubeProxy(overrides?.proxy(proxyOptions) ?? proxyOptions);
+  let currentMode = proxyMode;
   const builtIn: BuiltInContainers | undefined = cluster.kindAddons
     ? (await import("./kind-addons.ts")).kindAddons({
         credentials,
@@ -335,6 +342,11 @@ async function startComponents(
         proxyOptions,
         podCidrs,
         kindnetMtu: kindUplink?.mtu,
+        hasNftables,
+        onProxyModeChanged: (mode) => {
+          currentMode = mode;
+          nodeReconciler.syncNow();
+        },
         createFelix,
         onFelixChanged: (current) => {
           felix = current;
@@ -364,6 +376,7 @@ async function startComponents(
     nodeName,
     dir: host.dir,
     labels: nodeLabels,
+    proxyMode: () => currentMode,
     machineNetworkStatus: () => links?.networkStatus,
     syncNode: () => kubelet.current?.syncNode(),
     onPodCidrsAssigned: (cidrs) =>
@@ -372,7 +385,8 @@ async function startComponents(
       requestRestart(`the node now has the pod CIDR ${cidrs}`),
   });
   await background.startTogether([nodeReconciler, ...(links ? [links] : [])]);
-  if (host.machineNetns === undefined) await background.start(new HostDnsRelay(host));
+  if (host.machineNetns === undefined)
+    await background.start(new HostDnsRelay(host, datapath.openDnsRoute));
   const watchUplink = links?.watchUplink.bind(links);
   // New pods get the uplink's current MTU.
   if (!network.daemon) void watchUplink?.(updateCniConfig);
@@ -395,7 +409,10 @@ async function startComponents(
     await group.start(runtime.component, () => `--runtime ${runtime.kind}`);
     if (runtime.attachments)
       background.adopt(
-        backgroundComponent("pod attachments", reconcileAttachments(host.id, runtime.attachments)),
+        backgroundComponent(
+          "pod attachments",
+          reconcileAttachments(host.id, runtime.attachments, hostPorts),
+        ),
       );
     // Give the cluster's owner access to the CRI socket, for `kubun image`.
     grantAccess(realPath(host.runDir), host.owner, Access.search);

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { InProcessCniPlugins } from "../../network/cni.ts";
 import type { Component } from "../../platform/component.ts";
 import type { AttachmentSource } from "../../runtime/cni/attachments.ts";
+import type { HostPortDriver } from "../../runtime/cni/hostport.ts";
 import { netnsDir as containerdNetnsDir } from "../../runtime/containerd/config.ts";
 import { cniShimDir } from "../../runtime/containerd/programs.ts";
 import type { SharingOptions } from "../../runtime/images/sharing.ts";
@@ -69,6 +70,7 @@ export type RuntimeSpec = NodeHome & {
   sharing: SharingOptions;
   /** See `EmbeddedRuntimeOptions`. */
   repairsNetwork?: boolean;
+  hostPorts?: HostPortDriver;
 };
 
 async function stopSandbox(endpoint: string, podSandboxId: string): Promise<void> {
@@ -106,7 +108,7 @@ export async function makeRuntime(
     const attachments = new AttachmentFile(join(spec.runDir, "attachments.json"));
     const programs = new Map([
       ...(cniPrograms ?? []),
-      [hostPortPlugin.type, hostPortProgram(spec.clusterId, attachments)],
+      [hostPortPlugin.type, hostPortProgram(spec.clusterId, attachments, spec.hostPorts)],
     ]);
     const inProcessPlugins = {
       dir,
@@ -134,6 +136,7 @@ export async function makeRuntime(
   const nodePaths = kubeletPaths(spec, netnsDir).paths;
   const component = new EmbeddedRuntime({
     repairsNetwork: spec.repairsNetwork,
+    hostPorts: spec.hostPorts,
     ...paths,
     ...cni(netnsDir, cniPrograms),
     cniPrograms,

@@ -17,6 +17,7 @@ import { clusterSettings, type NodeSettings } from "../model/node-settings.ts";
 import { labelsAndTaints } from "../model/node-spec.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { certificateSpecs } from "../node/credentials.ts";
+import { checkNoPolicies } from "../node/policy-check.ts";
 import { NodeProcesses } from "../node/processes.ts";
 import { deleteNodeObjects, removeNodes } from "../node/removal.ts";
 import { runtimeSocket } from "../node/runtime.ts";
@@ -154,6 +155,7 @@ export async function startFirstNode(
 ): Promise<NodeProcesses | undefined> {
   const { cluster, renewal, progress } = context;
   if (machine.nodeIp === undefined) return undefined;
+  await checkNoPolicies(context.dir, () => plane.transport("system:kubun", "system:masters"));
   const name = nodeName(cluster, 0);
   for (const spec of Object.values(certificateSpecs(name, firstNodeAddress(cluster))))
     renewal.issue(plane.pki, spec);

@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { run as runProgram } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
+import { lacksNftables } from "../nft.ts";
 import {
   type Change,
   type FirewallChain,
@@ -124,7 +125,7 @@ export class Firewall {
   #pruneFirewalld(kept: readonly string[]): Promise<void> {
     const { family, table } = firewalldTable;
     return this.#firewalld.removeExcept(kept, async () => {
-      const isRunning = firewallTables(await this.#list("chains")).some(
+      const isRunning = (await this.#tables()).some(
         (id) => id.family === family && id.table === table,
       );
       return isRunning ? this.#list("table", family, table) : undefined;
@@ -144,7 +145,7 @@ export class Firewall {
     };
     const changed: string[] = [];
     await attempt(async () => {
-      for (const id of firewallTables(await this.#list("chains")))
+      for (const id of await this.#tables())
         changed.push(...(await attempt(() => this.#changeTable(id, decide))));
       return [];
     });
@@ -155,6 +156,15 @@ export class Firewall {
     throw errors.some((error) => error instanceof BlockedTrafficError)
       ? new BlockedTrafficError(message)
       : new Error(message);
+  }
+
+  async #tables(): Promise<TableId[]> {
+    try {
+      return firewallTables(await this.#list("chains"));
+    } catch (error) {
+      if (lacksNftables()) return [];
+      throw error;
+    }
   }
 
   async #list(...what: string[]): Promise<Listing> {

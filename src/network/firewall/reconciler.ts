@@ -5,7 +5,6 @@ import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
 import type { LinkConfig } from "../kernel/links.ts";
-import type { StaticTables } from "../static-tables.ts";
 import { enforceLinkConfig } from "../watcher.ts";
 import { BlockedTrafficError, Firewall } from "./firewall.ts";
 
@@ -29,7 +28,7 @@ export interface FirewallReconcilerOptions {
   /** The links and routes to restore. */
   linkConfig?: LinkConfig | undefined;
   /** Tables that the cluster adds to the machine's firewall. */
-  tables?: Pick<StaticTables, "ensure">;
+  tables?: { ensure(): Promise<unknown> };
   clock?: Clock;
   firewall?: Pick<Firewall, "generation" | "allow">;
 }

@@ -1,4 +1,5 @@
 // A TypeScript reference implementation of wasm/proxy, with the same memory layout, for tests.
+import type { Kernel } from "./maglev.ts";
 
 function murmur3(bytes: Uint8Array, seed: number): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -17,8 +18,12 @@ function murmur3(bytes: Uint8Array, seed: number): number {
   return (hash ^ (hash >>> 16)) >>> 0;
 }
 
-export function twin(memory: WebAssembly.Memory) {
-  return (
+export function twin(memory: WebAssembly.Memory): Kernel {
+  const pick = (key: number, length: number, table: number, size: number): number => {
+    const slot = murmur3(new Uint8Array(memory.buffer, key, length), 0x6b756275) % size;
+    return new Int32Array(memory.buffer, table, size)[slot]!;
+  };
+  const build = (
     ends: number,
     names: number,
     count: number,
@@ -42,4 +47,5 @@ export function twin(memory: WebAssembly.Memory) {
       backend.next = (backend.next + backend.step) % size;
     }
   };
+  return { build, pick };
 }

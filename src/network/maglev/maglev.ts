@@ -10,24 +10,38 @@ export function tableSize(backends: number): number {
   return sizes.find((s) => s >= backends * 10) ?? sizes.at(-1)!;
 }
 
-type Build = (
-  ends: number,
-  names: number,
-  count: number,
-  scratch: number,
-  table: number,
-  size: number,
-) => void;
+export const hashes = ["flow-hash", "client-hash"] as const;
+export type Hash = (typeof hashes)[number];
+
+/**
+ * Returns the size of a Service's table. Resizing remaps most keys. Existing flows stay in place,
+ * but not a client's next connection, so a client-hash table starts with room for 25 endpoints.
+ */
+export const slotCount = (hash: Hash, endpoints: number): number =>
+  endpoints === 1 ? 1 : tableSize(hash === "client-hash" ? Math.max(endpoints, 25) : endpoints);
+
+/** The exports of wasm/proxy, which describes their arguments. */
+export interface Kernel {
+  build(
+    ends: number,
+    names: number,
+    count: number,
+    scratch: number,
+    table: number,
+    size: number,
+  ): void;
+  pick(key: number, length: number, table: number, size: number): number;
+}
 /** The first free offset in linear memory. The WebAssembly module reserves the bytes below it. */
-const START = 1024;
+export const START = 1024;
 
 export class Maglev {
   readonly #memory = new WebAssembly.Memory({ initial: 1 });
-  readonly #build: Build;
+  readonly #kernel: Kernel;
   readonly #encoder = new TextEncoder();
 
-  constructor(load: (memory: WebAssembly.Memory) => Build = loadKernel) {
-    this.#build = load(this.#memory);
+  constructor(load: (memory: WebAssembly.Memory) => Kernel = loadKernel) {
+    this.#kernel = load(this.#memory);
   }
 
   /**
@@ -51,14 +65,14 @@ export class Maglev {
       end += b.length;
       u32[ends / 4 + i] = end;
     });
-    this.#build(ends, namesAt, names.length, scratch, table, size);
+    this.#kernel.build(ends, namesAt, names.length, scratch, table, size);
     return new Int32Array(this.#memory.buffer, table, size).slice();
   }
 }
 
 let compiled: WebAssembly.Module | undefined;
 
-function loadKernel(memory: WebAssembly.Memory): Build {
+export function loadKernel(memory: WebAssembly.Memory): Kernel {
   compiled ??= compileFirstSupported(builds);
-  return new WebAssembly.Instance(compiled, { env: { memory } }).exports.build as Build;
+  return new WebAssembly.Instance(compiled, { env: { memory } }).exports as unknown as Kernel;
 }

@@ -63,16 +63,36 @@ export function removeNamespace(pinPath: string): void {
   rmSync(pinPath, { force: true });
 }
 
+/** Moves the calling thread into a pinned namespace. Only a worker thread may stay there. */
+export function joinNamespace(kind: NamespaceKind, pinPath: string): void {
+  const target = openSync(pinPath, "r");
+  try {
+    checkSyscall(libc().setns(target, flags[kind]), `setns ${pinPath}`);
+  } finally {
+    closeSync(target);
+  }
+}
+
+/** Creates a network namespace that ends with the returned descriptor, and with its sockets. */
+export function openNetworkNamespace(): number {
+  const original = openSync(currentNamespacePath("net"), "r");
+  try {
+    checkSyscall(libc().unshare(flags.net), "unshare");
+    try {
+      return openSync(currentNamespacePath("net"), "r");
+    } finally {
+      restoreNamespace(original, "net");
+    }
+  } finally {
+    closeSync(original);
+  }
+}
+
 /** Runs a synchronous function inside a pinned namespace. */
 export function inNamespace<R>(kind: NamespaceKind, pinPath: string, visit: () => R): R {
   const original = openSync(currentNamespacePath(kind), "r");
   try {
-    const target = openSync(pinPath, "r");
-    try {
-      checkSyscall(libc().setns(target, flags[kind]), `setns ${pinPath}`);
-    } finally {
-      closeSync(target);
-    }
+    joinNamespace(kind, pinPath);
     try {
       return visit();
     } finally {

@@ -7,15 +7,9 @@ import type { LinkConfig } from "../../network/kernel/links.ts";
 import type { ListedRoute } from "../../network/kernel/routes.ts";
 import { Resync } from "../../network/resync.ts";
 import { enforceLinkConfig, watchNetwork } from "../../network/watcher.ts";
-import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { logger } from "../../platform/log.ts";
 import { realClock } from "../../platform/time/clock.ts";
-import {
-  addHostPorts,
-  areHostAddressesStale,
-  areHostPortRulesMissing,
-  removeHostPorts,
-} from "./hostport.ts";
+import { type HostPortDriver, nftablesHostPorts } from "./hostport.ts";
 import type { PortMapping } from "./invoke.ts";
 
 const log = logger("cri-runtime");
@@ -66,6 +60,7 @@ export interface AttachmentSource {
 function reconcileHostPorts(
   clusterId: string,
   source: AttachmentSource,
+  driver: HostPortDriver,
   signal: AbortSignal,
 ): Promise<void> {
   const withHostPorts = (): Attachment[] =>
@@ -76,25 +71,23 @@ function reconcileHostPorts(
   const restore = async ({ sandboxId, addresses, links, hostPorts }: Attachment): Promise<void> => {
     const isStillAttached = (): boolean =>
       withHostPorts().some((other) => other.sandboxId === sandboxId);
-    const isStale =
-      routes !== undefined && (await areHostAddressesStale(clusterId, sandboxId, routes));
-    const isMissing = areHostPortRulesMissing(clusterId, sandboxId, addresses, hostPorts);
+    const isStale = routes !== undefined && (await driver.areStale(clusterId, sandboxId, routes));
+    const isMissing = driver.areMissing(clusterId, sandboxId, addresses, hostPorts);
     if (!(isStale || isMissing) || !isStillAttached()) return;
-    await addHostPorts(clusterId, sandboxId, addresses, links, hostPorts);
-    if (!isStillAttached()) await removeHostPorts(clusterId, sandboxId, hostPorts);
-    else if (isMissing)
-      log.info("Restored host ports that another program removed", { podSandboxID: sandboxId });
+    await driver.add(clusterId, sandboxId, addresses, links, hostPorts);
+    if (!isStillAttached()) await driver.remove(clusterId, sandboxId, hostPorts);
+    else if (isMissing) log.info("Restored missing host ports", { podSandboxID: sandboxId });
   };
   const sync = async (): Promise<void> => {
     const [pods, errors] = [withHostPorts(), [] as string[]];
-    checkedGeneration = pods.length > 0 ? nftablesGeneration() : undefined;
+    checkedGeneration = pods.length > 0 ? driver.generation() : undefined;
     for (const pod of pods) await restore(pod).catch(({ message }: Error) => errors.push(message));
     if (errors[0] && errors[0] !== failure)
       log.warn("Failed to restore host ports; will retry", { err: errors[0] });
     failure = errors[0];
   };
   const changed = (): boolean =>
-    withHostPorts().length > 0 && nftablesGeneration() !== checkedGeneration;
+    withHostPorts().length > 0 && driver.generation() !== checkedGeneration;
   // The periodic check covers a flush between a sandbox's CNI call and its becoming ready.
   const resync = new Resync(
     { clock: realClock, changed, failed: () => failure !== undefined, period: 4000 },
@@ -114,6 +107,7 @@ function reconcileHostPorts(
 export function reconcileAttachments(
   clusterId: string,
   source: AttachmentSource,
+  hostPorts: HostPortDriver = nftablesHostPorts,
 ): () => Promise<void> {
   const withManagedLinks = (): Attachment[] =>
     source.attachments().filter(({ ownsLinks, links }) => ownsLinks && links.length > 0);
@@ -130,7 +124,7 @@ export function reconcileAttachments(
     }
   };
   const end = new AbortController();
-  const ended = reconcileHostPorts(clusterId, source, end.signal);
+  const ended = reconcileHostPorts(clusterId, source, hostPorts, end.signal);
   const watches = [
     enforceLinkConfig(() => linkConfigOf(withManagedLinks())),
     watchNetwork(findDisconnected),
@@ -138,5 +132,6 @@ export function reconcileAttachments(
   return async () => {
     end.abort();
     await Promise.all([ended, ...watches.map((unwatch) => unwatch())]);
+    await hostPorts.stop?.();
   };
 }

@@ -5,7 +5,7 @@ import { dirname } from "node:path";
 import { type CniPlugin, type InProcessCniPlugin, NETWORK_NAME } from "../../network/cni.ts";
 import { readJson, writeAtomic } from "../../platform/files.ts";
 import { type Attachment, addressesAndLinks } from "./attachments.ts";
-import { addHostPorts, removeHostPorts } from "./hostport.ts";
+import { type HostPortDriver, nftablesHostPorts } from "./hostport.ts";
 import type { PortMapping } from "./invoke.ts";
 
 /**
@@ -54,17 +54,21 @@ export class AttachmentFile {
 
 /** The implementation of `hostPortPlugin`. */
 export const hostPortProgram =
-  (clusterId: string, attachments: Pick<AttachmentFile, "set">): InProcessCniPlugin =>
+  (
+    clusterId: string,
+    attachments: Pick<AttachmentFile, "set">,
+    driver: HostPortDriver = nftablesHostPorts,
+  ): InProcessCniPlugin =>
   async ({ command, containerId: sandboxId, config }) => {
     const { portMappings } = (config.runtimeConfig ?? {}) as { portMappings?: object[] | null };
     const hostPorts = (portMappings ?? []).map(mappingOf).filter((port) => port.hostPort > 0);
     if (command === "DEL") {
       attachments.set(sandboxId, undefined);
-      await removeHostPorts(clusterId, sandboxId, hostPorts);
+      await driver.remove(clusterId, sandboxId, hostPorts);
     }
     if (command !== "ADD") return undefined;
     const { addresses, links } = addressesAndLinks(config.prevResult);
-    await addHostPorts(clusterId, sandboxId, addresses, links, hostPorts);
+    await driver.add(clusterId, sandboxId, addresses, links, hostPorts);
     attachments.set(sandboxId, {
       sandboxId,
       addresses,

@@ -12,6 +12,7 @@ import { Nft } from "../../network/nft.ts";
 import { findMissingExpressions } from "../../network/nft-expressions.ts";
 import { describeClaim, PortClaims } from "../../network/port-claims.ts";
 import { localNetworks } from "../../network/route-sets.ts";
+import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { countRules } from "../../platform/linux/nft-rules.ts";
 import { logger } from "../../platform/log.ts";
 import { mustRun, run } from "../../platform/process.ts";
@@ -77,7 +78,11 @@ async function clearUdpConntrack(
  * Throws if another cluster on the machine has one of the ports. The kubelet reports that, and
  * tries again.
  */
-function claimHostPorts(clusterId: string, sandboxId: string, ports: readonly HostPort[]): void {
+export function claimHostPorts(
+  clusterId: string,
+  sandboxId: string,
+  ports: readonly HostPort[],
+): void {
   const claims = new PortClaims(clusterId);
   const requested = ports.map(({ protocol, hostPort, hostIP }) => ({
     protocol,
@@ -94,7 +99,7 @@ function claimHostPorts(clusterId: string, sandboxId: string, ports: readonly Ho
  * Returns the DNAT targets: the pod's first IP in each IP family for which a host port is
  * requested.
  */
-function targetsOf(podIps: readonly string[], ports: readonly HostPort[]): Address[] {
+export function targetsOf(podIps: readonly string[], ports: readonly HostPort[]): Address[] {
   const families = Map.groupBy(
     podIps.flatMap((ip) => parseAddress(ip) ?? []),
     ({ family }) => family,
@@ -107,7 +112,7 @@ function targetsOf(podIps: readonly string[], ports: readonly HostPort[]): Addre
 const nftFamily = ({ family }: Address): "ip" | "ip6" => (family === "IPv4" ? "ip" : "ip6");
 
 /** Whether rules of `addHostPorts` are missing. */
-export function areHostPortRulesMissing(
+function areHostPortRulesMissing(
   clusterId: string,
   sandboxId: string,
   podIps: readonly string[],
@@ -125,7 +130,7 @@ export function areHostPortRulesMissing(
 /**
  * Whether the rules of `addHostPorts` may list other addresses than the host has with these routes.
  */
-export async function areHostAddressesStale(
+async function areHostAddressesStale(
   clusterId: string,
   sandboxId: string,
   routes: readonly ListedRoute[],
@@ -178,12 +183,33 @@ export async function removeHostPorts(
   sandboxId: string,
   mappings: readonly PortMapping[] = [],
 ): Promise<void> {
-  for (const family of ["ip", "ip6"])
+  // `down` also calls this for a node that ran without nftables.
+  for (const family of which("nft") ? ["ip", "ip6"] : [])
     await run(["nft", "delete", "table", family, table(clusterId, sandboxId)]);
   listedAddresses.delete(table(clusterId, sandboxId));
   new PortClaims(clusterId).release(sandboxId);
   await clearUdpConntrack(mappings);
 }
+
+/** How a node opens host ports. The functions above describe the methods. */
+export interface HostPortDriver {
+  add: typeof addHostPorts;
+  remove: typeof removeHostPorts;
+  areMissing: typeof areHostPortRulesMissing;
+  areStale: typeof areHostAddressesStale;
+  /** Changes when another program may have removed ports. */
+  generation(): number | undefined;
+  /** Ends what cannot outlive this process. */
+  stop?(): Promise<void>;
+}
+
+export const nftablesHostPorts: HostPortDriver = {
+  add: addHostPorts,
+  remove: removeHostPorts,
+  areMissing: areHostPortRulesMissing,
+  areStale: areHostAddressesStale,
+  generation: nftablesGeneration,
+};
 
 /** Deletes the host port tables of all of a cluster's pods. */
 export async function removeAllHostPorts(clusterId: string): Promise<void> {

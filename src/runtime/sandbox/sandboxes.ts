@@ -33,7 +33,7 @@ import { Code, RpcError } from "../../rpc/model/types.ts";
 import { type Attachment, type AttachmentSource, addressesAndLinks } from "../cni/attachments.ts";
 import { capabilitiesOf } from "../cni/capabilities.ts";
 import { loadConfig } from "../cni/config.ts";
-import { addHostPorts, removeHostPorts } from "../cni/hostport.ts";
+import type { HostPortDriver } from "../cni/hostport.ts";
 import {
   addNetwork,
   addressesOf,
@@ -59,6 +59,7 @@ import { hostIdRangeOf } from "./users.ts";
 
 export interface SandboxOptions extends layout.RuntimePaths, PluginSources {
   clusterId: string;
+  hostPorts: HostPortDriver;
   cniConfDir: string;
   /** The default parent cgroup. */
   cgroupParent: string;
@@ -405,7 +406,13 @@ export class Sandboxes implements AttachmentSource {
       if (record.ips.length === 0)
         throw new Error(`network ${JSON.stringify(config.name)} returned no IP address`);
       const { links, hostPorts } = attachmentOf(record);
-      await addHostPorts(this.#options.clusterId, record.id, record.ips, links, hostPorts);
+      await this.#options.hostPorts.add(
+        this.#options.clusterId,
+        record.id,
+        record.ips,
+        links,
+        hostPorts,
+      );
     } catch (error) {
       throw wrap(`failed to setup network for sandbox ${JSON.stringify(record.id)}`, error);
     }
@@ -423,7 +430,7 @@ export class Sandboxes implements AttachmentSource {
       inProcessPlugins: this.#options.cniPrograms,
     };
     try {
-      await removeHostPorts(this.#options.clusterId, id);
+      await this.#options.hostPorts.remove(this.#options.clusterId, id);
       await delNetwork(await this.#network(), target, this.#options.cniBinDirs);
     } catch (error) {
       this.#options.log.warn("Failed to destroy network for sandbox", {
@@ -445,7 +452,8 @@ export class Sandboxes implements AttachmentSource {
       // The plugins release the IP even if the namespace is gone.
       const netns = net !== undefined && record.bootId === bootId() && existsSync(net) ? net : "";
       const ports = portMappings(record.config);
-      if (ports.length > 0) await removeHostPorts(this.#options.clusterId, record.id, ports);
+      if (ports.length > 0)
+        await this.#options.hostPorts.remove(this.#options.clusterId, record.id, ports);
       try {
         await this.#networkGc;
         const target = this.#target(record, netns);

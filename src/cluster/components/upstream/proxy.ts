@@ -10,7 +10,7 @@ import {
 } from "../model/unused-flags.ts";
 import { unusedClientFlags, unusedCommonFlags } from "./common.ts";
 
-const NFTABLES = "only the nftables mode is supported";
+const NO_IPVS = "the ipvs mode is not supported";
 const CONNTRACK = "the kernel's conntrack settings are left unchanged";
 
 export const unusedProxyFlags: UnusedFlags = {
@@ -42,9 +42,9 @@ export const unusedProxyFlags: UnusedFlags = {
   "iptables-sync-period": ignoredFlag("use --nftables-sync-period"),
   ...forFlags(
     "ipvs-exclude-cidrs ipvs-min-sync-period ipvs-scheduler ipvs-sync-period ipvs-tcp-timeout ipvs-tcpfin-timeout ipvs-udp-timeout",
-    ignoredFlag(NFTABLES),
+    ignoredFlag(NO_IPVS),
   ),
-  "ipvs-strict-arp": ignoredBoolean(NFTABLES, "false"),
+  "ipvs-strict-arp": ignoredBoolean(NO_IPVS, "false"),
   "masquerade-all": ignoredBoolean("masquerading is decided by --cluster-cidr", "false"),
   "oom-score-adj": ignoredFlag("kube-proxy takes -999 where the kernel allows it", "-999"),
 };

@@ -9,7 +9,7 @@ import type { KindNetworking } from "./types.ts";
 const defaultNetworksV4 = { ...defaultCidrs, serviceCidr: "10.96.0.0/16" };
 
 const ipFamily = choice(["ipv4", "ipv6", "dual"], "ipv4", "");
-const proxyMode = choice(["iptables", "nftables", "ipvs", "none"], "iptables", "");
+const proxyMode = choice(["iptables", "nftables", "ipvs", "userspace", "none"], "iptables", "");
 
 export function setSubnet(
   draft: SpecDraft,
@@ -28,6 +28,7 @@ export function setSubnet(
 export function setProxyMode(draft: SpecDraft, text: string, fieldPath: string): void {
   const mode = withFieldPath(fieldPath, () => proxyMode.parse(text));
   if (mode === "none") draft.add("disable", "kube-proxy", fieldPath);
+  else if (mode === "userspace") draft.add("proxyArgs", "proxy-mode=userspace", fieldPath);
   else if (mode !== "nftables") draft.warn(fieldPath, `kube-proxy uses nftables, not ${mode}`);
 }
 

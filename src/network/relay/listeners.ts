@@ -1,0 +1,193 @@
+// The worker's side of the listening sockets: accepts TCP connections, and keeps UDP flows.
+import { Errno, errno, libc, ptr } from "../../platform/ffi.ts";
+import { EPOLLET, EPOLLIN, type Watcher } from "../../platform/linux/epoll.ts";
+import type { Balancer, Target } from "./balancer.ts";
+import { Connection, type ConnectionContext } from "./connection.ts";
+import { flowAddresses, payload, receiveFromClient, sendToClient } from "./datagrams.ts";
+import { counters, type Limits } from "./model.ts";
+import { DESCRIPTOR_FLAGS, resetOnClose, SOCKADDR_SIZE, socketFor } from "./sockets.ts";
+
+/** The connections or datagrams that one socket gets before the others have their turn. */
+const BATCH = 16;
+/** Milliseconds after which a silent UDP flow is forgotten, as conntrack does. */
+const FLOW_TIMEOUT = 120_000;
+
+export interface RelayContext extends ConnectionContext {
+  readonly limits: Limits;
+  readonly counters: Int32Array;
+  /** All flows, the one that has been idle longest first. */
+  readonly flows: Set<Flow>;
+  /** The listeners that could not accept, because the process had no descriptor left. */
+  readonly paused: Set<TcpListener>;
+}
+
+export interface Listener extends Watcher {
+  setBalancer(balancer: Balancer): void;
+  /** Stops using the socket. TCP connections continue. */
+  remove(): void;
+}
+
+const acceptedAddress = new Uint8Array(SOCKADDR_SIZE);
+const acceptedLength = new Uint32Array(1);
+
+export class TcpListener implements Listener {
+  readonly #context: RelayContext;
+  readonly #fd: number;
+  #balancer: Balancer;
+
+  constructor(context: RelayContext, fd: number, balancer: Balancer) {
+    this.#context = context;
+    this.#fd = fd;
+    this.#balancer = balancer;
+  }
+
+  setBalancer(balancer: Balancer): void {
+    this.#balancer = balancer;
+  }
+
+  remove(): void {
+    this.#context.paused.delete(this);
+    this.#context.epoll.remove(this.#fd);
+  }
+
+  resume(): void {
+    this.#context.paused.delete(this);
+    this.#context.epoll.modify(this.#fd, EPOLLIN);
+  }
+
+  onEvents(): void {
+    const context = this.#context;
+    for (let i = 0; i < BATCH; i++) {
+      acceptedLength[0] = SOCKADDR_SIZE;
+      const fd = libc().accept4(
+        this.#fd,
+        ptr(acceptedAddress),
+        ptr(acceptedLength),
+        DESCRIPTOR_FLAGS,
+      );
+      if (fd < 0) return this.#onAcceptError(errno());
+      if (context.connections.size < context.limits.connections)
+        new Connection(context, this.#balancer, fd, acceptedAddress.slice()).start();
+      else this.#refuse(fd);
+    }
+  }
+
+  #refuse(fd: number): void {
+    Atomics.add(this.#context.counters, counters.overLimit, 1);
+    resetOnClose(fd);
+    this.#context.epoll.close(fd);
+  }
+
+  #onAcceptError(code: number): void {
+    if (code !== Errno.EMFILE && code !== Errno.ENFILE) return;
+    // The connection stays in the queue, and would end every wait at once.
+    this.#context.epoll.modify(this.#fd, EPOLLET);
+    this.#context.paused.add(this);
+  }
+}
+
+export class UdpListener implements Listener {
+  readonly context: RelayContext;
+  readonly fd: number;
+  /** By the bytes of `flowAddresses`. */
+  readonly flows = new Map<string, Flow>();
+  #balancer: Balancer;
+
+  constructor(context: RelayContext, fd: number, balancer: Balancer) {
+    this.context = context;
+    this.fd = fd;
+    this.#balancer = balancer;
+  }
+
+  /** A UDP client cannot notice that its backend is gone, so its next datagram starts a new flow. */
+  setBalancer(balancer: Balancer): void {
+    this.#balancer = balancer;
+    for (const flow of this.flows.values())
+      if (!balancer.permits(flow.addresses, flow.target)) flow.close();
+  }
+
+  remove(): void {
+    for (const flow of this.flows.values()) flow.close();
+    this.context.epoll.remove(this.fd);
+  }
+
+  onEvents(): void {
+    for (let i = 0; i < BATCH; i++) {
+      const length = receiveFromClient(this.fd);
+      if (length < 0) return;
+      const key = flowAddresses.toString("latin1");
+      (this.flows.get(key) ?? this.#openFlow(key))?.send(length);
+    }
+  }
+
+  #openFlow(key: string): Flow | undefined {
+    const { flows, limits, epoll } = this.context;
+    const target = this.#balancer.choose(flowAddresses, performance.now());
+    if (!target) return undefined;
+    if (flows.size >= limits.flows) flows.values().next().value?.close();
+    const { sockaddr } = target;
+    const fd = socketFor(sockaddr, "udp");
+    if (fd < 0) return undefined;
+    const flow = new Flow(this, key, target, fd);
+    this.flows.set(key, flow);
+    if (libc().connect(fd, ptr(sockaddr), sockaddr.length) === 0 && epoll.add(fd, EPOLLIN, flow))
+      return flow;
+    flow.close();
+    return undefined;
+  }
+}
+
+/** The datagrams between one client and its backend, which has a socket for that client. */
+export class Flow implements Watcher {
+  readonly addresses = new Uint8Array(flowAddresses);
+  readonly target: Target;
+  readonly #listener: UdpListener;
+  readonly #key: string;
+  readonly #fd: number;
+  #usedAt = 0;
+
+  constructor(listener: UdpListener, key: string, target: Target, fd: number) {
+    this.#listener = listener;
+    this.#key = key;
+    this.target = target;
+    this.#fd = fd;
+  }
+
+  isExpired(now: number): boolean {
+    return now - this.#usedAt > FLOW_TIMEOUT;
+  }
+
+  /** Sends the start of `payload` to the backend. */
+  send(length: number): void {
+    this.#touch();
+    if (libc().send(this.#fd, ptr(payload), length, 0) < 0) this.#onError(errno());
+  }
+
+  onEvents(): void {
+    this.#touch();
+    for (let i = 0; i < BATCH; i++) {
+      const length = libc().recv(this.#fd, ptr(payload), payload.length, 0);
+      if (length < 0) return this.#onError(errno());
+      sendToClient(this.#listener.fd, this.addresses, length);
+    }
+  }
+
+  close(): void {
+    const { context, flows } = this.#listener;
+    flows.delete(this.#key);
+    context.flows.delete(this);
+    context.epoll.close(this.#fd);
+  }
+
+  #touch(): void {
+    const { flows } = this.#listener.context;
+    this.#usedAt = performance.now();
+    flows.delete(this);
+    flows.add(this);
+  }
+
+  /** After a refusal by the backend, the client's next datagram starts a new flow. */
+  #onError(code: number): void {
+    if (code !== Errno.EAGAIN && code !== Errno.EMSGSIZE) this.close();
+  }
+}

@@ -1,0 +1,60 @@
+// What a relay is configured with, and what its two threads tell each other.
+import type { Hash } from "../maglev/maglev.ts";
+
+export interface Backend {
+  ip: string;
+  port: number;
+}
+
+export interface Pool {
+  /** The CIDRs of the clients that use this pool. Default: all clients. */
+  clients?: readonly string[] | undefined;
+  /** Without backends, the clients are refused. */
+  backends: readonly Backend[];
+}
+
+/** An address on which the relay accepts connections or datagrams. */
+export interface Frontend {
+  protocol: "tcp" | "udp";
+  /** 0.0.0.0 and :: mean all addresses of that family. */
+  ip: string;
+  port: number;
+  /** A file of the network namespace to listen in, where `ip` need not be an interface's. */
+  netns?: string | undefined;
+  /** The CIDRs of the only clients that are served. Default: all clients. */
+  allowedClients?: readonly string[] | undefined;
+  /** A client uses the first pool that includes it. */
+  pools: readonly Pool[];
+  /** What selects the backend. Default: a random number. */
+  hash?: Hash | undefined;
+  /** Keeps a client on its backend, on all frontends of the group, until it is idle this long. */
+  affinity?: { group: string; seconds: number } | undefined;
+}
+
+export interface Limits {
+  listeners: number;
+  /** Further TCP connections are reset. */
+  connections: number;
+  /** A further UDP flow replaces the one that has been idle longest. */
+  flows: number;
+  /** The pipes for splice(2). Only a connection whose receiver is slow keeps one. */
+  pipes: number;
+}
+
+/** The indexes of `WorkerTask.counters`. */
+export const counters = { posted: 0, connections: 1, flows: 2, overLimit: 3 } as const;
+
+export interface WorkerTask {
+  /** An eventfd that wakes the worker for a message. */
+  wakeFd: number;
+  counters: Int32Array;
+  limits: Limits;
+  /** A file of the network namespace from which backends are reached. Default: the process's. */
+  netns: string | undefined;
+}
+
+/**
+ * Sets or removes the frontends of listening sockets, by descriptor. The main thread owns these
+ * sockets. The worker answers each message when it is in effect.
+ */
+export type WorkerMessage = readonly (readonly [fd: number, Frontend | undefined])[] | "end";

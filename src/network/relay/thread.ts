@@ -1,0 +1,74 @@
+// Starts the thread of a relay, and sends it messages.
+import { libc, ptr } from "../../platform/ffi.ts";
+import { Waker } from "../../platform/linux/wake.ts";
+import type { Logger } from "../../platform/log.ts";
+import { threadFile } from "../../platform/threads.ts";
+import { counters, type Limits, type WorkerMessage, type WorkerTask } from "./model.ts";
+
+const RLIMIT_NOFILE = 7;
+
+/** Leaves about half of the process's descriptors to its other components, such as the kubelet. */
+export function defaultLimits(): Limits {
+  const limit = new BigUint64Array(2);
+  libc().getrlimit(RLIMIT_NOFILE, ptr(limit));
+  const share = (divisor: number, max: number): number =>
+    Math.min(max, Math.ceil(Number(limit[0]) / divisor));
+  return {
+    listeners: share(8, 65_536),
+    connections: share(6, 16_384),
+    flows: share(12, 8192),
+    pipes: share(64, 64),
+  };
+}
+
+export class RelayThread {
+  /** Indexed by `counters`. */
+  readonly counters = new Int32Array(new SharedArrayBuffer(4 * Object.keys(counters).length));
+  readonly #waker = new Waker();
+  readonly #worker: Worker;
+  /** One for each message that the worker has not answered, the oldest first. */
+  readonly #unanswered: PromiseWithResolvers<void>[] = [];
+  #failure: Error | undefined;
+
+  /** @param onFailure called after the thread has ended by an error */
+  constructor(task: Pick<WorkerTask, "limits" | "netns">, log: Logger, onFailure: () => void) {
+    this.#worker = new Worker(threadFile("network/relay/worker.ts"), { name: "relay" });
+    this.#worker.onmessage = () => this.#unanswered.shift()?.resolve();
+    this.#worker.onerror = (event) => {
+      event.preventDefault();
+      if (this.#failure) return;
+      log.error("The relay's thread failed", event.message);
+      this.#end(new Error(`the relay's thread failed: ${event.message}`));
+      onFailure();
+    };
+    this.#worker.postMessage({
+      ...task,
+      wakeFd: this.#waker.fd,
+      counters: this.counters,
+    } satisfies WorkerTask);
+  }
+
+  /** Resolves when the message is in effect. Rejects if the thread has failed. */
+  send(message: WorkerMessage): Promise<void> {
+    if (this.#failure) return Promise.reject(this.#failure);
+    this.#worker.postMessage(message);
+    const answer = Promise.withResolvers<void>();
+    this.#unanswered.push(answer);
+    Atomics.add(this.counters, counters.posted, 1);
+    this.#waker.wake();
+    return answer.promise;
+  }
+
+  /** Resets all connections. */
+  async stop(): Promise<void> {
+    await this.send("end");
+    this.#end(new Error("the relay has stopped"));
+  }
+
+  #end(failure: Error): void {
+    this.#failure = failure;
+    this.#worker.terminate();
+    this.#waker[Symbol.dispose]();
+    for (const { reject } of this.#unanswered.splice(0)) reject(failure);
+  }
+}

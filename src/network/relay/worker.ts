@@ -1,0 +1,115 @@
+// The relay's thread. It waits in epoll, and returns to its event loop only for messages.
+import { libc, ptr } from "../../platform/ffi.ts";
+import { EPOLLIN, Epoll } from "../../platform/linux/epoll.ts";
+import { joinNamespace } from "../../platform/linux/netns.ts";
+import { Balancer, BalancerState } from "./balancer.ts";
+import { type Listener, type RelayContext, TcpListener, UdpListener } from "./listeners.ts";
+import { counters, type Frontend, type WorkerMessage, type WorkerTask } from "./model.ts";
+import { PipePool } from "./pipes.ts";
+
+/** Milliseconds between checks of timeouts, while there is something that can time out. */
+const SWEEP_PERIOD = 500;
+
+declare const self: Worker;
+
+class RelayWorker {
+  readonly #task: WorkerTask;
+  readonly #context: RelayContext;
+  readonly #balancing = new BalancerState(Math.random() * 2 ** 32);
+  /** By descriptor. */
+  readonly #listeners = new Map<number, Listener>();
+  #received = 0;
+  #sweptAt = 0;
+  #hasEnded = false;
+
+  constructor(task: WorkerTask) {
+    this.#task = task;
+    this.#context = {
+      epoll: new Epoll(),
+      pipes: new PipePool(task.limits.pipes),
+      limits: task.limits,
+      counters: task.counters,
+      connections: new Set(),
+      connecting: new Set(),
+      flows: new Set(),
+      paused: new Set(),
+    };
+  }
+
+  onMessage(message: WorkerMessage): void {
+    this.#received++;
+    if (message === "end") {
+      this.#hasEnded = true;
+      return;
+    }
+    for (const [fd, frontend] of message) this.#setListener(fd, frontend);
+    postMessage("done");
+  }
+
+  async run(): Promise<void> {
+    const { wakeFd, netns, counters: shared } = this.#task;
+    const { epoll, connections, connecting, flows, paused } = this.#context;
+    try {
+      if (netns) joinNamespace("net", netns);
+      const count = new Uint8Array(8);
+      epoll.add(wakeFd, EPOLLIN, { onEvents: () => libc().read(wakeFd, ptr(count), 8) });
+      while (!this.#hasEnded) {
+        // Messages are delivered only while this loop yields.
+        if (this.#received < Atomics.load(shared, counters.posted))
+          await new Promise((resolve) => setImmediate(resolve));
+        else if (connecting.size + flows.size + paused.size === 0) epoll.dispatch(-1);
+        else {
+          epoll.dispatch(SWEEP_PERIOD);
+          this.#sweep(performance.now());
+        }
+        shared[counters.connections] = connections.size;
+        shared[counters.flows] = flows.size;
+      }
+    } finally {
+      this.#close();
+    }
+  }
+
+  #setListener(fd: number, frontend: Frontend | undefined): void {
+    const existing = this.#listeners.get(fd);
+    if (!frontend) {
+      existing?.remove();
+      this.#listeners.delete(fd);
+      return;
+    }
+    const balancer = new Balancer(frontend, this.#balancing);
+    if (existing) return existing.setBalancer(balancer);
+    const kind = frontend.protocol === "tcp" ? TcpListener : UdpListener;
+    const listener = new kind(this.#context, fd, balancer);
+    this.#listeners.set(fd, listener);
+    if (!this.#context.epoll.add(fd, EPOLLIN, listener))
+      throw new Error(`failed to watch port ${frontend.port}`);
+  }
+
+  #sweep(now: number): void {
+    if (now - this.#sweptAt < SWEEP_PERIOD) return;
+    this.#sweptAt = now;
+    const { connecting, flows, paused } = this.#context;
+    for (const connection of connecting) connection.checkDeadline(now);
+    for (const listener of paused) listener.resume();
+    for (const flow of flows) {
+      if (!flow.isExpired(now)) break;
+      flow.close();
+    }
+  }
+
+  #close(): void {
+    const { epoll, pipes, connections, flows } = this.#context;
+    for (const connection of connections) connection.abort();
+    for (const flow of flows) flow.close();
+    pipes.close();
+    epoll[Symbol.dispose]();
+  }
+}
+
+let worker: RelayWorker | undefined;
+self.onmessage = ({ data }: MessageEvent<WorkerTask | WorkerMessage>) => {
+  if (worker) return worker.onMessage(data as WorkerMessage);
+  worker = new RelayWorker(data as WorkerTask);
+  void worker.run().then(() => postMessage("done"), reportError);
+};
