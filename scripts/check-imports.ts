@@ -6,11 +6,11 @@
 // There are no cycles between files or directories, even for types. Shared code usually goes in the
 // package's model/.
 //
-// Only platform/ and tests use Bun-specific APIs, and what the web build imports uses Web APIs
-// alone.
+// Only a runtime's adapter and tests use that runtime's own APIs, and what the web build imports
+// uses Web APIs alone.
 import { dirname, join, relative, resolve } from "node:path";
 import manifest from "../package.json" with { type: "json" };
-import { bunApi } from "./bun-api.ts";
+import { bunApi, denoApi } from "./bun-api.ts";
 import { type Edges, shortestCycles } from "./cycles.ts";
 import { nonWebApis } from "./web-imports.ts";
 
@@ -115,17 +115,19 @@ function cycles(edges: Edges): string[] {
   ];
 }
 
-/** Uses of Bun's own APIs outside of platform/. */
+const ownApis = { bun: bunApi, deno: denoApi };
+
+/** Uses of a runtime's own APIs outside of its adapter. */
 function runtimeApis(sources: ReadonlyMap<string, string>): string[] {
-  return [...sources].flatMap(([file, source]) => {
-    if (packageOf(file) === "platform" || isTest(file)) return [];
-    const used = bunApi(source);
-    return used === undefined
-      ? []
-      : [
-          `${file} uses ${used}, which only Bun has: take Node's modules, or a function of src/platform`,
-        ];
-  });
+  return [...sources].flatMap(([file, source]) =>
+    Object.entries(ownApis).flatMap(([runtime, firstUse]) => {
+      const adapter = `src/platform/runtime/adapter/${runtime}/`;
+      const used = file.startsWith(adapter) || isTest(file) ? undefined : firstUse(source);
+      return used === undefined
+        ? []
+        : `${file} uses ${used}, which only ${adapter} may: take Node's modules, or src/platform/runtime`;
+    }),
+  );
 }
 
 /** The control plane's packages, which must also run on macOS. */

@@ -1,5 +1,6 @@
-// Compiles what package.json exports: JavaScript for Node.js and Deno into `dist/lib`, and
-// type declarations into `dist/types`. Bun imports the sources. npm runs this as part of `prepare`.
+// Compiles what package.json exports: JavaScript for Node.js and Deno into `dist/lib`, the
+// program for Deno into `dist/deno`, and type declarations into `dist/types`. Bun imports the
+// sources. npm runs this as part of `prepare`.
 import {
   existsSync,
   mkdirSync,
@@ -12,6 +13,7 @@ import {
 import { dirname, join, relative, resolve } from "node:path";
 import { commitOf } from "../src/cmd/executable/commit.ts";
 import { NOTICES_FILE, noticesOf } from "../src/cmd/executable/notices.ts";
+import { buildForDeno, withoutPages } from "./deno-build.ts";
 import { buildWeb } from "./web-build.ts";
 
 const root = join(import.meta.dirname, "..");
@@ -41,21 +43,6 @@ const define = {
   "globalThis.kubunLibraryDirectory": "__directory",
   "import.meta.dirname": "__directory",
   "Promise.withResolvers": "__withResolvers",
-};
-
-/**
- * Leaves HTML pages out of a build: the console's page is made from the sources when it is first
- * requested.
- */
-const withoutPages: Bun.BunPlugin = {
-  name: "without pages",
-  setup(build) {
-    build.onResolve({ filter: /\.html$/ }, ({ path }) => ({ path, namespace: "page" }));
-    build.onLoad({ filter: /./, namespace: "page" }, () => ({
-      loader: "js",
-      contents: "export default undefined",
-    }));
-  },
 };
 
 /**
@@ -212,5 +199,6 @@ await Promise.all([
   compileJavaScript(lib),
   compileCommonJs(lib),
   compileForWeb(),
+  buildForDeno(),
   needsTypes() && compileTypes(types),
 ]);

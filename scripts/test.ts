@@ -2,6 +2,7 @@
 // docs/internals/testing.md.
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
+import { isOnDeno } from "../src/testing/executable.ts";
 import { kubectl135Directory, root } from "../test/e2e/support/tools.ts";
 import { chooseFiles } from "./tests/choose.ts";
 import { coverageTable, formatLcov, mergeLcov } from "./tests/coverage.ts";
@@ -14,7 +15,7 @@ import { findTestFiles, type Job, partOf, plan } from "./tests/plan.ts";
 import { countsOf, summary } from "./tests/report.ts";
 import { interruption, runWork, type Work } from "./tests/run.ts";
 import { slotsFor } from "./tests/slots.ts";
-import { build, checks, downloads, downloadTitle } from "./tests/steps.ts";
+import { build, checks, denoBuild, downloads, downloadTitle } from "./tests/steps.ts";
 import { readTimings, writeTimings } from "./tests/timings.ts";
 
 /** The seed of `test:all`. It is not the gate's, so that the two run different cases. */
@@ -34,6 +35,7 @@ const planned = plan(files, {
   timings,
   runtime: flags.changed ? "embedded" : process.env.KUBUN_E2E_RUNTIME,
   store: flags.changed ? "embedded" : process.env.KUBUN_E2E_STORE,
+  onDeno: isOnDeno && !flags.changed,
 });
 const selected = planned.filter((job) => flags.part?.includes(partOf(job)) ?? true);
 if (selected.length === 0 && !flags.changed) fail(`no test file matches ${flags.paths.join(" ")}`);
@@ -81,6 +83,7 @@ function workFor(jobs: readonly Job[]): Work {
     steps.push(build);
     beforeJobs.push(build.title);
   }
+  if (jobs.some(({ peers }) => peers.includes("deno"))) steps.push(denoBuild);
   const isFirstShard = flags.shard?.startsWith("1/") ?? true;
   if ((flags.checks || flags.changed) && isFirstShard) steps.push(...checks);
   return { steps, jobs, beforeJobs };

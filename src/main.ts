@@ -6,12 +6,13 @@ import {
   shortLivedEngineOptions,
 } from "./platform/runtime/engine-options.ts";
 import { deferJit } from "./platform/runtime/jit.ts";
+import { runtime } from "./platform/runtime/runtime.ts";
 
 // The standalone executable doubles as the `bun` binary in the image kubun.dev/bun, where
 // BUN_BE_BUN=1 makes it act as Bun. A program in a pod may spawn `bun` without that variable, so
 // re-execute with the variable set.
 if (isExecutable && process.execPath.endsWith("/bun"))
-  process.execve!(process.execPath, [process.argv0, ...process.argv.slice(2)], {
+  runtime.execve(process.execPath, [process.argv0, ...process.argv.slice(2)], {
     ...process.env,
     BUN_BE_BUN: "1",
   });

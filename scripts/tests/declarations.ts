@@ -7,6 +7,7 @@ export const variants = {
   containerd: { KUBUN_E2E_RUNTIME: "containerd" },
   "store-cluster": { KUBUN_E2E_STORE: "cluster" },
   "store-etcd": { KUBUN_E2E_STORE: "etcd" },
+  deno: { KUBUN_E2E_DENO: "1" },
   web: { KUBUN_WEB: "1" },
 } as const;
 
@@ -37,6 +38,10 @@ export interface Declarations {
   seeds: string[];
   /** Prefixes of the paths that it reads without importing them. */
   reads: string[];
+  /** The words of the name of a test that also runs with the program on Deno. */
+  "on-deno": string[];
+  /** The words of the reason why the file cannot run with the program on Deno. */
+  "not-on-deno": string[];
 }
 
 const isVariant = (value: string): boolean => Object.hasOwn(variants, value);
@@ -49,6 +54,8 @@ const validators: Readonly<Record<keyof Declarations, (value: string) => boolean
   "slow-variants": isVariant,
   seeds: (value) => /^\d+$/.test(value),
   reads: () => true,
+  "on-deno": () => true,
+  "not-on-deno": () => true,
 };
 
 /** Throws for an unknown tag or value, because a misspelled one would silently run fewer tests. */
@@ -61,6 +68,8 @@ export function parseDeclarations(file: string, source: string): Declarations {
     "slow-variants": [],
     seeds: [],
     reads: [],
+    "on-deno": [],
+    "not-on-deno": [],
   };
   const header = /^(\/\/.*\n)*/.exec(source)![0];
   for (const [, name, text] of header.matchAll(/^\/\/ @(\S+)(.*)$/gm)) {

@@ -38,7 +38,7 @@ export const peers = {
   // scripts/machine has no network, and has installed what it can.
   "debian-packages": () => process.env.KUBUN_MACHINE || installPackages(testPackages),
   "debian-root": tools.debianRoot,
-  deno: tools.onDeno,
+  deno: tools.deno,
   docker: tools.dockerAndKind,
   engines: () => tools.engineNames.forEach(tools.fetchEngine),
   "example-suites": buildExampleSuites,

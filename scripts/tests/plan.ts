@@ -38,6 +38,8 @@ export interface PlanOptions {
   /** KUBUN_E2E_RUNTIME and KUBUN_E2E_STORE: only that runtime or store. */
   runtime?: string;
   store?: string;
+  /** KUBUN_E2E_DENO: the end-to-end files run with the program on Deno, and only so. */
+  onDeno?: boolean;
 }
 
 function tierOf(path: string): Tier {
@@ -76,7 +78,8 @@ export type Part = (typeof parts)[number];
 export function partOf({ tier, files: [file = ""], variant }: Job): Part {
   if (file.startsWith("test/differential/")) return "differential";
   if (tier !== "e2e") return tier;
-  if (variant !== undefined) return variant === "containerd" ? "containerd" : "stores";
+  if (variant !== undefined && variant !== "deno")
+    return variant === "containerd" ? "containerd" : "stores";
   return file === "test/e2e/soak.test.ts" ? "soak" : "e2e";
 }
 
@@ -135,15 +138,25 @@ function jobOf(file: TestFile, options: PlanOptions, variant?: Variant): Job {
     args: [],
     env: { ...(tier === "e2e" && defaultEnv), ...(variant && variants[variant]) },
     variant,
-    peers: peersOf(file, options),
+    peers: [...peersOf(file, options), ...(variant === "deno" ? [variant] : [])],
     needs: declared.needs,
     seconds: secondsOf(file, options.timings),
   };
 }
 
+/** A job for the test that a file names with `@on-deno`. */
+function denoSample(file: TestFile, options: PlanOptions): Job[] {
+  const words = file.declared["on-deno"];
+  if (words.length === 0) return [];
+  const job = jobOf(file, options, "deno");
+  return [{ ...job, args: ["-t", words.join(" ")], seconds: usualSeconds.system }];
+}
+
 /** A job for each variant of a file that needs root. */
 function variantJobs(file: TestFile, options: PlanOptions): Job[] {
-  const { isExhaustive, runtime, store } = options;
+  const { isExhaustive, runtime, store, onDeno } = options;
+  if (onDeno && file.tier === "e2e")
+    return file.declared["not-on-deno"].length > 0 ? [] : [jobOf(file, options, "deno")];
   const isAskedFor = ({ tier, env }: Job): boolean =>
     tier !== "e2e" ||
     (env.KUBUN_E2E_RUNTIME === (runtime ?? env.KUBUN_E2E_RUNTIME) &&
@@ -152,7 +165,8 @@ function variantJobs(file: TestFile, options: PlanOptions): Job[] {
   const all: (Variant | undefined)[] = [undefined, ...file.declared.variants];
   if (isExhaustive || (namesVariant && file.tier === "e2e"))
     all.push(...file.declared["slow-variants"]);
-  return all.map((variant) => jobOf(file, options, variant)).filter(isAskedFor);
+  const jobs = all.map((variant) => jobOf(file, options, variant));
+  return [...jobs, ...denoSample(file, options)].filter(isAskedFor);
 }
 
 /** A job for each seed with which the file once failed. */

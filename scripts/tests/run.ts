@@ -4,7 +4,7 @@ import { cpuNeedOf, type Job } from "./plan.ts";
 import { type ProcessResult, runProcess } from "./process.ts";
 import { runQueue, type Slots, type Task } from "./queue.ts";
 import { progressLine, type Results, stepLine } from "./report.ts";
-import { downloadTitle, type Step } from "./steps.ts";
+import { denoBuild, downloadTitle, type Step } from "./steps.ts";
 import type { Timings } from "./timings.ts";
 
 export interface Work {
@@ -47,7 +47,11 @@ export async function runWork(work: Work, options: WorkOptions): Promise<Results
   });
   const jobTask = (job: Job): Task => ({
     title: job.title,
-    after: [...work.beforeJobs, ...job.peers.map(downloadTitle)],
+    after: [
+      ...work.beforeJobs,
+      ...job.peers.map(downloadTitle),
+      ...(job.peers.includes("deno") ? [denoBuild.title] : []),
+    ],
     seconds: job.seconds,
     cpu: cpuNeedOf(job),
     async run() {

@@ -49,6 +49,12 @@ const DOWNLOAD_PREFIX = "download: ";
 export const downloadTitle = (peer: Peer): string => `${DOWNLOAD_PREFIX}${peer}`;
 export const isDownload = (title: string): boolean => title.startsWith(DOWNLOAD_PREFIX);
 
+export const denoBuild: Step = {
+  title: "build for Deno",
+  command: [bun, "scripts/tests/deno-launcher.ts"],
+  after: [downloadTitle("deno")],
+};
+
 export function downloads(peers: ReadonlySet<Peer>): Step[] {
   const installed = installedPeers.filter((peer) => peers.has(peer));
   return [...peers].map((peer) => {

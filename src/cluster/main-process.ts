@@ -13,6 +13,7 @@ import { isBusy } from "../platform/process.ts";
 import { selfCommand } from "../platform/program.ts";
 import { deferJitUntilReady, markReady } from "../platform/runtime/jit.ts";
 import { lowerOomScore, oomScores } from "../platform/runtime/oom-score.ts";
+import { runtime } from "../platform/runtime/runtime.ts";
 import { QUORUM_STEP } from "./control-plane/machines/membership.ts";
 import { startLogRotation } from "./log-rotation.ts";
 import { moveToSystemdScope } from "./machine/systemd.ts";
@@ -227,19 +228,15 @@ async function reportReady(
   process.stdout.write(`\nCtrl-C stops the ${nouns[command]} and its containers.\n`);
 }
 
-/**
- * Re-executes with the same PID, which a terminal or service manager is waiting for. Without
- * execve, the service manager restarts it.
- */
+/** Re-executes with the same PID, which a terminal or service manager is waiting for. */
 function replaceProcess({ command, dir, plan }: MainProcess, isDetached: boolean): never {
   const argv = isDetached
     ? detachedCommand(command, dir, plan.verbosity)
     : selfCommand(...process.argv.slice(2));
-  process.execve?.(argv[0]!, argv, {
+  return runtime.execve(argv[0]!, argv, {
     ...process.env,
     ...(isDetached && { [PLAN_VARIABLE]: JSON.stringify(plan) }),
   });
-  process.exit(1);
 }
 
 async function runUntilSignal(main: MainProcess, progress: Progress): Promise<number> {

@@ -7,6 +7,7 @@ import { currentContext, userKubeconfigs } from "../cluster/kubeconfig/user-conf
 import { chownInUsersDirectory, makeDirectories } from "../cluster/model/owner.ts";
 import { versionOf } from "../cluster/model/upgrade.ts";
 import { writeAtomic } from "../platform/files.ts";
+import { runtime } from "../platform/runtime/runtime.ts";
 import { kubectlCandidates } from "./kubectl/complete.ts";
 import { cacheDir, findKubectl, installedKubectl } from "./kubectl/find.ts";
 import {
@@ -112,6 +113,6 @@ export default command({
     const kubectl = await findKubectl(version, (line) => process.stderr.write(`${line}\n`));
     // Replace this process, so that kubectl directly controls the terminal, receives signals and
     // sets the exit code.
-    process.execve!(kubectl, ["kubectl", ...args], env);
+    runtime.execve(kubectl, ["kubectl", ...args], env);
   },
 });

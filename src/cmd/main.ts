@@ -7,12 +7,11 @@ import { recordOriginalArgs } from "../cluster/model/typed-words.ts";
 import { guardOutput } from "../platform/output.ts";
 import { deferJitWhileIdle, restoreJitAfter } from "../platform/runtime/jit.ts";
 import { shrinkWhenIdle } from "../platform/runtime/memory.ts";
-import { isDeno } from "../platform/runtime/runtime.ts";
 import { extendPath } from "../platform/runtime/which.ts";
 import { installCrashHandlers } from "./crash-handler.ts";
 import { describeFailure } from "./model/failure.ts";
 import { mergeConfigFile, withConfigFlag } from "./model/flag-file.ts";
-import { parseFlags, UsageError } from "./model/flags.ts";
+import { parseFlags } from "./model/flags.ts";
 import { helpText, shortHelpText, terminalWidth } from "./model/help.ts";
 import { withProgressMessages } from "./model/working.ts";
 import { aliases, commandOf } from "./names.ts";
@@ -72,10 +71,6 @@ async function run(words: readonly string[]): Promise<number> {
   // "store" is a command and "store snapshot" a group.
   if (!row || group.length > row.name.split(" ").length)
     return overviewOf(group, words.slice(group.length));
-  if (isDeno && row.needsBun)
-    throw new UsageError(
-      `'${row.name}' needs Bun, and this is Deno: run it with 'npm run kubun -- ${row.name}'`,
-    );
   // Other tools have "node add" and "node list"; kubun's "node" takes no argument.
   if (row.name === "node" && /^[a-z]/.test(words[1] ?? ""))
     return overviewOf([], [words.slice(0, 2).join(" ")]);

@@ -13,7 +13,6 @@ export const services: readonly Service[] = [
   {
     name: "join",
     releasesMemoryWhenIdle: true,
-    needsBun: true,
     service: "Kubernetes node",
     summary: "Adds this machine to a cluster as a worker or a control plane, or starts it again",
     load: async () => (await import("./join.ts")).default,
@@ -46,42 +45,36 @@ export const services: readonly Service[] = [
   {
     name: "kubelet",
     service: "Kubernetes node agent",
-    needsBun: true,
     summary: "Runs the kubelet, which runs a node's pods through a CRI runtime",
     load: async () => (await import("./kubelet.ts")).default,
   },
   {
     name: "cri",
     service: "container runtime",
-    needsBun: true,
     summary: "Runs the embedded container runtime, which serves the CRI to a kubelet",
     load: async () => (await import("./cri.ts")).default,
   },
   {
     name: "proxy",
     service: "Kubernetes service proxy",
-    needsBun: true,
     summary: "Runs kube-proxy, which implements Services on this node",
     load: async () => (await import("./proxy.ts")).default,
   },
   {
     name: "dns",
     service: "cluster DNS server",
-    needsBun: true,
     summary: "Runs the cluster DNS server",
     load: async () => (await import("./dns.ts")).default,
   },
   {
     name: "gateway",
     service: "Ingress and Gateway API controller",
-    needsBun: true,
     summary: "Runs the controller and reverse proxy for Ingress and Gateway API",
     load: async () => (await import("./gateway.ts")).default,
   },
   {
     name: "flannel",
     service: "flannel pod network",
-    needsBun: true,
     summary: "Runs flanneld, which routes pod traffic between hosts",
     load: async () => (await import("./flannel.ts")).default,
   },
@@ -105,7 +98,6 @@ export const services: readonly Service[] = [
   },
   {
     name: "calico node",
-    needsBun: true,
     service: "Calico on this node",
     summary:
       "Runs Calico on a node: pod routes, overlay tunnels, outgoing NAT and network policies",
@@ -120,14 +112,12 @@ export const services: readonly Service[] = [
   {
     name: "calico felix",
     service: "network policies of this node",
-    needsBun: true,
     summary: "Runs Felix, which enforces network policies on this node",
     load: async () => (await import("./calico-felix.ts")).default,
   },
   {
     name: "calico bgp",
     service: "BGP speaker of this node",
-    needsBun: true,
     summary: "Runs a node's BGP speaker, which routes to pods without an overlay",
     load: async () => (await import("./calico-bgp.ts")).default,
   },

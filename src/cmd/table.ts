@@ -39,7 +39,6 @@ export const commandGroups: readonly Group[] = [
       },
       {
         name: "kubectl",
-        needsBun: true,
         summary: "Runs a kubectl that fits the cluster",
         load: async () => (await import("./kubectl.ts")).default,
       },
@@ -55,7 +54,6 @@ export const commandGroups: readonly Group[] = [
       },
       {
         name: "console",
-        needsBun: true,
         summary: "Opens the web console in a browser, signed in",
         load: async () => (await import("./console.ts")).default,
       },
@@ -66,87 +64,73 @@ export const commandGroups: readonly Group[] = [
       },
       {
         name: "image build",
-        needsBun: true,
         summary: "Builds an image and imports it into every node",
         load: async () => (await import("./image/build.ts")).default,
       },
       {
         name: "image import",
-        needsBun: true,
         summary: "Imports the images of an archive into every node",
         load: async () => (await import("./image/import.ts")).default,
       },
       {
         name: "image load",
-        needsBun: true,
         summary: "Copies images from Docker or Podman into every node",
         load: async () => (await import("./image/load.ts")).default,
       },
       {
         name: "image pull",
-        needsBun: true,
         summary: "Pulls images on every node that does not have them",
         load: async () => (await import("./image/pull.ts")).default,
       },
       {
         name: "image list",
         aliases: ["ls"],
-        needsBun: true,
         summary: "Lists the images on the nodes",
         load: async () => (await import("./image/list.ts")).default,
       },
       {
         name: "image rm",
-        needsBun: true,
         summary: "Removes images from every node",
         load: async () => (await import("./image/rm.ts")).default,
       },
       {
         name: "image prune",
-        needsBun: true,
         summary: "Removes untagged images that no container uses from every node",
         load: async () => (await import("./image/prune.ts")).default,
       },
       {
         name: "image sync",
-        needsBun: true,
         summary: "Copies the first node's imported images to the nodes that lack them",
         load: async () => (await import("./image/sync.ts")).default,
       },
       {
         name: "backup",
-        needsBun: true,
         summary: "Saves a running or stopped cluster's objects, keys and settings in one file",
         load: async () => (await import("./backup.ts")).default,
       },
       {
         name: "restore",
-        needsBun: true,
         summary: "Creates a cluster from a backup, on this machine or another",
         load: async () => (await import("./restore.ts")).default,
       },
       {
         name: "rotate",
-        needsBun: true,
         summary:
           "Replaces a cluster's CAs, service account key and encryption key on all its machines",
         load: async () => (await import("./rotate.ts")).default,
       },
       {
         name: "clone",
-        needsBun: true,
         summary: "Starts an independent copy of a cluster, with its volumes",
         load: async () => (await import("./clone.ts")).default,
       },
       {
         name: "history",
-        needsBun: true,
         summary: "Shows how objects changed, when, and who changed them",
         load: async () => (await import("./history.ts")).default,
       },
       {
         name: "history forget",
-        needsBun: true,
         summary: "Erases the history of an object or a namespace from disk",
         load: async () => (await import("./history/forget.ts")).default,
       },
@@ -157,7 +141,6 @@ export const commandGroups: readonly Group[] = [
       },
       {
         name: "install",
-        needsBun: true,
         summary: "Installs or upgrades a cluster or a component as a service that starts at boot",
         load: async () => (await import("./install.ts")).default,
       },
@@ -192,7 +175,6 @@ export const commandGroups: readonly Group[] = [
       ...services.filter(isJoin),
       {
         name: "leave",
-        needsBun: true,
         summary:
           "Takes this machine out of the cluster that it joined, and deletes its node's data",
         load: async () => (await import("./leave.ts")).default,
@@ -228,19 +210,16 @@ export const commandGroups: readonly Group[] = [
       },
       {
         name: "run",
-        needsBun: true,
         summary: "Runs a command with a temporary cluster",
         load: async () => (await import("./run.ts")).default,
       },
       {
         name: "kind",
-        needsBun: true,
         summary: "Behaves as the kind command, for scripts and test frameworks that call it",
         load: async () => (await import("./kind.ts")).default,
       },
       {
         name: "envtest",
-        needsBun: true,
         summary: "Prints a directory for KUBEBUILDER_ASSETS",
         load: async () => (await import("./envtest.ts")).default,
       },
@@ -423,14 +402,12 @@ export const commandGroups: readonly Group[] = [
     rows: [
       {
         name: "calico cni",
-        needsBun: true,
         summary: "Runs as the calico or calico-ipam CNI plugin for a container runtime",
         load: async () => (await import("./calico-cni.ts")).default,
       },
       {
         name: "node",
         releasesMemoryWhenIdle: true,
-        needsBun: true,
         summary: "Runs one worker node of a cluster (used by up --nodes)",
         load: async () => (await import("./node.ts")).default,
       },
@@ -442,31 +419,26 @@ export const commandGroups: readonly Group[] = [
       },
       {
         name: "forward-ports",
-        needsBun: true,
         summary: "Forwards ports into a rootless cluster (used by up)",
         load: async () => (await import("./forward-ports.ts")).default,
       },
       {
         name: "stop-pods",
-        needsBun: true,
         summary: "Stops the pods of an isolated node (used by down)",
         load: async () => (await import("./stop-pods.ts")).default,
       },
       {
         name: "kubeadm",
-        needsBun: true,
         summary: "Stands in for kubeadm on a node (used by kind)",
         load: async () => (await import("./kubeadm.ts")).default,
       },
       {
         name: "crictl",
-        needsBun: true,
         summary: "Stands in for crictl on a node (used by kind)",
         load: async () => (await import("./crictl.ts")).default,
       },
       {
         name: "kubelet-service",
-        needsBun: true,
         summary: "Starts and stops the kubelet of an isolated node (used by its systemctl)",
         load: async () => (await import("./kubelet-service.ts")).default,
       },

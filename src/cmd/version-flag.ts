@@ -6,7 +6,7 @@ import {
   releaseOf,
   versionInfo,
 } from "../api/version.ts";
-import { isDeno, runtime } from "../platform/runtime/runtime.ts";
+import { runtime } from "../platform/runtime/runtime.ts";
 import { VERSION } from "../platform/version.ts";
 import { VERSION as etcd } from "../store/model/version.ts";
 import type { Flag } from "./model/flags.ts";
@@ -42,7 +42,7 @@ export function versions(): Record<string, string> {
     Kubernetes: releaseOf(DEFAULT_VERSION),
     etcd,
     flannel: FLANNEL_VERSION,
-    [isDeno ? "Deno" : "Bun"]: runtime.version,
+    [runtime.name]: runtime.version,
     supported: kubernetesVersions.map(releaseOf).join(", "),
   };
 }

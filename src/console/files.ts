@@ -1,4 +1,6 @@
-import { bundledPageFiles, type PageFile } from "../platform/bundled-page.ts";
+import { sourceFile } from "../platform/program.ts";
+import { bundledPageFiles } from "../platform/runtime/adapter/bun/page.ts";
+import type { PageFile } from "../platform/runtime/model/page.ts";
 import page from "./page/index.html";
 
 /**
@@ -6,4 +8,4 @@ import page from "./page/index.html";
  * when the console is opened.
  */
 export const consoleFiles = (): Promise<PageFile[]> =>
-  bundledPageFiles(page, "console/page/index.html");
+  bundledPageFiles(page, sourceFile("console/page/index.html"));

@@ -3,7 +3,9 @@
 
 import { promisify } from "node:util";
 import { brotliCompress, constants, gzip } from "node:zlib";
-import type { PageFile } from "../platform/bundled-page.ts";
+import { denoBuildFile } from "../platform/program.ts";
+import { readPageFiles } from "../platform/runtime/adapter/deno/page.ts";
+import type { PageFile } from "../platform/runtime/model/page.ts";
 import { isBun } from "../platform/runtime/runtime.ts";
 import { CLUSTER_INFO_PATH, type ClusterInfo } from "./protocol.ts";
 
@@ -65,10 +67,10 @@ interface CachedFile extends PageFile {
 let files: Promise<ReadonlyMap<string, CachedFile>> | undefined;
 
 async function load(): Promise<ReadonlyMap<string, CachedFile>> {
-  const { consoleFiles } = await import("./files.ts");
-  return new Map(
-    (await consoleFiles()).map((file) => [file.path, { ...file, compressed: new Map() }]),
-  );
+  const all = isBun
+    ? await (await import("./files.ts")).consoleFiles()
+    : readPageFiles(denoBuildFile("console"));
+  return new Map(all.map((file) => [file.path, { ...file, compressed: new Map() }]));
 }
 
 function compress({ compressed, bytes }: CachedFile, encoding: string): Promise<Uint8Array> {
@@ -90,11 +92,6 @@ export async function servePage(
 ): Promise<PageResponse> {
   if (incoming.method !== "GET" && incoming.method !== "HEAD")
     return { status: 405, headers: { ...headers, allow: "GET, HEAD" } };
-  if (!isBun)
-    return text(
-      501,
-      "the console needs Bun, whose bundler makes its page: this apiserver runs on Deno\n",
-    );
   const [path = ""] = incoming.target.split("?");
   // The page's relative URLs need the trailing slash.
   if (path === "/console") return { status: 302, headers: { ...headers, location: "console/" } };

@@ -1,7 +1,6 @@
 // Serves DNS over UDP and TCP on one address.
 import { parseAddress } from "../api/rules/ip.ts";
 import { type Logger, logger } from "../platform/log.ts";
-import { isDeno } from "../platform/runtime/runtime.ts";
 import { listenTcp, type TcpSocket } from "../platform/sockets.ts";
 import { flush, withLengthPrefix } from "./frames.ts";
 import type { Handler } from "./handler.ts";
@@ -100,7 +99,7 @@ export class Listener {
     const address = parseAddress(host);
     try {
       // Servers for several namespaces share a process, where a thread each would cost much memory.
-      return address && useThread && !isDeno && enter === stayInNamespace
+      return address && useThread && enter === stayInNamespace
         ? new UdpThread(address, port, options)
         : await MainThreadUdp.open({ host, port }, options, enter);
     } catch (error) {
@@ -176,7 +175,7 @@ export class Listener {
     );
   }
 
-  #onTcpData(socket: TcpSocket<Connection>, data: Buffer): void {
+  #onTcpData(socket: TcpSocket<Connection>, data: Uint8Array): void {
     const { data: c } = socket;
     c.received = c.received.length === 0 ? Buffer.from(data) : Buffer.concat([c.received, data]);
     while (c.received.length >= 2 && !c.isClosed) {

@@ -88,7 +88,7 @@ export class Stream {
     }
   }
 
-  #receive(data: Buffer): void {
+  #receive(data: Uint8Array): void {
     this.#received =
       this.#received.length === 0 ? Buffer.from(data) : Buffer.concat([this.#received, data]);
     while (this.#received.length >= 2) {

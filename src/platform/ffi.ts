@@ -1,10 +1,10 @@
-// The libc functions that Bun has no API for, bound on first use.
-import { closeSync } from "node:fs";
+// The libc functions that the runtimes have no API for, bound on first use.
 import { emulatedErrno, emulatedLibc } from "./darwin/linux-calls.ts";
-import { ffi } from "./runtime/ffi.ts";
+import { type Functions, type Pointer, FfiType as T } from "./runtime/model/native.ts";
+import { runtime } from "./runtime/runtime.ts";
 import { isLinux } from "./system.ts";
 
-const { dlopen, ptr: rawPointer, read, FFIType: T } = ffi();
+export const { closeDescriptorInBackground, streamOf } = runtime;
 
 /**
  * A ring that keeps the buffers most recently passed to `ptr` alive. It has more slots than any
@@ -19,10 +19,10 @@ let nextSlot = 0;
  * read again, so a garbage collection could otherwise free the buffer while the other arguments are
  * evaluated.
  */
-export const ptr: typeof rawPointer = (buffer, offset = 0) => {
+export const ptr = (buffer: NodeJS.TypedArray | DataView, offset = 0): Pointer => {
   retained[nextSlot] = buffer;
   nextSlot = (nextSlot + 1) % retained.length;
-  return rawPointer(buffer, offset);
+  return runtime.addressOf(buffer) + offset;
 };
 
 const signatures = {
@@ -90,7 +90,7 @@ const signatures = {
   __errno_location: { args: [], returns: T.ptr },
 } as const;
 
-type Libc = ReturnType<typeof dlopen<typeof signatures>>["symbols"];
+type Libc = Functions<typeof signatures>;
 let loaded: Libc | undefined;
 
 /**
@@ -103,7 +103,7 @@ export function libc(): Libc {
   let cause: unknown;
   for (const name of names) {
     try {
-      loaded = dlopen(name, signatures).symbols;
+      loaded = runtime.dlopen(name, signatures);
       return loaded;
     } catch (error) {
       cause = error;
@@ -164,7 +164,7 @@ export class SystemError extends Error {
 export function errno(): number {
   if (!isLinux) return emulatedErrno();
   const at = libc().__errno_location();
-  return at === null ? 0 : read.i32(at, 0);
+  return at === null ? 0 : runtime.readInt32(at);
 }
 
 /** Passes a result through, or throws the errno if it is -1. */
@@ -186,10 +186,7 @@ export type Path = string | Uint8Array;
 const pathText = (path: Path): string =>
   typeof path === "string" ? path : Buffer.from(path).toString();
 
-/** Returns a second descriptor of the same open file, which the caller owns. */
-export const duplicate = (fd: number): number => checkSyscall(libc().dup(fd), "dup");
-
-/** Closes a descriptor that libc made. */
+/** Closes a descriptor that libc made, which Deno's node:fs does not know. */
 export const closeDescriptor = (fd: number): void => void libc().close(fd);
 
 const lock = { shared: 1, exclusive: 2 } as const;
@@ -313,7 +310,7 @@ export function connectSeqpacket(path: string): number {
   try {
     checkSyscall(libc().connect(fd, ptr(address), address.length), `connect ${path}`);
   } catch (error) {
-    closeSync(fd);
+    closeDescriptor(fd);
     throw error;
   }
   return fd;

@@ -2,7 +2,8 @@
 // by Go's rules (golang.org/x/net/http/httpproxy), as containerd does.
 import { BlockList, isIP } from "node:net";
 import { domainToASCII } from "node:url";
-import { fetchByAddress } from "./runtime/direct-fetch.ts";
+import { portableFetch } from "./runtime/direct-fetch.ts";
+import type { ClientTlsOptions } from "./runtime/model/sockets.ts";
 import { certificatesIn, systemCAs, tlsTrustOptions } from "./tls-trust.ts";
 import { urlPort } from "./url-port.ts";
 
@@ -103,7 +104,7 @@ function tlsOptions({
   roots,
   rejectUnauthorized,
   ...client
-}: ExternalTlsOptions = {}): BunFetchRequestInitTLS {
+}: ExternalTlsOptions = {}): ClientTlsOptions {
   return {
     ...client,
     ...tlsTrustOptions(
@@ -158,7 +159,7 @@ export async function externalFetch(
       redirect: "manual",
       proxy: proxy ?? false,
     } as const;
-    const response = await fetchByAddress(currentUrl, init).catch((error: unknown) => {
+    const response = await portableFetch(currentUrl, init).catch((error: unknown) => {
       throw proxy ? proxyError(proxy, error) : error;
     });
     const location = response.headers.get("location");

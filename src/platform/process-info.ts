@@ -10,7 +10,9 @@ export const uptimeSeconds = (): number => process.uptime();
 
 /** The runtime, and the operating system and CPU in Go's notation, as /version reports them. */
 export const runtimeInfo = (): { compiler: string; platform: string } => ({
-  compiler: `bun ${process.versions.bun ?? ""}`.trim(),
+  compiler: process.versions.deno
+    ? `deno ${process.versions.deno}`
+    : `bun ${process.versions.bun ?? ""}`.trim(),
   platform: `${process.platform}/${process.arch === "x64" ? "amd64" : process.arch}`,
 });
 

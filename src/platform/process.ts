@@ -3,6 +3,7 @@
 import { processInfo } from "./darwin/processes.ts";
 import { readText } from "./files.ts";
 import { procFile, procStat } from "./process-table.ts";
+import type { Input, RunResult } from "./runtime/model/processes.ts";
 import { withoutOomProtection } from "./runtime/oom-score.ts";
 import { runtime } from "./runtime/runtime.ts";
 import { isLinux } from "./system.ts";
@@ -103,11 +104,7 @@ export function bootId(): string {
   return boot;
 }
 
-export interface RunResult {
-  code: number;
-  stdout: string;
-  stderr: string;
-}
+export type { RunResult };
 
 export interface RunOptions {
   input?: string | Uint8Array;
@@ -123,7 +120,7 @@ export interface RunOptions {
  * Writes a program's input. EPIPE is ignored, because a program that exits early reports its own
  * error.
  */
-async function writeInput(stdin: Bun.FileSink, input: string | Uint8Array): Promise<void> {
+async function writeInput(stdin: Input, input: string | Uint8Array): Promise<void> {
   try {
     await stdin.write(input);
     await stdin.end();
@@ -140,7 +137,7 @@ export async function run(argv: readonly string[], options: RunOptions = {}): Pr
   const { input, env = process.env, cwd, timeout, signal } = options;
   signal?.throwIfAborted();
   const child = withoutOomProtection(() =>
-    runtime.spawn([...argv], {
+    runtime.spawn(argv, {
       // Passing a large input to spawn directly takes three times the CPU.
       stdin: input === undefined ? "ignore" : "pipe",
       stdout: "pipe",
@@ -180,15 +177,7 @@ export function runSync(
   argv: readonly string[],
   { env = process.env }: Pick<RunOptions, "env"> = {},
 ): RunResult {
-  const { exitCode, stdout, stderr } = withoutOomProtection(() =>
-    runtime.spawnSync([...argv], {
-      stdin: "ignore",
-      stdout: "pipe",
-      stderr: "pipe",
-      env,
-    }),
-  );
-  return { code: exitCode, stdout: stdout.toString(), stderr: stderr.toString() };
+  return withoutOomProtection(() => runtime.spawnSync(argv, env));
 }
 
 /** Runs a program and returns its stdout. If it fails, the error includes its output. */

@@ -1,7 +1,8 @@
 // This program's files, as they currently are on disk.
 import { lstatSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { bunRevision, isExecutable, sourceFile } from "./program.ts";
+import { isExecutable, sourceFile } from "./program.ts";
+import { runtime } from "./runtime/runtime.ts";
 
 /** The source files below a directory, without tests. */
 export const sourcesIn = (directory: string): string[] =>
@@ -22,7 +23,10 @@ export function programFingerprint(sources: string = sourceFile("")): string {
   }
   const files = sourcesIn(sources).map((name) => join(sources, name));
   // The module is loaded lazily, because every command loads this file.
-  const hash = process.getBuiltinModule("node:crypto").createHash("sha256").update(bunRevision);
+  const hash = process
+    .getBuiltinModule("node:crypto")
+    .createHash("sha256")
+    .update(runtime.revision);
   for (const file of files) {
     // Use ctime, because copying can preserve an old mtime.
     const state = lstatSync(file);

@@ -1,7 +1,8 @@
 // Detects whether kubun runs from source, as an executable, or as a bundled library.
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { isBun, isDeno } from "./runtime/name.ts";
+import { isInExecutable, mainFile } from "./runtime/adapter/bun/program.ts";
+import { isDeno, runtime } from "./runtime/runtime.ts";
 
 declare global {
   /** Defined by scripts/library.ts. */
@@ -9,9 +10,9 @@ declare global {
 }
 
 /** Whether this is the compiled executable, which embeds the runtime and all files. */
-export const isExecutable = import.meta.dirname.startsWith("/$bunfs");
+export const isExecutable = isInExecutable(import.meta.dirname);
 
-/** dist/lib, if this is the library that was compiled for Node.js and Deno. */
+/** dist/lib in the library for Node.js and Deno, and dist/deno in the program for Deno. */
 export const libraryDirectory: string | undefined = globalThis.kubunLibraryDirectory;
 /** Whether the modules are bundled, and so cannot be loaded by path. */
 export const isBundled = isExecutable || libraryDirectory !== undefined;
@@ -27,6 +28,13 @@ export const sourceFile = (name: string): string =>
     libraryDirectory ? join(libraryDirectory, "../../src") : join(import.meta.dirname, ".."),
     name,
   );
+
+/** The path of a file in dist/deno, which scripts/deno-build.ts writes. */
+export const denoBuildFile = (name: string): string => sourceFile(join("../dist/deno", name));
+
+/** The file that runs an entry point below src/. Deno runs no TypeScript in node_modules. */
+export const entryFile = (name: string): string =>
+  isDeno && isBundled ? denoBuildFile(name.replace(/\.ts$/, ".js")) : sourceFile(name);
 
 /**
  * The name of a link next to the compiled executable (dist/kubun). It points to the Bun binary that
@@ -50,33 +58,60 @@ export const launcher = (): string => {
   return isExecutable ? join(process.execPath, "../../bin/kubun") : sourceFile("../bin/kubun");
 };
 
-/**
- * Returns the path of a Bun binary. For a standalone executable this is kubun itself, which acts as
- * Bun if BUN_BE_BUN is set.
- */
-export function bunProgram(): { path: string; isKubun: boolean } {
+export interface BunProgram {
+  path: string;
+  version: string;
+  revision: string;
+  /** Whether this is a standalone executable of kubun, which acts as Bun if BUN_BE_BUN is set. */
+  isKubun: boolean;
+}
+
+let installedBun: BunProgram | undefined;
+
+/** Asks the Bun that was installed with the package, or else the one on PATH. */
+function findInstalledBun(): BunProgram | undefined {
+  const facts = "[process.execPath, process.versions.bun, process.revision].join('\\n')";
+  const argv = ["/bin/sh", sourceFile("../bin/bun"), ...noAutoloadFlags, "--print", facts];
+  const { code, stdout } = runtime.spawnSync(argv, process.env);
+  const [path = "", version = "", revision = ""] = stdout.split("\n");
+  return code === 0 ? { path, version, revision, isKubun: false } : undefined;
+}
+
+/** The Bun for pods and for compiling the executable. On Deno there may be none. */
+export function findBun(): BunProgram | undefined {
+  if (isDeno) {
+    installedBun ??= findInstalledBun();
+    return installedBun;
+  }
+  const { version, revision } = runtime;
   const link = join(process.execPath, "..", BUN_LINK);
   return isExecutable && !isStandalone && existsSync(link)
-    ? { path: link, isKubun: false }
-    : { path: process.execPath, isKubun: isExecutable };
+    ? { path: link, version, revision, isKubun: false }
+    : { path: process.execPath, version, revision, isKubun: isExecutable };
+}
+
+/** Like `findBun`, but throws if there is none. */
+export function bunProgram(): BunProgram {
+  const bun = findBun();
+  if (bun) return bun;
+  throw new Error(
+    "Bun was not found: install the npm package 'bun' beside kubun, or put it on PATH",
+  );
 }
 
 /** Stops Bun from loading `.env` and the preloads of `bunfig.toml` from the working directory. */
 export const noAutoloadFlags = ["--no-env-file", "--config=/dev/null"];
 
+/** Stops Deno from reading the deno.json and package.json of the working directory. */
+const denoFlags = (): string[] => [
+  "--allow-all",
+  isBundled ? "--no-config" : `--config=${sourceFile("../deno.json")}`,
+];
+
 /** The command that runs this program with other arguments. */
 export function selfCommand(...args: string[]): string[] {
   // A package manager deletes dist/kubun when it updates the package.
   if (isExecutable) return [existsSync(process.execPath) ? process.execPath : launcher(), ...args];
-  return [
-    process.execPath,
-    ...(isDeno ? ["run", "--allow-all"] : noAutoloadFlags),
-    isBun ? Bun.main : process.argv[1]!,
-    ...args,
-  ];
+  if (isDeno) return [process.execPath, "run", ...denoFlags(), entryFile("main.ts"), ...args];
+  return [process.execPath, ...noAutoloadFlags, mainFile(), ...args];
 }
-
-/** The version of the JavaScript runtime. */
-export const bunVersion = isBun ? Bun.version : (process.versions.deno ?? process.versions.node);
-/** The commit that Bun was built from. */
-export const bunRevision = isBun ? Bun.revision : "";

@@ -1,7 +1,11 @@
 // The entry points of worker threads.
-import { isExecutable, sourceFile } from "./program.ts";
+import { entryFile, isExecutable } from "./program.ts";
+import type { Thread, ThreadOptions } from "./runtime/model/processes.ts";
+import { runtime } from "./runtime/runtime.ts";
 
-/** Relative to src/. The build embeds them in the executable. */
+export type { Thread };
+
+/** Relative to src/. The builds have each as an entry point. */
 export const threadFiles = [
   "apiserver/worker.ts",
   "calico/bfd/worker.ts",
@@ -12,6 +16,5 @@ export const threadFiles = [
   "runtime/images/worker.ts",
 ] as const;
 
-/** The path to pass to `new Worker`. */
-export const threadFile = (name: (typeof threadFiles)[number]): string =>
-  isExecutable ? `./${name}` : sourceFile(name);
+export const startThread = (file: (typeof threadFiles)[number], options: ThreadOptions): Thread =>
+  runtime.startThread(isExecutable ? `./${file}` : entryFile(file), options);

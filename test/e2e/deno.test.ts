@@ -6,11 +6,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { findProcesses } from "../../src/cluster/processes/find.ts";
-import { commandGroups } from "../../src/cmd/table.ts";
 import { freePorts } from "../../src/testing/ports.ts";
 import { eventually } from "../../src/testing/until.ts";
-import { ok, program, run, until } from "./support/cluster.ts";
-import { kubectlOnPath, onDeno, root } from "./support/tools.ts";
+import { ok, program, until } from "./support/cluster.ts";
+import { deno as denoBinary, kubectlOnPath, onDeno, root } from "./support/tools.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-deno-"));
 const data = join(dir, "data");
@@ -29,7 +28,8 @@ afterAll(async () => {
 });
 
 test("'deno task up' starts a control plane, and kubectl works with it", async () => {
-  expect(await ok([deno[0]!, "task", "up", ...flags], { env })).not.toContain("console");
+  const task = [denoBinary(), "task", "up", "--control-plane-only", ...flags];
+  expect(await ok(task, { env })).toContain("console");
   await kubectl("create", "deployment", "web", "--image=web", "--replicas=2");
   await until(
     "two pods",
@@ -37,7 +37,7 @@ test("'deno task up' starts a control plane, and kubectl works with it", async (
   );
   const status = await ok([...deno, "status", `--data-dir=${data}`], { env });
   expect(status).toContain("kube-apiserver");
-  expect(status).not.toContain("console");
+  expect(status).toContain("console");
   expect(await ok([...deno, "version"])).toMatch(/^Deno 2\./m);
 });
 
@@ -108,7 +108,7 @@ test("an edge function that may read no file serves a view of a cluster", async 
   ]);
   const [port] = freePorts(1);
   const serving = Bun.spawn(
-    [deno[0]!, "serve", "--host=127.0.0.1", `--port=${port}`, join(dir, "edge/worker.js")],
+    [denoBinary(), "serve", "--host=127.0.0.1", `--port=${port}`, join(dir, "edge/worker.js")],
     {
       stdio: ["ignore", "ignore", "ignore"],
     },
@@ -125,38 +125,4 @@ test("an edge function that may read no file serves a view of a cluster", async 
     serving.kill();
     await serving.exited;
   }
-});
-
-test("a command that needs Bun is rejected with a message", async () => {
-  const server = (
-    await kubectl("config", "view", "-o", "jsonpath={.clusters[0].cluster.server}")
-  ).trim();
-  const page = await fetch(`${server}/console/`, { tls: { rejectUnauthorized: false } });
-  expect([page.status, await page.text()]).toEqual([501, expect.stringContaining("needs Bun")]);
-  expect(await run([...deno, "up", `--data-dir=${join(dir, "node")}`])).toMatchObject({
-    code: 2,
-    stderr:
-      "kubun: a node needs Bun, and this is Deno: run with --control-plane-only, or 'npm run up'\n",
-  });
-  expect(await run([...deno, "kubelet"])).toMatchObject({
-    code: 2,
-    stderr:
-      "kubun: 'kubelet' needs Bun, and this is Deno: run it with 'npm run kubun -- kubelet'\n",
-  });
-});
-
-test("the manual lists exactly the commands that need Bun", async () => {
-  const rows = (await Bun.file(join(root, "docs/reference/machine.md")).text())
-    .match(/^\| (Commands|Components) \|.*/gm)!
-    .join();
-  const listed = [...rows.matchAll(/`(.+?)`/g)].map(([, name]) => name!);
-  const shown = commandGroups
-    .filter(({ title }) => !title.startsWith("Internal"))
-    .flatMap((group) => group.rows);
-  const isListed = (name: string) => listed.some((each) => `${name} `.startsWith(`${each} `));
-  expect(
-    shown
-      .filter(({ name, needsBun = false }) => isListed(name) !== needsBun)
-      .map(({ name }) => name),
-  ).toEqual([]);
 });

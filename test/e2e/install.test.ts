@@ -28,7 +28,7 @@ import { ok, run, TestCluster, until } from "./support/cluster.ts";
 import { visitConsole } from "./support/console.ts";
 import { machineState } from "./support/machine.ts";
 import { OwnMachine } from "./support/own-machine.ts";
-import { kubectlOnPath, nodeJsDirectory, onDeno, root } from "./support/tools.ts";
+import { deno, kubectlOnPath, nodeJsDirectory, root } from "./support/tools.ts";
 import { checkViteProject } from "./support/vite-project.ts";
 
 // Each test installs packages and compiles kubun, beside other tests that have priority.
@@ -272,7 +272,7 @@ const projects: Record<string, () => { install: string[]; options?: object; test
   // `deno test` checks the types itself.
   deno: () => ({
     install: ["npm", "install", file],
-    test: [onDeno()[0]!, "test", "--allow-all", "deno.spec.ts"],
+    test: [deno(), "test", "--allow-all", "deno.spec.ts"],
   }),
 };
 

@@ -2,6 +2,7 @@
 
 import { errorFromText, internalError, serviceUnavailable } from "../../api/status.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
+import type { FetchOptions } from "../../platform/runtime/model/fetch.ts";
 import { tlsTrustOptions } from "../../platform/tls-trust.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import type { Upgrade } from "../../rpc/remotecommand/mod.ts";
@@ -72,7 +73,7 @@ export class KubeletClient {
     return proxyExec(upgrade, target, execStreams(queryOf(upgrade)));
   }
 
-  async #fetch(location: KubeletLocation, init: BunFetchRequestInit): Promise<Response> {
+  async #fetch(location: KubeletLocation, init: FetchOptions): Promise<Response> {
     const { origin, path, insecure } = location;
     try {
       const { url, tls } = await this.connectionInfo(location);

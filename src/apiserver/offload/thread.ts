@@ -1,9 +1,5 @@
-// The worker thread for large requests. The main thread serves every client and, under
-// `up`, runs the whole cluster; work on it cannot be interrupted, but a worker can be.
-import { pathToFileURL } from "node:url";
 import { type Status, StatusError, timeout } from "../../api/status.ts";
-import { isDeno } from "../../platform/runtime/runtime.ts";
-import { threadFile } from "../../platform/threads.ts";
+import { startThread, type Thread } from "../../platform/threads.ts";
 import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
 
 /** Milliseconds that one task may run. Upstream's timeout for an entire write request is 34 s. */
@@ -17,11 +13,6 @@ export type TaskOutcome =
   | { readonly status: Status }
   | { readonly error: string };
 
-/** The part of the Worker interface that is used. */
-export type TaskWorker = Pick<Worker, "postMessage" | "terminate" | "onmessage" | "onerror"> & {
-  unref?(): void;
-};
-
 interface Job {
   /**
    * Builds the message for the worker. Called only when the job starts, so that waiting jobs hold
@@ -32,15 +23,15 @@ interface Job {
 }
 
 export class TaskThread {
-  readonly #spawn: () => TaskWorker;
+  readonly #spawn: () => Thread;
   readonly #clock: Clock;
   /** The job queues by user, in round-robin order. Flow control bounds their length. */
   readonly #queues = new Map<string, Job[]>();
-  #worker: TaskWorker | undefined;
+  #worker: Thread | undefined;
   #running: { user: string; job: Job } | undefined;
   #timer: Timer | undefined;
 
-  constructor(spawn: () => TaskWorker, clock: Clock = realClock) {
+  constructor(spawn: () => Thread, clock: Clock = realClock) {
     this.#spawn = spawn;
     this.#clock = clock;
   }
@@ -84,7 +75,7 @@ export class TaskThread {
     }
   }
 
-  #start(): TaskWorker {
+  #start(): Thread {
     const worker = this.#spawn();
     worker.onmessage = ({ data }) => this.#finish(data as TaskOutcome);
     worker.onerror = (event) => {
@@ -92,7 +83,7 @@ export class TaskThread {
       this.#terminate();
       this.#finish({ error: `the worker thread failed: ${event.message}` });
     };
-    // The timer of a running task keeps the process alive. Deno's workers have no unref().
+    // The timer of a running task keeps the process alive.
     worker.unref?.();
     return worker;
   }
@@ -127,10 +118,7 @@ export class TaskThread {
 }
 
 /** The process-wide worker thread, which the first large request starts. */
-export const taskThread = new TaskThread(() => {
-  const file = threadFile("apiserver/worker.ts");
-  // `smol` makes Bun collect garbage more often. Otherwise garbage from one task could double the
-  // heap during the next task.
-  const options = { name: "apiserver", type: "module", smol: true } as const;
-  return new Worker(isDeno ? pathToFileURL(file) : file, options);
-});
+export const taskThread = new TaskThread(() =>
+  // Otherwise garbage from one task could double the heap during the next task.
+  startThread("apiserver/worker.ts", { name: "apiserver", savesMemory: true }),
+);

@@ -1,7 +1,7 @@
 // Single-hop BFD (RFC 5880 and 5881), which detects dead neighbours within a second. This is the
 // main thread's side of worker.ts.
 import { logger } from "../../platform/log.ts";
-import { threadFile } from "../../platform/threads.ts";
+import { startThread, type Thread } from "../../platform/threads.ts";
 import { Diagnostic, State, stateNames } from "./packet.ts";
 import type { BfdNeighbor } from "./sessions.ts";
 import type { Command, Report } from "./worker.ts";
@@ -33,7 +33,7 @@ export interface BfdStatus {
 export class Bfd {
   readonly #events: BfdEvents;
   readonly #log = logger("bfd");
-  #worker: Worker | undefined;
+  #worker: Thread | undefined;
   #workerExited: Promise<void> = Promise.resolve();
   readonly #sessions = new Map<string, BfdStatus>();
   #lastConfig = "[]";
@@ -76,8 +76,8 @@ export class Bfd {
     await this.#workerExited;
   }
 
-  #start(): Worker {
-    const worker = new Worker(threadFile("calico/bfd/worker.ts"), { name: "bfd" });
+  #start(): Thread {
+    const worker = startThread("calico/bfd/worker.ts", { name: "bfd" });
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#workerExited = promise;
     const end = () => {

@@ -46,7 +46,7 @@ function chosenSource(
   socket: TcpSocket<Connection>,
   transport: Transport | undefined,
 ): Uint8Array | undefined {
-  const { localAddress } = socket as unknown as { localAddress?: string };
+  const { localAddress } = socket;
   return transport?.source || !localAddress || /^fe[89ab]/i.test(localAddress)
     ? undefined
     : bytesOfText(localAddress);
@@ -198,7 +198,7 @@ export class Connections {
   }
 
   #accepted(socket: TcpSocket<Connection>): void {
-    const { remoteAddress, fd } = socket as unknown as { remoteAddress: string; fd: number };
+    const { remoteAddress, fd } = socket;
     const address = bytesOfText(remoteAddress);
     const transport = [...this.#transports.values()].find(
       (t) => Buffer.compare(t.address, address) === 0,
@@ -230,7 +230,7 @@ export class Connections {
   }
 
   /** Large input is processed in steps, so that one peer cannot starve the other sessions. */
-  #onData(connection: Connection, data: Buffer): void {
+  #onData(connection: Connection, data: Uint8Array): void {
     if (connection.id === 0) return;
     if (connection.inbox.length === 0 && data.length <= READ_BUDGET)
       this.#speaker.onData(connection.id, data);

@@ -7,6 +7,8 @@ import { randomUUID } from "../../platform/uuid.ts";
 
 const HOST = "127.0.0.1";
 const DAY = 86_400_000;
+/** Far above the API server's own limit, which has a better message. */
+const MAX_BODY_BYTES = 128 * 2 ** 20;
 
 export interface Listener extends AsyncDisposable {
   /** The variables that point Helm at the port. */
@@ -25,17 +27,16 @@ export function listen(
     ca,
   );
   const token = randomUUID();
-  const server = runtime.serve({
-    hostname: HOST,
-    port: 0,
+  const authenticated = (request: Request) =>
+    request.headers.get("authorization") === `Bearer ${token}`
+      ? handle(request)
+      : new Response("Unauthorized", { status: 401 });
+  const server = runtime.serveHttp({ host: HOST, port: 0 }, authenticated, {
     tls: { cert, key },
     idleTimeout: 0,
-    fetch: (request) =>
-      request.headers.get("authorization") === `Bearer ${token}`
-        ? handle(request)
-        : new Response("Unauthorized", { status: 401 }),
+    maxBodyBytes: MAX_BODY_BYTES,
     // Helm closes its watches at any time, and is killed if a hook cannot end.
-    error: (error) => new Response(error.message, { status: 500 }),
+    onError: (error) => new Response(error.message, { status: 500 }),
   });
   const name = "kubun-check";
   const cluster = {
@@ -60,6 +61,6 @@ export function listen(
       HELM_QPS: "100000",
       HELM_BURST_LIMIT: "100000",
     },
-    [Symbol.asyncDispose]: async () => void (await server.stop(true)),
+    [Symbol.asyncDispose]: async () => void (await server.stop()),
   };
 }

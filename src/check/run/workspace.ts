@@ -51,7 +51,7 @@ export class Workspace implements AsyncDisposable {
   }
 
   which(program: string): string | undefined {
-    return runtime.which(program, { PATH: this.#env.PATH ?? "" }) ?? undefined;
+    return runtime.which(program, this.#env.PATH ?? "");
   }
 
   /** Runs a program. `options.env` is added to the check's environment. */
@@ -70,7 +70,7 @@ export class Workspace implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#janitor.stdin.end();
+    await this.#janitor.stdin!.end();
     await this.#janitor.exited;
   }
 }

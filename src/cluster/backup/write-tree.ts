@@ -90,7 +90,7 @@ export class TreeWriter implements Disposable {
    * reflinks are not supported.
    */
   reflink(source: number): boolean {
-    this.#hasReflinks &&= libc().ioctl(this.#file!.fd, FICLONE, source as never) === 0;
+    this.#hasReflinks &&= libc().ioctl(this.#file!.fd, FICLONE, source) === 0;
     return this.#hasReflinks;
   }
 

@@ -37,10 +37,10 @@ export class PortReservation {
   tryReserve(port: number): boolean {
     if (port === this.port) return true;
     try {
-      const lock = runtime.listen({
-        unix: `\0kubun-ingress-port-${port}`,
-        socket: { open: (socket) => socket.terminate(), data() {} },
-      });
+      const lock = runtime.listen(
+        { unix: `\0kubun-ingress-port-${port}` },
+        { open: (socket) => socket.terminate(), data() {} },
+      );
       this.release();
       this.#lock = lock;
       this.port = port;

@@ -7,7 +7,6 @@ import { gatesOf } from "../../api/features/gates.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { checkEndpoints } from "../../client/external-etcd.ts";
 import { readText } from "../../platform/files.ts";
-import { isDeno } from "../../platform/runtime/name.ts";
 import { isLinux } from "../../platform/system.ts";
 import { gateWarnings } from "../components/model/gate-warnings.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
@@ -66,10 +65,6 @@ export function checkPlatform(spec: ResolvedSpec, owner: Owner | undefined): voi
   if (spec.controlPlanes > 1) checkLinux("--control-planes");
   if (!isLinux && isRoot())
     throw new UsageError("on macOS, run the control plane as your own user, without sudo");
-  if (isDeno && hasNode)
-    throw new SpecError(
-      "a node needs Bun, and this is Deno: run with {controlPlane.only}, or 'npm run up'",
-    );
   if (isRoot()) return;
   if (spec.controlPlanes > 1)
     throw needsRoot("{controlPlane.replicas} needs root, for the network namespace of each");

@@ -1,6 +1,6 @@
 // The machine's listening TCP sockets, from proc_net(5).
 import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
-import { isBun, runtime } from "../../platform/runtime/runtime.ts";
+import { runtime } from "../../platform/runtime/runtime.ts";
 
 export interface Listener {
   /** "all" is the wildcard address, and "local" is loopback. */
@@ -49,10 +49,8 @@ export const conflictingListener = (
  */
 export function canListen(port: number): boolean {
   try {
-    // Deno reports the failure only when the API server starts.
-    if (isBun)
-      for (const hostname of ["127.0.0.1", "0.0.0.0"])
-        runtime.listen({ hostname, port, socket: { data() {} } }).stop(true);
+    for (const host of ["127.0.0.1", "0.0.0.0"])
+      runtime.listen({ host, port }, { data() {} }).stop(true);
     return true;
   } catch (error) {
     return (error as NodeJS.ErrnoException).code !== "EADDRINUSE";

@@ -1,6 +1,4 @@
-// Loads kernel modules that the kernel does not load automatically, such as br_netfilter.
-import { closeSync } from "node:fs";
-import { checkSyscall, libc, ptr } from "../../platform/ffi.ts";
+import { checkSyscall, closeDescriptor, libc, ptr } from "../../platform/ffi.ts";
 import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 
@@ -20,5 +18,5 @@ export function loadModule(name: string): void {
   const request = Buffer.alloc(40);
   request.write(name, 0, 15);
   libc().ioctl(socket, SIOCGIFINDEX, ptr(request));
-  closeSync(socket);
+  closeDescriptor(socket);
 }

@@ -25,7 +25,6 @@ import { openWithoutLinks } from "../../platform/linux/secure-join.ts";
 import { identifyProcess } from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
-import { isBun } from "../../platform/runtime/name.ts";
 import { isLinux } from "../../platform/system.ts";
 import { type ClusterFile, type RunState, roleOf } from "./cluster-file.ts";
 import { FORMAT, formatOf } from "./format.ts";
@@ -187,7 +186,7 @@ export class DataDir {
         throw new UsageError(
           `--data-dir ${this.path} is not empty and holds no cluster (${others.slice(0, 3).join(", ")}): choose another directory`,
         );
-      if (isLinux && isBun) removeDefaultAcl(this.path);
+      if (isLinux) removeDefaultAcl(this.path);
     } catch (e) {
       if (e instanceof UsageError) throw e;
       throw new UsageError(`--data-dir ${this.path} can't be used: ${(e as Error).message}`);

@@ -2,7 +2,8 @@
 // queries. See port-protocol.ts.
 import { once } from "node:events";
 import { rmSync } from "node:fs";
-import { connect, createServer, type NetConnectOpts, type Socket } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
+import { streamOf } from "../../platform/ffi.ts";
 import { connectLoopback } from "../../platform/linux/netns.ts";
 import { splice } from "../../platform/splice.ts";
 import { relayDatagrams } from "./datagrams.ts";
@@ -58,11 +59,12 @@ export class Dialer {
     const to = await readJsonLine<Address>(client);
     if (to.protocol === "UDP") return relayDatagrams(client, to);
     const { nodeNetns } = this.#options;
-    const target =
+    const options = { allowHalfOpen: true };
+    const server =
       nodeNetns && to.host === "127.0.0.1"
-        ? { fd: await connectLoopback(nodeNetns, 4, to.port) }
-        : to;
-    const server = connect({ ...target, allowHalfOpen: true } as NetConnectOpts).setNoDelay(true);
+        ? streamOf(await connectLoopback(nodeNetns, 4, to.port), options)
+        : connect({ ...to, ...options });
+    server.setNoDelay(true);
     if (client.destroyed) server.destroy();
     else splice(client, server);
   }

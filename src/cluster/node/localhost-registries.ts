@@ -5,6 +5,7 @@
 import { once } from "node:events";
 import net from "node:net";
 import { nodes, resource } from "../../client/resources.ts";
+import { streamOf } from "../../platform/ffi.ts";
 import { connectLoopback } from "../../platform/linux/netns.ts";
 import { logger } from "../../platform/log.ts";
 import { publishedRegistryPort } from "../addons/registry-hosting.ts";
@@ -27,7 +28,7 @@ export const routeToMachine =
   async (port) =>
   async () => {
     const fd = await connectLoopback(netns, 4, port).catch(() => connectLoopback(netns, 6, port));
-    return net.connect({ fd, allowHalfOpen: true } as unknown as net.NetConnectOpts);
+    return streamOf(fd, { allowHalfOpen: true });
   };
 
 /** @param path the socket of the cluster's port forwarder, which runs on the machine */

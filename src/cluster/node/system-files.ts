@@ -6,7 +6,7 @@ import { isWithin } from "../../kubelet/model/node-paths.ts";
 import { mountOverlay, mountsUnder } from "../../platform/linux/mount.ts";
 import { logger } from "../../platform/log.ts";
 import { run } from "../../platform/process.ts";
-import { bunProgram, isStandalone, launcher } from "../../platform/program.ts";
+import { findBun, isStandalone, launcher } from "../../platform/program.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { which } from "../../platform/runtime/which.ts";
@@ -135,7 +135,7 @@ export function programPaths(): string[] {
   if (isStandalone) return [process.execPath];
   // An installed package has its dependencies beside it.
   const packageRoot = join(launcher(), "../..").replace(/(?<=\/node_modules)\/.*/, "");
-  const dependencies = [join(packageRoot, "node_modules"), process.execPath, bunProgram().path]
+  const dependencies = [join(packageRoot, "node_modules"), process.execPath, findBun()?.path ?? ""]
     .filter((path) => existsSync(path))
     .map(realPath);
   return [packageRoot, ...new Set(dependencies.filter((path) => !isWithin(path, packageRoot)))];

@@ -2,7 +2,6 @@
 
 import { killTimer } from "../../platform/linux/kill-timer.ts";
 import { logger } from "../../platform/log.ts";
-import { isBun } from "../../platform/runtime/runtime.ts";
 import { isLinux } from "../../platform/system.ts";
 
 /**
@@ -17,7 +16,7 @@ const INTERVAL = 5000;
  * Makes the kernel kill this process if its event loop is blocked for two minutes. Logs a failure.
  */
 export function armWatchdog(): void {
-  if (!isBun || !isLinux) return;
+  if (!isLinux) return;
   try {
     const set = killTimer();
     set(TIMEOUT);

@@ -27,8 +27,9 @@ import { setTimeout as delay } from "node:timers/promises";
 import { tryLockDirectory } from "../../platform/file-lock.ts";
 import { readText, writeAtomic } from "../../platform/files.ts";
 import { mustRun } from "../../platform/process.ts";
-import { BUN_LINK, bunRevision } from "../../platform/program.ts";
+import { BUN_LINK } from "../../platform/program.ts";
 import { sourcesIn } from "../../platform/program-files.ts";
+import { runtime } from "../../platform/runtime/runtime.ts";
 import { ExecutableChecksum } from "./checksum.ts";
 import { hasUncommittedChanges, sourceDirectories } from "./commit.ts";
 import { compile } from "./compile.ts";
@@ -182,7 +183,7 @@ export class ExecutableCache {
     );
     // The size distinguishes Bun's builds for glibc and musl.
     const hash = createHash("sha256").update(
-      [bunRevision, process.platform, process.arch, statSync(process.execPath).size].join(),
+      [runtime.revision, process.platform, process.arch, statSync(process.execPath).size].join(),
     );
     for (const name of [...manifests, ...sources.sort()]) {
       const path = join(this.#root, name);

@@ -1,5 +1,4 @@
-// `kind version` and `kind --version`, in the formats that scripts parse.
-import { bunVersion } from "../../platform/program.ts";
+import { runtime } from "../../platform/runtime/runtime.ts";
 import { subcommand } from "./flags.ts";
 import { log, printLines } from "./log.ts";
 
@@ -18,6 +17,10 @@ export const version = subcommand({
   flags: {},
   async run({ quiet }) {
     const platform = `${process.platform}/${process.arch === "x64" ? "amd64" : process.arch}`;
-    print((number) => (quiet ? number : `kind v${number} bun${bunVersion} ${platform}`));
+    print((number) =>
+      quiet
+        ? number
+        : `kind v${number} ${runtime.name.toLowerCase()}${runtime.version} ${platform}`,
+    );
   },
 });

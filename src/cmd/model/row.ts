@@ -9,8 +9,6 @@ export interface CommandEntry {
   readonly summary: string;
   /** Also accepted as the last word of `name`: "ls" for "image list". */
   readonly aliases?: readonly string[];
-  /** The command manages containers or kernel networking through Bun-only APIs. */
-  readonly needsBun?: true;
   /** The command loads most of kubun, so it has much code to release when idle. */
   readonly releasesMemoryWhenIdle?: true;
   load(): Promise<AnyCommand>;

@@ -1,12 +1,10 @@
-// Serves UDP from a worker thread that answers from a cache. The main thread, which may be busy and
-// needs a system call per datagram, handles only cache misses.
-import { closeSync } from "node:fs";
 import { type Address, bytesOf, formatAddress } from "../../api/rules/ip.ts";
+import { closeDescriptor } from "../../platform/ffi.ts";
 import { sendDatagram } from "../../platform/linux/datagram-batch.ts";
 import { openDatagramSocket, socketAddress } from "../../platform/linux/datagram-socket.ts";
 import { Waker } from "../../platform/linux/wake.ts";
 import type { Logger } from "../../platform/log.ts";
-import { threadFile } from "../../platform/threads.ts";
+import { startThread, type Thread } from "../../platform/threads.ts";
 import type { Answer } from "../model/answer.ts";
 import type { UdpOptions, UdpServer } from "./main-thread.ts";
 import {
@@ -44,7 +42,7 @@ export class UdpThread implements UdpServer {
   readonly #wake = new Waker();
   readonly #workerExited = Promise.withResolvers<void>();
   #postedMessageCount = new Int32Array(new SharedArrayBuffer(4));
-  #worker: Worker;
+  #worker: Thread;
   #closed = false;
   #unsent: { answer: Uint8Array; to: Uint8Array }[] = [];
 
@@ -62,8 +60,8 @@ export class UdpThread implements UdpServer {
     this.#worker = this.#start();
   }
 
-  #start(): Worker {
-    const worker = new Worker(threadFile("dns/udp/worker.ts"), { name: "dns-udp" });
+  #start(): Thread {
+    const worker = startThread("dns/udp/worker.ts", { name: "dns-udp" });
     this.#postedMessageCount = new Int32Array(new SharedArrayBuffer(4));
     worker.onmessage = ({ data }: MessageEvent<CacheMiss[] | "ended">) => {
       if (data === "ended") return this.#workerExited.resolve();
@@ -143,7 +141,7 @@ export class UdpThread implements UdpServer {
     this.#post("end");
     await this.#workerExited.promise;
     this.#worker.terminate();
-    closeSync(this.#socket);
+    closeDescriptor(this.#socket);
     this.#wake[Symbol.dispose]();
   }
 }

@@ -2,7 +2,7 @@
 
 import { Waker } from "../../platform/linux/wake.ts";
 import { logger } from "../../platform/log.ts";
-import { threadFile } from "../../platform/threads.ts";
+import { startThread } from "../../platform/threads.ts";
 import type { WorkerTask } from "./forward.ts";
 import type { OverlayMemory } from "./memory.ts";
 
@@ -20,7 +20,7 @@ export class DataPath {
   constructor(memory: OverlayMemory, tun: number, socket: number) {
     this.#memory = memory;
     memory.stopRequested = false;
-    const worker = new Worker(threadFile("flannel/udp/worker.ts"), { name: "flannel-udp" });
+    const worker = startThread("flannel/udp/worker.ts", { name: "flannel-udp" });
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#workerExited = promise;
     const end = () => {

@@ -1,6 +1,6 @@
 // The udp backend: reads packets from a TUN device, and sends each in a UDP datagram to the host of
 // its subnet. The device exists only while this process runs.
-import { closeSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import * as L from "../../../wasm/overlay/layout.ts";
 import { type Address, addressBits, type Family, parseAddress } from "../../api/rules/ip.ts";
 import { runCommands } from "../../network/host.ts";
@@ -12,6 +12,7 @@ import {
   type ListedRoute,
   routeChanges,
 } from "../../network/kernel/mod.ts";
+import { closeDescriptor } from "../../platform/ffi.ts";
 import {
   type DatagramSocket,
   openDatagramSocket,
@@ -170,8 +171,8 @@ export class Udp implements Backend {
     if (!running) return;
     this.#running = undefined;
     await running.dataPath.stop();
-    closeSync(running.tun.fd);
-    closeSync(running.socket.fd);
+    closeDescriptor(running.tun.fd);
+    closeDescriptor(running.socket.fd);
   }
 
   /** Creates the device if it is missing, and repairs its settings and routes. */
@@ -219,7 +220,7 @@ export class Udp implements Backend {
         const address = socketAddress(bytesOf(this.#local), config.backend.port);
         return { tun, socket: openDatagramSocket(address, SOCKET_BUFFER, offload === "all") };
       } catch (error) {
-        closeSync(tun.fd);
+        closeDescriptor(tun.fd);
         throw error;
       }
     };

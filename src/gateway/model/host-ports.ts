@@ -44,9 +44,9 @@ export const isPortUnavailable = (error: unknown): boolean =>
   ["EADDRINUSE", "EACCES"].includes((error as NodeJS.ErrnoException).code ?? "");
 
 /** Binds and releases a port; returns the system's error, if any. */
-export async function tryBind(hostname: string, port: number): Promise<unknown> {
+export async function tryBind(host: string, port: number): Promise<unknown> {
   try {
-    (await runtime.listen({ hostname, port, socket: { data() {} } })).stop(true);
+    runtime.listen({ host, port }, { data() {} }).stop(true);
     return undefined;
   } catch (error) {
     return error;

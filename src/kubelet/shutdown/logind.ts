@@ -1,7 +1,8 @@
 // A client for systemd-logind's shutdown signal and inhibitor locks
 // (https://systemd.io/INHIBITOR_LOCKS).
-import { closeSync, mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { closeDescriptor } from "../../platform/ffi.ts";
 import { Bus } from "../../platform/linux/dbus/bus.ts";
 import { type Clock, realClock, UNREF, wait } from "../../platform/time/clock.ts";
 
@@ -116,7 +117,7 @@ export class Logind implements Disposable {
 
   /** Releases the inhibitor lock, so that a shutdown can proceed. */
   release(): void {
-    if (this.#lock !== undefined) closeSync(this.#lock);
+    if (this.#lock !== undefined) closeDescriptor(this.#lock);
     this.#lock = undefined;
   }
 

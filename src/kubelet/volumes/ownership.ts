@@ -1,6 +1,6 @@
 // Applies a pod's fsGroup to a volume (upstream's pkg/volume/volume_linux.go).
 import { checkMountResponsive } from "../../platform/linux/remote-mounts.ts";
-import { threadFile } from "../../platform/threads.ts";
+import { startThread } from "../../platform/threads.ts";
 import type { Ownership } from "./ownership-worker.ts";
 import { VolumeError } from "./plugin.ts";
 
@@ -10,7 +10,7 @@ import { VolumeError } from "./plugin.ts";
  */
 export async function setVolumeOwnership(path: string, ownership: Ownership): Promise<void> {
   await checkMountResponsive(path);
-  const worker = new Worker(threadFile("kubelet/volumes/ownership-worker.ts"), { name: "fsgroup" });
+  const worker = startThread("kubelet/volumes/ownership-worker.ts", { name: "fsgroup" });
   const failure = await new Promise<string | null>((resolve) => {
     worker.onmessage = ({ data }: MessageEvent<string | null>) => resolve(data);
     worker.onerror = ({ message }) => resolve(message);

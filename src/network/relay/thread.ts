@@ -2,7 +2,7 @@
 import { libc, ptr } from "../../platform/ffi.ts";
 import { Waker } from "../../platform/linux/wake.ts";
 import type { Logger } from "../../platform/log.ts";
-import { threadFile } from "../../platform/threads.ts";
+import { startThread, type Thread } from "../../platform/threads.ts";
 import { counters, type Limits, type WorkerMessage, type WorkerTask } from "./model.ts";
 
 const RLIMIT_NOFILE = 7;
@@ -25,14 +25,14 @@ export class RelayThread {
   /** Indexed by `counters`. */
   readonly counters = new Int32Array(new SharedArrayBuffer(4 * Object.keys(counters).length));
   readonly #waker = new Waker();
-  readonly #worker: Worker;
+  readonly #worker: Thread;
   /** One for each message that the worker has not answered, the oldest first. */
   readonly #unanswered: PromiseWithResolvers<void>[] = [];
   #failure: Error | undefined;
 
   /** @param onFailure called after the thread has ended by an error */
   constructor(task: Pick<WorkerTask, "limits" | "netns">, log: Logger, onFailure: () => void) {
-    this.#worker = new Worker(threadFile("network/relay/worker.ts"), { name: "relay" });
+    this.#worker = startThread("network/relay/worker.ts", { name: "relay" });
     this.#worker.onmessage = () => this.#unanswered.shift()?.resolve();
     this.#worker.onerror = (event) => {
       event.preventDefault();

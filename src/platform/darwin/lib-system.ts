@@ -1,9 +1,9 @@
 // The functions of macOS's C library that the control plane uses, bound on first use.
-import { ffi } from "../runtime/ffi.ts";
+import { FfiType as T } from "../runtime/model/native.ts";
+import { runtime } from "../runtime/runtime.ts";
 
 function bind() {
-  const { dlopen, FFIType: T } = ffi();
-  return dlopen("/usr/lib/libSystem.B.dylib", {
+  return runtime.dlopen("/usr/lib/libSystem.B.dylib", {
     clock_gettime: { args: [T.i32, T.ptr], returns: T.i32 },
     dup: { args: [T.i32], returns: T.i32 },
     dup2: { args: [T.i32, T.i32], returns: T.i32 },
@@ -19,7 +19,7 @@ function bind() {
     sysctl: { args: [T.ptr, T.u32, T.ptr, T.ptr, T.ptr, T.u64], returns: T.i32 },
     utimensat: { args: [T.i32, T.ptr, T.ptr, T.i32], returns: T.i32 },
     __error: { args: [], returns: T.ptr },
-  }).symbols;
+  });
 }
 
 let loaded: ReturnType<typeof bind> | undefined;
@@ -40,4 +40,4 @@ export const DarwinErrno = {
 } as const;
 
 /** errno of the calling thread's last failed call. */
-export const darwinErrno = (): number => ffi().read.i32(libSystem().__error()!, 0);
+export const darwinErrno = (): number => runtime.readInt32(libSystem().__error()!);

@@ -1,6 +1,6 @@
 // Emulates on macOS the Linux libc functions that the control plane calls. Callers pass Linux
 // constants and get Linux errno values.
-import type { Pointer } from "bun:ffi";
+import type { Pointer } from "../runtime/model/native.ts";
 import { flushDrive } from "./flush.ts";
 import { DarwinErrno, darwinErrno, libSystem } from "./lib-system.ts";
 

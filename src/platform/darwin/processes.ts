@@ -1,8 +1,8 @@
 // Process information on macOS, from libproc and sysctl(3). Other users' processes are not visible.
-import { ffi } from "../runtime/ffi.ts";
+import { runtime } from "../runtime/runtime.ts";
 import { libSystem } from "./lib-system.ts";
 
-const ptr = (view: NodeJS.TypedArray) => ffi().ptr(view);
+const ptr = (view: NodeJS.TypedArray) => runtime.addressOf(view);
 
 export interface DarwinProcess {
   parent: number;

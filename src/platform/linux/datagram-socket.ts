@@ -1,6 +1,4 @@
-// UDP sockets as raw descriptors, for batched system calls.
-import { closeSync } from "node:fs";
-import { checkSyscall, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
+import { checkSyscall, closeDescriptor, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
 
 const AF_INET = 2;
 const AF_INET6 = 10;
@@ -67,7 +65,7 @@ export function openDatagramSocket(
     );
     return { fd, port: bound.readUInt16BE(2), supportsGso };
   } catch (error) {
-    closeSync(fd);
+    closeDescriptor(fd);
     throw error;
   }
 }

@@ -44,7 +44,7 @@ function filterProgram(): Buffer {
 /** Binds a socket that accepts datagrams only from hosts on the same link. */
 export async function bindGtsmUdp(at: HostPort, handler: UdpHandler): Promise<UdpSocket> {
   const socket = await bindUdp(at, handler);
-  const { fd } = socket as UdpSocket & { fd: number };
+  const { fd } = socket;
   const program = filterProgram();
   // struct sock_fprog
   const fprog = Buffer.alloc(16);

@@ -1,8 +1,8 @@
 // Cached netfilter netlink sockets (netlink(7)). Closing one waits until the kernel has freed
 // deleted objects, which can take tens of milliseconds and blocks all nftables changes in the
 // namespace. So sockets are reused, and closed on the thread pool.
-import { close, readlinkSync } from "node:fs";
-import { checkSyscall, libc } from "../ffi.ts";
+import { readlinkSync } from "node:fs";
+import { checkSyscall, closeDescriptorInBackground, libc } from "../ffi.ts";
 
 const AF_NETLINK = 16;
 const SOCK_RAW = 3;
@@ -41,7 +41,7 @@ function drop(namespace: string): void {
   sockets.delete(namespace);
   clearTimeout(socket.idle);
   // There is no way to recover from a failed close.
-  close(socket.fd, () => undefined);
+  closeDescriptorInBackground(socket.fd);
 }
 
 /**

@@ -1,6 +1,4 @@
-// An rtnetlink(7) client. It makes thousands of changes in one system call, without running `ip`.
-import { closeSync } from "node:fs";
-import { checkSyscall, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
+import { checkSyscall, closeDescriptor, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
 
 const AF_NETLINK = 16;
 const SOCK_RAW = 3;
@@ -161,6 +159,6 @@ export class Netlink implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    closeSync(this.#fd);
+    closeDescriptor(this.#fd);
   }
 }

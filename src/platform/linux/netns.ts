@@ -3,7 +3,7 @@
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { checkSyscall, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
+import { checkSyscall, closeDescriptor, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
 import { dottedSysctl } from "../sysctl-name.ts";
 import { bindMount, detachMount } from "./mount.ts";
 import { checkSysctls, sysctlFile } from "./sysctl.ts";
@@ -136,7 +136,7 @@ export function linkUp(name: string): void {
     request.writeUInt16LE(request.readUInt16LE(16) | IFF_UP, 16);
     checkSyscall(libc().ioctl(fd, SIOCSIFFLAGS, ptr(request)), `SIOCSIFFLAGS ${name}`);
   } finally {
-    closeSync(fd);
+    closeDescriptor(fd);
   }
 }
 
@@ -196,7 +196,7 @@ export async function connectLoopback(
     }
     return fd;
   } catch (error) {
-    closeSync(fd);
+    closeDescriptor(fd);
     throw error;
   }
 }

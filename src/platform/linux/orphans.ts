@@ -1,8 +1,5 @@
-// Makes this process a subreaper. Otherwise orphans go to PID 1, which in a container often does
-// not reap them, and a zombie prevents its PID namespace from exiting (pid_namespaces(7)).
-import { closeSync } from "node:fs";
 import { setImmediate as turn } from "node:timers/promises";
-import { checkSyscall, libc, ptr } from "../ffi.ts";
+import { checkSyscall, closeDescriptor, libc, ptr } from "../ffi.ts";
 
 const PR_SET_CHILD_SUBREAPER = 36;
 const SYS_PIDFD_OPEN = 434;
@@ -52,7 +49,7 @@ async function reap(): Promise<void> {
  */
 function hasPidfds(): boolean {
   const fd = Number(libc().syscall(SYS_PIDFD_OPEN, process.pid, null, 0, null, 0));
-  if (fd >= 0) closeSync(fd);
+  if (fd >= 0) closeDescriptor(fd);
   return fd >= 0;
 }
 

@@ -1,6 +1,12 @@
-// Receives the packets of an nftables `log group N` rule (nfnetlink_log).
-import { close } from "node:fs";
-import { checkSyscall, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
+import {
+  checkSyscall,
+  closeDescriptorInBackground,
+  Errno,
+  errno,
+  libc,
+  ptr,
+  SystemError,
+} from "../ffi.ts";
 import { attribute } from "./netlink.ts";
 
 const AF_NETLINK = 16;
@@ -138,6 +144,6 @@ export class PacketLog implements Disposable {
 
   [Symbol.dispose](): void {
     // Close asynchronously: see netfilter.ts.
-    close(this.#fd, () => undefined);
+    closeDescriptorInBackground(this.#fd);
   }
 }

@@ -1,7 +1,4 @@
-// Detects changes to links, addresses, routes and permanent neighbors (rtnetlink(7)). Checking
-// costs one system call, so reconcilers can skip listing them.
-import { closeSync } from "node:fs";
-import { checkSyscall, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
+import { checkSyscall, closeDescriptor, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
 
 const AF_NETLINK = 16;
 const SOCK_RAW = 3;
@@ -59,7 +56,7 @@ export class RouteEvents implements Disposable {
     try {
       checkSyscall(libc().bind(this.#fd, ptr(address), address.length), "bind to rtnetlink");
     } catch (error) {
-      closeSync(this.#fd);
+      closeDescriptor(this.#fd);
       throw error;
     }
   }
@@ -89,6 +86,6 @@ export class RouteEvents implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    closeSync(this.#fd);
+    closeDescriptor(this.#fd);
   }
 }

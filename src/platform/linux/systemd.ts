@@ -1,6 +1,4 @@
-// Reports a service's state to systemd (sd_notify(3)), with a datagram to $NOTIFY_SOCKET.
-import { closeSync, writeSync } from "node:fs";
-import { libc } from "../ffi.ts";
+import { checkSyscall, closeDescriptor, libc, ptr } from "../ffi.ts";
 import { logger } from "../log.ts";
 
 const AF_UNIX = 1;
@@ -21,18 +19,19 @@ export function sdNotify(state: string, path = inherited): void {
   if (!path) return;
   // "@" stands for the zero byte of an abstract name.
   const name = Buffer.from(path.startsWith("@") ? `\0${path.slice(1)}` : path);
-  const { socket, connect } = libc();
+  const { socket, connect, write } = libc();
   const fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   try {
     const address = Buffer.alloc(2 + name.length);
     address.writeUInt16LE(AF_UNIX);
     name.copy(address, 2);
-    if (fd < 0 || name.length > MAX_PATH || connect(fd, address, address.length) !== 0)
+    if (fd < 0 || name.length > MAX_PATH || connect(fd, ptr(address), address.length) !== 0)
       throw new Error(`nothing is listening on ${path}`);
-    writeSync(fd, state);
+    const message = Buffer.from(state);
+    checkSyscall(write(fd, ptr(message), message.length), "write");
   } catch (error) {
     logger("systemd").warn("Failed to notify systemd", { state, error: (error as Error).message });
   } finally {
-    if (fd >= 0) closeSync(fd);
+    if (fd >= 0) closeDescriptor(fd);
   }
 }

@@ -1,9 +1,8 @@
 // TCP options for BGP: MD5 signatures (RFC 2385), a source address, and TTL security (GTSM, RFC
 // 5082).
 
-import { closeSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import { checkSyscall, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
+import { checkSyscall, closeDescriptor, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
 import { runtime } from "../runtime/runtime.ts";
 import type { TcpHandler, TcpSocket } from "../sockets.ts";
 import { socketAddress } from "./datagram-socket.ts";
@@ -109,13 +108,10 @@ export async function connectPeer<T>(
       await delay(wait, undefined, { signal: o.signal });
     }
   } catch (error) {
-    closeSync(fd);
+    closeDescriptor(fd);
     throw error;
   }
-  return await runtime.connect<T>({
-    fd,
-    socket: handler,
-  } as unknown as Bun.TCPSocketConnectOptions<T>);
+  return await runtime.connect({ fd }, handler);
 }
 
 export interface PeerListener extends Disposable {
@@ -129,8 +125,6 @@ export function listenForPeers<T>(
   port: number,
   handler: TcpHandler<T>,
 ): PeerListener {
-  const ipv6Only = host.includes(":") ? { ipv6Only: true } : {};
-  const listener = runtime.listen<T>({ hostname: host, port, ...ipv6Only, socket: handler });
-  const { fd } = listener as unknown as Descriptor;
-  return { fd, port: listener.port, [Symbol.dispose]: () => listener.stop(true) };
+  const listener = runtime.listen({ host, port }, handler, { ipv6Only: host.includes(":") });
+  return { fd: listener.fd, port: listener.port, [Symbol.dispose]: () => listener.stop(true) };
 }

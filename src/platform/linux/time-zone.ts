@@ -2,7 +2,6 @@
 // each process 2 MiB of heap and 10 ms.
 import { libc, ptr } from "../ffi.ts";
 import { setLogTimeZone } from "../log.ts";
-import { isBun } from "../runtime/name.ts";
 import { isLinux } from "../system.ts";
 
 /**
@@ -27,7 +26,7 @@ export function utcOffsetAt(time: number): number {
  * has no file, but ICU has data.
  */
 export function logInSystemTimeZone(): void {
-  if (!isBun || !isLinux || process.env.TZ !== undefined) return;
+  if (!isLinux || process.env.TZ !== undefined) return;
   // Make libc read /etc/localtime now, because the first log line may be about running out of file
   // descriptors.
   utcOffsetAt(Date.now());

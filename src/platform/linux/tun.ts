@@ -44,7 +44,7 @@ export function openTun(name: string, offload: boolean): Tun {
   };
   // This ioctl takes its argument by value.
   const setOffload = (fd: number, features: number) =>
-    libc().ioctl(fd, TUNSETOFFLOAD, features as never) === 0;
+    libc().ioctl(fd, TUNSETOFFLOAD, features) === 0;
   if (offload) {
     const fd = attach(IFF_TUN | IFF_NO_PI | IFF_VNET_HDR);
     if (setOffload(fd, OFFLOAD_TCP | OFFLOAD_UDP))

@@ -1,7 +1,7 @@
 // User namespaces and ID-mapped mounts (user_namespaces(7), mount_setattr(2)).
-import { closeSync, mkdirSync, openSync, writeFileSync } from "node:fs";
+import { mkdirSync, openSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { checkSyscall, cstring, libc, ptr } from "../ffi.ts";
+import { checkSyscall, closeDescriptor, cstring, libc, ptr } from "../ffi.ts";
 import { spawnPiped } from "../runtime/spawn.ts";
 import { bindMount } from "./mount.ts";
 import { type NamespaceKind, removeNamespace } from "./netns.ts";
@@ -138,7 +138,7 @@ export function mountIdMapped(source: string, target: string, userNamespace: str
       `move_mount to ${target}`,
     );
   } finally {
-    closeSync(userNsFd);
-    closeSync(tree);
+    closeDescriptor(userNsFd);
+    closeDescriptor(tree);
   }
 }

@@ -1,6 +1,4 @@
-// Wakes a thread that waits in poll(2).
-import { closeSync } from "node:fs";
-import { checkSyscall, libc, ptr } from "../ffi.ts";
+import { checkSyscall, closeDescriptor, libc, ptr } from "../ffi.ts";
 
 const EFD_CLOEXEC = 0o2000000;
 
@@ -13,6 +11,6 @@ export class Waker {
   }
 
   [Symbol.dispose](): void {
-    closeSync(this.fd);
+    closeDescriptor(this.fd);
   }
 }

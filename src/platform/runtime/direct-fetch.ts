@@ -1,22 +1,21 @@
 import { unlessAborted } from "../time/wait.ts";
 import { fetchUnqueued } from "./fetch-budget.ts";
 import { needsLookup, withResolvedAddress } from "./lookup.ts";
+import type { FetchOptions } from "./model/fetch.ts";
 import { isBun } from "./runtime.ts";
 
 /**
  * `fetch` without a proxy. Bun applies HTTP_PROXY to every request, but a corporate proxy cannot
  * reach pods, nodes or the API server.
  */
-export const directFetch = (
-  input: string | URL,
-  init: BunFetchRequestInit = {},
-): Promise<Response> => portableFetch(input, { ...init, proxy: false });
+export const directFetch = (input: string | URL, init: FetchOptions = {}): Promise<Response> =>
+  portableFetch(input, { ...init, proxy: false });
 
 /**
- * Bun's `fetch`, with its options, on every runtime. A request that stays open must have
+ * `fetch` with our options, on every runtime. A request that stays open must have
  * `timeout: false` (see fetch-budget.ts).
  */
-export const portableFetch = (input: string | URL, init: BunFetchRequestInit): Promise<Response> =>
+export const portableFetch = (input: string | URL, init: FetchOptions): Promise<Response> =>
   isBun
     ? fetchByAddress(input, init)
     : import("./node-fetch.ts").then(({ nodeFetch }) => nodeFetch(input, init));
@@ -25,10 +24,7 @@ export const portableFetch = (input: string | URL, init: BunFetchRequestInit): P
  * Resolves the host name with lookup.ts, then calls `fetch` with the IP address. This avoids Bun's
  * blocking DNS lookup.
  */
-export async function fetchByAddress(
-  input: string | URL,
-  init: BunFetchRequestInit,
-): Promise<Response> {
+async function fetchByAddress(input: string | URL, init: FetchOptions): Promise<Response> {
   const url = new URL(input);
   if (init.proxy || init.unix || !needsLookup(url.hostname))
     return await fetchUnqueued(input, init);

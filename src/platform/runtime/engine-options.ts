@@ -1,5 +1,6 @@
 // JavaScriptCore's options for a process that serves one test suite. The engine reads them from the
 // environment when it starts.
+import { runtime } from "./runtime.ts";
 
 export const shortLivedEngineOptions: Readonly<Record<string, string>> = {
   // The top JIT tier takes more CPU time to compile than it saves in the first 25,000 writes.
@@ -17,7 +18,7 @@ export const shortLivedEngineOptions: Readonly<Record<string, string>> = {
 export function restartWithEngineOptions(options: Readonly<Record<string, string>>): void {
   if (process.platform !== "linux" || Object.keys(options).every((name) => name in process.env))
     return;
-  process.execve!(process.execPath, [process.argv0, ...process.argv.slice(2)], {
+  runtime.execve(process.execPath, [process.argv0, ...process.argv.slice(2)], {
     ...options,
     ...process.env,
   });

@@ -2,6 +2,7 @@
 // A running process cannot raise that limit. So kubun takes only a part of it, which leaves room
 // for a program that imports kubun, and further requests use node:http, which has no limit.
 import { unlessAborted } from "../time/wait.ts";
+import type { FetchOptions } from "./model/fetch.ts";
 
 /**
  * The maximum number of concurrent `fetch` calls in each of two pools: long-running requests, and
@@ -40,10 +41,7 @@ function withEndCallback(
  * aborts. `init.timeout` is false for a response that may stay open for hours, and true for one
  * whose body follows its headers at once.
  */
-export async function fetchUnqueued(
-  input: string | URL,
-  init: BunFetchRequestInit,
-): Promise<Response> {
+export async function fetchUnqueued(input: string | URL, init: FetchOptions): Promise<Response> {
   const pool = init.timeout === false ? "longRunning" : "other";
   if (inFlight[pool] >= FETCH_BUDGET)
     return (await import("./node-fetch.ts")).nodeFetch(input, init);

@@ -1,4 +1,5 @@
 // Delays JIT compilation during startup and while the process is idle.
+import { runtime } from "./runtime.ts";
 
 /** Multiplies the JIT's thresholds while compilation is deferred. */
 const DEFERRED_JIT_FACTOR = 30;
@@ -39,9 +40,7 @@ export class JitPolicy {
 const policy = new JitPolicy();
 let timer: ReturnType<typeof setTimeout> | undefined;
 
-// Avoids importing `isBun`, to keep the entry point small.
-const applyPolicy = (): void =>
-  void ("Bun" in globalThis && Bun.unsafe.setJITPolicy(policy.factor));
+const applyPolicy = (): void => runtime.scaleJitThresholds(policy.factor);
 
 function setStarting(isStarting: boolean): void {
   policy.isStarting = isStarting;
@@ -57,7 +56,7 @@ export const deferJit = (): void => setStarting(true);
 /** Restores the JIT's thresholds after a delay. */
 export function restoreJitAfter(milliseconds: number = STARTUP_TIME): void {
   clearTimeout(timer);
-  if ("Bun" in globalThis) timer = setTimeout(() => setStarting(false), milliseconds).unref();
+  timer = setTimeout(() => setStarting(false), milliseconds).unref();
 }
 
 /**

@@ -62,6 +62,7 @@ async function explainFailure(name: string): Promise<string[]> {
 async function getent(name: string): Promise<{ code: number; stdout: string }> {
   const child = withoutOomProtection(() =>
     runtime.spawn(["getent", "ahosts", name], {
+      stdin: "ignore",
       stderr: "ignore",
       stdout: "pipe",
       env: process.env,
@@ -135,7 +136,7 @@ async function firstToConnect(addresses: readonly string[], port: number): Promi
 const addressCache = new Map<string, Promise<string>>();
 
 /**
- * For `fetch` and `Bun.connect`, which have no option `lookup`: calls `use` with the address to
+ * For `fetch` and `runtime.connect`, which have no option `lookup`: calls `use` with the address to
  * connect to.
  */
 export function withResolvedAddress<T>(

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { runtime } from "./runtime.ts";
 
 /** Runs a full, synchronous garbage collection. */
-export const collectGarbage = (): void => runtime.gc(true);
+export const collectGarbage = (): void => runtime.collectGarbage();
 
 /** This process's PSS in bytes, or undefined if the system does not report it. */
 export function proportionalSetSize(): number | undefined {
@@ -71,9 +71,7 @@ export function shrinkWhenIdle(): void {
     const { user, system } = process.cpuUsage(before);
     before = process.cpuUsage();
     if (memory.shouldRelease((user + system) / 1000 / period, process.memoryUsage.rss())) {
-      // This API is deprecated, but no other drops compiled code. If Bun removes it, the memory
-      // stays allocated.
-      runtime.shrink?.();
+      runtime.releaseMemory();
       period = PERIOD;
     }
     setTimeout(sample, period).unref();

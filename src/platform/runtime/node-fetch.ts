@@ -7,17 +7,10 @@ import {
 } from "node:http";
 import { Agent as HttpsAgent, request as requestHttps } from "node:https";
 import { Readable } from "node:stream";
-import { serverNameOptions } from "./deno-sockets.ts";
+import { clientTlsOptions } from "./adapter/deno/tls.ts";
 import { acquireDialSlot } from "./dial-queue.ts";
-import { isBun } from "./name.ts";
-
-interface Tls {
-  ca?: string;
-  cert?: string;
-  key?: string;
-  rejectUnauthorized?: boolean;
-  serverName?: string;
-}
+import type { FetchOptions } from "./model/fetch.ts";
+import { isBun, isDeno } from "./name.ts";
 
 /** Idle connections are closed before the 90 seconds after which API servers close them. */
 const pooling = {
@@ -58,18 +51,19 @@ function responseOf(message: IncomingMessage): Response {
   return new Response(body, { status, statusText, headers });
 }
 
-function agentFor({ protocol, origin }: URL, proxy: BunFetchRequestInit["proxy"]): HttpAgent {
+function agentFor({ protocol, origin }: URL, proxy: FetchOptions["proxy"]): HttpAgent {
   if (!proxy) return agents[protocol === "https:" ? protocol : "http:"];
   // Older versions of Node.js would ignore `proxyEnv`, and connect directly.
-  if (!isBun) throw new Error(`${origin} is behind a proxy, which only Bun can use here`);
+  if (!isBun && !isDeno)
+    throw new Error(`${origin} is behind a proxy, which kubun cannot use on Node.js`);
   const Agent = protocol === "https:" ? HttpsAgent : HttpAgent;
   return new Agent({ proxyEnv: { HTTP_PROXY: String(proxy), HTTPS_PROXY: String(proxy) } });
 }
 
 /** Like `fetch`, but does not follow redirects. */
-export async function nodeFetch(input: string | URL, init: BunFetchRequestInit): Promise<Response> {
+export async function nodeFetch(input: string | URL, init: FetchOptions): Promise<Response> {
   const url = new URL(input);
-  const { unix, tls: { serverName, ...tls } = {} } = init as { unix?: string; tls?: Tls };
+  const { unix, tls = {} } = init;
   const content = new Request(url, {
     method: init.method ?? "GET",
     headers: init.headers ?? {},
@@ -103,7 +97,7 @@ export async function nodeFetch(input: string | URL, init: BunFetchRequestInit):
   try {
     const request: ClientRequest =
       url.protocol === "https:"
-        ? requestHttps(url, { ...options, ...tls, ...serverNameOptions(serverName) }, onResponse)
+        ? requestHttps(url, { ...options, ...clientTlsOptions(tls) }, onResponse)
         : requestHttp(url, options, onResponse);
     request.on("error", (error) => reject(init.signal?.aborted ? init.signal.reason : error));
     if (isStream) Readable.fromWeb(content.body as never).pipe(request);

@@ -1,9 +1,10 @@
-// Bun's APIs, or their emulation on Deno. Node.js runs only clients, and uses the same emulation
-// for sockets.
-import type { RuntimeApis } from "./apis.ts";
-import { denoApis } from "./deno.ts";
+// The adapter for the runtime of this process. Node.js runs only clients, which connect through
+// the Node.js modules of Deno's adapter.
+import { bunRuntime } from "./adapter/bun/mod.ts";
+import { denoRuntime } from "./adapter/deno/mod.ts";
+import type { Runtime } from "./model/runtime.ts";
 import { isBun, isDeno } from "./name.ts";
 
 export { isBun, isDeno };
 
-export const runtime: RuntimeApis = isBun ? Bun : denoApis();
+export const runtime: Runtime = isBun ? bunRuntime() : denoRuntime();

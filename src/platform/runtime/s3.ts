@@ -1,14 +1,8 @@
-// An S3 or S3-compatible bucket, through Bun's client.
-import { isBun } from "./runtime.ts";
+// An S3 or S3-compatible bucket, with timeouts.
+import type { S3Client, S3Settings } from "./model/s3.ts";
+import { runtime } from "./runtime.ts";
 
-/** Absent settings come from environment variables such as AWS_ACCESS_KEY_ID. */
-export interface S3Settings {
-  endpoint?: string | undefined;
-  region?: string | undefined;
-  accessKeyId?: string | undefined;
-  secretAccessKey?: string | undefined;
-  sessionToken?: string | undefined;
-}
+export type { S3Settings };
 
 /** An upload has at most 10,000 parts, so an object can have 312 GiB. */
 const PART_BYTES = 32 * 2 ** 20;
@@ -34,20 +28,14 @@ function unlessStalled<T>(ms: number, work: (progress: () => void) => Promise<T>
 }
 
 export class Bucket {
-  readonly #client: Bun.S3Client;
+  readonly #client: S3Client;
 
   constructor(bucket: string, settings: S3Settings) {
-    if (!isBun) throw new Error("S3 needs Bun");
-    this.#client = new Bun.S3Client({
-      ...Object.fromEntries(Object.entries(settings).filter(([, value]) => value)),
-      bucket,
-    });
+    this.#client = runtime.openS3(bucket, settings);
   }
 
   /** Uploads an object atomically. */
   async put(key: string, content: AsyncIterable<Uint8Array>): Promise<void> {
-    // `writer()` is not used, because it stores a partial object even when it is ended with an
-    // error.
     const pieces = content[Symbol.asyncIterator]();
     const body = (progress: () => void) =>
       new ReadableStream<Uint8Array>({
@@ -58,14 +46,13 @@ export class Bucket {
           else controller.enqueue(next.value);
         },
       });
-    const options = { partSize: PART_BYTES, queueSize: 1, type: "application/octet-stream" };
     await unlessStalled(PART_TIMEOUT, (progress) =>
-      this.#client.write(key, new Response(body(progress)), options),
+      this.#client.put(key, body(progress), PART_BYTES),
     );
   }
 
   async *get(key: string): AsyncIterable<Uint8Array> {
-    const reader = this.#client.file(key).stream().getReader();
+    const reader = this.#client.get(key).getReader();
     try {
       for (;;) {
         const { done, value } = await unlessStalled(RESPONSE_TIMEOUT, () => reader.read());
@@ -81,11 +68,11 @@ export class Bucket {
     const keys: string[] = [];
     for (let continuationToken: string | undefined; ; ) {
       const page = await unlessStalled(RESPONSE_TIMEOUT, () =>
-        this.#client.list({ prefix, ...(continuationToken ? { continuationToken } : {}) }),
+        this.#client.list(prefix, continuationToken),
       );
-      keys.push(...(page.contents ?? []).map(({ key }) => key));
-      continuationToken = page.nextContinuationToken;
-      if (!page.isTruncated || !continuationToken) return keys;
+      keys.push(...page.keys);
+      continuationToken = page.continuationToken;
+      if (!continuationToken) return keys;
     }
   }
 

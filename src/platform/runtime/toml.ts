@@ -1,6 +1,8 @@
+import { runtime } from "./runtime.ts";
+
 function errorIn(text: string): string | undefined {
   try {
-    Bun.TOML.parse(text);
+    runtime.parseToml(text);
     return undefined;
   } catch (error) {
     return (error as Error).message;
@@ -8,7 +10,7 @@ function errorIn(text: string): string | undefined {
 }
 
 /**
- * Bun's errors have no position, so this searches for the shortest beginning of the text that has
+ * The errors have no position, so this searches for the shortest beginning of the text that has
  * the same error.
  */
 function lineOf(message: string, lines: readonly string[]): number {
@@ -24,7 +26,7 @@ function lineOf(message: string, lines: readonly string[]): number {
 /** Parses TOML, preserving the order of tables. Throws an Error with the line of a syntax error. */
 export function parseToml(text: string): Record<string, unknown> {
   try {
-    return Bun.TOML.parse(text) as Record<string, unknown>;
+    return runtime.parseToml(text);
   } catch (cause) {
     const { message } = cause as Error;
     const lines = text.split("\n");

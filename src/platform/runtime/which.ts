@@ -6,7 +6,7 @@ import { runtime } from "./runtime.ts";
  * @param directories searched after PATH
  */
 export const which = (name: string, ...directories: string[]): string | undefined =>
-  runtime.which(name, { PATH: [process.env.PATH ?? "", ...directories].join(":") }) ?? undefined;
+  runtime.which(name, [process.env.PATH ?? "", ...directories].join(":"));
 
 /** Where distributions install programs outside of an ordinary PATH. */
 export const systemDirectories = [

@@ -1,7 +1,7 @@
 // HTTP/2 clients over TCP, TLS and unix sockets.
 
-import type { Socket, SocketHandler } from "bun";
 import { withResolvedAddress } from "../../platform/runtime/lookup.ts";
+import type { Socket, SocketHandler } from "../../platform/runtime/model/sockets.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { Connection } from "../http2/connection.ts";
@@ -71,7 +71,6 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
   };
 
   const handler: SocketHandler<undefined> = {
-    binaryType: "uint8array",
     open(socket) {
       if (!("unix" in address)) socket.setNoDelay(true);
       if (!options.tls) start(socket);
@@ -95,9 +94,6 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
       session?.onSocketClosed(error);
       if (!settled) fail(error);
     },
-    connectError(_, error) {
-      fail(error);
-    },
   };
   let opened: Socket<undefined> | undefined;
   const giveUp = (error: Error): void => {
@@ -111,17 +107,15 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
     giveUp(new Error(`no HTTP/2 connection within ${connectTimeout} ms`)),
   );
   try {
-    const socket = handler;
     const connecting =
       "unix" in address
-        ? runtime.connect({ unix: address.unix, socket })
-        : withResolvedAddress(address.host, address.port, (hostname) =>
-            runtime.connect({
-              hostname,
-              port: address.port,
-              socket,
-              ...(options.tls ? { tls: clientTls(options.tls, address.host) } : {}),
-            }),
+        ? runtime.connect(address, handler)
+        : withResolvedAddress(address.host, address.port, (host) =>
+            runtime.connect(
+              { host, port: address.port },
+              handler,
+              options.tls && clientTls(options.tls, address.host),
+            ),
           );
     connecting.then(
       (created) => {

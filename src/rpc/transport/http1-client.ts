@@ -1,6 +1,7 @@
 // HTTP/1.1 clients over TCP and TLS.
-import type { Socket, SocketHandler } from "bun";
+
 import { withResolvedAddress } from "../../platform/runtime/lookup.ts";
+import type { Socket, SocketHandler } from "../../platform/runtime/model/sockets.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
 import { Http1Client } from "../http1/client.ts";
 import type { TlsClientOptions } from "../model/types.ts";
@@ -60,7 +61,6 @@ export function dialHttp1(
   };
 
   const handler: SocketHandler<undefined> = {
-    binaryType: "uint8array",
     open(socket) {
       opened = socket;
       if (failed) return socket.terminate();
@@ -83,16 +83,10 @@ export function dialHttp1(
         ? session.onSocketClosed(error)
         : fail(error ?? new Error("the connection was closed")),
     error: (_, error) => fail(error),
-    connectError: (_, error) => fail(error),
   };
   const connect = async () =>
-    withResolvedAddress(host, port, (hostname) =>
-      runtime.connect({
-        hostname,
-        port,
-        socket: handler,
-        ...(tls && { tls: clientTls(tls, host, "http/1.1") }),
-      }),
+    withResolvedAddress(host, port, (ip) =>
+      runtime.connect({ host: ip, port }, handler, tls && clientTls(tls, host, "http/1.1")),
     );
   connect().catch(fail);
   return promise;

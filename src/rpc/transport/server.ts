@@ -3,9 +3,9 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { unlinkSync } from "node:fs";
 import type { SecureContext } from "node:tls";
-import type { Socket, SocketHandler } from "bun";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
-import { isBun, runtime } from "../../platform/runtime/runtime.ts";
+import type { Socket, SocketHandler } from "../../platform/runtime/model/sockets.ts";
+import { runtime } from "../../platform/runtime/runtime.ts";
 import { Http1Connection } from "../http1/connection.ts";
 import type { HeaderCasing } from "../http1/names.ts";
 import { Connection } from "../http2/connection.ts";
@@ -44,7 +44,7 @@ export interface ListenOptions extends ConnectionOptions {
   tls?: TlsServerOptions;
   /**
    * The certificate for the server name that a client asks for (SNI); undefined selects the one in
-   * `tls`. Bun only.
+   * `tls`.
    */
   certificateFor?(serverName: string): SecureContext | undefined;
   /** The server is a reverse proxy: see Http1Options. */
@@ -225,7 +225,6 @@ export async function listen(address: Address, options: ListenOptions): Promise<
       );
 
   const handler: SocketHandler<Owner | undefined> = {
-    binaryType: "uint8array",
     open(socket) {
       if (!unix) {
         socket.setNoDelay(true);
@@ -278,25 +277,13 @@ export async function listen(address: Address, options: ListenOptions): Promise<
       socket.data?.onSocketClosed(error);
     },
   };
-  const { certificateFor } = options;
-  // Bun's types lack this handler, which Bun's node:tls uses to implement SNICallback.
-  if (certificateFor)
-    Object.assign(handler, {
-      serverName: (_: unknown, name: string) => certificateFor(name)?.context,
-    });
   let { tls } = options;
-  const open = (at: Address | { fd: number }) => {
-    const common = { socket: handler, data: undefined, ...(tls ? { tls: serverTls(tls) } : {}) };
-    // Bun's types lack `fd`, which its node:net uses too.
-    if ("fd" in at) return runtime.listen<Owner | undefined>({ ...at, ...common } as never);
-    return "unix" in at
-      ? runtime.listen<Owner | undefined>({ unix: at.unix, ...common })
-      : runtime.listen<Owner | undefined>({ hostname: at.host, port: at.port, ...common });
-  };
   if (unix) await removeStaleSocket(address.unix);
-  // Listening is asynchronous on Deno.
-  let listener = await open(address);
-  const bound = unix ? address : { host: address.host, port: (listener as { port: number }).port };
+  const listener = runtime.listen(address, handler, {
+    tls: tls && serverTls(tls),
+    certificateFor: options.certificateFor,
+  });
+  const bound = unix ? address : { host: address.host, port: listener.port };
   const drain = () => {
     if (closing) return;
     closing = true;
@@ -305,36 +292,20 @@ export async function listen(address: Address, options: ListenOptions): Promise<
     if (unix) removeSocket(address.unix);
     for (const owner of owners) owner.connection.drain();
   };
-  let reopened: Promise<unknown> = Promise.resolve();
-  /**
-   * Reopens the listener with new TLS options, because Bun cannot change the certificates of an
-   * open listener.
-   */
-  const reopen = (changed: Partial<TlsServerOptions>) => {
-    const done = reopened.then(async () => {
-      const duplicate =
-        isBun && !unix ? (await import("../../platform/ffi.ts")).duplicate : undefined;
-      if (closing) return;
-      tls &&= { ...tls, ...changed };
-      // Keep the socket open, or the kernel would reset the connections that wait to be accepted,
-      // and refuse new ones.
-      const at = duplicate ? { fd: duplicate((listener as unknown as { fd: number }).fd) } : bound;
-      listener.stop(false);
-      listener = await open(at);
-      if (closing) listener.stop(false);
-    });
-    reopened = done.catch(() => undefined);
-    return done;
+  const changeTls = (changed: Partial<TlsServerOptions>): void => {
+    if (closing || !tls) return;
+    tls = { ...tls, ...changed };
+    listener.useTls(serverTls(tls));
   };
   return {
     address: bound,
     async useCertificate(pair) {
       if (!new X509Certificate(pair.cert).checkPrivateKey(createPrivateKey(pair.key)))
         throw new Error("private key does not match public key");
-      await reopen(pair);
+      changeTls(pair);
     },
     async useClientCa(clientCa) {
-      await reopen({ clientCa });
+      changeTls({ clientCa });
       undetected.close();
       for (const owner of owners) owner.connection.drain();
     },
@@ -363,7 +334,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
 /** Removes a dead process's socket file. A live socket is kept, so that listen fails. */
 async function removeStaleSocket(path: string): Promise<void> {
   try {
-    const socket = await runtime.connect({ unix: path, socket: { data() {}, connectError() {} } });
+    const socket = await runtime.connect({ unix: path }, { data() {} });
     socket.terminate();
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ECONNREFUSED") removeSocket(path);

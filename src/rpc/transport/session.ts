@@ -1,5 +1,5 @@
 // Binds a connection to a socket. The output of one event loop turn is sent in a single write.
-import type { Socket } from "bun";
+import type { Socket } from "../../platform/runtime/model/sockets.ts";
 import { type Clock, every, realClock, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { Output } from "../model/output.ts";

@@ -1,16 +1,8 @@
+import type { ClientTlsOptions, ServerTlsOptions } from "../../platform/runtime/model/sockets.ts";
 import { tlsTrustOptions } from "../../platform/tls-trust.ts";
 import type { TlsClientOptions, TlsServerOptions } from "../model/types.ts";
 
-/**
- * Encodes protocol names in ALPN wire format, with a length byte before each name (RFC 7301,
- * section 3.1).
- */
-function alpn(...names: string[]): ArrayBuffer {
-  return Uint8Array.from(names.flatMap((name) => [name.length, ...Buffer.from(name, "latin1")]))
-    .buffer;
-}
-
-export function serverTls(options: TlsServerOptions) {
+export function serverTls(options: TlsServerOptions): ServerTlsOptions {
   return {
     cert: options.cert,
     key: options.key,
@@ -25,7 +17,7 @@ export function serverTls(options: TlsServerOptions) {
           rejectUnauthorized: options.requireClientCert === true,
         }
       : {}),
-    ALPNProtocols: options.http1Only ? alpn("http/1.1") : alpn("h2", "http/1.1"),
+    protocols: options.http1Only ? ["http/1.1"] : ["h2", "http/1.1"],
   };
 }
 
@@ -33,11 +25,11 @@ export function clientTls(
   options: TlsClientOptions,
   host: string,
   protocol: "h2" | "http/1.1" = "h2",
-) {
+): ClientTlsOptions {
   return {
     ...tlsTrustOptions(options.ca, options.insecureSkipVerify),
     ...(options.cert ? { cert: options.cert, key: options.key } : {}),
     serverName: options.serverName ?? host,
-    ALPNProtocols: alpn(protocol),
+    protocols: [protocol],
   };
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
-import type { Socket } from "bun";
 import fc from "fast-check";
+import type { Socket } from "../../platform/runtime/model/sockets.ts";
 import { rounds } from "../../testing/seed.ts";
 import { NodeChannel } from "../remotecommand/node.ts";
 import { Tunnel } from "./tunnel.ts";

@@ -1,6 +1,6 @@
 // An upgraded connection's socket as a Node stream.
 import { Duplex } from "node:stream";
-import type { Socket } from "bun";
+import type { Socket } from "../../platform/runtime/model/sockets.ts";
 import type { TimedConnection } from "./connection-timeouts.ts";
 
 const GATHER_SIZE = 256 * 1024;

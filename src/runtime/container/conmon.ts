@@ -10,11 +10,10 @@ import {
   symlinkSync,
   writeSync,
 } from "node:fs";
-import net from "node:net";
 import { basename, dirname, join } from "node:path";
 import { struct } from "../../api/codec/go-types.ts";
 import { decodeReply } from "../../api/codec/reply.ts";
-import { connectSeqpacket } from "../../platform/ffi.ts";
+import { connectSeqpacket, streamOf } from "../../platform/ffi.ts";
 import { readText } from "../../platform/files.ts";
 import { identifyProcess, type ProcessId } from "../../platform/process.ts";
 import { commandLineOf } from "../../platform/process-table.ts";
@@ -144,7 +143,7 @@ function parseResponse(text: string): { data?: number; message?: string } {
 /** Reads up to the first whole line: conmon keeps the channel open while the container runs. */
 function readFirstLine(fd: number): Promise<string> {
   return new Promise((resolve, reject) => {
-    const socket = net.connect({ fd } as unknown as net.NetConnectOpts);
+    const socket = streamOf(fd);
     let text = "";
     socket.on("data", (chunk: Buffer) => {
       text += chunk.toString();

@@ -1,4 +1,4 @@
-// The image kubun.dev/bun: a root with nothing but the Bun that runs kubun and its libraries. The
+// The image kubun.dev/bun: a root with nothing but the Bun that came with kubun and its libraries. The
 // program is a link to the host's where that is safe, so it costs no space, and pods share its
 // memory.
 import {
@@ -16,7 +16,7 @@ import {
 import { dirname, join } from "node:path";
 import { digestOf } from "../../api/rules/image-manifest.ts";
 import { machineRoot } from "../../platform/machine-root.ts";
-import { bunProgram, bunRevision, bunVersion } from "../../platform/program.ts";
+import { bunProgram } from "../../platform/program.ts";
 import { sharedObjects } from "./elf.ts";
 import { architecture, type ImageConfig } from "./oci.ts";
 import type { ImageRecord, ImageStore } from "./store.ts";
@@ -75,9 +75,8 @@ function fingerprint(list: readonly HostFile[]): string {
     const s = statSync(source);
     return [target, s.dev, s.ino, s.size, s.mtimeMs];
   });
-  return digestOf(
-    JSON.stringify(["kubun.dev/bun", 2, bunVersion, bunRevision, bunProgram().isKubun, identities]),
-  );
+  const { version, revision, isKubun } = bunProgram();
+  return digestOf(JSON.stringify(["kubun.dev/bun", 2, version, revision, isKubun, identities]));
 }
 
 /**
@@ -127,7 +126,7 @@ function config(layer: string): ImageConfig {
       Env: env,
       Entrypoint: ["bun"],
       WorkingDir: "/",
-      Labels: { "dev.kubun.bun.version": bunVersion },
+      Labels: { "dev.kubun.bun.version": bunProgram().version },
     },
     rootfs: { type: "layers", diff_ids: [layer] },
   };

@@ -1,7 +1,7 @@
 // Runs tasks.ts in worker threads, because the runtime shares its thread with the kubelet. Threads
 // exist only while there is work.
 import { availableParallelism } from "node:os";
-import { threadFile } from "../../platform/threads.ts";
+import { startThread } from "../../platform/threads.ts";
 import type { Questions, Tasks } from "./tasks.ts";
 import { type FromThread, outcomeOf, settle, type ToThread } from "./thread-messages.ts";
 
@@ -18,9 +18,9 @@ const threads = new Set<Thread>();
 let nextTaskId = 0;
 
 class Thread {
-  readonly #worker = new Worker(threadFile("runtime/images/worker.ts"), {
+  readonly #worker = startThread("runtime/images/worker.ts", {
     name: "layers",
-  }) as Worker & { ref(): void; unref(): void };
+  });
   readonly #tasks = new Map<number, RunningTask>();
   #idleTimer: ReturnType<typeof setTimeout> | undefined;
 
@@ -36,7 +36,7 @@ class Thread {
 
   run(task: keyof Tasks, request: unknown, questions: Questions | undefined): Promise<unknown> {
     clearTimeout(this.#idleTimer);
-    this.#worker.ref();
+    this.#worker.ref?.();
     const taskId = nextTaskId++;
     const result = Promise.withResolvers<unknown>();
     this.#tasks.set(taskId, { result, questions });
@@ -60,7 +60,7 @@ class Thread {
     if (task !== undefined) settle(task.result, message.outcome);
     this.#tasks.delete(message.taskId);
     if (this.#tasks.size > 0) return;
-    this.#worker.unref();
+    this.#worker.unref?.();
     this.#idleTimer = setTimeout(() => this.#exit("idle"), IDLE_TIMEOUT).unref();
   }
 

@@ -1,7 +1,7 @@
 // Attaches to a container's standard streams through its conmon.
 
-import net from "node:net";
-import { Errno, SystemError } from "../../platform/ffi.ts";
+import type net from "node:net";
+import { Errno, SystemError, streamOf } from "../../platform/ffi.ts";
 import { logger } from "../../platform/log.ts";
 import { retry } from "../../platform/time/wait.ts";
 import type { ExecSession } from "../../rpc/remotecommand/exec-server.ts";
@@ -36,7 +36,7 @@ export async function serveAttach(client: ExecSession, request: AttachRequest): 
       timeout: CONNECT_TIMEOUT,
       isRetriable: isBacklogFull,
     });
-    const socket = net.connect({ fd, allowHalfOpen: true } as unknown as net.NetConnectOpts);
+    const socket = streamOf(fd, { allowHalfOpen: true });
     const onDisconnect = () => socket.destroy();
     if (client.signal.aborted) onDisconnect();
     client.signal.addEventListener("abort", onDisconnect);

@@ -1,5 +1,6 @@
 // Connections to ports of a pod's loopback, from inside its network namespace.
 import net from "node:net";
+import { streamOf } from "../../platform/ffi.ts";
 import { connectLoopback } from "../../platform/linux/netns.ts";
 import type { acceptPortForward, ByteStream, Upgrade } from "../../rpc/remotecommand/mod.ts";
 
@@ -59,7 +60,7 @@ function dialFailure(
 
 async function dialPod(netns: string, family: 4 | 6, port: number): Promise<net.Socket> {
   const fd = await connectLoopback(netns, family, port);
-  return net.connect({ fd, allowHalfOpen: true } as unknown as net.NetConnectOpts);
+  return streamOf(fd, { allowHalfOpen: true });
 }
 
 function dialHost(family: 4 | 6, port: number): Promise<net.Socket> {

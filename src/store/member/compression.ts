@@ -7,8 +7,8 @@ import { ValueCompressor } from "../mvcc/compressor.ts";
 export const zstdCodec: BlockCodec = {
   // The result is copied, because it may be part of a larger allocation that the block would keep
   // in memory.
-  compress: (bytes) => new Uint8Array(runtime.zstdCompressSync(bytes, { level: 1 })),
-  decompress: (bytes) => runtime.zstdDecompressSync(bytes),
+  compress: (bytes) => new Uint8Array(runtime.zstdCompress(bytes, 1)),
+  decompress: (bytes) => runtime.zstdDecompress(bytes),
 };
 
 /** Returns a compressor for one store. Its background work does not keep the process alive. */

@@ -2,6 +2,7 @@
 // peer cache, and downloads the program first if it is not there.
 import { chmodSync, readdirSync, readFileSync, renameSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { denoLauncher } from "../../../src/testing/executable.ts";
 import { condaDirectory } from "./conda-forge.ts";
 import { cached, must, peerCache } from "./peer-cache.ts";
 
@@ -53,11 +54,11 @@ export function pythonClient(): string {
 
 const isArm = process.arch === "arm64";
 
-/** The command that runs kubun on Deno. */
-export function onDeno(): string[] {
-  const deno = fromNpm("deno", `@deno/linux-${isArm ? "arm64" : "x64"}-glibc`, DENO, "deno");
-  return [deno, "run", "--allow-all", join(root, "src/main.ts")];
-}
+export const deno = (): string =>
+  fromNpm("deno", `@deno/linux-${isArm ? "arm64" : "x64"}-glibc`, DENO, "deno");
+
+/** `kubun` on Deno: the bundle that the package has, which the runner builds for this peer. */
+export const onDeno = (): string[] => [denoLauncher];
 
 export const workerd = (): string =>
   fromNpm("workerd", `@cloudflare/workerd-linux-${isArm ? "arm64" : "64"}`, WORKERD, "bin/workerd");

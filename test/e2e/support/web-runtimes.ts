@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import wranglerConfig from "../../../examples/web/wrangler.json" with { type: "json" };
 import type { KeyPair } from "../../../src/platform/crypto/certificate.ts";
-import { onDeno, workerd } from "./tools.ts";
+import { deno, workerd } from "./tools.ts";
 
 export interface ServeOptions {
   /** The directory of the program, which also gets the runtime's files. */
@@ -44,7 +44,7 @@ export function serveInDeno(
     const { default: app } = await import("./${module}");
     Deno.serve(${JSON.stringify({ hostname: "127.0.0.1", port, cert, key })}, app.fetch);`,
   );
-  return spawnServer([onDeno()[0]!, "run", "--quiet", "--allow-net=127.0.0.1", "serve.js"], dir);
+  return spawnServer([deno(), "run", "--quiet", "--allow-net=127.0.0.1", "serve.js"], dir);
 }
 
 /**

@@ -7,6 +7,7 @@ import type { MessageSchema } from "../../../api/schema.ts";
 import type { RestConfig } from "../../../client/http.ts";
 import { loadKubeconfig } from "../../../client/kubeconfig.ts";
 import { directFetch } from "../../../platform/runtime/direct-fetch.ts";
+import type { FetchOptions } from "../../../platform/runtime/model/fetch.ts";
 import { tlsTrustOptions } from "../../../platform/tls-trust.ts";
 
 /** The default request timeout, in milliseconds. */
@@ -134,6 +135,6 @@ export class ReviewClient {
         ...(cert ? { cert, key } : {}),
         ...(tlsServerName ? { serverName: tlsServerName } : {}),
       },
-    } as BunFetchRequestInit);
+    } as FetchOptions);
   }
 }

@@ -1,7 +1,4 @@
-// A D-Bus connection that can pass file descriptors, which Node's sockets drop. It polls a
-// non-blocking socket.
-import { closeSync } from "node:fs";
-import { checkSyscall, Errno, errno, libc, ptr, SystemError } from "../../ffi.ts";
+import { checkSyscall, closeDescriptor, Errno, errno, libc, ptr, SystemError } from "../../ffi.ts";
 import { pollUntil } from "../../time/wait.ts";
 import {
   type Call,
@@ -209,7 +206,7 @@ export class Bus implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    for (const fd of this.#fds.splice(0)) closeSync(fd);
-    closeSync(this.#fd);
+    for (const fd of this.#fds.splice(0)) closeDescriptor(fd);
+    closeDescriptor(this.#fd);
   }
 }

@@ -1,31 +1,26 @@
 // Bundles a web page with its scripts and styles.
 import { basename } from "node:path";
 import type { HTMLBundle } from "bun";
-import { isExecutable, sourceFile } from "./program.ts";
-
-export interface PageFile {
-  /** Relative to the page's URL; "" is the page itself. */
-  readonly path: string;
-  readonly type: string;
-  readonly etag: string;
-  readonly bytes: Uint8Array;
-}
+import type { PageFile } from "../../model/page.ts";
 
 /**
  * Returns a page's files. The executable embeds them; from source, they are bundled now.
  * @param bundle the result of importing the page
- * @param source the page's path below src/
+ * @param source the page's path
  */
-export async function bundledPageFiles(bundle: HTMLBundle, source: string): Promise<PageFile[]> {
-  const outputs = isExecutable
-    ? bundle.files!.map(({ path, headers }) => ({
+export async function bundledPageFiles(
+  bundle: HTMLBundle | undefined,
+  source: string,
+): Promise<PageFile[]> {
+  const outputs = bundle?.files
+    ? bundle.files.map(({ path, headers }) => ({
         path,
         type: headers["content-type"],
         file: Bun.file(path),
       }))
     : (
         await Bun.build({
-          entrypoints: [sourceFile(source)],
+          entrypoints: [source],
           target: "browser",
           minify: true,
           splitting: true,

@@ -1,0 +1,45 @@
+// Bundles the program for Deno into dist/deno: the commands, the worker threads and the console's
+// page. Deno runs no TypeScript in node_modules, and starts a bundle sooner than the sources.
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { entries } from "../src/cmd/executable/compile.ts";
+import { denoBuildFile, sourceFile } from "../src/platform/program.ts";
+import { bundledPageFiles } from "../src/platform/runtime/adapter/bun/page.ts";
+import { writePageFiles } from "../src/platform/runtime/adapter/deno/page.ts";
+
+/** Leaves HTML pages out of a build. */
+export const withoutPages: Bun.BunPlugin = {
+  name: "without pages",
+  setup(build) {
+    build.onResolve({ filter: /\.html$/ }, ({ path }) => ({ path, namespace: "page" }));
+    build.onLoad({ filter: /./, namespace: "page" }, () => ({
+      loader: "js",
+      contents: "export default undefined",
+    }));
+  },
+};
+
+export async function buildForDeno(): Promise<void> {
+  const outdir = denoBuildFile("");
+  rmSync(outdir, { recursive: true, force: true });
+  await Bun.build({
+    entrypoints: entries.map((file) => sourceFile(join("..", file))),
+    root: sourceFile(""),
+    outdir,
+    target: "node",
+    format: "esm",
+    splitting: true,
+    minify: { syntax: true, whitespace: true },
+    // cbor-x's native add-on, which src/platform/cbor-environment.ts disables.
+    external: ["cbor-extract"],
+    // Chunks must be directly in dist/deno, because src/platform/program.ts locates the package
+    // from there.
+    naming: { entry: "[dir]/[name].js", chunk: "chunk-[hash].js" },
+    define: { "globalThis.kubunLibraryDirectory": "import.meta.dirname" },
+    plugins: [withoutPages],
+  });
+  const page = await bundledPageFiles(undefined, sourceFile("console/page/index.html"));
+  writePageFiles(denoBuildFile("console"), page);
+}
+
+if (import.meta.main) await buildForDeno();

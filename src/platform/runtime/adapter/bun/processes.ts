@@ -1,0 +1,72 @@
+import type { Input, Processes } from "../../model/processes.ts";
+
+const inputOf = (sink: Bun.FileSink): Input => ({
+  async write(chunk) {
+    // A large write returns its own promise.
+    await sink.write(chunk);
+    await sink.flush();
+  },
+  async end() {
+    await sink.end();
+  },
+});
+
+export const bunProcesses: Processes = {
+  spawn(argv, options) {
+    const child = Bun.spawn([...argv], options);
+    const { stdin, stdout, stderr } = child;
+    return {
+      pid: child.pid,
+      exited: child.exited,
+      stdin: stdin && inputOf(stdin),
+      stdout: typeof stdout === "object" ? stdout : undefined,
+      stderr: typeof stderr === "object" ? stderr : undefined,
+      kill: (signal) => child.kill(signal),
+      unref: () => child.unref(),
+    };
+  },
+
+  spawnSync(argv, env) {
+    const { exitCode, stdout, stderr } = Bun.spawnSync([...argv], {
+      stdin: "ignore",
+      stdout: "pipe",
+      stderr: "pipe",
+      env,
+    });
+    return { code: exitCode, stdout: stdout.toString(), stderr: stderr.toString() };
+  },
+
+  spawnInTerminal(argv, data) {
+    const { promise: drained, resolve } = Promise.withResolvers<void>();
+    const child = Bun.spawn([...argv], {
+      // Copy the chunk, because the terminal may reuse its buffer.
+      terminal: { data: (_, chunk) => data(chunk.slice()), exit: () => resolve() },
+    });
+    const terminal = child.terminal!;
+    return {
+      exited: child.exited,
+      drained,
+      kill: (signal) => child.kill(signal),
+      write: (chunk) => void (terminal.closed || terminal.write(chunk)),
+      resize: (width, height) => void (terminal.closed || terminal.resize(width, height)),
+      close: () => terminal.close(),
+    };
+  },
+
+  spawnWithChannel(argv, { cwd, env, stderr }) {
+    const child = Bun.spawn([...argv], {
+      stdio: ["ignore", "ignore", stderr, "socket-fd"],
+      cwd,
+      env,
+    });
+    child.unref();
+    return child.stdio[3] as number;
+  },
+
+  execve: (program, argv, env) => process.execve!(program, argv, env),
+
+  which: (name, path) => Bun.which(name, { PATH: path }) ?? undefined,
+
+  startThread: (file, { name, savesMemory = false }) =>
+    new Worker(file, { name, smol: savesMemory } as WorkerOptions),
+};

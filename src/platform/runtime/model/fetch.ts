@@ -1,0 +1,12 @@
+import type { ClientTlsOptions } from "./sockets.ts";
+
+/** The options of `fetch`, and those that a client of Kubernetes needs as well. */
+export interface FetchOptions extends RequestInit {
+  /** The path of a socket to connect to, in place of the URL's host. */
+  unix?: string;
+  tls?: Omit<ClientTlsOptions, "protocols">;
+  /** A proxy's URL, or false to connect directly. */
+  proxy?: string | false;
+  /** False for a response that may stay open for hours: see fetch-budget.ts. */
+  timeout?: boolean;
+}
