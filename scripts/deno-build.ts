@@ -2,7 +2,7 @@
 // page. Deno runs no TypeScript in node_modules, and starts a bundle sooner than the sources.
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { entries } from "../src/cmd/executable/compile.ts";
+import { embeddedGlobals, entries } from "../src/cmd/executable/compile.ts";
 import { denoBuildFile, sourceFile } from "../src/platform/program.ts";
 import { bundledPageFiles } from "../src/platform/runtime/adapter/bun/page.ts";
 import { writePageFiles } from "../src/platform/runtime/adapter/deno/page.ts";
@@ -35,7 +35,11 @@ export async function buildForDeno(): Promise<void> {
     // Chunks must be directly in dist/deno, because src/platform/program.ts locates the package
     // from there.
     naming: { entry: "[dir]/[name].js", chunk: "chunk-[hash].js" },
-    define: { "globalThis.kubunLibraryDirectory": "import.meta.dirname" },
+    define: {
+      ...embeddedGlobals(sourceFile("..")),
+      "globalThis.kubunLibraryDirectory": "__directory",
+    },
+    banner: "const __directory = import.meta.dirname;",
     plugins: [withoutPages],
   });
   const page = await bundledPageFiles(undefined, sourceFile("console/page/index.html"));

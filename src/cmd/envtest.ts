@@ -12,7 +12,7 @@ import {
   sudoUser,
 } from "../cluster/model/owner.ts";
 import { readText, writeAtomic } from "../platform/files.ts";
-import { launcher } from "../platform/program.ts";
+import { launcherCommand } from "../platform/program.ts";
 import { shellQuote } from "../platform/shell-word.ts";
 import apiServer from "./apiserver.ts";
 import { envtestMode } from "./envtest/mode.ts";
@@ -41,7 +41,7 @@ const helpShortcut = (server: AnyCommand): string =>
  */
 function scriptsOf(version: string, mode: string): Record<string, string> {
   const exec = (...args: string[]) =>
-    `exec ${[launcher(), ...args].map(shellQuote).join(" ")} "$@"\n`;
+    `exec ${[...launcherCommand(), ...args].map(shellQuote).join(" ")} "$@"\n`;
   const serverHeader = `${HEADER}export KUBUN_ENVTEST="\${KUBUN_ENVTEST:-${mode}}"\n`;
   return {
     "kube-apiserver":
@@ -77,7 +77,10 @@ export default command({
     const version = given.has("kubernetes-version") ? flag : (environmentVersion() ?? flag);
     const scripts = Object.entries(scriptsOf(version, mode));
     // Each copy of kubun has its own directory, so that projects do not affect each other.
-    const launcherHash = createHash("sha256").update(launcher()).digest("hex").slice(0, 8);
+    const launcherHash = createHash("sha256")
+      .update(launcherCommand().join())
+      .digest("hex")
+      .slice(0, 8);
     const dir = resolve(
       chosenDir ?? join(cacheDir(invokingHome()), "envtest", `${version}-${mode}-${launcherHash}`),
     );

@@ -17,6 +17,7 @@ import { commandLine, remedy } from "../cluster/model/remedy.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
 import { clusterTitle, kubernetesVersionLabel } from "../cluster/model/title.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
+import { copyDenoProgram, isInstalledProgram } from "../cluster/service/deno-program.ts";
 import { detectInitSystem, initSystems } from "../cluster/service/init.ts";
 import { checkUnit, install, linkProgram, type Unit } from "../cluster/service/install.ts";
 import {
@@ -32,6 +33,7 @@ import {
 } from "../cluster/service/service.ts";
 import { parseToken } from "../cluster/tokens/text.ts";
 import { setDefaultUmask } from "../platform/files.ts";
+import { isDeno } from "../platform/runtime/name.ts";
 import { shellQuote } from "../platform/shell-word.ts";
 import { readTextFile } from "../platform/text-file.ts";
 import { copySelf } from "./executable/compile.ts";
@@ -261,17 +263,15 @@ export default command({
     )) {
       const settings =
         service === requested?.service ? await newSettings(root, requested) : undefined;
-      const isChanged =
-        !requested || settings !== undefined || process.execPath !== INSTALLED_EXECUTABLE;
+      const isChanged = !requested || settings !== undefined || !isInstalledProgram();
       units.push(await planUnit(root, service, settings, root === "" && start && isChanged));
     }
     if (requested && root === "") installPackages(packagesByCommand[requested.service.name] ?? []);
     const cluster = units.find(({ name }) => name === "up");
     const isNew = cluster?.dir?.read() === undefined;
     const progress = new Checklist();
-    await install({ root, init, units, copyProgram: copySelf }, progress).finally(() =>
-      progress.close(),
-    );
+    const copyProgram = isDeno ? (file: string) => copyDenoProgram(file, root) : copySelf;
+    await install({ root, init, units, copyProgram }, progress).finally(() => progress.close());
     const names = units.map(({ name }) => unitNameOf(name)).join(", ");
     process.stdout.write(
       `\ninstalled: ${names}; flags are in ${SETTINGS_DIR}, and 'kubun uninstall' removes all of it\n`,

@@ -12,6 +12,7 @@ import { SYSTEM_STATE_DIR } from "../cluster/model/state-dir.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
 import { interactiveStopOptions } from "../cluster/node/stop-pods.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
+import { removeUnusedDenoPrograms } from "../cluster/service/deno-program.ts";
 import { detectInitSystem, type InitSystem, initSystems } from "../cluster/service/init.ts";
 import {
   commandsWithDataDir,
@@ -95,6 +96,7 @@ function removeProgram(root: string): void {
     rmSync(link);
   for (const suffix of ["", ".previous", ".next"])
     rmSync(underRoot(root, `${INSTALLED_EXECUTABLE}${suffix}`), { force: true });
+  removeUnusedDenoPrograms(root);
   removeDirIfEmpty(
     underRoot(root, INSTALLED_EXECUTABLE.slice(0, INSTALLED_EXECUTABLE.lastIndexOf("/"))),
   );

@@ -1,7 +1,7 @@
 // This program's files, as they currently are on disk.
 import { lstatSync, readdirSync } from "node:fs";
-import { join } from "node:path";
-import { isExecutable, sourceFile } from "./program.ts";
+import { dirname, join } from "node:path";
+import { entryFile, isExecutable } from "./program.ts";
 import { runtime } from "./runtime/runtime.ts";
 
 /** The source files below a directory, without tests. */
@@ -14,7 +14,7 @@ export const sourcesIn = (directory: string): string[] =>
  * A fingerprint of the code that a new process would run. The version number would miss edited
  * sources and replaced executables.
  */
-export function programFingerprint(sources: string = sourceFile("")): string {
+export function programFingerprint(sources: string = dirname(entryFile("main.ts"))): string {
   if (isExecutable) {
     // The executable's ctime is not used, because it changes when the runtime links the file into
     // an image.

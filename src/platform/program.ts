@@ -115,3 +115,6 @@ export function selfCommand(...args: string[]): string[] {
   if (isDeno) return [process.execPath, "run", ...denoFlags(), entryFile("main.ts"), ...args];
   return [process.execPath, ...noAutoloadFlags, mainFile(), ...args];
 }
+
+/** Like `selfCommand`, for a script that outlives this version of the package. */
+export const launcherCommand = (): string[] => (isDeno ? selfCommand() : [launcher()]);

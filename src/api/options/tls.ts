@@ -1,5 +1,5 @@
 // The TLS flags of upstream's servers, which use the names of Go's crypto/tls.
-import { isBun } from "../../platform/runtime/name.ts";
+import { isDeno } from "../../platform/runtime/name.ts";
 import { choice, lenient, list, type Option } from "./option.ts";
 import type { Settings } from "./settings.ts";
 import { UsageError } from "./usage-error.ts";
@@ -47,23 +47,25 @@ function checkCurves(ids: readonly string[]): void {
     throw new Error("kubun's own clients need 23, 24 or 29");
 }
 
-/**
- * Wraps an option that restricts TLS. Restrictions work only on Bun, so on other runtimes the
- * option rejects a restrictive value.
- */
-const tlsRestriction = <T>(option: Option<T>, check?: (value: T) => unknown): Option<T> =>
+/** Deno's TLS library ignores the cipher suites and curves that a server is given. */
+export function checkTlsAlgorithmsCanBeRestricted(): void {
+  if (isDeno) throw new UsageError("Deno cannot restrict the cipher suites or curves of TLS");
+}
+
+/** Wraps an option that restricts the algorithms of TLS. */
+const algorithmRestriction = <T>(option: Option<T>, check: (value: T) => unknown): Option<T> =>
   lenient({
     ...option,
     parse(text) {
       const value = option.parse(text);
-      check?.(value);
-      if (!isBun && !/^VersionTLS1[012]$/.test(text)) throw new Error("restricting TLS needs Bun");
+      check(value);
+      checkTlsAlgorithmsCanBeRestricted();
       return value;
     },
   });
 
 export const tlsOptions = {
-  tlsCipherSuites: tlsRestriction(
+  tlsCipherSuites: algorithmRestriction(
     list(
       "NAMES",
       [],
@@ -71,14 +73,14 @@ export const tlsOptions = {
     ),
     openSslNames,
   ),
-  tlsMinVersion: tlsRestriction(
+  tlsMinVersion: lenient(
     choice(
       ["VersionTLS10", "VersionTLS11", "VersionTLS12", "VersionTLS13"],
       "VersionTLS12",
       "minimum TLS version; versions before 1.2 are never served",
     ),
   ),
-  tlsCurvePreferences: tlsRestriction(
+  tlsCurvePreferences: algorithmRestriction(
     list("IDS", [], "key exchange groups to allow, by their IANA numbers (default: BoringSSL's)"),
     checkCurves,
   ),

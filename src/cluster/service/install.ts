@@ -14,6 +14,7 @@ import { dirname } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { writeDurable } from "../../platform/files.ts";
 import { isExecutable } from "../../platform/program.ts";
+import { isDeno } from "../../platform/runtime/name.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { QUORUM_STEP } from "../control-plane/machines/membership.ts";
@@ -25,6 +26,7 @@ import { clusterTitle } from "../model/title.ts";
 import { fetchStatus } from "../processes/status-socket.ts";
 import { cancelRestart, isSupervised } from "../processes/supervisor.ts";
 import type { Progress } from "../progress/progress.ts";
+import { isInstalledProgram, removeUnusedDenoPrograms } from "./deno-program.ts";
 import type { InitSystem } from "./init.ts";
 import {
   findInstalledServices,
@@ -69,7 +71,7 @@ function writeSettings(file: string, text: string, undo: Undo): void {
 /** Installs this version's executable at the path that the services run. */
 async function replaceProgram({ root, copyProgram }: Installation, undo: Undo): Promise<void> {
   const program = underRoot(root, INSTALLED_EXECUTABLE);
-  if (process.execPath === program) return;
+  if (root === "" ? isInstalledProgram() : process.execPath === program) return;
   mkdirSync(dirname(program), { recursive: true });
   const [next, previous] = [`${program}.next`, `${program}.previous`];
   try {
@@ -214,7 +216,7 @@ export async function install(installation: Installation, progress: Progress): P
     .map((unit) => ({ ...unit, before: stateOf(installation, unit) }));
   const [undo, started]: [Undo, Started[]] = [[], []];
   try {
-    await progress.run(isExecutable ? "program" : "program, compiled into one file", () =>
+    await progress.run(isExecutable || isDeno ? "program" : "program, compiled into one file", () =>
       replaceProgram(installation, undo),
     );
     for (const unit of units) {
@@ -231,7 +233,10 @@ export async function install(installation: Installation, progress: Progress): P
   } catch (error) {
     const failed = (rollbackError: Error) =>
       `The previous installation did not start either: ${rollbackError.message}`;
-    throw appendToError(error, await rollBack(installation, started, undo).catch(failed));
+    const state = await rollBack(installation, started, undo).catch(failed);
+    removeUnusedDenoPrograms(root);
+    throw appendToError(error, state);
   }
   rmSync(underRoot(root, `${INSTALLED_EXECUTABLE}.previous`), { force: true });
+  removeUnusedDenoPrograms(root);
 }

@@ -48,6 +48,12 @@ const resolverFlags: readonly string[] = [
  */
 const WITHOUT_ADDON = "--external=cbor-extract";
 
+/** What a build cannot read from the package later, as definitions for the bundler. */
+export const embeddedGlobals = (root: string): Record<string, string> => ({
+  "globalThis.kubunCommit": JSON.stringify(commitOf(root)),
+  "globalThis.kubunNotices": JSON.stringify(noticesOf(root)),
+});
+
 export interface CompileOptions {
   /** The package's directory; by default this one. */
   root?: string;
@@ -68,10 +74,9 @@ export async function compile(
   const cross = target
     ? [`--target=bun-${target.platform}`, `--compile-executable-path=${target.bun}`]
     : [];
-  const embedded = Object.entries({ kubunCommit: commitOf(root), kubunNotices: noticesOf(root) });
-  const defines = embedded.flatMap(([name, text]) => [
+  const defines = Object.entries(embeddedGlobals(root)).flatMap(([name, value]) => [
     "--define",
-    `globalThis.${name}=${JSON.stringify(text)}`,
+    `${name}=${value}`,
   ]);
   const flags = [
     "--compile",

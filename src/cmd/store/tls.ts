@@ -3,7 +3,7 @@
 
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { openSslNames } from "../../api/options/tls.ts";
+import { checkTlsAlgorithmsCanBeRestricted, openSslNames } from "../../api/options/tls.ts";
 import { issueCertificate, type KeyPair } from "../../platform/crypto/certificate.ts";
 import type { TlsClientOptions, TlsServerOptions } from "../../rpc/model/types.ts";
 import { UsageError } from "../model/flags.ts";
@@ -83,6 +83,7 @@ function tlsLimits(
     throw new UsageError(
       `invalid value ${JSON.stringify(suites.join(","))} for flag --cipher-suites: none of them is a TLS 1.2 suite`,
     );
+  if (suites.length > 0) checkTlsAlgorithmsCanBeRestricted();
   return { ciphers: ciphers.length > 0 ? ciphers.join(":") : undefined, minVersion, maxVersion };
 }
 

@@ -56,6 +56,7 @@ function bindLibc() {
       // These two are variadic, so these bindings work only on Linux.
       fcntl: { args: ["i32", "i32", "i32"], returns: "i32" },
       ioctl: { args: ["i32", "u64", "ptr"], returns: "i32" },
+      posix_openpt: { args: ["i32"], returns: "i32" },
       signal: { args: ["i32", "ptr"], returns: "ptr" },
       socketpair: { args: ["i32", "i32", "i32", "ptr"], returns: "i32" },
     }),

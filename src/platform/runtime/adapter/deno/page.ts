@@ -1,5 +1,5 @@
 // Deno has no bundler of its own, so a web page is bundled when the package is built.
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { PageFile } from "../../model/page.ts";
 
@@ -15,6 +15,7 @@ export function writePageFiles(directory: string, files: readonly PageFile[]): v
 }
 
 export function readPageFiles(directory: string): PageFile[] {
+  if (!existsSync(directory)) throw new Error(`${directory} is missing: run 'npm run prepare'`);
   const index: Omit<PageFile, "bytes">[] = JSON.parse(readFileSync(join(directory, INDEX), "utf8"));
   return index.map((file) => ({
     ...file,

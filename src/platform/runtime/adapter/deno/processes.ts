@@ -62,6 +62,7 @@ const outputOf = (from: Readable | null) =>
 const TIOCSWINSZ = 0x5414;
 const TIOCGPTN = 0x80045430;
 const TIOCSPTLCK = 0x40045431;
+const O_CLOEXEC = 0o2000000;
 const DEFAULT_SIZE = { width: 80, height: 24 } as const;
 
 function resizeTerminal(master: number, width: number, height: number): void {
@@ -71,7 +72,9 @@ function resizeTerminal(master: number, width: number, height: number): void {
 
 /** Returns the master's descriptor, and the path of the other side. */
 function openTerminal(): { master: number; path: string } {
-  const master = openSync("/dev/ptmx", constants.O_RDWR | constants.O_NOCTTY);
+  // node:tty closes a descriptor without telling node:fs, which would later close its number again.
+  const flags = constants.O_RDWR | constants.O_NOCTTY | O_CLOEXEC;
+  const master = check(libc().posix_openpt(flags), "posix_openpt");
   const number = new Int32Array(1);
   check(libc().ioctl(master, TIOCSPTLCK, addressOf(number)), "TIOCSPTLCK");
   check(libc().ioctl(master, TIOCGPTN, addressOf(number)), "TIOCGPTN");
