@@ -79,7 +79,8 @@ function workFor(jobs: readonly Job[]): Work {
   const steps = downloads(new Set([...shared, ...jobs.flatMap(({ peers }) => peers)]));
   const beforeJobs = shared.map(downloadTitle);
   // A few unit tests should not have to wait for the compiler.
-  if (hasRootTier || (jobs.length > 0 && flags.paths.length === 0)) {
+  const runsOnBun = jobs.some(({ variant }) => variant !== "deno");
+  if (runsOnBun && (hasRootTier || flags.paths.length === 0)) {
     steps.push(build);
     beforeJobs.push(build.title);
   }

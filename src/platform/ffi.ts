@@ -173,6 +173,14 @@ export function checkSyscall(result: number, call: string): number {
   return result;
 }
 
+/** read(2) on a descriptor from libc, which Deno's node:fs does not know. Returns the length. */
+export const readDescriptor = (fd: number, buffer: Uint8Array): number =>
+  checkSyscall(libc().read(fd, ptr(buffer), buffer.length), "read");
+
+/** The same for write(2). */
+export const writeDescriptor = (fd: number, bytes: Uint8Array): number =>
+  checkSyscall(libc().write(fd, ptr(bytes), bytes.length), "write");
+
 /** The address of the bytes. It is valid while the buffer is referenced and not resized. */
 export const addressOf = (bytes: Uint8Array): number => ptr(bytes);
 

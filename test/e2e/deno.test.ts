@@ -1,6 +1,7 @@
 // A control plane on Deno, as a user without Bun starts it, and its data on both runtimes.
 //
 // @peers deno
+// @not-on-deno it chooses the runtimes itself
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

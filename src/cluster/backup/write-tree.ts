@@ -53,7 +53,9 @@ export class TreeWriter implements Disposable {
       case "directory":
         // A node's directory may already exist, because a clone copies volumes and images in two
         // separate passes.
-        mkdirSync(hostPath, { mode: 0o700, recursive: isNodeDir(path) });
+        // Deno takes no bytes for a recursive mkdir. These directories are kubun's own.
+        if (isNodeDir(path)) mkdirSync(hostPath.toString(), { mode: 0o700, recursive: true });
+        else mkdirSync(hostPath, { mode: 0o700 });
         return void this.#directories.push(entry);
       case "file":
         this.#file = { entry, fd: openSync(hostPath, "wx", 0o600) };

@@ -1,7 +1,7 @@
 // The UDP worker thread: answers repeated queries from its cache, passes misses to the main thread
 // in small batches, and caches their responses.
 
-import { readSync } from "node:fs";
+import { readDescriptor } from "../../platform/ffi.ts";
 import { DatagramBatch, Poll } from "../../platform/linux/datagram-batch.ts";
 import { countAnswer } from "../model/counts.ts";
 import { BATCH_SIZE, FairQueue } from "../model/fair-queue.ts";
@@ -87,7 +87,7 @@ class UdpWorker {
       poll.wait();
       if (poll.hasEvent(0)) this.#answer();
       if (poll.hasEvent(1)) {
-        readSync(wakeFd, new Uint8Array(8));
+        readDescriptor(wakeFd, new Uint8Array(8));
         // Messages are delivered only while this loop yields.
         while (this.#received < Atomics.load(postedMessageCount, 0))
           await new Promise((resolve) => setImmediate(resolve));

@@ -1,6 +1,6 @@
 // The udp backend: reads packets from a TUN device, and sends each in a UDP datagram to the host of
 // its subnet. The device exists only while this process runs.
-import { writeFileSync } from "node:fs";
+import { closeSync, writeFileSync } from "node:fs";
 import * as L from "../../../wasm/overlay/layout.ts";
 import { type Address, addressBits, type Family, parseAddress } from "../../api/rules/ip.ts";
 import { runCommands } from "../../network/host.ts";
@@ -171,7 +171,7 @@ export class Udp implements Backend {
     if (!running) return;
     this.#running = undefined;
     await running.dataPath.stop();
-    closeDescriptor(running.tun.fd);
+    closeSync(running.tun.fd);
     closeDescriptor(running.socket.fd);
   }
 
@@ -220,7 +220,7 @@ export class Udp implements Backend {
         const address = socketAddress(bytesOf(this.#local), config.backend.port);
         return { tun, socket: openDatagramSocket(address, SOCKET_BUFFER, offload === "all") };
       } catch (error) {
-        closeDescriptor(tun.fd);
+        closeSync(tun.fd);
         throw error;
       }
     };

@@ -1,6 +1,4 @@
-// Deletes conntrack entries by tuple, which is a hash lookup. The conntrack program scans the whole
-// table for each.
-import { readSync, writeSync } from "node:fs";
+import { readDescriptor, writeDescriptor } from "../ffi.ts";
 import { withNetfilter } from "./netfilter.ts";
 import { attribute } from "./netlink.ts";
 
@@ -59,9 +57,9 @@ export function deleteFlows(flows: readonly FlowTuple[]): number {
     let deleted = 0;
     const response = Buffer.alloc(4096);
     for (const flow of flows) {
-      writeSync(fd, message(flow));
+      writeDescriptor(fd, message(flow));
       // The reply is available as soon as the write returns.
-      readSync(fd, response);
+      readDescriptor(fd, response);
       const error = -response.readInt32LE(16);
       if (error === 0) deleted++;
       else if (error !== ENOENT)

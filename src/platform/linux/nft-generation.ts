@@ -1,7 +1,6 @@
 // The nftables generation ID, which every change increments. Checking it avoids listing unchanged
 // rules.
-import { readSync, writeSync } from "node:fs";
-import { Errno, SystemError } from "../ffi.ts";
+import { Errno, readDescriptor, SystemError, writeDescriptor } from "../ffi.ts";
 import { withNetfilter } from "./netfilter.ts";
 
 /** Messages of nftables (linux/netfilter/nf_tables.h), with their subsystem in the upper byte. */
@@ -22,10 +21,10 @@ function askKernel(): { generation: number } | { errno: number } {
       request.writeUInt32LE(HEADERS, 0);
       request.writeUInt16LE(GET_GENERATION, 4);
       request.writeUInt16LE(REQUEST, 6);
-      writeSync(fd, request);
+      writeDescriptor(fd, request);
       // The reply is available as soon as the write returns.
       const response = Buffer.alloc(256);
-      readSync(fd, response);
+      readDescriptor(fd, response);
       const type = response.readUInt16LE(4);
       if (type === NEW_GENERATION) return { generation: response.readUInt32BE(HEADERS + 4) };
       return { errno: type === ERROR ? -response.readInt32LE(16) : Errno.EINVAL };

@@ -1,6 +1,4 @@
-// Counts nftables rules over netlink, which takes microseconds. `nft list table` spawns a process,
-// and takes seconds for a large table.
-import { readSync, writeSync } from "node:fs";
+import { readDescriptor, writeDescriptor } from "../ffi.ts";
 import { withNetfilter } from "./netfilter.ts";
 import { attribute } from "./netlink.ts";
 
@@ -33,11 +31,11 @@ export function countRules(
   request.writeUInt16LE(REQUEST_DUMP, 6);
   request.writeUInt8(families[family], 16);
   return withNetfilter((fd) => {
-    writeSync(fd, request);
+    writeDescriptor(fd, request);
     // The kernel sends a dump in parts of up to this size.
     const response = Buffer.allocUnsafe(32_768);
     for (let count = 0, flags = 0; ; ) {
-      const length = readSync(fd, response);
+      const length = readDescriptor(fd, response);
       for (let at = 0; at < length; at += (response.readUInt32LE(at) + 3) & ~3, count++) {
         const type = response.readUInt16LE(at + 4);
         flags |= response.readUInt16LE(at + 6);

@@ -1,5 +1,6 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { checkSyscall, closeDescriptor, libc, ptr } from "../ffi.ts";
+import { runtime } from "../runtime/runtime.ts";
 
 const PR_SET_CHILD_SUBREAPER = 36;
 const SYS_PIDFD_OPEN = 434;
@@ -28,17 +29,18 @@ function zombie(): number | undefined {
 const reapOne = (pid: number): boolean => libc().waitpid(pid, null, WNOHANG) === pid;
 
 let reaping = false;
+let isRuntimesChild = (_pid: number): boolean => false;
 
 /**
- * Reaps zombies. Waits a few event loop turns first, so that Bun can reap its own children and does
- * not lose their exit codes.
+ * Reaps zombies. Waits a few event loop turns first, so that the runtime can reap its own children
+ * and does not lose their exit codes.
  */
 async function reap(): Promise<void> {
   if (reaping) return;
   reaping = true;
   for (let pid = zombie(); pid !== undefined; pid = zombie()) {
     for (let i = 0; i < TURNS; i++) await turn();
-    if (zombie() === pid && !reapOne(pid)) break;
+    if (zombie() === pid && !isRuntimesChild(pid) && !reapOne(pid)) break;
   }
   reaping = false;
 }
@@ -62,6 +64,7 @@ let adopting = false;
 export function adoptOrphans(): void {
   if (adopting || !hasPidfds()) return;
   checkSyscall(libc().prctl(PR_SET_CHILD_SUBREAPER, 1n, 0n, 0n, 0n), "prctl");
+  isRuntimesChild = runtime.trackChildren();
   process.on("SIGCHLD", () => void reap());
   // On exit, reap everything: the zombies would go to PID 1, and exit codes no longer matter.
   process.on("exit", () => {

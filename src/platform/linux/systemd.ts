@@ -1,4 +1,4 @@
-import { checkSyscall, closeDescriptor, libc, ptr } from "../ffi.ts";
+import { closeDescriptor, libc, ptr, writeDescriptor } from "../ffi.ts";
 import { logger } from "../log.ts";
 
 const AF_UNIX = 1;
@@ -19,7 +19,7 @@ export function sdNotify(state: string, path = inherited): void {
   if (!path) return;
   // "@" stands for the zero byte of an abstract name.
   const name = Buffer.from(path.startsWith("@") ? `\0${path.slice(1)}` : path);
-  const { socket, connect, write } = libc();
+  const { socket, connect } = libc();
   const fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   try {
     const address = Buffer.alloc(2 + name.length);
@@ -27,8 +27,7 @@ export function sdNotify(state: string, path = inherited): void {
     name.copy(address, 2);
     if (fd < 0 || name.length > MAX_PATH || connect(fd, ptr(address), address.length) !== 0)
       throw new Error(`nothing is listening on ${path}`);
-    const message = Buffer.from(state);
-    checkSyscall(write(fd, ptr(message), message.length), "write");
+    writeDescriptor(fd, Buffer.from(state));
   } catch (error) {
     logger("systemd").warn("Failed to notify systemd", { state, error: (error as Error).message });
   } finally {

@@ -1,5 +1,5 @@
 // User namespaces and ID-mapped mounts (user_namespaces(7), mount_setattr(2)).
-import { mkdirSync, openSync, writeFileSync } from "node:fs";
+import { closeSync, mkdirSync, openSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { checkSyscall, closeDescriptor, cstring, libc, ptr } from "../ffi.ts";
 import { spawnPiped } from "../runtime/spawn.ts";
@@ -138,7 +138,7 @@ export function mountIdMapped(source: string, target: string, userNamespace: str
       `move_mount to ${target}`,
     );
   } finally {
-    closeDescriptor(userNsFd);
+    closeSync(userNsFd);
     closeDescriptor(tree);
   }
 }

@@ -41,7 +41,7 @@ export function fileAt(source: string): NewFile | undefined {
     mtime: seconds * 1_000_000_000n,
     source,
     ...(type === "symlink"
-      ? { linkname: readlinkSync(bytesOf(source), { encoding: "latin1" as BufferEncoding }) }
+      ? { linkname: toByteString(readlinkSync(bytesOf(source), "buffer")) }
       : {}),
   };
 }

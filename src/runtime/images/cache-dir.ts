@@ -22,7 +22,10 @@ export function openCacheDir(path: string): string {
   const resolved = resolveSymlinks(toByteString(path), (at) => {
     const component = bytesOf(root + at);
     if (lstatSync(component, { throwIfNoEntry: false }) === undefined)
-      mkdirSync(component, { recursive: true, mode: at === toByteString(path) ? 0o700 : 0o755 });
+      mkdirSync(component.toString(), {
+        recursive: true,
+        mode: at === toByteString(path) ? 0o700 : 0o755,
+      });
     if (isRootOfInitialUserNamespace && !isRootOnly(lstatSync(component)))
       throw new Error(`users other than root can change ${bytesOf(at)}`);
     return linkTarget(root + at);

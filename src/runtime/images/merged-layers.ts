@@ -22,9 +22,7 @@ export function statOf(path: string): BigIntStats | undefined {
 
 /** Where a symbolic link points; undefined for anything else. */
 export const linkTarget = (path: string): string | undefined =>
-  statOf(path)?.isSymbolicLink()
-    ? readlinkSync(bytesOf(path), { encoding: "latin1" as BufferEncoding })
-    : undefined;
+  statOf(path)?.isSymbolicLink() ? toByteString(readlinkSync(bytesOf(path), "buffer")) : undefined;
 
 /** Whether a file is an overlayfs whiteout. */
 export const isWhiteout = (stats: BigIntStats): boolean =>

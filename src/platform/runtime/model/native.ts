@@ -44,8 +44,6 @@ export interface Native {
   /** The address of a view's first byte. It does not keep the buffer alive. */
   addressOf(view: NodeJS.TypedArray | DataView): Pointer;
   readInt32(at: Pointer): number;
-  /** Closes any descriptor. Deno's node:fs knows only those that it opened. */
-  closeDescriptor(fd: number): void;
   /** Closes a descriptor from libc on another thread, and ignores errors. */
   closeDescriptorInBackground(fd: number): void;
   /** Takes over a connected socket, which may be a SOCK_SEQPACKET one, as a Node.js stream. */

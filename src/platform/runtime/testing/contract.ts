@@ -279,7 +279,6 @@ const processes = {
 };
 
 const ENOENT = 2;
-const EBADF = 9;
 
 const others = {
   async "C functions take pointers and null, and set errno"() {
@@ -292,12 +291,14 @@ const others = {
     assert.throws(() => runtime.dlopen("libkubun-missing.so", { a: { args: [], returns: "i32" } }));
   },
 
-  async "descriptors of libc and of node:fs are closed alike"() {
-    for (const fd of [libc().eventfd(0, 0), openSync("/dev/null", "r")]) {
-      runtime.closeDescriptor(fd);
-      assert.equal(libc().dup(fd), -1);
-      assert.equal(errno(), EBADF);
-    }
+  async "a descriptor from libc is closed in the background"() {
+    const pipe = new Int32Array(2);
+    libc().pipe2(ptr(pipe), 0);
+    runtime.closeDescriptorInBackground(pipe[1]!);
+    await new Promise((done) => setImmediate(done));
+    // This read ends only when the other side is closed.
+    assert.equal(libc().read(pipe[0]!, ptr(new Uint8Array(1)), 1), 0);
+    libc().close(pipe[0]!);
   },
 
   async "bcrypt verifies its own hashes and those of another runtime"() {

@@ -1,5 +1,5 @@
 import type { Pointer as BunPointer } from "bun:ffi";
-import { close, closeSync } from "node:fs";
+import { close } from "node:fs";
 import type { NetConnectOpts } from "node:net";
 import type { Functions, Native, Signature } from "../../model/native.ts";
 
@@ -16,7 +16,6 @@ export const bunNative: Native = {
     ffi().dlopen<Record<string, Signature>>(library, signatures).symbols as object as Functions<S>,
   addressOf: (view) => ffi().ptr(view),
   readInt32: (at) => ffi().read.i32(at as BunPointer, 0),
-  closeDescriptor: (fd) => closeSync(fd),
   closeDescriptorInBackground: (fd) => close(fd, () => undefined),
   streamOf: (fd, options) =>
     process.getBuiltinModule("node:net").connect({ fd, ...options } as NetConnectOpts),

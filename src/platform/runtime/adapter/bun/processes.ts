@@ -63,6 +63,9 @@ export const bunProcesses: Processes = {
     return child.stdio[3] as number;
   },
 
+  // Bun polls the pidfds of its children in every turn.
+  trackChildren: () => () => false,
+
   execve: (program, argv, env) => process.execve!(program, argv, env),
 
   which: (name, path) => Bun.which(name, { PATH: path }) ?? undefined,

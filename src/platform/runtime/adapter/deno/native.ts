@@ -1,4 +1,3 @@
-import { closeSync } from "node:fs";
 import type { SocketConstructorOpts } from "node:net";
 import type { Functions, Native, Signature } from "../../model/native.ts";
 import type { ForeignFunction } from "./api.ts";
@@ -130,15 +129,6 @@ export const denoNative: Native = {
   dlopen,
   addressOf,
   readInt32,
-
-  closeDescriptor(fd) {
-    try {
-      closeSync(fd);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "EBADF") throw error;
-      check(libc().close(fd), "close");
-    }
-  },
 
   closeDescriptorInBackground(fd) {
     closeOnThread ??= Deno.dlopen(libcName(), {

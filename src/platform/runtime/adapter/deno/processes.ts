@@ -167,6 +167,17 @@ export const denoProcesses: Processes = {
     }
   },
 
+  trackChildren() {
+    const children = new Set<ChildProcess>();
+    process.getBuiltinModule("node:diagnostics_channel").subscribe("child_process", (message) => {
+      const { process: child } = message as { process: ChildProcess };
+      children.add(child);
+      child.once("exit", () => children.delete(child));
+      child.once("close", () => children.delete(child));
+    });
+    return (pid) => [...children].some((child) => child.pid === pid);
+  },
+
   execve(program, argv, env) {
     const variables = Object.entries(env).flatMap(([name, value]) =>
       value === undefined ? [] : `${name}=${value}`,
