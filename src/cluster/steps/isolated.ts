@@ -57,6 +57,17 @@ async function connectFirstNode(cluster: ClusterFile, net: HostNetwork): Promise
   ]);
 }
 
+async function bootWorkers(
+  cluster: ClusterFile,
+  net: HostNetwork,
+  nodeHosts: NodeHosts,
+): Promise<void> {
+  const [, ...workers] = nodeNames(cluster).map((_, index) => ({ index }));
+  if (workers.length === 0) return;
+  await ensureHostNamespaces(cluster, net, workers);
+  await Promise.all(workers.map(({ index }) => nodeHosts.boot(index)));
+}
+
 /**
  * Makes the kubeconfig of the machine work in the first node too, as this process's commands and
  * `kubun hosts exec` need.
@@ -121,7 +132,12 @@ export async function prepareIsolatedNodes(context: StartupContext): Promise<Pre
     hosts: net,
     nodeHosts,
     firewallOpened: undefined,
-    startControlPlane: () => startControlPlane(context, net, nodeHosts),
+    startControlPlane() {
+      // The control plane starts on one CPU. Each worker's start repeats its boot if that failed,
+      // and reports the error.
+      const booted = bootWorkers(cluster, net, nodeHosts).catch(() => {});
+      return startControlPlane(context, net, nodeHosts).finally(() => booted);
+    },
     publishPorts: (plane) => publishMappedPorts(context, plane, nodeAddress),
   };
 }
