@@ -24,6 +24,8 @@ export interface ControlPlaneContext extends ControlPlaneStartOptions, Published
    * The address of the node on this machine. Undefined if the control plane runs without a node.
    */
   nodeIp: string | undefined;
+  /** Whether a node had a directory on this machine before the start. */
+  hadNodes: boolean;
   /** Returns the command that enters that node, which is empty if the node is the machine. */
   enterNode(): string[];
   /** The CRI socket of this machine's first node, unless its runtime is external. */

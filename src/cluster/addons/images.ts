@@ -31,7 +31,7 @@ export async function startImageSync(context: ControlPlaneContext): Promise<void
   if (context.runtimeSocket === undefined || !(await isFirstMachine(context))) return;
   const sync = new ImageSync(api, dir.path, nodeName(cluster, 0));
   addHiddenComponent(sync);
-  await sync.start();
+  await sync.start(context.hadNodes);
 }
 
 /**

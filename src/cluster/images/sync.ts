@@ -37,13 +37,16 @@ export class ImageSync implements Component {
   /**
    * Starts watching nodes. If nodes were added to an existing cluster since this process started,
    * also waits for the first sync.
+   * @param mayHaveImages false if the first node is new, so that the present nodes lack nothing
    */
-  async start(): Promise<void> {
+  async start(mayHaveImages = true): Promise<void> {
     const onNodeChange = (node: core.Node, wasReady: boolean) => {
       if (node.metadata.name !== this.#firstNode && isReady(node) && !wasReady) this.#requestSync();
     };
     this.#nodes.on({
-      add: (node) => onNodeChange(node, false),
+      add: (node, isInitial) => {
+        if (mayHaveImages || !isInitial) onNodeChange(node, false);
+      },
       update: (before, node) => onNodeChange(node, isReady(before)),
     });
     this.#nodes.start();

@@ -14,6 +14,7 @@ import { recordClusterAllocation } from "../machine/neighbours.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { joinedAddress } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { nodeHomes } from "../model/node-layout.ts";
 import type { ResolvedSpec } from "../model/spec.ts";
 import { hasNodeArguments } from "../model/spec.ts";
 import { withSpec } from "../model/spec-values.ts";
@@ -37,6 +38,8 @@ export interface StartPlan {
 export interface StartupContext extends ControlPlaneStartOptions, Pick<StartPlan, "takenPort"> {
   /** The kubelet's and kube-proxy's arguments: see `expandNodeArguments`. */
   nodeArguments: NodeArguments;
+  /** Whether a node had a directory on this machine before the start. */
+  hadNodes: boolean;
   /** Everything that has to be stopped. */
   group: ComponentGroup;
   /** The members of `group` that `status` shows without a node's name. */
@@ -66,6 +69,7 @@ export async function beginStart(
     cluster,
     previous,
     nodeArguments,
+    hadNodes: nodeHomes(dir, previous).length > 0,
     progress,
     renewal: new Renewal(),
     group: new ComponentGroup(progress),
