@@ -18,7 +18,11 @@ const USED_LINE = /^(v\d+$|[FMS] )/;
 
 using scratch = mkdtempDisposableSync(join(tmpdir(), "kubun-order-"));
 const kubun = join(scratch.path, "kubun");
-const ownEnv = { ...process.env, KUBUN_HOME: scratch.path, KUBECONFIG: join(scratch.path, "config") };
+const ownEnv = {
+  ...process.env,
+  KUBUN_HOME: scratch.path,
+  KUBECONFIG: join(scratch.path, "config"),
+};
 
 /** Returns the lines of the profiles that the processes of a cluster write when they exit. */
 async function record(name: string, start: readonly string[]): Promise<string[]> {

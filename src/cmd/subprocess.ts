@@ -10,7 +10,7 @@ import { DetachedProgress } from "../cluster/progress/progress.ts";
 import type { ComponentStatus } from "../platform/component.ts";
 import { logInSystemTimeZone } from "../platform/linux/time-zone.ts";
 import { onWarningOrError, setVerbosity } from "../platform/log.ts";
-import { deferJitUntilReady, markReady } from "../platform/runtime/jit.ts";
+import { deferJitUntilReady, markChildReady } from "../platform/runtime/jit.ts";
 import { startFetchThread } from "../platform/runtime/start-fetch.ts";
 import { command, integer, UsageError, verbosity } from "./model/flags.ts";
 import { dataDir } from "./model/shared-flags.ts";
@@ -98,7 +98,7 @@ export const subprocessCommand = ({
           progress,
           shutdownRequested,
         }).finally(unwatch);
-        markReady();
+        markChildReady();
         armWatchdog();
         progress.send({
           type: "ready",

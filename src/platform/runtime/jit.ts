@@ -9,6 +9,8 @@ const DEFERRED_JIT_FACTOR = 30;
  */
 const STARTUP_TIME = 1000;
 const AFTER_READY = 500;
+/** A cluster's child process is ready before the nodes have joined and their system pods run. */
+const AFTER_CHILD_READY = 5000;
 /** Milliseconds between samples of CPU usage. */
 const SAMPLE_PERIOD = 1000;
 /**
@@ -65,6 +67,7 @@ export function restoreJitAfter(milliseconds: number = STARTUP_TIME): void {
  */
 export const deferJitUntilReady = (): void => clearTimeout(timer);
 export const markReady = (): void => restoreJitAfter(AFTER_READY);
+export const markChildReady = (): void => restoreJitAfter(AFTER_CHILD_READY);
 
 /**
  * Raises the JIT's thresholds whenever the process is idle. Lease renewals and status updates would
