@@ -4,7 +4,7 @@
 // @peers releases
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import { containers, exhaustive, lacks } from "../../src/testing/needs.ts";
+import { containers, exhaustive, isExhaustive, lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";
 import { program } from "./support/cluster.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
@@ -98,20 +98,20 @@ const WRITER = {
   },
 };
 
-const inHistory = await releaseInHistory(releases.latest);
-const isolatedInHistory = await releaseInHistory(releases.hardLinks);
+const inHistory = await releaseInHistory(releases.fourth);
+const isolatedInHistory = await releaseInHistory(releases.latest);
 
 for (const [title, commit, roles, needs] of [
-  ["a kind cluster", releases.latest, ["control-plane", "worker"], [inHistory]],
+  ["a kind cluster", releases.fourth, ["control-plane", "worker"], [inHistory]],
   [
     "in test:all, one with three control planes",
-    releases.latest,
+    releases.fourth,
     ["control-plane", "control-plane", "control-plane", "worker"],
     [inHistory, exhaustive],
   ],
   [
     "in test:all, one",
-    releases.hardLinks,
+    releases.latest,
     ["control-plane", "worker"],
     [isolatedInHistory, exhaustive],
   ],
@@ -169,13 +169,23 @@ for (const [title, commit, roles, needs] of [
       await expectLog("started\n");
       const before = await addresses();
 
-      // That release may have the version number of this checkout, and would then keep running.
-      const isStopped = commit === releases.hardLinks;
-      if (isStopped) await sh("kubun down --name kind");
+      const startTime = () => sh("kubectl get pod writer -o jsonpath={..state.running}");
+      const running = await startTime();
+
       host.install(program);
-      const output = await sh("kubun up --detach --name kind");
-      if (!isStopped) expect(output).toContain("an earlier release started it");
-      await expectLog("started\nstopped\nstarted\n");
+      if (commit === releases.latest) {
+        const { pid } = JSON.parse(await sh("cat /var/lib/kubun/clusters/kind/cluster.json"));
+        await sh(`kill ${pid}`);
+        await eventually(() => sh(`! test -e /proc/${pid}/exe`));
+        await sh("kubun up --detach --name kind");
+        await expectLog("started\n");
+        expect(await startTime()).toBe(running);
+      } else {
+        expect(await sh("kubun up --detach --name kind")).toContain(
+          "an earlier release started it",
+        );
+        await expectLog("started\nstopped\nstarted\n");
+      }
       expect(await addresses()).toBe(before);
       await eventually(() =>
         sh("kubectl exec writer -- /busybox nslookup -type=a kubernetes.default.svc.cluster.local"),
@@ -183,8 +193,8 @@ for (const [title, commit, roles, needs] of [
       expect(
         await sh("kubun hosts exec --name kind kind-worker -- cat /proc/1/root/etc/hostname"),
       ).toBe("kind-worker\n");
-      if (commit === releases.hardLinks) {
-        await sh("kubectl -n kube-system rollout status deploy/coredns ds/kube-proxy ds/kindnet");
+      await sh("kubectl -n kube-system rollout status deploy/coredns ds/kube-proxy ds/kindnet");
+      if (isExhaustive) {
         await sh("kubectl -n kube-system wait --for=condition=Ready pods --all --timeout=100s");
         const upgraded = await contents();
         await sh("kubun kind delete cluster");

@@ -25,7 +25,7 @@ import { root as checkout, cronProgram } from "./support/tools.ts";
 
 const REGISTRY = "localhost:5000";
 const TIMEOUT = 900_000;
-const inHistory = await releaseInHistory(releases.hardLinks);
+const inHistory = await releaseInHistory(releases.latest);
 
 type Shell = (script: string) => Promise<string>;
 
@@ -274,9 +274,9 @@ describe.skipIf(lacks(...needs, exhaustive))("in test:all", () => {
 
   for (const flags of ["", "--isolate-nodes"])
     test.skipIf(lacks(inHistory))(
-      `a cluster of ${releases.hardLinks} keeps its containers, and new ones see one link ${flags}`,
+      `a cluster of ${releases.latest} keeps its containers, and new ones see one link ${flags}`,
       async () => {
-        await using release = await checkOutRelease(releases.hardLinks);
+        await using release = await checkOutRelease(releases.latest);
         const sh: Shell = (script) =>
           root(`export KUBUN_HOME=$HOME/state KUBUN_CLUSTER=old; ${script}`);
         const layer = (text: string) => tarOf([{ name: "file", content: text }]);

@@ -74,7 +74,7 @@ spec:
       containers: [{ name: box, image: ${BOX}, imagePullPolicy: Never, command: [echo, result] }]
 `;
 
-for (const released of [releases.first, releases.second, releases.latest]) {
+for (const released of [releases.first, releases.second, releases.fourth]) {
   const inHistory = await releaseInHistory(released);
   describe.skipIf(lacks(inHistory))(`a cluster of ${released}`, () => upgradeTests(released, []));
   describe.skipIf(lacks(inHistory, exhaustive))(
@@ -83,10 +83,11 @@ for (const released of [releases.first, releases.second, releases.latest]) {
   );
 }
 
-describe.skipIf(lacks(await releaseInHistory(releases.third), exhaustive))(
-  `in test:all, a cluster of ${releases.third}`,
-  () => upgradeTests(releases.third, []),
-);
+for (const released of [releases.third, releases.latest])
+  describe.skipIf(lacks(await releaseInHistory(released), exhaustive))(
+    `in test:all, a cluster of ${released}`,
+    () => upgradeTests(released, []),
+  );
 
 function upgradeTests(released: string, flags: readonly string[]): void {
   let release: Release | undefined;
@@ -96,10 +97,12 @@ function upgradeTests(released: string, flags: readonly string[]): void {
   let pods: Awaited<ReturnType<typeof running>>;
 
   /** What people stored, without what the cluster says about it. */
-  const stored = async () => {
+  const stored = async (kubectlFlags: readonly string[] = []) => {
+    const list = (...args: string[]) =>
+      cluster.json<{ items: ApiObject[] }>(["get", ...args, ...kubectlFlags]);
     const [inNamespace, global] = await Promise.all([
-      cluster.json<{ items: ApiObject[] }>(["get", "-n", "release", kinds.namespaced]),
-      cluster.json<{ items: ApiObject[] }>(["get", "-l", "of=release", kinds.global]),
+      list("-n", "release", kinds.namespaced),
+      list("-l", "of=release", kinds.global),
     ]);
     return [...inNamespace.items, ...global.items].map(({ status: _, ...object }) => {
       const { resourceVersion, generation, managedFields, ...metadata } = object.metadata;
@@ -118,6 +121,12 @@ function upgradeTests(released: string, flags: readonly string[]): void {
       started: status.startTime,
       containers: status.containerStatuses.map((c) => [c.containerID, c.restartCount, c.state]),
     }));
+
+  const backupFile = (): string => join(cluster.dir, "release.backup");
+  async function kubun(...args: string[]): Promise<void> {
+    const result = await cluster.kubun(args);
+    expect(result, result.stderr).toMatchObject({ code: 0 });
+  }
 
   const page = async () => {
     const port = await cluster.kubectl([
@@ -174,6 +183,8 @@ function upgradeTests(released: string, flags: readonly string[]): void {
     kinds = { namespaced: await names(true), global: await names(false) };
     objects = await stored();
     pods = await running();
+    if (released === releases.latest)
+      await kubun("backup", backupFile(), `--data-dir=${cluster.dataDir}`);
 
     const { pid } = cluster.state;
     process.kill(pid, "SIGTERM");
@@ -210,6 +221,24 @@ function upgradeTests(released: string, flags: readonly string[]): void {
     );
     expect(await running()).toEqual(pods);
   });
+
+  if (released === releases.latest)
+    test("the backup that the release made is restored with every object", async () => {
+      const dataDir = `--data-dir=${join(cluster.dir, "restored")}`;
+      const kubeconfig = `--kubeconfig=${join(cluster.dir, "restored.kubeconfig")}`;
+      // Beside the original, Services and policies get other addresses.
+      const identities = (list: readonly ApiObject[]) =>
+        list.map(({ kind, metadata }) => `${kind} ${metadata.name} ${metadata.uid}`);
+      await kubun("restore", backupFile(), dataDir);
+      try {
+        await kubun("up", "--detach", "--control-plane-only", "--port=0", dataDir, kubeconfig);
+        expect(identities(await stored([kubeconfig]))).toEqual(
+          expect.arrayContaining(identities(objects)),
+        );
+      } finally {
+        await kubun("down", "--purge", dataDir);
+      }
+    });
 
   if (released === releases.second)
     test("it is upgraded to the newest Kubernetes version in steps, with every object and container kept", async () => {
@@ -293,8 +322,8 @@ function upgradeTests(released: string, flags: readonly string[]): void {
 }
 
 describe.skipIf(
-  lacks(await releaseInHistory(releases.latest), ...containers, ...hosts, exhaustive),
-)(`in test:all, three control plane machines and a worker of ${releases.latest}`, () => {
+  lacks(await releaseInHistory(releases.fourth), ...containers, ...hosts, exhaustive),
+)(`in test:all, three control plane machines and a worker of ${releases.fourth}`, () => {
   const undo = new AsyncDisposableStack();
   let network: TestNetwork;
   let planes: TestHost[];
@@ -311,7 +340,7 @@ describe.skipIf(
     kubectl(host, "get secret login -o jsonpath={.data.password} | base64 -d");
 
   beforeAll(async () => {
-    const release = undo.use(await checkOutRelease(releases.latest));
+    const release = undo.use(await checkOutRelease(releases.fourth));
     network = undo.use(await TestNetwork.create());
     planes = [await network.host("one"), await network.host("two"), await network.host("three")];
     worker = await network.host("worker");

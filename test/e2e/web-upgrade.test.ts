@@ -55,36 +55,37 @@ const lists = await Promise.all(${JSON.stringify(kinds)}.map(async (kind) => (aw
 const records = [...storage.records].map(([name, value]) => [name, Buffer.from(value).toString("base64")]);
 await Bun.write("written.json", JSON.stringify({ records, lists, token: (await issued.json()).status.token, time: cluster.clock.now() }));`;
 
-test.skipIf(lacks(await releaseInHistory(releases.latest)))(
-  `a storage of ${releases.latest} keeps its objects, tokens and time, and its controllers continue`,
-  async () => {
-    await using release = await checkOutRelease(releases.latest);
-    writeFileSync(join(release.dir, "writer.ts"), WRITER);
-    await ok([release.program[0]!, "writer.ts"], { cwd: release.dir });
-    const { records, lists, token, time } = JSON.parse(
-      readFileSync(join(release.dir, "written.json"), "utf8"),
-    ) as Written;
-    expect(lists.at(-1)).toHaveLength(2);
+for (const released of [releases.fourth, releases.latest])
+  test.skipIf(lacks(await releaseInHistory(released)))(
+    `a storage of ${released} keeps its objects, tokens and time, and its controllers continue`,
+    async () => {
+      await using release = await checkOutRelease(released);
+      writeFileSync(join(release.dir, "writer.ts"), WRITER);
+      await ok([release.program[0]!, "writer.ts"], { cwd: release.dir });
+      const { records, lists, token, time } = JSON.parse(
+        readFileSync(join(release.dir, "written.json"), "utf8"),
+      ) as Written;
+      expect(lists.at(-1)).toHaveLength(2);
 
-    const storage = new MapStorage(
-      new Map(records.map(([name, value]) => [name, Buffer.from(value, "base64")])),
-    );
-    await using cluster = await Cluster.start({ nodes: 2, simulated: true, storage });
-    expect(cluster.clock.now()).toBeGreaterThanOrEqual(time);
-    await cluster.clock.advance(60_000);
-    const found: KubeObject[][] = await Promise.all(
-      kinds.map(async (kind) => (await cluster.in(kind, "default").list()).items),
-    );
-    expect(found).toEqual(lists);
-    const headers = { authorization: `Bearer ${token}` };
-    expect((await createApp(cluster, { token: "admin" }).request("/api", { headers })).status).toBe(
-      200,
-    );
+      const storage = new MapStorage(
+        new Map(records.map(([name, value]) => [name, Buffer.from(value, "base64")])),
+      );
+      await using cluster = await Cluster.start({ nodes: 2, simulated: true, storage });
+      expect(cluster.clock.now()).toBeGreaterThanOrEqual(time);
+      await cluster.clock.advance(60_000);
+      const found: KubeObject[][] = await Promise.all(
+        kinds.map(async (kind) => (await cluster.in(kind, "default").list()).items),
+      );
+      expect(found).toEqual(lists);
+      const headers = { authorization: `Bearer ${token}` };
+      expect(
+        (await createApp(cluster, { token: "admin" }).request("/api", { headers })).status,
+      ).toBe(200);
 
-    await cluster.apply(deployment(3));
-    await cluster.clock.advance(60_000);
-    expect(
-      (await cluster.in("apps/v1/Deployment", "default").get("web")).status?.readyReplicas,
-    ).toBe(3);
-  },
-);
+      await cluster.apply(deployment(3));
+      await cluster.clock.advance(60_000);
+      expect(
+        (await cluster.in("apps/v1/Deployment", "default").get("web")).status?.readyReplicas,
+      ).toBe(3);
+    },
+  );

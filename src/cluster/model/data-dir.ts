@@ -27,7 +27,7 @@ import { realPath } from "../../platform/real-path.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { isLinux } from "../../platform/system.ts";
 import { type ClusterFile, type RunState, roleOf } from "./cluster-file.ts";
-import { FORMAT, formatOf } from "./format.ts";
+import { FORMAT, formatOf, migrate } from "./format.ts";
 import { isClusterFile, isNodeDir } from "./layout.ts";
 import {
   Access,
@@ -133,7 +133,7 @@ export class DataDir {
     }
     checkSupported(parsed, this.path);
     this.#checkCopy(parsed);
-    return rebasePaths(parsed, this.path);
+    return rebasePaths(migrate(parsed), this.path);
   }
 
   /**

@@ -21,6 +21,14 @@ const inFormat1 =
 export const hasPerNodeSettings = ({ isolateNodes, perNode = [] }: ClusterFile): boolean =>
   isolateNodes || perNode.length > 0;
 
+/** Gives a kind cluster from before format 7 the setting that kind clusters have since then. */
+export function migrate(cluster: ClusterFile): ClusterFile {
+  const { format, contextPrefix, isolateNodes, systemPods, server } = cluster;
+  const isEarlyKind = format < 7 && contextPrefix === "kind" && isolateNodes && systemPods;
+  // A new cluster has an early format too, until its first start.
+  return isEarlyKind && server !== undefined ? { ...cluster, kindAddons: true } : cluster;
+}
+
 /**
  * The oldest format that suffices, so that going back to an earlier kubun stays possible where it
  * is safe.

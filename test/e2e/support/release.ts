@@ -29,8 +29,8 @@ export const releases = {
   highlyAvailable: "d0f1e5f",
   second: "597c5941",
   third: "81ae7b28",
-  latest: "f5a6a5db",
-  hardLinks: "e3175e433",
+  fourth: "f5a6a5db",
+  latest: "e3175e433",
 } as const;
 
 /** A shallow clone lacks earlier releases. */
