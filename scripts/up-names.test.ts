@@ -24,7 +24,6 @@ const unnamedIn = (text: string): string[] =>
 
 /** These record what was run or stored, and tell nobody to run it. */
 const RECORDS: Readonly<Record<string, string>> = {
-  "docs/reference/conformance.md": "kubun up --nodes 2",
   "src/cluster/node/processes.ts": "kubun up --nodes",
 };
 
