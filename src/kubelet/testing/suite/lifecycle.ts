@@ -66,7 +66,7 @@ export function lifecycleTests(subject: () => KubeletFixture): void {
     const { node } = subject();
     await node.run(
       "saver",
-      "trap 'sleep 1.3; echo saved; exit 0' TERM; echo up; while true; do sleep 0.05; done",
+      "trap 'sleep 1.1; echo saved; exit 0' TERM; echo up; while true; do sleep 0.05; done",
     );
     await node.waitForReady("saver");
     await node.waitForUp("saver");
