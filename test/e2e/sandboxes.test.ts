@@ -1,9 +1,11 @@
 // Restricted machines, as sandboxes and microVMs are: read-only cgroups, a kernel without nftables,
 // an unprivileged container, and gVisor.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { copyFileSync } from "node:fs";
 import { join } from "node:path";
+import { executable } from "../../src/testing/executable.ts";
 import { containers, exhaustive, lacks } from "../../src/testing/needs.ts";
-import { program, until } from "./support/cluster.ts";
+import { until } from "./support/cluster.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
 import { addUser, UID, userCommand } from "./support/ordinary-user.ts";
 import { root } from "./support/tools.ts";
@@ -329,8 +331,11 @@ describe("where no container can run", () => {
         await using own = await TestNetwork.create();
         const host = await own.host("sandbox");
         const script = join(import.meta.dir, "support/no-containers.sh");
+        // In a checkout, advice and envtest would go through bin/kubun, which may run the sources.
+        const kubun = join(host.dir, "kubun");
+        copyFileSync(executable, kubun);
         const output = await host.ok(
-          [...wrapper, "env", `TMPDIR=${host.home}`, "sh", script, ...program, root],
+          [...wrapper, "env", `TMPDIR=${host.home}`, "sh", script, kubun, root],
           { timeout: 400_000 },
         );
         const refusal = (command: string) =>

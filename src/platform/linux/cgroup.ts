@@ -76,8 +76,9 @@ export const cgroupDirs = (path: string): string[] =>
  * Why this process cannot create cgroups below `path`; undefined if it can. It creates none,
  * because one would stay behind if this process were killed.
  */
-export function cgroupWriteError(path: string): string | undefined {
-  const dirs = cgroupDirs(path);
+export const cgroupWriteError = (path: string): string | undefined => writeError(cgroupDirs(path));
+
+function writeError(dirs: readonly string[]): string | undefined {
   if (dirs.length === 0) return "no cgroups are mounted";
   try {
     for (const dir of dirs) accessSync(dir, constants.W_OK);
@@ -88,11 +89,22 @@ export function cgroupWriteError(path: string): string | undefined {
   }
 }
 
+/**
+ * The hierarchies that an OCI runtime uses. A read-only view elsewhere, as in a chroot or in a
+ * node's mount of the machine's root, must not cost pods their limits.
+ */
+export function runtimeMountPoints({ version, hierarchies }: CgroupMounts): string[] {
+  if (version === 2) return [ROOT];
+  const all = hierarchies.map(({ mountPoint }) => mountPoint);
+  const usual = all.filter((mountPoint) => mountPoint.startsWith(`${ROOT}/`));
+  return usual.length > 0 ? usual : all;
+}
+
 let probed: { error: string | undefined } | undefined;
 
 /** Why containers that this process starts get no cgroups; undefined if they do. Probed once. */
 export function cgroupsError(): string | undefined {
-  probed ??= { error: cgroupWriteError("/") };
+  probed ??= { error: writeError(runtimeMountPoints(cgroups())) };
   return probed.error;
 }
 
