@@ -44,10 +44,11 @@ function checkRootless(spec: ResolvedSpec, stored: ClusterFile | undefined): voi
   if (stored && namespacesExist(stored)) return;
   const facts = gatherRootlessFacts(packagesByRuntime.embedded);
   const problems = rootlessProblems(facts);
-  if (problems.length === 0)
-    return void process.stdout.write(renderChecks(rootlessWarnings(facts)));
+  const warnings = rootlessWarnings(facts);
+  if (problems.length === 0) return void process.stdout.write(renderChecks(warnings));
   checkSudoHelps();
-  const list = renderChecks(problems);
+  // With the warnings, so that an administrator is needed only once.
+  const list = renderChecks([...problems, ...warnings]);
   throw needsRoot(
     `a node needs root for containers and their networks. For pods that are only simulated, add --control-plane-only --simulated-nodes 1.\nTo run a node without root, this machine needs:\n${list}A cluster that root runs needs none of this`,
   );
