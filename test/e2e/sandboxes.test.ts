@@ -5,13 +5,16 @@ import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { executable } from "../../src/testing/executable.ts";
 import { containers, exhaustive, lacks } from "../../src/testing/needs.ts";
-import { until } from "./support/cluster.ts";
+import { program, until } from "./support/cluster.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
 import { addUser, UID, userCommand } from "./support/ordinary-user.ts";
 import { root } from "./support/tools.ts";
 
 const remountCgroups = (access: "ro" | "rw") =>
   `for top in $(findmnt -nlo TARGET -t cgroup,cgroup2 | sort -u); do mount -o remount,bind,${access} $top; done`;
+/** Whatever the machine has, a kernel with cgroup v2 can show that alone. */
+const READ_ONLY_V2 = "umount -R /sys/fs/cgroup; mount -t cgroup2 -o ro cgroup2 /sys/fs/cgroup";
+const WITHOUT_NFTABLES = [process.execPath, join(import.meta.dir, "support/without-nftables.ts")];
 
 const KUBECONFIG = "export KUBECONFIG=$HOME/.kubun/admin.kubeconfig";
 const BUILD_BOX = `mkdir -p box/bin; cp $(command -v busybox) box/bin
@@ -29,11 +32,9 @@ const pod = (name: string, script: string, spec: object = {}, container: object 
   },
 });
 
-const list = (...items: object[]) => JSON.stringify({ apiVersion: "v1", kind: "List", items });
-
 const ECHO = `Bun.udpSocket({ port: 7000, socket: { data: (s, data, port, ip) => s.send("echo " + data, port, ip) } })`;
 
-const workload = list(
+const workload = [
   {
     apiVersion: "v1",
     kind: "PersistentVolumeClaim",
@@ -63,7 +64,7 @@ const workload = list(
     metadata: { name: "echo" },
     spec: { selector: { app: "echo" }, ports: [{ port: 7, targetPort: 7000, protocol: "UDP" }] },
   },
-);
+];
 
 /** Starts a daemon that has left its parent, its session and its environment. */
 const daemon = (seconds: number, wrapper = "") =>
@@ -103,9 +104,11 @@ class Shell {
     await until(script, async () => expect(await this.run(script)).toMatch(expected) ?? true);
   }
 
-  async start(manifest: string): Promise<void> {
-    await this.run("kubectl apply -f -", manifest);
-    await this.run("kubectl wait pod --all --for=condition=Ready --timeout=3m");
+  /** Creates the objects, and waits for the pods among them. */
+  async start(...items: { kind: string; metadata: { name: string } }[]): Promise<void> {
+    await this.run("kubectl apply -f -", JSON.stringify({ apiVersion: "v1", kind: "List", items }));
+    const pods = items.filter(({ kind }) => kind === "Pod").map(({ metadata }) => metadata.name);
+    await this.run(`kubectl wait pod ${pods.join(" ")} --for=condition=Ready --timeout=3m`);
   }
 
   /** Waits until exactly these of the test's `sleep 7…` processes run. */
@@ -130,9 +133,10 @@ class Shell {
 
   /** Kills every process of kubun, and the programs of this name. */
   async killKubun(others = "kubun"): Promise<void> {
+    const find = `ps -eo pid=,stat=,comm= | awk '$2 !~ /Z/ && $3 ~ /^(kubun|deno|${others})/ { print $1 }'`;
+    // Stop them all first, so that none restarts another.
     await this.host.sh(
-      `pids=$(ps -eo pid=,comm=,args= | awk '$2 ~ /^(kubun|${others})/ { print $1 }')
-      kill -STOP $pids || true; kill -KILL $pids || true`,
+      `while pids=$(${find}); [ -n "$pids" ]; do kill -STOP $pids || true; kill -KILL $pids || true; done`,
     );
   }
 }
@@ -141,7 +145,7 @@ class Shell {
 async function expectWorkingCluster(shell: Shell): Promise<void> {
   await shell.run(`${BUILD_BOX}; kubectl apply -f ${root}/examples/hello`);
   await shell.run("kubectl rollout status deployment/hello --timeout=3m");
-  await shell.start(workload);
+  await shell.start(...workload);
   const [ip, port] = (
     await shell.run(
       "kubectl get service hello -o jsonpath='{.spec.clusterIP} {.spec.ports[0].nodePort}'",
@@ -230,7 +234,7 @@ describe.skipIf(lacks(...containers, "curl", "findmnt"))("a node", () => {
           ["second", `${daemon(7021)}; exec sleep 7020`],
         ].map(([name, script]) => ({ name, image: "box:local", command: ["sh", "-c", script] })),
       });
-      await shell.start(list(hostPid, shared));
+      await shell.start(hostPid, shared);
       await shell.run(`kubectl exec host-pid -- sh -c '${daemon(7003)}'`);
       await shell.sleepersAre(7000, 7001, 7002, 7003, 7010, 7011, 7020, 7021);
 
@@ -242,7 +246,7 @@ describe.skipIf(lacks(...containers, "curl", "findmnt"))("a node", () => {
 
     test("replaces its pods when cgroups become writable, and again when they do not", async () => {
       await shell.run("kubectl delete deployment/hello pod/echo pod/client pod/shared --now");
-      await shell.start(list(hostPid));
+      await shell.start(hostPid);
       const cgroupsOfPod = "grep -c kubepods /proc/$(pgrep -xf 'sleep 7000')/cgroup || true";
       for (const [access, inCgroup] of [
         ["rw", /^[1-9]/],
@@ -264,6 +268,20 @@ describe.skipIf(lacks(...containers, "curl", "findmnt"))("a node", () => {
     });
   });
 
+  test.each([
+    ["without nftables", "no-nftables", "true"],
+    ["without nftables and with read-only cgroup v2", "neither", READ_ONLY_V2],
+  ])("%s runs pods, and leaves nothing", async (_, name, restrict) => {
+    const shell = new Shell(await network.host(name));
+    shell.host.install([...WITHOUT_NFTABLES, ...program]);
+    await shell.run(restrict);
+    const before = await shell.state();
+    expect(await shell.run("kubun up --detach")).toContain("userspace");
+    await expectWorkingCluster(shell);
+    await shell.run("kubun down --purge --grace-period 0");
+    await shell.isAgain(before);
+  });
+
   for (const [nodes, flags, needs] of [
     ["a node", "", []],
     ["isolated nodes", "--isolate-nodes --nodes 2", [exhaustive]],
@@ -283,7 +301,7 @@ describe.skipIf(lacks(...containers, "curl", "findmnt"))("a node", () => {
         await shell.run(BUILD_BOX);
         const script = `${daemon(7001)}; exec sleep 7000`;
         const spec = { hostPID: true, securityContext: { runAsUser: 1000 } };
-        await shell.start(list(pod("box", script, flags ? spec : { ...spec, hostPID: false })));
+        await shell.start(pod("box", script, flags ? spec : { ...spec, hostPID: false }));
         await shell.answers(
           "kubectl exec box -- nslookup -type=a kubernetes.default.svc.cluster.local",
           "Name:",

@@ -25,7 +25,8 @@ END
 follow_advice run --nodes 1 -- sh -e tests
 
 follow_advice up --detach
-"$kubun" status --name simulated && echo "= the cluster is healthy"
+until "$kubun" status --name simulated; do sleep 1; done
+echo "= the cluster is healthy"
 "$kubun" down --purge --name simulated
 
 "$kubun" kind create cluster --kubeconfig kind.conf 2>&1 | grep -q 'Simulated nodes, which' &&
