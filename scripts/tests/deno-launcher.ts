@@ -1,7 +1,7 @@
 // Builds the program for Deno, and a script that runs it in place of the executable.
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { denoBuildFile } from "../../src/platform/program.ts";
+import { denoBuildFile, LAUNCHER_VARIABLE } from "../../src/platform/program.ts";
 import { shellQuote } from "../../src/platform/shell-word.ts";
 import { denoLauncher } from "../../src/testing/executable.ts";
 import { deno } from "../../test/e2e/support/tools.ts";
@@ -12,6 +12,7 @@ const command = [deno(), "run", "--allow-all", "--no-config", denoBuildFile("mai
 
 // Most tests have a new home directory, in which Deno's code cache would be empty.
 const script = `#!/bin/sh
+export ${LAUNCHER_VARIABLE}=${shellQuote(denoLauncher)}
 export DENO_DIR=${shellQuote(`${directory}/cache`)} DENO_NO_UPDATE_CHECK=1 KUBUN_CALLED="\${0##*/}"
 exec ${command.map(shellQuote).join(" ")} "$@"
 `;

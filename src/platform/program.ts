@@ -1,5 +1,5 @@
 // Detects whether kubun runs from source, as an executable, or as a bundled library.
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isInExecutable, mainFile } from "./runtime/adapter/bun/program.ts";
 import { isDeno, runtime } from "./runtime/runtime.ts";
@@ -52,10 +52,21 @@ export const isStandalone: boolean =
     existsSync(join(process.execPath, path)),
   );
 
+/** A script that starts kubun on Deno sets this variable to its own path. */
+export const LAUNCHER_VARIABLE = "KUBUN_DENO_LAUNCHER";
+
+/** The script that started this process, or an ancestor with the same program, on Deno. */
+function denoLauncher(): string | undefined {
+  const path = isDeno ? process.env[LAUNCHER_VARIABLE] : undefined;
+  if (!path || !existsSync(path)) return undefined;
+  return readFileSync(path, "latin1").includes(entryFile("main.ts")) ? path : undefined;
+}
+
 /** The file that users run. Unlike dist/kubun, it follows updates of the package. */
 export const launcher = (): string => {
   if (isStandalone) return process.execPath;
-  return isExecutable ? join(process.execPath, "../../bin/kubun") : sourceFile("../bin/kubun");
+  if (isExecutable) return join(process.execPath, "../../bin/kubun");
+  return denoLauncher() ?? sourceFile("../bin/kubun");
 };
 
 export interface BunProgram {
@@ -116,5 +127,8 @@ export function selfCommand(...args: string[]): string[] {
   return [process.execPath, ...noAutoloadFlags, mainFile(), ...args];
 }
 
+/** Whether `launcher` would start this runtime. The package's own starts Bun. */
+export const hasLauncher = (): boolean => !isDeno || denoLauncher() !== undefined;
+
 /** Like `selfCommand`, for a script that outlives this version of the package. */
-export const launcherCommand = (): string[] => (isDeno ? selfCommand() : [launcher()]);
+export const launcherCommand = (): string[] => (hasLauncher() ? [launcher()] : selfCommand());

@@ -1,5 +1,7 @@
 // The GitHub Action at a release's tag, for a user with sudo. scripts/action.system.test.ts runs it
 // from its sources.
+//
+// @not-on-deno the Action installs the executable
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { releaseOf } from "../../src/api/version.ts";
 import { VERSION } from "../../src/platform/version.ts";

@@ -1,6 +1,7 @@
 // `kubun check` with Helm, kustomize and Git. src/library/check.test.ts has the verdicts.
 //
 // @peers helm
+// @on-deno a chart is upgraded from a Git revision
 import { afterAll, expect, test } from "bun:test";
 import {
   chmodSync,

@@ -3,6 +3,7 @@
 // the comment before each block.
 //
 // @peers helm
+// @not-on-deno the manual's bin/kubun runs the executable
 import { expect, test } from "bun:test";
 import {
   chmodSync,

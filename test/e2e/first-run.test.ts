@@ -3,6 +3,7 @@
 //
 // @needs network
 // @peers openrc
+// @not-on-deno bin/kubun compiles and runs the executable
 import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { blocksOf } from "../../scripts/doc-blocks.ts";

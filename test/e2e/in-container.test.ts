@@ -1,5 +1,7 @@
 // The image's entrypoint on a machine like a container of Docker Desktop: a kernel without nft's
 // numgen and fib, /run mounted noexec, and Docker's resolver.
+//
+// @not-on-deno the image has the executable
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -4,6 +4,7 @@
 // @needs network
 // @peers deno
 // @slow-peers nodejs
+// @not-on-deno it tests the executable and its packaging
 
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import {

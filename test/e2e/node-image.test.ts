@@ -3,6 +3,7 @@
 // @needs network
 // @peers docker debian-root
 // @slow-peers nodejs upstream
+// @not-on-deno the image has the executable
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,6 +1,7 @@
 // What scripts/release builds, used as its users would.
 //
 // @needs network
+// @not-on-deno it tests the executables of a release
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,6 @@
 // `kubun run`, `kubun envtest`, and the commands for faults and the clock.
+//
+// @on-deno a command gets a cluster|envtest's API server deletes namespaces
 
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import {

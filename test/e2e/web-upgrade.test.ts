@@ -1,6 +1,7 @@
 // Opens a storage of kubun/web that the latest release wrote.
 //
 // @peers releases
+// @not-on-deno it starts no kubun program
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

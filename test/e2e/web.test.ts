@@ -2,6 +2,7 @@
 // as clients.
 //
 // @peers helm kubectl-1.35 deno workerd wrangler nodejs
+// @not-on-deno it starts no kubun program
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import {
   cpSync,

@@ -4,9 +4,8 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { launcher, selfCommand } from "../../platform/program.ts";
+import { hasLauncher, launcher, selfCommand } from "../../platform/program.ts";
 import { realPath } from "../../platform/real-path.ts";
-import { isDeno } from "../../platform/runtime/name.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
 import type { ClusterFile } from "./cluster-file.ts";
@@ -66,7 +65,7 @@ export function clusterSelectorFlag(subject: TargetCluster): [flag: string, valu
 }
 
 function program(withSudo: boolean): string[] {
-  if (isDeno) return selfCommand();
+  if (!hasLauncher()) return selfCommand();
   // Print the full path unless "kubun" is sure to resolve: sudo has its own PATH, and
   // node_modules/.bin is on PATH only in npm scripts.
   const found = withSudo && !sudoUser() ? undefined : which("kubun");

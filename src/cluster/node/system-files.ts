@@ -6,9 +6,10 @@ import { isWithin } from "../../kubelet/model/node-paths.ts";
 import { mountOverlay, mountsUnder } from "../../platform/linux/mount.ts";
 import { logger } from "../../platform/log.ts";
 import { run } from "../../platform/process.ts";
-import { findBun, isStandalone, launcher } from "../../platform/program.ts";
+import { findBun, isStandalone, launcher, sourceFile } from "../../platform/program.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
+import { isDeno } from "../../platform/runtime/name.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { isRootless } from "../model/user.ts";
 import { type MountTree, makeDirectory } from "./mount-tree.ts";
@@ -134,7 +135,8 @@ export async function mountSystem(
 export function programPaths(): string[] {
   if (isStandalone) return [process.execPath];
   // An installed package has its dependencies beside it.
-  const packageRoot = join(launcher(), "../..").replace(/(?<=\/node_modules)\/.*/, "");
+  const ownRoot = isDeno ? sourceFile("..") : join(launcher(), "../..");
+  const packageRoot = ownRoot.replace(/(?<=\/node_modules)\/.*/, "");
   const dependencies = [join(packageRoot, "node_modules"), process.execPath, findBun()?.path ?? ""]
     .filter((path) => existsSync(path))
     .map(realPath);

@@ -6,6 +6,7 @@ import { accessSync, constants as fs, statSync } from "node:fs";
 import { constants } from "node:os";
 import { resolve } from "node:path";
 import { isatty } from "node:tty";
+import { signalChild } from "../../platform/runtime/spawn.ts";
 
 export const forwardedSignals = ["SIGINT", "SIGTERM", "SIGQUIT"] as const;
 
@@ -67,7 +68,7 @@ export function runForwardingSignals(
     // "stop at once".
     const hasTerminal = [0, 1, 2].some((fd) => isatty(fd));
     for (const signal of hasTerminal ? (["SIGTERM"] as const) : forwardedSignals)
-      process.on(signal, () => child.kill(signal));
+      process.on(signal, () => signalChild(child, signal));
   } catch (error) {
     onError(error as Error);
   }

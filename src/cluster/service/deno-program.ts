@@ -20,6 +20,7 @@ import {
   denoBuildFile,
   findBun,
   isBundled,
+  LAUNCHER_VARIABLE,
   sourceFile,
 } from "../../platform/program.ts";
 import { programFingerprint } from "../../platform/program-files.ts";
@@ -31,6 +32,7 @@ const PROGRAM_DIR = dirname(INSTALLED_EXECUTABLE);
 const VERSION_PREFIX = "deno-";
 
 const scriptFor = (directory: string): string => `#!/bin/sh
+export ${LAUNCHER_VARIABLE}=${INSTALLED_EXECUTABLE}
 export DENO_NO_UPDATE_CHECK=1 KUBUN_CALLED="\${0##*/}"
 exec ${directory}/deno run --allow-all --no-config ${directory}/dist/deno/main.js "$@"
 `;

@@ -4,9 +4,8 @@ import { symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { invokingHome, makeDirectories, sudoUser } from "../../cluster/model/owner.ts";
 import { readText } from "../../platform/files.ts";
-import { launcher, launcherCommand } from "../../platform/program.ts";
+import { hasLauncher, launcher, launcherCommand } from "../../platform/program.ts";
 import { realPath } from "../../platform/real-path.ts";
-import { isDeno } from "../../platform/runtime/name.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
 import { cacheDir } from "../kubectl/find.ts";
 import { UsageError } from "../model/flags.ts";
@@ -18,7 +17,7 @@ const denoScript = (): string =>
   `#!/bin/sh\nexec ${[...launcherCommand(), "kind"].map(shellQuote).join(" ")} "$@"\n`;
 
 const isOwnLink = (path: string): boolean =>
-  isDeno ? readText(path) === denoScript() : realPath(path) === realPath(launcher());
+  hasLauncher() ? realPath(path) === realPath(launcher()) : readText(path) === denoScript();
 
 export const link = subcommand({
   description: "By default, DIR is in kubun's cache.",
@@ -35,8 +34,8 @@ export const link = subcommand({
     const path = join(dir, "kind");
     makeDirectories(dir, sudoUser());
     try {
-      if (isDeno) writeFileSync(path, denoScript(), { mode: 0o755, flag: "wx" });
-      else symlinkSync(launcher(), path);
+      if (hasLauncher()) symlinkSync(launcher(), path);
+      else writeFileSync(path, denoScript(), { mode: 0o755, flag: "wx" });
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
       if (!isOwnLink(path))

@@ -4,6 +4,7 @@ import type { ChannelOptions, Child, Input, TerminalChild } from "./model/proces
 import { withoutOomProtection } from "./oom-score.ts";
 import { runtime } from "./runtime.ts";
 
+export { signalChild } from "./adapter/deno/processes.ts";
 export type { Child, Input, TerminalChild };
 
 export interface PipedChild extends Child {

@@ -220,6 +220,22 @@ const processes = {
     assert.equal(await child.exited, 143);
   },
 
+  async "a child that handles signals gets each, and keeps its output and exit code"() {
+    const script =
+      "trap 'echo one' USR1; trap 'echo two; exit 7' TERM; echo; while :; do sleep 0.01; done";
+    const child = runtime.spawn(["sh", "-c", script], piped);
+    const output = child.stdout!.getReader();
+    await output.read();
+    for (const [signal, line] of [
+      ["SIGUSR1", "one\n"],
+      ["SIGTERM", "two\n"],
+    ] as const) {
+      child.kill(signal);
+      assert.equal(text((await output.read()).value!), line);
+    }
+    assert.equal(await child.exited, 7);
+  },
+
   async "a missing program throws ENOENT, and which finds only executables"() {
     assert.throws(() => runtime.spawn(["kubun-missing"], piped), { code: "ENOENT" });
     assert.throws(() => runtime.spawnSync(["kubun-missing"], {}), { code: "ENOENT" });

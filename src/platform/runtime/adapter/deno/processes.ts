@@ -39,9 +39,22 @@ function start([program = "", ...args]: readonly string[], options: NodeSpawnOpt
   throw notFound(program);
 }
 
+/**
+ * Sends a signal to a child of node:child_process, unless it has exited. Deno's `child.kill` works
+ * only once, closes the child's pipes, and replaces its exit code with the signal.
+ */
+export function signalChild(child: ChildProcess, signal: NodeJS.Signals): void {
+  if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
+  try {
+    process.kill(child.pid, signal);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
+  }
+}
+
 const childOf = (child: ChildProcess): Child => ({
   exited: new Promise((done) => child.once("exit", (code, signal) => done(exitCode(code, signal)))),
-  kill: (signal) => void child.kill(signal),
+  kill: (signal) => signalChild(child, signal),
 });
 
 function inputOf(to: Writable): Input {
