@@ -3,9 +3,11 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { benchPackages } from "../scripts/debian.ts";
+import { buildDenoLauncher } from "../scripts/tests/deno-launcher.ts";
 import { installPackages } from "../src/cluster/doctor/packages.ts";
 import { ExecutableCache } from "../src/cmd/executable/cache.ts";
 import { bool, parseFlags, text, UsageError } from "../src/cmd/model/flags.ts";
+import { isOnDeno } from "../src/testing/executable.ts";
 import { type Benchmark, type Row, table } from "./report.ts";
 
 const withBaseline = ["boot", "gateway", "job", "kind", "streams"];
@@ -43,7 +45,8 @@ try {
   if (values.baseline && args.length > 0 && !args.some((name) => withBaseline.includes(name)))
     throw new UsageError(`--baseline applies only to the benchmarks ${withBaseline.join(", ")}`);
   installPackages(benchPackages);
-  await new ExecutableCache(join(import.meta.dirname, "..")).build();
+  if (isOnDeno) await buildDenoLauncher();
+  else await new ExecutableCache(join(import.meta.dirname, "..")).build();
   const rows: Row[] = [];
   for (const name of args.length > 0 ? args : names) {
     console.error(`bench ${name} ...`);

@@ -7,16 +7,19 @@ import { denoLauncher } from "../../src/testing/executable.ts";
 import { deno } from "../../test/e2e/support/tools.ts";
 import { buildForDeno } from "../deno-build.ts";
 
-const directory = dirname(denoLauncher);
-const command = [deno(), "run", "--allow-all", "--no-config", denoBuildFile("main.js")];
+export async function buildDenoLauncher(): Promise<void> {
+  const directory = dirname(denoLauncher);
+  const command = [deno(), "run", "--allow-all", "--no-config", denoBuildFile("main.js")];
+  const script = [
+    "#!/bin/sh",
+    `export ${LAUNCHER_VARIABLE}=${shellQuote(denoLauncher)} KUBUN_CALLED="\${0##*/}"`,
+    // Most tests have a new home directory, in which Deno's code cache would be empty.
+    `export DENO_DIR=${shellQuote(`${directory}/cache`)} DENO_NO_UPDATE_CHECK=1`,
+    `exec ${command.map(shellQuote).join(" ")} "$@"\n`,
+  ];
+  await buildForDeno();
+  mkdirSync(directory, { recursive: true });
+  writeFileSync(denoLauncher, script.join("\n"), { mode: 0o755 });
+}
 
-// Most tests have a new home directory, in which Deno's code cache would be empty.
-const script = `#!/bin/sh
-export ${LAUNCHER_VARIABLE}=${shellQuote(denoLauncher)}
-export DENO_DIR=${shellQuote(`${directory}/cache`)} DENO_NO_UPDATE_CHECK=1 KUBUN_CALLED="\${0##*/}"
-exec ${command.map(shellQuote).join(" ")} "$@"
-`;
-
-await buildForDeno();
-mkdirSync(directory, { recursive: true });
-writeFileSync(denoLauncher, script, { mode: 0o755 });
+if (import.meta.main) await buildDenoLauncher();

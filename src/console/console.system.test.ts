@@ -1,5 +1,7 @@
 // Drives the console in Chromium with the keyboard. Tests that need a whole cluster are in
 // test/e2e/console.test.ts.
+//
+// @on-deno a user without a stored token signs in
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";

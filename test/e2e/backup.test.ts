@@ -1,6 +1,7 @@
 // A backup of a running cluster, restored on another host and beside the original.
 //
 // @slow-variants containerd
+// @on-deno is restored on a host with another name
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { copyFileSync, statSync } from "node:fs";
 import { join } from "node:path";

@@ -19,5 +19,5 @@ const backend = new Udp({ config, external, ip, namespace: netns, offload: offlo
 await backend.configure(leases[Number(n) - 1]!);
 await backend.syncPeers(leases.filter((_, i) => i !== Number(n) - 1));
 console.log("ready");
-for await (const _ of Bun.stdin.stream());
+for await (const _ of process.stdin);
 await backend.stop();

@@ -1,5 +1,7 @@
 // Starts a host's udp backend in a child process.
 import { basename, join } from "node:path";
+import { deno } from "../../../../test/e2e/support/tools.ts";
+import { isOnDeno } from "../../../testing/executable.ts";
 import type { TestHost } from "../../testing.ts";
 import type { Offload } from "../udp.ts";
 
@@ -9,8 +11,9 @@ export async function startBackend(
   offload: Offload,
 ): Promise<Bun.Subprocess<"pipe", "pipe", "inherit">> {
   const network = basename(host.netns).replace(/-\d+$/, "");
+  const command = isOnDeno ? [deno(), "run", "--allow-all"] : [process.execPath];
   const child = Bun.spawn(
-    [process.execPath, join(import.meta.dirname, "host.ts"), network, String(host.n), offload],
+    [...command, join(import.meta.dirname, "host.ts"), network, String(host.n), offload],
     {
       stdio: ["pipe", "pipe", "inherit"],
     },
