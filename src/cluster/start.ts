@@ -1,12 +1,13 @@
 // Starts a cluster under a lock, so that only one process starts it at a time, and cleans up after
 // a failed start.
 
-import { accessSync, constants, existsSync, mkdirSync } from "node:fs";
+import { constants, existsSync, mkdirSync } from "node:fs";
 import { UsageError } from "../api/options/usage-error.ts";
 import { bridgeName } from "../network/bridge.ts";
 import { type FileLock, tryLockDirectory } from "../platform/file-lock.ts";
 import { logger, onWarningOrError } from "../platform/log.ts";
 import { realPath } from "../platform/real-path.ts";
+import { checkAccess } from "../platform/runtime/access.ts";
 import { realClock } from "../platform/time/clock.ts";
 import { VERSION } from "../platform/version.ts";
 import { type RunningCluster, startComponents } from "./cluster.ts";
@@ -49,7 +50,7 @@ const mayHaveRunningProcesses = ({
 
 function tryLockRunDir(dir: DataDir, cluster: ClusterFile): FileLock | undefined {
   try {
-    accessSync(dir.path, constants.W_OK);
+    checkAccess(dir.path, constants.W_OK);
     mkdirSync(cluster.runDir, { recursive: true, mode: 0o700 });
     dir.shareWith(cluster);
     return tryLockDirectory(cluster.runDir);

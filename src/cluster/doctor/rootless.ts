@@ -1,10 +1,11 @@
 // Whether an ordinary user can run a node on this machine, and what an administrator has to do if
 // not.
-import { accessSync, constants, existsSync } from "node:fs";
+import { constants, existsSync } from "node:fs";
 import { release } from "node:os";
 import { readText } from "../../platform/files.ts";
 import { cgroups, cgroupWriteError } from "../../platform/linux/cgroup.ts";
 import { runSync } from "../../platform/process.ts";
+import { checkAccess } from "../../platform/runtime/access.ts";
 import { which } from "../../platform/runtime/which.ts";
 import {
   configuredCgroupParent,
@@ -164,7 +165,7 @@ const rules: readonly Rule<RootlessFacts>[] = [
 
 function isWritable(path: string): boolean {
   try {
-    accessSync(path, constants.W_OK);
+    checkAccess(path, constants.W_OK);
     return true;
   } catch {
     return false;

@@ -1,9 +1,10 @@
 // Examines a cluster from outside, as the user who runs `status` or `doctor`.
 
-import { accessSync, constants } from "node:fs";
+import { constants } from "node:fs";
 import { basename } from "node:path";
 import { HttpTransport } from "../../client/http.ts";
 import { parseKubeconfig } from "../../client/kubeconfig.ts";
+import { checkAccess } from "../../platform/runtime/access.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { withTimeout } from "../../platform/time/wait.ts";
 import { findDamage } from "../../store/repair/scan.ts";
@@ -33,7 +34,7 @@ async function clientProblems(
   { kubeconfig: file, ...cluster }: ClusterFile & RunState,
 ): Promise<Problem[]> {
   try {
-    accessSync(file, constants.R_OK);
+    checkAccess(file, constants.R_OK);
   } catch (error) {
     const isMissing = (error as NodeJS.ErrnoException).code === "ENOENT";
     return [

@@ -1,10 +1,11 @@
 // Writes kubeconfigs. In a shared file such as ~/.kube/config, other entries are preserved, as with
 // kind and minikube.
 import { createHash } from "node:crypto";
-import { accessSync, constants, existsSync, readFileSync } from "node:fs";
+import { constants, existsSync, readFileSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 import { readText } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
+import { checkAccess } from "../../platform/runtime/access.ts";
 import type { KeyPair } from "../certificates/pki.ts";
 import type { Certificate } from "../certificates/renewal.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
@@ -229,7 +230,7 @@ users: []
 export async function checkKubeconfig(file: string): Promise<void> {
   if (!existsSync(file)) return;
   await updateSharedFile(file, async (before) => {
-    accessSync(file, constants.W_OK);
+    checkAccess(file, constants.W_OK);
     if (before?.trim()) await KubeconfigDocument.read(file, before);
     return before;
   });

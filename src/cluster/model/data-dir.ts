@@ -3,7 +3,6 @@
 
 import { randomBytes } from "node:crypto";
 import {
-  accessSync,
   chmodSync,
   constants,
   existsSync,
@@ -25,6 +24,7 @@ import { openWithoutLinks } from "../../platform/linux/secure-join.ts";
 import { identifyProcess } from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
+import { checkAccess } from "../../platform/runtime/access.ts";
 import { isLinux } from "../../platform/system.ts";
 import { type ClusterFile, type RunState, roleOf } from "./cluster-file.ts";
 import { FORMAT, formatOf, migrate } from "./format.ts";
@@ -341,7 +341,7 @@ export function chooseSocketDir(choices: readonly string[]): string {
   const found = choices.find((dir) => {
     if (dir === "" || Buffer.byteLength(resolve(dir)) > maxSocketDirBytes) return false;
     try {
-      accessSync(dir, constants.W_OK | constants.X_OK);
+      checkAccess(dir, constants.W_OK | constants.X_OK);
       return true;
     } catch {
       // For example, `su` keeps the previous user's XDG_RUNTIME_DIR.

@@ -1,18 +1,10 @@
 // Writes kubun's own directory and the index of clusters in it. state-dir.ts reads them, also on
 // other systems than Linux.
-import {
-  accessSync,
-  chmodSync,
-  constants,
-  existsSync,
-  mkdirSync,
-  rmdirSync,
-  rmSync,
-  statSync,
-} from "node:fs";
+import { chmodSync, constants, existsSync, mkdirSync, rmdirSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { readText, writeAtomic } from "../../platform/files.ts";
 import { mountOf } from "../../platform/linux/mount-table.ts";
+import { checkAccess } from "../../platform/runtime/access.ts";
 import { isLinux } from "../../platform/system.ts";
 import { makeDirectories } from "./owner.ts";
 import {
@@ -30,7 +22,7 @@ const entryFile = (id: string, state: string): string =>
 export function tryMakeStateDir(): string | undefined {
   try {
     makeDirectories(stateDir());
-    accessSync(stateDir(), constants.W_OK);
+    checkAccess(stateDir(), constants.W_OK);
     return stateDir();
   } catch (error) {
     ignoreSystemError(error);

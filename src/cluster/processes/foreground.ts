@@ -2,10 +2,11 @@
 
 // biome-ignore lint/style/noRestrictedImports: the process gets the terminal
 import { spawn } from "node:child_process";
-import { accessSync, constants as fs, statSync } from "node:fs";
+import { constants as fs, statSync } from "node:fs";
 import { constants } from "node:os";
 import { resolve } from "node:path";
 import { isatty } from "node:tty";
+import { checkAccess } from "../../platform/runtime/access.ts";
 import { signalChild } from "../../platform/runtime/spawn.ts";
 
 export const forwardedSignals = ["SIGINT", "SIGTERM", "SIGQUIT"] as const;
@@ -20,7 +21,7 @@ function reportFailure(name: string, why: string, code: number): number {
 
 function isExecutable(path: string): boolean {
   try {
-    accessSync(path, fs.X_OK);
+    checkAccess(path, fs.X_OK);
     return statSync(path).isFile();
   } catch {
     return false;

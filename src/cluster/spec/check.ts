@@ -1,10 +1,11 @@
 // Checks the arguments of all components before anything starts, by building each component's
 // configuration from them.
 
-import { accessSync, constants, existsSync, statSync } from "node:fs";
+import { constants, existsSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { checkAccess } from "../../platform/runtime/access.ts";
 import { withFieldInErrors } from "../components/model/arguments.ts";
 import { type ClusterSpec, hasNodeArguments } from "../model/spec.ts";
 import { SpecError } from "../model/spec-error.ts";
@@ -71,7 +72,7 @@ export function checkWritable(file: string): void {
   let nearest = file;
   while (!existsSync(nearest)) nearest = dirname(nearest);
   try {
-    accessSync(nearest === file ? file : `${nearest}/`, constants.W_OK);
+    checkAccess(nearest === file ? file : `${nearest}/`, constants.W_OK);
   } catch (error) {
     throw new UsageError(`${file} cannot be written: ${(error as Error).message}`);
   }

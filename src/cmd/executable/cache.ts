@@ -4,7 +4,6 @@
 // copy may have replaced.
 import { createHash } from "node:crypto";
 import {
-  accessSync,
   chmodSync,
   chownSync,
   closeSync,
@@ -29,6 +28,7 @@ import { readText, writeAtomic } from "../../platform/files.ts";
 import { mustRun } from "../../platform/process.ts";
 import { BUN_LINK } from "../../platform/program.ts";
 import { sourcesIn } from "../../platform/program-files.ts";
+import { checkAccess } from "../../platform/runtime/access.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
 import { ExecutableChecksum } from "./checksum.ts";
 import { hasUncommittedChanges, sourceDirectories } from "./commit.ts";
@@ -219,7 +219,7 @@ export class ExecutableCache {
       return false;
     try {
       for (const dir of dist ? [this.#root, this.#dist] : [this.#root])
-        accessSync(dir, constants.W_OK);
+        checkAccess(dir, constants.W_OK);
       return true;
     } catch {
       return false;

@@ -1,7 +1,7 @@
 // Finds a kubectl that Kubernetes' version skew policy supports for a cluster, or downloads one.
 
 import { createHash } from "node:crypto";
-import { accessSync, constants, existsSync, statSync } from "node:fs";
+import { constants, existsSync, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, isAbsolute, join, resolve } from "node:path";
 import { struct } from "../../api/codec/go-types.ts";
@@ -10,6 +10,7 @@ import { chownInUsersDirectory, makeDirectories } from "../../cluster/model/owne
 import { writeDurableStream } from "../../platform/files.ts";
 import { externalFetch } from "../../platform/outside-fetch.ts";
 import { run } from "../../platform/process.ts";
+import { checkAccess } from "../../platform/runtime/access.ts";
 
 const RELEASES = "https://dl.k8s.io/release";
 /** The idle timeout of a download, and the timeout of `kubectl version`, in milliseconds. */
@@ -31,7 +32,7 @@ const minorOf = (version: string): number => Number(/^v1\.(\d+)/.exec(version)?.
 
 function isProgram(path: string): boolean {
   try {
-    accessSync(path, constants.X_OK);
+    checkAccess(path, constants.X_OK);
     return statSync(path).isFile();
   } catch {
     return false;

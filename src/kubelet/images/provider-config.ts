@@ -1,10 +1,11 @@
 // Parses CredentialProviderConfig, which maps images to credential provider plugins.
-import { accessSync, constants, readdirSync, statSync } from "node:fs";
+import { constants, readdirSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseDuration } from "../../api/codec/time.ts";
 import { parseDocument } from "../../api/config/documents.ts";
 import { type Shape, validateShape } from "../../api/config/shape.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
+import { checkAccess } from "../../platform/runtime/access.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 
 export interface Provider {
@@ -67,7 +68,7 @@ function providerOf(entry: ProviderEntry, binDir: string): Provider {
     throw invalid("at least 1 item in matchImages is required");
   if (defaultCacheDuration === undefined) throw invalid("defaultCacheDuration is required");
   const program = resolve(binDir, name);
-  accessSync(program, constants.X_OK);
+  checkAccess(program, constants.X_OK);
   return {
     name,
     apiVersion,

@@ -1,13 +1,6 @@
 // cgroup v1 (including hybrid layouts) and v2.
-import {
-  accessSync,
-  constants,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  rmdirSync,
-} from "node:fs";
+import { constants, existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync } from "node:fs";
+import { checkAccess } from "../runtime/access.ts";
 import { retry } from "../time/wait.ts";
 
 const ROOT = "/sys/fs/cgroup";
@@ -81,7 +74,7 @@ export const cgroupWriteError = (path: string): string | undefined => writeError
 function writeError(dirs: readonly string[]): string | undefined {
   if (dirs.length === 0) return "no cgroups are mounted";
   try {
-    for (const dir of dirs) accessSync(dir, constants.W_OK);
+    for (const dir of dirs) checkAccess(dir, constants.W_OK);
     return undefined;
   } catch (error) {
     // Node appends the system call and the path.

@@ -1,18 +1,11 @@
 // Exposes in-process CNI plugins to containerd through small executables that forward each call
 // over a socket.
 
-import {
-  accessSync,
-  constants,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  rmSync,
-  symlinkSync,
-} from "node:fs";
+import { constants, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { InProcessCniPlugins } from "../../network/cni.ts";
 import { writeAtomic } from "../../platform/files.ts";
+import { checkAccess } from "../../platform/runtime/access.ts";
 import type { HttpServer } from "../../platform/runtime/serve-http.ts";
 import { type ForwardingCommand, forwardingScript, serveCniCalls } from "../cni/forwarding.ts";
 
@@ -35,7 +28,7 @@ export const cniShimDir = (dir: string): string => join(dir, "bin");
 
 function mayExecute(path: string): boolean {
   try {
-    accessSync(path, constants.X_OK);
+    checkAccess(path, constants.X_OK);
     return true;
   } catch {
     return false;

@@ -44,6 +44,8 @@ export interface Native {
   /** The address of a view's first byte. It does not keep the buffer alive. */
   addressOf(view: NodeJS.TypedArray | DataView): Pointer;
   readInt32(at: Pointer): number;
+  /** access(2). Deno's node:fs only reads the mode, and so is wrong for root, ACLs and mounts. */
+  checkAccess(path: string, mode: number): void;
   /** Closes a descriptor from libc on another thread, and ignores errors. */
   closeDescriptorInBackground(fd: number): void;
   /** Takes over a connected socket, which may be a SOCK_SEQPACKET one, as a Node.js stream. */

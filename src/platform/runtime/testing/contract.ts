@@ -1,7 +1,16 @@
 // What every adapter of the runtime interface must do. The cases use no test framework, so that
 // each runtime can run them: as a program, this file prints their results as JSON.
 import assert from "node:assert/strict";
-import { closeSync, mkdtempSync, openSync, readFileSync, readlinkSync, rmSync } from "node:fs";
+import {
+  chmodSync,
+  closeSync,
+  constants,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createSecureContext } from "node:tls";
@@ -315,6 +324,18 @@ const others = {
     // This read ends only when the other side is closed.
     assert.equal(libc().read(pipe[0]!, ptr(new Uint8Array(1)), 1), 0);
     libc().close(pipe[0]!);
+  },
+
+  async "access is the kernel's answer"() {
+    using dir = directory();
+    chmodSync(dir.path, 0o500);
+    const write = () => runtime.checkAccess(dir.path, constants.W_OK);
+    if (process.geteuid!() === 0) write();
+    else assert.throws(write, { code: "EACCES" });
+    assert.throws(() => runtime.checkAccess("/kubun-missing", constants.R_OK), {
+      code: "ENOENT",
+      message: "ENOENT: no such file or directory, access '/kubun-missing'",
+    });
   },
 
   async "bcrypt verifies its own hashes and those of another runtime"() {

@@ -1,5 +1,6 @@
 import type { Pointer as BunPointer } from "bun:ffi";
-import { close } from "node:fs";
+// biome-ignore lint/style/noRestrictedImports: Bun's calls access(2)
+import { accessSync, close } from "node:fs";
 import type { NetConnectOpts } from "node:net";
 import type { Functions, Native, Signature } from "../../model/native.ts";
 
@@ -16,6 +17,7 @@ export const bunNative: Native = {
     ffi().dlopen<Record<string, Signature>>(library, signatures).symbols as object as Functions<S>,
   addressOf: (view) => ffi().ptr(view),
   readInt32: (at) => ffi().read.i32(at as BunPointer, 0),
+  checkAccess: (path, mode) => accessSync(path, mode),
   closeDescriptorInBackground: (fd) => close(fd, () => undefined),
   streamOf: (fd, options) =>
     process.getBuiltinModule("node:net").connect({ fd, ...options } as NetConnectOpts),

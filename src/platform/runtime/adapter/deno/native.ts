@@ -47,6 +47,7 @@ function bindLibc() {
   return {
     errno: (): number => readInt32(location[errnoLocation]!()!),
     ...dlopen(libcName(), {
+      access: { args: ["ptr", "i32"], returns: "i32" },
       close: { args: ["i32"], returns: "i32" },
       connect: { args: ["i32", "ptr", "u32"], returns: "i32" },
       inet_pton: { args: ["i32", "ptr", "ptr"], returns: "i32" },
@@ -80,6 +81,18 @@ export function systemError(call: string, errno: number): Error {
 export function check(result: number, call: string): number {
   if (result === -1) throw systemError(call, libc().errno());
   return result;
+}
+
+/** Keeps the last path alive, because its address does not. */
+let pathBytes: Buffer;
+
+export function checkAccess(path: string, mode: number): void {
+  pathBytes = Buffer.from(`${path}\0`);
+  if (libc().access(addressOf(pathBytes), mode) === 0) return;
+  const errno = -libc().errno();
+  const [code, description] = util().getSystemErrorMap().get(errno) ?? [];
+  const error = new Error(`${code}: ${description}, access '${path}'`);
+  throw Object.assign(error, { code, errno, path });
 }
 
 /** Deno's handles have no `fd`. This method returns a copy of it, which the caller owns. */
@@ -129,6 +142,7 @@ export const denoNative: Native = {
   dlopen,
   addressOf,
   readInt32,
+  checkAccess,
 
   closeDescriptorInBackground(fd) {
     closeOnThread ??= Deno.dlopen(libcName(), {

@@ -1,15 +1,15 @@
 // Child processes on node:child_process, with libc for what Deno's lacks.
 import type { ChildProcess, SpawnOptions as NodeSpawnOptions } from "node:child_process";
-import { accessSync, closeSync, constants, openSync, statSync } from "node:fs";
+import { closeSync, constants, openSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import type { Child, Input, Processes } from "../../model/processes.ts";
 import { childProcess, os, stream } from "./modules.ts";
-import { addressOf, check, libc, systemError } from "./native.ts";
+import { addressOf, check, checkAccess, libc, systemError } from "./native.ts";
 
 function isProgram(path: string): boolean {
   try {
-    accessSync(path, constants.X_OK);
+    checkAccess(path, constants.X_OK);
     return statSync(path).isFile();
   } catch {
     return false;
@@ -34,8 +34,8 @@ function start([program = "", ...args]: readonly string[], options: NodeSpawnOpt
   const child = childProcess().spawn(program, args, options);
   child.on("error", () => undefined);
   if (child.pid !== undefined) return child;
-  if (options.cwd) accessSync(options.cwd);
-  if (program.includes("/")) accessSync(program, constants.X_OK);
+  if (options.cwd) checkAccess(options.cwd, constants.X_OK);
+  if (program.includes("/")) checkAccess(program, constants.X_OK);
   throw notFound(program);
 }
 
