@@ -1,6 +1,7 @@
 // Guards standard output and standard error: all output is flushed before exit, a reader may close
 // the pipe early, and text cannot control the terminal. The guards wrap the streams themselves, so
 // that no command can forget them.
+import { runtime } from "./runtime/runtime.ts";
 
 type Callback = (error?: Error | null) => void;
 
@@ -47,7 +48,7 @@ class GuardedStream {
 
   constructor(stream: NodeJS.WriteStream) {
     const write = stream.write.bind(stream);
-    stream.on("error", (error) => (this.error ??= error));
+    runtime.onOutputError(stream, (error) => (this.error ??= error));
     stream.write = (data: string | Uint8Array, ...rest: unknown[]): boolean => {
       const callback = rest.find(
         (argument): argument is Callback => typeof argument === "function",

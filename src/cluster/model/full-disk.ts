@@ -4,7 +4,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 export function explainFullDisk(error: unknown, path: string, alternative = ""): unknown {
   if (
     !(error instanceof Error) ||
-    !/\b(ENOSPC|EDQUOT|no space left on device|database space exceeded)\b/.test(error.message)
+    !/\b(ENOSPC|EDQUOT|no space left on device|database space exceeded)\b/i.test(error.message)
   )
     return error;
   return new UsageError(

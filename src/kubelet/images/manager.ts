@@ -63,7 +63,7 @@ export interface ImageRequest {
 
 const INITIAL_BACKOFF = 10_000;
 const MAX_BACKOFF = 300_000;
-const DISK_FULL = /\bENOSPC\b|no space left on device/;
+const DISK_FULL = /\bENOSPC\b|no space left on device/i;
 
 /** Returns the image name to send to the runtime. Throws WaitError InvalidImageName. */
 export function applyDefaultImageTag(image: string): string {

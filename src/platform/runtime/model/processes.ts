@@ -96,5 +96,7 @@ export interface Processes {
   execve(program: string, argv: readonly string[], env: Environment): never;
   /** Finds an executable in `path`, a list of directories with colons between them. */
   which(name: string, path: string): string | undefined;
+  /** Calls `listener` when a write to stdout or stderr fails. The write then never throws. */
+  onOutputError(stream: NodeJS.WriteStream, listener: (error: Error) => void): void;
   startThread(file: string, options: ThreadOptions): Thread;
 }

@@ -210,6 +210,22 @@ const sockets = {
   },
 };
 
+/** Runs one of `childModes` in a new process. */
+function ownCommand(mode: keyof typeof childModes): string[] {
+  const flags = runtime.name === "Deno" ? ["run", "--allow-all"] : [];
+  return [process.execPath, ...flags, import.meta.filename, mode];
+}
+
+const childModes = {
+  exec: () => runtime.execve("/bin/sh", ["name", "-c", 'echo "$0 $$ $A"'], { A: "value" }),
+  write() {
+    runtime.onOutputError(process.stderr, (error) =>
+      console.log((error as NodeJS.ErrnoException).code),
+    );
+    process.stderr.write("one", () => setImmediate(() => process.stderr.write("two")));
+  },
+};
+
 const processes = {
   async "a child gets its input, environment and directory, and has an exit code"() {
     const script = 'cat; echo "$A $PWD" >&2; exit 3';
@@ -283,9 +299,15 @@ const processes = {
   },
 
   async "execve replaces the process"() {
-    const flags = runtime.name === "Deno" ? ["run", "--allow-all"] : [];
-    const child = runtime.spawn([process.execPath, ...flags, import.meta.filename, "exec"], piped);
+    const child = runtime.spawn(ownCommand("exec"), piped);
     assert.equal(await read(child.stdout), `name ${child.pid} value\n`);
+  },
+
+  async "a write to a full stderr is an event, and so is the next"() {
+    const stderr = openSync("/dev/full", "w");
+    const child = runtime.spawn(ownCommand("write"), { ...piped, stderr });
+    closeSync(stderr);
+    assert.equal(await read(child.stdout), "ENOSPC\nENOSPC\n");
   },
 
   async "a thread shares memory, and its error does not end the process"() {
@@ -373,10 +395,10 @@ export const contract: Readonly<Record<string, () => Promise<void>>> = {
   ...others,
 };
 
-if (import.meta.main && process.argv[2] === "exec")
-  runtime.execve("/bin/sh", ["name", "-c", 'echo "$0 $$ $A"'], { A: "value" });
+const mode = process.argv[2] as keyof typeof childModes | undefined;
 
-if (import.meta.main) {
+if (import.meta.main && mode) childModes[mode]();
+else if (import.meta.main) {
   // An unreferenced socket or child must not end the process before a case has finished.
   setInterval(() => undefined, 1000);
   const results: Record<string, string> = {};

@@ -70,6 +70,8 @@ export const bunProcesses: Processes = {
 
   which: (name, path) => Bun.which(name, { PATH: path }) ?? undefined,
 
+  onOutputError: (stream, listener) => void stream.on("error", listener),
+
   startThread: (file, { name, savesMemory = false }) =>
     new Worker(file, { name, smol: savesMemory } as WorkerOptions),
 };

@@ -213,6 +213,19 @@ export const denoProcesses: Processes = {
 
   which,
 
+  onOutputError(stream, listener) {
+    stream.on("error", listener);
+    // Deno throws the error of a file, and then never finishes that write or starts another.
+    const write = stream._write.bind(stream);
+    stream._write = (chunk, encoding, done) => {
+      try {
+        write(chunk, encoding, done);
+      } catch (error) {
+        done(error as Error);
+      }
+    };
+  },
+
   startThread(file, { name }) {
     const url = process.getBuiltinModule("node:url").pathToFileURL(file);
     const worker = new Worker(url, { name, type: "module" });
