@@ -29,7 +29,6 @@ function zombie(): number | undefined {
 const reapOne = (pid: number): boolean => libc().waitpid(pid, null, WNOHANG) === pid;
 
 let reaping = false;
-let isRuntimesChild = (_pid: number): boolean => false;
 
 /**
  * Reaps zombies. Waits a few event loop turns first, so that the runtime can reap its own children
@@ -40,7 +39,7 @@ async function reap(): Promise<void> {
   reaping = true;
   for (let pid = zombie(); pid !== undefined; pid = zombie()) {
     for (let i = 0; i < TURNS; i++) await turn();
-    if (zombie() === pid && !isRuntimesChild(pid) && !reapOne(pid)) break;
+    if (zombie() === pid && !runtime.awaitsChild(pid) && !reapOne(pid)) break;
   }
   reaping = false;
 }
@@ -64,7 +63,6 @@ let adopting = false;
 export function adoptOrphans(): void {
   if (adopting || !hasPidfds()) return;
   checkSyscall(libc().prctl(PR_SET_CHILD_SUBREAPER, 1n, 0n, 0n, 0n), "prctl");
-  isRuntimesChild = runtime.trackChildren();
   process.on("SIGCHLD", () => void reap());
   // On exit, reap everything: the zombies would go to PID 1, and exit codes no longer matter.
   process.on("exit", () => {

@@ -87,11 +87,8 @@ export interface Processes {
    * child does not keep this process alive.
    */
   spawnWithChannel(argv: readonly string[], options: ChannelOptions): number;
-  /**
-   * Returns a function that tells whether the runtime will still reap a child that was started
-   * since, even after some turns of the event loop.
-   */
-  trackChildren(): (pid: number) => boolean;
+  /** Whether the runtime has yet to reap this child, after some turns of the event loop. */
+  awaitsChild(pid: number): boolean;
   /** Replaces this process, as execve(2) does. */
   execve(program: string, argv: readonly string[], env: Environment): never;
   /** Finds an executable in `path`, a list of directories with colons between them. */

@@ -64,7 +64,7 @@ export const bunProcesses: Processes = {
   },
 
   // Bun polls the pidfds of its children in every turn.
-  trackChildren: () => () => false,
+  awaitsChild: () => false,
 
   execve: (program, argv, env) => process.execve!(program, argv, env),
 

@@ -4,7 +4,7 @@ import type { Runtime } from "../../model/runtime.ts";
 import { serveHttp } from "./http.ts";
 import { denoLibraries } from "./libraries.ts";
 import { denoNative } from "./native.ts";
-import { denoProcesses } from "./processes.ts";
+import { denoProcesses, trackChildren } from "./processes.ts";
 import { connect, listen } from "./sockets.ts";
 import { bindUdp, connectUdp } from "./udp.ts";
 
@@ -23,20 +23,23 @@ function collect(flavor: Flavor): void {
   collector({ type: "major", execution: "sync", flavor });
 }
 
-export const denoRuntime = (): Runtime => ({
-  name: "Deno",
-  version: process.versions.deno ?? process.versions.node,
-  revision: "",
-  collectGarbage: () => collect("regular"),
-  releaseMemory: () => collect("last-resort"),
-  // V8's thresholds are fixed once it runs.
-  scaleJitThresholds: () => undefined,
-  listen,
-  connect,
-  bindUdp,
-  connectUdp,
-  serveHttp,
-  ...denoLibraries,
-  ...denoNative,
-  ...denoProcesses,
-});
+export function denoRuntime(): Runtime {
+  if ("Deno" in globalThis) trackChildren();
+  return {
+    name: "Deno",
+    version: process.versions.deno ?? process.versions.node,
+    revision: "",
+    collectGarbage: () => collect("regular"),
+    releaseMemory: () => collect("last-resort"),
+    // V8's thresholds are fixed once it runs.
+    scaleJitThresholds: () => undefined,
+    listen,
+    connect,
+    bindUdp,
+    connectUdp,
+    serveHttp,
+    ...denoLibraries,
+    ...denoNative,
+    ...denoProcesses,
+  };
+}

@@ -113,6 +113,18 @@ function stringArray(texts: readonly string[]): { pointers: BigUint64Array; stri
 /** Keeps the arguments of execve from being collected. */
 const retained: unknown[] = [];
 
+const children = new Set<ChildProcess>();
+
+/** Records each child of node:child_process from now on, whoever starts it. */
+export function trackChildren(): void {
+  process.getBuiltinModule("node:diagnostics_channel").subscribe("child_process", (message) => {
+    const { process: child } = message as { process: ChildProcess };
+    children.add(child);
+    child.once("exit", () => children.delete(child));
+    child.once("close", () => children.delete(child));
+  });
+}
+
 export const denoProcesses: Processes = {
   spawn(argv, { stdin, stdout, stderr, ...options }) {
     const child = start(argv, { ...options, stdio: [stdin, stdout, stderr] });
@@ -180,16 +192,7 @@ export const denoProcesses: Processes = {
     }
   },
 
-  trackChildren() {
-    const children = new Set<ChildProcess>();
-    process.getBuiltinModule("node:diagnostics_channel").subscribe("child_process", (message) => {
-      const { process: child } = message as { process: ChildProcess };
-      children.add(child);
-      child.once("exit", () => children.delete(child));
-      child.once("close", () => children.delete(child));
-    });
-    return (pid) => [...children].some((child) => child.pid === pid);
-  },
+  awaitsChild: (pid) => [...children].some((child) => child.pid === pid),
 
   execve(program, argv, env) {
     const variables = Object.entries(env).flatMap(([name, value]) =>
