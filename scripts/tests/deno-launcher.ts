@@ -1,6 +1,6 @@
 // Builds the program for Deno, and a script that runs it in place of the executable.
 import { mkdirSync, writeFileSync } from "node:fs";
-import { dirname } from "node:path";
+import { dirname, join } from "node:path";
 import { denoBuildFile, LAUNCHER_VARIABLE } from "../../src/platform/program.ts";
 import { shellQuote } from "../../src/platform/shell-word.ts";
 import { denoLauncher } from "../../src/testing/executable.ts";
@@ -14,7 +14,7 @@ export async function buildDenoLauncher(): Promise<void> {
     "#!/bin/sh",
     `export ${LAUNCHER_VARIABLE}=${shellQuote(denoLauncher)} KUBUN_CALLED="\${0##*/}"`,
     // Most tests have a new home directory, in which Deno's code cache would be empty.
-    `export DENO_DIR=${shellQuote(`${directory}/cache`)} DENO_NO_UPDATE_CHECK=1`,
+    `export DENO_DIR=${shellQuote(join(directory, "../cache"))} DENO_NO_UPDATE_CHECK=1`,
     `exec ${command.map(shellQuote).join(" ")} "$@"\n`,
   ];
   await buildForDeno();

@@ -70,6 +70,11 @@ function environmentOf(job: Job, kubunHome: string, isExhaustive: boolean): Node
   };
 }
 
+/** Bun reports the tests that a job's pattern leaves out as skipped. */
+function withoutFiltered(file: FileResult, { pattern = "" }: Job): FileResult {
+  return { ...file, skipped: file.skipped.filter((name) => new RegExp(pattern).test(name)) };
+}
+
 export async function runJob(job: Job, options: RunOptions): Promise<Outcome> {
   const { isVerbose, isExhaustive, coverageDir } = options;
   const logFile = logFileOf(job.title);
@@ -77,6 +82,7 @@ export async function runJob(job: Job, options: RunOptions): Promise<Outcome> {
   rmSync(report, { force: true });
   const timeout = timeouts[job.needs.includes("time") ? "machine" : job.tier];
   const args = [`--timeout=${timeout.test * 1000}`, ...job.args, ...options.args];
+  if (job.pattern !== undefined && !args.includes("-t")) args.push("-t", job.pattern);
   args.push("--reporter=junit", `--reporter-outfile=${report}`);
   if (coverageDir) {
     const dir = join(coverageDir, basename(logFile, ".log"));
@@ -96,11 +102,12 @@ export async function runJob(job: Job, options: RunOptions): Promise<Outcome> {
   const env = environmentOf(job, kubunHome, isExhaustive);
   const result = await runProcess(job.title, wrapped, { env, isVerbose, signal });
   rmSync(kubunHome, { recursive: true, force: true });
+  const files = existsSync(report) ? readJunit(readFileSync(report, "utf8")) : [];
   return {
     ...result,
     job,
     cpuSeconds: sandbox?.cpuSeconds() ?? result.cpuSeconds,
-    files: existsSync(report) ? readJunit(readFileSync(report, "utf8")) : [],
+    files: files.map((file) => withoutFiltered(file, job)),
   };
 }
 

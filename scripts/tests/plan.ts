@@ -23,6 +23,8 @@ export interface Job {
   files: readonly string[];
   /** Further arguments of `bun test`. */
   args: readonly string[];
+  /** Runs only the tests whose names match. */
+  pattern?: string;
   env: Readonly<Record<string, string>>;
   variant?: Variant;
   peers: readonly Peer[];
@@ -149,7 +151,7 @@ function denoSample(file: TestFile, options: PlanOptions): Job[] {
   const words = file.declared["on-deno"];
   if (words.length === 0) return [];
   const job = jobOf(file, options, "deno");
-  return [{ ...job, args: ["-t", words.join(" ")], seconds: usualSeconds.system }];
+  return [{ ...job, pattern: words.join(" "), seconds: usualSeconds.system }];
 }
 
 /** A job for each variant of a file that needs root. */

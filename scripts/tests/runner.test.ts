@@ -50,6 +50,21 @@ test("test:all adds the combinations of runtime and store", () => {
   ]);
 });
 
+test("the gate runs one test of a file on Deno, and KUBUN_E2E_DENO every file that can", () => {
+  const sampled = testFile("test/e2e/a.test.ts", "// @on-deno a name\n");
+  const excluded = testFile("test/e2e/b.test.ts", "// @not-on-deno a reason\n");
+  const jobs = (options: PlanOptions): unknown[] =>
+    plan([sampled, excluded], options).map(({ title, pattern, peers }) => [title, pattern, peers]);
+  expect(jobs(gate)).toEqual([
+    [sampled.path, undefined, []],
+    [`${sampled.path} (deno)`, "a name", ["deno"]],
+    [excluded.path, undefined, []],
+  ]);
+  expect(jobs({ ...gate, onDeno: true })).toEqual([
+    [`${sampled.path} (deno)`, undefined, ["deno"]],
+  ]);
+});
+
 test("test:all adds a file's slow peers, and runs it with each seed that once failed", () => {
   const header = "// A title.\n//\n// @peers helm\n// @slow-peers minio\n// @seeds 7 8\n";
   const file = testFile("test/a.test.ts", header);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 const root = join(import.meta.dirname, "../..");
 
 /** A script that runs dist/deno. scripts/tests/deno-launcher.ts writes both. */
-export const denoLauncher: string = join(root, ".cache/deno/kubun");
+export const denoLauncher: string = join(root, ".cache/deno/bin/kubun");
 
 /** Whether the program under test runs on Deno. The tests themselves always run on Bun. */
 export const isOnDeno: boolean = process.env.KUBUN_E2E_DENO === "1";

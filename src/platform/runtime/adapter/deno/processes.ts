@@ -34,7 +34,7 @@ function start([program = "", ...args]: readonly string[], options: NodeSpawnOpt
   const child = childProcess().spawn(program, args, options);
   child.on("error", () => undefined);
   if (child.pid !== undefined) return child;
-  if (options.cwd) checkAccess(options.cwd, constants.X_OK);
+  if (options.cwd) checkAccess(String(options.cwd), constants.X_OK);
   if (program.includes("/")) checkAccess(program, constants.X_OK);
   throw notFound(program);
 }
