@@ -2,29 +2,11 @@
 import { Lines } from "../lines.ts";
 import { findPeer } from "../peers.ts";
 import type { BenchOptions, Row } from "../report.ts";
+import { HAPROXY_ADDRESS, startHaproxy } from "./haproxy.ts";
 import { kubeProxy, Machine, ours } from "./machine.ts";
 
 const client = new URL("client.ts", import.meta.url).pathname;
 const PORT = 8080;
-
-const HAPROXY_PORT = 18_080;
-
-async function startHaproxy(machine: Machine, path: string): Promise<AsyncDisposable> {
-  const file = `/tmp/${machine.node.name}.haproxy`;
-  const backend = `${machine.node.podIP(0)}:${PORT}`;
-  await Bun.write(
-    file,
-    `defaults\n mode tcp\n timeout connect 5s\n timeout client 30s\n timeout server 30s\nlisten pods\n bind 10.99.0.1:${HAPROXY_PORT}\n server pod ${backend}\n`,
-  );
-  const child = machine.spawn(path, "-db", "-f", file);
-  return {
-    async [Symbol.asyncDispose]() {
-      child.kill();
-      await child.exited;
-      await Bun.file(file).delete();
-    },
-  };
-}
 
 export async function connections({ quick }: BenchOptions): Promise<Row[]> {
   await using machine = await Machine.make(2);
@@ -54,8 +36,8 @@ export async function connections({ quick }: BenchOptions): Promise<Row[]> {
   }
   const haproxy = findPeer("haproxy", "-v");
   if (haproxy) {
-    await using _haproxy = await startHaproxy(machine, haproxy.path);
-    await compare(haproxy.title, `10.99.0.1:${HAPROXY_PORT}`);
+    await using _haproxy = await startHaproxy(machine, haproxy.path, direct);
+    await compare(haproxy.title, HAPROXY_ADDRESS);
   }
   return rows;
 }

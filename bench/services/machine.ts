@@ -19,6 +19,10 @@ export const ours: ProxyProgram = {
   name: "ours",
   command: [executable, "proxy", "--nftables-table=bench"],
 };
+export const userspace: ProxyProgram = {
+  name: "ours in userspace",
+  command: [...ours.command, "--proxy-mode=userspace"],
+};
 const upstream = findPeer("kube-proxy");
 /** Conntrack limits are global, and cannot be set from a namespace. */
 const unlimited = [
