@@ -115,7 +115,9 @@ export async function changeFaults(
   try {
     await nft.apply(table.script()!.text);
   } catch (cause) {
-    write(before);
+    // With a file, `down` would need the same support to clear the faults.
+    if (hasNoFaults(before)) rmSync(faultsFile(cluster));
+    else write(before);
     throw new Error(`the kernel can't filter between hosts: ${(cause as Error).message}`, {
       cause,
     });
