@@ -137,7 +137,7 @@ export function flannelNetwork(backend: BackendType): PodNetwork {
           // kube-proxy opens the firewall and masquerades egress, but treats hosts as part of the
           // cluster. Flannel must masquerade between hosts and pods, because replies would
           // otherwise take another path and arrive from an unexpected address.
-          ...(node.hasNftables !== false && { traffic: { masquerade: true, forward: false } }),
+          traffic: node.hasNftables !== false && { masquerade: true, forward: false },
         });
       return {
         daemon,

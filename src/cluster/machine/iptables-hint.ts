@@ -3,6 +3,7 @@
 import { Attributes, families } from "../../network/element-messages.ts";
 import { readText } from "../../platform/files.ts";
 import { applyNftBatch } from "../../platform/linux/nft-batch.ts";
+import { kernelLacksNftables } from "../../platform/linux/nft-generation.ts";
 import { logger } from "../../platform/log.ts";
 import { runSync } from "../../platform/process.ts";
 import { originalValues } from "./changes.ts";
@@ -70,7 +71,8 @@ export function addIptablesHint(hasIPv6: boolean, isMachine: boolean): void {
 /** Deletes what `addIptablesHint` created on the machine, unless another program has added to it. */
 export function removeIptablesHint(): void {
   const recorded = created.read();
-  for (const family of ["ip", "ip6"] as const) {
+  const mayExist = Object.keys(recorded).length > 0 && !kernelLacksNftables();
+  for (const family of mayExist ? (["ip", "ip6"] as const) : []) {
     if (`${family} chain` in recorded) apply("delete", family, "chain");
     if (`${family} table` in recorded) removeTable(family);
   }

@@ -13,6 +13,8 @@ import type { Egress, Masquerade, MasqueradeOptions } from "./model.ts";
 /** From the benchmarking range (RFC 2544), beside the prefix of a rootless cluster's uplink. */
 const PREFIX = "198.19.253";
 const RULE_PRIORITY = 92;
+/** The priority of the rule for the main table. */
+const MAIN_RULE = 32_766;
 /** Milliseconds for slirp4netns to create its interface. */
 const START_TIMEOUT = 30_000;
 
@@ -52,7 +54,11 @@ export class SlirpMasquerade implements Masquerade {
     if (!this.#helper) await this.#start();
     const errors = await this.#table.sync(
       [`0.0.0.0/0 via ${PREFIX}.2 dev ${this.#link} onlink`, ...except.map((c) => `throw ${c}`)],
-      sources.map((cidr) => ({ family: "IPv4", text: `priority ${RULE_PRIORITY} from ${cidr}` })),
+      sources.flatMap((cidr) => [
+        // The host's own traffic, from its address on the pod bridge, keeps its routes.
+        { family: "IPv4", text: `priority ${RULE_PRIORITY} from ${cidr} iif lo goto ${MAIN_RULE}` },
+        { family: "IPv4", text: `priority ${RULE_PRIORITY + 1} from ${cidr}` },
+      ]),
     );
     if (errors.length > 0) throw new Error(errors.join("; "));
   }
