@@ -1,20 +1,18 @@
-// The cluster's side of port forwarding: connects to the targets of host ports, and relays DNS
-// queries. See port-protocol.ts.
+// The cluster's side of port forwarding: relays the clients of host ports to their targets, and
+// opens the port for DNS queries. See port-protocol.ts.
 import { once } from "node:events";
 import { rmSync } from "node:fs";
-import { connect, createServer, type Socket } from "node:net";
-import { streamOf } from "../../platform/ffi.ts";
-import { connectLoopback } from "../../platform/linux/netns.ts";
-import { splice } from "../../platform/splice.ts";
-import { relayDatagrams } from "./datagrams.ts";
+import { createServer, type Socket } from "node:net";
+import { HandedPorts, ReceivedPorts } from "./handover.ts";
 import {
   type Address,
-  type DnsRequest,
   dialerSocket,
   forwarderSocket,
+  jsonLine,
+  type RelayRequest,
+  type ResendRequest,
   readJsonLine,
 } from "./port-protocol.ts";
-import { openRelayPort, type RelayPort } from "./relay-port.ts";
 
 export interface DialerOptions {
   runDir: string;
@@ -31,41 +29,41 @@ export class Dialer {
   readonly #options: DialerOptions;
   readonly #server = createServer(
     { allowHalfOpen: true },
-    (socket) => void this.#relay(socket).catch(() => socket.destroy()),
+    (socket) => void this.#handleRequest(socket).catch(() => socket.destroy()),
   );
-  readonly #dnsPorts: RelayPort[] = [];
+  readonly #dnsPorts: HandedPorts;
+  readonly #hostPorts: ReceivedPorts;
 
   constructor(options: DialerOptions) {
+    const { runDir, nodeNetns } = options;
     this.#options = options;
+    this.#dnsPorts = new HandedPorts(forwarderSocket(runDir));
+    this.#hostPorts = new ReceivedPorts(dialerSocket(runDir), async (to) => ({
+      ...to,
+      netns: to.host === "127.0.0.1" ? nodeNetns : undefined,
+    }));
   }
 
   async start(): Promise<void> {
     const { runDir, dns } = this.#options;
-    for (const protocol of ["UDP", undefined] as const) {
-      const request: DnsRequest = { dns: protocol ?? "TCP" };
-      this.#dnsPorts.push(
-        await openRelayPort({ ...dns, protocol }, forwarderSocket(runDir), request),
-      );
-    }
+    // The forwarder may still have the sockets of this process's predecessor.
+    await this.#dnsPorts.sync();
+    for (const protocol of ["UDP", undefined] as const)
+      this.#dnsPorts.open({ ...dns, protocol }, { ...dns, protocol });
     rmSync(dialerSocket(runDir), { force: true });
     await once(this.#server.listen(dialerSocket(runDir)), "listening");
+    await this.#dnsPorts.sync();
+    await this.#hostPorts.askForPorts(forwarderSocket(runDir));
   }
 
   async stop(): Promise<void> {
-    for (const server of [this.#server, ...this.#dnsPorts]) server.close();
+    this.#server.close();
+    await Promise.all([this.#dnsPorts.stop(), this.#hostPorts.stop()]);
   }
 
-  async #relay(client: Socket): Promise<void> {
-    const to = await readJsonLine<Address>(client);
-    if (to.protocol === "UDP") return relayDatagrams(client, to);
-    const { nodeNetns } = this.#options;
-    const options = { allowHalfOpen: true };
-    const server =
-      nodeNetns && to.host === "127.0.0.1"
-        ? streamOf(await connectLoopback(nodeNetns, 4, to.port), options)
-        : connect({ ...to, ...options });
-    server.setNoDelay(true);
-    if (client.destroyed) server.destroy();
-    else splice(client, server);
+  async #handleRequest(socket: Socket): Promise<void> {
+    const request = await readJsonLine<RelayRequest | ResendRequest>(socket);
+    const response = "relay" in request ? this.#hostPorts.handle(request) : this.#dnsPorts.sync();
+    socket.resume().end(jsonLine((await response) ?? {}));
   }
 }

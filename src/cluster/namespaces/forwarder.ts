@@ -1,5 +1,5 @@
-// The host side of port forwarding: listens on host ports, and relays connections into a rootless
-// cluster. See port-protocol.ts.
+// The host side of port forwarding: listens on host ports for a rootless cluster, and answers its
+// DNS queries. See port-protocol.ts.
 import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
@@ -7,9 +7,8 @@ import type { Listener } from "../../dns/listener.ts";
 import { readJson, writeAtomic } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { splice } from "../../platform/splice.ts";
-import { relayDatagrams } from "./datagrams.ts";
+import { HandedPorts, type OpenPort, ReceivedPorts } from "./handover.ts";
 import {
-  type DnsRequest,
   dialerSocket,
   type Forward,
   type ForwardRequest,
@@ -19,80 +18,101 @@ import {
   type ListenErrors,
   type LoopbackRequest,
   nodeHostsFile,
+  type RelayRequest,
+  type ResendRequest,
   readJsonLine,
 } from "./port-protocol.ts";
-import { openRelayPort, type RelayPort } from "./relay-port.ts";
 
 const LOOPBACK = "127.0.0.1";
+
+type ControlRequest = ForwardRequest | RelayRequest | ResendRequest;
 
 const keyOf = ({ from, to }: Forward): string =>
   `${from.host} ${from.port} ${to.host} ${to.port} ${to.protocol}`;
 
-interface OpenPort {
+interface OpenForward {
   forward: Forward;
-  server: RelayPort;
+  socket: OpenPort;
 }
 
 export class Forwarder {
   readonly #runDir: string;
   /** The open listeners, by holder and then by `keyOf`. */
-  readonly #open = new Map<string, Map<string, OpenPort>>();
+  readonly #open = new Map<string, Map<string, OpenForward>>();
   readonly #control = createServer(
     { allowHalfOpen: true },
     (socket) => void this.#handleRequest(socket),
   );
   #applyQueue: Promise<unknown> = Promise.resolve();
-  /** The cluster's view of the machine's DNS servers. It starts with the first query. */
+  readonly #hostPorts: HandedPorts;
+  readonly #dnsPorts: ReceivedPorts;
+  /** The cluster's view of the machine's DNS servers. */
   #dns: Promise<Listener> | undefined;
 
   constructor(runDir: string) {
     this.#runDir = runDir;
+    this.#hostPorts = new HandedPorts(dialerSocket(runDir));
+    this.#dnsPorts = new ReceivedPorts(forwarderSocket(runDir), async () => ({
+      host: LOOPBACK,
+      port: (await this.#openDns()).port,
+    }));
   }
 
   /** Reopens the ports that the previous forwarder process had open, then listens for requests. */
   async start(): Promise<void> {
+    // The dialer may still have that process's sockets.
+    await this.#hostPorts.sync();
     for (const request of readJson<ForwardRequest[]>(forwardsFile(this.#runDir)) ?? [])
       await this.#apply(request);
     rmSync(forwarderSocket(this.#runDir), { force: true });
     await once(this.#control.listen(forwarderSocket(this.#runDir)), "listening");
+    await this.#hostPorts.sync();
+    await this.#dnsPorts.askForPorts(dialerSocket(this.#runDir));
   }
 
   async stop(): Promise<void> {
     this.#control.close();
-    for (const open of this.#open.values()) for (const { server } of open.values()) server.close();
+    await Promise.all([this.#hostPorts.stop(), this.#dnsPorts.stop()]);
     await (await this.#dns)?.close();
   }
 
   async #handleRequest(socket: Socket): Promise<void> {
     try {
-      const request = await readJsonLine<ForwardRequest | LoopbackRequest | DnsRequest>(socket);
-      if ("dns" in request) return await this.#connectToDns(socket, request);
+      const request = await readJsonLine<ControlRequest | LoopbackRequest>(socket);
       if ("loopbackPort" in request) return await connectToLoopback(socket, request.loopbackPort);
-      const applied = this.#applyQueue.then(() => this.#apply(request));
-      this.#applyQueue = applied.catch(() => undefined);
-      socket.resume().end(jsonLine(await applied));
+      socket.resume().end(jsonLine((await this.#respond(request)) ?? {}));
     } catch {
       // Closing the connection without a response makes the client report an error.
       socket.destroy();
     }
   }
 
+  #respond(request: ControlRequest): Promise<unknown> {
+    if ("relay" in request) return this.#dnsPorts.handle(request);
+    if ("resend" in request) return this.#hostPorts.sync();
+    const applied = this.#applyQueue.then(() => this.#apply(request));
+    this.#applyQueue = applied.catch(() => undefined);
+    return applied;
+  }
+
   async #apply({ holder, forwards }: ForwardRequest): Promise<ListenErrors> {
     const open = this.#open.getOrInsert(holder, new Map());
     const desired = new Map(forwards.map((forward) => [keyOf(forward), forward]));
-    for (const [key, { server }] of open) {
+    for (const [key, { socket }] of open) {
       if (desired.has(key)) continue;
-      server.close();
+      this.#hostPorts.close(socket);
       open.delete(key);
     }
+    await this.#hostPorts.sync();
     const listenErrors: ListenErrors = {};
     for (const [key, forward] of desired) {
       try {
-        if (!open.has(key)) open.set(key, await this.#listen(forward));
+        if (!open.has(key)) open.set(key, this.#listen(forward));
       } catch (error) {
         listenErrors[forward.from.port] = (error as NodeJS.ErrnoException).code ?? String(error);
       }
     }
+    await this.#hostPorts.sync();
     const state = [...this.#open].map(([name, ports]) => ({
       holder: name,
       forwards: [...ports.values()].map(({ forward }) => forward),
@@ -101,13 +121,13 @@ export class Forwarder {
     return listenErrors;
   }
 
-  async #listen(forward: Forward): Promise<OpenPort> {
+  #listen(forward: Forward): OpenForward {
     const from = { ...forward.from, port: forward.openPort ?? forward.from.port };
-    const server = await openRelayPort(from, dialerSocket(this.#runDir), forward.to);
-    return { forward: { ...forward, openPort: server.port }, server };
+    const socket = this.#hostPorts.open(from, forward.to);
+    return { forward: { ...forward, openPort: socket.port }, socket };
   }
 
-  async #connectToDns(client: Socket, { dns: protocol }: DnsRequest): Promise<void> {
+  #openDns(): Promise<Listener> {
     this.#dns ??= import("../../dns/forwarding-server.ts").then(({ openForwardingServer }) =>
       openForwardingServer(
         LOOPBACK,
@@ -116,9 +136,7 @@ export class Forwarder {
         nodeHostsFile(this.#runDir),
       ),
     );
-    const server = { host: LOOPBACK, port: (await this.#dns).port };
-    if (protocol === "UDP") relayDatagrams(client, server);
-    else splice(client, connect({ ...server, allowHalfOpen: true }));
+    return this.#dns;
   }
 }
 

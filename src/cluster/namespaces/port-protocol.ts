@@ -1,11 +1,12 @@
 // The protocol for forwarding host ports into the network namespace of a cluster that is rootless
-// or has isolated nodes. No process can have sockets in both, so each connection passes through a
-// Unix socket:
+// or has isolated nodes. No process can create sockets in both. So the forwarder, on the machine,
+// listens and hands its sockets to the dialer, in the cluster, which relays their clients:
 //
-//   client → forwarder, on the machine → dialer, in the cluster → target
+//   client → the forwarder's socket, in the dialer's relay → target
 //
-// Image pulls from localhost, and DNS queries, go the other way. Both sides are processes of their
-// own, so that connections do not depend on the control plane.
+// DNS queries go the other way, and image pulls from localhost pass through the forwarder's Unix
+// socket. Both sides are processes of their own, so that connections do not depend on the control
+// plane.
 //
 // On both Unix sockets, a connection begins with one line of JSON.
 import type { Socket } from "node:net";
@@ -47,11 +48,19 @@ export interface LoopbackRequest {
 }
 
 /**
- * Asks for a connection to the DNS server that the forwarder runs for the cluster. There is no
- * response line.
+ * Lists all sockets that the receiver has to relay. The forwarder ignores `to`, except for its
+ * protocol, and relays to the DNS server that it runs for the cluster.
  */
-export interface DnsRequest {
-  dns: "TCP" | "UDP";
+export interface RelayRequest {
+  relay: readonly { id: string; to: Address }[];
+}
+
+/** The response: the IDs whose sockets must be sent to the inbox before the request is repeated. */
+export type MissingSockets = readonly string[];
+
+/** Asks for a RelayRequest, after a start. The response is `{}`. */
+export interface ResendRequest {
+  resend: true;
 }
 
 /** The names and addresses of the nodes, for that DNS server, in the format of /etc/hosts. */
@@ -64,16 +73,16 @@ export const PORT_MAPPINGS_HOLDER = "mappings";
 export const forwardsFile = (runDir: string): string => join(runDir, "forwards.json");
 
 /**
- * The forwarder's socket. It accepts a LoopbackRequest, a DnsRequest, or a ForwardRequest to which
- * it responds with ListenErrors.
+ * The forwarder's socket. It accepts every kind of request, and responds to a ForwardRequest with
+ * ListenErrors.
  */
 export const forwarderSocket = (runDir: string): string => join(runDir, "forward.sock");
 
-/**
- * The dialer's socket. A client sends the target Address as one JSON line, and the rest of the
- * stream is relayed to that target.
- */
+/** The dialer's socket. It accepts a RelayRequest or a ResendRequest. */
 export const dialerSocket = (runDir: string): string => join(runDir, "dial.sock");
+
+/** Where the side with this socket receives descriptors. The path is no longer. */
+export const inboxOf = (socket: string): string => socket.replace(/sock$/, "fds");
 
 export const jsonLine = (message: unknown): string => `${JSON.stringify(message)}\n`;
 

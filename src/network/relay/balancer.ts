@@ -13,6 +13,7 @@ export interface Target {
   /** "ip:port". */
   readonly name: string;
   readonly sockaddr: Uint8Array;
+  readonly netns: string | undefined;
 }
 
 type ClientMatcher = (client: Uint8Array) => boolean;
@@ -83,6 +84,7 @@ export class Balancer {
       targets: pool.backends.map((backend) => ({
         name: joinHostPort(backend.ip, backend.port),
         sockaddr: sockaddrOf(backend),
+        netns: frontend.backendNetns,
       })),
       table: new PickerTable(() => slotsOf(pool, frontend.hash, state.maglev)),
     }));

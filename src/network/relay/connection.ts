@@ -119,14 +119,21 @@ export class Connection {
   #connect(): void {
     const now = performance.now();
     const target = this.#balancer.choose(this.#clientAddress, now, this.#failed);
-    const fd = target ? socketFor(target.sockaddr, "tcp") : -1;
+    const fd = target ? socketFor(target.sockaddr, "tcp", target.netns) : -1;
     if (!target || fd < 0) return this.abort();
     this.#target = target;
     this.#backend.fd = fd;
     setOption(fd, "noDelay", 1);
+    // The handshake's last packet then carries the client's first bytes.
+    setOption(fd, "quickAck", 0);
     const { sockaddr } = target;
-    if (libc().connect(fd, ptr(sockaddr), sockaddr.length) !== 0 && errno() !== Errno.EINPROGRESS)
-      return this.#tryNextBackend();
+    const connect = (): number =>
+      libc().connect(fd, ptr(sockaddr), sockaddr.length) === 0 ? 0 : errno();
+    let code = connect();
+    // A pod on this node has answered already, and a second call says so without a wait in epoll.
+    if (code === Errno.EINPROGRESS) code = connect();
+    if (code === 0) return this.#open();
+    if (code !== Errno.EALREADY) return this.#tryNextBackend();
     this.#deadline = now + CONNECT_TIMEOUT;
     this.#context.connecting.add(this);
     if (!this.#watch(this.#backend, EPOLLOUT)) this.abort();
@@ -144,6 +151,10 @@ export class Connection {
   #open(): void {
     this.#state = "open";
     this.#context.connecting.delete(this);
+    // Most clients have sent their request by now.
+    this.#forward(this.#client);
+    // If it has not, the server may have to speak first, and waits for the handshake's end.
+    setOption(this.#backend.fd, "quickAck", 1);
     this.#settle();
   }
 

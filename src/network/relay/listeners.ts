@@ -126,7 +126,7 @@ export class UdpListener implements Listener {
     if (!target) return undefined;
     if (flows.size >= limits.flows) flows.values().next().value?.close();
     const { sockaddr } = target;
-    const fd = socketFor(sockaddr, "udp");
+    const fd = socketFor(sockaddr, "udp", target.netns);
     if (fd < 0) return undefined;
     const flow = new Flow(this, key, target, fd);
     this.flows.set(key, flow);

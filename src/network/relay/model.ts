@@ -21,6 +21,10 @@ export interface Frontend {
   port: number;
   /** A file of the network namespace to listen in, where `ip` need not be an interface's. */
   netns?: string | undefined;
+  /** A socket that listens already. The relay uses a copy of it, and ignores `ip`. */
+  socket?: number | undefined;
+  /** A file of the network namespace from which the backends are reached. */
+  backendNetns?: string | undefined;
   /** The CIDRs of the only clients that are served. Default: all clients. */
   allowedClients?: readonly string[] | undefined;
   /** A client uses the first pool that includes it. */
@@ -49,8 +53,6 @@ export interface WorkerTask {
   wakeFd: number;
   counters: Int32Array;
   limits: Limits;
-  /** A file of the network namespace from which backends are reached. Default: the process's. */
-  netns: string | undefined;
 }
 
 /**

@@ -4,7 +4,9 @@ import { DESCRIPTOR_FLAGS } from "./sockets.ts";
 
 const F_SETPIPE_SZ = 1031;
 /** The bytes that a pipe holds, if the kernel allows that many. */
-export const PIPE_SIZE = 65_536;
+export const PIPE_SIZE = 256 << 10;
+/** Together they stay well below the 64 MiB of pipes that Linux grants an ordinary user. */
+export const MAX_PIPES = (16 << 20) / PIPE_SIZE;
 
 export interface Pipe {
   readonly readFd: number;

@@ -7,7 +7,7 @@ import { closeDescriptor, Errno, SystemError } from "../../platform/ffi.ts";
 import { inNamespace } from "../../platform/linux/netns.ts";
 import type { Logger } from "../../platform/log.ts";
 import { counters, type Frontend, type Limits, type WorkerMessage } from "./model.ts";
-import { listen } from "./sockets.ts";
+import { copySocket, listen } from "./sockets.ts";
 import { defaultLimits, RelayThread } from "./thread.ts";
 
 export interface RelayOptions {
@@ -75,7 +75,11 @@ export class Relay {
 
   /** Replaces the frontends of an owner, such as a Service, with the next `apply`. */
   set(owner: string, frontends: readonly Frontend[]): void {
-    this.#pending.set(owner, frontends);
+    const { netns } = this.#options;
+    this.#pending.set(
+      owner,
+      netns ? frontends.map((frontend) => ({ backendNetns: netns, ...frontend })) : frontends,
+    );
   }
 
   /**
@@ -167,7 +171,9 @@ export class Relay {
   #listen(frontend: Frontend): number {
     if (this.#openCount >= this.#limits.listeners) throw new SystemError("listen", Errno.EMFILE);
     const netns = frontend.netns ?? this.#options.netns;
-    const fd = netns ? inNamespace("net", netns, () => listen(frontend)) : listen(frontend);
+    const { socket } = frontend;
+    const open = (): number => (socket === undefined ? listen(frontend) : copySocket(socket));
+    const fd = netns ? inNamespace("net", netns, open) : open();
     this.#openCount++;
     return fd;
   }
@@ -176,9 +182,8 @@ export class Relay {
     if (this.#thread) return changes.length > 0 ? this.#thread.send(changes) : undefined;
     const sockets = this.#sockets();
     if (sockets.length === 0) return;
-    const { netns, log } = this.#options;
     let hasWorked = false;
-    this.#thread = new RelayThread({ limits: this.#limits, netns }, log, () => {
+    this.#thread = new RelayThread(this.#limits, this.#options.log, () => {
       this.#thread = undefined;
       // A thread that fails at its start is left to the caller's next `apply`. Failures are logged.
       if (hasWorked) this.#enqueue(() => this.#send([])).catch(() => undefined);

@@ -2,6 +2,7 @@
 import { bytesOf, parseAddress } from "../../api/rules/ip.ts";
 import { checkSyscall, closeDescriptor, libc, ptr } from "../../platform/ffi.ts";
 import { socketAddress } from "../../platform/linux/datagram-socket.ts";
+import { inNamespace } from "../../platform/linux/netns.ts";
 import type { Backend, Frontend } from "./model.ts";
 
 const AF_INET = 2;
@@ -24,6 +25,7 @@ const options = {
   noDelay: [6, 1],
   keepIdle: [6, 4],
   keepInterval: [6, 5],
+  quickAck: [6, 12],
   ipv6Only: [41, 26],
   ipv6PacketInfo: [41, 49],
 } as const;
@@ -50,8 +52,32 @@ export const ipOf = (sockaddr: Uint8Array): Uint8Array =>
   isIPv4(sockaddr) ? sockaddr.subarray(4, 8) : sockaddr.subarray(8, 24);
 
 /** Returns a socket of the address's family, or -1. */
-export const socketFor = (sockaddr: Uint8Array, protocol: Frontend["protocol"]): number =>
-  libc().socket(sockaddr[0]!, socketTypes[protocol] | DESCRIPTOR_FLAGS, 0);
+export function socketFor(
+  sockaddr: Uint8Array,
+  protocol: Frontend["protocol"],
+  netns?: string,
+): number {
+  if (!netns) return libc().socket(sockaddr[0]!, socketTypes[protocol] | DESCRIPTOR_FLAGS, 0);
+  try {
+    return inNamespace("net", netns, () => socketFor(sockaddr, protocol));
+  } catch {
+    // The namespace is gone, or the process has no descriptor left.
+    return -1;
+  }
+}
+
+/** The port that a socket is bound to. */
+export function portOf(fd: number): number {
+  const address = Buffer.alloc(SOCKADDR_SIZE);
+  const length = Uint32Array.of(SOCKADDR_SIZE);
+  checkSyscall(libc().getsockname(fd, ptr(address), ptr(length)), "getsockname");
+  return address.readUInt16BE(2);
+}
+
+const F_DUPFD_CLOEXEC = 1030;
+
+export const copySocket = (fd: number): number =>
+  checkSyscall(libc().fcntl(fd, F_DUPFD_CLOEXEC, 0), "fcntl");
 
 /** Accepted connections inherit these options. */
 function prepareTcp(fd: number): void {
@@ -72,13 +98,17 @@ function prepareUdp(fd: number, address: Uint8Array): void {
 
 /**
  * Listens in the calling thread's network namespace.
+ * @param options.isDualStack whether a socket on :: also accepts IPv4
  * @throws SystemError with a code such as EADDRINUSE
  */
-export function listen(frontend: Frontend): number {
+export function listen(
+  frontend: Pick<Frontend, "protocol" | "ip" | "port" | "netns">,
+  { isDualStack = false } = {},
+): number {
   const address = sockaddrOf(frontend);
   const fd = checkSyscall(socketFor(address, frontend.protocol), "socket");
   try {
-    if (!isIPv4(address)) setOption(fd, "ipv6Only", 1);
+    if (!isIPv4(address)) setOption(fd, "ipv6Only", isDualStack ? 0 : 1);
     if (frontend.netns) setOption(fd, "freeBind", 1);
     if (frontend.protocol === "tcp") prepareTcp(fd);
     else prepareUdp(fd, address);

@@ -4,20 +4,25 @@ import { Waker } from "../../platform/linux/wake.ts";
 import type { Logger } from "../../platform/log.ts";
 import { startThread, type Thread } from "../../platform/threads.ts";
 import { counters, type Limits, type WorkerMessage, type WorkerTask } from "./model.ts";
+import { MAX_PIPES } from "./pipes.ts";
 
 const RLIMIT_NOFILE = 7;
 
-/** Leaves about half of the process's descriptors to its other components, such as the kubelet. */
-export function defaultLimits(): Limits {
+/**
+ * @param part how much of the process's limit on open files the relay may use. The default leaves
+ *   the rest to other components, such as the kubelet
+ */
+export function defaultLimits(part = 0.6): Limits {
   const limit = new BigUint64Array(2);
   libc().getrlimit(RLIMIT_NOFILE, ptr(limit));
-  const share = (divisor: number, max: number): number =>
-    Math.min(max, Math.ceil(Number(limit[0]) / divisor));
+  const share = (fraction: number, max: number): number =>
+    Math.min(max, Math.ceil(Number(limit[0]) * part * fraction));
+  // A connection and a pipe have two descriptors each.
   return {
-    listeners: share(8, 65_536),
-    connections: share(6, 16_384),
-    flows: share(12, 8192),
-    pipes: share(64, 64),
+    listeners: share(0.2, 65_536),
+    connections: share(0.3, 16_384),
+    flows: share(0.15, 8192),
+    pipes: share(0.025, MAX_PIPES),
   };
 }
 
@@ -31,7 +36,7 @@ export class RelayThread {
   #failure: Error | undefined;
 
   /** @param onFailure called after the thread has ended by an error */
-  constructor(task: Pick<WorkerTask, "limits" | "netns">, log: Logger, onFailure: () => void) {
+  constructor(limits: Limits, log: Logger, onFailure: () => void) {
     this.#worker = startThread("network/relay/worker.ts", { name: "relay" });
     this.#worker.onmessage = () => this.#unanswered.shift()?.resolve();
     this.#worker.onerror = (event) => {
@@ -42,7 +47,7 @@ export class RelayThread {
       onFailure();
     };
     this.#worker.postMessage({
-      ...task,
+      limits,
       wakeFd: this.#waker.fd,
       counters: this.counters,
     } satisfies WorkerTask);

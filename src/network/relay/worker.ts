@@ -1,7 +1,6 @@
 // The relay's thread. It waits in epoll, and returns to its event loop only for messages.
 import { libc, ptr } from "../../platform/ffi.ts";
 import { EPOLLIN, Epoll } from "../../platform/linux/epoll.ts";
-import { joinNamespace } from "../../platform/linux/netns.ts";
 import { Balancer, BalancerState } from "./balancer.ts";
 import { type Listener, type RelayContext, TcpListener, UdpListener } from "./listeners.ts";
 import { counters, type Frontend, type WorkerMessage, type WorkerTask } from "./model.ts";
@@ -47,10 +46,9 @@ class RelayWorker {
   }
 
   async run(): Promise<void> {
-    const { wakeFd, netns, counters: shared } = this.#task;
+    const { wakeFd, counters: shared } = this.#task;
     const { epoll, connections, connecting, flows, paused } = this.#context;
     try {
-      if (netns) joinNamespace("net", netns);
       const count = new Uint8Array(8);
       epoll.add(wakeFd, EPOLLIN, { onEvents: () => libc().read(wakeFd, ptr(count), 8) });
       while (!this.#hasEnded) {

@@ -63,8 +63,7 @@ export function removeNamespace(pinPath: string): void {
   rmSync(pinPath, { force: true });
 }
 
-/** Moves the calling thread into a pinned namespace. Only a worker thread may stay there. */
-export function joinNamespace(kind: NamespaceKind, pinPath: string): void {
+function joinNamespace(kind: NamespaceKind, pinPath: string): void {
   const target = openSync(pinPath, "r");
   try {
     checkSyscall(libc().setns(target, flags[kind]), `setns ${pinPath}`);
