@@ -102,7 +102,7 @@ export class TestNode implements AsyncDisposable {
   }
 
   /** Answers on TCP (HTTP) and UDP with `name client-address`. */
-  async serve(where: number | "node", port: number, name: string): Promise<void> {
+  async serve(where: number | "node" | "outside", port: number, name: string): Promise<void> {
     const code = `
       const plain = (address) => address.replace("::ffff:", "");
       Bun.serve({ port: ${port}, hostname: "::", fetch: (r, s) => new Response("${name} " + plain(s.requestIP(r).address)) });

@@ -282,6 +282,51 @@ describe.skipIf(lacks(...containers, "curl", "findmnt"))("a node", () => {
     await shell.isAgain(before);
   });
 
+  test("that has enforced policies runs without nftables only when told to", async () => {
+    const shell = new Shell(await network.host("policies"));
+    const before = await shell.state();
+    const policy = (name: string) =>
+      JSON.stringify({
+        apiVersion: "networking.k8s.io/v1",
+        kind: "NetworkPolicy",
+        metadata: { name },
+        spec: { podSelector: {} },
+      });
+    const marker = ".kubun/node/policies-enforced";
+    await shell.run("kubun up --detach; kubectl create -f -", policy("old"));
+    await shell.answers(`ls ${marker}`, marker);
+    await shell.run("kubun down");
+    shell.host.install([...WITHOUT_NFTABLES, ...program]);
+    const refusal = () => shell.run("! kubun up --detach 2>&1");
+    expect(await refusal()).toMatch(/has enforced network policies.*proxy-mode=userspace/);
+    // An earlier release has left no such file.
+    await shell.run(`rm ${marker}`);
+    expect(await refusal()).toContain("has network policies, such as NetworkPolicy default/old");
+
+    await shell.run(`kubun up --detach --proxy-arg proxy-mode=userspace; ${BUILD_BOX}`);
+    const notEnforced = "network policies are not enforced on node policies";
+    await shell.answers("kubun status || true", notEnforced);
+    expect(await shell.run("kubectl create -f - 2>&1", policy("new"))).toContain(
+      `Warning: ${notEnforced}`,
+    );
+    await shell.answers("kubectl get events", /NotEnforced +networkpolicy\/new /);
+
+    const ports = [{ containerPort: 80, hostPort: 8088 }];
+    await shell.start(pod("web", "exec /bin/busybox httpd -f -h /etc", {}, { ports }));
+    const expectPortsOpen = async () => {
+      await shell.answers(`curl -fsS -m 5 http://${shell.host.address}:8088/hostname`, "web");
+      await shell.answers("curl -ksS -m 5 https://10.96.0.1/livez", /ok|Status/);
+    };
+    await expectPortsOpen();
+    await shell.killKubun();
+    await shell.run("kubun up --detach");
+    await expectPortsOpen();
+    await shell.killKubun();
+    await shell.run("kubun down --purge --grace-period 0");
+    await shell.isAgain(before);
+    expect(await shell.run("ip route; ip rule; iptables-legacy-save")).not.toMatch(/10\.96|KUBUN/);
+  });
+
   for (const [nodes, flags, needs] of [
     ["a node", "", []],
     ["isolated nodes", "--isolate-nodes --nodes 2", [exhaustive]],

@@ -2,6 +2,7 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { Maglev, tableSize } from "./maglev.ts";
 import { twin } from "./maglev-twin.ts";
+import { Picker, PickerTable } from "./picker.ts";
 
 const names = fc.uniqueArray(fc.string({ minLength: 0, maxLength: 24, unit: "binary" }), {
   maxLength: 60,
@@ -44,5 +45,30 @@ describe("Maglev", () => {
     expect([0, 6, 7, 25, 26, 400, 6552].map(tableSize)).toEqual([
       61, 61, 251, 251, 1021, 4093, 65521,
     ]);
+  });
+});
+
+describe("Picker", () => {
+  test("picks the same backend as its twin in TypeScript, for any key", () => {
+    const slots = new Maglev().table(backends(20));
+    const pickers = [new Picker(), new Picker(twin)].map((picker) => {
+      const table = new PickerTable(() => slots);
+      return (key: Uint8Array) => picker.pick(table, key, key.length);
+    });
+    fc.assert(
+      fc.property(fc.uint8Array({ maxLength: 32 }), (key) => {
+        expect(pickers[0]!(key)).toBe(pickers[1]!(key));
+      }),
+    );
+  });
+
+  test("loads a table again after its memory was used for others", () => {
+    const picker = new Picker();
+    const tables = Array.from(
+      { length: 40 },
+      (_, i) => new PickerTable(() => new Int32Array(65_521).fill(i)),
+    );
+    const picks = () => tables.map((table) => picker.pick(table, Uint8Array.of(1), 1));
+    expect([picks(), picks()]).toEqual([[...tables.keys()], [...tables.keys()]]);
   });
 });
