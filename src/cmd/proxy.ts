@@ -23,7 +23,7 @@ import { runComponent } from "./run-component.ts";
 
 export default componentCommand({
   name: "proxy",
-  summary: "Runs kube-proxy, which implements Services on this node with nftables",
+  summary: "Runs kube-proxy, which implements Services on this node",
   examples: [
     [
       "kubun kube-proxy --kubeconfig admin.kubeconfig --cluster-cidr 10.244.0.0/16",
@@ -44,7 +44,7 @@ export default componentCommand({
       "name of kube-proxy's nftables tables, one per IP family",
     ),
     ...proxyFlags.flags,
-    cleanup: bool(false, "remove kube-proxy's nftables tables and exit"),
+    cleanup: bool(false, "remove kube-proxy's nftables tables and routes, and exit"),
     v: verbosity,
   },
   settings: proxyOptions,

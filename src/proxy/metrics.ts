@@ -43,7 +43,7 @@ export class Metrics {
   );
   readonly #drift = this.#set.counter(
     "kubun_proxy_drift_repairs_total",
-    "Number of times the nftables table was recreated because it differed from what had been applied",
+    "Number of times the nftables table or the routes were restored because they differed from what had been applied",
   );
   readonly #conntrack = this.#set.counter(
     "kubeproxy_conntrack_reconciler_deleted_entries_total",
