@@ -140,7 +140,7 @@ test("root gives away no file that a link in place of the kubeconfig leads to", 
   }
 });
 
-test("up refuses a machine where no pod could start, as doctor does, and a start that fails later is undone", async () => {
+test("up refuses the nftables mode where doctor warns of it, and a start that fails later is undone", async () => {
   using temp = temporaryDirectory();
   await using machine = await OwnMachine.boot();
   const data = join(temp.path, "data");
@@ -164,10 +164,11 @@ test("up refuses a machine where no pod could start, as doctor does, and a start
   );
   const reason = "the rules for Services are rejected (Error: syntax error)";
   expect(await machine.run([...program, "doctor", `--data-dir=${data}`], old)).toMatchObject({
-    code: 1,
-    stdout: expect.stringContaining(reason),
+    code: 0,
+    stdout: expect.stringContaining(`${reason}, so kube-proxy can run only in userspace mode`),
   });
-  const refused = await machine.run([...program, "up", "--detach", `--data-dir=${data}`], old);
+  const up = [...program, "up", "--detach", `--data-dir=${data}`];
+  const refused = await machine.run([...up, "--proxy-arg=proxy-mode=nftables"], old);
   expect(refused).toMatchObject({ code: 2, stderr: expect.stringContaining(reason) });
   expect(existsSync(data)).toBe(false);
   expect(await state()).toBe(before);
