@@ -60,6 +60,25 @@ function agentFor({ protocol, origin }: URL, proxy: FetchOptions["proxy"]): Http
   return new Agent({ proxyEnv: { HTTP_PROXY: String(proxy), HTTPS_PROXY: String(proxy) } });
 }
 
+/**
+ * If a connection that was used before fails, or is destroyed, before the response, Deno sends the
+ * request again, whatever its method.
+ */
+function preventResending(request: ClientRequest): void {
+  request.reusedSocket = false;
+}
+
+function destroyOnAbort(request: ClientRequest, signal: AbortSignal): void {
+  const abort = (): void => {
+    const error = new Error("The operation was aborted", { cause: signal.reason });
+    preventResending(request);
+    request.destroy(Object.assign(error, { name: "AbortError", code: "ABORT_ERR" }));
+  };
+  if (signal.aborted) return abort();
+  signal.addEventListener("abort", abort, { once: true });
+  request.once("close", () => signal.removeEventListener("abort", abort));
+}
+
 /** Like `fetch`, but does not follow redirects. */
 export async function nodeFetch(input: string | URL, init: FetchOptions): Promise<Response> {
   const url = new URL(input);
@@ -84,7 +103,6 @@ export async function nodeFetch(input: string | URL, init: FetchOptions): Promis
     maxHeaderSize: MAX_HEADER_BYTES,
     method: content.method,
     headers: { ...Object.fromEntries(content.headers), ...length },
-    ...(init.signal ? { signal: init.signal } : {}),
     ...(unix ? { socketPath: unix } : {}),
   };
   const onResponse = (message: IncomingMessage) => resolve(responseOf(message));
@@ -100,6 +118,9 @@ export async function nodeFetch(input: string | URL, init: FetchOptions): Promis
         ? requestHttps(url, { ...options, ...clientTlsOptions(tls) }, onResponse)
         : requestHttp(url, options, onResponse);
     request.on("error", (error) => reject(init.signal?.aborted ? init.signal.reason : error));
+    if (!["GET", "HEAD"].includes(content.method))
+      request.once("socket", () => preventResending(request));
+    if (init.signal) destroyOnAbort(request, init.signal);
     if (isStream) Readable.fromWeb(content.body as never).pipe(request);
     else request.end(body);
     await Promise.race([promise, new Promise((sent) => request.once("finish", sent))]);

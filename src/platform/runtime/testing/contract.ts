@@ -184,6 +184,44 @@ const sockets = {
     await assert.rejects(exchange(1), { code: "ECONNREFUSED" });
   },
 
+  async "a request is aborted on a connection that was used before"() {
+    const controller = new AbortController();
+    const handler = ({ url }: Request) => {
+      if (!url.endsWith("/hang")) return new Response("first");
+      controller.abort(new Error("enough"));
+      return new Promise<Response>(() => {});
+    };
+    const server = runtime.serveHttp({ host, port: 0 }, handler, {
+      idleTimeout: 0,
+      maxBodyBytes: 1,
+    });
+    const url = `http://${host}:${server.port}`;
+    await (await directFetch(url)).text();
+    await new Promise((done) => setImmediate(done));
+    await assert.rejects(directFetch(`${url}/hang`, { signal: controller.signal }), /enough/);
+    void server.stop();
+  },
+
+  async "a POST whose connection fails is not sent again"() {
+    let posts = 0;
+    using server = listen(
+      { host, port: 0 },
+      {
+        data(socket, chunk) {
+          if (text(chunk).startsWith("GET")) socket.write(Buffer.from("HTTP/1.1 204 None\r\n\r\n"));
+          if (!text(chunk).startsWith("POST")) return;
+          posts++;
+          socket.close();
+        },
+      },
+    );
+    const url = `http://${host}:${server.port}`;
+    await directFetch(url);
+    await new Promise((done) => setImmediate(done));
+    await assert.rejects(directFetch(url, { method: "POST", body: "a" }));
+    assert.equal(posts, 1);
+  },
+
   async "HTTP answers with a handler's response, and limits bodies"() {
     const server = runtime.serveHttp(
       { host, port: 0 },
