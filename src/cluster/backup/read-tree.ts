@@ -14,6 +14,7 @@ import {
 } from "node:fs";
 import { Errno, errno, getXattr, libc, listXattrs } from "../../platform/ffi.ts";
 import { pathOfFd } from "../../platform/files.ts";
+import { isDeno } from "../../platform/runtime/name.ts";
 import { readAt } from "../../store/wal/files.ts";
 import { type EntryContent, type FileChunk, type FileEntry, isInVolume } from "./state.ts";
 
@@ -84,6 +85,10 @@ export interface CopyFastPaths {
   reflink(fd: number): boolean;
 }
 
+/** Deno replaces the bytes of a name that are not UTF-8, so that the file seems to be gone. */
+const isLostName = (name: Buffer, path: Buffer): boolean =>
+  isDeno && name.includes("\ufffd") && !lstatSync(path, { throwIfNoEntry: false });
+
 export class TreeReader {
   /** The first path of each file that has several hard links. */
   readonly #firstPathByInode = new Map<string, Uint8Array>();
@@ -138,7 +143,10 @@ export class TreeReader {
       const dir = pathOfFd(fd!, hostPath);
       for (const name of readdirSync(dir, "buffer").sort(Buffer.compare)) {
         const [from, to] = [joinPath(dir, name), joinPath(path, name)];
-        if (this.#includes(to.toString("latin1"))) yield* this.read(from, to);
+        if (!this.#includes(to.toString("latin1"))) continue;
+        if (isLostName(name, from))
+          throw new Error(`Deno cannot read ${to}, whose name is not UTF-8: use Bun for this`);
+        yield* this.read(from, to);
       }
     } catch (error) {
       if (!isGone(error as NodeJS.ErrnoException)) throw error;
