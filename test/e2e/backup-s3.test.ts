@@ -1,7 +1,7 @@
 // Scheduled backups to a real S3 server, on a host without a way out.
 //
 // @slow-peers minio
-// @slow-variants containerd
+// @slow-variants containerd deno
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";
