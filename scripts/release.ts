@@ -115,7 +115,12 @@ async function buildPackage(file: string, repository: string | undefined): Promi
   await mustRun(["npm", "pack", "--pack-destination", scratch], { cwd: root });
   await mustRun(["tar", "-xzf", readdirSync(scratch)[0]!], { cwd: scratch });
   // `prepare` ignores failures, so that an installation from git goes on.
-  for (const built of ["dist/lib/library/mod.js", "dist/types/library/mod.d.ts", "dist/web/web.js"])
+  for (const built of [
+    "dist/lib/library/mod.js",
+    "dist/types/library/mod.d.ts",
+    "dist/web/web.js",
+    "dist/deno/main.js",
+  ])
     if (!existsSync(join(scratch, "package", built)))
       throw new Error(`the package lacks ${built}: run 'bin/bun scripts/library.ts'`);
   const source = repository && { type: "git", url: `git+${repository}.git` };
