@@ -124,8 +124,6 @@ export class Connection {
     this.#target = target;
     this.#backend.fd = fd;
     setOption(fd, "noDelay", 1);
-    // The handshake's last packet then carries the client's first bytes.
-    setOption(fd, "quickAck", 0);
     const { sockaddr } = target;
     const connect = (): number =>
       libc().connect(fd, ptr(sockaddr), sockaddr.length) === 0 ? 0 : errno();
@@ -153,8 +151,6 @@ export class Connection {
     this.#context.connecting.delete(this);
     // Most clients have sent their request by now.
     this.#forward(this.#client);
-    // If it has not, the server may have to speak first, and waits for the handshake's end.
-    setOption(this.#backend.fd, "quickAck", 1);
     this.#settle();
   }
 

@@ -143,6 +143,19 @@ test("a connection outlives its frontend, but not the relay", async () => {
   expect(await outcome).toBe("ECONNRESET");
 });
 
+test("a thread that fails resets its connections, and another takes over", async () => {
+  const server = await tcpServer(echo);
+  const { dial, setBackends } = await relayTo([server]);
+  const client = dial();
+  expect(await exchange(client, "before")).toBe("before");
+  const outcome = outcomeOf(client);
+  const failure = await setBackends([{ ip: "invalid", port: 1 }]).catch(String);
+  expect(failure).toContain("the relay's thread failed");
+  expect(await outcome).toBe("ECONNRESET");
+  await setBackends([server]);
+  expect(await exchange(dial(), "after")).toBe("after");
+});
+
 test("connections over the limit are reset, until others have ended", async () => {
   const { dial, relay } = await relayTo([await tcpServer(echo)], {}, { connections: 2 });
   const clients = [dial(), dial()];

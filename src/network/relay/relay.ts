@@ -134,7 +134,7 @@ export class Relay {
 
   async #closeSockets(fds: readonly number[]): Promise<void> {
     try {
-      await this.#send(fds.map((fd) => [fd, undefined]));
+      if (fds.length > 0) await this.#thread?.send(fds.map((fd) => [fd, undefined]));
     } finally {
       for (const fd of fds) closeDescriptor(fd);
       this.#openCount -= fds.length;

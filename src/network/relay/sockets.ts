@@ -25,7 +25,6 @@ const options = {
   noDelay: [6, 1],
   keepIdle: [6, 4],
   keepInterval: [6, 5],
-  quickAck: [6, 12],
   ipv6Only: [41, 26],
   ipv6PacketInfo: [41, 49],
 } as const;

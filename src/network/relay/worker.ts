@@ -17,6 +17,7 @@ class RelayWorker {
   readonly #balancing = new BalancerState(Math.random() * 2 ** 32);
   /** By descriptor. */
   readonly #listeners = new Map<number, Listener>();
+  readonly #messages: WorkerMessage[] = [];
   #received = 0;
   #sweptAt = 0;
   #hasEnded = false;
@@ -35,14 +36,9 @@ class RelayWorker {
     };
   }
 
+  /** Leaves the message to `run`, which closes the connections if anything fails. */
   onMessage(message: WorkerMessage): void {
-    this.#received++;
-    if (message === "end") {
-      this.#hasEnded = true;
-      return;
-    }
-    for (const [fd, frontend] of message) this.#setListener(fd, frontend);
-    postMessage("done");
+    this.#messages.push(message);
   }
 
   async run(): Promise<void> {
@@ -52,8 +48,10 @@ class RelayWorker {
       const count = new Uint8Array(8);
       epoll.add(wakeFd, EPOLLIN, { onEvents: () => libc().read(wakeFd, ptr(count), 8) });
       while (!this.#hasEnded) {
+        const message = this.#messages.shift();
+        if (message) this.#handle(message);
         // Messages are delivered only while this loop yields.
-        if (this.#received < Atomics.load(shared, counters.posted))
+        else if (this.#received < Atomics.load(shared, counters.posted))
           await new Promise((resolve) => setImmediate(resolve));
         else if (connecting.size + flows.size + paused.size === 0) epoll.dispatch(-1);
         else {
@@ -66,6 +64,16 @@ class RelayWorker {
     } finally {
       this.#close();
     }
+  }
+
+  #handle(message: WorkerMessage): void {
+    this.#received++;
+    if (message === "end") {
+      this.#hasEnded = true;
+      return;
+    }
+    for (const [fd, frontend] of message) this.#setListener(fd, frontend);
+    postMessage("done");
   }
 
   #setListener(fd: number, frontend: Frontend | undefined): void {
