@@ -327,18 +327,20 @@ describe.skipIf(lacks(...containers, "curl", "findmnt"))("a node", () => {
     expect(await shell.run("ip route; ip rule; iptables-legacy-save")).not.toMatch(/10\.96|KUBUN/);
   });
 
-  for (const [nodes, flags, needs] of [
-    ["a node", "", []],
-    ["isolated nodes", "--isolate-nodes --nodes 2", [exhaustive]],
+  for (const [nodes, flags, needs, wrapper] of [
+    ["a node", "", [], []],
+    ["isolated nodes", "--isolate-nodes --nodes 2", [exhaustive], []],
+    ["a node without nftables", "", [exhaustive], WITHOUT_NFTABLES],
   ] as const)
     test.skipIf(lacks("setpriv", "newuidmap", "slirp4netns", "/etc/subuid", ...needs))(
       `of a user without a delegated cgroup: down ends ${nodes} after kubun was killed${needs.length > 0 ? " in test:all" : ""}`,
       async () => {
-        const host = await network.host(`user${needs.length}`);
+        const host = await network.host(`user${needs.length + wrapper.length}`);
         const home = await addUser(host);
-        const shell = new Shell(host, (script) =>
-          userCommand(home, `unset KUBUN_CGROUP; ${script}`),
-        );
+        const shell = new Shell(host, (script) => [
+          ...wrapper,
+          ...userCommand(home, `unset KUBUN_CGROUP; ${script}`),
+        ]);
         const before = await shell.state();
         expect(await shell.run(`kubun up --detach ${flags}`)).toMatch(
           /^! cgroups +pods of this user get no cgroups/im,
