@@ -244,5 +244,5 @@ export default async function dns({ quick }: BenchOptions): Promise<Row[]> {
       ...(await compare(await start(one, peer.title, [peer.path, ...configure(setup)], setup))),
     );
   }
-  return rows.length > 0 ? rows : compare();
+  return rows.length > 0 ? rows : await compare();
 }
