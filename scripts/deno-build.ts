@@ -1,6 +1,6 @@
 // Bundles the program for Deno into dist/deno: the commands, the worker threads and the console's
 // page. Deno runs no TypeScript in node_modules, and starts a bundle sooner than the sources.
-import { rmSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { embeddedGlobals, entries } from "../src/cmd/executable/compile.ts";
 import { denoBuildFile, sourceFile } from "../src/platform/program.ts";
@@ -19,10 +19,16 @@ export const withoutPages: Bun.BunPlugin = {
   },
 };
 
+/** Before it runs a program, Deno reads every module that an `import()` names literally. */
+function hideDynamicImports(file: string): void {
+  const code = readFileSync(file, "utf8");
+  writeFileSync(file, code.replace(/\bimport(?=\("[./]+chunk-\w+\.js"\))/g, "__import"));
+}
+
 export async function buildForDeno(): Promise<void> {
   const outdir = denoBuildFile("");
   rmSync(outdir, { recursive: true, force: true });
-  await Bun.build({
+  const { outputs } = await Bun.build({
     entrypoints: entries.map((file) => sourceFile(join("..", file))),
     root: sourceFile(""),
     outdir,
@@ -39,9 +45,10 @@ export async function buildForDeno(): Promise<void> {
       ...embeddedGlobals(sourceFile("..")),
       "globalThis.kubunLibraryDirectory": "__directory",
     },
-    banner: "const __directory = import.meta.dirname;",
+    banner: "const __directory = import.meta.dirname, __import = (path) => import(path);",
     plugins: [withoutPages],
   });
+  for (const { path } of outputs) hideDynamicImports(path);
   const page = await bundledPageFiles(undefined, sourceFile("console/page/index.html"));
   writePageFiles(denoBuildFile("console"), page);
 }

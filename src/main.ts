@@ -2,11 +2,12 @@
 import { resolve } from "node:path";
 import { isExecutable } from "./platform/program.ts";
 import {
+  denoOptions,
   restartWithEngineOptions,
   shortLivedEngineOptions,
 } from "./platform/runtime/engine-options.ts";
 import { deferJit } from "./platform/runtime/jit.ts";
-import { runtime } from "./platform/runtime/runtime.ts";
+import { isDeno, runtime } from "./platform/runtime/runtime.ts";
 
 // The standalone executable doubles as the `bun` binary in the image kubun.dev/bun, where
 // BUN_BE_BUN=1 makes it act as Bun. A program in a pod may spawn `bun` without that variable, so
@@ -25,6 +26,8 @@ if (
   process.argv[3] !== "--help"
 )
   restartWithEngineOptions(shortLivedEngineOptions);
+
+if (isDeno) restartWithEngineOptions(denoOptions);
 
 // A cluster's processes run in another working directory.
 if (process.env.KUBUN_HOME) process.env.KUBUN_HOME = resolve(process.env.KUBUN_HOME);
