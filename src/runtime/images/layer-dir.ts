@@ -37,6 +37,8 @@ export interface LayerInfo extends TreeSummary {
   readonly size: number;
   /** Absent for a layer that was built or loaded. */
   readonly origin?: LayerOrigin | undefined;
+  /** Whether a file may be a link to one of the host, whose link count other programs change. */
+  readonly linksToHost?: boolean;
 }
 
 /** The name of a layer whose unpacked content depends on its lower layers. */

@@ -121,11 +121,13 @@ export interface TreeSummary {
   readonly fingerprint: string;
 }
 
-export function summarizeTree(root: string): TreeSummary {
+/** @param linksToHost leaves the link counts out of the fingerprint */
+export function summarizeTree(root: string, linksToHost = false): TreeSummary {
   const hash = createHash("sha256");
   let entries = 0;
   walk(root, (path, stats) => {
-    const { mode, uid, gid, size, nlink, mtimeMs } = stats;
+    const { mode, uid, gid, size, mtimeMs } = stats;
+    const nlink = linksToHost ? 1 : stats.nlink;
     // The size and the link count of a directory depend on the file system.
     const ofFile = stats.isDirectory() ? "" : `${size} ${nlink} ${Math.floor(mtimeMs / 1000)}`;
     hash.update(`${path}\0${mode} ${uid} ${gid} ${ofFile}\0`);

@@ -26,8 +26,9 @@ export class DamagedLayer extends Error {
 /** Compares a layer's files with its fingerprint. A layer that differs is not used for new images. */
 export async function checkIntact({ pool, id }: PooledLayer): Promise<boolean> {
   const dir = pool.dirOf(id);
-  const expected = readLayerInfo(dir)?.fingerprint;
-  const actual = await runInThread("summarize", join(dir, "diff")).catch((error: unknown) => {
+  const { fingerprint: expected, linksToHost = false } = readLayerInfo(dir) ?? {};
+  const layer = { diff: join(dir, "diff"), linksToHost };
+  const actual = await runInThread("summarize", layer).catch((error: unknown) => {
     if (!["ENOENT", "ENOTDIR", "EIO"].includes(codeOf(error))) throw error;
     return undefined;
   });

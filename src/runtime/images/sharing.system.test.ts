@@ -43,6 +43,7 @@ import { namesIn } from "./layer-pool.ts";
 import { copyLayerTree, hasOutsideLinks, summarizeTree } from "./layer-tree.ts";
 import { Puller } from "./registry.ts";
 import { hostsOf } from "./registry-hosts.ts";
+import { checkIntact } from "./relocate.ts";
 import { ImageStore } from "./store.ts";
 
 /** Stops a file system at once, and with this flag also drops what its journal has not written. */
@@ -291,6 +292,25 @@ describe.skipIf(lacks("root"))("shared layers", () => {
     expect(filesIn("disk/cache")).toEqual(["b"]);
     await store.maintain(() => new Set());
     expect([filesIn("disk/cache"), cluster("disk/one")[0].list()]).toEqual([[], []]);
+  });
+
+  test("a built layer stays intact when the host's file that it links to gets another link", async () => {
+    const [store] = cluster("one");
+    const program = join(dir, "program");
+    writeFileSync(program, "program");
+    const layer = digestOf("built");
+    using _lease = store.lease([layer]);
+    await store.buildLayer(layer, (diff) => {
+      linkSync(program, join(diff, "program"));
+      return 7;
+    });
+    const cache = new LayerCache(join(dir, "cache"));
+    const cached = { pool: cache, id: namesIn(join(dir, "cache/layers"))[0]! };
+
+    linkSync(program, join(dir, "in-another-cache"));
+    expect(await checkIntact(cached)).toBe(true);
+    writeFileSync(program, "another program");
+    expect(await checkIntact(cached)).toBe(false);
   });
 
   test("after an image is removed, a pull replaces a damaged layer that others still use", async () => {

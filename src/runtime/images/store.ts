@@ -323,7 +323,8 @@ export class ImageStore {
     const layer = await this.#layers.addToPool(pool, lease, async (diff) => {
       makeLayerRoot(diff);
       const size = fill(diff, cache === undefined && this.#sharing.isInCluster);
-      return { info: { fits: "any", size, ...summarizeTree(diff) }, key: digestHex(name) };
+      const summary = summarizeTree(diff, true);
+      return { info: { fits: "any", size, linksToHost: true, ...summary }, key: digestHex(name) };
     });
     this.#layers.add(name, layer, lease);
   }

@@ -89,7 +89,8 @@ export const tasks = {
     return summarizeTree(to);
   },
 
-  summarize: async (diff: string): Promise<TreeSummary> => summarizeTree(diff),
+  summarize: async (layer: { diff: string; linksToHost?: boolean }): Promise<TreeSummary> =>
+    summarizeTree(layer.diff, layer.linksToHost),
 
   hasOutsideLinks: async (diff: string): Promise<boolean> => hasOutsideLinks(diff),
 
