@@ -3,7 +3,11 @@ import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
 import type { Felix, FelixOptions } from "../../calico/felix/mod.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
-import { type HostPortDriver, nftablesHostPorts } from "../../runtime/cni/hostport.ts";
+import {
+  type HostPortDriver,
+  nftablesHostPorts,
+  removeAllHostPorts,
+} from "../../runtime/cni/hostport.ts";
 import { addIptablesHint } from "../machine/iptables-hint.ts";
 import { recordEnforcedPolicies } from "../model/policy-record.ts";
 import { isInClusterNamespaces } from "../model/user.ts";
@@ -47,7 +51,9 @@ function withNftables(host: Host): Datapath {
   };
 }
 
-async function inUserspace(): Promise<Datapath> {
+async function inUserspace(host: Host): Promise<Datapath> {
+  // Pods may have outlived a process in the other mode, whose rules nothing would remove.
+  await removeAllHostPorts(host.id);
   const { RelayedHostPorts } = await import("../../runtime/cni/hostport-relay.ts");
   return {
     proxyMode: "userspace",
@@ -69,4 +75,4 @@ export const datapathOf = async (
   host: Host,
   requested: ProxyMode | undefined,
 ): Promise<Datapath> =>
-  (requested ?? host.proxyMode) === "userspace" ? inUserspace() : withNftables(host);
+  (requested ?? host.proxyMode) === "userspace" ? inUserspace(host) : withNftables(host);
