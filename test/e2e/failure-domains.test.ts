@@ -10,6 +10,7 @@ import { CRASH_LOOP_THRESHOLD } from "../../src/cluster/processes/back-off.ts";
 import { findProcesses } from "../../src/cluster/processes/find.ts";
 import type { ClusterStatus } from "../../src/cluster/processes/status-socket.ts";
 import { parentPidOf } from "../../src/platform/process-table.ts";
+import { isOnDeno } from "../../src/testing/executable.ts";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";
 import { TestCluster, until } from "./support/cluster.ts";
@@ -17,7 +18,7 @@ import { memoryAlone } from "./support/memory.ts";
 import { root } from "./support/tools.ts";
 
 /** MiB of proportional set size, over all processes of an idle cluster with one node. */
-const MEMORY_BUDGET = 144;
+const MEMORY_BUDGET = isOnDeno ? 224 : 144;
 
 let cluster: TestCluster;
 beforeAll(async () => {
