@@ -7,6 +7,7 @@ import { Relay } from "../../network/relay/relay.ts";
 import { listen, portOf } from "../../network/relay/sockets.ts";
 import { defaultLimits } from "../../network/relay/thread.ts";
 import { closeDescriptor } from "../../platform/ffi.ts";
+import { InputSignal } from "../../platform/linux/input-signal.ts";
 import {
   DescriptorInbox,
   MAX_PASSED,
@@ -120,6 +121,9 @@ export class ReceivedPorts {
   /** The descriptors, by ID. */
   readonly #sockets = new Map<string, number>();
   #queue: Promise<unknown> = Promise.resolve();
+  #lastRequest: RelayRequest = { relay: [] };
+  /** Set until the first client comes, because the relay's thread takes 7 MiB. */
+  #firstClient: InputSignal | undefined = new InputSignal(() => this.#startRelaying());
 
   /** @param path this side's socket */
   constructor(path: string, resolve: TargetResolver) {
@@ -133,6 +137,7 @@ export class ReceivedPorts {
   }
 
   handle(request: RelayRequest): Promise<MissingSockets> {
+    this.#lastRequest = request;
     const handled = this.#queue.then(() => this.#apply(request));
     this.#queue = handled.catch(() => undefined);
     return handled;
@@ -140,8 +145,18 @@ export class ReceivedPorts {
 
   async stop(): Promise<void> {
     await this.handle({ relay: [] });
+    this.#firstClient = undefined;
     await this.#relay.stop();
     this.#inbox[Symbol.dispose]();
+  }
+
+  #startRelaying(): void {
+    if (!this.#firstClient) return;
+    for (const socket of this.#sockets.values()) this.#firstClient.unwatch(socket);
+    this.#firstClient = undefined;
+    this.handle(this.#lastRequest).catch((error) =>
+      log.error("Failed to relay the forwarded ports", error),
+    );
   }
 
   async #apply({ relay }: RelayRequest): Promise<MissingSockets> {
@@ -151,7 +166,8 @@ export class ReceivedPorts {
     const targets = new Map(relay.map(({ id, to }) => [id, to]));
     for (const [id, socket] of this.#sockets) {
       const to = targets.get(id);
-      this.#relay.set(id, to ? [await this.#frontendOf(socket, to)] : []);
+      if (this.#firstClient) this.#firstClient.watch(socket);
+      else this.#relay.set(id, to ? [await this.#frontendOf(socket, to)] : []);
     }
     await this.#relay.apply();
     for (const [id, socket] of this.#sockets) {
