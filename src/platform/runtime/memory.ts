@@ -21,7 +21,7 @@ const PERIOD = 5000;
 const FIRST_PERIOD = 1000;
 const IDLE_SAMPLES = 2;
 /** The milliseconds after which a cluster's own pods have started. */
-const SETTLE_TIME = 15_000;
+const SETTLE_TIME = 10_000;
 /** The CPU share up to which a process is idle. It allows for lease renewals and probes. */
 const IDLE_CPU_SHARE = 0.05;
 /**
@@ -62,17 +62,23 @@ export class MemoryReleasePolicy {
  */
 export function shrinkWhenIdle(): void {
   let memory = new MemoryReleasePolicy();
-  // The first release may come before that work, so a new policy releases once more.
-  setTimeout(() => (memory = new MemoryReleasePolicy()), SETTLE_TIME).unref();
   let before = process.cpuUsage();
-  // Sample more often until the first release, so that the JIT code from startup is dropped sooner.
+  // Sample more often until a policy's first release, so that the JIT code from startup is dropped
+  // sooner.
   let period = FIRST_PERIOD;
+  let hasSettled = false;
   const sample = () => {
     const { user, system } = process.cpuUsage(before);
     before = process.cpuUsage();
     if (memory.shouldRelease((user + system) / 1000 / period, process.memoryUsage.rss())) {
       runtime.releaseMemory();
       period = PERIOD;
+    }
+    // The first release may come before the cluster's own pods, so a new policy releases once more.
+    if (!hasSettled && performance.now() >= SETTLE_TIME) {
+      hasSettled = true;
+      memory = new MemoryReleasePolicy();
+      period = FIRST_PERIOD;
     }
     setTimeout(sample, period).unref();
   };
