@@ -98,8 +98,10 @@ export class Connection<T> implements Socket<T> {
 
   terminate(): void {
     if (this.#socket.destroyed) return;
-    // A Unix socket has no reset, and node:net cannot reset one that is shutting down.
-    if (this.remotePort !== 0 && !this.#socket.writableEnded) this.#transport.resetAndDestroy();
+    // A Unix socket has no reset. node:net cannot reset one that is shutting down, or a TLS client,
+    // which has no socket below it.
+    const canReset = this.remotePort !== 0 && !this.#socket.writableEnded;
+    if (canReset && !isTls(this.#transport)) this.#transport.resetAndDestroy();
     this.#socket.destroy();
   }
 
