@@ -47,6 +47,8 @@ const resolverFlags: readonly string[] = [
  * would put the path of this checkout into the executable.
  */
 const WITHOUT_ADDON = "--external=cbor-extract";
+/** Bun has these built in. */
+const withoutDenoLibraries: readonly string[] = ["--external=bcryptjs", "--external=smol-toml"];
 
 /** What a build cannot read from the package later, as definitions for the bundler. */
 export const embeddedGlobals = (root: string): Record<string, string> => ({
@@ -84,6 +86,7 @@ export async function compile(
     ...noAutoloadFlags,
     ...resolverFlags,
     WITHOUT_ADDON,
+    ...withoutDenoLibraries,
     ...defines,
     ...cross,
     "--outfile",
