@@ -21,6 +21,7 @@ const everywhere = [
   "/proc/*/task/*/stat",
   "/proc/meminfo",
   "/proc/self",
+  "/proc/self/cmdline",
   "/proc/self/fd",
   "/proc/self/fd/*",
   "/proc/self/mountinfo",
