@@ -90,6 +90,7 @@ export async function createCluster({ sh, create }: KindSide): Promise<void> {
   await eventually(() =>
     sh(`kubectl wait --timeout 0 --for condition=Ready nodes --all
       kubectl wait --timeout 0 --for condition=Ready -A pods --all
+      kubectl -n kube-node-lease get leases ${NODES.join(" ")}
       kubectl -n kube-system rollout status --timeout 1s deployment/coredns daemonset/kube-proxy
       kubectl -n kube-system get $(printf 'pod/%s-${NODES[0]} ' etcd kube-apiserver kube-controller-manager kube-scheduler)`),
   );
