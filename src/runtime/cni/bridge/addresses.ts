@@ -93,9 +93,14 @@ export class HostLocalIpam {
   async release(container: string, ifName: string, known: readonly string[] = []): Promise<void> {
     const owner = ownerOf(container, ifName);
     const isOwned = (name: string) => readText(join(this.#dir, name))?.trim() === owner;
+    // A power cut can leave the file of a new allocation without its owner.
+    const isEmpty = (name: string) =>
+      parseAddress(name) !== undefined && readText(join(this.#dir, name)) === "";
     await this.#locked(() => {
       const names =
-        known.length > 0 && known.every(isOwned) ? known : readdirSync(this.#dir).filter(isOwned);
+        known.length > 0 && known.every(isOwned)
+          ? known
+          : readdirSync(this.#dir).filter((name) => isOwned(name) || isEmpty(name));
       for (const name of names) this.#free(name);
     });
   }
