@@ -17,7 +17,24 @@ function firstEphemeral(): number {
 
 const allocated = new Set<number>();
 
-/** Returns unused, non-ephemeral ports that this process has not recently returned. */
+/** Each claim costs a descriptor, so only the latest are kept. */
+const MAX_CLAIMS = 200;
+const claims: Bun.UnixSocketListener<undefined>[] = [];
+
+/**
+ * Keeps other test processes from choosing the port while nothing listens on it. Like a port, an
+ * abstract socket belongs to the network namespace, and ends with its process.
+ *
+ * @throws if another process has claimed the port
+ */
+function claim(port: number): void {
+  if (process.platform !== "linux") return;
+  const listener = Bun.listen({ unix: `\0kubun-test-port-${port}`, socket: { data() {} } });
+  listener.unref();
+  if (claims.push(listener) > MAX_CLAIMS) claims.shift()!.stop(true);
+}
+
+/** Returns unused, non-ephemeral ports that no test process has recently been given. */
 export function freePorts(count: number): number[] {
   const end = Math.min(END, firstEphemeral());
   if (end - FIRST < 1000)
@@ -30,6 +47,7 @@ export function freePorts(count: number): number[] {
     const port = FIRST + Math.floor(Math.random() * (end - FIRST));
     if (allocated.has(port)) continue;
     try {
+      claim(port);
       Bun.listen({ hostname: "0.0.0.0", port, socket: { data() {} } }).stop(true);
       ports.push(port);
       allocated.add(port);
