@@ -11,6 +11,12 @@ import { until } from "./until.ts";
 /** A command prefix that kills the child when this process exits. */
 const dieWithParent = ["setpriv", "--pdeathsig", "KILL"];
 
+/**
+ * On a busy disk, a sync can outlast a request's timeout, a short lease or the election timeout. A
+ * killed etcd still keeps what it has written.
+ */
+export const NO_FSYNC = "--unsafe-no-fsync";
+
 export interface RealEtcd extends AsyncDisposable {
   /** host:port */
   endpoint: string;
@@ -59,6 +65,7 @@ export async function startEtcd(
         "--log-level",
         "error",
       ],
+      NO_FSYNC,
       ...flags,
     ],
     { stdout: "ignore", stderr: "ignore" },
@@ -140,7 +147,7 @@ export async function startEtcdMembers(count: number): Promise<EtcdMembers> {
       "log-level": "error",
     };
     const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
-    children[i] = Bun.spawn([...dieWithParent, "etcd", ...args], {
+    children[i] = Bun.spawn([...dieWithParent, "etcd", NO_FSYNC, ...args], {
       stdout: "ignore",
       stderr: "ignore",
     });

@@ -134,7 +134,7 @@ describe.skipIf(lacks("root", "etcd"))("dependencies", () => {
 
   test("a change that cannot be decrypted fails reads, watches and admission until the plugin is back", async () => {
     await using fixture = new Fixture();
-    const etcd = fixture.use(await startEtcd(["--unsafe-no-fsync"]));
+    const etcd = fixture.use(await startEtcd());
     const serve = async (file: string) => {
       const { provider, link } = await startPlugin(fixture, "vault");
       const encryption = fixture.file(
@@ -206,7 +206,7 @@ describe.skipIf(lacks("root", "etcd"))("dependencies", () => {
 
   test("the start waits for a plugin that encrypts everything", async () => {
     await using fixture = new Fixture();
-    const etcd = fixture.use(await startEtcd(["--unsafe-no-fsync"]));
+    const etcd = fixture.use(await startEtcd());
     let keyId = "";
     let probes = 0;
     const status = {

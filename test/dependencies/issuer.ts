@@ -110,7 +110,7 @@ export async function whoIs(
 }
 
 export async function serveWith(fixture: Fixture, serve: Serve, issuer: Issuer): Promise<Server> {
-  const etcd = fixture.use(await startEtcd(["--unsafe-no-fsync"]));
+  const etcd = fixture.use(await startEtcd());
   return fixture.use(
     await serve(etcd, { authentication: fixture.file("authentication.json", issuer.config()) }),
   );

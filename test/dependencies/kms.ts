@@ -73,7 +73,7 @@ export const kmsRow = (serve: Serve): Row => ({
   down: "health 500, get 200, list 200, create key-1",
   rotated: "health 200, get 200, list 200, create key-2",
   async start(fixture) {
-    const etcd = fixture.use(await startEtcd(["--unsafe-no-fsync"]));
+    const etcd = fixture.use(await startEtcd());
     const store = etcd.client();
     const plugin = await startPlugin(fixture, "vault");
     const encryption = fixture.file("encryption.json", encryptionConfig([plugin.provider]));
@@ -128,7 +128,7 @@ const faulty: Readonly<Record<string, Responses>> = {
  */
 export async function checkKmsRules(serve: Serve): Promise<void> {
   await using fixture = new Fixture();
-  const etcd = fixture.use(await startEtcd(["--unsafe-no-fsync"]));
+  const etcd = fixture.use(await startEtcd());
   const good = await startPlugin(fixture, "good", { status: { version: "v2beta1" } });
   const others = await Promise.all(
     Object.entries(faulty).map(([name, responses]) => startPlugin(fixture, name, responses)),

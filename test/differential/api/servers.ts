@@ -102,7 +102,7 @@ export async function startServers({
     (name) => !(hasPolicies && name.endsWith("Policy")) && !(webhook && name.endsWith("Webhook")),
   );
   const needsBeta = hasPolicies && ["1.34", "1.35"].includes(versions.kubun);
-  const etcd = resources.use(await startEtcd(["--unsafe-no-fsync"]));
+  const etcd = resources.use(await startEtcd());
   const featureGates = {
     ...gatesBeside(versions, onSince135),
     ...(needsBeta && { MutatingAdmissionPolicy: true }),
