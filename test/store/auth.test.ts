@@ -1,5 +1,6 @@
 // Auth and locks on three members: a change at one member applies at all, even across a leader
 // failure.
+
 import { afterEach, describe, expect, test } from "bun:test";
 import { parseEndpoint } from "../../src/client/etcd-grpc-endpoints.ts";
 import { type Channel, connect, createClient } from "../../src/rpc/client.ts";
@@ -7,13 +8,14 @@ import { Permission_Type } from "../../src/rpc/gen/etcd/auth_pb.ts";
 import { Lock } from "../../src/rpc/gen/etcd/lock_pb.ts";
 import { Auth, KV, Lease } from "../../src/rpc/gen/etcd/rpc_pb.ts";
 import { type CallOptions, Code, RpcError } from "../../src/rpc/model/types.ts";
+import { NO_FSYNC } from "../../src/testing/etcd.ts";
 import { lacks } from "../../src/testing/needs.ts";
 import { eventually, until } from "../../src/testing/until.ts";
 import { allServing, leaderOf, serving, watchersAt } from "./support/checks.ts";
 import { type Kind, type Member, StoreCluster } from "./support/cluster.ts";
 import { RETRY_ERRORS } from "./support/commands.ts";
 
-const flags = ["--bcrypt-cost", "4"];
+const flags = ["--bcrypt-cost", "4", NO_FSYNC];
 const bytes = (s: string) => new TextEncoder().encode(s);
 
 const kinds: readonly Kind[] = ["etcd", "kubun"];

@@ -4,7 +4,7 @@ import { createClient } from "../../src/rpc/client.ts";
 import { KV, Maintenance } from "../../src/rpc/gen/etcd/rpc_pb.ts";
 import type { RpcError } from "../../src/rpc/model/types.ts";
 import { lacks } from "../../src/testing/needs.ts";
-import { until } from "../../src/testing/until.ts";
+import { DEADLINE, until } from "../../src/testing/until.ts";
 import {
   allServing,
   leaderOf,
@@ -23,7 +23,7 @@ afterEach(end);
 
 const put = (m: Member, key: string) =>
   withChannel(m.endpoint, (c) =>
-    createClient(KV, c).put({ key: bytes(key), value: bytes(key) }, { timeout: 5000 }),
+    createClient(KV, c).put({ key: bytes(key), value: bytes(key) }, { timeout: DEADLINE }),
   );
 const count = async (m: Member) => {
   const range = {
@@ -33,7 +33,7 @@ const count = async (m: Member) => {
     serializable: true,
   };
   return Number(
-    (await withChannel(m.endpoint, (c) => createClient(KV, c).range(range, { timeout: 5000 })))
+    (await withChannel(m.endpoint, (c) => createClient(KV, c).range(range, { timeout: DEADLINE })))
       .count,
   );
 };
@@ -112,7 +112,7 @@ describe.skipIf(lacks(...failingDisks, ["kubun's store", kind === "kubun"]))(
       expect(
         (
           await withChannel(member.endpoint, (c) =>
-            createClient(Maintenance, c).alarm({}, { timeout: 5000 }),
+            createClient(Maintenance, c).alarm({}, { timeout: DEADLINE }),
           )
         ).alarms,
       ).toEqual([]);
@@ -151,7 +151,7 @@ describe.skipIf(lacks(...failingDisks, ["kubun's store", kind === "kubun"]))(
         await serving(member);
         const range = { key: bytes("/broken/"), rangeEnd: endOf("/broken/"), keysOnly: true };
         const { kvs } = await withChannel(member.endpoint, (c) =>
-          createClient(KV, c).range(range, { timeout: 5000 }),
+          createClient(KV, c).range(range, { timeout: DEADLINE }),
         );
         const found = new Set(kvs.map((kv) => text(kv.key)));
         expect([...acknowledged].filter((key) => !found.has(key))).toEqual([]);

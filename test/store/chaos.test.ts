@@ -1,6 +1,8 @@
 // Members are killed, frozen and partitioned while clients read and write. The history must stay
 // linearizable.
+
 import { afterEach, describe, expect, test } from "bun:test";
+import { NO_FSYNC } from "../../src/testing/etcd.ts";
 import { lacks } from "../../src/testing/needs.ts";
 import { until } from "../../src/testing/until.ts";
 import { allServing, leaderOf, serving, statusOf, verifyHistory } from "./support/checks.ts";
@@ -133,20 +135,19 @@ describe.skipIf(lacks("root", "ip", "nft"))(`three members of ${kind} on separat
     // A long timeout, so that a pause on a busy machine causes no election.
     const { cluster, load, watchers } = await scenario({
       hosts: true,
-      flags: ["--election-timeout", "2000"],
+      flags: ["--election-timeout", "2000", NO_FSYNC],
     });
     const leader = await leaderOf(cluster);
     const follower = others(cluster, leader)[0]!;
-    for (const [what, cut] of cuts) {
+    for (const [, cut] of cuts) {
       cut(cluster, follower);
       const missed = load.unanswered;
       await until("the follower's clients to go without answers", () => load.unanswered > missed);
-      if (what !== "is not heard any more")
-        await until(
-          "the follower to miss its leader",
-          async () => (await statusOf(follower)).leader === 0n,
-          RETRY_ERRORS,
-        );
+      await until(
+        "the follower to miss its leader",
+        async () => (await statusOf(follower)).leader === 0n,
+        RETRY_ERRORS,
+      );
       await load.progress(50, leader.index);
       cluster.hosts!.heal();
       await serving(follower);

@@ -1,4 +1,5 @@
 // Runs the npm client etcd3 against Debian's etcd and against our store.
+
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import {
   Etcd3,
@@ -8,6 +9,7 @@ import {
   type Namespace,
   type Watcher,
 } from "etcd3";
+import { NO_FSYNC } from "../../src/testing/etcd.ts";
 import { lacks } from "../../src/testing/needs.ts";
 import { until } from "../../src/testing/until.ts";
 import { allServing, serving } from "./support/checks.ts";
@@ -48,7 +50,7 @@ for (const kind of kinds) {
     let ns: Namespace;
 
     beforeAll(async () => {
-      cluster = await StoreCluster.create({ kind, members: 1 });
+      cluster = await StoreCluster.create({ kind, members: 1, flags: [NO_FSYNC] });
       await allServing(cluster);
     });
     afterAll(async () => {

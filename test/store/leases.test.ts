@@ -1,8 +1,10 @@
 // Leases across leader failures: none expires early, renewed leases never expire, and the others
 // do.
+
 import { afterEach, describe, expect, test } from "bun:test";
 import { EtcdClient } from "../../src/client/etcd-grpc.ts";
-import { until } from "../../src/testing/until.ts";
+import { NO_FSYNC } from "../../src/testing/etcd.ts";
+import { eventually, until } from "../../src/testing/until.ts";
 import { allServing, leaderOf, serving } from "./support/checks.ts";
 import { StoreCluster } from "./support/cluster.ts";
 import { kind, others, timing } from "./support/scenario.ts";
@@ -15,7 +17,7 @@ afterEach(async () => {
 
 describe(`leases of three members of ${kind}`, () => {
   test("survive leader failures, never expire early, and expire when not renewed", async () => {
-    const cluster = await StoreCluster.create({ kind, flags: timing });
+    const cluster = await StoreCluster.create({ kind, flags: [...timing, NO_FSYNC] });
     open.push(cluster);
     await allServing(cluster);
     const client = new EtcdClient({ endpoints: cluster.endpoints });
@@ -26,9 +28,9 @@ describe(`leases of three members of ${kind}`, () => {
     /** These leases are not renewed. */
     const abandoned: string[] = [];
     for (const ttl of [2, 3, 5]) {
-      const lease = await client.leaseGrant(ttl);
       const key = `/lease/left-${ttl}`;
-      await put(key, lease.id);
+      // After a pause on a busy machine, the lease may have expired before the put.
+      await eventually(async () => put(key, (await client.leaseGrant(ttl)).id));
       abandoned.push(key);
     }
     await put("/lease/long", (await client.leaseGrant(600)).id);

@@ -5,7 +5,7 @@ import { lacks } from "../../src/testing/needs.ts";
 import { until } from "../../src/testing/until.ts";
 import { currentLeader, verifyHistory } from "./support/checks.ts";
 import type { Load } from "./support/load.ts";
-import { moveLeader } from "./support/members.ts";
+import { transferLeadership } from "./support/members.ts";
 import { kind, others, type Scenario, scenarios, smallLog } from "./support/scenario.ts";
 
 const { compactedScenario, end } = scenarios();
@@ -50,7 +50,8 @@ const faults: Record<string, (s: Scenario, pick: Pick) => Promise<void> | void> 
   async "move the leadership"({ cluster }, pick) {
     const leader = await currentLeader(cluster.members);
     // The target may be down.
-    if (leader) await moveLeader(leader, others(cluster, leader)[pick(2)]!).catch(() => undefined);
+    if (leader)
+      await transferLeadership(leader, others(cluster, leader)[pick(2)]!).catch(() => undefined);
   },
 };
 

@@ -298,10 +298,11 @@ export const leasesCommands: Group = {
     "put /l/a 1 --lease=$lease",
   ],
   "leases in every format": [
-    { run: "lease grant 60 -w json", save: { lease: /"ID":(\d+)/ } },
-    "lease grant 60 -w fields",
+    // A later test lists the leases, so these must not expire meanwhile.
+    { run: "lease grant 3600 -w json", save: { lease: /"ID":(\d+)/ } },
+    "lease grant 3600 -w fields",
     // Its header is all that etcdctl prints.
-    { run: "lease grant 60 -w protobuf", decode: ResponseHeaderSchema },
+    { run: "lease grant 3600 -w protobuf", decode: ResponseHeaderSchema },
     "lease grant 0",
     "lease grant x",
     "lease grant -5",

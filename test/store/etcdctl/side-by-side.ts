@@ -1,8 +1,10 @@
 // Compares etcdctl's output for our store and for Debian's etcd, command by command.
+
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { allServing, leaderOf } from "../support/checks.ts";
+import { NO_FSYNC } from "../../../src/testing/etcd.ts";
+import { allServing } from "../support/checks.ts";
 import { type Kind, StoreCluster } from "../support/cluster.ts";
 import { type Step, type Subject, Terminal } from "../support/etcdctl.ts";
 import { idOf, moveLeader, waitUntilReconfigurable } from "../support/members.ts";
@@ -29,7 +31,7 @@ async function clusters(members: number, ...flags: string[]): Promise<StoreClust
   // Password hashing would dominate the run time.
   const created = await Promise.all(
     kinds.map((kind) =>
-      StoreCluster.create({ kind, members, flags: ["--bcrypt-cost", "4", ...flags] }),
+      StoreCluster.create({ kind, members, flags: ["--bcrypt-cost", "4", NO_FSYNC, ...flags] }),
     ),
   );
   await Promise.all(created.map(allServing));
@@ -93,12 +95,12 @@ export function sideBySide(): void {
     let stores: StoreCluster[] = [];
     let subjects: Subject[] = [];
     beforeAll(async () => {
-      stores = await clusters(3);
+      // The transcripts name the leader, so a pause on a busy machine must cause no election.
+      stores = await clusters(3, "--election-timeout", "4000");
       subjects = await Promise.all(
         stores.map(async (c) => {
           await waitUntilReconfigurable(c);
-          const leader = await leaderOf(c);
-          if (leader !== c.members[0]) await moveLeader(leader, c.members[0]!);
+          await moveLeader(c.members[0]!);
           return subjectOf(c, await Promise.all(c.members.map(idOf)));
         }),
       );

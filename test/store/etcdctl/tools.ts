@@ -3,6 +3,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { NO_FSYNC } from "../../../src/testing/etcd.ts";
 import { executable } from "../../../src/testing/executable.ts";
 import { until } from "../../../src/testing/until.ts";
 import { allServing, serving } from "../support/checks.ts";
@@ -19,7 +20,8 @@ const start = (kind: Kind, ...args: string[]) => etcdctl(member(kind).endpoint, 
 export function tools(): void {
   describe("etcdctl's tools", () => {
     beforeAll(async () => {
-      for (const kind of kinds) clusters.set(kind, await StoreCluster.create({ kind, members: 1 }));
+      for (const kind of kinds)
+        clusters.set(kind, await StoreCluster.create({ kind, members: 1, flags: [NO_FSYNC] }));
       for (const c of clusters.values()) await allServing(c);
     });
     afterAll(async () => {

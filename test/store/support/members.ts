@@ -75,14 +75,22 @@ export async function removeMember(at: Member, id: bigint): Promise<void> {
   );
 }
 
-export async function moveLeader(leader: Member, to: Member): Promise<void> {
+/** Asks `leader` once to hand over to `to`. */
+export async function transferLeadership(leader: Member, to: Member): Promise<void> {
   const targetID = await idOf(to);
-  const transfer = async (): Promise<unknown> =>
-    (await statusOf(to)).leader === targetID ||
-    withChannel(leader.endpoint, (c) => createClient(Maintenance, c).moveLeader({ targetID }));
-  // Raft gives up a transfer after one election timeout, which a busy machine can exceed.
+  await withChannel(leader.endpoint, (c) => createClient(Maintenance, c).moveLeader({ targetID }));
+}
+
+export async function moveLeader(to: Member): Promise<void> {
+  const transfer = async (): Promise<boolean> => {
+    const leader = await leaderOf(to.cluster);
+    if (leader !== to) await transferLeadership(leader, to);
+    return true;
+  };
+  // Raft gives up a transfer after one election timeout, which a busy machine can exceed. A third
+  // member may then be elected.
   await until(`${to.name} to lead`, transfer, {
-    isRetriable: (error) => /leader transfer took too long/.test(String(error)),
+    isRetriable: (error) => /leader transfer took too long|not leader/.test(String(error)),
   });
 }
 
