@@ -18,8 +18,9 @@ test("a clone has the source's objects, nodes, version and time, its own CA, and
   await source.apply(pod("first"));
   const { metadata } = await source.waitFor("v1/Pod", "first", "Ready");
   await source.clock.advance(60_000);
+  const time = source.clock.now();
   await using clone = await Cluster.start({ from: source });
-  expect(clone.clock.now()).toBeWithin(Date.now() + 59_000, Date.now() + HOUR);
+  expect(clone.clock.now()).toBeWithin(time, time + HOUR);
   const ca = async (cluster: Cluster) =>
     (await cluster.waitFor("v1/ConfigMap", "kube-root-ca.crt", () => true)).data;
   expect(await ca(clone)).not.toEqual(await ca(source));

@@ -145,9 +145,9 @@ describe("by default", () => {
     ).toBe(1);
     await eventOf("crashing", "BackOff");
     await cluster.clock.advance(10_000 + 20_000 + 40_000);
-    expect(
-      app(await pod("crashing", (p) => app(p)?.restartCount === 4))?.state?.waiting?.message,
-    ).toStartWith("back-off 1m20s");
+    await pod("crashing", (p) => app(p)?.restartCount === 4);
+    const waiting = await pod("crashing", waitsFor("CrashLoopBackOff"));
+    expect(app(waiting)?.state?.waiting?.message).toStartWith("back-off 1m20s");
     await patch("crashing", { metadata: { annotations: null } });
     await cluster.clock.advance(80_000);
     await pod("crashing", "Ready");

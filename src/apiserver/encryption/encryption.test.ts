@@ -195,12 +195,9 @@ test("concurrent writes are charged to encrypted quotas", async () => {
         ).code,
     ),
   );
-  expect(codes.sort()).toEqual([201, 201, 201, 201, 201, 403, 403, 403]);
-  expect(
-    await stored(store, "configmaps/default/m0").catch(() =>
-      stored(store, "configmaps/default/m1"),
-    ),
-  ).toStartWith("k8s:enc:aesgcm:");
+  expect(codes.toSorted()).toEqual([201, 201, 201, 201, 201, 403, 403, 403]);
+  const accepted = `configmaps/default/m${codes.indexOf(201)}`;
+  expect(await stored(store, accepted)).toStartWith("k8s:enc:aesgcm:");
 });
 
 test("closing stops the reloads, even during a poll", async () => {
