@@ -1,9 +1,10 @@
 // The steps of a job, as kubun, containerd and tar take them.
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseDuration } from "../../src/api/codec/time.ts";
 import { digestOf, MediaType } from "../../src/api/rules/image-manifest.ts";
 import { namesIn } from "../../src/runtime/images/layer-pool.ts";
+import { untilListening } from "../../src/testing/listening.ts";
 import { until } from "../../src/testing/until.ts";
 import { ok } from "../cluster.ts";
 import { IMAGE_NAME, type JobImage } from "./image.ts";
@@ -177,7 +178,7 @@ export async function measureContainerd(image: JobImage, dir: string): Promise<F
   });
   const ctr = (...args: string[]) => ok(["ctr", `--address=${socket}`, "images", ...args]);
   try {
-    await until("containerd's socket", () => existsSync(socket));
+    await untilListening("containerd", socket, daemon);
     const pull = await timed(() => ctr("pull", "--plain-http", registry.name));
     const disk = await diskMiB(dir);
     const removal = await timed(() => ctr("rm", "--sync", registry.name));

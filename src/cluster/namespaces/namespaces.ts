@@ -12,6 +12,7 @@ import { readText } from "../../platform/files.ts";
 import { identifyProcess, isProcessAlive, run } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { realPath } from "../../platform/real-path.ts";
+import { canConnect } from "../../platform/runtime/can-connect.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { hostNamespace, hostNamespaceFile, ROUTER_INDEX } from "../hosts/namespaces.ts";
@@ -211,8 +212,10 @@ async function connect(
   }).unref();
   closeSync(log);
   const isRouted = () => hasDefaultRoute(readText(`/proc/${pid}/net/route`) ?? "");
-  const forwards = () =>
-    [forwarderSocket(runDir), dialerSocket(runDir)].every((socket) => existsSync(socket));
+  // A socket's file exists before its server listens.
+  const forwards = async () =>
+    (await canConnect({ unix: forwarderSocket(runDir) })) &&
+    (await canConnect({ unix: dialerSocket(runDir) }));
   if (await pollUntil(() => isRouted() && forwards(), { interval: 10, timeout: START_TIMEOUT }))
     return;
   const lastLine = (readText(dir.file("log", LOG)) ?? "").trim().split("\n").at(-1);

@@ -1,18 +1,10 @@
 // A private containerd for tests. Its root, state, socket, bridge and CIDR are removed on disposal.
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { removeCgroup } from "../../platform/linux/cgroup.ts";
 import { detachAllUnder } from "../../platform/linux/mount.ts";
-import { until } from "../../testing/until.ts";
+import { untilListening } from "../../testing/listening.ts";
 import { busyboxArchive } from "./images.ts";
 import type { TestRuntime } from "./node.ts";
 
@@ -101,11 +93,9 @@ export async function startContainerd({
     rmSync(dir, { recursive: true, force: true });
   };
   try {
-    const details = (): string => readFileSync(logFile, "utf8");
-    await until("containerd to listen", () => existsSync(socket) || daemon.exitCode !== null, {
-      details,
+    await untilListening("containerd", socket, daemon).catch((error: Error) => {
+      throw new Error(`${error.message}: ${readFileSync(logFile, "utf8")}`);
     });
-    if (daemon.exitCode !== null) throw new Error(`containerd did not start: ${details()}`);
     const pause = await busyboxArchive(["kubun.dev/pause:test"], {
       Entrypoint: ["/bin/busybox", "sleep", "2147483647"],
     });

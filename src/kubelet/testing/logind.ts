@@ -1,12 +1,12 @@
 // A private D-Bus daemon with a minimal logind.
-import { closeSync, existsSync, mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs";
+import { closeSync, mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { tryLock } from "../../platform/ffi.ts";
 import { Bus, type ReceivedMessage } from "../../platform/linux/dbus/bus.ts";
 import type { OutgoingMessage } from "../../platform/linux/dbus/messages.ts";
 import { every, realClock, type Timer } from "../../platform/time/clock.ts";
-import { until } from "../../testing/until.ts";
+import { untilListening } from "../../testing/listening.ts";
 
 const MANAGER = "org.freedesktop.login1.Manager";
 
@@ -38,8 +38,19 @@ export class TestLogind implements AsyncDisposable {
 
   static async start(): Promise<TestLogind> {
     const logind = new TestLogind();
-    await until("the message bus listens", () => existsSync(logind.socket));
-    const bus = await Bus.connect(logind.socket);
+    try {
+      await logind.#joinBus();
+    } catch (error) {
+      await logind[Symbol.asyncDispose]();
+      throw error;
+    }
+    return logind;
+  }
+
+  async #joinBus(): Promise<void> {
+    await untilListening("dbus-daemon", this.socket, this.#daemon);
+    await using cleanUp = new AsyncDisposableStack();
+    const bus = cleanUp.use(await Bus.connect(this.socket));
     const own = {
       destination: "org.freedesktop.DBus",
       path: "/org/freedesktop/DBus",
@@ -48,8 +59,9 @@ export class TestLogind implements AsyncDisposable {
     };
     for (const name of ["org.freedesktop.login1", "org.freedesktop.systemd1"])
       await bus.call({ ...own, member: "RequestName", arguments: [name, 0] });
-    logind.#bus = bus;
-    return logind;
+    // Only now may the timer read the bus: it would take the replies to these calls.
+    this.#bus = bus;
+    cleanUp.move();
   }
 
   #answer(): void {
