@@ -128,3 +128,17 @@ test.skipIf(skips)(
     });
   },
 );
+
+test.skipIf(skips)("a name that is missing is not a timeout, though getent was slow", async () => {
+  const result = await resultOf(`
+    const nxdomain = (socket, query, port, address) => socket.send(query.fill(0x81, 2, 3).fill(0x83, 3, 4), port, address);
+    await Bun.udpSocket({ hostname: "127.0.0.1", port: 53, socket: { data: nxdomain } });
+    // By this clock, the first getent takes a second, and the next one no time.
+    let runs = 0;
+    performance.now = () => Math.min(runs, 1) * 1000;
+    const spawn = Bun.spawn;
+    Bun.spawn = (argv, options) => (runs++, spawn(argv, { ...options, timeout: undefined }));
+    end([await text(directFetch("http://missing.test")), runs]);
+  `);
+  expect(result).toEqual(["ENOTFOUND", 2]);
+});

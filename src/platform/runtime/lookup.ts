@@ -13,10 +13,12 @@ const MAX_LOOKUPS = 256;
 /** Milliseconds that a lookup may take: the C library's own limit with three servers. */
 const LOOKUP_TIMEOUT = 30_000;
 /**
- * Milliseconds after which a lookup that failed is taken to have timed out. resolv.conf allows no
- * shorter timeout.
+ * Milliseconds after which a lookup that failed may have timed out. resolv.conf allows no shorter
+ * timeout.
  */
 const MIN_TIMEOUT = 1000;
+/** Milliseconds that the second attempt of such a lookup may take. It must exceed MIN_TIMEOUT. */
+const RECHECK_TIMEOUT = 1100;
 /**
  * Milliseconds for which a host's chosen IP address is cached. This matches Bun's own DNS cache.
  */
@@ -59,27 +61,41 @@ async function explainFailure(name: string): Promise<string[]> {
   });
 }
 
-async function getent(name: string): Promise<{ code: number; stdout: string }> {
+interface GetentResult {
+  code: number;
+  addresses: string[];
+  /** A missing name and a timeout have the same exit code. Only the duration differs. */
+  mayHaveTimedOut: boolean;
+}
+
+async function getent(name: string, timeout: number): Promise<GetentResult> {
+  const started = performance.now();
   const child = withoutOomProtection(() =>
     runtime.spawn(["getent", "ahosts", name], {
       stdin: "ignore",
       stderr: "ignore",
       stdout: "pipe",
       env: process.env,
-      timeout: LOOKUP_TIMEOUT,
+      timeout,
     }),
   );
-  return { stdout: await new Response(child.stdout).text(), code: await child.exited };
+  const stdout = await new Response(child.stdout).text();
+  const code = await child.exited;
+  const addresses = [...new Set(code === 0 ? stdout.match(/^[\da-f]*[.:]\S+/gm) : [])];
+  const isSlow = performance.now() - started >= MIN_TIMEOUT;
+  return { code, addresses, mayHaveTimedOut: addresses.length === 0 && isSlow };
 }
 
 async function lookUpWithGetent(name: string): Promise<string[]> {
   // getent would read the name as an option.
   if (name.startsWith("-")) throw failure("ENOTFOUND", name);
-  const started = performance.now();
-  const result = await getent(name).catch(() => undefined);
-  const addresses = new Set(result?.code === 0 ? result.stdout.match(/^[\da-f]*[.:]\S+/gm) : []);
-  if (addresses.size > 0) return [...addresses];
-  if (result && performance.now() - started >= MIN_TIMEOUT) throw failure("EAI_AGAIN", name);
+  let result = await getent(name, LOOKUP_TIMEOUT).catch(() => undefined);
+  if (result?.mayHaveTimedOut) {
+    // A busy machine also makes getent slow, but rarely twice in a row.
+    result = await getent(name, RECHECK_TIMEOUT).catch(() => result);
+    if (result?.mayHaveTimedOut) throw failure("EAI_AGAIN", name);
+  }
+  if (result?.addresses.length) return result.addresses;
   return await (result?.code === GETENT_NOT_FOUND ? explainFailure(name) : lookUpInRuntime(name));
 }
 
