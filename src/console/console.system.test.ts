@@ -96,6 +96,13 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     );
   };
   const go = (hash: string) => user.navigate(hash);
+  /** Opens the overview with another token. */
+  const reloadAs = async (token: string) => {
+    await page.evaluate(`sessionStorage.setItem("kubun-token", "${token}");
+      window.isOld = true; location.hash = "#/"; location.reload()`);
+    // The old page also shows the overview with the new token, until it is replaced.
+    await page.until("!window.isOld");
+  };
   const hashIs = (hash: string) => page.until(`location.hash === ${JSON.stringify(hash)}`);
   const read = async (path: string) => (await s.call("GET", path)).body;
   const create = async (path: string, object: object) => {
@@ -363,9 +370,7 @@ items:
       },
       subjects: [{ apiGroup: "rbac.authorization.k8s.io", kind: "User", name: "bob" }],
     });
-    await page.evaluate(
-      "sessionStorage.setItem('kubun-token', 'bob-1'); location.hash = '#/'; location.reload()",
-    );
+    await reloadAs("bob-1");
     await shows('User "bob" cannot list resource "pods"');
     await shows("Nodes\n1");
     await go("#/nodes/-/n");
@@ -377,9 +382,7 @@ items:
     await page.until(
       `[...document.querySelectorAll("button:disabled")].map((b) => b.title).join() === "${disabledReasons}"`,
     );
-    await page.evaluate(
-      "sessionStorage.setItem('kubun-token', 'ann-1'); location.hash = '#/'; location.reload()",
-    );
+    await reloadAs("ann-1");
     await shows("Pods\n1");
   });
 

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { until } from "./until.ts";
+import { eventually, until } from "./until.ts";
 
 export interface BrowserPage extends AsyncDisposable {
   /** Sends a command of the protocol, such as "Page.captureScreenshot". */
@@ -46,6 +46,10 @@ const HEADLESS_SHELL = "/usr/lib/chromium/chromium-headless-shell";
 /** The path of the cheapest Chromium that this machine has. */
 export const headlessChromium = (): string =>
   existsSync(HEADLESS_SHELL) ? HEADLESS_SHELL : Bun.which("chromium")!;
+
+/** Deletes the directory of a killed browser, whose child processes may still be writing there. */
+export const removeProfile = (dir: string): Promise<void> =>
+  eventually(() => rmSync(dir, { recursive: true, force: true }));
 
 function mustRun(command: string[]): void {
   const { exitCode, stderr } = Bun.spawnSync(command, { stdout: "ignore", stderr: "pipe" });
@@ -132,7 +136,7 @@ export async function openPage(
     process.off("exit", kill);
     kill();
     await browser.exited;
-    rmSync(dir, { recursive: true, force: true, maxRetries: 5 });
+    await removeProfile(dir);
   };
   try {
     const file = join(dir, "DevToolsActivePort");
@@ -145,11 +149,31 @@ export async function openPage(
       }[];
       return targets.find(({ type }) => type === "page")?.webSocketDebuggerUrl;
     });
-    return await connectTo(address, closeBrowser);
+    const page = await connectTo(address, closeBrowser);
+    await untilOpened(page, url);
+    return page;
   } catch (error) {
     await closeBrowser();
     throw error;
   }
+}
+
+/**
+ * Waits for the first document. Chromium aborts its requests when the machine gets a new address,
+ * as it does when a pod starts, and then stays on an empty error page.
+ */
+async function untilOpened(page: BrowserPage, url: string): Promise<void> {
+  if (url === "about:blank") return;
+  const protocol = await until(`Chromium to open ${url}`, async () => {
+    // Evaluation fails while a page is loading.
+    const found = await page.evaluate<string>("location.protocol").catch(() => undefined);
+    return found !== "about:" && found;
+  });
+  if (protocol !== "chrome-error:") return;
+  await until(`${url} to load`, async () => {
+    const { errorText } = await page.send("Page.navigate", { url });
+    return errorText !== "net::ERR_NETWORK_CHANGED";
+  });
 }
 
 interface CdpResponse {

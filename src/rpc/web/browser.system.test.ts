@@ -1,10 +1,10 @@
 // A page in Chromium calls a server of another origin: gRPC-Web and Connect, over HTTP/1.1 and
 // HTTP/2.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { headlessChromium } from "../../testing/chromium.ts";
+import { headlessChromium, removeProfile } from "../../testing/chromium.ts";
 import { lacks } from "../../testing/needs.ts";
 import { untilTrue } from "../../testing/until.ts";
 import { KV, Maintenance } from "../gen/etcd/rpc_pb.ts";
@@ -39,7 +39,7 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   await page.stop(true);
-  rmSync(dir, { recursive: true, force: true });
+  await removeProfile(dir);
 });
 
 let canceled = 0;
