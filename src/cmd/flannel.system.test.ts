@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestHost, TestNetwork } from "../flannel/testing.ts";
@@ -84,7 +84,7 @@ describe.skipIf(lacks(...hosts, "nft", "curl"))("flanneld", () => {
     const flags = (host: TestHost) => {
       // The subnet that the host's pod is in.
       const file = join(dir, `${host.n}.env`);
-      Bun.write(file, `FLANNEL_SUBNET=10.244.${host.n}.1/24\n`);
+      writeFileSync(file, `FLANNEL_SUBNET=10.244.${host.n}.1/24\n`);
       return ["-etcd-prefix", "/here", `-subnet-file=${file}`, "-ip-masq", "--healthz-port=8080"];
     };
     const env = { FLANNELD_ETCD_ENDPOINTS: `http://10.9.0.254:1,${store}` };

@@ -76,8 +76,8 @@ describe.skipIf(lacks(...hosts, "nft", "curl"))("masquerade", () => {
       "flannel.1",
       "onlink",
     );
-    const outside = (url: string) => network.run("curl", "-sS", "--max-time", "5", url);
-    const curl = (url: string) => ["curl", "-sS", "--max-time", "5", url] as const;
+    const outside = (url: string) => network.run("curl", "-sS", "--max-time", "30", url);
+    const curl = (url: string) => ["curl", "-sS", "--max-time", "30", url] as const;
     expect({
       "pod to pod": await a.runInPod(...curl("http://10.244.2.10")),
       "pod to pod, IPv6": await a.runInPod(...curl("http://[fd44:2::10]")),

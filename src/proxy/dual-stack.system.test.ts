@@ -134,7 +134,9 @@ describeModes(
         },
         1,
       );
-      await untilAnswer("pod1", () => node.get("outside", `[${node.ipv6}]:30012`));
+      // The families are synced one after the other.
+      for (const address of [node.ip, `[${node.ipv6}]`])
+        await untilAnswer("pod1", () => node.get("outside", `${address}:30012`));
       for (const address of [node.ip, "127.0.0.1", `[${node.ipv6}]`, "[fd99::1]"])
         expect(await node.get("node", `${address}:30012`)).toStartWith("pod1");
       expect(await node.queryUdp("outside", node.ipv6, 30_012)).toStartWith("pod1");

@@ -148,7 +148,9 @@ export class TestNode implements AsyncDisposable {
     const add = async (netns: string) => {
       await sh("ip", "netns", "add", netns);
       this.#namespaces.push(netns);
-      await sh("ip", "-n", netns, "link", "set", "lo", "up");
+      // Neighbor discovery for a forwarded packet fails while the link-local address is tentative.
+      const noDad = "for f in all default; do echo 0 >/proc/sys/net/ipv6/conf/$f/accept_dad; done";
+      await sh("ip", "netns", "exec", netns, "sh", "-ec", `${noDad}; ip link set lo up`);
     };
     await add(this.netns("node"));
     await sh("ip", "-n", this.name, "link", "add", "cni0", "type", "bridge");

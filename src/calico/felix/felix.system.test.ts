@@ -18,6 +18,18 @@ import { until } from "../../testing/until.ts";
 import { cleanup } from "./dataplane.ts";
 import { Felix } from "./mod.ts";
 
+/**
+ * Prints whether the first SYN to port 8080 is answered; the second follows after 1 s. Unlike curl
+ * with a short timeout, it finds the connection however late it gets a CPU.
+ */
+const FIRST_SYN = `use Socket; use Fcntl;
+socket(my $s, AF_INET, SOCK_STREAM, 0) or die $!;
+fcntl($s, F_SETFL, O_NONBLOCK);
+connect($s, sockaddr_in(8080, inet_aton($ARGV[0])));
+vec(my $writable = "", fileno($s), 1) = 1;
+select(undef, $writable, undef, 0.9);
+print getpeername($s) ? "answered" : "dropped";`;
+
 describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the kernel", () => {
   const tableName = "felix-test";
   const inDefault = { namespace: "default" };
@@ -97,6 +109,8 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
       podSelector: { matchLabels: { app: "web" } },
       ingress: [{ from: [{ podSelector: { matchLabels: { app: "client" } } }] }],
     });
+    // A curl that gets no CPU times out without any policy, so that alone shows nothing.
+    await until("the tables", async () => (await tables()).includes(`ip6 ${tableName}`));
     await until("pod 2 is kept out", async () => !(await reaches(2, node.podIP(0))));
     expect(await connects(1, node.podIP(0))).toBe(true);
     expect(await connects(1, `[${node.podIPv6(0)}]`)).toBe(true);
@@ -126,15 +140,19 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
     expect(await receivedFrom("10.98.0.77")).toBe("0");
   });
 
-  test("a pod that has just started is cut off until it is known, and then has its policies at once", async () => {
-    expect(await reaches(1, node.podIP(3))).toBe(false);
-    const started = pod(3, { app: "web" }, { phase: "Pending" });
-    await api.create({ ...pods, ...inDefault }, started);
-    await felix.admit(started, [node.podIP(3), node.podIPv6(3)]);
-    expect(await reaches(1, node.podIP(3))).toBe(true);
-    expect(await reaches(2, node.podIP(3))).toBe(false);
-    await api.update({ ...pods, ...inDefault, name: "pod3" }, pod(3, { app: "web" }, address(3)));
-  });
+  test.skipIf(lacks("perl"))(
+    "a pod that has just started is cut off until it is known, and then has its policies at once",
+    async () => {
+      expect(await reaches(1, node.podIP(3))).toBe(false);
+      const started = pod(3, { app: "web" }, { phase: "Pending" });
+      await api.create({ ...pods, ...inDefault }, started);
+      await felix.admit(started, [node.podIP(3), node.podIPv6(3)]);
+      expect(await node.in(1, "perl", "-e", FIRST_SYN, node.podIP(3))).toBe("answered");
+      expect(await connects(1, node.podIP(3))).toBe(true);
+      expect(await reaches(2, node.podIP(3))).toBe(false);
+      await api.update({ ...pods, ...inDefault, name: "pod3" }, pod(3, { app: "web" }, address(3)));
+    },
+  );
 
   test("connections that a policy forbids are closed", async () => {
     const code = `

@@ -4,7 +4,7 @@ import { builtin, collection, pods } from "../../client/resources.ts";
 import { TestNode } from "../../proxy/testing.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { lacks } from "../../testing/needs.ts";
-import { until } from "../../testing/until.ts";
+import { eventually, until } from "../../testing/until.ts";
 import { GROUP, policyDefinitions, VERSION } from "../resources/policies.ts";
 import { Felix } from "./mod.ts";
 
@@ -146,6 +146,10 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
       ingress: [{ action: "Allow", ...web }],
       egress: [{ action: "Allow", protocol: "TCP", source: { ports: [8080] } }],
     });
+    // Until then, the previous test's policy may be what allows the traffic.
+    await eventually(async () =>
+      expect(await node.in("node", "nft", "list", "ruleset")).toContain("notrack"),
+    );
     await becomes(true, "outside", node.ip);
     await node.in("node", "sh", "-c", "conntrack -F 2>/dev/null");
     expect(await connects("outside", node.ip)).toBe(true);

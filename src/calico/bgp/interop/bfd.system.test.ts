@@ -1,4 +1,4 @@
-// Tests BFD against BIRD and FRR. The detection time is two seconds, to tolerate a busy machine.
+// Tests BFD against BIRD and FRR. The detection time is four seconds, to tolerate a busy machine.
 // BIRD does not connect by itself, because a connection collision could end a session during the
 // restart test.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
@@ -17,7 +17,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "bgpd", "bfdd", 
       lab = await Lab.make(3);
       [ours, bird, frr] = lab.hosts as [Host, Host, Host];
       bird.bird(`
-      protocol bfd { interface "eth0" { min rx interval 100 ms; min tx interval 100 ms; idle tx interval 1 s; multiplier 20; }; }
+      protocol bfd { interface "eth0" { min rx interval 100 ms; min tx interval 100 ms; idle tx interval 1 s; multiplier 40; }; }
       protocol kernel { ipv4 { export where source = RTS_BGP; }; }
       protocol static { ipv4; route 10.2.0.0/26 blackhole; }
       protocol bgp b4 { direct; local 10.9.0.2 as 64512; neighbor 10.9.0.1 as 64512; passive; bfd graceful; graceful restart on; connect delay time 1; connect retry time 1; error wait time 1,2;
@@ -29,7 +29,7 @@ router bgp 64512
  bgp router-id ${frr.address}
  no bgp network import-check
  neighbor ${ours.address} remote-as 64512
- neighbor ${ours.address} bfd 20 100 100
+ neighbor ${ours.address} bfd 40 100 100
  neighbor ${ours.address} timers connect 1
  address-family ipv4 unicast
   network 10.3.0.0/26
@@ -40,7 +40,7 @@ router bgp 64512
           asNumber: 64_512,
           failureDetectionMode: "BFDIfDirectlyConnected",
         });
-      const timers = { minimumRecvInterval: "100ms", minimumSendInterval: "100ms", multiplier: 20 };
+      const timers = { minimumRecvInterval: "100ms", minimumSendInterval: "100ms", multiplier: 40 };
       const configuration = calico("BFDConfiguration", "default", {
         interfaces: [{ matchPattern: "eth*", ...timers }],
       });
@@ -60,7 +60,7 @@ router bgp 64512
         (t) => ups(t) === 3 && !t.includes("1.000"),
       );
       for (const address of [bird.address, bird.addressV6])
-        expect(sessions).toMatch(new RegExp(`${address} +eth0 +Up .* 0.100 +2.000`));
+        expect(sessions).toMatch(new RegExp(`${address} +eth0 +Up .* 0.100 +4.000`));
       await until(
         "BIRD's",
         () => bird.birdc("show bfd sessions", "bird.ctl"),

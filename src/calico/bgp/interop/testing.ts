@@ -7,6 +7,7 @@ import {
   mkdirSync,
   mkdtempSync,
   openSync,
+  renameSync,
   rmSync,
   writeFileSync,
 } from "node:fs";
@@ -64,7 +65,9 @@ export class Host {
 
   write(name: string, text: string): string {
     const path = join(this.dir, name);
-    writeFileSync(path, text);
+    // A running speaker reloads its file, and must not find it empty.
+    writeFileSync(`${path}.new`, text);
+    renameSync(`${path}.new`, path);
     return path;
   }
 

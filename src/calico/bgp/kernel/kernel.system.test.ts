@@ -17,7 +17,10 @@ beforeAll(async () => {
   if (!isRoot) return;
   await mustRun(["ip", "netns", "add", space]);
   const commands = [
-    ...["link add v0 type veth peer name v1", "link set v0 up", "link set v1 up"],
+    "link add v0 type veth peer name v1",
+    // A link-local address would cause events a second or two later, when its DAD ends.
+    ...["link set v0 addrgenmode none", "link set v1 addrgenmode none"],
+    ...["link set v0 up", "link set v1 up"],
     ...["address add 10.0.0.1/24 dev v0", "address add fd00::1/64 dev v0 nodad"],
   ];
   await mustRun(["ip", "-n", space, "-batch", "-"], { input: commands.join("\n") });

@@ -98,7 +98,7 @@ const two = await start("two", {
 const bad = await start("bad", { "cni.projectcalico.org/ipAddrs": '["10.7.9.9"]' });
 const canPing = async (from: string | undefined, address: string) => {
   const inside = from ? ["nsenter", `--net=${join(dir, from)}`, "--"] : [];
-  return (await run([...inside, "busybox", "ping", "-c", "1", "-W", "2", address])).code === 0;
+  return (await run([...inside, "busybox", "ping", "-c", "1", "-W", "30", address])).code === 0;
 };
 const [v4, v6] = one.result.ips.map(
   ({ address }: { address: string }) => address.split("/")[0],

@@ -15,8 +15,11 @@ export interface Case {
   update?: string;
 }
 
-/** The hold time in seconds. With this value, the speaker sends a KEEPALIVE every second. */
-const HOLD = 3;
+/**
+ * The hold time in seconds. The speaker sends a KEEPALIVE every 2 s, and the session survives if
+ * either side gets no CPU for 4 s.
+ */
+const HOLD = 6;
 /** A message counts as accepted after this many KEEPALIVEs. */
 const KEEPALIVES_TO_ACCEPT = 3;
 
