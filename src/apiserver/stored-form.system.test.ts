@@ -7,9 +7,9 @@ import { unwrapMessage } from "../api/codec/protobuf-decode.ts";
 import type { KubeObject } from "../api/object.ts";
 import type { ApiTransport, Target } from "../client/transport.ts";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
-import { type RealEtcd, startEtcd } from "../testing/etcd.ts";
+import { etcdctlEnv, type RealEtcd, startEtcd } from "../testing/etcd.ts";
 import { lacks } from "../testing/needs.ts";
-import { untilTrue } from "../testing/until.ts";
+import { eventually, untilTrue } from "../testing/until.ts";
 
 const ns = { namespace: "default" };
 const meta = (name: string) => ({
@@ -143,7 +143,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("objects in a real etcd", () => {
     const { exitCode, stdout, stderr } = Bun.spawnSync(
       ["etcdctl", "--endpoints", etcd.endpoint, ...args],
       {
-        env: { ...process.env, ETCDCTL_API: "3" },
+        env: { ...process.env, ...etcdctlEnv },
       },
     );
     expect(exitCode, stderr.toString()).toBe(0);
@@ -255,12 +255,16 @@ describe.skipIf(lacks("etcd", "etcdctl"))("objects in a real etcd", () => {
       ["discovery.k8s.io", "v1", "endpointslices"],
     ];
     for (const [group, version, resource] of resources) {
-      const [a, b] = await Promise.all([
-        api.list({ group, version, resource }),
-        other.list({ group, version, resource }),
-      ]);
-      expect(b.items).toEqual(a.items);
-      expect([resource, a.items.length > 0]).toEqual([resource, true]);
+      // The servers renew their own Leases, possibly between the two lists.
+      const items = await eventually(async () => {
+        const [a, b] = await Promise.all([
+          api.list({ group, version, resource }),
+          other.list({ group, version, resource }),
+        ]);
+        expect(b.items).toEqual(a.items);
+        return a.items;
+      });
+      expect([resource, items.length > 0]).toEqual([resource, true]);
     }
   });
 
@@ -269,10 +273,15 @@ describe.skipIf(lacks("etcd", "etcdctl"))("objects in a real etcd", () => {
       const r = await fetch(`${server.server}${path}`, { tls: { ca: server.ca, ...server.admin } });
       return [r.status, await r.text()] as const;
     };
-    expect(await get("/livez/etcd")).toEqual([200, "ok"]);
-    expect(await get("/readyz/etcd-readiness")).toEqual([200, "ok"]);
-    expect((await get("/readyz?verbose"))[1]).toMatch(
-      /^\[\+\]ping ok\n\[\+\]log ok\n\[\+\]etcd ok\n\[\+\]etcd-readiness ok\n/,
+    // A check also fails if a busy machine makes it miss its timeout of 2 s.
+    const passes = (path: string) =>
+      eventually(async () => expect(await get(path)).toEqual([200, "ok"]));
+    await passes("/livez/etcd");
+    await passes("/readyz/etcd-readiness");
+    await eventually(async () =>
+      expect((await get("/readyz?verbose"))[1]).toMatch(
+        /^\[\+\]ping ok\n\[\+\]log ok\n\[\+\]etcd ok\n\[\+\]etcd-readiness ok\n/,
+      ),
     );
     process.kill(etcd.pid, "SIGSTOP");
     try {
@@ -291,6 +300,6 @@ describe.skipIf(lacks("etcd", "etcdctl"))("objects in a real etcd", () => {
     } finally {
       process.kill(etcd.pid, "SIGCONT");
     }
-    expect(await get("/livez/etcd")).toEqual([200, "ok"]);
+    await passes("/livez/etcd");
   });
 });

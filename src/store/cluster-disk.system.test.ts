@@ -75,7 +75,8 @@ test.skipIf(lacks("root", "mount"))(
       expect(await count(a.client())).toBe(await count(members.get("c").client()));
     } finally {
       await members.stopAll();
-      run("umount", disk);
+      // A stopped store may still be writing zeros to its spare WAL segment.
+      run("umount", "--lazy", disk);
       await members[Symbol.asyncDispose]();
     }
   },

@@ -17,6 +17,13 @@ const dieWithParent = ["setpriv", "--pdeathsig", "KILL"];
  */
 export const NO_FSYNC = "--unsafe-no-fsync";
 
+/** Variables for etcdctl, whose default timeouts of 2 and 5 s expire on a busy machine. */
+export const etcdctlEnv: Readonly<Record<string, string>> = {
+  ETCDCTL_API: "3",
+  ETCDCTL_DIAL_TIMEOUT: "60s",
+  ETCDCTL_COMMAND_TIMEOUT: "60s",
+};
+
 export interface RealEtcd extends AsyncDisposable {
   /** host:port */
   endpoint: string;

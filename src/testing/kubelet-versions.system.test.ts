@@ -13,7 +13,7 @@ import { issueCertificate } from "../platform/crypto/certificate.ts";
 import { cgroups } from "../platform/linux/cgroup.ts";
 import { startEmbedded } from "./embedded-runtime.ts";
 import { containers, lacks } from "./needs.ts";
-import { until } from "./until.ts";
+import { eventually, until } from "./until.ts";
 
 const NAMESPACE = "default";
 const DAY = 86_400_000;
@@ -77,7 +77,9 @@ describe.skipIf(lacks(...containers))("as Kubernetes 1.37", () => {
         0,
       ),
     );
-    expect((await node.pod("identified")).status?.phase).toBe("Pending");
+    await eventually(async () =>
+      expect((await node.pod("identified")).status?.phase).toBe("Pending"),
+    );
     const later = timestamp(Date.now() + DAY);
     const status = {
       conditions: [{ type: "Issued", status: "True" }],

@@ -390,10 +390,16 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
     contract("a lease that nobody keeps alive expires, with its keys", async () => {
       const w = watch();
       await w.until((s) => s.createdAt !== undefined);
-      // The TTL must outlast the following put.
-      const { id, ttl } = await c.leaseGrant(2);
+      const putWithLease = async () => {
+        const lease = await c.leaseGrant(2);
+        await put("a", "1", lease.id);
+        return lease;
+      };
+      // In real time, the lease can expire before the put.
+      const { ttl } = await until("a put with a short lease", putWithLease, {
+        isRetriable: (error) => error instanceof StoreError && error.reason === "lease-not-found",
+      });
       expect(ttl).toBeGreaterThanOrEqual(2);
-      await put("a", "1", id);
       store.clock?.advance(ttl * 1000 + 1);
       await w.until((s) => s.seen.length === 2);
       expect(w.lines()[1]).toBe(`delete ${prefix}a`);

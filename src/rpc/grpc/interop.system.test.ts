@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
+import { etcdctlEnv } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
 import { freePorts } from "../../testing/ports.ts";
 import { DEADLINE, eventually, untilTrue } from "../../testing/until.ts";
@@ -414,7 +415,7 @@ test.skipIf(lacks("etcdctl"))(
     const endpoint = `--endpoints=http://127.0.0.1:${(listener.address as { port: number }).port}`;
     const spawn = (...flags: string[]) =>
       Bun.spawn(["etcdctl", endpoint, ...flags], {
-        env: { ...process.env, ETCDCTL_API: "3" },
+        env: { ...process.env, ...etcdctlEnv },
         stdout: "pipe",
         stderr: "pipe",
       });

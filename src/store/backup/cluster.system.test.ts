@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { realClock } from "../../platform/time/clock.ts";
-import { type RealEtcd, startEtcd } from "../../testing/etcd.ts";
+import { etcdctlEnv, type RealEtcd, startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
 import { freePorts } from "../../testing/ports.ts";
 import { parseMetrics } from "../../testing/prometheus.ts";
@@ -24,7 +24,7 @@ const put = (key: string, value: string) => [
 
 async function etcdctl(...args: string[]): Promise<string> {
   const child = Bun.spawn(["etcdctl", ...args], {
-    env: { ...process.env, ETCDCTL_API: "3" },
+    env: { ...process.env, ...etcdctlEnv },
     stdout: "pipe",
     stderr: "pipe",
   });

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { RangeResult } from "../../client/etcd.ts";
 import { EtcdClient } from "../../client/etcd-grpc.ts";
-import { startEtcd } from "../../testing/etcd.ts";
+import { etcdctlEnv, startEtcd } from "../../testing/etcd.ts";
 import { executable } from "../../testing/executable.ts";
 import { lacks } from "../../testing/needs.ts";
 import { WatchRecorder } from "../../testing/store-contract.ts";
@@ -32,7 +32,7 @@ const plain = ({ kvs }: RangeResult) =>
 
 async function etcdctl(...args: string[]): Promise<string> {
   const child = Bun.spawn(["etcdctl", ...args], {
-    env: { ...process.env, ETCDCTL_API: "3" },
+    env: { ...process.env, ...etcdctlEnv },
     stdout: "pipe",
     stderr: "pipe",
   });

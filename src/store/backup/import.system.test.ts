@@ -5,7 +5,7 @@ import { copyFileSync, existsSync, mkdtempSync, readdirSync, rmSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { RangeResult, StoreClient } from "../../client/etcd.ts";
-import { startEtcd } from "../../testing/etcd.ts";
+import { etcdctlEnv, startEtcd } from "../../testing/etcd.ts";
 import { executable } from "../../testing/executable.ts";
 import { lacks } from "../../testing/needs.ts";
 import { WatchRecorder } from "../../testing/store-contract.ts";
@@ -47,7 +47,7 @@ async function run(
 }
 
 async function etcdctl(...args: string[]): Promise<string> {
-  const { out, err, code } = await run(["etcdctl", ...args], { ETCDCTL_API: "3" });
+  const { out, err, code } = await run(["etcdctl", ...args], etcdctlEnv);
   if (code !== 0) throw new Error(`etcdctl ${args.join(" ")}: ${err}`);
   return out;
 }

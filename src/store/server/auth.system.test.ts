@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type RealEtcd, startEtcd } from "../../testing/etcd.ts";
+import { etcdctlEnv, type RealEtcd, startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
 import { restoreSnapshot } from "../backup/restore.ts";
 import { Store } from "../mod.ts";
@@ -24,7 +24,7 @@ async function etcdctl(
   input = "",
 ): Promise<CommandResult> {
   const child = Bun.spawn(["etcdctl", "--endpoints", endpoint, ...args], {
-    env: { ...process.env, ETCDCTL_API: "3" },
+    env: { ...process.env, ...etcdctlEnv },
     stdin: new TextEncoder().encode(input),
     stdout: "pipe",
     stderr: "pipe",

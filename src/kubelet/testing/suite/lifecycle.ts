@@ -1,12 +1,41 @@
 // Tests of container probes, restarts and termination.
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { pods } from "../../../client/resources.ts";
 import { dialPortForward } from "../../../rpc/remotecommand/mod.ts";
 import { eventually, until } from "../../../testing/until.ts";
-import { container } from "../node.ts";
+import * as criClient from "../../cri/client.ts";
+import { container, type TestNode } from "../node.ts";
 import { FOREVER, type KubeletFixture } from "./subject.ts";
+
+interface StopTimeouts {
+  containerId?: string | undefined;
+  /** In seconds. */
+  requested: bigint[];
+}
+
+/**
+ * Restarts the kubelet so that the runtime gets 30 times the stop timeout for one container, which
+ * a busy machine then cannot use up. Records what the kubelet requested.
+ */
+async function stretchStopTimeouts(node: TestNode): Promise<StopTimeouts> {
+  const timeouts: StopTimeouts = { requested: [] };
+  const { dial } = criClient;
+  using _ = spyOn(criClient, "dial").mockImplementation(async (...args) => {
+    const cri = await dial(...args);
+    const { stopContainer } = cri.runtime;
+    cri.runtime.stopContainer = (request, options) => {
+      const { containerId, timeout = 0n } = request;
+      if (containerId !== timeouts.containerId) return stopContainer(request, options);
+      timeouts.requested.push(timeout);
+      return stopContainer({ containerId, timeout: 30n * timeout }, options);
+    };
+    return cri;
+  });
+  await node.restart();
+  return timeouts;
+}
 
 export function lifecycleTests(subject: () => KubeletFixture): void {
   test("restarts an exited container with backoff, and keeps the previous log", async () => {
@@ -64,11 +93,13 @@ export function lifecycleTests(subject: () => KubeletFixture): void {
 
   test("lets a program save its work, though its deletion gives it only a second", async () => {
     const { node } = subject();
+    const timeouts = await stretchStopTimeouts(node);
     await node.run(
       "saver",
       "trap 'sleep 1.1; echo saved; exit 0' TERM; echo up; while true; do sleep 0.05; done",
     );
-    await node.waitForReady("saver");
+    const { containerID } = container(await node.waitForReady("saver"));
+    timeouts.containerId = containerID!.split("//")[1];
     await node.waitForUp("saver");
     const log = (await node.get("/containerLogs/default/saver/c?follow=true")).text();
     await node.api.delete(
@@ -77,6 +108,7 @@ export function lifecycleTests(subject: () => KubeletFixture): void {
     );
     await node.waitForDeletion("saver");
     expect(await log).toBe("up\nsaved\n");
+    expect(timeouts.requested[0]).toBe(2n);
   });
 
   test("restarts a container whose liveness probe fails", async () => {
