@@ -2,6 +2,8 @@
 import { randomBytes } from "node:crypto";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
+import { run } from "../platform/process.ts";
+import { until } from "../testing/until.ts";
 
 export function service(name: string, spec: Partial<coreV1.ServiceSpec>): coreV1.Service {
   return {
@@ -125,6 +127,25 @@ export class TestNode implements AsyncDisposable {
   /** Returns the HTTP response "name client-address". Throws after `seconds`. */
   get(where: number | "node" | "outside", address: string, seconds = 20): Promise<string> {
     return this.in(where, "curl", "-sS", "--max-time", String(seconds), `http://${address}/`);
+  }
+
+  /**
+   * Whether an HTTP request is answered, on a connection that opens within `seconds`. A policy that
+   * takes effect during a request would leave it hanging, so such a request is repeated.
+   */
+  async reaches(
+    where: number | "node" | "outside",
+    address: string,
+    seconds: number,
+  ): Promise<boolean> {
+    const limits = ["--connect-timeout", String(seconds), "--max-time", String(seconds + 3)];
+    const curl = ["curl", "-s", ...limits, "-o", "/dev/null", "-w", "%{time_connect}"];
+    const { code } = await until(`a request to ${address} that is not cut off`, async () => {
+      const result = await run([...this.prefix(where), ...curl, `http://${address}/`]);
+      const hasConnected = Number(result.stdout) > 0;
+      return (result.code === 0 || !hasConnected) && result;
+    });
+    return code === 0;
   }
 
   /**

@@ -62,15 +62,10 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
   const drop = (name: string) => api.delete({ ...networkPolicies, ...inDefault, name });
   const tables = () => sh(...node.prefix("node"), "nft", "list", "tables");
 
-  const reaches = async (from: number | "node" | "outside", to: string, seconds = "0.3") => {
-    const child = Bun.spawn(
-      [...node.prefix(from), "curl", "-s", "--connect-timeout", seconds, `http://${to}:8080/`],
-      { stdout: "ignore" },
-    );
-    return (await child.exited) === 0;
-  };
+  const reaches = (from: number | "node" | "outside", to: string, seconds = 0.3) =>
+    node.reaches(from, `${to}:8080`, seconds);
   /** For a connection that must succeed, however late curl gets a CPU. */
-  const connects = (from: number | "node" | "outside", to: string) => reaches(from, to, "30");
+  const connects = (from: number | "node" | "outside", to: string) => reaches(from, to, 30);
 
   beforeAll(async () => {
     node = await TestNode.make(4);

@@ -24,23 +24,11 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
   /** What Felix sees of the node's interfaces, which are in another network namespace. */
   let interfaces: Record<string, string[]> = {};
 
-  const reaches = async (
-    from: number | "node" | "outside",
-    to: string,
-    port = 8080,
-    seconds = "0.3",
-  ) => {
-    const child = Bun.spawn(
-      [...node.prefix(from), "curl", "-s", "--connect-timeout", seconds, `http://${to}:${port}/`],
-      {
-        stdout: "ignore",
-      },
-    );
-    return (await child.exited) === 0;
-  };
+  const reaches = (from: number | "node" | "outside", to: string, port = 8080, seconds = 0.3) =>
+    node.reaches(from, `${to}:${port}`, seconds);
   /** For a connection that must succeed, however late curl gets a CPU. */
   const connects = (from: number | "node" | "outside", to: string, port = 8080) =>
-    reaches(from, to, port, "30");
+    reaches(from, to, port, 30);
   /** Waits until reachability is as expected. */
   const becomes = async (
     expected: boolean,
