@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { SignJWT } from "jose";
 import type { CallOptions } from "../../rpc/model/types.ts";
 import { testPki } from "../../testing/certificates.ts";
-import { startEtcd } from "../../testing/etcd.ts";
+import { etcdctlEnv, startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
 import { parseTokenOptions } from "../auth/options.ts";
 import { Store } from "../mod.ts";
@@ -237,7 +237,7 @@ test.skipIf(lacks("etcdctl", "etcd"))(
         const child = Bun.spawn(
           ["etcdctl", "--endpoints", endpoint, ...certificates[who]!, ...args],
           {
-            env: { ...process.env, ETCDCTL_API: "3" },
+            env: { ...process.env, ...etcdctlEnv },
             stdout: "pipe",
             stderr: "pipe",
           },

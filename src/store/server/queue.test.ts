@@ -10,7 +10,7 @@ import { Election } from "../../rpc/gen/etcd/election_pb.ts";
 import { Lock } from "../../rpc/gen/etcd/lock_pb.ts";
 import { KV, Lease } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { Code, type RpcError } from "../../rpc/model/types.ts";
-import { startEtcd } from "../../testing/etcd.ts";
+import { etcdctlEnv, startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
 import { until } from "../../testing/until.ts";
 import { Store } from "../mod.ts";
@@ -221,7 +221,7 @@ for (const [who, start, skip] of [
     test.skipIf(lacks("etcdctl"))("etcdctl locks and elects", async () => {
       const ctl = (...args: string[]) =>
         Bun.spawn(["etcdctl", "--endpoints", server.endpoint, ...args], {
-          env: { ...process.env, ETCDCTL_API: "3" },
+          env: { ...process.env, ...etcdctlEnv },
           stdout: "pipe",
         });
       const children: Bun.Subprocess<"ignore", "pipe", "inherit">[] = [];

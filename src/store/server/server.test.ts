@@ -19,7 +19,7 @@ import {
 } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { Code, type RpcError } from "../../rpc/model/types.ts";
 import { testPki } from "../../testing/certificates.ts";
-import { startEtcd } from "../../testing/etcd.ts";
+import { etcdctlEnv, startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
 import { WatchRecorder } from "../../testing/store-contract.ts";
 import { Store, type StoreOptions } from "../mod.ts";
@@ -62,7 +62,7 @@ afterAll(async () => {
 });
 
 describe.skipIf(lacks("etcdctl"))("etcdctl", () => {
-  const env = { ...process.env, ETCDCTL_API: "3" };
+  const env = { ...process.env, ...etcdctlEnv };
   async function etcdctl(
     args: string[],
     input = "",

@@ -1,6 +1,7 @@
 // Runs etcdctl and records a transcript. IDs, addresses, times and sizes are normalized, so that
 // two stores can be compared line by line.
 import { type DescMessage, fromBinary, toJsonString } from "@bufbuild/protobuf";
+import { etcdctlEnv } from "../../../src/testing/etcd.ts";
 import { DEADLINE, until } from "../../../src/testing/until.ts";
 import { watchersAt } from "./checks.ts";
 import { RETRY_ERRORS } from "./commands.ts";
@@ -146,7 +147,7 @@ export class Terminal {
     return new Program(["etcdctl", ...words(line).map((w) => this.#expand(w))], {
       // etcdctl rejects the variable together with the flag.
       env: {
-        ETCDCTL_API: "3",
+        ...etcdctlEnv,
         ETCDCTL_ENDPOINTS: line.includes("--endpoints")
           ? undefined
           : this.#subject.endpoints.join(","),

@@ -1,4 +1,6 @@
 // A child process whose output a test can wait for.
+
+import { etcdctlEnv } from "../../../src/testing/etcd.ts";
 import { until } from "../../../src/testing/until.ts";
 
 export interface ProgramOptions {
@@ -82,7 +84,7 @@ export class Program implements AsyncDisposable {
 
 /** etcdctl's v3 API at an endpoint. */
 export const etcdctl = (endpoint: string, ...args: string[]) =>
-  new Program(["etcdctl", "--endpoints", endpoint, ...args], { env: { ETCDCTL_API: "3" } });
+  new Program(["etcdctl", "--endpoints", endpoint, ...args], { env: etcdctlEnv });
 
 /** Returns etcdctl's stdout. Throws if it fails. */
 export async function etcdctlOutput(endpoint: string, ...args: string[]): Promise<string> {
