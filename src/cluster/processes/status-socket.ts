@@ -148,8 +148,11 @@ async function getFromSocket(runDir: string, timeout: number, path = "status"): 
 export const fetchStatus = async (runDir: string, timeout = 5000) =>
   (await getFromSocket(runDir, timeout)) as ClusterStatus;
 
-/** Fetches the component statuses of a child process. Throws if no process is listening. */
-export const fetchComponents = async (runDir: string, timeout = 2000) =>
+/**
+ * Fetches the component statuses of a child process. Throws if no process is listening. The timeout
+ * allows for a busy machine, and ends before that of the `fetchStatus` that waits for the result.
+ */
+export const fetchComponents = async (runDir: string, timeout = 4000) =>
   (await getFromSocket(runDir, timeout)) as ComponentStatus[];
 
 /** Like `fetchComponents`, but first notifies the process that the API server is back. */
