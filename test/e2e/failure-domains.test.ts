@@ -138,6 +138,8 @@ describe("with pods", () => {
     await cluster.kubectl(["apply", "-f", join(root, "examples/hello")]);
     await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
     [hello, running] = [await resolve("hello"), await containers()];
+    // A node that hangs cannot add the Service's rules any more.
+    await page(hello);
   });
 
   test("while the node hangs, the API, the controllers, DNS and Services keep working, and status names its components", async () => {
