@@ -7,6 +7,7 @@ import { once } from "node:events";
 import {
   chmodSync,
   chownSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -66,6 +67,8 @@ function stop(child: Program, signal: NodeJS.Signals = "SIGTERM"): Promise<numbe
   return child.exited;
 }
 
+const socketPath = (): string => join(socketDir, `${new URL(etcdUrl).port}.sock`);
+
 async function startEtcd(env: Environment = {}, command = [...program, "etcd"]): Promise<Program> {
   const urlFlags = [
     `--listen-client-urls=${etcdUrl}`,
@@ -73,6 +76,10 @@ async function startEtcd(env: Environment = {}, command = [...program, "etcd"]):
     "--listen-peer-urls=http://localhost:0",
   ];
   const etcd = spawn([...command, "--data-dir=etcd", ...urlFlags], env);
+  // etcd opens its port before the socket. It answers no request between the socket's bind and its
+  // listen, so the order of these waits matters.
+  if (env !== separateProcesses && command[0] !== "etcd")
+    await until("the socket exists", () => existsSync(socketPath()));
   await until("etcd is healthy", async () => (await directFetch(`${etcdUrl}/health`)).ok);
   return etcd;
 }
@@ -261,7 +268,6 @@ test.each(["SIGTERM", "SIGKILL"] as const)(
   async (signal) => {
     const env = { KUBUN_ENVTEST: "full" };
     const etcd = await startEtcd(env);
-    await until("the socket exists", () => readdirSync(socketDir).length > 0);
     // etcd removes its socket when the API server connects.
     const watcher = watch(socketDir);
     const server = spawnApiServer([], env);
@@ -288,7 +294,6 @@ test.skipIf(lacks("etcd"))(
   "the API server runs on upstream's etcd, also where a killed etcd has left its socket",
   async () => {
     const killed = await startEtcd();
-    await until("the socket exists", () => readdirSync(socketDir).length > 0);
     expect(statSync(socketDir).mode & 0o777).toBe(0o700);
     await stop(killed, "SIGKILL");
     rmSync(join(dir, "etcd"), { recursive: true });
@@ -305,7 +310,7 @@ test.skipIf(lacks("etcd"))(
 async function expectSocketIsIgnored(changeDirectory: () => void): Promise<void> {
   mkdirSync(socketDir, { mode: 0o700 });
   changeDirectory();
-  const path = join(socketDir, `${new URL(etcdUrl).port}.sock`);
+  const path = socketPath();
   let connections = 0;
   await using listener = createServer((socket) => {
     connections++;
