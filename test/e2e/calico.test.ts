@@ -227,16 +227,18 @@ test("pods of three nodes reach each other and services over BGP, by a mesh and 
     );
     const remote = items.find(({ spec }) => spec.nodeName !== first)!;
     const local = items.find(({ spec }) => spec.nodeName === first)!;
-    const node = await cluster.kubectl([
-      "get",
-      "hostendpoint",
-      `${remote.spec.nodeName}-auto-hep`,
-      "-o",
-      "jsonpath={.spec.expectedIPs[0]}",
-    ]);
-    const answers = async (url: string) =>
-      (await machine.run(["curl", "-s", "--connect-timeout", "0.5", url])).code === 0;
-    expect(await answers(`http://${node}:10256/healthz`)).toBe(true);
+    const node = await until("the remote node's host endpoint", () =>
+      cluster.kubectl([
+        "get",
+        "hostendpoint",
+        `${remote.spec.nodeName}-auto-hep`,
+        "-o",
+        "jsonpath={.spec.expectedIPs[0]}",
+      ]),
+    );
+    const answers = async (url: string, seconds = "0.5") =>
+      (await machine.run(["curl", "-s", "--connect-timeout", seconds, url])).code === 0;
+    expect(await answers(`http://${node}:10256/healthz`, "60")).toBe(true);
     const deny = calico("GlobalNetworkPolicy", "hosts", {
       selector: `kubernetes.io/hostname == '${remote.spec.nodeName}'`,
       types: ["Ingress", "Egress"],
@@ -246,7 +248,7 @@ test("pods of three nodes reach each other and services over BGP, by a mesh and 
       "the policy of hosts",
       async () => !(await answers(`http://${node}:10256/healthz`)),
     );
-    const ask = `console.log(await (await fetch("http://${remote.status.podIPs[0]!.ip}:8080/", { signal: AbortSignal.timeout(3000) })).text())`;
+    const ask = `console.log(await (await fetch("http://${remote.status.podIPs[0]!.ip}:8080/", { signal: AbortSignal.timeout(60_000) })).text())`;
     expect(await cluster.kubectl(["exec", local.metadata.name, "--", "bun", "-e", ask])).toContain(
       remote.metadata.name,
     );

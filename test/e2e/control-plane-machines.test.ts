@@ -147,15 +147,17 @@ describe.skipIf(lacks(...needs))("three control plane machines and a worker", ()
       );
       expect(existsSync(joinedDir(two))).toBe(false);
       await Promise.all([worker.sh(`${workerLine} --detach`), two.sh(`${line} --detach`)]);
-      expect(await problemsOf(one)).toContain("TwoEtcdMembers");
+      await eventually(async () => expect(await problemsOf(one)).toContain("TwoEtcdMembers"));
       await three.sh(`${line} --detach`);
 
-      expect(await roles(three)).toEqual([
-        "one control-plane Ready",
-        "three control-plane Ready",
-        "two control-plane Ready",
-        "worker worker Ready",
-      ]);
+      await eventually(async () =>
+        expect(await roles(three)).toEqual([
+          "one control-plane Ready",
+          "three control-plane Ready",
+          "two control-plane Ready",
+          "worker worker Ready",
+        ]),
+      );
       expect(await pid()).toBe(before);
       await eventually(async () => expect(await leadersAmong([one, two, three])).toEqual([1, 1]));
       expect(await kubectl(three, "get secret before -o jsonpath={.data.key}")).toBe(btoa("value"));

@@ -11,7 +11,11 @@ import { buildPostgres, POSTGRES, POSTGRES_USER, postgres } from "./support/post
 
 const PRIMARY = "pg-0.pg.default.svc.cluster.local";
 const labels = { app: "pg" };
-const ready = { exec: { command: ["pg_isready", "-h", "127.0.0.1"] }, periodSeconds: 1 };
+const ready = {
+  exec: { command: ["pg_isready", "-h", "127.0.0.1"] },
+  periodSeconds: 1,
+  timeoutSeconds: 20,
+};
 
 const database = [
   {

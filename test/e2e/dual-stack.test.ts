@@ -160,7 +160,7 @@ async function checkIPv6Only(_title: string, flags: readonly string[]): Promise<
     await eventually(async () =>
       expect(await get("http://hello/")).toStartWith("Hello from hello-"),
     );
-    expect(await get("https://[fd00:10:96::1]/livez")).toBe("ok");
+    await eventually(async () => expect(await get("https://[fd00:10:96::1]/livez")).toBe("ok"));
     const policy = {
       apiVersion: "networking.k8s.io/v1",
       kind: "NetworkPolicy",

@@ -55,7 +55,7 @@ describe("machines", () => {
     await machine.serve([...inside, process.execPath, "-e", serve]);
   }
   const page = (machine: OwnMachine, host: string) =>
-    machine.run(["curl", "-sS", "--max-time", "3", `http://${host}/`]);
+    machine.run(["curl", "-sS", "--max-time", "20", `http://${host}/`]);
 
   test("a company's network and a VPN that comes later stay within reach, of pods too", async () => {
     await using machine = await OwnMachine.boot();

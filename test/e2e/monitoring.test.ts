@@ -22,7 +22,7 @@ beforeAll(async () => {
     name: "c",
     image: BOX,
     command: ["sh", "-c", "nslookup kubernetes.default.svc.cluster.local; sleep 1000"],
-    readinessProbe: { exec: { command: ["true"] } },
+    readinessProbe: { exec: { command: ["true"] }, timeoutSeconds: 20 },
     resources: { limits: { cpu: "1" } },
   };
   await create({

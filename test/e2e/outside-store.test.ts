@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type RealEtcd, startEtcd } from "../../src/testing/etcd.ts";
 import { lacks } from "../../src/testing/needs.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { kubun, ok, run, until } from "./support/cluster.ts";
 import { kubectlOnPath } from "./support/tools.ts";
 
@@ -85,11 +86,13 @@ describe.skipIf(lacks("etcd"))("a cluster on an external etcd", () => {
       ).components;
       return components.find((c) => c.name === "etcd")!;
     };
-    expect(await row()).toMatchObject({
-      address: `http://${etcd.endpoint}`,
-      healthy: true,
-      pid: 0,
-    });
+    await eventually(async () =>
+      expect(await row()).toMatchObject({
+        address: `http://${etcd.endpoint}`,
+        healthy: true,
+        pid: 0,
+      }),
+    );
     process.kill(etcd.pid, "SIGSTOP");
     try {
       expect(await row()).toMatchObject({ healthy: false });

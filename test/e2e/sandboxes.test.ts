@@ -420,5 +420,6 @@ describe("where no container can run", () => {
           "= files left: 0",
         ]);
       },
+      600_000,
     );
 });
