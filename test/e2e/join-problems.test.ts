@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { fakeClocks } from "../../scripts/debian.ts";
 import { issueCertificate } from "../../src/platform/crypto/certificate.ts";
 import { lacks } from "../../src/testing/needs.ts";
+import { eventually } from "../../src/testing/until.ts";
 import { until } from "./support/cluster.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
 import { Admin, buildBoxOn, webPod } from "./support/joined.ts";
@@ -102,9 +103,12 @@ test("behind NAT, the join names the overlay's and the kubelet's ports, and logs
   await admin.untilPodsReady();
   expect(await until("the log", () => admin.kubectl("logs", "web"))).toBe("serving");
   expect(await admin.kubectl("exec", "web", "--", "cat", "/www/large")).toHaveLength(1_000_000);
-  expect(
-    await admin.kubectl("get", "--raw", "/api/v1/namespaces/default/pods/web:8080/proxy/"),
-  ).toBe("web");
+  // The pod prints its line before it listens.
+  await eventually(async () =>
+    expect(
+      await admin.kubectl("get", "--raw", "/api/v1/namespaces/default/pods/web:8080/proxy/"),
+    ).toBe("web"),
+  );
   const forward =
     "kubectl port-forward web 8080 >/dev/null & curl -sS --retry 60 --retry-delay 1 --retry-connrefused 127.0.0.1:8080; kill $!";
   expect(await first.sh(forward)).toBe("web\n");

@@ -90,8 +90,11 @@ describe.skipIf(
     );
     const fields =
       "{.metadata.name} {.metadata.labels.tier} {.status.capacity.pods} {.spec.taints[*].key};";
-    expect(await user(`kubectl get nodes -o jsonpath='{range .items[*]}${fields}{end}'`)).toBe(
-      "ci-control-plane  110 node-role.kubernetes.io/control-plane;ci-worker web 7 ;",
+    // A node loses its not-ready taint after it has become Ready.
+    await eventually(async () =>
+      expect(await user(`kubectl get nodes -o jsonpath='{range .items[*]}${fields}{end}'`)).toBe(
+        "ci-control-plane  110 node-role.kubernetes.io/control-plane;ci-worker web 7 ;",
+      ),
     );
     expect(
       await user("kind get kubeconfig -n ci >own; kubectl --kubeconfig own get --raw /version"),

@@ -372,4 +372,8 @@ async function connectOutside(machine: OwnMachine): Promise<void> {
     "-c",
     "echo up; exec busybox nc -ll -p 80 -e echo outside",
   ]);
+  // The line comes before nc listens.
+  await until("the server outside", () =>
+    machine.ok(["ip", "netns", "exec", "outside", "ss", "-Hltn", "sport = :80"]),
+  );
 }

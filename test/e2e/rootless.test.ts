@@ -111,7 +111,8 @@ describe.skipIf(lacks(...containers, "setpriv", "newuidmap", "slirp4netns", "cur
       // A pod reaches a server on the machine's own address.
       mkdirSync(join(host.dir, "www"));
       writeFileSync(join(host.dir, "www/index.html"), "outside");
-      const outside = `busybox httpd -f -p 7000 -h ${host.dir}/www & trap 'kill $!' EXIT`;
+      const outside = `busybox httpd -f -p 7000 -h ${host.dir}/www & trap 'kill $!' EXIT
+        until [ -n "$(ss -Hltn 'sport = :7000')" ]; do kill -0 $!; sleep 0.05; done`;
       expect(
         await user(
           `${outside}; kubectl exec box -- /busybox wget -qO- http://${host.address}:7000/`,
