@@ -7,6 +7,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { findProcesses } from "../../src/cluster/processes/find.ts";
+import { signalProcess } from "../../src/platform/process.ts";
 import { freePorts } from "../../src/testing/ports.ts";
 import { eventually } from "../../src/testing/until.ts";
 import { ok, program, until } from "./support/cluster.ts";
@@ -47,8 +48,8 @@ test("data written on Deno is read on Bun, and the other way round, also after k
     await kubectl("create", "configmap", `before-${i}`);
     // With its supervisor, which would start it again on the same runtime.
     const all = findProcesses((args) => (args.includes(`--data-dir=${data}`) ? {} : undefined));
-    for (const signal of ["SIGSTOP", "SIGKILL"])
-      for (const found of all) process.kill(found.process.pid, signal);
+    for (const signal of ["SIGSTOP", "SIGKILL"] as const)
+      for (const found of all) signalProcess(found.process, signal);
     await up(on);
     expect(await kubectl("get", "configmap", `before-${i}`, "-o", "name")).toBe(
       `configmap/before-${i}\n`,

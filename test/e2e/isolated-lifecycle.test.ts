@@ -66,8 +66,10 @@ describe.skipIf(lacks(...containers, "slirp4netns", "kubectl"))(
         "cat >/etc/cni/net.d/00-own.conflist; rm -rf /var/lib/kubelet/pods; ln -s /var/lib/cni /var/lib/kubelet/pods";
       await sh(`mkdir -p /var/lib/cni/networks/own; touch /var/lib/cni/networks/own/lock
       echo '${JSON.stringify(NETWORK)}' | kubun hosts exec laptop -- sh -ec '${onNode}'`);
-      // Hard links keep the disk full while the cluster deletes its files.
-      await sh(`cp -al .kubun links; mount -o remount,size=$(($(df --output=used . | tail -1) + 8192))k $PWD
+      // Hard links keep the disk full while the cluster deletes its files. cp fails if the running
+      // cluster removes a temporary file meanwhile.
+      await eventually(() => sh("rm -rf links; cp -al .kubun links"));
+      await sh(`mount -o remount,size=$(($(df --output=used . | tail -1) + 8192))k $PWD
       cat /dev/zero >filler || true`);
       await sh("kubun down --purge; test ! -e .kubun");
       expect(await sh("ls /var/lib/cni/networks/own")).toBe("lock\n");
