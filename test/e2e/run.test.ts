@@ -118,7 +118,11 @@ test("run names the pods that a kubelet would reject, also deleted ones, and --s
 });
 
 test("after kill -9, the command is terminated and the cluster deleted", async () => {
-  const { child, pids } = await startWaiting();
+  const { child, pids } = await startWaiting("trap 'trap - TERM; touch forwarded' TERM");
+  // The command can run before kubun has told the keeper its PID. kubun forwards signals only after
+  // that.
+  child.kill("SIGTERM");
+  await until("the forwarded signal", () => existsSync(join(dir, "forwarded")));
   child.kill("SIGKILL");
   await until(
     "the cleanup",
