@@ -173,14 +173,7 @@ test("pods of three nodes reach each other and services over BGP, by a mesh and 
     await startRouter(machine, cluster, first!);
     await until("an answer by the route that the router has learned", async () =>
       (
-        await machine.run([
-          ...onRouter,
-          "curl",
-          "-s",
-          "--connect-timeout",
-          "1",
-          "http://203.0.113.0/",
-        ])
+        await machine.run([...onRouter, "curl", "-s", "--max-time", "2", "http://203.0.113.0/"])
       ).stdout.startsWith("Hello from"),
     );
     expect(await externalIp("older")).toBe(older);
@@ -237,7 +230,7 @@ test("pods of three nodes reach each other and services over BGP, by a mesh and 
       ]),
     );
     const answers = async (url: string, seconds = "0.5") =>
-      (await machine.run(["curl", "-s", "--connect-timeout", seconds, url])).code === 0;
+      (await machine.run(["curl", "-s", "--max-time", seconds, url])).code === 0;
     expect(await answers(`http://${node}:10256/healthz`, "60")).toBe(true);
     const deny = calico("GlobalNetworkPolicy", "hosts", {
       selector: `kubernetes.io/hostname == '${remote.spec.nodeName}'`,
