@@ -29,6 +29,6 @@ describe.skipIf(lacks("etcd", "etcdctl"))("Debian's programs:", () => {
     const { out } = await checkPerf.ended();
     // Whether etcdctl finds the rate high enough depends on the machine's load.
     expect(out).toMatch(/Throughput (is|too low:) [1-9]\d* writes\/s/);
-    expect(out).not.toContain("Too many errors");
+    expect(out).not.toContain("too many errors");
   });
 });
