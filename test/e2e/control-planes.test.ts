@@ -8,6 +8,8 @@ import type * as core from "../../src/api/gen/core/v1.ts";
 import type { KubeObject } from "../../src/api/object.ts";
 import { HttpTransport } from "../../src/client/http.ts";
 import { loadKubeconfig } from "../../src/client/kubeconfig.ts";
+import { fetchStatus } from "../../src/cluster/processes/status-socket.ts";
+import { etcdctlEnv } from "../../src/testing/etcd.ts";
 import { lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";
 import { kubun, ok, TestCluster, until } from "./support/cluster.ts";
@@ -36,7 +38,15 @@ async function createConfigMap(cluster: TestCluster, name: string): Promise<void
   });
 }
 
-/** Writes continuously, and records the acknowledged writes. */
+/** How many writes follow a `Writer.progress` at full speed, so that the next fault meets them. */
+const BURST = 50;
+/** Milliseconds between the other writes of each loop. */
+const WRITE_PAUSE = 100;
+
+/**
+ * Writes continuously, and records the acknowledged writes. It slows down while a test waits for a
+ * recovery, which at full speed would take every CPU for as long as it lasts.
+ */
 class Writer {
   readonly acknowledged: string[] = [];
   /** Why writes were not. */
@@ -44,6 +54,8 @@ class Writer {
   readonly #api: HttpTransport;
   readonly #prefix: string;
   #stopped = false;
+  /** The number of acknowledged writes up to which it does not pause. */
+  #fullSpeedUntil = 0;
   #running: Promise<unknown>;
 
   constructor(api: HttpTransport, prefix: string) {
@@ -62,6 +74,7 @@ class Writer {
           metadata: { name, labels: { writer: this.#prefix } },
         });
         this.acknowledged.push(name);
+        if (this.acknowledged.length > this.#fullSpeedUntil) await Bun.sleep(WRITE_PAUSE);
       } catch (error) {
         // The write was not acknowledged, so it may or may not be stored.
         this.failures.push((error as Error).message);
@@ -73,6 +86,7 @@ class Writer {
   /** Resolves once this many more were acknowledged. */
   async progress(count: number): Promise<void> {
     const from = this.acknowledged.length;
+    this.#fullSpeedUntil = from + count + BURST;
     await until(
       `${count} writes after the ${from}th`,
       () => this.acknowledged.length >= from + count,
@@ -108,22 +122,30 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
         (await kubun(["status", `--data-dir=${cluster.dataDir}`, "-o", "json"])).stdout,
       ) as { components: Row[] }
     ).components;
-  const row = async (plane: string, component: string) =>
-    (await status()).find((r) => r.node === plane && r.name === component);
-  const well = () =>
+  /** The rows of `status`, without the cost of a process. */
+  const components = async (): Promise<Row[]> =>
+    (await fetchStatus(cluster.state.runDir, 10_000)).components;
+  // A control plane that is slow to report has no rows of its own for the moment.
+  const row = (plane: string, component: string) =>
+    until(`${component} of ${plane}`, async () =>
+      (await components()).find((r) => r.node === plane && r.name === component),
+    );
+  /** Returns the rows that show it. */
+  const well = (read = components) =>
     until("every plane to be well", async () => {
-      const rows = await status();
+      const rows = await read();
       const unwell = rows.filter((r) => !r.healthy).map((r) => `${r.node} ${r.name}: ${r.message}`);
       if (unwell.length > 0) throw new Error(unwell.join("; "));
-      return planes.every((p) => rows.filter((r) => r.node === p).length === 4);
+      return planes.every((p) => rows.filter((r) => r.node === p).length === 4) && rows;
     });
   const leads = async (component: string) =>
-    (await status()).find((r) => r.name === component && r.address === "leader");
+    (await components()).find((r) => r.name === component && r.address === "leader");
 
   /** The plane whose member of the store leads, as etcdctl sees it. */
   const storeLeader = () => until("a leader of the store", askedForLeader);
   const askedForLeader = async (): Promise<string | undefined> => {
-    const endpoints = (await status()).filter((r) => r.name === "etcd").map((r) => r.address);
+    const members = (await components()).filter((r) => r.name === "etcd");
+    const endpoints = members.map((r) => r.address);
     const pki = (file: string) => join(cluster.dataDir, "pki/etcd", file);
     const out = await ok(
       [
@@ -140,16 +162,11 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
       Status: { header: { member_id: number }; leader: number };
     }[];
     const leader = told.find((t) => t.Status.leader === t.Status.header.member_id);
-    return leader && (await status()).find((r) => r.address === leader.Endpoint)?.node;
-  };
-  const kill = async (plane: string): Promise<number> => {
-    const { pid } = (await row(plane, "etcd"))!;
-    process.kill(pid, "SIGKILL");
-    return pid;
+    return leader && members.find((r) => r.address === leader.Endpoint)?.node;
   };
   const rejoined = (plane: string, killed: number) =>
     until(`${plane} to be back`, async () => {
-      const rows = (await status()).filter((r) => r.node === plane);
+      const rows = (await components()).filter((r) => r.node === plane);
       return rows.length === 4 && rows.every((r) => r.healthy && r.pid !== killed);
     });
   const page = async () => {
@@ -169,7 +186,7 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
   });
 
   test("status lists the four systems of each, in a process each, and one of each kind leads", async () => {
-    const rows = await status();
+    const rows = await well(status);
     for (const plane of planes) {
       const own = rows.filter((r) => r.node === plane);
       expect(own.map((r) => r.name)).toEqual([
@@ -220,7 +237,7 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
       planes.map(
         async (plane) =>
           new HttpTransport(
-            { ...config, server: (await row(plane, "kube-apiserver"))!.address },
+            { ...config, server: (await row(plane, "kube-apiserver")).address },
             { timeout: 15_000 },
           ),
       ),
@@ -256,11 +273,11 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
       )
         .trim()
         .split(" ");
-    const all = (await status())
+    const all = (await well())
       .filter((r) => r.name === "kube-apiserver")
       .map((r) => new URL(r.address).hostname);
     await until("all of them", async () => Bun.deepEquals(await endpoints(), all));
-    const frozen = (await row(planes[2]!, "etcd"))!;
+    const frozen = await row(planes[2]!, "etcd");
     process.kill(frozen.pid, "SIGSTOP");
     try {
       await until("the frozen one's lease to run out", async () =>
@@ -274,10 +291,11 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
   });
 
   test("kill -9 of the plane that leads the store loses no acknowledged write, and it comes back", async () => {
+    const plane = await storeLeader();
+    const { pid } = await row(plane, "etcd");
     const writer = new Writer(api, "killed");
     await writer.progress(50);
-    const plane = await storeLeader();
-    const pid = await kill(plane);
+    process.kill(pid, "SIGKILL");
     await writer.progress(50);
     expect(await cluster.kubectl(["get", "nodes"])).toContain(" Ready ");
     await rejoined(plane, pid);
@@ -298,7 +316,7 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
 
   test("kubectl works while any one is away", async () => {
     for (const plane of planes) {
-      const { pid } = (await row(plane, "etcd"))!;
+      const { pid } = await row(plane, "etcd");
       process.kill(pid, "SIGSTOP");
       try {
         await createConfigMap(cluster, `without-${plane}`);
@@ -313,8 +331,8 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
   });
 
   test("the controllers and the scheduler fail over when their control plane is killed", async () => {
-    const manager = await until("a leader", () => leads("kube-controller-manager"));
-    const pid = await kill(manager.node);
+    const { pid } = await until("a leader", () => leads("kube-controller-manager"));
+    process.kill(pid, "SIGKILL");
     // That plane may have led etcd too, and a write that was sent to it is lost.
     await eventually(() => cluster.kubectl(["scale", "deployment/hello", "--replicas=4"]));
     await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
@@ -352,12 +370,12 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
   });
 
   test("kill -9 of the balancer cuts connections for a moment, and the address is the same", async () => {
-    const { pid } = (await status()).find((r) => r.name === "balancer")!;
+    const { pid } = (await well()).find((r) => r.name === "balancer")!;
     const writer = new Writer(api, "balanced");
     await writer.progress(20);
     process.kill(pid, "SIGKILL");
     await until("another balancer", async () =>
-      (await status()).some((r) => r.name === "balancer" && r.healthy && r.pid !== pid),
+      (await components()).some((r) => r.name === "balancer" && r.healthy && r.pid !== pid),
     );
     await writer.progress(20);
     await writer.check();
@@ -366,7 +384,7 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
 
   test("no client notices kill -9 of the main process, which is restarted", async () => {
     const { pid } = cluster.state;
-    const before = (await status()).filter((r) => r.pid !== pid);
+    const before = (await well()).filter((r) => r.pid !== pid);
     const writer = new Writer(api, "headless");
     await writer.progress(20);
     process.kill(pid, "SIGKILL");
@@ -378,7 +396,7 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     await writer.progress(20);
     await writer.check();
     expect(writer.failures).toEqual([]);
-    const after = (await status()).filter((r) => r.pid !== cluster.state.pid);
+    const after = (await well(status)).filter((r) => r.pid !== cluster.state.pid);
     expect(after.map((r) => r.pid)).toEqual(before.map((r) => r.pid));
     expect(
       await cluster.kubectl(["get", "configmap", "without-control-plane-1", "-o", "name"]),
@@ -473,7 +491,7 @@ describe.skipIf(lacks("etcdctl"))("one control plane that becomes three, and the
         ],
         ...[`--key=${pki("client.key")}`, "member", "list"],
       ],
-      { env: { ETCDCTL_API: "3" } },
+      { env: etcdctlEnv },
     );
     // Check each member's name and URL, and that it votes.
     for (const plane of planes)
