@@ -18,9 +18,11 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { type Block, blocksOf, firstLineNotPrinted, pages } from "../../scripts/doc-blocks.ts";
+import { headlessChromium } from "../../src/testing/chromium.ts";
 import { OwnMachine } from "./support/own-machine.ts";
 import { ADD_USER, asUser } from "./support/sudo-user.ts";
 import { helm, root } from "./support/tools.ts";
+import { SUDO_KEEPS_TUNING, tuningAssignments } from "./support/tuning.ts";
 
 const blocks = pages.flatMap((page) => blocksOf(page));
 
@@ -70,7 +72,7 @@ async function furnish(machine: OwnMachine, clone: Clone): Promise<void> {
   await machine.ok([
     "sh",
     "-ec",
-    `hostname vm\n${ADD_USER}\nchown -R jo: "$1/examples"; chown jo: "$1"`,
+    `hostname vm\n${ADD_USER}\n${SUDO_KEEPS_TUNING}\nchown -R jo: "$1/examples"; chown jo: "$1"`,
     "sh",
     clone.dir,
   ]);
@@ -102,6 +104,9 @@ async function follow(wanted: readonly Block[], clone: Clone, machine: OwnMachin
     `cd "${clone.dir}"`,
     // As the README says.
     "PATH=$PATH:$PWD/bin",
+    ...tuningAssignments.map((assignment) => `export ${assignment}`),
+    // For support/tutorial.sh.
+    `CHROMIUM=${headlessChromium()}`,
     // A store that was started in the line before may not be there yet.
     `etcdctl() { for attempt in $(seq 20); do command etcdctl "$@" && return; sleep 0.2; done; return 1; }`,
   ];

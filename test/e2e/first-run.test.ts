@@ -12,6 +12,7 @@ import { ok, until } from "./support/cluster.ts";
 import { visitConsole } from "./support/console.ts";
 import { bootWithOpenRc } from "./support/openrc.ts";
 import { kubectlOnPath, root } from "./support/tools.ts";
+import { SUDO_KEEPS_TUNING, tuningAssignments } from "./support/tuning.ts";
 
 /** Arguments: the directory for /var/lib, this checkout, kubectl, the text of resolv.conf. */
 const ADD_USER = `
@@ -20,9 +21,10 @@ rm -f /etc/resolv.conf; echo "$4" >/etc/resolv.conf
 hostname first-run; { cat /etc/hosts; echo 127.0.0.1 first-run; } >/run/hosts; mv /run/hosts /etc/hosts
 useradd --create-home --home-dir /var/lib/home --no-log-init --shell /bin/bash newcomer
 echo 'newcomer ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/newcomer
+${SUDO_KEEPS_TUNING}
 cp "$3" /run/bin/kubectl
 # The way to the npm registry, which sudo would drop if it is in the environment.
-for key in registry cafile proxy https-proxy; do npm config get $key | sed "/^null$/d; s/^/$key=/"; done >/var/lib/home/.npmrc
+npm config get registry cafile proxy https-proxy | sed '/=null$/d' >/var/lib/home/.npmrc
 [ -z "$NODE_EXTRA_CA_CERTS" ] || echo "cafile=$NODE_EXTRA_CA_CERTS" >>/var/lib/home/.npmrc
 mkdir /var/lib/home/kubun
 git -C "$2" ls-files -z --cached --others --exclude-standard | tar -C "$2" --null --ignore-failed-read -T - -c | tar -C /var/lib/home/kubun -x
@@ -42,6 +44,7 @@ const asUser = (...command: string[]): string[] => [
   ...[
     "HOME=/var/lib/home",
     "PATH=/run/bin:/usr/local/bin:/usr/bin:/bin:/var/lib/home/kubun/bin",
+    ...tuningAssignments,
     ...command,
   ],
 ];

@@ -16,6 +16,7 @@ import { buildNodeImage, DockerHost, NODE_IMAGE } from "./support/docker-host.ts
 import { kubeadmSettings, testKubeadmNode } from "./support/kubeadm-node.ts";
 import { checkCrictl, checkKubeadm } from "./support/node-programs.ts";
 import { root } from "./support/tools.ts";
+import { tuningAssignments } from "./support/tuning.ts";
 
 const BUILD_TIMEOUT = 1_200_000;
 const CREATE = `kind create cluster --image ${NODE_IMAGE} --config -`;
@@ -30,6 +31,10 @@ const REGISTRY_MIRROR =
 
 const IMPORT_BOX = `mkdir -p ~/box/bin; cp "$(command -v busybox)" ~/box/bin; chroot ~/box /bin/busybox --list | grep -vx busybox | xargs -I@ ln -sf busybox ~/box/bin/@
   tar -C ~/box -c . | docker import - box:1`;
+
+/** Prints the path of a file with which systemd passes the runner's tuning to a node's services. */
+const WRITE_TUNING = `printf '[Manager]\\nDefaultEnvironment=${tuningAssignments.join(" ")}\\n' >~/tuning.conf
+  echo ~/tuning.conf`;
 
 /**
  * For IPv6, kind writes a ";" after a port, which its own HAProxy accepts and Debian's rejects.
@@ -120,8 +125,13 @@ describe.skipIf(lacks("root", "containerd", "runc", "mmdebstrap", "busybox", "do
 
     describe("with three nodes", () => {
       beforeAll(async () => {
-        const worker = {
-          role: "worker",
+        const tuning = {
+          hostPath: await host.sh(WRITE_TUNING),
+          containerPath: "/etc/systemd/system.conf.d/tuning.conf",
+        };
+        const worker = { role: "worker", extraMounts: [tuning] };
+        const edgeWorker = {
+          ...worker,
           labels: { tier: "edge" },
           extraPortMappings: [{ containerPort: 80, hostPort: 8080 }],
         };
@@ -130,12 +140,12 @@ describe.skipIf(lacks("root", "containerd", "runc", "mmdebstrap", "busybox", "do
           ...kubeadmSettings.patches,
         ];
         const hostPath = await host.sh(`${kubeadmSettings.script("~/settings")}; echo ~/settings`);
-        const extraMounts = [{ hostPath, containerPath: "/settings" }];
+        const extraMounts = [{ hostPath, containerPath: "/settings" }, tuning];
         const containerdConfigPatches = [REGISTRY_MIRROR];
         await host.sh(
           `${CREATE} --wait 100s`,
           config({
-            nodes: [{ role: "control-plane", extraMounts }, worker, { role: "worker" }],
+            nodes: [{ role: "control-plane", extraMounts }, edgeWorker, worker],
             kubeadmConfigPatches,
             containerdConfigPatches,
           }),

@@ -14,6 +14,7 @@ import { ok, type Result, type RunOptions } from "./cluster.ts";
 import { OwnMachine } from "./own-machine.ts";
 import { cached, must, peerCache } from "./peer-cache.ts";
 import { debianRoot, dockerAndKind, nodeJsDirectory, realKind, root } from "./tools.ts";
+import { tuning } from "./tuning.ts";
 
 export const NODE_IMAGE = "kubun-node";
 
@@ -54,6 +55,7 @@ function environment(dir: string): Record<string, string> {
     JSON.stringify({ "data-root": join(dir, "data"), experimental: true }),
   );
   return {
+    ...tuning,
     PATH: `${dir}/bin:${docker}/usr/bin:${docker}/usr/sbin:${process.env.PATH}`,
     DOCKER_HOST: `unix://${dir}/docker.sock`,
     DOCKER_CONFIG: dir,

@@ -15,6 +15,6 @@ browser_shows() {
   for _ in $(seq 300); do
     case $(curl -s --max-time 2 "$1") in *"$2"*) break ;; *) sleep 0.2 ;; esac
   done
-  TMPDIR=/tmp chromium --headless --no-sandbox --disable-gpu --disable-background-networking --disable-component-update \
+  TMPDIR=/tmp "$CHROMIUM" --headless --no-sandbox --disable-gpu --disable-background-networking --disable-component-update \
     --user-data-dir=/tmp/tutorial-browser --dump-dom "$1" 2>/dev/null | grep "$2"
 }
