@@ -23,7 +23,7 @@ import { join } from "node:path";
 import { linksOf, resolves } from "../../scripts/doc-links.ts";
 import { findProcesses } from "../../src/cluster/processes/find.ts";
 import { noticesOf } from "../../src/cmd/executable/notices.ts";
-import { exhaustive, lacks, type Need } from "../../src/testing/needs.ts";
+import { exhaustive, lacks, type Need, unmet } from "../../src/testing/needs.ts";
 import { copyCheckout } from "./support/checkout.ts";
 import { ok, run, TestCluster, until } from "./support/cluster.ts";
 import { visitConsole } from "./support/console.ts";
@@ -42,13 +42,17 @@ afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 const env = { npm_config_cache: join(scratch, "npm"), BUN_INSTALL_CACHE_DIR: join(scratch, "bun") };
 const bun = process.execPath;
 const file = join(scratch, "kubun.tgz");
-const git = `git+file://${root}`;
+/** Has only the current commit, because an install clones and indexes the whole history. */
+const origin = join(scratch, "kubun.git");
+const git = `git+file://${origin}`;
 const repository: Need = ["a git repository", (await run(["git", "rev-parse", "HEAD"])).code === 0];
 
 /** Packing and building write to dist/, which other tests run from at the same time. */
 const checkout = join(scratch, "checkout");
 
 beforeAll(async () => {
+  if (!unmet(repository))
+    await ok(["git", "clone", "--bare", "--depth=1", `file://${root}`, origin]);
   await copyCheckout(checkout);
   const [packed] = JSON.parse(
     await ok(["npm", "pack", "--json", "--pack-destination", scratch], {

@@ -158,7 +158,9 @@ function upgradeTests(released: string, flags: readonly string[]): void {
     release = await checkOutRelease(released);
     cluster = await TestCluster.up(["--nodes=2", ...flags], { program: release.program });
     await buildBox(cluster);
-    await cluster.kubectl(["create", "-f", join(root, "test/e2e/testdata/every-kind.yaml")]);
+    // To validate, kubectl would parse an OpenAPI document again for each object.
+    const everyKind = join(root, "test/e2e/testdata/every-kind.yaml");
+    await cluster.kubectl(["create", "--validate=false", "-f", everyKind]);
     if (released === releases.first)
       await cluster.kubectl(["create", "-f", "-"], { stdin: REFUSED_NOW });
     await cluster.kubectl(["create", "-f", "-"], { stdin: PODS });
