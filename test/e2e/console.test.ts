@@ -114,7 +114,10 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
       metadata: { name: "spring", namespace: "shop" },
       spec,
     };
-    await cluster.kubectl(["create", "-f", "-"], { stdin: JSON.stringify(catalog) });
+    // Each API server begins to serve the CRD in its own time.
+    await eventually(() =>
+      cluster.kubectl(["apply", "-f", "-"], { stdin: JSON.stringify(catalog) }),
+    );
     const pki = (file: string) => join(cluster.dataDir, "pki", file);
     page = await openPage(
       `${cluster.state.server}/console/`,
