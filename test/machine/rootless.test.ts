@@ -81,7 +81,10 @@ describe.skipIf(lacks(...virtualMachines, "docker-registry"))(
         `kubectl delete pod client >&2; ${askFromPod(registry, { imagePullPolicy: "Always" })}`,
       );
       expect(pulled).toStartWith("Hello from hello-");
-      await asUser("kubun down --purge; test ! -e .kubun; test ! -e ~/.local/share/kubun");
+      await asUser("kubun down --purge; test ! -e .kubun");
+      // The pulled image's layer stays for later clusters.
+      expect(await asUser("ls -A ~/.local/share/kubun")).toBe("layers\n");
+      await asUser("kubun image prune --layer-cache; test ! -e ~/.local/share/kubun");
       expect(await vm.root(STATE)).toBe(before);
     });
   },
