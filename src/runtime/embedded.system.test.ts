@@ -13,6 +13,8 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
+import { NETWORK_NAME } from "../network/cni.ts";
+import { readJson } from "../platform/files.ts";
 import { identifyProcess, run } from "../platform/process.ts";
 import {
   ContainerEventType,
@@ -774,6 +776,22 @@ describe.skipIf(lacks(...containers))("after kill -9", () => {
     expect((await host.runtime.podSandboxStatus({ podSandboxId: again.id })).status?.state).toBe(
       PodSandboxState.SANDBOX_READY,
     );
+  });
+
+  test("on kubun's own network, a start releases the IPs that no sandbox holds", async () => {
+    await using host = new TestHost();
+    const file = join(host.options.cniConfDir, "10-test.conflist");
+    writeFileSync(file, JSON.stringify({ ...readJson<object>(file), name: NETWORK_NAME }));
+    await host.up();
+    await runPod(host);
+    await host.down();
+    const addresses = join(host.dir, "ipam", NETWORK_NAME);
+    const taken = () => readdirSync(addresses).filter((name) => name.startsWith("10."));
+    const [held] = taken();
+    const leaked = held!.replace(/\d+$/, "200");
+    writeFileSync(join(addresses, leaked), Buffer.alloc(70));
+    await host.up();
+    await eventually(() => expect(taken()).toEqual([held!]));
   });
 
   test("removeAll leaves the machine as it was, half-written files included", async () => {

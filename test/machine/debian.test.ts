@@ -157,7 +157,11 @@ describe.skipIf(lacks(...virtualMachines, "docker-registry"))("on a stock Debian
       await withService(`
         allocated() { find /var/lib/kubun -maxdepth 7 -path '*/cni/ipam/kubun/[0-9]*' -printf '%f\\n' | sort; }
         used() { kubectl get pods --field-selector status.phase=Running -o jsonpath='{range .items[*]}{.status.podIP}{"\\n"}{end}' | sort; }
-        for _ in $(seq 12); do diff <(allocated) <(used) && systemctl is-active kubun && exit; sleep 5; done; false`);
+        for _ in $(seq 12); do diff <(allocated) <(used) && systemctl is-active kubun && exit; sleep 5; done
+        kubectl get pods -o wide
+        find /var/lib/kubun -maxdepth 7 -path '*/cni/ipam/kubun/*' -ls -exec cat -v {} ';'
+        cat /var/lib/kubun/cluster/log/kubun.log
+        false`);
     });
 
     test("install refuses what up refuses, and rolls back settings with which the service fails", async () => {

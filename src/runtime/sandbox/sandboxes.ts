@@ -31,6 +31,7 @@ import {
 } from "../../rpc/gen/cri/runtime_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { type Attachment, type AttachmentSource, addressesAndLinks } from "../cni/attachments.ts";
+import { releaseLeakedAddresses } from "../cni/bridge/plugin.ts";
 import { capabilitiesOf } from "../cni/capabilities.ts";
 import { loadConfig } from "../cni/config.ts";
 import type { HostPortDriver } from "../cni/hostport.ts";
@@ -133,7 +134,12 @@ export class Sandboxes implements AttachmentSource {
   async #runNetworkGc(): Promise<void> {
     const valid = Array.from(this.#all.keys(), (containerID) => ({ containerID, ifname: IF_NAME }));
     try {
-      await garbageCollectNetwork(await this.#network(), this.#options, valid);
+      const network = await this.#network();
+      await garbageCollectNetwork(network, this.#options, valid);
+      // The CNI version of kubun's own network has no GC. No other runtime shares that network.
+      if (network.name !== NETWORK_NAME || network.disableGC) return;
+      const ips = await releaseLeakedAddresses(network, new Set(this.#all.keys()));
+      if (ips.length > 0) this.#options.log.warn("Released IPs that no sandbox holds", { ips });
     } catch (error) {
       // This is normal on a node whose CNI plugin is not installed yet.
       this.#options.log.info(

@@ -1,6 +1,6 @@
 // IPAM with the on-disk format of the host-local plugin, so that the two are interchangeable: one
 // file per allocated IP, containing the container ID.
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
   type Address,
@@ -93,15 +93,28 @@ export class HostLocalIpam {
   async release(container: string, ifName: string, known: readonly string[] = []): Promise<void> {
     const owner = ownerOf(container, ifName);
     const isOwned = (name: string) => readText(join(this.#dir, name))?.trim() === owner;
-    // A power cut can leave the file of a new allocation without its owner.
-    const isEmpty = (name: string) =>
-      parseAddress(name) !== undefined && readText(join(this.#dir, name)) === "";
     await this.#locked(() => {
       const names =
-        known.length > 0 && known.every(isOwned)
-          ? known
-          : readdirSync(this.#dir).filter((name) => isOwned(name) || isEmpty(name));
+        known.length > 0 && known.every(isOwned) ? known : readdirSync(this.#dir).filter(isOwned);
       for (const name of names) this.#free(name);
+    });
+  }
+
+  /**
+   * Releases every IP that none of these containers holds, and returns those IPs. After a power
+   * cut, an IP's file can be empty or full of zeros, or name a container whose record is lost.
+   */
+  async releaseAllBut(containers: ReadonlySet<string>): Promise<string[]> {
+    if (!existsSync(this.#dir)) return [];
+    const isLeaked = (name: string): boolean => {
+      if (parseAddress(name) === undefined) return false;
+      const [container = ""] = (readText(join(this.#dir, name)) ?? "").split("\r\n");
+      return !containers.has(container.trim());
+    };
+    return this.#locked(() => {
+      const leaked = readdirSync(this.#dir).filter(isLeaked);
+      for (const name of leaked) this.#free(name);
+      return leaked;
     });
   }
 }

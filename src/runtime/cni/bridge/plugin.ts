@@ -10,7 +10,7 @@ import {
   parseAddress,
   parseNetwork,
 } from "../../../api/rules/ip.ts";
-import type { CniCall, CniResult, InProcessCniPlugin } from "../../../network/cni.ts";
+import type { CniCall, CniConfig, CniResult, InProcessCniPlugin } from "../../../network/cni.ts";
 import { IpRoute } from "../../../network/iproute.ts";
 import { Errno, SystemError } from "../../../platform/ffi.ts";
 import { Netlink, type Request } from "../../../platform/linux/netlink.ts";
@@ -86,6 +86,15 @@ export function inProcessBridgePlugin(config: CniCall["config"]): InProcessCniPl
     if (call.command === "DEL") await remove(settings, call);
     return undefined;
   };
+}
+
+/** Releases the IPs of a network that none of `sandboxes` holds, and returns them. */
+export async function releaseLeakedAddresses(
+  { name, plugins }: CniConfig,
+  sandboxes: ReadonlySet<string>,
+): Promise<string[]> {
+  const settings = plugins.map((plugin) => settingsOf({ ...plugin, name })).find(Boolean);
+  return settings ? new HostLocalIpam(settings.ipamDir).releaseAllBut(sandboxes) : [];
 }
 
 /**
