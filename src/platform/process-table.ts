@@ -14,9 +14,22 @@ export function procFile(pid: number | "self", name: string): string | undefined
   }
 }
 
+/**
+ * Anyone may read this file, yet opening it has been seen to fail with EACCES while a cluster's
+ * processes exit. So only a second refusal is an error.
+ */
+function statFile(pid: number | "self"): string | undefined {
+  try {
+    return procFile(pid, "stat");
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "EACCES") throw error;
+    return procFile(pid, "stat");
+  }
+}
+
 /** The fields of /proc/PID/stat from the state on (proc_pid_stat(5)). */
 export function procStat(pid: number | "self"): string[] | undefined {
-  const text = procFile(pid, "stat");
+  const text = statFile(pid);
   // The command is in parentheses and may contain anything, so parse from the last ")".
   return text?.slice(text.lastIndexOf(")") + 2).split(" ");
 }
