@@ -2,7 +2,7 @@
 // their bindings.
 import { type ComponentInfo, componentInfo } from "../api/features/z-pages.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
-import type { KubernetesVersion } from "../api/version.ts";
+import { DEFAULT_VERSION, type KubernetesVersion } from "../api/version.ts";
 import { type EventSink, referenceTo, SeriesRecorder } from "../client/events.ts";
 import { InformerFactory } from "../client/informer.ts";
 import type { ApiTransport } from "../client/transport.ts";
@@ -40,7 +40,8 @@ import { Volumes } from "./volumes.ts";
 
 /** The options of a `Scheduler`. */
 export interface SchedulerOptions extends Partial<Settings<typeof schedulerOptions>> {
-  kubernetesVersion: KubernetesVersion;
+  /** The version whose behavior it has. Default: that of `--kubernetes-version`. */
+  kubernetesVersion?: KubernetesVersion;
   transport: ApiTransport;
   /** Informers that other components share. Their owner starts and stops them. */
   informers?: InformerFactory;
@@ -111,8 +112,9 @@ export class Scheduler implements Component {
 
   /** @throws {Error} if the configuration is invalid */
   constructor(options: SchedulerOptions) {
-    const { configuration = {}, plugins = [] } = options;
-    this.described = componentInfo("kube-scheduler", schedulerOptions, options, [
+    const { configuration = {}, plugins = [], kubernetesVersion = DEFAULT_VERSION } = options;
+    const settings = { ...options, kubernetesVersion };
+    this.described = componentInfo("kube-scheduler", schedulerOptions, settings, [
       ...healthPaths,
       "/metrics",
     ]);
