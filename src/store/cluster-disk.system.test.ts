@@ -75,8 +75,7 @@ test.skipIf(lacks("root", "mount"))(
       expect(await count(a.client())).toBe(await count(members.get("c").client()));
     } finally {
       await members.stopAll();
-      // A stopped store may still be writing zeros to its spare WAL segment.
-      run("umount", "--lazy", disk);
+      run("umount", disk);
       await members[Symbol.asyncDispose]();
     }
   },

@@ -232,7 +232,7 @@ test.skipIf(lacks("root", "mount"))(
     const dir = tempDirectory();
     const run = (...argv: string[]) => expect(Bun.spawnSync(argv).exitCode).toBe(0);
     run("mount", "-t", "tmpfs", "-o", "size=2m", "tmpfs", dir);
-    cleanup.push(() => run("umount", "--lazy", dir));
+    cleanup.push(() => run("umount", dir));
     const filler = join(dir, "filler");
     writeFileSync(filler, new Uint8Array(512 * 1024));
     const dataDir = join(dir, "data");

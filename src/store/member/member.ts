@@ -474,6 +474,7 @@ export class Member implements ConsensusHost {
     await this.#transport.close();
     await this.snapshots.idle();
     this.#wal.close();
+    await this.#wal.idle();
     this.#lock.release();
   }
 

@@ -1,6 +1,5 @@
-// Preallocates the next segment and fills it with zeros, like etcd's filePipeline. On the test
-// machine, an fdatasync of overwritten blocks takes 0.14 ms, compared with 0.24 ms for blocks that
-// were preallocated but never written.
+// Preallocates the next segment and fills it with zeros, like etcd's filePipeline. An fdatasync of
+// overwritten blocks is faster than one of blocks that were preallocated but never written.
 import { closeSync, openSync, rmSync, statfsSync, write } from "node:fs";
 import { join } from "node:path";
 import { fdatasync } from "../../platform/durable.ts";
@@ -20,6 +19,8 @@ export class SpareSegment {
   #ready = false;
   /** Set after a failure or a lack of space. There is no retry before the next take(). */
   #suspended = false;
+  /** A discarded file stays open until its current write ends, so there can be several. */
+  readonly #fills = new Set<Promise<void>>();
 
   /** @param bytes the segment size */
   constructor(dir: string, bytes: number) {
@@ -33,7 +34,7 @@ export class SpareSegment {
     // The name is unique, because an abandoned file may be removed after the log was reopened.
     const path = join(this.#dir, `${crypto.randomUUID()}.spare.tmp`);
     this.#path = path;
-    this.#fill(path).then(
+    const fill = this.#fill(path).then(
       (isComplete) => {
         if (isComplete) this.#ready = true;
         else this.#remove(path);
@@ -47,6 +48,13 @@ export class SpareSegment {
         this.#remove(path);
       },
     );
+    this.#fills.add(fill);
+    void fill.finally(() => this.#fills.delete(fill));
+  }
+
+  /** Resolves when no file is open. */
+  async idle(): Promise<void> {
+    await Promise.allSettled(this.#fills);
   }
 
   /** Returns the path of the finished file, if any. The caller then owns it. */

@@ -1,6 +1,5 @@
-// Runs fdatasync on the event loop while the disk is fast, and on the thread pool otherwise. On the
-// test machine it takes 0.1 ms, and a thread handoff costs as much again: 64 clients get 56 000
-// puts/s inline, and 25 000 with the pool.
+// Runs fdatasync on the event loop while the disk is fast, and on the thread pool otherwise. A fast
+// disk takes 0.1 ms, and a thread handoff costs as much again, which halves the writes per second.
 import { fdatasync, fdatasyncSync } from "../../platform/durable.ts";
 
 /**

@@ -303,6 +303,11 @@ export class Wal {
     this.#fd = -1;
   }
 
+  /** After `close`, resolves when the background writes have ended and the disk is free. */
+  idle(): Promise<void> {
+    return this.#spare.idle();
+  }
+
   async #syncData(): Promise<void> {
     const started = performance.now();
     try {
