@@ -1,5 +1,6 @@
 // Runs envtest's API server in etcd's process, where it calls the store directly. This is the etcd
 // side of envtest/relay-protocol.ts.
+import { once } from "node:events";
 import { mkdirSync, rmSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
 import { dirname } from "node:path";
@@ -30,15 +31,24 @@ import { parseFlags } from "./model/flags.ts";
  */
 const NEEDS_OWN_PROCESS = /(^|=)(-$|\/dev\/(std|fd)|\/proc\/)|^--(config|version)(=|$)/;
 
+export interface ApiServerHost {
+  /** Call once the store runs. An API server that has connected waits for this. */
+  start(): void;
+  /** Call before the store stops. */
+  stop(): void;
+}
+
 /**
  * Offers to run the first API server that is started for this store. Later ones run in their own
  * processes, so that none inherits another's metrics or caches.
  *
- * @returns a function to call before the store stops, or undefined if the store cannot host an API
- *   server
+ * @returns once the socket listens; undefined if the store cannot host an API server
  */
-export function hostApiServer(store: Store): (() => void) | undefined {
-  const path = hostSocketPath(store.urls.join());
+export async function hostApiServer(
+  store: Store,
+  listenUrls: readonly { url: string }[],
+): Promise<ApiServerHost | undefined> {
+  const path = hostSocketPath(listenUrls.map(({ url }) => url).join());
   if (!path) return undefined;
   const logFailure = (error: unknown) =>
     logger("etcd").info("Cannot run the API server in this process", { err: error }, 2);
@@ -52,17 +62,24 @@ export function hostApiServer(store: Store): (() => void) | undefined {
     logFailure(error);
     return undefined;
   }
+  const started = Promise.withResolvers<void>();
   let hosted: HostedApiServer | undefined;
   const listener = createServer((socket) => {
     if (hosted) return void socket.destroy();
-    hosted = new HostedApiServer(store, socket);
+    hosted = new HostedApiServer(store, socket, started.promise);
     listener.close();
   });
   listener.on("error", logFailure).listen(path);
-  void preloadApiServer();
-  return () => {
-    if (hosted) hosted.kill();
-    else listener.close();
+  await Promise.allSettled([once(listener, "listening")]);
+  return {
+    start() {
+      started.resolve();
+      void preloadApiServer();
+    },
+    stop() {
+      if (hosted) hosted.kill();
+      else listener.close();
+    },
   };
 }
 
@@ -88,12 +105,12 @@ class HostedApiServer implements ApiServerLifecycle {
   readonly #stopRequested = Promise.withResolvers<void>();
   #server: ApiServer | undefined;
 
-  constructor(etcd: Store, relay: Socket) {
+  constructor(etcd: Store, relay: Socket, etcdStarted: Promise<void>) {
     this.store = new HostedStoreClient(etcd.member);
     this.#etcd = etcd;
     this.#relay = relay;
     void receiveMessages<RelayMessage>(relay, (message) => {
-      if (message.type === "start") void this.#serve(message);
+      if (message.type === "start") void etcdStarted.then(() => this.#serve(message));
       else this.#stopRequested.resolve();
     }).then(() => this.kill());
   }

@@ -48,9 +48,14 @@ export default command({
     // The member may learn of its removal during startup.
     store.member.onRemoved = () => end(undefined);
     store.member.onFatalError = end;
+    // envtest starts the API server as soon as the port answers, so the socket has to be first.
+    const host = hostsApiServer
+      ? await (await import("./hosted-apiserver.ts")).hostApiServer(store, clientListenUrls)
+      : undefined;
     try {
       await store.start();
     } catch (error) {
+      host?.stop();
       throw toStartupError(error, options);
     }
     const servers: { stop(): Promise<void> }[] = [];
@@ -58,15 +63,14 @@ export default command({
       for (const { address, secure } of httpListenUrls)
         servers.push(serveHealth(store, address, secure ? tls.server : undefined));
     } catch (error) {
+      host?.stop();
       await store.stop();
       throw new UsageError(
         `--listen-metrics-urls ${httpListenUrls.map((u) => u.url).join(",")}: ${(error as Error).message}`,
       );
     }
     for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => end(undefined));
-    const stopHosting = hostsApiServer
-      ? (await import("./hosted-apiserver.ts")).hostApiServer(store)
-      : undefined;
+    host?.start();
     const leaderWarningTimer = setTimeout(
       () => log.warn("Waiting for the etcd cluster to elect a leader", { name: options.name }),
       LEADER_WARNING_DELAY,
@@ -82,7 +86,7 @@ export default command({
     }
     clearTimeout(leaderWarningTimer);
     const fatalError = await ended;
-    stopHosting?.();
+    host?.stop();
     await Promise.all(servers.map((s) => s.stop()));
     await store.stop();
     if (fatalError) throw fatalError;

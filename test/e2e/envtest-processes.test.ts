@@ -7,7 +7,6 @@ import { once } from "node:events";
 import {
   chmodSync,
   chownSync,
-  existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -76,10 +75,6 @@ async function startEtcd(env: Environment = {}, command = [...program, "etcd"]):
     "--listen-peer-urls=http://localhost:0",
   ];
   const etcd = spawn([...command, "--data-dir=etcd", ...urlFlags], env);
-  // etcd opens its port before the socket. It answers no request between the socket's bind and its
-  // listen, so the order of these waits matters.
-  if (env !== separateProcesses && command[0] !== "etcd")
-    await until("the socket exists", () => existsSync(socketPath()));
   await until("etcd is healthy", async () => (await directFetch(`${etcdUrl}/health`)).ok);
   return etcd;
 }
