@@ -180,7 +180,7 @@ export function createServerComponents(
       ...coreVirtualResources(registry, options.store, colocated),
       ...metricsApiResources(resources, clientTls.kubelet, now),
     ],
-    whenServed: (target) => customResources.whenServed(target),
+    whenServed: (group) => customResources.whenServed(group),
   });
   resources.onChange(() => documents.invalidate());
   const documents: DiscoveryDocuments = new DiscoveryDocuments({

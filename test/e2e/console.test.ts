@@ -114,10 +114,7 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
       metadata: { name: "spring", namespace: "shop" },
       spec,
     };
-    // Each API server begins to serve the CRD in its own time.
-    await eventually(() =>
-      cluster.kubectl(["apply", "-f", "-"], { stdin: JSON.stringify(catalog) }),
-    );
+    await cluster.kubectl(["create", "-f", "-"], { stdin: JSON.stringify(catalog) });
     const pki = (file: string) => join(cluster.dataDir, "pki", file);
     page = await openPage(
       `${cluster.state.server}/console/`,

@@ -90,9 +90,18 @@ export class CrdController {
     for (const undo of this.#unsubscribers.splice(0)) undo();
   }
 
-  /** Resolves when the cached state of a CRD has been synced. */
-  waitForSync(name: string): Promise<void> {
-    return this.#syncs.get(name) ?? this.#reconcile(name);
+  /** Resolves when the cached generation of each CRD has been synced. */
+  async whenServed(): Promise<void> {
+    const isBehind = (name: string): boolean => {
+      const cached = this.#find(name)?.metadata;
+      const served = this.#served.get(name)?.definition.metadata;
+      return cached?.uid !== served?.uid || cached?.generation !== served?.generation;
+    };
+    for (const name of this.#resource.watchCache.all().map(({ key }) => key)) {
+      if (isBehind(name)) await (this.#syncs.get(name) ?? this.#reconcile(name));
+      const counterpart = crdNameInOtherGroup(name);
+      if (counterpart && !this.#served.has(counterpart)) await this.#syncs.get(counterpart);
+    }
   }
 
   #find(name: string): CustomResourceDefinition | undefined {

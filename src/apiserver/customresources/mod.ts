@@ -1,24 +1,30 @@
 // Serves custom resources (upstream's apiextensions-apiserver).
 // The implementation, in definitions.ts, is loaded with the first CRD.
-import type { GroupVersionResource } from "../../api/object.ts";
-import { crdNameInOtherGroup } from "../../api/rules/calico-groups.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
 import type { Registry } from "../registry/registry.ts";
+import type { Storage } from "../storage/storage.ts";
 import type { WatchCache } from "../storage/watch-cache.ts";
 import type { CrdController } from "./definitions.ts";
 
+/** Milliseconds that a request waits for the CRDs. Discovery has to answer while etcd is down. */
+const CATCH_UP_TIMEOUT = 2000;
+
 export class CustomResources {
   readonly #registry: Registry;
+  readonly #storage: Storage;
   readonly #watchCache: WatchCache;
   #controller: Promise<CrdController> | undefined;
   #unsubscribe: (() => void) | undefined;
 
   constructor(registry: Registry) {
     this.#registry = registry;
-    this.#watchCache = registry.resources.mustFind(
+    const { storage, watchCache } = registry.resources.mustFind(
       "apiextensions.k8s.io",
       "v1",
       "customresourcedefinitions",
-    ).watchCache;
+    );
+    this.#storage = storage;
+    this.#watchCache = watchCache;
   }
 
   /** Resolves when the kinds of all stored CRDs are served. The cache must be loaded. */
@@ -33,16 +39,18 @@ export class CustomResources {
   }
 
   /**
-   * Resolves when a cached CRD's resource is served. Returns undefined if the cache has no such
-   * CRD.
+   * Resolves when the CRDs that were written before this call are served. Another API server may
+   * have acknowledged a write that this one's watch, or its member of etcd, has not seen yet.
+   *
+   * @param group undefined for all groups
    */
-  whenServed({ group, resource }: GroupVersionResource): Promise<void> | undefined {
-    const name = `${resource}.${group}`;
-    if (this.#watchCache.get(name)) return this.#controller?.then((d) => d.waitForSync(name));
-    const counterpart = crdNameInOtherGroup(name);
-    return counterpart && this.#watchCache.get(counterpart)
-      ? this.#controller?.then((d) => d.waitForSync(counterpart).then(() => d.waitForSync(name)))
-      : undefined;
+  async whenServed(group?: string): Promise<void> {
+    // The group of a CRD has a dot.
+    if (group?.includes(".") === false) return;
+    const read = this.#storage.consistentRead(this.#watchCache, {}, () => {});
+    await waitAtMost(Promise.allSettled([read]), CATCH_UP_TIMEOUT);
+    const served = (await this.#controller)?.whenServed();
+    if (served) await waitAtMost(served, CATCH_UP_TIMEOUT);
   }
 
   async #startController(): Promise<void> {

@@ -104,3 +104,50 @@ test("a dry run returns the object as the storage version would store it", async
   );
   expect(patched.body.spec).toEqual({ policy: "keep" });
 });
+
+/** A store whose watches deliver their events only when they are asked for their progress. */
+function laggingStore(): { store: MemoryStore; lag(): void } {
+  const store = new MemoryStore();
+  const watch = store.watch.bind(store);
+  let held: (() => void)[] | undefined;
+  const deliver = (call: () => void): void => void (held ? held.push(call) : call());
+  store.watch = (key, options, handlers) => {
+    const open = watch(key, options, {
+      ...handlers,
+      events: (...args) => deliver(() => handlers.events(...args)),
+      progress: (revision) => deliver(() => handlers.progress?.(revision)),
+    });
+    return {
+      cancel: () => open.cancel(),
+      requestProgress() {
+        const calls = held ?? [];
+        held = undefined;
+        for (const call of calls) call();
+        open.requestProgress();
+      },
+    };
+  };
+  return {
+    store,
+    lag() {
+      held = [];
+    },
+  };
+}
+
+test.each(["/apis", "/apis/example.com", "/apis/example.com/v1", "/apis/example.com/v1/jugs"])(
+  "%s has a CRD that another API server has just stored",
+  async (path) => {
+    const { store, lag } = laggingStore();
+    await using s = await startApiServer({ store });
+    lag();
+    const key = Buffer.from(
+      "/registry/apiextensions.k8s.io/customresourcedefinitions/jugs.example.com",
+    );
+    const value = Buffer.from(JSON.stringify(stored("jugs", "Jug", { type: "object" })));
+    await store.txn([], [{ type: "put", key, value }]);
+    const { code, body } = await s.call("GET", path);
+    expect(code).toBe(200);
+    expect(JSON.stringify(body)).toContain("example.com/v1");
+  },
+);

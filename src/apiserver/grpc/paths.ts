@@ -1,5 +1,4 @@
 // Maps an apiVersion and kind to a REST path.
-import type { CustomResourceDefinition } from "../../api/gen/apiextensions/v1.ts";
 import { type GroupVersionKind, parseApiVersion } from "../../api/object.ts";
 import type { Target } from "../../client/transport.ts";
 import type { DiscoveryDocuments } from "../http/documents.ts";
@@ -57,20 +56,8 @@ export class RestPathResolver {
     const found = this.#documents.collectionOf(kind);
     if (found) return found;
     // The CRD may have just been created.
-    const resource = this.#pluralFromCrd(kind);
-    if (resource)
-      await this.#api.whenServed({ group: kind.group, version: kind.version, resource });
-    return resource ? this.#documents.collectionOf(kind) : undefined;
-  }
-
-  #pluralFromCrd({ group, kind }: GroupVersionKind): string | undefined {
-    const { watchCache } = this.#api.registry.resources.mustFind(
-      "apiextensions.k8s.io",
-      "v1",
-      "customresourcedefinitions",
-    );
-    const specs = watchCache.all().map(({ object }) => (object as CustomResourceDefinition).spec);
-    return specs.find((spec) => spec.group === group && spec.names.kind === kind)?.names.plural;
+    await this.#api.whenServed(kind.group);
+    return this.#documents.collectionOf(kind);
   }
 }
 

@@ -153,7 +153,7 @@ export async function handleResource(
   let kind = api.kind(target);
   if (!kind) {
     // Another API server may already have reported the CRD as established.
-    await api.whenServed(target);
+    await api.whenServed(target.group);
     kind = api.kind(target);
   }
   if (kind?.deprecated) {

@@ -4,6 +4,7 @@ import type { FeatureGates } from "../../api/features/gates.ts";
 import { enabledZPagePaths } from "../../api/features/z-pages.ts";
 import type { DiscoveryDocuments, DocumentRequest } from "../http/documents.ts";
 import { jsonReply } from "../http/reply.ts";
+import type { Api } from "../verbs/api.ts";
 import { createRoutes, type RouteContext, type Routes } from "./routes.ts";
 
 const fixedPaths = [
@@ -36,7 +37,7 @@ const requestOf = (c: RouteContext): DocumentRequest => ({
   query: c.env.state.requestInfo.query,
 });
 
-export function discoveryRoutes(documents: DiscoveryDocuments, gates: FeatureGates): Routes {
+export function discoveryRoutes(documents: DiscoveryDocuments, api: Api): Routes {
   async function openapiV3(c: RouteContext): Promise<Response> {
     const { path, query } = c.env.state.requestInfo;
     return (
@@ -44,12 +45,23 @@ export function discoveryRoutes(documents: DiscoveryDocuments, gates: FeatureGat
     );
   }
 
+  async function groups(c: RouteContext): Promise<Response> {
+    await api.whenServed();
+    return documents.root("apis", requestOf(c));
+  }
+
+  async function versions(c: RouteContext, group: string): Promise<Response> {
+    await api.whenServed(group);
+    return (await documents.group(group, requestOf(c))) ?? c.notFound();
+  }
+
   async function resources(c: RouteContext, group: string, version: string): Promise<Response> {
+    await api.whenServed(group);
     return (await documents.resources(group, version, requestOf(c))) ?? c.notFound();
   }
 
   return createRoutes()
-    .get("/", () => jsonReply(200, { paths: rootPaths(documents, gates) }))
+    .get("/", () => jsonReply(200, { paths: rootPaths(documents, api.registry.gates) }))
     .get("/version", () => documents.version())
     .get("/.well-known/openid-configuration", () => documents.openid())
     .get("/openid/v1/jwks", () => documents.jwks())
@@ -57,11 +69,8 @@ export function discoveryRoutes(documents: DiscoveryDocuments, gates: FeatureGat
     .get("/openapi/v3/*", openapiV3)
     .get("/api", (c) => documents.root("api", requestOf(c)))
     .get("/api/:version", (c) => resources(c, "", c.req.param("version")!))
-    .get("/apis", (c) => documents.root("apis", requestOf(c)))
-    .get(
-      "/apis/:group",
-      async (c) => (await documents.group(c.req.param("group")!, requestOf(c))) ?? c.notFound(),
-    )
+    .get("/apis", groups)
+    .get("/apis/:group", (c) => versions(c, c.req.param("group")!))
     .get("/apis/:group/:version", (c) =>
       resources(c, c.req.param("group")!, c.req.param("version")!),
     );

@@ -26,7 +26,7 @@ export function apiRoutes(options: RouteOptions, metrics: ApiMetrics): Routes {
     .use(withAggregator(options.aggregation))
     .route("/", resourceRoutes(api, connect))
     .route("/", upgradeRoutes(api, connect))
-    .route("/", discoveryRoutes(options.documents, api.registry.gates))
+    .route("/", discoveryRoutes(options.documents, api))
     .route("/", monitoringRoutes(options, metrics));
   // The calls of proto/kubun/test are authorized and audited as requests for these paths.
   for (const path of ["/testing/clock", "/testing/faults"])

@@ -58,8 +58,8 @@ export interface ApiOptions {
   authorizer: Authorizer;
   /** Resources that are computed on request and never stored. */
   virtual: readonly VirtualResource[];
-  /** Resolves when the resource of a newly created CRD is served. */
-  whenServed(target: Target): Promise<void> | undefined;
+  /** Resolves when the newest CRDs of a group, or of all groups, are served. */
+  whenServed(group?: string): Promise<void>;
 }
 
 type NamedTarget = Target & { name: string };
