@@ -1,6 +1,7 @@
 // Reads the process table on Linux and on macOS.
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, statSync } from "node:fs";
 import * as darwin from "./darwin/processes.ts";
+import { logger } from "./log.ts";
 import { isLinux } from "./system.ts";
 
 /** A file of /proc/PID; undefined for a process that is gone. */
@@ -14,16 +15,33 @@ export function procFile(pid: number | "self", name: string): string | undefined
   }
 }
 
+/** Returns undefined if the process has exited, or belongs to a user whom we may not inspect. */
+export function ifReadable<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    const { code = "" } = error as NodeJS.ErrnoException;
+    if (["ENOENT", "ESRCH", "EACCES", "EPERM"].includes(code)) return undefined;
+    throw error;
+  }
+}
+
 /**
- * Anyone may read this file, yet opening it has been seen to fail with EACCES while a cluster's
- * processes exit. So only a second refusal is an error.
+ * Anyone may read this file, unless /proc is mounted with hidepid=1. That gives EPERM for another
+ * user's process, which then counts as absent, as it does with hidepid=2.
  */
 function statFile(pid: number | "self"): string | undefined {
   try {
     return procFile(pid, "stat");
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "EACCES") throw error;
-    return procFile(pid, "stat");
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "EPERM") return undefined;
+    if (code !== "EACCES") throw error;
+    // A passing EACCES has no known cause, so keep what could explain it.
+    const modes = ["/", "/proc"].map((dir) => ifReadable(() => statSync(dir).mode.toString(8)));
+    const text = procFile(pid, "stat");
+    logger("kubun").warn("Reading a process's status was refused once", { err: error, modes });
+    return text;
   }
 }
 

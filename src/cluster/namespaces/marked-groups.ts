@@ -1,14 +1,13 @@
 // Groups on a machine that gives the cluster no cgroup. An environment variable marks their
 // processes, and the rest are found from those.
 import {
-  ifReadable,
   killProcesses,
   namespaceOf,
   type ProcessRow,
   processTable,
   withDescendants,
 } from "../../platform/linux/process-search.ts";
-import { envVarOf, procFile } from "../../platform/process-table.ts";
+import { envVarOf, ifReadable, procFile } from "../../platform/process-table.ts";
 import { cgroupRootOf } from "../model/node-layout.ts";
 import { execLine, launchScript, mountCgroupsCommands } from "./delegation.ts";
 import { type Groups, KILL_TIMEOUT, type SpawnCommand } from "./groups.ts";

@@ -5,7 +5,13 @@ import {
   type ProcessId,
   signalProcess,
 } from "../../platform/process.ts";
-import { allPids, commandLineOf, parentPidOf } from "../../platform/process-table.ts";
+import {
+  allPids,
+  commandLineOf,
+  envVarOf,
+  ifReadable,
+  parentPidOf,
+} from "../../platform/process-table.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 
 const log = logger("kubun");
@@ -21,11 +27,18 @@ export function findProcesses<T extends object>(
   match: (args: readonly string[]) => T | undefined,
 ): (T & { process: ProcessId })[] {
   return allPids().flatMap((pid) => {
-    const args = commandLineOf(pid);
+    const args = ifReadable(() => commandLineOf(pid));
     const found = args && match(args);
     const process = found && identifyProcess(pid);
     return found && process ? [{ ...found, process }] : [];
   });
+}
+
+/** Finds every process that was started with this value of an environment variable. */
+export function findByEnvironment(name: string, value: string): ProcessId[] {
+  return allPids()
+    .filter((pid) => ifReadable(() => envVarOf(pid, name)) === value)
+    .flatMap((pid) => identifyProcess(pid) ?? []);
 }
 
 /**

@@ -2,8 +2,7 @@
 // not count.
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { cgroupFile, cgroups } from "../../platform/linux/cgroup.ts";
-import { ifReadable } from "../../platform/linux/process-search.ts";
-import { procStat } from "../../platform/process-table.ts";
+import { ifReadable, procStat } from "../../platform/process-table.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
 
 export interface ProcessStats {

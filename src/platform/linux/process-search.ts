@@ -1,7 +1,7 @@
 // Finds, measures and kills sets of processes through /proc, where no cgroup holds them together.
 import { readdirSync, statSync } from "node:fs";
 import { type ProcessId, signalProcess } from "../process.ts";
-import { allPids, procStat } from "../process-table.ts";
+import { allPids, ifReadable, procStat } from "../process-table.ts";
 import { retry } from "../time/wait.ts";
 import { type CgroupUsage, memoryOfProcesses } from "./cgroup.ts";
 
@@ -10,17 +10,6 @@ export interface ProcessRow extends ProcessId {
   session: number;
   /** The fields of /proc/PID/stat from the state on. */
   stat: readonly string[];
-}
-
-/** Returns undefined if the process has exited, or belongs to a user whom we may not inspect. */
-export function ifReadable<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch (error) {
-    const { code = "" } = error as NodeJS.ErrnoException;
-    if (["ENOENT", "ESRCH", "EACCES", "EPERM"].includes(code)) return undefined;
-    throw error;
-  }
 }
 
 export function processTable(): ProcessRow[] {
