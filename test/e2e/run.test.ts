@@ -18,6 +18,8 @@ import { isReady } from "../../src/api/rules/conditions.ts";
 import { Client } from "../../src/client/client.ts";
 import { HttpTransport } from "../../src/client/http.ts";
 import { builtin } from "../../src/client/resources.ts";
+import { encodeValues } from "../../src/cluster/model/spec-values.ts";
+import { withRunDefaults } from "../../src/cmd/run/flags.ts";
 import { generateEcKeys, privatePem } from "../../src/platform/crypto/certificate.ts";
 import { identifyProcess } from "../../src/platform/process.ts";
 import { freePort } from "../../src/testing/ports.ts";
@@ -117,12 +119,29 @@ test("run names the pods that a kubelet would reject, also deleted ones, and --s
   expect(held.stderr).toContain("kubun: these pods could not start:\n  default/invalid: ");
 });
 
+test("the keeper terminates a command whose PID kubun run did not live to send", async () => {
+  const keeper = Bun.spawn([...program, "run", "--keeper"], {
+    env: { ...process.env, ...env },
+    stdin: "pipe",
+  });
+  const request = encodeValues(withRunDefaults({ port: 0 }, false));
+  const options = { detach: true, verbosity: 0 };
+  keeper.stdin.write(`${JSON.stringify({ request, options, underSudo: [] })}\n`);
+  const { value } = await keeper.stdout.getReader().read();
+  const { dataDir } = JSON.parse(new TextDecoder().decode(value));
+  const sleepOn = (cluster: string) =>
+    Bun.spawn(["sleep", "1000"], { env: { ...process.env, KUBUN_CLUSTER: cluster } });
+  await using command = sleepOn(dataDir);
+  await using other = sleepOn(`${dataDir}2`);
+  await keeper.stdin.end();
+  await keeper.exited;
+  await command.exited;
+  expect([command.signalCode, other.signalCode]).toEqual(["SIGTERM", null]);
+  expect(leftovers()).toEqual([]);
+});
+
 test("after kill -9, the command is terminated and the cluster deleted", async () => {
-  const { child, pids } = await startWaiting("trap 'trap - TERM; touch forwarded' TERM");
-  // The command can run before kubun has told the keeper its PID. kubun forwards signals only after
-  // that.
-  child.kill("SIGTERM");
-  await until("the forwarded signal", () => existsSync(join(dir, "forwarded")));
+  const { child, pids } = await startWaiting();
   child.kill("SIGKILL");
   await until(
     "the cleanup",

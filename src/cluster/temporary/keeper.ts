@@ -8,6 +8,7 @@ import { waitAtMost } from "../../platform/time/wait.ts";
 import { upCommand } from "../lifecycle/launch-options.ts";
 import { decodeValues } from "../model/spec-values.ts";
 import { envWithOriginalArgs } from "../model/typed-words.ts";
+import { findByEnvironment, withoutChildren } from "../processes/find.ts";
 import type { ClusterRequest, KeeperMessage, Outcome, StartedCluster } from "./protocol.ts";
 import { ScratchDir } from "./scratch.ts";
 
@@ -17,11 +18,16 @@ const STOP_INTERVAL = 200;
 const warn = (error: unknown): void =>
   void process.stderr.write(`kubun: ${error instanceof Error ? error.message : String(error)}\n`);
 
+interface Input {
+  request: Promise<ClusterRequest | undefined>;
+  outcome: Promise<Outcome>;
+}
+
 /**
  * Reads the messages of `kubun run` from stdin. `request` resolves with undefined if stdin closes
  * first.
  */
-function readInput(): { request: Promise<ClusterRequest | undefined>; outcome: Promise<Outcome> } {
+function readInput(): Input {
   const [request, outcome] = [
     Promise.withResolvers<ClusterRequest | undefined>(),
     Promise.withResolvers<Outcome>(),
@@ -63,6 +69,16 @@ async function start(
   return 0;
 }
 
+/**
+ * `kubun run` can be killed after it has started the command, and before it has sent the PID. The
+ * command is then known by its environment. A wrapper that held it back would change its signal
+ * dispositions or its variables.
+ */
+function terminateUnreportedCommand({ dataDir }: ScratchDir): void {
+  for (const command of withoutChildren(findByEnvironment("KUBUN_CLUSTER", dataDir)))
+    signalProcess(command, "SIGTERM");
+}
+
 /** Resolves with the exit code of the keeper. */
 export async function runKeeper(): Promise<number> {
   const input = readInput();
@@ -72,6 +88,7 @@ export async function runKeeper(): Promise<number> {
     ScratchDir.lockAbandoned().map((each) => each.remove()),
   ).catch(warn);
   const scratch = ScratchDir.create();
+  let outcome: Outcome | undefined;
   try {
     const starting = start(request, scratch);
     const code = await Promise.race([starting, input.outcome]);
@@ -85,13 +102,16 @@ export async function runKeeper(): Promise<number> {
       kubeconfig: join(scratch.dataDir, "admin.kubeconfig"),
     };
     if (code === 0) process.stdout.write(`${JSON.stringify(started)}\n`);
-    const hasFailed = code !== 0 || (await input.outcome) === "failed";
-    if (hasFailed && request.artifacts)
+    outcome = code === 0 ? await input.outcome : "failed";
+    if (outcome === "interrupted") terminateUnreportedCommand(scratch);
+    if (outcome === "failed" && request.artifacts)
       await (await import("./artifacts.ts"))
         .saveArtifacts(started, request.artifacts, code === 0)
         .catch(warn);
     return code;
   } finally {
     await Promise.all([scratch.remove(), abandonedRemoved]);
+    // The first search misses a process that is in execve(2), whose environment reads as empty.
+    if (outcome === "interrupted") terminateUnreportedCommand(scratch);
   }
 }
