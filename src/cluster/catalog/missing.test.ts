@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, expect, test } from "bun:test";
-import { mkdtempSync, realpathSync, renameSync, rmSync } from "node:fs";
+import { mkdtempSync, realpathSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { clusterToStart, findCluster } from "../../cmd/model/find-cluster.ts";
 import { DataDir } from "../model/data-dir.ts";
 import { setTargetCluster } from "../model/remedy.ts";
-import { namedClusterDir, readIndex } from "../model/state-dir.ts";
+import { namedClusterDir, readIndex, StateSubdir } from "../model/state-dir.ts";
 import { addToIndex } from "../model/state-index.ts";
 import { knownClusters } from "./catalog.ts";
 import { SERVICE_VARIABLE, waitForDataDir } from "./missing.ts";
@@ -74,8 +74,37 @@ test("a moved directory keeps its cluster's name, and starts at its new path", (
   renameSync(create(join(root, "k"), "dev"), moved);
   const message = "of the cluster dev is missing: bring it back, or give its new path";
   expect(() => clusterToStart({ name: "dev" })).toThrow(message);
-  expect(() => clusterToStart({ name: "dev", "data-dir": join(root, "empty") })).toThrow(message);
   expect(clusterToStart({ name: "dev", "data-dir": moved }).dir.path).toBe(moved);
+});
+
+test.each(["job/k", "other"])(
+  "--data-dir %s gives a new cluster the name of one whose workspace was wiped",
+  (dir) => {
+    create(join(root, "job/k"), "ci");
+    rmSync(join(root, "job"), { recursive: true });
+    const path = join(root, dir);
+    expect(clusterToStart({ name: "ci", "data-dir": path }).dir.path).toBe(path);
+    expect(readIndex()).toEqual([]);
+  },
+);
+
+test("--data-dir does not take the name of a cluster whose file system is not mounted", () => {
+  const path = create(join(root, "k"), "dev");
+  unmount(path);
+  for (const dir of [path, join(root, "other")])
+    expect(() => clusterToStart({ name: "dev", "data-dir": dir })).toThrow("mount its file system");
+  expect(states()).toEqual(["missing"]);
+});
+
+test("without a recorded mount point, an empty parent may be a disk that is not mounted", () => {
+  const path = create(join(root, "job/k"));
+  const { id, runDir } = readIndex()[0]!;
+  const entryFile = join(root, "home", StateSubdir.index, `${id}.json`);
+  writeFileSync(entryFile, JSON.stringify({ id, path, runDir }));
+  rmSync(path, { recursive: true });
+  expect(() => clusterToStart({ "data-dir": path })).toThrow("is missing");
+  writeFileSync(join(root, "job/Makefile"), "");
+  expect(clusterToStart({ "data-dir": path }).dir.path).toBe(path);
 });
 
 test("a service waits until its data directory is back", async () => {

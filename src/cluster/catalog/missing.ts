@@ -1,13 +1,19 @@
 // Tells a data directory that was deleted from one that is only absent, such as on a disk that is
 // not mounted. An empty cluster must not take the place of the latter.
 import { existsSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { remedy } from "../model/remedy.ts";
-import { type IndexEntry, readIndex, StateSubdir, stateDirs } from "../model/state-dir.ts";
-import { mountPointOf } from "../model/state-index.ts";
+import {
+  type IndexEntry,
+  readIndex,
+  StateSubdir,
+  stateDirs,
+  tryReadDir,
+} from "../model/state-dir.ts";
+import { mountPointOf, removeFromIndex } from "../model/state-index.ts";
 
 const hasCluster = (path: string): boolean => existsSync(join(path, "cluster.json"));
 
@@ -50,6 +56,29 @@ export const missingClusterAt = (path: string): IndexEntry | undefined =>
 export function checkNotMissing(path: string): void {
   const entry = missingClusterAt(path);
   if (entry) throw new UsageError(missingDirMessage(entry));
+}
+
+/**
+ * Entries of 0.3.0 and before have no mount point. A file system that is not mounted leaves an empty
+ * directory or none, so only other files beside the deleted data directory show that it is there.
+ */
+function mayBeUnmounted(entry: IndexEntry): boolean {
+  if (entry.mountPoint !== undefined) return isUnmounted(entry);
+  return existsSync(entry.path) || tryReadDir(dirname(entry.path)).length === 0;
+}
+
+/**
+ * For a command that was given a data directory without a cluster: forgets the missing clusters
+ * that had this directory or this name, unless their file system is not mounted. That loses
+ * nothing, because a moved directory still starts with --data-dir.
+ */
+export function forgetReplaced(missing: readonly IndexEntry[], path: string, name?: string): void {
+  if (hasCluster(path)) return;
+  const replaced = missing.filter(
+    (entry) => entry.path === path || (name !== undefined && entry.name === name),
+  );
+  if (replaced.some(mayBeUnmounted)) return;
+  for (const { id } of replaced) removeFromIndex(id);
 }
 
 /** Set by the units of `kubun install`. */

@@ -5,7 +5,11 @@ import {
   type KnownCluster,
   knownClusters,
 } from "../../cluster/catalog/catalog.ts";
-import { checkNotMissing, missingDirMessage } from "../../cluster/catalog/missing.ts";
+import {
+  checkNotMissing,
+  forgetReplaced,
+  missingDirMessage,
+} from "../../cluster/catalog/missing.ts";
 import {
   findByContext,
   findByContextName,
@@ -216,6 +220,11 @@ export async function findCluster(
 
 /** Where `up` creates or finds its cluster. Throws UsageError if it must not start there. */
 export function clusterToStart(selector: ClusterSelector): LocatedCluster {
+  const requested = withEnvironment(selector);
+  if (requested["data-dir"] !== undefined) {
+    const missing = knownClusters().flatMap((known) => known.missing ?? []);
+    forgetReplaced(missing, new DataDir(requested["data-dir"]).path, requested.name);
+  }
   const located = selectedCluster(selector);
   if (isRunning(located.orphan)) throw new UsageError(missingClusterMessage(located));
   const { dir, name } = located;
