@@ -71,7 +71,10 @@ const script = `
   await ours.end();
   const links = json("ip -j link show master kb-test").length;
   const again = await pod("again", { vlanTrunk: [] });
-  console.log(JSON.stringify({ theirs, ours, full, bridge, links, again: again.addresses }));
+  const ipam = { ...plugin.ipam, dataDir: dir + "/other", ranges: [[{ subnet: "fd0a::/64" }]] };
+  await pod("first", { bridge: "kb-other", ipam });
+  const dad = (await Bun.file("/proc/sys/net/ipv6/conf/kb-other/accept_dad").text()).trim();
+  console.log(JSON.stringify({ theirs, ours, full, bridge, links, dad, again: again.addresses }));
 `;
 
 test.skipIf(lacks("root", join(PLUGINS, "bridge")))(
@@ -93,7 +96,7 @@ test.skipIf(lacks("root", join(PLUGINS, "bridge")))(
         stderr: "inherit",
         env: { ...process.env, DIR: dir, CONFIG: JSON.stringify(config) },
       });
-      const { theirs, ours, full, bridge, links, again } = JSON.parse(
+      const { theirs, ours, full, bridge, links, again, dad } = JSON.parse(
         await new Response(child.stdout).text(),
       );
       const comparable = ({ result, addresses, ...rest }: typeof ours) => ({
@@ -113,6 +116,7 @@ test.skipIf(lacks("root", join(PLUGINS, "bridge")))(
       expect(full).toContain("no IP addresses available in range set: 10.9.0.0/29");
       expect(bridge).toEqual(["10.9.0.1", "fd09::1"]);
       expect(links).toBe(4);
+      expect(dad, "duplicate address detection on a new bridge").toBe("0");
       expect(again[0][0]).toBe("10.9.0.3");
     } finally {
       rmSync(dir, { recursive: true, force: true });

@@ -142,6 +142,10 @@ function ensureBridge(
   }
   if (link?.kind !== "bridge")
     throw new Error(`${JSON.stringify(bridge)} already exists but is not a bridge`);
+  // The kernel sends no neighbor solicitation for a forwarded packet while the link-local address
+  // is tentative, so the first pod would be unreachable for a second or two.
+  if (subnets.some(({ family }) => family === "IPv6"))
+    setSysctl(`ipv6/conf/${bridge}/accept_dad`, "0");
   const { index } = link;
   const gateways = isGateway
     ? subnets.map((subnet) => messages.addAddress(index, gatewayOf(subnet), subnet))
