@@ -131,9 +131,9 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
       (await components()).find((r) => r.node === plane && r.name === component),
     );
   /** Returns the rows that show it. */
-  const well = (read = components) =>
+  const well = () =>
     until("every plane to be well", async () => {
-      const rows = await read();
+      const rows = await components();
       const unwell = rows.filter((r) => !r.healthy).map((r) => `${r.node} ${r.name}: ${r.message}`);
       if (unwell.length > 0) throw new Error(unwell.join("; "));
       return planes.every((p) => rows.filter((r) => r.node === p).length === 4) && rows;
@@ -186,7 +186,7 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
   });
 
   test("status lists the four systems of each, in a process each, and one of each kind leads", async () => {
-    const rows = await well(status);
+    const rows = await status();
     for (const plane of planes) {
       const own = rows.filter((r) => r.node === plane);
       expect(own.map((r) => r.name)).toEqual([
@@ -396,7 +396,7 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     await writer.progress(20);
     await writer.check();
     expect(writer.failures).toEqual([]);
-    const after = (await well(status)).filter((r) => r.pid !== cluster.state.pid);
+    const after = (await status()).filter((r) => r.pid !== cluster.state.pid);
     expect(after.map((r) => r.pid)).toEqual(before.map((r) => r.pid));
     expect(
       await cluster.kubectl(["get", "configmap", "without-control-plane-1", "-o", "name"]),

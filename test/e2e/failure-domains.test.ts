@@ -17,7 +17,10 @@ import { TestCluster, until } from "./support/cluster.ts";
 import { memoryAlone } from "./support/memory.ts";
 import { root } from "./support/tools.ts";
 
-/** MiB of proportional set size, over all processes of an idle cluster with one node. */
+/**
+ * MiB of proportional set size, over all processes of an idle cluster with one node. The
+ * executable's processes share its bytecode, whereas each on Deno compiles the program for itself.
+ */
 const MEMORY_BUDGET = isOnDeno ? 224 : 144;
 
 let cluster: TestCluster;

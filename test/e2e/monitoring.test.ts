@@ -21,11 +21,7 @@ beforeAll(async () => {
   const container = {
     name: "c",
     image: BOX,
-    command: [
-      "sh",
-      "-c",
-      "until nslookup kubernetes.default.svc.cluster.local; do sleep 1; done; sleep 1000",
-    ],
+    command: ["sh", "-c", "nslookup kubernetes.default.svc.cluster.local; sleep 1000"],
     readinessProbe: { exec: { command: ["true"] }, timeoutSeconds: 20 },
     resources: { limits: { cpu: "1" } },
   };

@@ -1,7 +1,6 @@
 // Members are added, removed and replaced while clients read and write.
 
 import { afterEach, describe, expect, test } from "bun:test";
-import { NO_FSYNC } from "../../src/testing/etcd.ts";
 import { lacks } from "../../src/testing/needs.ts";
 import { until } from "../../src/testing/until.ts";
 import { leaderOf, readOnce, statusOf, verifyHistory } from "./support/checks.ts";
@@ -60,7 +59,7 @@ describe(`three members of ${kind} under load`, () => {
   });
 
   test("transfer leadership without losing a write", async () => {
-    const { cluster, load, watchers } = await scenario({ flags: [NO_FSYNC] });
+    const { cluster, load, watchers } = await scenario();
     for (let round = 0; round < 6; round++) {
       const leader = await leaderOf(cluster);
       const next = others(cluster, leader)[round % 2]!;
