@@ -6,6 +6,7 @@ import { deepEqual, deepFreeze } from "../equal.ts";
 import type { ManagedFieldsEntry } from "../gen/meta/v1.ts";
 import type { MergeType } from "../merge-type.ts";
 import type { MessageSchema } from "../schema.ts";
+import { isSecret } from "../secret-content.ts";
 import { badRequest, StatusError, unknownError } from "../status.ts";
 import { type Comparison, compare, unownedMetadata } from "./compare.ts";
 import { applyConflict, type Conflict } from "./conflicts.ts";
@@ -462,7 +463,10 @@ function describeObject({ metadata, kind }: Json, { apiVersion }: ManagerOptions
 
 function configuredPaths(type: MergeType, patch: Json, options: ApplyOptions): FieldSet {
   try {
-    validateTyped(type, patch, { requiresAllKeys: options.requiresAllKeys });
+    validateTyped(type, patch, {
+      requiresAllKeys: options.requiresAllKeys,
+      isSecret: isSecret(patch),
+    });
     return fieldSetOf(type, patch);
   } catch (error) {
     if (!(error instanceof TypedError)) throw error;

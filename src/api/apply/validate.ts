@@ -45,6 +45,8 @@ function keyProblem(type: ListType | SetType, element: unknown): string {
 
 interface ValidateOptions {
   readonly allowDuplicates?: boolean;
+  /** Outside of the metadata, an error then names a value's type instead of the value. */
+  readonly isSecret?: boolean;
   /** An element of a keyed list needs each of its keys, not only one. */
   readonly requiresAllKeys?: boolean | undefined;
 }
@@ -66,7 +68,7 @@ class Validator {
     if (type === undefined) this.#fail("field not declared in schema");
     if (value === null || type.kind === "untyped") return;
     if (type.kind === "struct" || type.kind === "map") {
-      if (!isObject(value)) this.#fail(mismatch("map", value));
+      if (!isObject(value)) this.#mismatch("map", value);
       for (const key in value)
         this.#validateChild(
           `f:${key}`,
@@ -74,13 +76,12 @@ class Validator {
           value[key],
         );
     } else if (type.kind !== "leaf" || type.element) {
-      if (!Array.isArray(value)) this.#fail(mismatch("list", value));
+      if (!Array.isArray(value)) this.#mismatch("list", value);
       const keys = type.kind === "leaf" ? value.map((_, i) => `i:${i}`) : this.#keys(type, value);
       if (type.element)
         for (const [i, key] of keys.entries()) this.#validateChild(key, type.element, value[i]);
     } else if (type.underlying) this.value(type.underlying, value);
-    else if (type.scalar && !matchesScalar(type.scalar, value))
-      this.#fail(mismatch(type.scalar, value));
+    else if (type.scalar && !matchesScalar(type.scalar, value)) this.#mismatch(type.scalar, value);
   }
 
   #validateChild(element: string, type: MergeType | undefined, value: unknown): void {
@@ -107,6 +108,11 @@ class Validator {
       seen.add(key);
       return key;
     });
+  }
+
+  #mismatch(expected: Scalar | "map" | "list", value: unknown): never {
+    const isHidden = this.#options.isSecret && this.#path[0] !== "f:metadata";
+    this.#fail(isHidden ? `expected ${expected}, got ${goType(value)}` : mismatch(expected, value));
   }
 
   #fail(why: string): never {

@@ -3,6 +3,7 @@
 // that may hold untyped JSON with `stringifyJson`.
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { setKey } from "../equal.ts";
+import { JsonSyntaxError, scanJson } from "./json-syntax.ts";
 
 /**
  * The largest double in the range of int64. Go's MaxInt64 rounds to 2^63, which clients cannot
@@ -90,12 +91,22 @@ export interface LongIntegerReport {
   readonly hasLongIntegers: boolean;
 }
 
+function parseRounded(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    // The engine's message quotes the text, which may be a Secret's.
+    scanJson(text);
+    throw new JsonSyntaxError("invalid JSON", 0);
+  }
+}
+
 /**
  * Like JSON.parse, but an int64 beyond 2^53 becomes a BigInt. A reviver could not do this on
  * Node.js 20, which hides the source text.
  */
 export function parseJsonWithReport(text: string): { value: unknown } & LongIntegerReport {
-  const rounded: unknown = JSON.parse(text);
+  const rounded = parseRounded(text);
   if (!hasLongInteger(text)) return { value: rounded, hasLongIntegers: false };
   const quoted: unknown = JSON.parse(quoteLongIntegers(text));
   return { value: withExactIntegers(rounded, quoted), hasLongIntegers: true };

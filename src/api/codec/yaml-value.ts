@@ -32,6 +32,8 @@ interface Anchored {
   readonly height: number;
 }
 
+const SECRET_PATH = /(^|\.)(data|stringData)\b/;
+
 const isMergeKey = (key: unknown): boolean =>
   isScalar(key) &&
   (typeof key.value === "symbol" || (key.value === "<<" && key.type === Scalar.PLAIN));
@@ -46,7 +48,7 @@ export class YamlConverter {
 
   /** Aliases share the value of their anchor. Throws a YamlValueError. */
   convert(node: unknown, path = "", depth = 0): unknown {
-    if (isAlias(node)) return this.#alias(node.source, depth);
+    if (isAlias(node)) return this.#alias(node.source, path, depth);
     const anchor = (node as Node | null)?.anchor;
     if (anchor === undefined) return this.#plain(node, path, depth);
     const [size, deepest] = [this.#size, this.#deepest];
@@ -65,8 +67,11 @@ export class YamlConverter {
     this.#deepest = Math.max(this.#deepest, depth);
   }
 
-  #alias(name: string, depth: number): unknown {
+  #alias(name: string, path: string, depth: number): unknown {
     const anchored = this.#anchors.get(name);
+    // A password that starts with * and has no quotes reads as an alias.
+    if (!this.#anchors.has(name) && SECRET_PATH.test(path))
+      throw new YamlValueError(`unknown anchor referenced in ${path}`);
     if (!anchored)
       throw new YamlValueError(
         this.#anchors.has(name)

@@ -89,6 +89,10 @@ function firstInvalidByte(bytes: Uint8Array): number {
   return good;
 }
 
+/** The parts of the parser's messages that repeat the text, which may be a Secret's. */
+const QUOTED_SOURCE =
+  /(?<=\w): .*|(?<=escape sequence|Unknown directive|plain scalar) .*|(?<=^The| so) !\S*/s;
+
 /** A Markdown code fence that was pasted with the text. */
 const FENCE = /^[ \t]*(```|~~~)/m;
 
@@ -169,9 +173,12 @@ export function decodeYaml(
       },
     );
   if (error)
-    throw new YamlError(`yaml: line ${lineOf(text, error.pos[0])}: ${error.message}`, {
-      cause: error,
-    });
+    throw new YamlError(
+      `yaml: line ${lineOf(text, error.pos[0])}: ${error.message.replace(QUOTED_SOURCE, "")}`,
+      {
+        cause: error,
+      },
+    );
   const converter = new YamlConverter();
   const value = convert(converter, document);
   const found = converter.duplicates;

@@ -1,4 +1,6 @@
 // kubun.cluster.v1.Objects: get, list, watch, apply and delete for objects of any kind.
+
+import { parseJson } from "../../api/codec/exact.ts";
 import { builtinSchema, decodeMessage } from "../../api/codec/protobuf-decode.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
@@ -59,7 +61,7 @@ function withTypeMeta(given: KindName, text: string): { text: string; object: Ku
 function parseObject(text: string): KubeObject {
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = parseJson(text);
   } catch (error) {
     throw invalidArgument(`failed to parse the object's JSON: ${(error as Error).message}`);
   }

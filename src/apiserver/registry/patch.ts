@@ -3,11 +3,13 @@
 import { copy } from "../../api/equal.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { apiVersion } from "../../api/object.ts";
 import { goText, PatchError } from "../../api/patch/errors.ts";
 import { applyJsonPatch } from "../../api/patch/json.ts";
 import { applyMergePatch } from "../../api/patch/merge.ts";
 import { applyStrategicMergePatch } from "../../api/patch/strategic.ts";
 import type { MessageSchema } from "../../api/schema.ts";
+import { isSecret, REDACTED } from "../../api/secret-content.ts";
 import {
   badRequest,
   entityTooLarge,
@@ -20,6 +22,9 @@ import { stringifyJson } from "../../platform/bigint-json.ts";
 import type { ApiObject, MutableObject } from "../model/object.ts";
 import type { RequestScope } from "./body.ts";
 import { type Body, BodyDecodeError, decodeBody, validateCustomType } from "./body.ts";
+
+/** Where the error of a strategic merge patch prints the patch. */
+const QUOTED_PATCH = /(?<= in map: ).*/s;
 
 const patchFunctions: Record<
   Exclude<PatchType, "apply">,
@@ -60,6 +65,7 @@ export function patchObject(
     next = patchFunctions[type](current, patchValue(type, patch.value), info.schema);
   } catch (error) {
     if (!(error instanceof PatchError)) throw error;
+    if (isSecret(current)) error.message = error.message.replace(QUOTED_PATCH, REDACTED);
     if (error.reason === "malformed") throw badRequest(error.message);
     if (error.reason === "internal") throw unknownError(error.message);
     if (error.reason === "too-large") throw entityTooLarge(error.message);
@@ -93,7 +99,8 @@ function decodePatched(
   } catch (error) {
     if (!(error instanceof BodyDecodeError)) throw error;
     const value = type === "strategic" ? goText(patch.value) : stringifyJson(next.value);
-    const message = `Invalid value: ${JSON.stringify(value)}: ${error.detail}`;
+    const isHidden = isSecret({ kind: scope.info.kind, apiVersion: apiVersion(scope.info) });
+    const message = `Invalid value: ${JSON.stringify(isHidden ? REDACTED : value)}: ${error.detail}`;
     throw invalid({ kind: "" }, "", [{ reason: "FieldValueInvalid", field: "patch", message }]);
   }
 }

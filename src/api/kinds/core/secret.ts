@@ -1,6 +1,9 @@
 import { Buffer } from "../../../platform/buffer.ts";
+import { parseJson } from "../../codec/exact.ts";
+import { kindOfValue } from "../../codec/json.ts";
 import type * as core from "../../gen/core/v1.ts";
 import { age, ageColumn, keyCount, name, nameColumn, text } from "../../printers/column.ts";
+import { REDACTED } from "../../secret-content.ts";
 import {
   decodedSize,
   MAX_DATA_BYTES,
@@ -35,11 +38,13 @@ function validateSecretType({ type, data = {}, metadata }: core.Secret, errors: 
   for (const key of type?.startsWith("kubernetes.io/docker") ? (secretKeys.get(type) ?? []) : []) {
     if (data[key] === undefined) continue;
     try {
-      const config: unknown = JSON.parse(Buffer.from(data[key], "base64").toString());
+      const config = parseJson(Buffer.from(data[key], "base64").toString());
       if (typeof config !== "object" || Array.isArray(config))
-        throw new TypeError("must be a JSON object");
+        throw new TypeError(
+          `json: cannot unmarshal ${kindOfValue(config)} into Go value of type map[string]interface {}`,
+        );
     } catch (error) {
-      errors.invalid(`data[${key}]`, "<secret contents redacted>", (error as Error).message);
+      errors.invalid(`data[${key}]`, REDACTED, (error as Error).message);
     }
   }
 }
