@@ -1,4 +1,6 @@
 // release/install.sh against a local server, with shell scripts in place of the executables.
+//
+// @integration
 import { afterAll, describe, expect, test } from "bun:test";
 import {
   mkdirSync,

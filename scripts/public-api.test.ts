@@ -1,4 +1,5 @@
 // @reads src/ scripts/public-
+// @integration
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

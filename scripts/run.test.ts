@@ -1,4 +1,6 @@
 // Tests when `scripts/run` installs packages, with a fake npm that only records its calls.
+//
+// @integration
 import { expect, test } from "bun:test";
 import { cpSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

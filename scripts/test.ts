@@ -78,9 +78,8 @@ function workFor(jobs: readonly Job[]): Work {
   }
   const steps = downloads(new Set([...shared, ...jobs.flatMap(({ peers }) => peers)]));
   const beforeJobs = shared.map(downloadTitle);
-  // A few unit tests should not have to wait for the compiler.
   const runsOnBun = jobs.some(({ variant }) => variant !== "deno");
-  if (runsOnBun && (hasRootTier || flags.paths.length === 0)) {
+  if (runsOnBun && hasRootTier) {
     steps.push(build);
     beforeJobs.push(build.title);
   }

@@ -1,4 +1,6 @@
 // What the program says of itself and of names that it does not know.
+//
+// @integration
 import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";

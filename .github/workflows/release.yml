@@ -11,6 +11,8 @@ env:
 jobs:
   test:
     uses: ./.github/workflows/test.yml
+  test-all:
+    uses: ./.github/workflows/test-all.yml
   readme:
     uses: ./.github/workflows/smoke.yml
 
@@ -73,7 +75,7 @@ jobs:
 
   # Nothing is published before this job. If it fails, run it again: each step skips what is done.
   publish:
-    needs: [test, readme, executables, images]
+    needs: [test, test-all, readme, executables, images]
     runs-on: ubuntu-24.04
     # npm's trusted publishing takes the job's OIDC token.
     permissions: { contents: write, packages: write, id-token: write }

@@ -26,15 +26,7 @@ jobs:
       - uses: actions/checkout@v5
         # The tests upgrade the clusters of earlier commits.
         with: { fetch-depth: 0, persist-credentials: false }
-      - name: Install micromamba, which downloads the tests' peers
-        run: |
-          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/tools" --override-channels --channel conda-forge micromamba
-          sudo install "$RUNNER_TEMP/tools/bin/micromamba" /usr/local/bin
-      - name: Allow the user namespaces of the rootless tests, which Ubuntu's AppArmor restricts
-        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      - name: Run the checks and tests, in a copy that the tests' users can read
+      - uses: ./.github/actions/test-machine
+      - run: sudo env "PATH=$PATH" /srv/kubun/.ci/run --shard "$SHARD"
         env:
           SHARD: ${{ matrix.shard }}
-        run: |
-          sudo cp -R . /srv/kubun
-          sudo env "PATH=$PATH" /srv/kubun/.ci/run --shard "$SHARD"

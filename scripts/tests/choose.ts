@@ -1,7 +1,8 @@
 // Which test files the runner's flags ask for, and what to tell the user about the rest.
 import type { Flags } from "./flags.ts";
-import { type TestFile, type Tier, tiers } from "./plan.ts";
+import type { TestFile } from "./plan.ts";
 import { affectedFiles, branchPoint, filesOfShard } from "./selection.ts";
+import { type Tier, tiers } from "./tiers.ts";
 
 /** The test of the README's example, which runs every system on a real node. */
 const EXAMPLE = "test/e2e/hello.test.ts";
@@ -24,9 +25,10 @@ function chooseAffected(
   isRoot: boolean,
 ): Choice {
   const affected = affectedFiles(root, all, since);
-  const isQuick = ({ tier }: TestFile): boolean => tier === "unit" || tier === "system";
+  const isWorthRunning = ({ tier, cost }: TestFile): boolean =>
+    tier === "unit" || tier === "system" || cost === "long";
   const wanted = all.filter(
-    (file) => file.path === EXAMPLE || (isQuick(file) && affected.includes(file)),
+    (file) => file.path === EXAMPLE || (isWorthRunning(file) && affected.includes(file)),
   );
   const files = wanted.filter(({ tier }) => isRoot || tier === "unit");
   const others = all.filter((file) => !wanted.includes(file) && file.tier !== "machine");
@@ -48,7 +50,21 @@ function chooseAffected(
   return { files, notes };
 }
 
+function chooseCosts(
+  matching: readonly TestFile[],
+  costs: readonly string[],
+  flags: Flags,
+): Choice {
+  const wanted = flags.tier ?? tiers.filter((tier) => tier !== "machine");
+  const files = matching.filter(({ tier, cost }) => wanted.includes(tier) && costs.includes(cost));
+  return { files, notes: [] };
+}
+
 function chooseTiers(matching: readonly TestFile[], flags: Flags): Choice {
+  if (flags.cost) return chooseCosts(matching, flags.cost, flags);
+  const asksForMore =
+    flags.paths.length > 0 || flags.tier || flags.all || flags.watch || flags.coverage;
+  if (!asksForMore) return chooseCosts(matching, ["quick"], flags);
   const firstTier = tiers.find((tier) => matching.some((file) => file.tier === tier));
   const wanted = (flags.tier ?? (flags.all ? tiers : [firstTier])) as readonly Tier[];
   const files = matching.filter(({ tier }) => wanted.includes(tier));

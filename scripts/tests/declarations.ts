@@ -1,6 +1,8 @@
 // What a test file declares to the runner, in comment lines such as `// @peers helm deno`.
 // docs/internals/testing.md describes them.
+
 import { isPeer, type Peer } from "./peers.ts";
+import { costTags, headerOf } from "./tiers.ts";
 
 /** Other conditions under which a file can run, and the variables that select them. */
 export const variants = {
@@ -71,8 +73,8 @@ export function parseDeclarations(file: string, source: string): Declarations {
     "on-deno": [],
     "not-on-deno": [],
   };
-  const header = /^(\/\/.*\n)*/.exec(source)![0];
-  for (const [, name, text] of header.matchAll(/^\/\/ @(\S+)(.*)$/gm)) {
+  for (const [, name, text] of headerOf(source).matchAll(/^\/\/ @(\S+)(.*)$/gm)) {
+    if (Object.hasOwn(costTags, name!)) continue;
     if (!Object.hasOwn(validators, name!)) throw new Error(`${file}: unknown tag @${name}`);
     const tag = name as keyof Declarations;
     for (const value of text!.match(/\S+/g) ?? []) {

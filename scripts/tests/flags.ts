@@ -1,14 +1,16 @@
 // The test runner's command line.
 import { parseArgs } from "node:util";
-import { parts, tiers } from "./plan.ts";
+import { parts } from "./plan.ts";
+import { costs, tiers } from "./tiers.ts";
 
 const usage = `Usage: npm test -- [FLAGS] [PATH...]
 
-Runs the test files whose path contains a PATH, or all files of the tiers.
+Runs the test files whose path contains a PATH, or else the quick tests.
 
-  --tier NAME       ${tiers.join(", ")}; may be repeated (default: unit, or the first tier that has a PATH)
+  --cost NAME       ${costs.join(", ")}; may be repeated
+  --tier NAME       ${tiers.join(", ")}; may be repeated (default: the first tier that has a PATH)
   --checks          also run the checks of npm run check
-  --changed         the checks, the unit and system files that a change affects, and the README's example
+  --changed         the checks, the files that a change affects, and the README's example
   --since COMMIT    with --changed, what to compare with (default: where the branch left origin/main)
   --shard I/N       the I-th of N parts that take about equally long; the first has the checks
   --all             every tier, runtime and store, and the slow tests
@@ -24,6 +26,7 @@ Runs the test files whose path contains a PATH, or all files of the tiers.
   --verbose         print the tests' output (default when there is one job)`;
 
 const options = {
+  cost: { type: "string", multiple: true },
   tier: { type: "string", multiple: true },
   checks: { type: "boolean", default: false },
   changed: { type: "boolean", default: false },
@@ -72,6 +75,7 @@ export function readFlags(): Flags {
     console.log(usage);
     process.exit(0);
   }
+  checkChoices("cost", values.cost ?? [], costs);
   checkChoices("tier", values.tier ?? [], tiers);
   checkChoices("part", values.part ?? [], parts);
   if (values.jobs !== undefined && !/^[1-9]\d*$/.test(values.jobs))
@@ -84,7 +88,7 @@ export function readFlags(): Flags {
   if ((values.part || values.resume || values["new-seed"]) && !values.all)
     fail("--part, --resume and --new-seed need --all");
   if (values.since !== undefined && !values.changed) fail("--since needs --changed");
-  if (values.changed && (values.all || values.tier || values.watch))
-    fail("--changed chooses the tiers itself: leave out --all, --tier and --watch");
+  if (values.changed && (values.all || values.cost || values.tier || values.watch))
+    fail("--changed chooses the tiers itself: leave out --all, --cost, --tier and --watch");
   return { ...values, paths: positionals };
 }

@@ -7,22 +7,15 @@ import { condaDirectory, isCondaPeer } from "../../test/e2e/support/conda-forge.
 import { peerCache } from "../../test/e2e/support/peer-cache.ts";
 import { root } from "../../test/e2e/support/tools.ts";
 import { type FileResult, readJunit } from "./junit.ts";
-import { cpuNeedOf, type Job, type Tier } from "./plan.ts";
+import { cpuNeedOf, type Job } from "./plan.ts";
 import { logFileOf, type ProcessResult, runProcess, shortLivedProcesses } from "./process.ts";
 import { Sandbox } from "./sandbox.ts";
+import { timeouts } from "./tiers.ts";
 
 export interface Outcome extends ProcessResult {
   job: Job;
   files: FileResult[];
 }
-
-/** Seconds per test and per job. They are only meant to catch hangs. */
-const timeouts: Readonly<Record<Tier, { test: number; job: number }>> = {
-  unit: { test: 120, job: 900 },
-  system: { test: 120, job: 900 },
-  e2e: { test: 300, job: 1500 },
-  machine: { test: 3600, job: 7200 },
-};
 
 /**
  * How much longer a job may take with its slow tests. Some then need eight minutes of CPU time, and

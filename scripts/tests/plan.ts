@@ -1,18 +1,17 @@
-// Which tier each test file belongs to, and how files are grouped into processes.
+// Finds the test files, and groups them into processes.
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type Declarations, parseDeclarations, type Variant, variants } from "./declarations.ts";
 import type { Peer } from "./peers.ts";
 import type { CpuNeed } from "./queue.ts";
+import { type Cost, costOf, type Tier, testFileGlob, tierOf } from "./tiers.ts";
 import { type Timings, timingsFile } from "./timings.ts";
-
-export const tiers = ["unit", "system", "e2e", "machine"] as const;
-export type Tier = (typeof tiers)[number];
 
 export interface TestFile {
   /** Relative to the repository. */
   path: string;
   tier: Tier;
+  cost: Cost;
   declared: Declarations;
 }
 
@@ -44,18 +43,17 @@ export interface PlanOptions {
   onDeno?: boolean;
 }
 
-function tierOf(path: string): Tier {
-  if (path.startsWith("test/machine/")) return "machine";
-  if (path.startsWith("test/e2e/")) return "e2e";
-  return path.startsWith("test/") || path.endsWith(".system.test.ts") ? "system" : "unit";
-}
-
 export function testFile(path: string, source: string): TestFile {
-  return { path, tier: tierOf(path), declared: parseDeclarations(path, source) };
+  return {
+    path,
+    tier: tierOf(path),
+    cost: costOf(path, source),
+    declared: parseDeclarations(path, source),
+  };
 }
 
 export function findTestFiles(root: string): TestFile[] {
-  const paths = [...new Bun.Glob("{src,wasm,scripts,test}/**/*.test.ts").scanSync(root)];
+  const paths = [...testFileGlob.scanSync(root)];
   return paths.sort().map((path) => testFile(path, readFileSync(join(root, path), "utf8")));
 }
 
@@ -70,6 +68,7 @@ export const parts = [
   "system",
   "differential",
   "e2e",
+  "releases",
   "containerd",
   "stores",
   "soak",
@@ -79,6 +78,7 @@ export type Part = (typeof parts)[number];
 
 export function partOf({ tier, files: [file = ""], variant }: Job): Part {
   if (file.startsWith("test/differential/")) return "differential";
+  if (file.startsWith("test/e2e/releases/")) return "releases";
   if (tier !== "e2e") return tier;
   if (variant !== undefined && variant !== "deno")
     return variant === "containerd" ? "containerd" : "stores";
@@ -86,7 +86,12 @@ export function partOf({ tier, files: [file = ""], variant }: Job): Part {
 }
 
 /** In seconds: what is assumed for a file without a recorded duration. */
-const usualSeconds: Readonly<Record<Tier, number>> = { unit: 1, system: 10, e2e: 60, machine: 900 };
+const usualSeconds: Readonly<Record<Tier, number>> = {
+  unit: 0.2,
+  system: 10,
+  e2e: 60,
+  machine: 900,
+};
 
 /** The seconds of unit tests above which a package is split into shards. */
 const MAX_PROCESS_SECONDS = 40;

@@ -28,7 +28,8 @@ test("the jobs of a large package are all the shards of its unit test files", ()
   const unit = files.filter(
     ({ tier, path }) => tier === "unit" && path.startsWith("src/apiserver/"),
   );
-  const jobs = plan(unit, gate);
+  const timings = Object.fromEntries(unit.map(({ path }) => [path, 1000]));
+  const jobs = plan(unit, { ...gate, timings });
   expect(jobs.length).toBeGreaterThan(1);
   expect(jobs.map(({ args }) => args[0])).toEqual(
     jobs.map((_, i) => `--shard=${i + 1}/${jobs.length}`),

@@ -1,3 +1,4 @@
+// @integration
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { appendFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,6 +19,7 @@ const repository: Readonly<Record<string, string>> = {
   "src/b/b.system.test.ts": `import "../a/lazy.ts";\n${BODY}`,
   "src/b/testdata/case.txt": "",
   "src/c/c.test.ts": `// @reads notes/\n${BODY}`,
+  "test/e2e/long.test.ts": `// @long\n// @reads src/a/lazy\nimport "../../src/a/core.ts";\n${BODY}`,
 };
 
 let root: string;
@@ -33,7 +35,8 @@ afterEach(() => rmSync(root, { recursive: true }));
 
 test.skipIf(lacks("git")).each([
   ["src/a/core.ts", ["src/a/a.test.ts", "src/b/b.system.test.ts"]],
-  ["src/a/lazy.ts", ["src/b/b.system.test.ts"]],
+  ["src/a/lazy.ts", ["src/b/b.system.test.ts", "test/e2e/long.test.ts"]],
+  ["test/e2e/long.test.ts", ["test/e2e/long.test.ts"]],
   ["src/b/testdata/case.txt", ["src/b/b.system.test.ts"]],
   ["src/b/testdata/new.txt", ["src/b/b.system.test.ts"]],
   ["notes/page.txt", ["src/c/c.test.ts"]],
@@ -51,6 +54,6 @@ test.skipIf(lacks("git")).each([
 test("each file is in exactly one shard", () => {
   const files = findTestFiles(root);
   const shards = ["1/2", "2/2"].map((shard) => filesOfShard(root, files, shard));
-  expect(shards.map((shard) => shard.length).sort()).toEqual([1, 2]);
+  expect(shards.map((shard) => shard.length).sort()).toEqual([2, 2]);
   expect(new Set(shards.flat())).toEqual(new Set(files));
 });

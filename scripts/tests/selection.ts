@@ -14,7 +14,16 @@ function output(command: string[], cwd: string): string {
 function selectedByBun(root: string, files: readonly TestFile[], flags: string[]): TestFile[] {
   const preload = `--preload=${join(import.meta.dirname, "list-files.ts")}`;
   const paths = files.map(({ path }) => `./${path}`);
-  const command = [process.execPath, "test", ...flags, preload, "--pass-with-no-tests", ...paths];
+  // With a time limit, plain-bun-test.ts leaves the loading of the files to that preload.
+  const command = [
+    process.execPath,
+    "test",
+    "--timeout=1",
+    ...flags,
+    preload,
+    "--pass-with-no-tests",
+    ...paths,
+  ];
   const listed = new Set(output(command, root).split("\n"));
   const realRoot = realpathSync(root);
   return files.filter(({ path }) => listed.has(join(realRoot, path)));
@@ -41,15 +50,20 @@ export function changedPaths(root: string, since: string): string[] {
 }
 
 /** Whether a test reads a file: by its `@reads`, or from a `testdata` directory beside or above it. */
-function reads({ path, declared }: TestFile, changed: string): boolean {
+function reads({ path, cost, declared }: TestFile, changed: string): boolean {
   if (declared.reads.some((prefix) => changed.startsWith(prefix))) return true;
   const owner = /^(.*?\/)testdata\//.exec(changed)?.[1];
-  return owner !== undefined && path.startsWith(owner);
+  return cost !== "long" && owner !== undefined && path.startsWith(owner);
 }
 
-/** The test files that import or read a file which has changed since a commit. */
+/**
+ * The test files that import or read a file which has changed since a commit. A long file imports
+ * much that is not its subject, so only its `@reads` and a change to itself count.
+ */
 export function affectedFiles(root: string, files: readonly TestFile[], since: string): TestFile[] {
   const changed = changedPaths(root, since);
   const importing = new Set(selectedByBun(root, files, [`--changed=${since}`]));
-  return files.filter((file) => importing.has(file) || changed.some((path) => reads(file, path)));
+  const hasNewCode = (file: TestFile): boolean =>
+    file.cost === "long" ? changed.includes(file.path) : importing.has(file);
+  return files.filter((file) => hasNewCode(file) || changed.some((path) => reads(file, path)));
 }

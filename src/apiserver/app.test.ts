@@ -1,4 +1,6 @@
 // Every request passes through the same middleware, and is routed by what it was authorized for.
+//
+// @integration
 import { afterAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";

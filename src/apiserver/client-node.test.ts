@@ -1,4 +1,6 @@
 // The REST API as @kubernetes/client-node uses it.
+//
+// @integration
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import * as k8s from "@kubernetes/client-node";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";

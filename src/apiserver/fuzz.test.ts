@@ -1,5 +1,7 @@
 // Sends corrupted objects through every write path. Each must be accepted or rejected, without a
 // server error.
+//
+// @integration
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,6 @@
 // What the Kubernetes version of an API server changes for its clients.
+//
+// @integration
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { encodeProtobuf } from "../api/codec/protobuf.ts";
 import { kindNamed } from "../api/kinds/mod.ts";

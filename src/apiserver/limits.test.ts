@@ -1,5 +1,7 @@
 // The limits of docs/reference/differences.md#size-limits that bound what a request expands to, and
 // that a large request, which the worker handles, gets the same response as a small one.
+//
+// @integration
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { decodeYaml } from "../api/codec/yaml.ts";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";

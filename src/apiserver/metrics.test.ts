@@ -1,3 +1,4 @@
+// @integration
 import { expect, test } from "bun:test";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
 import { freePorts } from "../testing/ports.ts";

@@ -1,4 +1,6 @@
 // The effect of --runtime-config on API clients.
+//
+// @integration
 
 import { expect, test } from "bun:test";
 import { FeatureGates, gatesOf } from "../api/features/gates.ts";

@@ -1,5 +1,7 @@
 // The cost of a request is linear in its size. Each case is sent at size N and 10 N,
 // and compared by the CPU time of the process, which other processes do not change.
+//
+// @integration
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { encodeCbor } from "../api/codec/cbor.ts";
 import { decodeJson } from "../api/codec/json.ts";

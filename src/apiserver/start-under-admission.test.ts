@@ -1,4 +1,6 @@
 // Nothing that users put into a cluster keeps its API server from restarting.
+//
+// @integration
 import { afterAll, expect, test } from "bun:test";
 import { createServer, type Socket } from "node:net";
 import type { KubeObject } from "../api/object.ts";

@@ -1,4 +1,6 @@
 // Tests per-resource etcd overrides, and an etcd with several members of which one may be down.
+//
+// @integration
 import { expect, test } from "bun:test";
 import { EtcdClient } from "../client/etcd-grpc.ts";
 import type { ApiTransport } from "../client/transport.ts";

@@ -1,3 +1,4 @@
+// @integration
 import { expect, test } from "bun:test";
 import { startApiServer } from "../testing/api-server.ts";
 import { install } from "./install.ts";

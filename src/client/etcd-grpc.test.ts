@@ -1,4 +1,6 @@
 // Failure handling of the etcd client, against a real etcd and against misbehaving members.
+//
+// @integration
 import { afterEach, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer as createTcpServer, type Server } from "node:net";

@@ -1,4 +1,6 @@
 // The transport against servers of node:http2, over HTTP/2 and HTTP/1.1, and of node:http.
+//
+// @integration
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import {

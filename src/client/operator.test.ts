@@ -1,4 +1,6 @@
 // Operators against the apiserver, as their pods run them.
+//
+// @integration
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
 import { until } from "../testing/until.ts";

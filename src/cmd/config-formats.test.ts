@@ -1,4 +1,6 @@
 // Every kind of configuration file, in the forms in which editors and shells save it.
+//
+// @integration
 
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -1,4 +1,6 @@
 // kubun controller-manager as a process of its own.
+//
+// @integration
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { generateKeyPairSync } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

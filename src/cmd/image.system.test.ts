@@ -1,5 +1,8 @@
 // `kubun image` as a user runs it, against a running embedded runtime, one
 // that is down, and containerd.
+//
+// @long
+// @reads src/cmd/image/ src/runtime/images/ src/runtime/build/
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import {

@@ -1,4 +1,6 @@
 // Tests that commands started by npm stop in every way in which npm can be terminated.
+//
+// @integration
 import { afterEach, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

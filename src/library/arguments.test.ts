@@ -1,4 +1,6 @@
 // Mistakes that a type checker would catch, as a test runner passes them on.
+//
+// @integration
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { eventually } from "../testing/until.ts";
 import { builtin, Client, Cluster, collection, operate } from "./mod.ts";

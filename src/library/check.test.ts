@@ -1,4 +1,6 @@
 // `check` on plain manifests. test/e2e/check.test.ts has charts, Git and the command.
+//
+// @integration
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,6 @@
 // Tests the library through its public API.
+//
+// @integration
 
 import { describe, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
@@ -7,18 +9,7 @@ import { Cluster, collection, isForbidden, isNotFound, type KubeObject, type Sta
 import { certificateRequest } from "../testing/certificates.ts";
 import { lacks } from "../testing/needs.ts";
 import { eventually } from "../testing/until.ts";
-
-const web = (replicas: number) => `
-  apiVersion: apps/v1
-  kind: Deployment
-  metadata: {name: web}
-  spec:
-    replicas: ${replicas}
-    selector: {matchLabels: {app: web}}
-    template:
-      metadata: {labels: {app: web}}
-      spec: {containers: [{name: web, image: web}]}
-`;
+import { web } from "./testing/manifests.ts";
 
 test("componentstatuses report etcd, the controller manager and the scheduler", async () => {
   await using cluster = await Cluster.start({ nodes: 1, simulated: true });
@@ -26,20 +17,6 @@ test("componentstatuses report etcd, the controller manager and the scheduler", 
     expect((await cluster.in("v1/ComponentStatus").get(name)).conditions).toEqual([
       { type: "Healthy", status: "True", message: "ok" },
     ]);
-});
-
-test("a Deployment runs on simulated nodes, and follows applied changes", async () => {
-  await using cluster = await Cluster.start({ nodes: 3, simulated: true });
-  await cluster.apply(web(3));
-  await cluster.waitFor("apps/v1/Deployment", "web", "Available");
-  const { items } = await cluster.in("v1/Pod").list();
-  expect(items.map((pod) => pod.spec.nodeName).sort()).toEqual([
-    "simulated-0",
-    "simulated-1",
-    "simulated-2",
-  ]);
-  await cluster.apply(web(1));
-  await cluster.waitFor("apps/v1/Deployment", "web", ({ status }) => status?.replicas === 1);
 });
 
 test("many clusters run side by side, start quickly, and know nothing of each other", async () => {

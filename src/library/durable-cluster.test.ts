@@ -1,3 +1,4 @@
+// @integration
 import { afterEach, expect, setSystemTime, test } from "bun:test";
 import type * as batch from "../api/gen/batch/v1.ts";
 import { isReady } from "../api/rules/conditions.ts";

@@ -1,6 +1,7 @@
 // Runs the examples in the library's page and doc comments.
 //
 // @reads docs/library.md
+// @integration
 import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,3 +1,4 @@
+// @integration
 import { afterAll, expect, test } from "bun:test";
 import { Code, createClient } from "@connectrpc/connect";
 import { createGrpcWebTransport } from "@connectrpc/connect-web";

@@ -1,3 +1,4 @@
+// @integration
 import { expect, test } from "bun:test";
 import { OffsetClock } from "../client/offset-clock.ts";
 import { namespaces } from "../client/resources.ts";

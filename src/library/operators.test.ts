@@ -1,3 +1,4 @@
+// @integration
 import { expect, spyOn, test } from "bun:test";
 import { eventually } from "../testing/until.ts";
 import { builtin, type Client, Cluster, type Collection, type Outcome, operate } from "./mod.ts";

@@ -1,4 +1,6 @@
 // What workloads need from simulated nodes besides statuses: volumes, addresses, metrics and logs.
+//
+// @integration
 import { expect, test } from "bun:test";
 import type * as apps from "../api/gen/apps/v1.ts";
 import type * as metrics from "../api/gen/metrics/v1beta1.ts";

@@ -1,5 +1,7 @@
 // A status must be accurate at every revision. This changes workloads at random, records every
 // version of them and their pods, and compares each status with the pods at its revision.
+//
+// @integration
 import { expect, test } from "bun:test";
 import type * as apps from "../api/gen/apps/v1.ts";
 import type * as batch from "../api/gen/batch/v1.ts";

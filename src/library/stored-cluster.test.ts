@@ -1,3 +1,4 @@
+// @integration
 import { expect, test } from "bun:test";
 import { MapStorage } from "../testing/map-storage.ts";
 import { Cluster, type ClusterOptions, createApp } from "./web.ts";

@@ -1,3 +1,4 @@
+// @integration
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { escapeControls, singleLine } from "./output.ts";

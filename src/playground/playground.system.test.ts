@@ -2,6 +2,8 @@
 // screenshots.
 //
 // @slow-peers firefox
+// @long
+// @reads src/playground/ src/console/page/ scripts/playground
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
 import { buildPlayground, type SiteFiles, serveSite } from "../../scripts/playground-site.ts";

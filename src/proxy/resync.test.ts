@@ -1,4 +1,6 @@
 // Races between syncs and drift checks, with a fake nft that can be paused.
+//
+// @integration
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,3 +1,4 @@
+// @integration
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import type * as coreV1 from "../api/gen/core/v1.ts";

@@ -1,4 +1,6 @@
 // Tests health and reflection, also with buf curl, which discovers the services by reflection.
+//
+// @integration
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";

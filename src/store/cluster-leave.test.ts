@@ -1,4 +1,6 @@
 // Tests when removed members stop.
+//
+// @integration
 import { expect, test } from "bun:test";
 import { until } from "../testing/until.ts";
 import type { Store } from "./mod.ts";

@@ -1,4 +1,6 @@
 // Tests leadership transfer at shutdown.
+//
+// @integration
 import { expect, test } from "bun:test";
 import { until } from "../testing/until.ts";
 import { Members } from "./testing/members.ts";

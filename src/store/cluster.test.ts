@@ -1,5 +1,7 @@
 // Several members: writes and reads through any of them, leaders that stop and return, and members
 // that are added, promoted, updated and removed.
+//
+// @integration
 import { expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import type { StoreClient, StoreMember } from "../client/etcd.ts";

@@ -1,3 +1,4 @@
+// @integration
 import { describe } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

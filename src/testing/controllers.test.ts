@@ -1,5 +1,7 @@
 // The controllers against kubun's API server and the real kubectl, over both transports. A fake
 // kubelet marks pods as running and finalizes their deletion.
+//
+// @integration
 import { afterAll, describe, expect, test } from "bun:test";
 import { generateKeyPairSync } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

@@ -1,5 +1,7 @@
 // Service account token Secrets and CertificateSigningRequests. The controllers issue the
 // credentials with their real RBAC permissions, and the API server must accept them.
+//
+// @integration
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import type * as certificates from "../api/gen/certificates/v1.ts";

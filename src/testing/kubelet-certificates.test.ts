@@ -1,5 +1,7 @@
 // A node joins by a bootstrap token and renews its certificate, with the apiserver and the
 // controllers that approve and sign.
+//
+// @integration
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";

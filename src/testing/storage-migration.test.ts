@@ -1,5 +1,7 @@
 // Runs StorageVersionMigrations with the controller's own RBAC permissions, and checks the stored
 // bytes.
+//
+// @integration
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

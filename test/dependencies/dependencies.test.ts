@@ -1,4 +1,8 @@
 // Every outside dependency is absent at the start, goes down, hangs, comes back and gets new keys.
+//
+// @long
+// @reads src/apiserver/auth/ src/apiserver/encryption/ src/apiserver/webhooks/
+// @reads src/kubelet/volumes/
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { startEtcd } from "../../src/testing/etcd.ts";
 import { lacks } from "../../src/testing/needs.ts";

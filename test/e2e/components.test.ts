@@ -2,6 +2,9 @@
 // store, over Debian's etcd, and with a control plane that runs on Deno.
 //
 // @peers deno
+// @long
+// @reads src/cluster/components/ src/cmd/apiserver src/cmd/store src/cmd/controller-manager.ts
+// @reads src/cmd/scheduler.ts src/cmd/kubelet.ts src/cmd/proxy.ts src/cmd/dns.ts src/cmd/cri.ts
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { issueCertificate } from "../../src/platform/crypto/certificate.ts";

@@ -2,6 +2,8 @@
 // has what needs no containers. KUBUN_PICTURES=DIR keeps a picture of every view, to be looked at.
 //
 // @needs cpu
+// @long
+// @reads src/console/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

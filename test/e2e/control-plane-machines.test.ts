@@ -4,6 +4,8 @@
 // @needs cpu
 // @peers releases
 // @slow-variants containerd
+// @long
+// @reads src/cluster/control-plane/ src/cluster/join/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,6 +1,8 @@
 // Tests that a database keeps its acknowledged writes through every failure.
 //
 // @slow-variants containerd
+// @long
+// @reads src/provisioner/ src/kubelet/volumes/ src/controllers/statefulset/
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -2,6 +2,8 @@
 //
 // @peers deno
 // @not-on-deno it chooses the runtimes itself
+// @long
+// @reads src/platform/runtime/ scripts/deno-build.ts
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readlinkSync, realpathSync } from "node:fs";
 import { join } from "node:path";

@@ -1,168 +1,20 @@
-// Runs the commands of README.md and docs/ as a reader does: as a user with sudo, in a directory
-// that looks like a clone, in the order of the page, in one shell. scripts/doc-blocks.ts describes
-// the comment before each block.
+// The commands of the whole manual. readme.test.ts has those of the README alone.
 //
 // @peers helm
 // @not-on-deno the manual's bin/kubun runs the executable
-import { expect, test } from "bun:test";
-import {
-  chmodSync,
-  cpSync,
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
-import { join } from "node:path";
-import { type Block, blocksOf, firstLineNotPrinted, pages } from "../../scripts/doc-blocks.ts";
-import { headlessChromium } from "../../src/testing/chromium.ts";
-import { OwnMachine } from "./support/own-machine.ts";
-import { ADD_USER, asUser } from "./support/sudo-user.ts";
-import { helm, root } from "./support/tools.ts";
-import { SUDO_KEEPS_TUNING, tuningAssignments } from "./support/tuning.ts";
+// @long
+// @reads README.md docs/ examples/ src/cmd/
+import { test } from "bun:test";
+import { blocksOf, pages } from "../../scripts/doc-blocks.ts";
+import { followAlone, followOnCluster } from "./support/manual.ts";
 
 const blocks = pages.flatMap((page) => blocksOf(page));
 
-/** Where the machine has the checkout, whose own path may be closed to other users. */
-const CHECKOUT = "/run/checkout";
-
-/** A directory with the contents of a clone, which commands may change. */
-class Clone implements Disposable {
-  // Pages have files in /tmp, which each machine gets one of its own for.
-  readonly dir = mkdtempSync("/var/tmp/kubun-docs-");
-  constructor() {
-    chmodSync(this.dir, 0o755);
-    // Programs are built in examples/.
-    const own = [".git", ".kubun", ".cache", "dist", "examples"];
-    for (const name of readdirSync(root))
-      if (!own.includes(name)) symlinkSync(join(CHECKOUT, name), join(this.dir, name));
-    cpSync(join(root, "examples"), join(this.dir, "examples"), { recursive: true });
-  }
-  [Symbol.dispose](): void {
-    rmSync(this.dir, { recursive: true, force: true });
-  }
-}
-
-/**
- * Makes $1 this machine's /var/lib/kubun, where named clusters are. The mount point must be the
- * machine's own too: when another test removes the shared directory, the kernel unmounts it
- * everywhere.
- */
-const OWN_STATE = `mkdir -p "$1" /run/lib/kubun
-for dir in /var/lib/*/; do
-  [ "$dir" = /var/lib/kubun/ ] || { mkdir "/run/\${dir#/var/}" && mount --rbind "$dir" "/run/\${dir#/var/}"; }
-done
-mount --bind "$1" /run/lib/kubun
-mount --rbind /run/lib /var/lib`;
-
-/** The checkout, $1, may lie below /tmp itself. $2 is Helm. */
-const OWN_TMP = `mkdir ${CHECKOUT} /run/tools
-mount --rbind "$1" ${CHECKOUT}
-touch /run/tools/helm
-mount --bind "$2" /run/tools/helm
-mount -t tmpfs tmpfs /tmp
-[ -d "$1" ] || { mkdir -p "$1" && mount --rbind ${CHECKOUT} "$1"; }`;
-
-async function furnish(machine: OwnMachine, clone: Clone): Promise<void> {
-  await machine.ok(["sh", "-ec", OWN_TMP, "sh", root, helm()]);
-  await machine.ok(["sh", "-ec", OWN_STATE, "sh", join(clone.dir, "state")]);
-  await machine.ok([
-    "sh",
-    "-ec",
-    `hostname vm\n${ADD_USER}\n${SUDO_KEEPS_TUNING}\nchown -R jo: "$1/examples"; chown jo: "$1"`,
-    "sh",
-    clone.dir,
-  ]);
-}
-
-/** Seconds for which a long-running command must keep running. */
-const STAYS = 3;
-
-const headingOf = ({ page, line }: Block): string => `== ${page}:${line}`;
-
-/** What a shell does for a block. */
-function scriptOf(block: Block): string {
-  const { text, first = "", check = "", stays } = block;
-  // With jobs of their own, so that all of it ends; one that has ended by itself can't be.
-  const staying = `set -m; (set -e\n${text}) & set +m\nsleep ${STAYS}; sudo sh -c "kill -TERM -$!"; wait $! || true
-    while sudo sh -c "kill -0 -$!" 2>/dev/null; do sleep 0.1; done`;
-  return [`echo; echo "${headingOf(block)}"`, first, stays ? staying : text, check].join("\n");
-}
-
-/**
- * Runs blocks one after another, and compares their output. Throws with what they printed since the
- * last one began.
- */
-async function follow(wanted: readonly Block[], clone: Clone, machine: OwnMachine): Promise<void> {
-  const script = join(clone.dir, "script.sh");
-  // What a page leaves running would hold a pipe open.
-  const said = join(clone.dir, "said");
-  const begin = [
-    `cd "${clone.dir}"`,
-    // As the README says.
-    "PATH=$PATH:$PWD/bin",
-    ...tuningAssignments.map((assignment) => `export ${assignment}`),
-    // For support/tutorial.sh.
-    `CHROMIUM=${headlessChromium()}`,
-    // A store that was started in the line before may not be there yet.
-    `etcdctl() { for attempt in $(seq 20); do command etcdctl "$@" && return; sleep 0.2; done; return 1; }`,
-  ];
-  writeFileSync(script, [...begin, ...wanted.map(scriptOf)].join("\n"));
-  const shell = ["bash", "-e", "-o", "pipefail", "-c", `. "${script}" >"${said}" 2>&1`];
-  const path = `${process.env.PATH}:/run/tools`;
-  await furnish(machine, clone);
-  const command = wanted.some(({ asRoot }) => asRoot)
-    ? ["env", "-i", `HOME=${clone.dir}`, `PATH=${path}`, ...shell]
-    : asUser(path, shell);
-  const { code } = await machine.run(command, { timeout: 840_000 });
-  const output = readFileSync(said, "utf8");
-  if (code !== 0)
-    throw new Error(`exit code ${code} in ${output.slice(output.lastIndexOf("\n== ") + 1)}`);
-
-  const notPrinted = wanted.flatMap((block) => {
-    const printed = output.split(`\n${headingOf(block)}\n`)[1]!.split("\n== ")[0]!;
-    const line = firstLineNotPrinted(block.shown ?? "", printed);
-    return line ? [`${headingOf(block)} shows "${line}", but printed:\n${printed}`] : [];
-  });
-  expect(notPrinted).toEqual([]);
-}
-
 test("the commands of the README and the manual give the cluster that they describe", async () => {
-  using clone = new Clone();
-  await using machine = await OwnMachine.boot();
-  const wanted = blocks.filter(({ test }) => test === "cluster");
-  // The README ends with the command that stops the cluster.
-  const last = wanted.findLast(({ page }) => page === "README.md")!;
-  try {
-    await follow([...wanted.filter((block) => block !== last), last], clone, machine);
-    const said = readFileSync(join(clone.dir, "said"), "utf8");
-    expect(said).toContain("Hello from hello-");
-    expect(said).toContain("stopped; the data stays in");
-  } finally {
-    // Without the mount, this would find a developer's own cluster of that name.
-    if (existsSync(join(clone.dir, "state/clusters/dev")))
-      await machine.run(
-        asUser(process.env.PATH!, [
-          "sudo",
-          `${CHECKOUT}/bin/kubun`,
-          "down",
-          "--name=dev",
-          "--purge",
-        ]),
-      );
-  }
+  await followOnCluster(blocks);
 }, 900_000);
 
 for (const page of new Set(blocks.flatMap(({ test, page }) => (test === "alone" ? [page] : []))))
   test(`${page} says what works without a cluster`, async () => {
-    using clone = new Clone();
-    await using machine = await OwnMachine.boot();
-    await follow(
-      blocks.filter((block) => block.page === page && block.test === "alone"),
-      clone,
-      machine,
-    );
+    await followAlone(blocksOf(page));
   }, 600_000);

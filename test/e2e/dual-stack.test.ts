@@ -1,6 +1,8 @@
 // Dual-stack and IPv6-only clusters.
 //
 // @slow-variants containerd
+// @long
+// @reads src/network/ src/proxy/ src/runtime/cni/
 import { expect, test } from "bun:test";
 import { isIP } from "node:net";
 import { join } from "node:path";

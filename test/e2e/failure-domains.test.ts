@@ -1,6 +1,8 @@
 // When one process of a cluster hangs or crashes, the others go on, and it comes back.
 //
 // @slow-variants containerd
+// @long
+// @reads src/cluster/processes/ src/cluster/health/ src/cluster/main-process.ts
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { Resolver } from "node:dns/promises";
 import { readFileSync } from "node:fs";

@@ -4,6 +4,8 @@
 // @needs network
 // @peers openrc
 // @not-on-deno bin/kubun compiles and runs the executable
+// @long
+// @reads README.md bin/ scripts/run package.json src/cmd/executable/ src/cluster/service/
 import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { blocksOf } from "../../scripts/doc-blocks.ts";

@@ -1,5 +1,8 @@
 // Our flannel beside upstream's flanneld: either is a host of the other's
 // network, with pods that reach each other.
+//
+// @long
+// @reads src/flannel/ src/cmd/flannel.ts
 import { describe, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

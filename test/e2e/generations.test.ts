@@ -2,6 +2,8 @@
 // step.
 //
 // @needs cpu
+// @long
+// @reads src/cluster/control-plane/machines/ src/cluster/join/
 
 import { describe, expect, test } from "bun:test";
 import { GENERATED_MARKER } from "../../src/cluster/service/service.ts";

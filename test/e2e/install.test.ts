@@ -5,6 +5,9 @@
 // @peers deno
 // @slow-peers nodejs
 // @not-on-deno it tests the executable and its packaging
+// @long
+// @reads package.json bin/ scripts/library.ts scripts/deno-build.ts src/library/
+// @reads src/cmd/executable/
 
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import {

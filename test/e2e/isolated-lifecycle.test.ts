@@ -2,6 +2,8 @@
 // release.
 //
 // @peers releases
+// @long
+// @reads src/cluster/providers/ src/cluster/namespaces/ src/cluster/kind/ src/cluster/steps/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { containers, exhaustive, isExhaustive, lacks } from "../../src/testing/needs.ts";

@@ -1,5 +1,8 @@
 // Two clusters with isolated nodes on one machine: one of root, and one of an ordinary user. The
 // tests are steps of one story.
+//
+// @long
+// @reads src/cluster/node/ src/cluster/namespaces/ src/cluster/providers/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { containers, exhaustive, lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";

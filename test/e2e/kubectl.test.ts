@@ -3,6 +3,8 @@
 //
 // @peers kubectl-1.35
 // @slow-variants containerd store-cluster store-etcd
+// @long
+// @reads src/apiserver/ src/kubelet/server/ src/rpc/remotecommand/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

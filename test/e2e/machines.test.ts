@@ -1,4 +1,7 @@
 // Clusters on machines as people have them: each test boots one of its own.
+//
+// @long
+// @reads src/cluster/machine/ src/cluster/doctor/ src/cluster/take-down.ts src/network/
 
 import { describe, expect, test } from "bun:test";
 import { existsSync } from "node:fs";

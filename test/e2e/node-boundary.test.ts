@@ -1,5 +1,8 @@
 // What a kind cluster's node is from the inside: its own machine, with the DNS of the user's.
 // test/machine/kind.test.ts has cgroup v2.
+//
+// @long
+// @reads src/cluster/node/ src/cluster/namespaces/ src/cluster/providers/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { shellQuote } from "../../src/platform/shell-word.ts";

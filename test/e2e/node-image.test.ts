@@ -4,6 +4,9 @@
 // @peers docker debian-root
 // @slow-peers nodejs upstream
 // @not-on-deno the image has the executable
+// @long
+// @reads Dockerfile release/node/ src/cluster/kind/ src/cluster/kindnet/ src/cluster/kubeadm/
+// @reads src/cluster/built-in/ src/cmd/kubeadm src/cmd/kubelet-service.ts
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,6 +1,8 @@
 // A cluster of three nodes: the machine, and two hosts of network namespaces.
 //
 // @slow-variants containerd
+// @long
+// @reads src/cluster/hosts/ src/cluster/node/ src/cluster/steps/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -4,6 +4,8 @@
 // them.
 //
 // @slow-variants containerd
+// @long
+// @reads src/calico/felix/
 import { expect, test } from "bun:test";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,5 +1,9 @@
 // Restricted machines, as sandboxes and microVMs are: read-only cgroups, a kernel without nftables,
 // an unprivileged container, and gVisor.
+//
+// @long
+// @reads src/cluster/doctor/ src/cluster/machine/ src/cluster/namespaces/ src/network/relay/
+// @reads src/proxy/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,7 @@
 // Proxies, resolvers and kubeconfigs as the machines of companies and laptops have them.
+//
+// @long
+// @reads src/cluster/kubeconfig/ src/cluster/dns/ src/platform/runtime/ src/dns/
 import { describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

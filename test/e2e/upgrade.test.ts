@@ -2,6 +2,9 @@
 //
 // @peers releases
 // @slow-variants containerd
+// @long
+// @reads src/cluster/model/ src/cluster/spec/ src/cluster/backup/ src/cluster/addons/
+// @reads src/store/wal/ src/apiserver/storage/ src/runtime/
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync } from "node:fs";

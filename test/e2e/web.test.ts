@@ -3,6 +3,8 @@
 //
 // @peers helm kubectl-1.35 deno workerd wrangler nodejs
 // @not-on-deno it starts no kubun program
+// @long
+// @reads src/library/ src/store/persistence/ scripts/web- examples/web/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import {
   cpSync,

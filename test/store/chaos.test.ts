@@ -1,5 +1,8 @@
 // Members are killed, frozen and partitioned while clients read and write. The history must stay
 // linearizable.
+//
+// @long
+// @reads src/store/
 
 import { afterEach, describe, expect, test } from "bun:test";
 import { NO_FSYNC } from "../../src/testing/etcd.ts";

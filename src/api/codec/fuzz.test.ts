@@ -1,5 +1,7 @@
 // Each corrupted body must decode or fail with a decoding error. The seed is fixed, so failures are
 // reproducible.
+//
+// @integration
 import { expect, test } from "bun:test";
 import { corruptBytes } from "../../testing/damaged.ts";
 import { rounds, seeded } from "../../testing/seed.ts";

@@ -1,5 +1,7 @@
 // Compares the codec with Go's, through kubectl: `set image --local` decodes an object into Go's
 // types and prints it again.
+//
+// @integration
 import { expect, test } from "bun:test";
 import { lacks } from "../../testing/needs.ts";
 import { copy } from "../equal.ts";

@@ -1,4 +1,6 @@
 // The same patches, applied by kubectl: `patch --local` runs upstream's own code.
+//
+// @integration
 import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

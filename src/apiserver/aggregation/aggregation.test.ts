@@ -1,4 +1,6 @@
 // Proxying to an aggregated API server.
+//
+// @integration
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";

@@ -1,4 +1,6 @@
 // Audit logging in a running server.
+//
+// @integration
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,6 @@
 // Privilege escalation prevention for roles and bindings.
+//
+// @integration
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { StatusError, serviceUnavailable } from "../../api/status.ts";
 import type { ApiTransport } from "../../client/transport.ts";

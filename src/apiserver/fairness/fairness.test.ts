@@ -1,3 +1,4 @@
+// @integration
 import { expect, test } from "bun:test";
 import type * as flowcontrol from "../../api/gen/flowcontrol/v1.ts";
 import { startApiServer } from "../../testing/api-server.ts";

@@ -1,4 +1,6 @@
 // Tests the cluster API over gRPC, gRPC-Web and Connect, with third-party clients.
+//
+// @integration
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { dirname, join } from "node:path";

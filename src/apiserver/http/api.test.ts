@@ -1,4 +1,6 @@
 // Behavior of the REST API that clients rely on and that kubectl does not show.
+//
+// @integration
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect } from "node:http2";
 import { HttpTransport } from "../../client/http.ts";

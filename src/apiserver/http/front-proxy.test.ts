@@ -1,3 +1,4 @@
+// @integration
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import {
   type CertificateSpec,

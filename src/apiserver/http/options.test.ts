@@ -1,4 +1,6 @@
 // Every request option is honored, or rejected with upstream's message.
+//
+// @integration
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 

@@ -1,4 +1,6 @@
 // The listener's wire behavior, with real sockets, third-party clients and malformed requests.
+//
+// @integration
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";

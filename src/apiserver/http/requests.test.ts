@@ -1,4 +1,6 @@
 // Request paths, HEAD, timeouts, metrics and graceful shutdown, over real connections.
+//
+// @integration
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { type ClientHttp2Session, connect } from "node:http2";
 import * as timers from "../../platform/time/timers.ts";

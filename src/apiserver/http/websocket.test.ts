@@ -1,4 +1,6 @@
 // Watches over a WebSocket, as Java's clients ask for them.
+//
+// @integration
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 

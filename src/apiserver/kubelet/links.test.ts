@@ -1,3 +1,4 @@
+// @integration
 import { expect, test } from "bun:test";
 import { rewriteHtmlLinks, rewriteLink } from "./links.ts";
 

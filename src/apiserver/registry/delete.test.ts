@@ -1,3 +1,4 @@
+// @integration
 import { expect, test } from "bun:test";
 import type { KubeObject } from "../../api/object.ts";
 import { startApiServer } from "../../testing/api-server.ts";

@@ -1,4 +1,6 @@
 // Concurrent allocation by several API servers on one store.
+//
+// @integration
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
 import { unwrapMessage } from "../../api/codec/protobuf-decode.ts";
 import type * as core from "../../api/gen/core/v1.ts";

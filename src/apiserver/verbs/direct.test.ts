@@ -1,4 +1,6 @@
 // The API without sockets, on a store in memory and on Debian's etcd.
+//
+// @integration
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
 import { generateKeyPairSync } from "node:crypto";
 import type * as apps from "../../api/gen/apps/v1.ts";

@@ -1,3 +1,4 @@
+// @integration
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { LAST_APPLIED } from "../../api/apply/last-applied.ts";
 import {

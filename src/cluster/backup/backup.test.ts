@@ -1,3 +1,4 @@
+// @integration
 import { afterEach, describe, expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,3 +1,4 @@
+// @integration
 import { expect, test } from "bun:test";
 import { DEFAULT_VERSION } from "../../api/version.ts";
 import { ControllerManager } from "../../controllers/mod.ts";

@@ -1,5 +1,7 @@
 // Discovery, TLS bootstrap and the permissions of a joined node, against a real API server and
 // controllers.
+//
+// @integration
 
 import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";

@@ -1,3 +1,4 @@
+// @integration
 import { expect, test } from "bun:test";
 import { unknownError } from "../../api/status.ts";
 import { retryDuringElection } from "./election.ts";

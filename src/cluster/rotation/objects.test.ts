@@ -1,3 +1,4 @@
+// @integration
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { BOOTSTRAP_PREFIX, BOOTSTRAP_TOKEN } from "../../api/rules/bootstrap-tokens.ts";
 import { settingsConfigMap } from "../../api/rules/node-join.ts";

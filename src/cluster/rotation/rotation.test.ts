@@ -1,3 +1,4 @@
+// @integration
 import { afterAll, expect, spyOn, test } from "bun:test";
 import { createPublicKey } from "node:crypto";
 import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";

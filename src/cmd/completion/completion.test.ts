@@ -1,3 +1,4 @@
+// @integration
 import { expect, test } from "bun:test";
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";

@@ -1,4 +1,7 @@
 // bin/kubun and its cache, in a package whose program only says which form and version it is.
+//
+// @long
+// @reads bin/ src/cmd/executable/
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import {
   cpSync,

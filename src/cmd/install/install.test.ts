@@ -1,3 +1,4 @@
+// @integration
 import { afterAll, expect, test } from "bun:test";
 import { spawnSync } from "node:child_process";
 import {

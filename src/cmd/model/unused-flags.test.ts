@@ -1,4 +1,6 @@
 // Checks how each of upstream's flags is handled.
+//
+// @integration
 import { describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

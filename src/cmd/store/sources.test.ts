@@ -1,4 +1,6 @@
 // Tests where `kubun store` reads its settings from, and how it handles each of etcd's flags.
+//
+// @integration
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

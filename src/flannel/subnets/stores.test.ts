@@ -1,4 +1,6 @@
 // Runs the same lease tests against kubun's etcd and upstream's.
+//
+// @integration
 import { afterAll, afterEach, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

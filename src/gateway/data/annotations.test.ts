@@ -1,4 +1,6 @@
 // The annotations of ingress-nginx, with the results that its documentation gives.
+//
+// @integration
 import { afterEach, describe, expect, test } from "bun:test";
 import http2 from "node:http2";
 import type * as networking from "../../api/gen/networking/v1.ts";

@@ -1,4 +1,6 @@
 // Tests the data path between real clients and servers, with routing tables from the planner.
+//
+// @integration
 import { afterEach, describe, expect, test } from "bun:test";
 import { once } from "node:events";
 import http from "node:http";

@@ -1,3 +1,4 @@
+// @integration
 import { expect, test } from "bun:test";
 import { Balancer, BalancerState } from "./balancer.ts";
 import type { Frontend } from "./model.ts";

@@ -1,4 +1,6 @@
 // The relay with real sockets on loopback.
+//
+// @integration
 import { afterEach, expect, test } from "bun:test";
 import { createHash, randomBytes } from "node:crypto";
 import { createSocket, type Socket as UdpSocket } from "node:dgram";

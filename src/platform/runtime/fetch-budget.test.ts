@@ -1,3 +1,4 @@
+// @integration
 import { expect, test } from "bun:test";
 import { createServer } from "node:http";
 import { type AddressInfo, createServer as createTcpServer, type Socket } from "node:net";

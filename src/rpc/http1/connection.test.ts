@@ -1,3 +1,4 @@
+// @integration
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import type { Exchange } from "../model/exchange.ts";

@@ -1,4 +1,6 @@
 // Request smuggling exploits differences between two parsers, so this compares ours with node:http.
+//
+// @integration
 import { expect, test } from "bun:test";
 import { createServer } from "node:http";
 import { Duplex } from "node:stream";

@@ -1,3 +1,4 @@
+// @integration
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { ErrorCode } from "../model/http2-errors.ts";

@@ -1,5 +1,7 @@
 // Known HTTP/2 denial-of-service patterns, over real sockets. The abusive peer is disconnected or
 // gets errors, other peers are still served, and memory stays bounded.
+//
+// @integration
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { connect as dial } from "node:net";
 import { setImmediate } from "node:timers/promises";

@@ -1,5 +1,7 @@
 // Sends mutated sessions and random frames to both ends. They may cause connection and stream
 // errors, but no crash, hang or leak.
+//
+// @integration
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { rounds } from "../../testing/seed.ts";

@@ -1,4 +1,6 @@
 // Real kubectl and @kubernetes/client-node against our server, directly and through our proxy.
+//
+// @integration
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { lacks } from "../../testing/needs.ts";

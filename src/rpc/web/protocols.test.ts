@@ -1,4 +1,6 @@
 // Edge cases of Connect and gRPC-Web: GET, error details, compression, versions and CORS.
+//
+// @integration
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { gunzipSync, gzipSync } from "node:zlib";
 import {

@@ -1,5 +1,7 @@
 // gRPC-Web and Connect, spoken by @connectrpc/connect-web, fetch and curl, on the port of native
 // gRPC.
+//
+// @integration
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { connect as dial } from "node:net";
 import { create, toBinary } from "@bufbuild/protobuf";

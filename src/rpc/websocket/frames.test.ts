@@ -1,3 +1,4 @@
+// @integration
 import { heapStats } from "bun:jsc";
 import { expect, test } from "bun:test";
 import fc from "fast-check";

@@ -1,4 +1,6 @@
 // Pulls from registries that behave in the ways in which real ones differ.
+//
+// @integration
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { hash } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";

@@ -1,4 +1,6 @@
 // Tests with corrupt and pathological archives.
+//
+// @integration
 import { expect, test } from "bun:test";
 import { rounds, seeded } from "../../testing/seed.ts";
 import { randomLayers, rawTar } from "../testing/random-layers.ts";

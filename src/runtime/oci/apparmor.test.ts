@@ -1,3 +1,4 @@
+// @integration
 import { describe, expect, test } from "bun:test";
 import { logger } from "../../platform/log.ts";
 import { systemDirectories, which } from "../../platform/runtime/which.ts";

@@ -1,4 +1,6 @@
 // Compares the hashes of random histories with those of Debian's etcd.
+//
+// @integration
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";

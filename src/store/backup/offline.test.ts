@@ -1,4 +1,6 @@
 // Tests `etcd snapshot save --data-dir`, which reads a stopped store.
+//
+// @integration
 import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";

@@ -1,5 +1,7 @@
 // Runs the same random watch requests and writes on the store and on Debian's etcd, and compares
 // the responses.
+//
+// @integration
 import { describe, expect, spyOn, test } from "bun:test";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { TxnRequestSchema } from "../../rpc/gen/etcd/rpc_pb.ts";

@@ -1,5 +1,7 @@
 // Sends the same JSON to kubun's gateway and to that of Debian's etcd, and compares the status and
 // body.
+//
+// @integration
 import { expect, test } from "bun:test";
 import { connect as connectHttp2 } from "node:http2";
 import { startEtcd } from "../../testing/etcd.ts";

@@ -1,4 +1,6 @@
 // Compares health and metrics on the client port with Debian's etcd.
+//
+// @integration
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,6 @@
 // Tests authentication by simple token, JWT and client certificate.
+//
+// @integration
 import { afterAll, describe, expect, test } from "bun:test";
 import { generateKeyPairSync, type KeyObject } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

@@ -1,4 +1,6 @@
 // Tests the peer metrics.
+//
+// @integration
 import { expect, test } from "bun:test";
 import { parseMetrics } from "../../testing/prometheus.ts";
 import { eventually, until } from "../../testing/until.ts";

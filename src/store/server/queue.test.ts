@@ -1,5 +1,7 @@
 // Runs the same lock and election tests against the store and upstream etcd, and also with
 // etcdctl's client-side recipes.
+//
+// @integration
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

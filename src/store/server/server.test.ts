@@ -1,4 +1,6 @@
 // Tests the server with etcdctl, and compares it with upstream etcd.
+//
+// @integration
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,5 +1,7 @@
 // Compares the reported database size with Debian's etcd across writes, compaction and
 // defragmentation.
+//
+// @integration
 import { describe, expect, test } from "bun:test";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
 import {

@@ -1,4 +1,6 @@
 // Checks the hand-written codecs against protobuf-es.
+//
+// @integration
 import { expect, test } from "bun:test";
 import {
   create,

@@ -3,6 +3,8 @@
 //
 // @needs time
 // @peers upstream
+// @long
+// @reads src/kubelet/ src/pod/
 import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

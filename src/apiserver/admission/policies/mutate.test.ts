@@ -1,5 +1,7 @@
 // kube-apiserver behaves the same, except that its policy order is unspecified and its message for
 // a missing JSONPatch field differs.
+//
+// @integration
 import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
 import { startApiServer, type TestApiServer } from "../../../testing/api-server.ts";
 import { lacks } from "../../../testing/needs.ts";

@@ -1,3 +1,4 @@
+// @integration
 import { expect, test } from "bun:test";
 import { HttpTransport } from "../../../client/http.ts";
 import { defaultConfig } from "../../../client/kubeconfig.ts";

@@ -1,3 +1,4 @@
+// @integration
 import { expect, test } from "bun:test";
 import { seed, seeded } from "../../../testing/seed.ts";
 import { type Node, neighbor, ownRoute, Simulation } from "../testing.ts";

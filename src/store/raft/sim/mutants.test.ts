@@ -1,5 +1,7 @@
 // Mutation testing: each injected bug must change a script's output and violate an invariant in the
 // simulator. `bun run sim --mutants` also covers the rare ones.
+//
+// @integration
 import { expect, test } from "bun:test";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";

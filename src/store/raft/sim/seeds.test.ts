@@ -1,5 +1,7 @@
 // Simulated histories on all cores: `bun run sim --seeds N` runs more of them,
 // and `bun run sim --seed S` replays the one that failed.
+//
+// @integration
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { isExhaustive } from "../../../testing/needs.ts";

@@ -1,0 +1,29 @@
+# Every test, with the GC and JIT settings that users have. The release waits for it too.
+name: Test all
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+  workflow_call:
+permissions:
+  contents: read
+jobs:
+  part:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [unit, system, differential, e2e, releases, containerd, stores, soak, machine]
+    steps:
+      - uses: actions/checkout@v5
+        # The tests take programs and clusters from earlier commits.
+        with: { fetch-depth: 0, persist-credentials: false }
+      # For client-go and kubectl of the newest Kubernetes version.
+      - uses: actions/setup-go@v6
+        with: { go-version: stable, cache: false }
+      - uses: ./.github/actions/test-machine
+      - run: sudo env "PATH=$PATH" npm run test:all -- --part "$PART"
+        working-directory: /srv/kubun
+        env:
+          PART: ${{ matrix.part }}
