@@ -6,6 +6,7 @@ import { join } from "node:path";
 import {
   API,
   type Checker,
+  type Project,
   SymbolFlags,
   type Symbol as TsSymbol,
   type Type,
@@ -35,13 +36,11 @@ export type PublicApi = Map<string, string[]>;
  * Leaves out private and `@internal` members, and those inherited from a dependency or from
  * JavaScript.
  */
-async function propertyNames(checker: Checker, type: Type | undefined): Promise<string[]> {
-  if (!type) return [];
-  if (type.isUnionType())
-    return (
-      await Promise.all((await type.getTypes()).map((part) => propertyNames(checker, part)))
-    ).flat();
-  const names: string[] = [];
+export async function publicProperties(
+  checker: Checker,
+  type: Type,
+): Promise<Map<string, TsSymbol>> {
+  const properties = new Map<string, TsSymbol>();
   for (const property of await checker.getPropertiesOfType(type)) {
     if (
       property.name.includes("#") ||
@@ -49,14 +48,21 @@ async function propertyNames(checker: Checker, type: Type | undefined): Promise<
     )
       continue;
     if ((await property.getJsDocTags(checker)).some((tag) => tag.name === "internal")) continue;
-    names.push(property.name.replace(/^.*@(\w+)@\d+$/, "[Symbol.$1]"));
+    properties.set(property.name.replace(/^.*@(\w+)@\d+$/, "[Symbol.$1]"), property);
   }
-  return names;
+  return properties;
 }
 
-async function memberNames(checker: Checker, exported: TsSymbol): Promise<string[]> {
-  const symbol =
-    exported.flags & SymbolFlags.Alias ? await checker.getAliasedSymbol(exported) : exported;
+async function propertyNames(checker: Checker, type: Type | undefined): Promise<string[]> {
+  if (!type) return [];
+  if (type.isUnionType())
+    return (
+      await Promise.all((await type.getTypes()).map((part) => propertyNames(checker, part)))
+    ).flat();
+  return [...(await publicProperties(checker, type)).keys()];
+}
+
+async function memberNames(checker: Checker, symbol: TsSymbol): Promise<string[]> {
   const ofType =
     symbol.flags & SymbolFlags.Type
       ? await propertyNames(checker, await checker.getDeclaredTypeOfSymbol(symbol))
@@ -71,30 +77,51 @@ async function memberNames(checker: Checker, exported: TsSymbol): Promise<string
   ];
 }
 
-/** Asks the TypeScript compiler, because types do not exist at run time. */
-export async function currentApi(): Promise<PublicApi> {
+export interface OpenProgram extends AsyncDisposable {
+  project: Project;
+  exportsOf(file: string): Promise<Map<string, TsSymbol>>;
+}
+
+/** Loads files, given by their absolute paths, into the TypeScript compiler. */
+export async function openProgram(files: readonly string[]): Promise<OpenProgram> {
   await using cleanup = new AsyncDisposableStack();
   const directory = mkdtempSync(join(tmpdir(), "kubun-public-api-"));
   cleanup.defer(() => rmSync(directory, { recursive: true }));
   const [config, program] = [join(directory, "tsconfig.json"), join(directory, "program.ts")];
-  const paths = publicModules.map((module) => JSON.stringify(Bun.resolveSync(module, root)));
-  const source = paths.map((path) => `import {} from ${path};\n`).join("");
+  const source = files.map((file) => `import {} from ${JSON.stringify(file)};\n`).join("");
+  const compilerOptions = { typeRoots: [join(root, "node_modules")] };
   writeFileSync(program, source);
   writeFileSync(
     config,
-    JSON.stringify({ extends: join(root, "tsconfig.json"), include: [program] }),
+    JSON.stringify({ extends: join(root, "tsconfig.json"), compilerOptions, include: [program] }),
   );
   const compiler = new API({ cwd: root });
   cleanup.defer(() => compiler.close());
-  const { checker } = (await compiler.updateSnapshot({ openProjects: [config] })).getProjects()[0]!;
+  const project = (await compiler.updateSnapshot({ openProjects: [config] })).getProjects()[0]!;
+  const { checker } = project;
 
-  const api: PublicApi = new Map();
-  for (const [index, module] of publicModules.entries()) {
-    const symbol = await checker.getSymbolAtPosition(program, source.indexOf(paths[index]!));
-    for (const exported of await checker.getExportsOfModule(symbol!)) {
-      api.set(`${module} ${exported.name}`, await memberNames(checker, exported));
+  async function exportsOf(file: string): Promise<Map<string, TsSymbol>> {
+    const module = await checker.getSymbolAtPosition(program, source.indexOf(JSON.stringify(file)));
+    const symbols = new Map<string, TsSymbol>();
+    for (const exported of await checker.getExportsOfModule(module!)) {
+      const isAlias = exported.flags & SymbolFlags.Alias;
+      symbols.set(exported.name, isAlias ? await checker.getAliasedSymbol(exported) : exported);
     }
+    return symbols;
   }
+
+  const resources = cleanup.move();
+  return { project, exportsOf, [Symbol.asyncDispose]: () => resources.disposeAsync() };
+}
+
+/** Asks the TypeScript compiler, because types do not exist at run time. */
+export async function currentApi(): Promise<PublicApi> {
+  const fileOf = (module: string): string => Bun.resolveSync(module, root);
+  await using program = await openProgram(publicModules.map(fileOf));
+  const api: PublicApi = new Map();
+  for (const module of publicModules)
+    for (const [name, symbol] of await program.exportsOf(fileOf(module)))
+      api.set(`${module} ${name}`, await memberNames(program.project.checker, symbol));
   return api;
 }
 

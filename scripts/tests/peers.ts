@@ -9,10 +9,10 @@ import { firefox, machinePackages, testPackages } from "../debian.ts";
 // These four modules need iproute2 as they load, and `npm test` does not.
 
 async function fetchReleases(): Promise<void> {
-  const { fetchReleasePackages, releaseInHistory, releases } = await import(
+  const { fetchReleasePackages, lastTwoReleases, releaseInHistory, releases } = await import(
     "../../test/e2e/support/release.ts"
   );
-  for (const commit of Object.values(releases))
+  for (const commit of [...Object.values(releases), ...lastTwoReleases])
     if (!unmet(await releaseInHistory(commit))) await fetchReleasePackages(commit);
 }
 

@@ -1,5 +1,6 @@
 // A released version of kubun, from the repository's history, beside this one.
 import {
+  copyFileSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -13,7 +14,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { Need } from "../../../src/testing/needs.ts";
 import { ok, run } from "./cluster.ts";
-import { cached, must } from "./peer-cache.ts";
+import { cached, must, peerCache } from "./peer-cache.ts";
 import { root } from "./tools.ts";
 
 export interface Release extends AsyncDisposable {
@@ -32,6 +33,9 @@ export const releases = {
   fourth: "f5a6a5db",
   latest: "e3175e433",
 } as const;
+
+/** The releases whose programs must work, newest first. Change them after each release. */
+export const lastTwoReleases = ["9f1a91162", "e3175e433"] as const;
 
 /** A shallow clone lacks earlier releases. */
 export async function releaseInHistory(commit: string): Promise<Need> {
@@ -108,4 +112,18 @@ export async function checkOutRelease(commit: string): Promise<Release> {
       remove();
     },
   };
+}
+
+/** The standalone executable of a release, which is compiled once. */
+export async function releaseExecutable(commit: string): Promise<string> {
+  const entry = `kubun-${commit}`;
+  await using release = existsSync(join(peerCache, entry))
+    ? undefined
+    : await checkOutRelease(commit);
+  const dir = cached("releases", entry, (scratch) => {
+    must([release!.program[0]!, "scripts/build.ts"], release!.dir);
+    mkdirSync(join(scratch, "out"));
+    copyFileSync(join(release!.dir, "dist/kubun"), join(scratch, "out/kubun"));
+  });
+  return join(dir, "kubun");
 }

@@ -1,0 +1,30 @@
+// Where an earlier release's tests do not judge this version.
+
+/** A test of a release that expects a wrong result, which a later version has corrected. */
+export interface Correction {
+  releases: readonly string[];
+  file: string;
+  /** A part of the test's name. */
+  test: string;
+  wrongResult: string;
+}
+
+/** Any other failure is a break, whatever the changelog says. A row whose test passes fails too. */
+export const corrections: readonly Correction[] = [];
+
+/** The files of test/e2e/ that use more than commands and the API, and what that is. */
+export const notPrograms: Readonly<Record<string, readonly string[]>> = {
+  "they build, package or run the release's own sources": [
+    "deno",
+    "deno-nodes",
+    "edge",
+    "first-run",
+    "install",
+    "kind-parity",
+    "node-image",
+    "rehearsal",
+    "release",
+    "web",
+  ],
+  "they check out still earlier releases": ["layers", "upgrade", "web-upgrade"],
+};

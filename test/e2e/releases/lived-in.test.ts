@@ -1,0 +1,13 @@
+// The used clusters of the last two releases that lived-in-sample.test.ts leaves out.
+//
+// @long
+// @reads src/cluster/ src/apiserver/admission/ src/pod/ test/e2e/releases/support/lived-in.ts
+// @peers releases
+import { lastTwoReleases } from "../support/release.ts";
+import { testLivedIn } from "./support/lived-in.ts";
+
+const [last, previous] = lastTwoReleases;
+
+await testLivedIn(last, "up");
+await testLivedIn(previous, "up");
+await testLivedIn(previous, "kind");

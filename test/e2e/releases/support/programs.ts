@@ -1,0 +1,94 @@
+// A release's tests, manual and examples, as its commit has them, around today's executable and
+// package. Its sources stay only as the helpers that its tests import.
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { VERSION } from "../../../../src/platform/version.ts";
+import { isDeclared } from "../../support/peer-cache.ts";
+import { checkOutRelease, type Release } from "../../support/release.ts";
+import * as tools from "../../support/tools.ts";
+
+/** The release's own launcher would compile the release's sources. */
+const LAUNCHER = `#!/bin/sh
+self=$(readlink -f "$0")
+export KUBUN_STARTER="$$ $PPID" KUBUN_CALLED="\${0##*/}"
+exec "\${self%/*/*}/dist/kubun" "$@"
+`;
+
+export const pagesOf = (dir: string): string[] => [
+  "README.md",
+  ...new Bun.Glob("docs/**/*.md").scanSync(dir),
+];
+
+function edit(path: string, change: (text: string) => string): void {
+  writeFileSync(path, change(readFileSync(path, "utf8")));
+}
+
+function useTodaysExecutable(dir: string): void {
+  const dist = join(tools.root, "dist");
+  for (const entry of readdirSync(dist, { withFileTypes: true }))
+    if (entry.name === "kubun" || entry.isSymbolicLink())
+      cpSync(join(dist, entry.name), join(dir, "dist", entry.name));
+  writeFileSync(join(dir, "bin/kubun"), LAUNCHER);
+}
+
+/** Makes `import … from "kubun"` lead to this checkout. */
+function useTodaysPackage(dir: string): void {
+  edit(join(dir, "package.json"), (text) =>
+    JSON.stringify({ ...JSON.parse(text), exports: undefined }),
+  );
+  edit(join(dir, "tsconfig.json"), (text) => {
+    const config = JSON.parse(text);
+    delete config.compilerOptions.paths;
+    return JSON.stringify(config);
+  });
+  rmSync(join(dir, "node_modules/kubun"), { force: true });
+  symlinkSync(tools.root, join(dir, "node_modules/kubun"));
+}
+
+/** The version number is the one output that has to differ. */
+function expectTodaysVersion(dir: string): void {
+  const { version } = JSON.parse(readFileSync(join(dir, "package.json"), "utf8"));
+  const number = new RegExp(`(?<![\\d.])${RegExp.escape(version)}(?!\\.?\\d)`, "g");
+  for (const file of ["package.json", "src/platform/version.ts", ...pagesOf(dir)])
+    edit(join(dir, file), (text) => text.replaceAll(number, VERSION));
+}
+
+/** The tests of 0.3.0 look for their peers in the checkout, and would download them. */
+function linkPeers(dir: string): void {
+  if (existsSync(join(dir, "test/e2e/support/peer-cache.ts"))) return;
+  const cache = join(dir, ".cache/tools");
+  mkdirSync(join(cache, "kubectl-v35"), { recursive: true });
+  const link = (target: string, name = basename(target)): void =>
+    symlinkSync(target, join(cache, name));
+  link(tools.helm(), "kubectl-v35/helm");
+  link(tools.kubectl135(), "kubectl-v35/kubectl");
+  if (isDeclared("openrc")) link(tools.openRcFiles(), "openrc");
+  if (isDeclared("python-client")) link(tools.pythonClient());
+  if (isDeclared("grpc-web")) link(dirname(tools.grpcWeb()));
+}
+
+export async function checkOutPrograms(commit: string): Promise<Release> {
+  const release = await checkOutRelease(commit);
+  try {
+    // Its tests run commands as other users too.
+    chmodSync(release.dir, 0o755);
+    useTodaysExecutable(release.dir);
+    useTodaysPackage(release.dir);
+    expectTodaysVersion(release.dir);
+    linkPeers(release.dir);
+    return release;
+  } catch (error) {
+    await release[Symbol.asyncDispose]();
+    throw error;
+  }
+}

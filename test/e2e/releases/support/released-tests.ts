@@ -1,0 +1,91 @@
+// Runs a release's test files against today's build.
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { randomUUID } from "node:crypto";
+import { existsSync, readFileSync, rmSync } from "node:fs";
+import { basename, join } from "node:path";
+import { readJunit } from "../../../../scripts/tests/junit.ts";
+import { runProcess } from "../../../../scripts/tests/process.ts";
+import { Sandbox } from "../../../../scripts/tests/sandbox.ts";
+import { timeouts } from "../../../../scripts/tests/tiers.ts";
+import { containers, lacks } from "../../../../src/testing/needs.ts";
+import { run } from "../../support/cluster.ts";
+import { type Release, releaseInHistory } from "../../support/release.ts";
+import { corrections, notPrograms } from "../exceptions.ts";
+import { checkOutPrograms, pagesOf } from "./programs.ts";
+
+export const MANUAL_TEST = "test/e2e/docs.test.ts";
+
+/** The tests that run the manual's TypeScript, and the examples that need no node. */
+export const exampleTests: readonly string[] = [
+  "src/library/examples.test.ts",
+  "examples/faults/operator.test.ts",
+];
+
+/** The release's end-to-end files that use only commands and the API, with that of its manual. */
+export async function endToEndTests(commit: string): Promise<string[]> {
+  const { stdout } = await run(["git", "ls-tree", "--name-only", commit, "test/e2e/"]);
+  const leftOut = Object.values(notPrograms).flat();
+  return stdout
+    .split("\n")
+    .filter((path) => path.endsWith(".test.ts") && !leftOut.includes(basename(path, ".test.ts")));
+}
+
+async function expectToPass(commit: string, { dir }: Release, file: string): Promise<void> {
+  await using sandbox = new Sandbox(1);
+  const report = join(dir, `${randomUUID()}.xml`);
+  const flags = [
+    `--timeout=${timeouts.e2e.test * 1000}`,
+    "--reporter=junit",
+    `--reporter-outfile=${report}`,
+  ];
+  const command = ["env", `--chdir=${dir}`, process.execPath, "test", ...flags, `./${file}`];
+  const { exitCode, log } = await runProcess(`${commit} ${file}`, sandbox.wrap(command, false), {
+    // The release's own gate: its slow tests need peers of their own, and other seeds may fail.
+    env: {
+      ...process.env,
+      KUBUN_TEST_ALL: undefined,
+      KUBUN_SEED: undefined,
+      KUBUN_HOME: join(dir, `.home-${randomUUID()}`),
+    },
+    isVerbose: false,
+    signal: AbortSignal.timeout(timeouts.e2e.job * 1000),
+  });
+  const [result] = existsSync(report) ? readJunit(readFileSync(report, "utf8")) : [];
+  if (!result) throw new Error(`${file} reported no test:\n${log}`);
+  console.log(
+    `${file}: ${result.passed} ok, ${result.failed} not ok, ${result.skipped.length} skipped`,
+  );
+  const corrected = corrections
+    .filter((row) => row.releases.includes(commit) && row.file === file)
+    .map((row) => row.test);
+  const failed = (log.match(/^\(fail\) .*/gm) ?? []).map(
+    (line) => corrected.find((name) => line.includes(name)) ?? line,
+  );
+  expect(new Set(failed), log).toEqual(new Set(corrected));
+  if (corrected.length === 0) expect(exitCode, log).toBe(0);
+}
+
+/**
+ * Defines a test for each file.
+ *
+ * @param pages those of the manual that run; by default all
+ */
+export async function describeRelease(
+  commit: string,
+  files: readonly string[],
+  pages?: readonly string[],
+): Promise<void> {
+  describe.skipIf(lacks(...containers, "kubectl", await releaseInHistory(commit)))(commit, () => {
+    let release: Release;
+
+    beforeAll(async () => {
+      release = await checkOutPrograms(commit);
+      for (const page of pagesOf(release.dir))
+        if (pages?.includes(page) === false) rmSync(join(release.dir, page));
+    });
+    afterAll(() => release?.[Symbol.asyncDispose]());
+
+    for (const file of files)
+      test(file, () => expectToPass(commit, release, file), 2 * timeouts.e2e.job * 1000);
+  });
+}
