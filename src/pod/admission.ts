@@ -64,12 +64,15 @@ const resources = ["cpu", "memory", "ephemeral-storage"] as const;
 /** The message prefix of an admission failure for insufficient resources. */
 export const INSUFFICIENT_RESOURCE_PREFIX = "Node didn't have enough resource";
 
-const outOf = (
-  resource: string,
-  requested: number,
-  used: number,
-  capacity: number,
-): AdmissionFailure => ({
+/** A resource that a node has too little of. CPU is in millicores, and memory in bytes. */
+export interface Shortage {
+  resource: string;
+  requested: number;
+  used: number;
+  capacity: number;
+}
+
+const outOf = ({ resource, requested, used, capacity }: Shortage): AdmissionFailure => ({
   reason: `OutOf${resource}`,
   message: `${INSUFFICIENT_RESOURCE_PREFIX}: ${resource}, requested: ${requested}, used: ${used}, capacity: ${capacity}`,
 });
@@ -127,13 +130,13 @@ function checkNodePredicates(
   return undefined;
 }
 
-function insufficientResource(
+export function* shortagesOf(
   pod: coreV1.Pod,
   others: readonly coreV1.Pod[],
   { allocatable, node, hasDevicePlugin }: AdmissionContext,
-): AdmissionFailure | undefined {
+): Generator<Shortage, undefined> {
   if (others.length + 1 > allocatable.pods)
-    return outOf("pods", 1, others.length, allocatable.pods);
+    yield { resource: "pods", requested: 1, used: others.length, capacity: allocatable.pods };
   const ownRequests = podRequests(pod.spec);
   const otherRequests = others.map((p) => podRequests(p.spec));
   // As upstream, an extended resource that the node does not advertise is left to the scheduler.
@@ -144,15 +147,13 @@ function insufficientResource(
   const native = [...resources, ...(hugePagesOf(pod.spec) as `hugepages-${string}`[])].map(
     (name) => [name, allocatable[name] ?? 0] as const,
   );
-  // Messages report CPU in millicores, and memory and storage in bytes.
   for (const [name, quantity] of [...native, ...extended]) {
     const requested = ownRequests.get(name) ?? 0;
     if (requested === 0) continue;
     const used = otherRequests.reduce((sum, requests) => sum + (requests.get(name) ?? 0), 0);
     const capacity = resourceAmount(name, quantity);
-    if (requested > capacity - used) return outOf(name, requested, used, capacity);
+    if (requested > capacity - used) yield { resource: name, requested, used, capacity };
   }
-  return undefined;
 }
 
 /**
@@ -187,12 +188,22 @@ export function admissionFailure(
   others: readonly coreV1.Pod[],
   admission: AdmissionContext,
 ): AdmissionFailure | undefined {
-  const { node } = admission;
-  const failure =
+  const [shortage] = shortagesOf(pod, others, admission);
+  return (
     checkPressure(pod, admission.pressureConditions()) ??
     checkNodePredicates(pod, admission) ??
-    insufficientResource(pod, others, admission) ??
-    admission.rejectAllReason?.();
+    (shortage ? outOf(shortage) : checkPlacement(pod, others, admission))
+  );
+}
+
+/** Runs the checks that follow that of the resources. */
+export function checkPlacement(
+  pod: coreV1.Pod,
+  others: readonly coreV1.Pod[],
+  admission: AdmissionContext,
+): AdmissionFailure | undefined {
+  const { node } = admission;
+  const failure = admission.rejectAllReason?.();
   if (failure) return failure;
   if (!matchesNodeSelectorAndAffinity(pod.spec, node))
     return predicateFailure("NodeAffinity", "node(s) didn't match Pod's node affinity/selector");

@@ -21,6 +21,8 @@ export interface TerminationCause {
   readonly grace?: number;
   /** Sets the DisruptionTarget condition. */
   readonly disruption?: boolean;
+  /** The message of that condition, if it differs. */
+  readonly disruptionMessage?: string;
 }
 
 export interface ObservedState {

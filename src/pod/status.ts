@@ -338,7 +338,7 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
           {
             ...trueCondition("DisruptionTarget"),
             reason: BY_KUBELET,
-            message: input.termination.message,
+            message: input.termination.disruptionMessage ?? input.termination.message,
           },
         ]
       : []),

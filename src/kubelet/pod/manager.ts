@@ -5,15 +5,16 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Logger } from "../../platform/log.ts";
 import { isSamePath } from "../../platform/real-path.ts";
 import { every, type Timer, UNREF } from "../../platform/time/clock.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
 import {
   type AdmissionContext,
   type AdmissionFailure,
-  admissionFailure,
   dependsOnNode,
 } from "../../pod/admission.ts";
 import { Allocations, resizeMessage } from "../../pod/allocations.ts";
 import { isStaticPod } from "../../pod/labels.ts";
 import type { TerminationCause } from "../../pod/lifecycle.ts";
+import { type AdmissionDecision, decideAdmission, preemption } from "../../pod/preemption.ts";
 import { type RuntimePod, restoredPod } from "../../pod/runtime-pod.ts";
 import { formatRpcError } from "../cri/client.ts";
 import { type PodContext, recorder } from "./context.ts";
@@ -33,6 +34,8 @@ export interface PodManagerOptions {
 }
 
 const HOUSEKEEPING_PERIOD = 60_000;
+/** Milliseconds beyond its grace period that a preempted pod may delay other pods. */
+const PREEMPTION_MARGIN = 10_000;
 
 export class PodManager {
   readonly #o: PodManagerOptions;
@@ -46,6 +49,10 @@ export class PodManager {
   #isCleaningUp = false;
   /** Pods that await admission. */
   #awaitingAdmission: PodWorker[] = [];
+  /** Set while preempted pods stop. As upstream, no pod is admitted meanwhile. */
+  #preempting: Promise<unknown> | undefined;
+  /** Their resources count as free, even if they fail to stop. */
+  readonly #preempted = new WeakSet<PodWorker>();
   #timer: Timer | undefined;
 
   constructor(options: PodManagerOptions) {
@@ -196,6 +203,7 @@ export class PodManager {
   #otherActivePods(worker: PodWorker): coreV1.Pod[] {
     return [...this.#workers.values()]
       .filter((w) => w !== worker && w.active && !this.#awaitingAdmission.includes(w))
+      .filter((w) => this.#preempting || !this.#preempted.has(w))
       .map((w) => w.pod);
   }
 
@@ -209,17 +217,44 @@ export class PodManager {
     this.#awaitingAdmission.push(worker);
   }
 
+  #resumeAdmission(worker: PodWorker, node?: coreV1.Node): void {
+    if (!this.#awaitingAdmission.includes(worker)) return;
+    this.#awaitingAdmission = this.#awaitingAdmission.filter((w) => w !== worker);
+    this.#admit(worker, node);
+  }
+
+  #preempt(victims: readonly coreV1.Pod[]): void {
+    const { context } = this.#o;
+    const stopped = victims.map((pod) => {
+      const worker = this.#workers.get(pod.metadata.uid!)!;
+      recorder(context, pod)("Warning", preemption.reason, preemption.message);
+      this.#preempted.add(worker);
+      worker.terminate(preemption);
+      const timeout = gracePeriod(pod) * 1000 + PREEMPTION_MARGIN;
+      return waitAtMost(worker.cleanupDone, timeout, context.clock);
+    });
+    this.#preempting = Promise.all(stopped).then(() => {
+      this.#preempting = undefined;
+    });
+  }
+
   #admit(worker: PodWorker, node?: coreV1.Node): void {
-    const failure = this.#admissionFailure(worker, node ?? this.#o.node.cachedNode);
+    if (this.#preempting && !this.#wasAdmitted(worker.pod)) {
+      this.#deferAdmission(worker);
+      void this.#preempting.then(() => this.#resumeAdmission(worker));
+      return;
+    }
+    const { failure, victims } = this.#decideAdmission(worker, node ?? this.#o.node.cachedNode);
     // Retry admission with a freshly fetched Node, because the cached Node may be older than the
     // version that the scheduler saw.
     if (failure && dependsOnNode(failure) && !node) {
       this.#deferAdmission(worker);
-      void this.#o.node.fetchNode().then((fresh) => {
-        this.#awaitingAdmission = this.#awaitingAdmission.filter((w) => w !== worker);
-        this.#admit(worker, fresh);
-      });
+      void this.#o.node.fetchNode().then((fresh) => this.#resumeAdmission(worker, fresh));
       return;
+    }
+    if (victims) {
+      this.#preempt(victims);
+      return this.#admit(worker);
     }
     const { pod } = worker;
     const { devices, topology } = this.#o.context;
@@ -248,18 +283,19 @@ export class PodManager {
     worker.resume();
   }
 
-  #admissionFailure(worker: PodWorker, node: coreV1.Node): AdmissionFailure | undefined {
+  #decideAdmission(worker: PodWorker, node: coreV1.Node): AdmissionDecision {
     const { pod } = worker;
     const { topology } = this.#o.context;
-    if (pod.metadata.deletionTimestamp) return undefined;
-    if (!this.#wasAdmitted(pod))
-      return (
-        admissionFailure(pod, this.#otherActivePods(worker), { ...this.#o.admission, node }) ??
-        topology?.admit(pod)
-      );
-    // An admitted pod keeps running even if it lost its CPU and NUMA assignment, as after a reboot.
-    if (worker.active) topology?.admit(pod);
-    return undefined;
+    // A pod that was deleted while it waited must not preempt others.
+    if (pod.metadata.deletionTimestamp || !worker.active) return {};
+    if (this.#wasAdmitted(pod)) {
+      // It keeps running even if it lost its CPU and NUMA assignment, as after a reboot.
+      topology?.admit(pod);
+      return {};
+    }
+    const others = this.#otherActivePods(worker);
+    const decision = decideAdmission(pod, others, { ...this.#o.admission, node });
+    return decision.failure || decision.victims ? decision : { failure: topology?.admit(pod) };
   }
 
   delete(pod: coreV1.Pod): void {
@@ -295,7 +331,7 @@ export class PodManager {
     this.#synced = true;
     const created = (w: PodWorker) => Date.parse(w.pod.metadata.creationTimestamp ?? "") || 0;
     const waiting = this.#awaitingAdmission.sort((a, b) => created(a) - created(b));
-    while (waiting.length > 0) this.#admit(waiting.shift()!);
+    for (const worker of [...waiting]) this.#resumeAdmission(worker);
     this.#retryResizes();
     void this.#removeOrphans();
     this.#timer = every(
