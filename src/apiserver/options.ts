@@ -2,6 +2,7 @@ import type { FlagValues } from "../api/options/settings.ts";
 import type { KubernetesVersion } from "../api/version.ts";
 import type { StoreClient } from "../client/etcd.ts";
 import type { TlsClientOptions } from "../rpc/model/types.ts";
+import type { PolicyExemption } from "./admission/model/admission.ts";
 import type { PluginConfigurations } from "./admission/model/configuration.ts";
 import type { ProxyClient } from "./aggregation/service-resolver.ts";
 import type { AuditOptions } from "./audit/mod.ts";
@@ -83,6 +84,7 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   bootstrapTokens?: boolean;
   /** The admission plugins to enable in addition to the default ones. */
   enabledAdmission?: readonly string[];
+  policyExemption?: PolicyExemption | undefined;
   /** The admission plugins to disable. */
   disabledAdmission?: readonly string[];
   /** The configuration of admission plugins, by name. */

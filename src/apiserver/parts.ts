@@ -130,6 +130,7 @@ export function createServerComponents(
           ...(options.isOffline ? ["MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"] : []),
         ],
         configured: options.admissionConfig,
+        exemption: options.policyExemption,
       },
     ),
     gates,

@@ -13,7 +13,12 @@ import { Chain } from "./chain.ts";
 import { eventRateLimit } from "./event-rate-limit.ts";
 import { imagePolicyWebhook } from "./image-policy.ts";
 import { limitRanger } from "./limit-ranger.ts";
-import type { AdmissionPluginFactory, AdmissionSource } from "./model/admission.ts";
+import type {
+  AdmissionPlugin,
+  AdmissionPluginFactory,
+  AdmissionSource,
+  PolicyExemption,
+} from "./model/admission.ts";
 import type { PluginConfigurations } from "./model/configuration.ts";
 import { namespaceLifecycle } from "./namespace-lifecycle.ts";
 import { warnIfNotEnforced } from "./network-policies.ts";
@@ -112,6 +117,29 @@ const offByDefault: readonly string[] = [
   ],
 ];
 
+/** The plugins that apply the rules of a cluster's users. */
+const policyPlugins: readonly string[] = [
+  "LimitRanger",
+  "ImagePolicyWebhook",
+  "PodSecurity",
+  "PodNodeSelector",
+  "PodTolerationRestriction",
+  "MutatingAdmissionPolicy",
+  "MutatingAdmissionWebhook",
+  "ValidatingAdmissionPolicy",
+  "ValidatingAdmissionWebhook",
+  "ResourceQuota",
+];
+
+const skippedIf = (
+  isExempt: (request: AdmissionRequest) => boolean,
+  plugin: AdmissionPlugin,
+): AdmissionPlugin => ({
+  admit: plugin.admit && ((request) => (isExempt(request) ? undefined : plugin.admit!(request))),
+  validate:
+    plugin.validate && ((request) => (isExempt(request) ? undefined : plugin.validate!(request))),
+});
+
 export const admissionPlugins: readonly string[] = Object.keys(table);
 
 export class Admission {
@@ -127,17 +155,22 @@ export class Admission {
       enabled = [],
       disabled = [],
       configured = {},
+      exemption,
     }: {
       enabled?: readonly string[];
       disabled?: readonly string[];
       configured?: PluginConfigurations;
+      exemption?: PolicyExemption | undefined;
     } = {},
   ) {
     const isOn = (name: string) =>
       !disabled.includes(name) && (enabled.includes(name) || !offByDefault.includes(name));
-    const plugins = Object.entries(table).flatMap(([name, make]) =>
-      isOn(name) ? [[name, make(source, settings, configured)] as const] : [],
-    );
+    const create = (name: string): AdmissionPlugin => {
+      const plugin = table[name]!(source, settings, configured);
+      if (!exemption || !policyPlugins.includes(name)) return plugin;
+      return skippedIf((request) => exemption(request, source), plugin);
+    };
+    const plugins = admissionPlugins.filter(isOn).map((name) => [name, create(name)] as const);
     this.#source = source;
     this.#mutating = new Chain("admit", plugins, source.metrics);
     this.#validating = new Chain("validate", plugins, source.metrics);

@@ -63,7 +63,6 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
   // This add-on only creates the Services. The control plane and each node's kube-proxy open the
   // metrics ports themselves.
   "metrics-endpoints": {
-    isReplacedInKind: true,
     onApiServerReady: async ({ api, nodeIp, runSetupTask }) =>
       nodeIp &&
       runSetupTask("metrics-services", async () =>

@@ -1,6 +1,5 @@
 // kube-proxy's container.
 import { UsageError } from "../../api/options/usage-error.ts";
-import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
 import { UnenforcedPolicies } from "../../calico/felix/unenforced.ts";
 import type { HttpTransport } from "../../client/http.ts";
@@ -60,7 +59,7 @@ export async function kubeProxyComponent(
   const configure = await configureProxy(args.rest.map(withDefaultPort), cluster, warn);
   const status = {
     health: [{ host: anyAddress, port: 10256 }],
-    status: [{ host: "127.0.0.1", port: metricsPorts["kube-proxy"] }],
+    status: base.status?.status ?? [],
   };
   const podCidrs = cidrs === clusterCidr ? base.podCidrs : cidrs.split(",");
   const options = { transport, nodeName, podCidrs, status, log };

@@ -2,7 +2,12 @@
 // only waits. That program's command line says which component has to run. Pure.
 import type * as core from "../../api/gen/core/v1.ts";
 import { PLACEHOLDER_PROGRAM, SYSTEM_IMAGE } from "../../runtime/sandbox/system-image.ts";
-import { argumentsOf, BUILT_IN_ANNOTATION, builtInComponentOf } from "../kubeadm/images.ts";
+import {
+  argumentsOf,
+  BUILT_IN_ANNOTATION,
+  builtInComponentOf,
+  isWhollyBuiltIn,
+} from "../kubeadm/images.ts";
 
 /** Seconds. A failed component ends its container, so frequent probes would only cost CPU. */
 const MIN_PROBE_PERIOD = 10;
@@ -25,6 +30,10 @@ function placeholderOf(container: core.Container, component: string): core.Conta
   };
 }
 
+/** No built-in component loads modules, and a node with a read-only /usr cannot create the path. */
+const withoutKernelModules = (volume: core.Volume): core.Volume =>
+  volume.hostPath?.path === "/lib/modules" ? { name: volume.name, emptyDir: {} } : volume;
+
 /**
  * Returns any other pod unchanged.
  * @param programDirs the node's directories of programs and libraries. etcd's container gets them,
@@ -43,10 +52,9 @@ export function withPlaceholders(pod: core.Pod, programDirs: readonly string[]):
     if (component !== "etcd") return placeholder;
     return { ...placeholder, volumeMounts: [...mounts, ...(container.volumeMounts ?? [])] };
   });
-  return {
-    ...pod,
-    spec: { ...pod.spec, containers, volumes: [...(pod.spec.volumes ?? []), ...volumes] },
-  };
+  const { volumes: given = [] } = pod.spec;
+  const own = isWhollyBuiltIn(pod) ? given.map(withoutKernelModules) : given;
+  return { ...pod, spec: { ...pod.spec, containers, volumes: [...own, ...volumes] } };
 }
 
 /**

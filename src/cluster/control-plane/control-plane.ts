@@ -47,6 +47,7 @@ export interface ControlPlaneOptions extends Files {
   testControls?: ApiServerOptions["testing"];
   /** Whether the API server calls no webhook and no aggregated API server. */
   isOffline?: boolean;
+  policyExemption?: ApiServerOptions["policyExemption"];
   /** Wraps the transport of each component, to observe its requests. */
   wrapTransport?(transport: ApiTransport): ApiTransport;
   /** The directory for the object history. Without it, no history is recorded. */
@@ -202,6 +203,7 @@ export async function createApiServer(
     bootstrapTokens: true,
     generation: spec.generation,
     enabledAdmission: ["NodeRestriction"],
+    policyExemption: options.policyExemption,
     explainers: explainersFor(clusterFeatures(spec)),
     history: historyOptions(spec, options.historyDir),
     console: isAddonEnabled(spec, "console")

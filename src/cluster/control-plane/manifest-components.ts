@@ -23,6 +23,7 @@ import { controllerManagerFlags } from "../components/controller-manager.ts";
 import { expandConfig } from "../components/model/arguments.ts";
 import { schedulerFlags } from "../components/scheduler.ts";
 import { Arguments, flagOf } from "../kubeadm/command-line.ts";
+import { isExemptAfterConversion } from "../kubeadm/exemption.ts";
 import { kubeconfigOf } from "../kubeadm/flags.ts";
 import { NO_METRICS_API } from "../kubeadm/manifests.ts";
 import type { ControlPlaneHost } from "../kubeadm/node.ts";
@@ -133,7 +134,11 @@ export async function startApiServer(
   args.drop((each) => flagOf(each) === "bind-address" && isWildcard(each.split("=")[1] ?? ""));
   const rest = args.forComponent(apiServerFlags, options.dataDir);
   const spec = { ...specOf(context), apiServerArgs: [NO_METRICS_API, ...rest] };
-  const api = await createApiServer(spec, pki, client, { ...options, hasLocalPaths: true });
+  const api = await createApiServer(spec, pki, client, {
+    ...options,
+    hasLocalPaths: true,
+    policyExemption: isExemptAfterConversion,
+  });
   await group.start(api);
   const hosts = describeHosts(options.listen.map(({ host }) => host));
   logger(api.name).info("Serving securely", { hosts, port: context.host.port });

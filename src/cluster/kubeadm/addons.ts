@@ -12,6 +12,7 @@ import {
   type AddonComponent,
   BUILT_IN_ANNOTATION,
   imageOf,
+  noRequests,
   STORAGE_NAMESPACE,
   SYSTEM_NAMESPACE,
 } from "./images.ts";
@@ -140,7 +141,7 @@ const corednsContainer: Json = {
     failureThreshold: 5,
   },
   readinessProbe: { httpGet: { path: "/ready", port: "readiness-probe" } },
-  resources: { limits: { memory: "170Mi" }, requests: { cpu: "100m", memory: "70Mi" } },
+  resources: { limits: { memory: "170Mi" }, requests: noRequests },
   securityContext: {
     allowPrivilegeEscalation: false,
     capabilities: { add: ["NET_BIND_SERVICE"], drop: ["ALL"] },
@@ -275,7 +276,6 @@ export function proxyObjects(host: ControlPlaneHost, args: readonly string[]): M
 
 export function kindnetObjects(host: ControlPlaneHost): Manifest[] {
   const kindnet = account("kindnet");
-  const resources = { cpu: "100m", memory: "50Mi" };
   return [
     serviceAccount(kindnet),
     role("kindnet", [
@@ -297,7 +297,7 @@ export function kindnetObjects(host: ControlPlaneHost): Manifest[] {
           { name: "POD_SUBNET", value: cidrsOf(host.cluster, "podCidr").join() },
           { name: "CONTROL_PLANE_ENDPOINT", value: host.endpoint },
         ],
-        resources: { requests: resources, limits: resources },
+        resources: { requests: noRequests, limits: { cpu: "100m", memory: "50Mi" } },
         securityContext: { privileged: false, capabilities: { add: ["NET_RAW", "NET_ADMIN"] } },
         volumeMounts: [{ mountPath: "/etc/cni/net.d", name: "cni-cfg" }, ...kernelMounts],
       },

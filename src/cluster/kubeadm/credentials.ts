@@ -7,6 +7,7 @@ import { ADMIN_GROUP, adminSpec } from "../certificates/api-server.ts";
 import { type LeafSpec, Pki } from "../certificates/pki.ts";
 import type { Certificate, Renewal } from "../certificates/renewal.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { SUPER_ADMIN } from "../model/kubeadm.ts";
 import { clusterConfiguration } from "./documents.ts";
 import { kubeconfigOf } from "./flags.ts";
 import type { NodeFile } from "./generated-files.ts";
@@ -15,7 +16,7 @@ import { ADMIN_CONF, type ControlPlaneHost, KUBERNETES_DIR, pkiFile } from "./no
 
 const superAdmin: LeafSpec = {
   name: "super-admin",
-  commonName: "kubernetes-super-admin",
+  commonName: SUPER_ADMIN,
   organizations: [ADMIN_GROUP],
 };
 const controllerManager = {

@@ -85,7 +85,8 @@ function apiServerFlags(host: ControlPlaneHost): Flags {
 const clientFlags = (kubeconfig: string): Flags => ({
   "authentication-kubeconfig": kubeconfig,
   "authorization-kubeconfig": kubeconfig,
-  "bind-address": "127.0.0.1",
+  // kubeadm has 127.0.0.1. Pods can scrape these ports in every cluster of kubun.
+  "bind-address": "0.0.0.0",
   kubeconfig,
   "leader-elect": "true",
 });

@@ -22,6 +22,12 @@ export const STORAGE_NAMESPACE = "local-path-storage";
  */
 export const BUILT_IN_ANNOTATION = "kubun.dev/built-in-image";
 
+/**
+ * A built-in component runs outside its container, so the pod reserves nothing. The zeros keep a
+ * limit from becoming the request, and give JSON patches for kubeadm's pods a path to replace.
+ */
+export const noRequests = { cpu: "0", memory: "0" } as const;
+
 const repositories: Readonly<Record<BuiltInComponent, string>> = {
   etcd: "registry.k8s.io/etcd",
   "kube-apiserver": "registry.k8s.io/kube-apiserver",
@@ -60,6 +66,10 @@ export function builtInComponentOf(
   const program = command?.[0]?.split("/").at(-1) ?? component;
   return program === component ? component : undefined;
 }
+
+export const isWhollyBuiltIn = (pod: Pick<core.Pod, "metadata" | "spec">): boolean =>
+  !pod.spec.initContainers?.length &&
+  pod.spec.containers.every((container) => builtInComponentOf(pod, container));
 
 /** A container's command line without the program. */
 export const argumentsOf = ({ command = [], args = [] }: core.Container): string[] => [

@@ -23,6 +23,7 @@ import {
   BUILT_IN_ANNOTATION,
   type ControlPlaneComponent,
   imageOf,
+  noRequests,
   SYSTEM_NAMESPACE,
 } from "./images.ts";
 import { type ControlPlaneHost, PKI_DIR, pkiFile } from "./node.ts";
@@ -179,13 +180,6 @@ const probePaths = {
   "kube-scheduler": { liveness: "/livez", readiness: "/readyz", startup: "/livez" },
 } as const;
 
-const requests: Readonly<Record<ControlPlaneComponent, Record<string, string>>> = {
-  etcd: { cpu: "100m", memory: "100Mi" },
-  "kube-apiserver": { cpu: "250m" },
-  "kube-controller-manager": { cpu: "200m" },
-  "kube-scheduler": { cpu: "100m" },
-};
-
 function probesOf(
   component: ControlPlaneComponent,
   { host, port, scheme }: ProbeTarget,
@@ -236,7 +230,7 @@ export function staticPodManifest(
     imagePullPolicy: "IfNotPresent",
     name: component,
     ...(isProbed && probesOf(component, probeTarget(component, host, args))),
-    resources: { requests: requests[component] },
+    resources: { requests: noRequests },
     volumeMounts: volumes.map(({ name = "", mountPath = "", readOnly }) => ({
       mountPath,
       name,

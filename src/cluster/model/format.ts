@@ -35,7 +35,8 @@ export function migrate(cluster: ClusterFile): ClusterFile {
  */
 export function formatOf(cluster: ClusterFile): number {
   // An older release would pull the images of the system pods, and run a second control plane.
-  if (cluster.kindAddons) return 8;
+  // Its own cluster stays as it is until a start converts it, which sets `format`.
+  if (cluster.kindAddons) return cluster.server ? Math.min(cluster.format, 8) : 8;
   // An older release would move the first node into the pod CIDR.
   if (cluster.firstNodeIp) return 7;
   if (hasPerNodeSettings(cluster)) return 6;

@@ -7,6 +7,7 @@ import { SPEC_FILES_DIR } from "../components/model/paths.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import { type DataDir, pendingSpecFile, processStartTime } from "../model/data-dir.ts";
+import { FORMAT } from "../model/format.ts";
 import type { ClusterSpec } from "../model/spec.ts";
 import { hasComponentArguments, userEncryptionConfig } from "../model/spec.ts";
 import { pickSpec, withSpec } from "../model/spec-values.ts";
@@ -25,7 +26,7 @@ export function recordPendingStart<C extends ClusterFile>(
 ): C {
   const run = { ...state, pid: process.pid, startTime: processStartTime(process.pid)! };
   writeAtomic(pendingSpecFile(cluster.runDir), JSON.stringify({ ...cluster, ...run }), 0o600);
-  dir.write({ ...dir.read()!, ...run });
+  dir.write({ ...dir.read()!, ...run, format: FORMAT });
   return { ...cluster, ...run };
 }
 
@@ -35,7 +36,7 @@ async function save(dir: DataDir, cluster: ClusterFile): Promise<void> {
     (hasComponentArguments(cluster) || existsSync(dir.file(SPEC_FILES_DIR)))
   )
     await copyInputs(cluster, dir.path);
-  dir.write(cluster);
+  dir.write({ ...cluster, format: FORMAT });
 }
 
 /**

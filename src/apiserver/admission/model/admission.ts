@@ -59,6 +59,9 @@ export interface AdmissionPlugin {
   validate?(request: AdmissionRequest): Promise<void> | void;
 }
 
+/** Whether a request is exempt from policies, webhooks, quotas and Pod Security. */
+export type PolicyExemption = (request: AdmissionRequest, source: AdmissionSource) => boolean;
+
 /** A plugin's factory, called once per server. */
 export type AdmissionPluginFactory = (
   source: AdmissionSource,

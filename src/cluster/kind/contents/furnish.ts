@@ -8,7 +8,7 @@ import type { ControlPlaneContext } from "../../addons/addon.ts";
 import { getIfExists, kubeSystem } from "../../addons/objects.ts";
 import { credentialFiles } from "../../kubeadm/credentials.ts";
 import { writeGeneratedFiles } from "../../kubeadm/generated-files.ts";
-import { BUILT_IN_ANNOTATION, imageOf, SYSTEM_NAMESPACE } from "../../kubeadm/images.ts";
+import { BUILT_IN_ANNOTATION, imageOf } from "../../kubeadm/images.ts";
 import {
   type ControlPlaneHost,
   controlPlaneHost,
@@ -18,11 +18,14 @@ import {
 } from "../../kubeadm/node.ts";
 import type { Manifest } from "../../kubeadm/objects.ts";
 import { Patches } from "../../kubeadm/patches.ts";
+import { proxyTarget } from "../../kubeadm/workloads.ts";
 import { roleOf } from "../../model/cluster-file.ts";
 import { nodeNames } from "../../model/node-layout.ts";
+import { isAddonEnabled } from "../../model/spec.ts";
 import { versionOf } from "../../model/upgrade.ts";
 import { nodeRootOf, writeNodeFile } from "../../node/node-root.ts";
 import { publishClusterInfo } from "../../tokens/published.ts";
+import { completeConversion } from "./conversion.ts";
 import { desiredObjects, installObjects, isWorkload, removeStandIns } from "./install.ts";
 
 /**
@@ -30,14 +33,6 @@ import { desiredObjects, installObjects, isWorkload, removeStandIns } from "./in
  * that a user edits or deletes afterwards stay so.
  */
 const INSTALLED = "kubun.dev/kubeadm-objects";
-
-const proxyTarget = {
-  group: "apps",
-  version: "v1",
-  resource: "daemonsets",
-  namespace: SYSTEM_NAMESPACE,
-  name: "kube-proxy",
-};
 
 /** Gives kube-proxy the tag of another release, unless the user has replaced its image. */
 async function upgradeProxy(api: ApiTransport, before: string, image: string): Promise<void> {
@@ -82,9 +77,13 @@ export class KindFurnisher {
 
   /** Call it last, so that the start of the pods delays nothing else. */
   async createWorkloads(): Promise<void> {
-    const { cluster, runSetupTask } = this.#context;
-    if (roleOf(cluster) === "first")
-      await runSetupTask("kind-addons", () => this.#installWorkloads());
+    const { api, cluster, runSetupTask } = this.#context;
+    if (roleOf(cluster) !== "first") return;
+    await runSetupTask("kind-addons", async () => {
+      await this.#installWorkloads();
+      if (this.#isExisting)
+        await completeConversion(api, this.#host.name, isAddonEnabled(cluster, "dns"));
+    });
   }
 
   /** Adds admin.conf, and copies each certificate again when it is renewed. */

@@ -10,7 +10,6 @@ import { ignoreNotFound } from "../../../controllers/nodejoin/removal.ts";
 import { defaultCorefile } from "../../../dns/corefile/default.ts";
 import { removeDnsSlices } from "../../addons/dns.ts";
 import { getIfExists, type NamedTarget, type UnstructuredObject } from "../../addons/objects.ts";
-import { removeMetricsServices } from "../../addons/standard-objects.ts";
 import {
   corednsObjects,
   kindnetObjects,
@@ -136,7 +135,6 @@ export async function removeStandIns(api: ApiTransport): Promise<void> {
   await Promise.all([
     removeSystemPods(api),
     removeDnsSlices(api),
-    removeMetricsServices(api),
     api.delete(configMapTarget("kindnet")).catch(ignoreNotFound),
   ]);
 }
