@@ -49,3 +49,11 @@ test.each([
 ])("a pod with %s runs its image", (_, pod) => {
   expect(withPlaceholders(pod, [])).toBe(pod);
 });
+
+test("only a pod with another container needs the node's /lib/modules", () => {
+  const pod = podOf();
+  pod.spec.volumes = [{ name: "modules", hostPath: { path: "/lib/modules" } }];
+  expect(withPlaceholders(pod, []).spec.volumes).toEqual(pod.spec.volumes);
+  pod.spec.containers.pop();
+  expect(withPlaceholders(pod, []).spec.volumes).toEqual([{ name: "modules", emptyDir: {} }]);
+});

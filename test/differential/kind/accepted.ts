@@ -4,7 +4,10 @@
 type Differences = Readonly<Record<string, readonly RegExp[]>>;
 
 export const differences: Differences = {
-  "Built-in images": [/^extra .*\.annotations\.kubun\.dev\/built-in-image /],
+  "Built-in images": [
+    /^extra .*\.annotations\.kubun\.dev\/built-in-image /,
+    /^\w+ \w+: .*\.((resources\.requests|allocatedResources)\.(cpu|memory)|qosClass) /,
+  ],
   "Extra objects": [
     /^extra object: \w*Role\w* (kube-\w+\/)?(kubun:|system:(kubun-|calico-|flannel|aggregate-metrics|coredns))/,
     /^extra object: (ConfigMap kube-system\/kubun-cluster|RuntimeClass bun|ServiceAccount kube-system\/service-controller)$/,
@@ -36,7 +39,13 @@ export const differences: Differences = {
     /^\w+ file: \S+ \/var\/lib\/kubelet\/(pki\/\S+|device-plugins|plugins|pods) /,
     /^extra file: \S+ (\/var\/lib\/kubelet\/(container-)?logs|\S+\/\.kubun-generated\.json|\S+\/start-kubun) /,
   ],
-  Ports: [/^\w+ port: \S+ \S+:6443$/, /^missing port: \S+ \S+:2380$/],
+  Ports: [
+    /^\w+ port: \S+ \S+:6443$/,
+    /^missing port: \S+ \S+:2380$/,
+    /^\w+ port: \S+ \S+:(10249|10257|10259)$/,
+    /^\w+ \w+: .*kube-(controller-manager|scheduler).*(--bind-address=|\.httpGet\.host )/,
+    /^extra object: (Service|Endpoints|EndpointSlice) kube-system\/kube-(controller-manager|scheduler)/,
+  ],
   "CSI migration": [/^missing field: CSINode .*migrated-plugins /],
 };
 

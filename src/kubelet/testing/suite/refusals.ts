@@ -26,6 +26,23 @@ export function rejectionTests(subject: () => KubeletFixture): void {
     await node.delete("dongles");
   });
 
+  test("preempts a pod to admit a critical one", async () => {
+    const { node } = subject();
+    const resources = { requests: { cpu: (await node.node()).status!.allocatable!.cpu! } };
+    await node.run("filler", FOREVER, { resources });
+    await node.until("filler", "runs", (p) => p.status?.phase === "Running");
+    const spec = { priorityClassName: "system-node-critical", priority: 2_000_001_000 };
+    await node.run("critical", FOREVER, { resources }, spec);
+    await node.until("critical", "runs", (p) => p.status?.phase === "Running");
+    const { status } = await node.waitForCompletion("filler");
+    expect(status).toMatchObject({ phase: "Failed", reason: "Preempting" });
+    expect(status?.conditions).toContainEqual(
+      expect.objectContaining({ type: "DisruptionTarget", reason: "TerminationByKubelet" }),
+    );
+    for (const name of ["filler", "critical"]) await node.delete(name);
+    await node.waitForDeletion("critical");
+  });
+
   test("reports image pull failures", async () => {
     const { node } = subject();
     await node.run("noimage", FOREVER, { image: "127.0.0.1:1/none:1" });
