@@ -4,6 +4,7 @@ import type { KubeObject } from "../api/object.ts";
 import { condition } from "../api/rules/conditions.ts";
 import { containerFailures } from "../api/rules/container-failures.ts";
 import {
+  builtin,
   type Collection,
   coreEvents,
   cronJobs,
@@ -73,4 +74,14 @@ export async function causesOf(
       if (!causes.has(problem)) causes.set(problem, `${kind} ${member.metadata.name}: ${problem}`);
   }
   return [...causes.values()].slice(0, MAX_CAUSES);
+}
+
+/** The control plane's components that fail their health checks, in the words of `kubun status`. */
+export async function unhealthyComponents(transport: ApiTransport): Promise<string[]> {
+  const { items } = await transport.list<core.ComponentStatus>(builtin("v1/ComponentStatus"));
+  return items.flatMap(({ metadata, conditions = [] }) =>
+    conditions
+      .filter(({ status }) => status === "False")
+      .map(({ message }) => `${metadata.name} is not healthy: ${message}`),
+  );
 }

@@ -80,6 +80,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
   #running: Promise<void> | undefined;
   #resourceVersion = "";
   #streamInitial: boolean;
+  #trouble: string | undefined;
 
   constructor(
     transport: ApiTransport,
@@ -107,6 +108,17 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
 
   get hasSynced(): boolean {
     return this.#hasSynced;
+  }
+
+  /** The error of the list or watch, while it fails. */
+  get trouble(): string | undefined {
+    return this.#trouble;
+  }
+
+  #setTrouble(trouble: string | undefined): void {
+    if (trouble === undefined && this.#trouble === undefined) return;
+    this.#trouble = trouble;
+    this.#options.onTrouble?.(trouble);
   }
 
   /** The version of the collection that the cache reflects. */
@@ -148,12 +160,10 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
     const { signal } = this.#stop;
     const backoff = new Backoff(reflectorBackoff);
     let listed = false;
-    let isFailing = false;
-    const reportRecovery = () => {
-      if (isFailing) this.#options.onTrouble?.(undefined);
-      isFailing = false;
-    };
+    let emptyWatches = 0;
+    const reportRecovery = () => this.#setTrouble(undefined);
     const onSuccess = () => {
+      emptyWatches = 0;
       backoff.reset();
       reportRecovery();
     };
@@ -172,9 +182,11 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
         };
         const events = await this.#watch(!listed, onInitialEventsEnd, reportRecovery);
         // Back off if the watch ended immediately without events, to avoid a busy loop.
-        if (events === 0 && this.#clock.now() - startedAt < 1000)
+        if (events === 0 && this.#clock.now() - startedAt < 1000) {
+          if (++emptyWatches > 1)
+            this.#setTrouble(`watch of ${this.#target.resource}: it keeps ending at once`);
           await waitToRetry(this.#clock, backoff.next(), signal);
-        else onSuccess();
+        } else onSuccess();
       } catch (error) {
         if (signal.aborted) return;
         // A 410 Gone shows that the server is responding again, for example after a restart, so
@@ -195,10 +207,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
         const operation = `${listed ? "watch" : "list"} of ${this.#target.resource}`;
         const message = error instanceof Error ? error.message : String(error);
         if (this.#options.mayBeUnserved && isNotFound(error)) reportRecovery();
-        else if (!isGone(error)) {
-          isFailing = true;
-          this.#options.onTrouble?.(`${operation}: ${message}`);
-        }
+        else if (!isGone(error)) this.#setTrouble(`${operation}: ${message}`);
         const { onForbidden } = this.#options;
         if (onForbidden && isForbidden(error)) onForbidden(error as StatusError);
         else if (isGone(error))
@@ -429,6 +438,11 @@ export class InformerFactory implements AsyncDisposable {
   /** The error of a failing list or watch, if any. */
   get trouble(): string | undefined {
     return this.#errors.values().next().value;
+  }
+
+  /** Like `trouble`, for some collections. */
+  troubleWith(...collections: GroupVersionResource[]): string | undefined {
+    return this.#errors.entries().find(([key]) => collections.some((of) => isKeyOf(key, of)))?.[1];
   }
 
   async stop(): Promise<void> {

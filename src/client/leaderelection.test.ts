@@ -3,7 +3,7 @@ import type * as coordinationV1 from "../api/gen/coordination/v1.ts";
 import { internalError } from "../api/status.ts";
 import { SimulatedClock, wait } from "../platform/time/clock.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
-import { LeaderElector } from "./leaderelection.ts";
+import { type LeaderElectionOptions, LeaderElector } from "./leaderelection.ts";
 import { leases, resource } from "./resources.ts";
 
 const quiet = { info() {}, warn() {}, error() {} };
@@ -11,7 +11,13 @@ const settle = async () => {
   for (let i = 0; i < 20; i++) await new Promise((resolve) => setImmediate(resolve));
 };
 
-function candidate(api: MemoryApi, clock: SimulatedClock, identity: string, log: string[]) {
+function candidate(
+  api: MemoryApi,
+  clock: SimulatedClock,
+  identity: string,
+  log: string[],
+  work?: LeaderElectionOptions["work"],
+) {
   const stop = new AbortController();
   const elector = new LeaderElector(api, {
     namespace: "kube-system",
@@ -19,6 +25,7 @@ function candidate(api: MemoryApi, clock: SimulatedClock, identity: string, log:
     identity,
     clock,
     log: quiet,
+    work,
     onStartedLeading: () => log.push(`${identity} leads`),
     onStoppedLeading: () => log.push(`${identity} stopped`),
   });
@@ -185,4 +192,22 @@ test("wall clock changes neither expire a live leader's lease nor extend a dead 
   b.stop();
   await settle();
   await Promise.all([a.run, b.run]);
+});
+
+test("a leader whose watches stay broken stops its work and releases the lease", async () => {
+  const clock = new SimulatedClock();
+  const api = new MemoryApi(clock);
+  const log: string[] = [];
+  let problem: string | undefined = "watch of pods: refused";
+  const work = { apiProblem: () => problem, stop: async () => void log.push("work stopped") };
+  const a = candidate(api, clock, "a", log, work);
+  await advance(clock, 8);
+  problem = undefined;
+  await advance(clock, 20);
+  expect(log).toEqual(["a leads"]);
+  problem = "watch of pods: refused";
+  await advance(clock, 14);
+  expect(log).toEqual(["a leads", "work stopped", "a stopped"]);
+  expect((await lease(api)).spec.holderIdentity).toBeFalsy();
+  await a.run;
 });

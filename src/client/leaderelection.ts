@@ -4,10 +4,12 @@
 import type * as coordinationV1 from "../api/gen/coordination/v1.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { microTimestamp } from "../api/rules/time.ts";
-import { isNotFound } from "../api/status.ts";
+import { isAlreadyExists, isConflict, isNotFound } from "../api/status.ts";
+import type { Component } from "../platform/component.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { type Clock, realClock, wait } from "../platform/time/clock.ts";
 import { leases } from "./resources.ts";
+import { retryNow } from "./retry-now.ts";
 import { electionOptions } from "./settings.ts";
 import type { ApiTransport } from "./transport.ts";
 
@@ -20,6 +22,11 @@ export interface LeaderElectionOptions extends Partial<Settings<typeof electionO
   onStartedLeading(signal: AbortSignal): void;
   onStoppedLeading(): void;
   onNewLeader?(identity: string): void;
+  /**
+   * What the leader runs. If it has an `apiProblem` for `renewDeadline` although the Lease can be
+   * renewed, it is stopped and the Lease is released.
+   */
+  work?: Pick<Component, "apiProblem" | "stop">;
   clock?: Clock;
   log?: Logger;
 }
@@ -58,6 +65,10 @@ export class LeaderElector {
    */
   #observed: { lease?: coordinationV1.Lease; text: string; at: number } = { text: "", at: 0 };
   #reportedLeader: string | undefined;
+  #problem: string | undefined;
+  #hasResigned = false;
+  /** The time of the first of consecutive renewals at which `work` had a problem. */
+  #stalledSince: number | undefined;
 
   /** Throws as `checkElectionTiming` does. */
   constructor(transport: ApiTransport, options: LeaderElectionOptions) {
@@ -73,6 +84,16 @@ export class LeaderElector {
 
   get isLeader(): boolean {
     return this.#observed.lease?.spec.holderIdentity === this.#options.identity;
+  }
+
+  /** Why this candidate cannot lead, other than that another does. */
+  get problem(): string | undefined {
+    return this.#problem;
+  }
+
+  /** Whether `run` has ended because of a problem of `work`. */
+  get hasResigned(): boolean {
+    return this.#hasResigned;
   }
 
   /** Runs until the signal aborts or leadership is lost. On an abort, it releases the lease. */
@@ -112,8 +133,13 @@ export class LeaderElector {
       // After a stall, allow one more attempt. If another candidate has taken over, it fails with a
       // conflict.
       if (sentAt - due > STALL_THRESHOLD) deadline = Math.max(deadline, sentAt + this.#retryPeriod);
-      if (await this.#tryUntil(deadline)) deadline = deadlineAfter(sentAt);
-      else if (elapsed() >= deadline) {
+      if (await this.#tryUntil(deadline)) {
+        deadline = deadlineAfter(sentAt);
+        if (await this.#stopIfStalled()) break;
+        continue;
+      }
+      this.#stalledSince = undefined;
+      if (elapsed() >= deadline) {
         this.#log.error("Failed to renew lease", undefined, {
           lock: `${this.#options.namespace}/${this.#options.name}`,
         });
@@ -121,6 +147,26 @@ export class LeaderElector {
       }
     }
     await this.#release();
+  }
+
+  /** Returns whether it has stopped `work`. */
+  async #stopIfStalled(): Promise<boolean> {
+    const { work } = this.#options;
+    const problem = work?.apiProblem?.();
+    const now = this.#clock.elapsed();
+    if (!work || problem === undefined) {
+      this.#stalledSince = undefined;
+      return false;
+    }
+    // The API server answers, so watches that only wait out a back-off can resume.
+    if (this.#stalledSince === undefined) retryNow();
+    this.#stalledSince ??= now;
+    if (now - this.#stalledSince < this.#renewDeadline) return false;
+    this.#problem = `gave up its Lease: ${problem}`;
+    this.#log.warn("Releasing the lease, because the watches have ended", { err: problem });
+    this.#hasResigned = true;
+    await work.stop();
+    return true;
   }
 
   /** Like #tryAcquireOrRenew, but returns false at the deadline even if the request hangs. */
@@ -195,6 +241,8 @@ export class LeaderElector {
         throw error;
       }
     } catch (error) {
+      if (!isConflict(error) && !isAlreadyExists(error))
+        this.#problem = `cannot hold the Lease ${namespace}/${name}: ${(error as Error).message}`;
       this.#log.info(
         "Failed to acquire or renew the leader election lease",
         {
@@ -208,6 +256,7 @@ export class LeaderElector {
   }
 
   #observe(lease: coordinationV1.Lease): void {
+    this.#problem = undefined;
     const text = JSON.stringify(lease.spec);
     if (text !== this.#observed.text) this.#observed = { lease, text, at: this.#clock.elapsed() };
     else this.#observed.lease = lease;

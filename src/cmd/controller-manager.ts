@@ -103,7 +103,7 @@ export default componentCommand({
       componentInfo: () => ({ ...manager.described, flags: () => flags }),
       component: {
         // A standby counts as ready.
-        notReady: () => (o["leader-elect"] ? undefined : manager.notReady()),
+        notReady: () => (o["leader-elect"] ? manager.apiProblem() : manager.notReady()),
         metrics: () => manager.metrics.text(),
         nativeHistograms: () => manager.metrics.native,
       },

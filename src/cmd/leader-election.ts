@@ -43,6 +43,7 @@ export async function runAsLeader(
     name: o["leader-elect-resource-name"],
     identity: `${hostname()}_${randomUUID()}`,
     ...settingsOf(electionOptions, o),
+    work: component,
     onStartedLeading: () => void component.start().catch(failed.reject),
     onStoppedLeading: () => {},
   };

@@ -57,7 +57,7 @@ export default componentCommand({
       componentInfo: () => ({ ...scheduler.described, flags: () => flags }),
       component: {
         // A standby counts as ready.
-        notReady: () => (o["leader-elect"] ? undefined : scheduler.notReady()),
+        notReady: () => (o["leader-elect"] ? scheduler.apiProblem() : scheduler.notReady()),
         metrics: () => scheduler.metrics.text(),
         resourceMetrics: () => scheduler.metrics.resourcesText(),
         nativeHistograms: () => scheduler.metrics.native,

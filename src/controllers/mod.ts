@@ -12,6 +12,7 @@ import { withDefaults } from "../api/options/settings.ts";
 import type { KubernetesVersion } from "../api/version.ts";
 import { EventRecorder, type EventSink } from "../client/events.ts";
 import { type Informer, InformerFactory } from "../client/informer.ts";
+import { nodes, pods } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
 import { healthPaths } from "../platform/health-endpoints.ts";
@@ -76,6 +77,11 @@ export class ControllerManager implements Component {
     this.#options = { ...options, transport: this.metrics.requests.wrap(options.transport) };
     this.#log = options.log ?? logger("kube-controller-manager");
     this.#clock = options.clock ?? realClock;
+  }
+
+  /** One broken CRD or aggregated API is no reason to give up the Lease. */
+  apiProblem(): string | undefined {
+    return this.#informers?.troubleWith(pods, nodes);
   }
 
   notReady(): string | undefined {

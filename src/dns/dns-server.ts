@@ -252,6 +252,10 @@ export class DnsServer implements Component {
     return this.#podsSynced;
   }
 
+  apiProblem(): string | undefined {
+    return this.#informers.trouble;
+  }
+
   notReady(): string | undefined {
     if (this.#stopped) return "stopped";
     if (!this.#ready)

@@ -3,6 +3,7 @@
 import { deepEqual } from "../api/equal.ts";
 import { withDefaults } from "../api/options/settings.ts";
 import { parseNetwork } from "../api/rules/ip.ts";
+import { endpointSlices, services } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { ExponentialLimiter, WorkQueue } from "../client/workqueue.ts";
 import type { Component } from "../platform/component.ts";
@@ -125,6 +126,10 @@ export class Gateway implements Component {
     await this.#caches.start();
     await this.#serve().catch(() => this.#queue.add("serve"));
     this.#queue.start();
+  }
+
+  apiProblem(): string | undefined {
+    return this.#caches.informers.troubleWith(services, endpointSlices);
   }
 
   /** The gateway stays ready while the API server is down, and serves its last routing table. */

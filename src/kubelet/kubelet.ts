@@ -171,6 +171,10 @@ export class Kubelet implements Component {
     return this.#server?.address;
   }
 
+  apiProblem(): string | undefined {
+    return this.#podInformer?.trouble ?? this.#node?.leaseProblem;
+  }
+
   notReady(): string | undefined {
     if (!this.#node) return this.#runtimeError ?? "starting";
     return this.#node.notReadyReasons[0];

@@ -9,6 +9,12 @@ export interface Component {
   start(): Promise<void>;
   /** Why the component is not ready; undefined if it is. */
   notReady(): string | undefined;
+  /**
+   * Why it no longer follows the API server. It may still serve from its last view, and so be ready,
+   * but it is not healthy.
+   */
+  apiProblem?(): string | undefined;
+  readonly absence?: Absence | undefined;
   /** The component's URL, such as "https://127.0.0.1:6443". */
   readonly address?: string;
   /** Set for an external component, to the version that it reports. */
@@ -24,6 +30,12 @@ export interface Component {
   stop(): Promise<void>;
 }
 
+/**
+ * Why kubun does not run a component of the cluster's configuration. Only "missing" is not the
+ * user's choice; "unschedulable" means that they have tainted or cordoned every node.
+ */
+export type Absence = "missing" | "removed" | "replaced" | "unschedulable";
+
 /** One row of the `kubun status` table. */
 export interface ComponentStatus {
   name: string;
@@ -32,6 +44,7 @@ export interface ComponentStatus {
   healthy: boolean;
   /** Why the component is unhealthy. */
   message: string;
+  absence?: Absence | undefined;
   version: string;
   address: string;
   /** 0 if the component is external or not running. */

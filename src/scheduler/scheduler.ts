@@ -5,6 +5,7 @@ import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { DEFAULT_VERSION, type KubernetesVersion } from "../api/version.ts";
 import { type EventSink, referenceTo, SeriesRecorder } from "../client/events.ts";
 import { InformerFactory } from "../client/informer.ts";
+import { nodes, pods } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
 import { healthPaths } from "../platform/health-endpoints.ts";
@@ -248,6 +249,10 @@ export class Scheduler implements Component {
     await this.#sources.synced();
     this.#ready = true;
     this.#wake();
+  }
+
+  apiProblem(): string | undefined {
+    return this.#informers.troubleWith(pods, nodes);
   }
 
   notReady(): string | undefined {

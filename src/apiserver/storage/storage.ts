@@ -147,6 +147,10 @@ export class Storage {
     for (const reset of this.#resetListeners) reset();
   }
 
+  get isStopped(): boolean {
+    return this.#stopped;
+  }
+
   /** Called after each batch of changes with the cache's revision. */
   onProgress(listener: (revision: number) => void): () => void {
     this.#progressListeners.add(listener);

@@ -2,7 +2,7 @@
 // authorization and admission.
 import { deepFreeze } from "../../api/equal.ts";
 import { apiVersion, type KubeList, type KubeObject } from "../../api/object.ts";
-import { gone, StatusError } from "../../api/status.ts";
+import { gone, StatusError, serviceUnavailable } from "../../api/status.ts";
 import type {
   ApiTransport,
   DeleteOptions,
@@ -43,6 +43,9 @@ export class DirectTransport implements ApiTransport {
   }
 
   #context(options: WriteOptions = {}): RequestContext {
+    // Writes would still reach etcd, and watches would open on a cache that no longer changes.
+    if (this.#api.registry.storage.isStopped)
+      throw serviceUnavailable("the API server has stopped");
     const { fieldManager = this.#manager, fieldValidation = "Ignore", dryRun, force } = options;
     return {
       user: this.#user,

@@ -43,10 +43,14 @@ export const recordsDir = (runDir: string): string => join(runDir, "static-pods"
  * Writes to the container's standard error, from where the runtime takes its log. The pipe is
  * closed again, because the runtime waits for its end when the container exits.
  */
-export function writeToLog({ process }: ContainerRecord, text: string): void {
+export function writeToLog(container: ContainerRecord, text: string): void {
+  writeToFile(container, () => `/proc/${container.process.pid}/fd/2`, text);
+}
+
+function writeToFile({ process }: ContainerRecord, locate: () => string, text: string): void {
   try {
     if (!isProcessAlive(process)) return;
-    const fd = openSync(`/proc/${process.pid}/fd/2`, constants.O_WRONLY | constants.O_NONBLOCK);
+    const fd = openSync(locate(), constants.O_WRONLY | constants.O_NONBLOCK);
     try {
       writeSync(fd, text);
     } finally {
@@ -58,5 +62,7 @@ export function writeToLog({ process }: ContainerRecord, text: string): void {
 }
 
 /** Ends a container whose component has failed, so that the kubelet restarts it with back-off. */
-export const endContainer = ({ process }: ContainerRecord): void =>
-  void signalProcess(process, "SIGKILL");
+export function endContainer(container: ContainerRecord, { message }: Error): void {
+  writeToFile(container, () => fileIn(container, "/dev/termination-log"), message);
+  signalProcess(container.process, "SIGKILL");
+}

@@ -142,7 +142,7 @@ export class BuiltInContainers implements Component {
     } catch (error) {
       if (entry.isStopped) return;
       container.log.error("Failed to start", error);
-      endContainer(container);
+      endContainer(container, error as Error);
     }
   }
 

@@ -61,6 +61,7 @@ export function corednsComponent(
     name: server.name,
     address: server.address.replace(/:0$/, `:${corednsPorts.dns}`),
     notReady: () => server.notReady(),
+    apiProblem: () => server.apiProblem(),
     async start() {
       await server.start();
       if (server.notReady()) return;

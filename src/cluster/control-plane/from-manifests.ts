@@ -29,7 +29,6 @@ import { clusterFeatures } from "../model/upgrade.ts";
 import type { ControlPlaneOptions } from "./control-plane.ts";
 import { type Manifest, ManifestArguments } from "./manifest-arguments.ts";
 import {
-  type BuiltInApiServer,
   type ManifestContext,
   startApiServer,
   startControllerManager,
@@ -78,10 +77,10 @@ class ManifestPlane {
   readonly #pods = new Map<string, core.Pod>();
   /** What each unit was last started for: see `#keyOf`. */
   readonly #keys = new Map<ControlPlaneComponent, string>();
-  #server: BuiltInApiServer | undefined;
   #watcher: FSWatcher | undefined;
   #reconciling: Promise<unknown> = Promise.resolve();
   #isFollowing = false;
+  #hasOpenedEtcd = false;
 
   constructor(context: ManifestContext, store: StoreClient, etcd: EtcdPortsOptions | undefined) {
     this.#context = context;
@@ -104,8 +103,10 @@ class ManifestPlane {
     });
   }
 
-  readManifests(): Promise<void> {
-    return this.#files.start();
+  async readManifests(): Promise<void> {
+    await this.#files.start();
+    // The API server starts on this etcd, whose ports open later.
+    this.#keys.set("etcd", this.#keyOf("etcd"));
   }
 
   async run(name: ControlPlaneComponent): Promise<void> {
@@ -144,18 +145,23 @@ class ManifestPlane {
 
   async #reconcile(): Promise<void> {
     if (!this.#isFollowing) return;
-    const changed = controlPlaneComponents.filter(
-      (name) => this.#keyOf(name) !== this.#keys.get(name),
-    );
+    if (!this.#hasOpenedEtcd) {
+      this.#hasOpenedEtcd = true;
+      await this.units.etcd.run(this.#desiredOf("etcd"));
+    }
+    const changed = controlPlaneComponents.filter((name) => this.#mustRestart(name));
     for (const name of changed.toReversed()) await this.units[name].halt();
-    if (changed.includes("kube-apiserver")) this.#server = undefined;
     for (const name of changed) if (this.#isFollowing) await this.run(name);
   }
 
   #keyOf(name: ControlPlaneComponent): string {
+    return `${this.#podOf(name)?.metadata.uid} ${this.units[name].restarts}`;
+  }
+
+  #mustRestart(name: ControlPlaneComponent): boolean {
+    if (this.#keyOf(name) !== this.#keys.get(name)) return true;
     const dependency = dependencies[name];
-    const own = `${this.#podOf(name)?.metadata.uid} ${this.units[name].restarts}`;
-    return dependency ? `${own} ${this.#keyOf(dependency)}` : own;
+    return dependency !== undefined && this.#mustRestart(dependency);
   }
 
   /** Of two files with one pod, such as an editor's backup, the one that changed last counts. */
@@ -200,11 +206,10 @@ class ManifestPlane {
     }
     setLoggerVerbosity(component, args.takeInteger("v"));
     for (const argument of args.rest) logger(component).info(`FLAG: --${argument}`, undefined, 2);
-    if (component === "kube-scheduler") return startScheduler(args, context, this.#server, group);
+    if (component === "kube-scheduler") return startScheduler(args, context, group);
     if (component === "kube-controller-manager")
-      return startControllerManager(args, context, this.#server, group);
-    this.#server = await startApiServer(args, context, this.#builtInStore, group);
-    return this.#server.api;
+      return startControllerManager(args, context, group);
+    return startApiServer(args, context, this.#builtInStore, group);
   }
 }
 
@@ -231,6 +236,9 @@ export async function controlPlaneFromManifests(
       name,
       get address() {
         return unit.address;
+      },
+      get absence() {
+        return unit.absence;
       },
       notReady: () => unit.notReady(),
       stop: () => unit.stop(),

@@ -1,9 +1,10 @@
 import type { Settings } from "../../api/options/settings.ts";
-import { LeaderElector } from "../../client/leaderelection.ts";
+import { checkElectionTiming, LeaderElector } from "../../client/leaderelection.ts";
 import type { electionOptions } from "../../client/settings.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
+import { realClock, wait } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 
 /** The timeout for releasing the lease, in milliseconds. */
@@ -32,6 +33,9 @@ export class LeaderElected implements Component {
   readonly #options: LeaderElectedOptions;
   readonly #stop = new AbortController();
   #component: Component | undefined;
+  #elector: LeaderElector | undefined;
+  /** Why the last term ended, until the next candidacy. */
+  #failure: string | undefined;
   #leading = false;
   #running: Promise<void> | undefined;
 
@@ -60,12 +64,12 @@ export class LeaderElected implements Component {
     if (this.#running) return;
     this.#leading = false;
     await this.#component?.stop();
-    this.#running = this.#run(LeaderElector, identity);
+    this.#running = this.#run(identity);
   }
 
-  /** A standby counts as ready. */
+  /** A standby counts as ready if it could take over. */
   notReady(): string | undefined {
-    return this.#leading ? this.#component?.notReady() : undefined;
+    return this.#leading ? this.#component?.notReady() : (this.#failure ?? this.#elector?.problem);
   }
 
   async stop(): Promise<void> {
@@ -76,21 +80,19 @@ export class LeaderElected implements Component {
     await waitAtMost(this.#running, RELEASE_TIMEOUT);
   }
 
-  async #run(
-    Elector: typeof import("../../client/leaderelection.ts").LeaderElector,
-    identity: string,
-  ): Promise<void> {
+  async #run(identity: string): Promise<void> {
     const { signal } = this.#stop;
     const { lease, timing, transport, make } = this.#options;
     while (!signal.aborted) {
       const component = make();
       this.#component = component;
       const failed = new AbortController();
-      const elector = new Elector(transport, {
+      const elector = new LeaderElector(transport, {
         ...timing,
         namespace: "kube-system",
         name: lease,
         identity,
+        work: component,
         onStartedLeading: () => {
           this.#leading = true;
           component.start().catch((error: unknown) => {
@@ -98,6 +100,7 @@ export class LeaderElected implements Component {
               "Failed to start after winning the leader election; releasing the lease",
               error,
             );
+            this.#failure = (error as Error).message;
             failed.abort();
           });
         },
@@ -105,8 +108,13 @@ export class LeaderElected implements Component {
           this.#leading = false;
         },
       });
+      this.#elector = elector;
       await elector.run(AbortSignal.any([signal, failed.signal]));
       await component.stop();
+      if (this.#failure === undefined && !elector.hasResigned) continue;
+      // Every other candidate tries at least once in this time.
+      await wait(realClock, 3 * checkElectionTiming(timing ?? {}).retryPeriod, signal);
+      this.#failure = undefined;
     }
   }
 }

@@ -3,9 +3,11 @@
 
 import { X509Certificate } from "node:crypto";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
+import { serviceUnavailable } from "../../api/status.ts";
 import { userAgentOf } from "../../api/version.ts";
 import type { ApiServer } from "../../apiserver/mod.ts";
 import type { StoreClient } from "../../client/etcd.ts";
+import { forwardingTransport } from "../../client/forwarding.ts";
 import { HttpTransport, type RestConfig } from "../../client/http.ts";
 import { loadKubeconfig } from "../../client/kubeconfig.ts";
 import { checkElectionTiming } from "../../client/leaderelection.ts";
@@ -50,9 +52,11 @@ export interface ManifestContext {
   /** The cluster's own keys, for the flags that a manifest leaves out. */
   pki: PlanePki;
   options: ControlPlaneOptions & { dataDir: string; electionIdentity: string };
+  /** Set while the built-in API server runs. */
+  server?: BuiltInApiServer | undefined;
 }
 
-export interface BuiltInApiServer {
+interface BuiltInApiServer {
   api: ApiServer;
   /** The CAs of its clients. */
   clientCa: string;
@@ -68,10 +72,14 @@ const specOf = ({ host }: ManifestContext): ClusterSpec => ({
   schedulerArgs: undefined,
 });
 
+/** Each request goes to the API server that runs at that moment. */
 const inProcess =
-  (api: ApiServer): Transports =>
+  (context: ManifestContext): Transports =>
   (name, ...groups) =>
-    api.transport({ name, groups: [...groups, "system:authenticated"] });
+    forwardingTransport(() => {
+      if (!context.server) throw serviceUnavailable("the API server is not running");
+      return context.server.api.transport({ name, groups: [...groups, "system:authenticated"] });
+    });
 
 function takeApiServerPki(args: ManifestArguments, own: PlanePki): PlanePki {
   const publicKeys = [
@@ -126,7 +134,7 @@ export async function startApiServer(
   context: ManifestContext,
   store: StoreClient | undefined,
   group: ComponentGroup,
-): Promise<BuiltInApiServer> {
+): Promise<Component> {
   const { options } = context;
   const pki = takeApiServerPki(args, context.pki);
   const client = await takeStore(args, store, group);
@@ -140,11 +148,18 @@ export async function startApiServer(
     policyExemption: isExemptAfterConversion,
   });
   await group.start(api);
+  const isAudited = rest.some((argument) => flagOf(argument) === "audit-policy-file");
+  context.server = { api, clientCa: pki.caBundle ?? pki.ca.cert, isAudited };
+  group.adopt(
+    backgroundComponent("in-process clients", async () => {
+      context.server = undefined;
+    }),
+  );
   const hosts = describeHosts(options.listen.map(({ host }) => host));
   logger(api.name).info("Serving securely", { hosts, port: context.host.port });
   if (spec.network?.name === "calico") {
     const name = "calico-kube-controllers";
-    const transport = inProcess(api);
+    const transport = inProcess(context);
     await group.start(
       new LeaderElected({
         name,
@@ -155,8 +170,7 @@ export async function startApiServer(
       }),
     );
   }
-  const isAudited = rest.some((argument) => flagOf(argument) === "audit-policy-file");
-  return { api, clientCa: pki.caBundle ?? pki.ca.cert, isAudited };
+  return api;
 }
 
 type ElectedName = keyof typeof kubeconfigOf;
@@ -178,7 +192,6 @@ async function connect(
   kubeconfig: string,
   name: ElectedName,
   context: ManifestContext,
-  server: BuiltInApiServer | undefined,
   group: ComponentGroup,
 ): Promise<Transports> {
   const config = await loadKubeconfig(kubeconfig);
@@ -189,8 +202,9 @@ async function connect(
     void ensureServiceAccount(api, "kube-system", account).catch((err: unknown) =>
       logger(name).warn("Failed to create a ServiceAccount", { account, err }),
     );
+  const { server } = context;
   if (server && !server.isAudited && isUsualKubeconfig(config, name, context, server)) {
-    const transport = inProcess(server.api);
+    const transport = inProcess(context);
     return (user, ...groups) => {
       const account = accountOf(user);
       if (account) create(transport(`system:${name}`), account);
@@ -250,7 +264,6 @@ interface ElectedParts {
 async function startElected(
   { name, common, spec, pki, transport, make }: ElectedParts,
   context: ManifestContext,
-  server: BuiltInApiServer | undefined,
   group: ComponentGroup,
 ): Promise<Component> {
   const monitoring = new Monitoring();
@@ -265,7 +278,7 @@ async function startElected(
   });
   logger(name).info("Starting", { leaderElection: common.election.identity !== undefined });
   await group.start(elected);
-  const colocated = server?.api.colocatedComponents ?? [];
+  const colocated = context.server?.api.colocatedComponents ?? [];
   colocated.push(elected);
   group.adopt(
     backgroundComponent("component status", async () => {
@@ -288,7 +301,6 @@ async function startElected(
 export async function startControllerManager(
   args: ManifestArguments,
   context: ManifestContext,
-  server: BuiltInApiServer | undefined,
   group: ComponentGroup,
 ): Promise<Component> {
   const name = "kube-controller-manager";
@@ -303,7 +315,7 @@ export async function startControllerManager(
     serving: args.takeCertificate("tls-cert-file", "tls-private-key-file", own.serving),
   };
   const kubeconfig = args.takePath("kubeconfig") ?? kubeconfigOf[name];
-  const transport = await connect(kubeconfig, name, context, server, group);
+  const transport = await connect(kubeconfig, name, context, group);
   const controllerManagerArgs = args.forComponent(controllerManagerFlags, options.dataDir);
   const spec = { ...specOf(context), controllerManagerArgs };
   const make = await controllersOf(spec, pki, transport, {
@@ -311,13 +323,12 @@ export async function startControllerManager(
     // The components have pods, and so ordinary endpoints.
     controllerOptions: { ...options.controllerOptions, components: [] },
   });
-  return startElected({ name, common, spec, pki, transport, make }, context, server, group);
+  return startElected({ name, common, spec, pki, transport, make }, context, group);
 }
 
 export async function startScheduler(
   args: ManifestArguments,
   context: ManifestContext,
-  server: BuiltInApiServer | undefined,
   group: ComponentGroup,
 ): Promise<Component> {
   const name = "kube-scheduler";
@@ -331,9 +342,9 @@ export async function startScheduler(
   const inFile = fileArgs.take("kubeconfig");
   const kubeconfig = inFile ? args.pathOf(inFile) : args.takePath("kubeconfig");
   const common = takeCommonFlags(new Arguments([...fileArgs.rest, ...args.rest]), name, context);
-  const transport = await connect(kubeconfig ?? kubeconfigOf[name], name, context, server, group);
+  const transport = await connect(kubeconfig ?? kubeconfigOf[name], name, context, group);
   const spec = { ...specOf(context), schedulerArgs };
   const make = await schedulerOf(spec, transport, { ...options, hasLocalPaths: true });
   const pki = { ...own, serving };
-  return startElected({ name, common, spec, pki, transport, make }, context, server, group);
+  return startElected({ name, common, spec, pki, transport, make }, context, group);
 }

@@ -1,5 +1,7 @@
 // One component of a control plane that follows its manifests: what runs of it, and its container.
-import type { Component } from "../../platform/component.ts";
+
+import { existsSync } from "node:fs";
+import type { Absence, Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { copyLog, logger } from "../../platform/log.ts";
 import { type ContainerRecord, endContainer, writeToLog } from "../built-in/container.ts";
@@ -43,6 +45,12 @@ export class ManifestUnit {
     return this.#failure;
   }
 
+  get absence(): Absence | undefined {
+    if (this.#running) return undefined;
+    if (this.#isInContainer) return "replaced";
+    return this.#desired?.podUid || existsSync(manifestFile(this.name)) ? "missing" : "removed";
+  }
+
   get #isInContainer(): boolean {
     return this.#desired?.podUid !== undefined && !this.#desired.start;
   }
@@ -50,6 +58,7 @@ export class ManifestUnit {
   notReady(): string | undefined {
     if (this.#running) return this.#running.notReady();
     if (this.#isInContainer) return undefined;
+    if (this.absence === "removed") return `${manifestFile(this.name)} was removed`;
     if (this.#desired && !this.#desired.podUid)
       return `${manifestFile(this.name)} has no valid pod`;
     return this.#failure?.message ?? "restarting";
@@ -108,6 +117,6 @@ export class ManifestUnit {
   }
 
   #endContainerIfFailed(): void {
-    if (this.#failure && this.#ownContainer) endContainer(this.#ownContainer);
+    if (this.#failure && this.#ownContainer) endContainer(this.#ownContainer, this.#failure);
   }
 }

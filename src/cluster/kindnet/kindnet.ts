@@ -79,7 +79,7 @@ export class Kindnet implements Component {
   }
 
   notReady(): string | undefined {
-    return this.#problem;
+    return this.#problem ?? this.#nodes.trouble;
   }
 
   async stop(): Promise<void> {

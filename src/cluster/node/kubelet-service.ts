@@ -46,6 +46,10 @@ export class KubeletService implements Component {
     await this.call("start");
   }
 
+  apiProblem(): string | undefined {
+    return this.current?.apiProblem();
+  }
+
   notReady(): string | undefined {
     return this.current ? this.current.notReady() : (this.#failure ?? "stopped");
   }

@@ -3,7 +3,7 @@
 import type * as coordinationV1 from "../../api/gen/coordination/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { microTimestamp } from "../../api/rules/time.ts";
-import { isAlreadyExists, isConflict, isNotFound } from "../../api/status.ts";
+import { isAlreadyExists, isConflict, isNotFound, StatusError } from "../../api/status.ts";
 import type { EventSink, EventType } from "../../client/events.ts";
 import { leases, nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -19,6 +19,8 @@ const LEASE_NAMESPACE = "kube-node-lease";
 const LEASE_SECONDS = 40;
 const LEASE_PERIOD = 10_000;
 const LEASE_RETRY_DELAY = 200;
+/** Milliseconds after which an unanswered renewal shows that packets to the API server are lost. */
+const LEASE_TIMEOUT = 8000;
 const STATUS_PERIOD = 10_000;
 /** Milliseconds between reports of an unchanged status. */
 const REPORT_PERIOD = 300_000;
@@ -91,6 +93,8 @@ export class NodeAgent {
   #features: coreV1.NodeFeatures | undefined;
   #updating: Promise<void> | undefined;
   #updatePending = false;
+  #renewingSince: number | undefined;
+  #leaseRefusal: string | undefined;
   #podCidr = "";
   #runtimeProblems: string[] = ["container runtime status check may not have completed yet"];
 
@@ -103,6 +107,14 @@ export class NodeAgent {
    */
   get notReadyReasons(): string[] {
     return this.#ready ? [] : [...this.#runtimeProblems, ...this.#o.notReadyReasons()];
+  }
+
+  /** Why the Lease is not renewed. A refused connection shows in the watches instead. */
+  get leaseProblem(): string | undefined {
+    const now = this.#o.clock.elapsed();
+    const isUnanswered = now - (this.#renewingSince ?? now) > LEASE_TIMEOUT;
+    const why = isUnanswered ? "the API server does not respond" : this.#leaseRefusal;
+    return why && `cannot renew the node's Lease: ${why}`;
   }
 
   get node(): coreV1.Node | undefined {
@@ -410,6 +422,13 @@ export class NodeAgent {
   }
 
   async #renewLease(): Promise<void> {
+    this.#renewingSince = this.#o.clock.elapsed();
+    this.#leaseRefusal = undefined;
+    await this.#writeLease();
+    this.#renewingSince = undefined;
+  }
+
+  async #writeLease(): Promise<void> {
     const { transport, name } = this.#o;
     const target = { ...leases, namespace: LEASE_NAMESPACE, name };
     const renewTime = microTimestamp(this.#o.clock.now());
@@ -443,6 +462,7 @@ export class NodeAgent {
 
   #leaseError(error: unknown): void {
     if (this.#stop.signal.aborted || isConflict(error)) return;
+    if (error instanceof StatusError && error.code < 500) this.#leaseRefusal = error.message;
     this.#o.log.warn("Failed to ensure lease exists, will retry", { err: error });
   }
 }
