@@ -106,6 +106,8 @@ function commandsPage(): Page {
 const problemPlaceholders: Readonly<Record<keyof typeof problemKinds, readonly string[]>> = {
   NotResponding: ["PID"],
   ComponentUnhealthy: ["COMPONENT"],
+  ComponentRemoved: ["COMPONENT"],
+  DnsFailing: ["NAME"],
   Restarting: ["PID"],
   NamespacesLost: ["PID"],
   CrashLoop: ["PROCESS"],

@@ -14,6 +14,7 @@ import {
   stateProblems,
 } from "./health/data-dir.ts";
 import { lacksSandbox, nodeProblems } from "./health/nodes.ts";
+import { dnsProblems, fromCache, permissionProblems } from "./health/probes.ts";
 import { componentProblem, nodeRows } from "./health/report.ts";
 import { restrictionProblems } from "./health/restrictions.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
@@ -49,14 +50,13 @@ export interface StatusSources {
   childComponents: () => Promise<ComponentStatus[]>;
 }
 
-/** Read from the watch cache, so that `status` still works while etcd is down. */
-const fromCache = { resourceVersion: "0" };
-
 const coreV1 = (resource: string) => ({ group: "", version: "v1", resource });
 
-async function examineNodes(
-  api: ApiTransport,
-): Promise<{ nodes: NodeStatus[]; problems: Problem[] }> {
+/** Compares what the processes report with the cluster's objects. */
+async function examine(
+  { api, cluster }: StatusSources,
+  reported: Promise<ComponentStatus[]>,
+): Promise<{ components: ComponentStatus[]; nodes: NodeStatus[]; problems: Problem[] }> {
   const [{ items: nodes }, { items: pods }] = await Promise.all([
     api.list<core.Node>(coreV1("nodes"), fromCache),
     api.list<core.Pod>(coreV1("pods"), fromCache),
@@ -65,10 +65,27 @@ async function examineNodes(
   const events = pods.some(lacksSandbox)
     ? (await api.list<core.Event>(coreV1("events"), failed)).items
     : [];
-  return {
-    nodes: nodeRows(nodes, pods),
-    problems: [...nodeProblems(nodes, pods, events), ...(await rotationProblems(api))],
-  };
+  let components = await reported;
+  if (cluster.kindAddons && cluster.runtime !== "none") {
+    const { kindComponents } = await import("./health/kind.ts");
+    components = await kindComponents(api, cluster, { nodes, pods, components });
+  }
+  const problems = await Promise.all([
+    nodeProblems(nodes, pods, events),
+    rotationProblems(api),
+    permissionProblems(api, cluster),
+    dnsProblems(api, cluster, components),
+  ]);
+  return { components, nodes: nodeRows(nodes, pods), problems: problems.flat() };
+}
+
+async function reportedComponents(s: StatusSources): Promise<ComponentStatus[]> {
+  const rows = await Promise.all([
+    collectStatuses([...s.controlPlane, ...(s.firewall?.isBlocked ? [s.firewall] : [])], ""),
+    s.node ? collectStatuses(s.node.components, s.node.name) : [],
+    s.childComponents(),
+  ]);
+  return rows.flat();
 }
 
 function fileProblems({ dir, cluster, server, certificates }: StatusSources): Problem[] {
@@ -90,11 +107,13 @@ function fileProblems({ dir, cluster, server, certificates }: StatusSources): Pr
  * takes the problems into account.
  */
 export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
-  const [machines, { nodes, problems }, ...rows] = await Promise.all([
+  const reported = reportedComponents(s);
+  const [machines, { components, nodes, problems }] = await Promise.all([
     s.members(),
     // With high availability, these are HTTPS requests, which fail if the control plane is
     // unhealthy. Report that as a problem.
-    examineNodes(s.api).catch((error: Error) => ({
+    examine(s, reported).catch(async (error: Error) => ({
+      components: await reported,
       nodes: undefined,
       problems: [
         problem(
@@ -104,11 +123,7 @@ export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
         ),
       ],
     })),
-    collectStatuses([...s.controlPlane, ...(s.firewall?.isBlocked ? [s.firewall] : [])], ""),
-    s.node ? collectStatuses(s.node.components, s.node.name) : [],
-    s.childComponents(),
   ]);
-  const components = rows.flat();
   return {
     id: s.cluster.id,
     ready: components.every((c) => c.healthy) && (nodes?.every((n) => n.ready) ?? false),
@@ -120,7 +135,7 @@ export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
       ...(machines?.problems ?? []),
       ...fileProblems(s),
       ...(await restrictionProblems(s.cluster, s.dir.path)),
-      ...components.filter((c) => !c.healthy).map(componentProblem),
+      ...components.filter((c) => !c.healthy || c.absence === "removed").map(componentProblem),
       ...components.flatMap(({ crashLoop }) =>
         crashLoop ? [problem("CrashLoop", crashLoop)] : [],
       ),

@@ -1,6 +1,6 @@
 import type { Kinds } from "../api/gen/kinds.ts";
 import type { KubeObject } from "../api/object.ts";
-import { causesOf } from "../client/causes.ts";
+import { causesOf, unhealthyComponents } from "../client/causes.ts";
 import { checkArgument, checkCollection, checkOptions } from "../client/check-arguments.ts";
 import { Client, type ClientEnvironment } from "../client/client.ts";
 import { applyManifests, type Manifests } from "../client/manifests.ts";
@@ -115,13 +115,11 @@ export abstract class BaseCluster<B extends BaseBackend<B>> implements AsyncDisp
       );
     checkOptions("waitFor", options, waitOptionRules);
     const explainer: Explainer = {
-      causesOf: (object) =>
-        causesOf(
-          this.backend.transport("kubun:wait-for", "system:masters"),
-          of,
-          object,
-          this.clock.now(),
-        ),
+      causesOf: async (object) => {
+        const api = this.backend.transport("kubun:wait-for", "system:masters");
+        const causes = [unhealthyComponents(api), causesOf(api, of, object, this.clock.now())];
+        return (await Promise.all(causes)).flat();
+      },
       warn: (message) => console.warn(`kubun: still waiting; ${message}`),
     };
     const predicate =

@@ -125,6 +125,11 @@ export function clusterService(
     explainReachability: (request, context) =>
       asCaller(context, (api) => requireExplainers().reachability(api, connectionOf(request))),
 
+    async health(_, context) {
+      await checkMetrics(context);
+      return (await explainers?.health?.()) ?? {};
+    },
+
     async store(_, context) {
       await checkMetrics(context);
       try {

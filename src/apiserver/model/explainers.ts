@@ -26,9 +26,16 @@ export interface SchedulingExplanation {
  * Explainers read through the transport, with the caller's permissions, and throw its StatusErrors.
  */
 export interface Explainers {
+  /** Unlike the others, it reads with the cluster's own permissions. */
+  health?: (() => Promise<ClusterHealth>) | undefined;
   scheduling(api: ApiTransport, pod: Pod): Promise<SchedulingExplanation>;
   reachability(
     api: ApiTransport,
     connection: Connection,
   ): Promise<{ allowed: boolean; egress: string; ingress: string }>;
+}
+
+export interface ClusterHealth {
+  ready: boolean;
+  problems: Record<"code" | "severity" | "message" | "remedy", string>[];
 }

@@ -3,7 +3,7 @@
 // all start their control plane through this file.
 
 import { familyOf } from "../../api/rules/ip.ts";
-import type { ApiServer, ApiServerOptions } from "../../apiserver/mod.ts";
+import type { ApiServer, ApiServerOptions, Explainers } from "../../apiserver/mod.ts";
 import { LoadBalancerClaims } from "../../calico/kube-controllers/claims.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -47,6 +47,8 @@ export interface ControlPlaneOptions extends Files {
   testControls?: ApiServerOptions["testing"];
   /** Whether the API server calls no webhook and no aggregated API server. */
   isOffline?: boolean;
+  /** The verdict that the console shows. */
+  health?: Explainers["health"];
   policyExemption?: ApiServerOptions["policyExemption"];
   /** Wraps the transport of each component, to observe its requests. */
   wrapTransport?(transport: ApiTransport): ApiTransport;
@@ -204,7 +206,7 @@ export async function createApiServer(
     generation: spec.generation,
     enabledAdmission: ["NodeRestriction"],
     policyExemption: options.policyExemption,
-    explainers: explainersFor(clusterFeatures(spec)),
+    explainers: { ...explainersFor(clusterFeatures(spec)), health: options.health },
     history: historyOptions(spec, options.historyDir),
     console: isAddonEnabled(spec, "console")
       ? (request) => serveConsole(request, () => consoleClusterInfo(spec))

@@ -20,7 +20,11 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
 import { clusterFeatures } from "../model/upgrade.ts";
-import { type ComponentStatus, componentStatuses } from "../processes/status-socket.ts";
+import {
+  type ComponentStatus,
+  componentStatuses,
+  fetchHealth,
+} from "../processes/status-socket.ts";
 import { serveStore } from "../processes/store-socket.ts";
 import type { Progress } from "../progress/progress.ts";
 import { type ControlPlaneOptions, controlPlane } from "./control-plane.ts";
@@ -216,6 +220,7 @@ export async function startReplica(
       listen: (plane.listen ?? [host, "127.0.0.1"]).map((host) => ({ host, port: plane.port })),
       advertiseAddress: host,
       servesComponentMetrics: true,
+      health: () => fetchHealth(cluster),
       controllerOptions: { deleteHostPath: (path: string) => deleteHostPath(cluster, path) },
     };
     if (hasKubeadmFiles(dir, cluster)) {

@@ -28,6 +28,7 @@ import { HISTORY_DIR } from "../model/history-settings.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { versionOf } from "../model/upgrade.ts";
+import { fetchHealth } from "../processes/status-socket.ts";
 import { serveStore } from "../processes/store-socket.ts";
 import type { Progress } from "../progress/progress.ts";
 import { controlPlane, type RunningControlPlane } from "./control-plane.ts";
@@ -209,6 +210,7 @@ export async function startControlPlane(
       listen: listen.map((host) => ({ host, port: cluster.port })),
       advertiseAddress: ips[0],
       servesComponentMetrics: true,
+      health: () => fetchHealth(cluster),
       controllerOptions: { deleteHostPath: (path: string) => deleteHostPath(cluster, path) },
       electionIdentity: membership && electionIdentity(memberOptions.name, membership),
     };

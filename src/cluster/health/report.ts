@@ -17,5 +17,7 @@ export function nodeRows(nodes: readonly core.Node[], pods: readonly core.Pod[])
   }));
 }
 
-export const componentProblem = ({ name, node, message }: ComponentStatus): Problem =>
-  problem("ComponentUnhealthy", node ? `${name} on ${node}` : name, message);
+export function componentProblem({ name, node, healthy, message }: ComponentStatus): Problem {
+  const subject = node ? `${name} on ${node}` : name;
+  return problem(healthy ? "ComponentRemoved" : "ComponentUnhealthy", subject, message);
+}

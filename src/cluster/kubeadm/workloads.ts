@@ -1,7 +1,12 @@
 // The workloads that run the add-ons of a kind cluster.
+
+import type * as core from "../../api/gen/core/v1.ts";
 import type { Target } from "../../client/transport.ts";
 import { type ClusterSpec, isAddonEnabled } from "../model/spec.ts";
 import { STORAGE_NAMESPACE, SYSTEM_NAMESPACE } from "./images.ts";
+
+/** The setup step that creates them. It has a row in `status` until it succeeds. */
+export const WORKLOADS_STEP = "kind-addons";
 
 export interface SystemWorkload {
   target: Target & { namespace: string; name: string };
@@ -27,7 +32,7 @@ export const systemWorkloads: readonly SystemWorkload[] = [
   },
   {
     target: targetOf("daemonsets", "kindnet"),
-    rowNames: ["kindnet", "felix"],
+    rowNames: ["kindnet", "felix", "policy warnings"],
     isConfigured: ({ network }) => network === undefined,
   },
   {
@@ -41,3 +46,7 @@ export const systemWorkloads: readonly SystemWorkload[] = [
     isConfigured: (spec) => isAddonEnabled(spec, "provisioner"),
   },
 ];
+
+/** Whether a user set the taint, and not a controller for one of the node's conditions. */
+export const isUsersTaint = ({ key }: core.Taint): boolean =>
+  !key.startsWith("node.kubernetes.io/") || key === "node.kubernetes.io/unschedulable";

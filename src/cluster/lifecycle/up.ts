@@ -4,6 +4,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
+import { waitUntilHealthy } from "../health/wait.ts";
 import { addKubeconfig, checkKubeconfig } from "../kubeconfig/kubeconfig.ts";
 import { enableRuntimeFs } from "../machine/runtime-fs.ts";
 import type { PreloadedProcess } from "../main-process.ts";
@@ -12,6 +13,7 @@ import type { ClusterFile, RunState } from "../model/cluster-file.ts";
 import { ConcurrentStartError, type DataDir, isRunning } from "../model/data-dir.ts";
 import { imageCacheSizeFromEnvironment } from "../model/image-cache-settings.ts";
 import { podCidrOf } from "../model/node-layout.ts";
+import type { Problem } from "../model/problems.ts";
 import { remedy } from "../model/remedy.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
 import { storedPath } from "../model/stored-path.ts";
@@ -54,6 +56,17 @@ export interface Reporter {
   /** @param template a message with field paths in braces, as in a SpecError */
   warn(template: string): void;
   ready(dir: DataDir, kubeconfig: string): Promise<void>;
+  notReady(dir: DataDir, errors: readonly Problem[]): void;
+}
+
+/** Returns the exit code. A cluster that is not ready keeps running, so that it can be repaired. */
+async function reportHealth(dir: DataDir, kubeconfig: string, report: Reporter): Promise<number> {
+  const [{ errors, isIncomplete }] = await Promise.all([
+    waitUntilHealthy(dir.read()!),
+    report.ready(dir, kubeconfig),
+  ]);
+  if (errors.length > 0) report.notReady(dir, errors);
+  return isIncomplete ? 1 : 0;
 }
 
 /** Converts the request's file paths to the form that cluster.json stores (see `storedPath`). */
@@ -72,8 +85,7 @@ async function useRunning(
     );
   if (kubeconfig) await addKubeconfig(dir, cluster, kubeconfig);
   process.stdout.write(`already running at ${cluster.server} (process ${cluster.pid})\n`);
-  await report.ready(dir, kubeconfig ?? cluster.kubeconfig);
-  return 0;
+  return reportHealth(dir, kubeconfig ?? cluster.kubeconfig, report);
 }
 
 /**
@@ -176,12 +188,14 @@ async function tryUp(
     verbosity: options.verbosity,
     takenPort,
   };
-  return await launch(
-    { dir, command: "up", plan, onReady: () => report.ready(dir, plan.kubeconfig) },
-    stored,
-    detaches,
-    preloaded,
-  );
+  let healthCode = 0;
+  const onReady = async (): Promise<void> => {
+    // In the foreground, waiting would keep the main process from handling signals.
+    if (detaches) healthCode = await reportHealth(dir, plan.kubeconfig, report);
+    else await report.ready(dir, plan.kubeconfig);
+  };
+  const code = await launch({ dir, command: "up", plan, onReady }, stored, detaches, preloaded);
+  return code || healthCode;
 }
 
 /**

@@ -34,6 +34,17 @@ export const problemKinds = {
     message: (name, why) => `${name} is not healthy: ${why}`,
     remedy: () => `see ${remedy("logs")}`,
   },
+  ComponentRemoved: {
+    severity: "warning",
+    message: (name, how) => `${name} was removed: ${how}`,
+    remedy: () => "restore it, unless something else does its job",
+  },
+  DnsFailing: {
+    severity: "error",
+    message: (name, why) => `kube-dns does not resolve ${name}: ${why}`,
+    remedy: () =>
+      `check the Service kube-dns and the ConfigMap coredns in kube-system, and see ${remedy("logs")}`,
+  },
   Restarting: {
     severity: "error",
     message: (pid) => `process ${pid} of the cluster has exited, and is being restarted`,

@@ -9,7 +9,7 @@ import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import { proportionalSetSize } from "../../platform/runtime/memory.ts";
 import { serveHttp } from "../../platform/runtime/serve-http.ts";
 import { VERSION } from "../../platform/version.ts";
-import type { Problem } from "../model/problems.ts";
+import { isError, type Problem, problem } from "../model/problems.ts";
 
 export type { ComponentStatus };
 
@@ -62,13 +62,14 @@ export function componentStatuses(
 ): ComponentStatus[] {
   const [memory, proportionalMemory] = [process.memoryUsage.rss(), proportionalSetSize()];
   return components.map((c) => {
-    const why = c.notReady();
+    const why = c.notReady() ?? c.apiProblem?.();
     const isInProcess = c.externalVersion === undefined;
     return {
       name: c.name,
       node,
       healthy: why === undefined,
       message: why ?? "",
+      ...(c.absence && { absence: c.absence }),
       version: c.externalVersion ?? VERSION,
       address: c.address ?? "",
       pid: isInProcess ? process.pid : 0,
@@ -147,6 +148,21 @@ async function getFromSocket(runDir: string, timeout: number, path = "status"): 
 /** Fetches the cluster's status from the main process. Throws if no process is listening. */
 export const fetchStatus = async (runDir: string, timeout = 5000) =>
   (await getFromSocket(runDir, timeout)) as ClusterStatus;
+
+/** The main process's verdict. One that does not respond is a problem too. */
+export async function fetchHealth({
+  runDir,
+  pid,
+}: {
+  runDir: string;
+  pid?: number;
+}): Promise<Required<Pick<ClusterStatus, "ready" | "components" | "problems">>> {
+  const status = await fetchStatus(runDir, 10_000).catch(() => undefined);
+  if (!status || status.starting)
+    return { ready: false, components: [], problems: [problem("NotResponding", String(pid))] };
+  const { ready, components, problems = [] } = status;
+  return { ready: ready && !problems.some(isError), components, problems };
+}
 
 /**
  * Fetches the component statuses of a child process. Throws if no process is listening. The timeout

@@ -27,6 +27,8 @@ import { exportKubeconfig } from "./kubeconfig.ts";
 import { log } from "./log.ts";
 
 const MAX_VERBOSITY = 10;
+/** Milliseconds. The cluster works by then, and only some pods' statuses lag behind. */
+const DEFAULT_WAIT = 15_000;
 
 const flags = {
   name: nameFlag,
@@ -34,7 +36,10 @@ const flags = {
   image: optionalText("IMAGE", "node image, whose tag selects the Kubernetes version"),
   kubeconfig: kubeconfigFlag,
   retain: bool(false, "keep the cluster's logs and data if it fails to start"),
-  wait: duration(0, "how long to wait for the system pods; the nodes are always waited for"),
+  wait: duration(
+    0,
+    "how long to wait for every system pod; nodes, DNS and Services are always waited for",
+  ),
 };
 
 async function readConfig(file: string): Promise<KindConfig> {
@@ -94,7 +99,7 @@ async function create(values: FlagValues<typeof flags & typeof globalFlags>): Pr
   log(` ✓ Started Kubernetes ${plan.values.kubernetesVersion} with kubun`);
   const created = existingCluster(name);
   await exportKubeconfig(created, kubeconfig);
-  if (values.wait > 0) await (await import("./wait.ts")).waitForSystemPods(created, values.wait);
+  await (await import("./wait.ts")).waitForSystemPods(created, values.wait || DEFAULT_WAIT);
   const file = values.kubeconfig ? ` --kubeconfig ${shellQuote(values.kubeconfig)}` : "";
   log(`You can now use your cluster with:\n\nkubectl cluster-info --context kind-${name}${file}`);
 }

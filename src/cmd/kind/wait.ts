@@ -1,4 +1,4 @@
-// The --wait of `kind create cluster`.
+// The last step of `kind create cluster`.
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { HttpTransport } from "../../client/http.ts";

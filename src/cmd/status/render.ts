@@ -60,13 +60,19 @@ function memoryByRow(components: readonly ComponentStatus[]): Map<ComponentStatu
   );
 }
 
+/** The cause of an absence is long, and stands among the problems. */
+function healthOf({ healthy, message, absence }: ComponentStatus): string {
+  if (absence === "replaced" && !healthy) return "replaced, not ready";
+  return absence ?? (healthy ? "ok" : message);
+}
+
 /** @param kubunVersion omitted from the rows, so that only external components show a version */
 function componentTable(
   components: readonly ComponentStatus[],
   memory: Map<ComponentStatus, number>,
   kubunVersion: string | undefined,
 ): string {
-  const kindOf = ({ name, healthy }: ComponentStatus) => `${name} ${healthy}`;
+  const kindOf = ({ name, healthy, absence }: ComponentStatus) => `${name} ${healthy} ${absence}`;
   const similar = Map.groupBy(components, kindOf);
   const rows = components.flatMap((c) => {
     const group = similar.get(kindOf(c))!;
@@ -81,7 +87,7 @@ function componentTable(
       [
         title,
         node || "-",
-        c.healthy ? "ok" : c.message,
+        healthOf(c),
         address || "-",
         pid || "-",
         sizes.length > 0 ? `${sum(sizes)} MiB` : "",

@@ -5,10 +5,11 @@ import type { Reporter } from "../../cluster/lifecycle/up.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { cidrsOf } from "../../cluster/model/dual-stack.ts";
 import { SpecError } from "../../cluster/model/spec-error.ts";
-import { kubernetesVersionLabel } from "../../cluster/model/title.ts";
+import { clusterTitle, kubernetesVersionLabel } from "../../cluster/model/title.ts";
 import { versionOf } from "../../cluster/model/upgrade.ts";
 import { connectKubectl } from "../model/connect-kubectl.ts";
 import { consoleLine } from "../model/console-line.ts";
+import { renderProblems } from "../status/render.ts";
 import { renderWithFlagNames } from "./request.ts";
 
 function missingCniHint(cluster: ClusterFile): string {
@@ -27,6 +28,10 @@ function versionLine(cluster: ClusterFile): string {
 export const reporter: Reporter = {
   warn: (template) =>
     void process.stderr.write(`${renderWithFlagNames(new SpecError(template))}\n`),
+  notReady: (dir, errors) =>
+    void process.stderr.write(
+      `${clusterTitle(dir)} has started, but is not ready\n${renderProblems(errors)}`,
+    ),
   async ready(dir, kubeconfig) {
     const cluster = dir.read()!;
     const cniHint =

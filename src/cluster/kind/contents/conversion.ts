@@ -8,14 +8,10 @@ import type { ApiTransport } from "../../../client/transport.ts";
 import { createIfMissing, getIfExists, kubeSystem, runOnce } from "../../addons/objects.ts";
 import { CONVERTED, predatesSystemPods } from "../../kubeadm/exemption.ts";
 import { isWhollyBuiltIn, noRequests, SYSTEM_NAMESPACE } from "../../kubeadm/images.ts";
-import { type SystemWorkload, systemWorkloads } from "../../kubeadm/workloads.ts";
+import { isUsersTaint, type SystemWorkload, systemWorkloads } from "../../kubeadm/workloads.ts";
 
 /** What 0.4.0 gave CoreDNS and kindnet. Any other request is the user's. */
 const FORMER_CPU_REQUEST = "100m";
-
-/** Whether a user set the taint, and not a controller for one of the node's conditions. */
-const isUsersTaint = ({ key }: core.Taint): boolean =>
-  !key.startsWith("node.kubernetes.io/") || key === "node.kubernetes.io/unschedulable";
 
 /** Lets the pods run where the component did: on the first node, however full or tainted. */
 async function fitWorkload(

@@ -18,7 +18,7 @@ import {
 } from "../../kubeadm/node.ts";
 import type { Manifest } from "../../kubeadm/objects.ts";
 import { Patches } from "../../kubeadm/patches.ts";
-import { proxyTarget } from "../../kubeadm/workloads.ts";
+import { proxyTarget, WORKLOADS_STEP } from "../../kubeadm/workloads.ts";
 import { roleOf } from "../../model/cluster-file.ts";
 import { nodeNames } from "../../model/node-layout.ts";
 import { isAddonEnabled } from "../../model/spec.ts";
@@ -79,7 +79,7 @@ export class KindFurnisher {
   async createWorkloads(): Promise<void> {
     const { api, cluster, runSetupTask } = this.#context;
     if (roleOf(cluster) !== "first") return;
-    await runSetupTask("kind-addons", async () => {
+    await runSetupTask(WORKLOADS_STEP, async () => {
       await this.#installWorkloads();
       if (this.#isExisting)
         await completeConversion(api, this.#host.name, isAddonEnabled(cluster, "dns"));

@@ -2,6 +2,7 @@
 import type {
   ExplainReachabilityResponse,
   ExplainSchedulingResponse,
+  HealthResponse,
   HistoryResponse,
   StoreResponse,
   TopologyResponse,
@@ -19,6 +20,7 @@ interface Responses {
   Topology: TopologyResponse;
   ExplainScheduling: ExplainSchedulingResponse;
   ExplainReachability: ExplainReachabilityResponse;
+  Health: HealthResponse;
   Store: StoreResponse;
   History: HistoryResponse;
 }

@@ -17,7 +17,7 @@ import { EventTable, newestFirst } from "../ui/events.tsx";
 import { lazy } from "../ui/lazy.tsx";
 import { Badge, Card, TableCard } from "../ui/parts.tsx";
 import { linkTo, useNamespace } from "../ui/route.ts";
-import { ApiHealth, StoreMembers } from "./store.tsx";
+import { ApiHealth, ClusterErrors, StoreMembers } from "./store.tsx";
 import { MachineTable, UsageTiles, useMachines } from "./usage.tsx";
 
 const LastHour = lazy(async () => (await import("./last-hour.tsx")).LastHour);
@@ -168,6 +168,7 @@ export function Overview() {
           <ApiHealth />
         </div>
       </div>
+      <ClusterErrors />
       <Problems of={lists} namespace={namespace} />
       <ul class="tiles">
         {lists.map(

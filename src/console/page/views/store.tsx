@@ -1,5 +1,5 @@
 /** @jsxImportSource preact */
-// etcd's members, and whether the apiserver's own checks succeed.
+// etcd's members, and the health of the API server and the cluster.
 
 import { formatBytes } from "../../../platform/byte-size.ts";
 import { type ApiError, request } from "../client/api.ts";
@@ -9,6 +9,7 @@ import { Alert, Badge, Card, Table } from "../ui/parts.tsx";
 
 /** Milliseconds. */
 const POLL_INTERVAL_MS = 10_000;
+const MAX_ERRORS = 5;
 
 /** Returns the failing /readyz checks. The server is ready if there are none. */
 async function failedChecks(signal: AbortSignal): Promise<string[]> {
@@ -31,6 +32,24 @@ export function ApiHealth() {
     <Badge of={{ label: "API server ready", tone: "good" }} />
   ) : (
     <span role="alert">API server not ready: {failed.join(", ")}</span>
+  );
+}
+
+/** The errors of `kubun status`. Only kubun's clusters report them, and not to every user. */
+export function ClusterErrors() {
+  const { value } = usePolled((signal) => callCluster("Health", {}, signal), [], POLL_INTERVAL_MS);
+  if (value?.ready !== false) return null;
+  const errors = (value.problems ?? []).filter(({ severity }) => severity === "error");
+  return (
+    <div class="notice">
+      <strong class="bad">The cluster is not ready.</strong>
+      {errors.slice(0, MAX_ERRORS).map(({ message }) => (
+        <p key={message}>{message}</p>
+      ))}
+      <small>
+        <code>kubun status</code> lists every problem with its remedy.
+      </small>
+    </div>
   );
 }
 

@@ -1,0 +1,83 @@
+// Completes the rows of a kind cluster, whose components run only if their pods do.
+import { isReady } from "../../api/rules/conditions.ts";
+import { causesOf } from "../../client/causes.ts";
+import { daemonSets, deployments, pods } from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import type { ComponentStatus } from "../../platform/component.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
+import { getIfExists } from "../addons/objects.ts";
+import { SYSTEM_NAMESPACE } from "../kubeadm/images.ts";
+import { type SystemWorkload, systemWorkloads, WORKLOADS_STEP } from "../kubeadm/workloads.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import { nodeName } from "../model/node-layout.ts";
+import { getCached, PROBE_TIMEOUT } from "./probes.ts";
+import { absentRows, type Observed, type Workload } from "./workloads.ts";
+
+/** The causes need etcd, which may be down. */
+async function withCauses(
+  rows: ComponentStatus[],
+  causes: Promise<string[]>,
+): Promise<ComponentStatus[]> {
+  const found = await waitAtMost(causes, PROBE_TIMEOUT).catch(() => undefined);
+  if (!found?.length) return rows;
+  const text = found.join("; ");
+  return rows.map((row) => (row.healthy ? row : { ...row, message: `${row.message}: ${text}` }));
+}
+
+async function workloadRows(
+  api: ApiTransport,
+  cluster: ClusterFile,
+  workload: SystemWorkload,
+  observed: Observed,
+): Promise<ComponentStatus[]> {
+  const { target } = workload;
+  // A workload that was just created may not be in the cache yet.
+  const live =
+    (await getCached<Workload>(api, target)) ??
+    ((await waitAtMost(getIfExists(api, target), PROBE_TIMEOUT)) as Workload | undefined);
+  // The real kind installs kindnet itself, in a cluster whose spec has no network.
+  if (!live && !workload.isConfigured(cluster)) return [];
+  const rows = absentRows(workload, live, observed);
+  const setup = observed.components.find(({ name }) => name === WORKLOADS_STEP);
+  if (!live && setup)
+    return rows.map((row) => ({
+      ...row,
+      healthy: false,
+      absence: "missing",
+      message: setup.message,
+    }));
+  if (!live || rows.every(({ healthy }) => healthy)) return rows;
+  const kind = target.resource === daemonSets.resource ? daemonSets : deployments;
+  return withCauses(rows, causesOf(api, kind, live, Date.now()));
+}
+
+/** Only its pod shows whether another image of a control plane component works. */
+async function replacedRows(
+  api: ApiTransport,
+  cluster: ClusterFile,
+  row: ComponentStatus,
+  observed: Observed,
+): Promise<ComponentStatus[]> {
+  const name = `${row.name}-${nodeName(cluster, 0)}`;
+  const pod = observed.pods.find(
+    ({ metadata }) => metadata.namespace === SYSTEM_NAMESPACE && metadata.name === name,
+  );
+  if (pod && isReady(pod)) return [row];
+  const rows = [{ ...row, healthy: false, message: "its static pod is not ready" }];
+  return pod ? withCauses(rows, causesOf(api, pods, pod, Date.now())) : rows;
+}
+
+/** Returns the rows of all components that should run. */
+export async function kindComponents(
+  api: ApiTransport,
+  cluster: ClusterFile,
+  observed: Observed,
+): Promise<ComponentStatus[]> {
+  const rows = await Promise.all([
+    ...observed.components.map((row) =>
+      row.absence === "replaced" ? replacedRows(api, cluster, row, observed) : [row],
+    ),
+    ...systemWorkloads.map((workload) => workloadRows(api, cluster, workload, observed)),
+  ]);
+  return rows.flat();
+}

@@ -1,0 +1,118 @@
+// Checks that running components can do their job. Nothing here writes to etcd.
+import { Resolver } from "node:dns/promises";
+import type * as authorization from "../../api/gen/authorization/v1.ts";
+import type * as core from "../../api/gen/core/v1.ts";
+import { isNotFound } from "../../api/status.ts";
+import { builtin, services } from "../../client/resources.ts";
+import type { ApiTransport, Target } from "../../client/transport.ts";
+import type { ComponentStatus } from "../../platform/component.ts";
+import { retry, waitAtMost } from "../../platform/time/wait.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import { DNS_SERVICE_NAME } from "../model/dns-slice.ts";
+import { type Problem, problem } from "../model/problems.ts";
+
+/** Milliseconds. */
+export const PROBE_TIMEOUT = 2000;
+const QUERY_TIMEOUT = 400;
+
+const NAMESPACE = "kube-system";
+
+/** Read from the watch cache, so that `status` still works while etcd is down. */
+export const fromCache = { resourceVersion: "0" };
+
+export const getCached = <T>(
+  api: ApiTransport,
+  target: Target & { name: string },
+): Promise<T | undefined> =>
+  api.get<T>(target, fromCache).catch((error: unknown) => {
+    if (!isNotFound(error)) throw error;
+    return undefined;
+  });
+
+/** Whether the component has rows, and runs well in all of them. */
+function isServing(components: readonly ComponentStatus[], name: string): boolean {
+  const rows = components.filter((row) => row.name === name);
+  return rows.length > 0 && rows.every(({ healthy, absence }) => healthy && absence !== "removed");
+}
+
+/** Each query has a socket of its own, so that it can reach another endpoint. */
+function query(server: string, name: string): Promise<unknown> {
+  const resolver = new Resolver({ timeout: QUERY_TIMEOUT, tries: 1 });
+  resolver.setServers([server]);
+  return server.includes(":") ? resolver.resolve6(name) : resolver.resolve4(name);
+}
+
+/** Whether a policy may keep the node, unlike the pods, from reaching the DNS pods. */
+async function mayBeFiltered(api: ApiTransport, { network }: ClusterFile): Promise<boolean> {
+  if (network?.name === "calico" || network?.name === "none") return true;
+  const policies = { ...builtin("networking.k8s.io/v1/NetworkPolicy"), namespace: NAMESPACE };
+  return (await api.list(policies, fromCache)).items.length > 0;
+}
+
+/** Resolves a name as a pod does, which takes the Service, its endpoints, kube-proxy and DNS. */
+export async function dnsProblems(
+  api: ApiTransport,
+  cluster: ClusterFile,
+  components: readonly ComponentStatus[],
+): Promise<Problem[]> {
+  if (!isServing(components, DNS_SERVICE_NAME) || !isServing(components, "kube-proxy")) return [];
+  const target = { ...services, namespace: NAMESPACE, name: DNS_SERVICE_NAME };
+  const address = (await getCached<core.Service>(api, target))?.spec.clusterIP;
+  const name = `kubernetes.default.svc.${cluster.clusterDomain}`;
+  if (!address) return [problem("DnsFailing", name, "its Service does not exist")];
+  try {
+    await retry(() => query(address, name), { interval: 20, timeout: PROBE_TIMEOUT });
+    return [];
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "ETIMEOUT" && (await mayBeFiltered(api, cluster))) return [];
+    return [problem("DnsFailing", name, `the query to ${address} failed with ${code}`)];
+  }
+}
+
+interface NeededWrite extends authorization.ResourceAttributes {
+  /** The controller's ServiceAccount. The scheduler has none. */
+  account?: string;
+}
+
+/** What is created between a Deployment and an answer of its Service. */
+const neededWrites: readonly NeededWrite[] = [
+  { account: "deployment-controller", group: "apps", resource: "replicasets" },
+  { account: "replicaset-controller", resource: "pods" },
+  { resource: "pods", subresource: "binding" },
+  { account: "endpointslice-controller", group: "discovery.k8s.io", resource: "endpointslices" },
+];
+
+/** Open watches outlast their permissions, so a component learns of the loss only when it writes. */
+export async function permissionProblems(
+  api: ApiTransport,
+  { kindAddons }: ClusterFile,
+): Promise<Problem[]> {
+  async function check({ account, ...what }: NeededWrite): Promise<Problem[]> {
+    const component = account ? "kube-controller-manager" : "kube-scheduler";
+    const user =
+      account && kindAddons
+        ? `system:serviceaccount:${NAMESPACE}:${account}`
+        : `system:${component}`;
+    const review = api.create<authorization.SubjectAccessReview>(
+      builtin("authorization.k8s.io/v1/SubjectAccessReview"),
+      {
+        apiVersion: "authorization.k8s.io/v1",
+        kind: "SubjectAccessReview",
+        spec: {
+          user,
+          groups: ["system:authenticated"],
+          resourceAttributes: { ...what, verb: "create" },
+        },
+      },
+    );
+    // A webhook can refuse the review itself, which says nothing about the component.
+    const answer = await waitAtMost(review, PROBE_TIMEOUT).catch(() => undefined);
+    if (!answer || answer.status?.allowed) return [];
+    const resource = [what.resource, what.subresource].filter(Boolean).join("/");
+    return [
+      problem("ComponentUnhealthy", component, `${user} is not authorized to create ${resource}`),
+    ];
+  }
+  return (await Promise.all(neededWrites.map(check))).flat();
+}

@@ -1,0 +1,45 @@
+// Waits, at the end of `up`, until `status` would call the cluster ready.
+import { setTimeout as delay } from "node:timers/promises";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import { isError, type Problem } from "../model/problems.ts";
+import { fetchHealth } from "../processes/status-socket.ts";
+
+/** Milliseconds. Only system pods start after the steps of `up`; other problems rarely pass. */
+const timeouts = { missing: 60_000, other: 2000 };
+const MIN_INTERVAL = 50;
+
+export interface Verdict {
+  /** Empty if the cluster is ready. */
+  errors: Problem[];
+  /**
+   * Whether a part of the cluster itself has not started. Other errors, such as a machine that is
+   * off, can be a normal stage of bringing a cluster up.
+   */
+  isIncomplete: boolean;
+}
+
+async function judge(cluster: ClusterFile): Promise<Verdict> {
+  const { components, problems } = await fetchHealth(cluster);
+  const errors = problems.filter(isError);
+  const isIncomplete =
+    components.some(({ absence }) => absence === "missing") ||
+    errors.some(
+      ({ code }) => code === "NotResponding" || (code === "DnsFailing" && cluster.kindAddons),
+    );
+  return { errors, isIncomplete };
+}
+
+export async function waitUntilHealthy(cluster: ClusterFile): Promise<Verdict> {
+  // Its user installs the pod network after `up`, which says so.
+  if (cluster.network?.name === "none") return { errors: [], isIncomplete: false };
+  const began = performance.now();
+  let completeSince: number | undefined;
+  for (;;) {
+    const verdict = await judge(cluster);
+    const now = performance.now();
+    completeSince = verdict.isIncomplete ? undefined : (completeSince ?? now);
+    const deadline = completeSince ? completeSince + timeouts.other : began + timeouts.missing;
+    if (verdict.errors.length === 0 || now > deadline) return verdict;
+    await delay(MIN_INTERVAL + (now - began) / 20);
+  }
+}

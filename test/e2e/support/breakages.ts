@@ -1,0 +1,159 @@
+// Ways to break one component of the cluster "test", which has one node.
+import { shellQuote } from "../../../src/platform/shell-word.ts";
+import { admissionPolicy, apply } from "./working-cluster.ts";
+
+export interface Breakage {
+  /** `status` must name it, unless the cluster works. */
+  component: string;
+  how: string;
+  /** A script that returns once the fault has taken effect. */
+  inflict: string;
+  /** Absent if the cluster has to recover by itself. */
+  repair?: string;
+  /** What `status` must give as the reason. */
+  cause?: string;
+}
+
+const SYSTEM = "kubectl -n kube-system";
+const MANIFESTS = "/etc/kubernetes/manifests";
+const DELETE_POLICY =
+  "kubectl delete validatingadmissionpolicybinding,validatingadmissionpolicy guard";
+
+const onNode = (script: string): string =>
+  `kubun hosts exec --name test test-control-plane -- sh -ec ${shellQuote(script)}`;
+
+const waitWhile = (condition: string): string => `while ${condition}; do sleep 0.2; done`;
+
+const pidOf = (component: string): string =>
+  `$(kubun status --name test -o json | sed -n '/"name": "${component}"/,/}/s/.*"pid": \\([1-9][0-9]*\\).*/\\1/p' | head -1)`;
+
+const killed = (component: string): Breakage => ({
+  component,
+  how: "is killed",
+  inflict: `kill -9 ${pidOf(component)}`,
+});
+
+const frozen = (component: string): Breakage => ({
+  component,
+  how: "hangs",
+  inflict: `echo ${pidOf(component)} >pid; kill -STOP $(cat pid)`,
+  repair: "kill -CONT $(cat pid)",
+});
+
+const unauthorized = (component: string, binding: string, andThen = ""): Breakage => ({
+  component,
+  how: "loses its permissions",
+  inflict: `kubectl get clusterrolebinding ${binding} -o yaml | sed '/resourceVersion:/d; /uid:/d' >binding
+    kubectl delete -f binding; ${andThen}`,
+  repair: `kubectl create -f binding; ${andThen}`,
+});
+
+const kubeletCutOff = (run: (script: string) => string): Breakage => ({
+  component: "kubelet",
+  how: "loses its packets to the API server",
+  inflict: run(`pid=$(ss -Hltnp 'sport = :10250' | grep -o 'pid=[0-9]*,' | head -1)
+    ports=$(ss -Htnp 'dport = :6443' | awk -v pid=$pid 'index($0, pid) { sub(/.*:/, "", $4); print $4 }' | paste -sd,)
+    nft "table inet cut { chain in { type filter hook input priority 0; tcp sport { $ports } drop; tcp dport { $ports } drop; }; }"`),
+  repair: run("nft delete table inet cut"),
+});
+
+const leaseRefused = (component: string, condition: string): Breakage => ({
+  component,
+  how: "has its Lease refused by admission",
+  inflict: apply(...admissionPolicy(["leases"], `!(${condition})`)),
+  repair: DELETE_POLICY,
+  cause: "ValidatingAdmissionPolicy 'guard'",
+});
+
+const deletePods = (app: string): string => `${SYSTEM} delete pods -l k8s-app=${app} --now`;
+
+const podsRefused = (app: string, workload: string): Breakage => ({
+  component: app,
+  how: "has its pods refused by admission",
+  inflict: `${apply(...admissionPolicy(["pods"], "request.namespace != 'kube-system'"))}
+    ${waitWhile(`${SYSTEM} run probe --image none --dry-run=server`)}; ${deletePods(app)}`,
+  repair: `${DELETE_POLICY}; ${SYSTEM} rollout restart ${workload}`,
+  cause: "ValidatingAdmissionPolicy 'guard'",
+});
+
+const editConfigMap = (name: string, from: string, to: string): string =>
+  `${SYSTEM} get configmap ${name} -o json | sed 's/${from}/${to}/' | kubectl replace -f -`;
+
+const wrongZone = (andThen = ""): Breakage => ({
+  component: "kube-dns",
+  how: "has a Corefile that rewrites the cluster's names",
+  inflict: `${editConfigMap("coredns", "errors", "rewrite name suffix local. typo.")}; ${andThen}`,
+  repair: `${editConfigMap("coredns", "rewrite name suffix local. typo.", "errors")}; ${andThen}`,
+});
+
+const addFlag = (component: string, flag: string): string =>
+  `sed -i 's/^\\( *- \\)${component}$/&\\n\\1${flag}/' ${MANIFESTS}/${component}.yaml`;
+
+const badFlag = (component: string, port: number): Breakage => ({
+  component,
+  how: "has an unknown flag",
+  inflict: onNode(
+    `${addFlag(component, "--no-such=1")}; ${waitWhile(`ss -Hltn | grep -q :${port}`)}`,
+  ),
+  repair: onNode(`sed -i /--no-such/d ${MANIFESTS}/${component}.yaml`),
+  cause: "no-such",
+});
+
+const onAnyCluster: readonly Breakage[] = [
+  killed("kube-apiserver"),
+  killed("kubelet"),
+  frozen("kube-proxy"),
+  unauthorized("kube-scheduler", "system:kube-scheduler"),
+  leaseRefused("kubelet", "request.namespace == 'kube-node-lease'"),
+];
+
+export const upBreakages: readonly Breakage[] = [
+  ...onAnyCluster,
+  killed("kube-dns"),
+  frozen("kube-dns"),
+  kubeletCutOff((script) => script),
+  unauthorized("kube-controller-manager", "system:kube-controller-manager"),
+  wrongZone(),
+];
+
+export const kindBreakages: readonly Breakage[] = [
+  ...onAnyCluster,
+  kubeletCutOff(onNode),
+  unauthorized("kube-controller-manager", "system:controller:replicaset-controller"),
+  unauthorized("kube-proxy", "kubeadm:node-proxier", deletePods("kube-proxy")),
+  leaseRefused("kube-scheduler", "request.name == 'kube-scheduler'"),
+  podsRefused("kube-proxy", "ds/kube-proxy"),
+  podsRefused("kindnet", "ds/kindnet"),
+  podsRefused("kube-dns", "deploy/coredns"),
+  wrongZone(deletePods("kube-dns")),
+  badFlag("kube-apiserver", 6443),
+  badFlag("kube-controller-manager", 10257),
+  badFlag("kube-scheduler", 10259),
+  {
+    component: "kube-proxy",
+    how: "has an unknown mode",
+    inflict: `${editConfigMap("kube-proxy", "mode: iptables", "mode: typo")}; ${deletePods("kube-proxy")}`,
+    repair: `${editConfigMap("kube-proxy", "mode: typo", "mode: iptables")}; ${deletePods("kube-proxy")}`,
+    cause: "typo",
+  },
+  {
+    component: "kindnet",
+    how: "has a volume that cannot be mounted",
+    inflict: `${SYSTEM} patch ds kindnet -p '{"spec":{"template":{"spec":{"volumes":[{"name":"cni-cfg","hostPath":{"path":"/typo","type":"Directory"}}]}}}}'
+      ${deletePods("kindnet")}`,
+    repair: `${SYSTEM} rollout undo ds/kindnet`,
+    cause: "/typo",
+  },
+  {
+    component: "kube-apiserver",
+    how: "has its manifest edited while it restarts",
+    inflict: onNode(`${addFlag("kube-apiserver", "--event-ttl=2h")}
+      ${addFlag("kube-apiserver", "--v=1")}`),
+  },
+  {
+    component: "kube-apiserver",
+    how: "has all manifests moved away and back",
+    inflict: onNode(`mkdir /tmp/away; mv ${MANIFESTS}/*.yaml /tmp/away
+      ${waitWhile("ss -Hltn | grep -q :6443")}; mv /tmp/away/* ${MANIFESTS}`),
+  },
+];
