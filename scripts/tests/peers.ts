@@ -53,6 +53,7 @@ export const peers = {
   nodejs: () => fetchFromCondaForge("nodejs"),
   "oauth2-proxy": () => fetchFromCondaForge("oauth2-proxy"),
   openrc: tools.openRcFiles,
+  pyjwt: tools.pyJwt,
   "python-client": tools.pythonClient,
   qemu: () => installPackages(machinePackages),
   releases: fetchReleases,

@@ -95,6 +95,7 @@ export function createServerComponents(
     otherIssuers: options.serviceAccount.otherIssuers,
     audiences: apiAudiences,
     maxSeconds: Math.floor(options.serviceAccountMaxTokenExpiration / 1000),
+    extendsPodTokens: options.serviceAccountExtendTokenExpiration,
     lookup: tokenLookup(resources),
     onLegacyTokenUsed: createLegacyTokenTracker(() => registry),
   });
@@ -191,6 +192,7 @@ export function createServerComponents(
     peers: () => peers.groups(),
     serverAddress,
     issuer,
+    jwksUri: options.serviceAccountJwksUri,
     publicKeysPem,
     signer,
   });

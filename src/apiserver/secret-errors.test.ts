@@ -15,7 +15,7 @@ beforeAll(async () => {
 afterAll(() => s[Symbol.asyncDispose]());
 
 /** Returns the status code, and the response's text with its warnings. */
-async function send(type: string, body: string | Uint8Array): Promise<[number, string]> {
+async function send(type: string, body: string): Promise<[number, string]> {
   const isPatch = type.includes("patch");
   const path = `${SECRETS}${isPatch ? "/stored" : ""}?fieldManager=test&dryRun=All`;
   const response = await fetch(s.server + path, {

@@ -66,3 +66,6 @@ export function parseLegacyTokenClaims(
     return undefined;
   return { account: { namespace, name, uid }, secret };
 }
+
+/** The lifetime of the token that every pod gets. The odd number sets it apart from other requests. */
+export const POD_TOKEN_SECONDS = 3607;

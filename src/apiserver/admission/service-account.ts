@@ -4,6 +4,7 @@
 
 import { deepFreeze } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
+import { POD_TOKEN_SECONDS } from "../../api/rules/account-secrets.ts";
 import { randomSuffix } from "../../api/rules/generated-names.ts";
 import { secretsOf } from "../../api/rules/pod-references.ts";
 import { initAndRegularContainers, isMirrorPod } from "../../api/rules/pods.ts";
@@ -17,13 +18,11 @@ import { mountableSecretsViolation } from "./mountable-secrets.ts";
 
 const MOUNT_PATH = "/var/run/secrets/kubernetes.io/serviceaccount";
 const NAME_PREFIX = "kube-api-access-";
-/** As upstream, this unusual lifetime identifies automatically mounted tokens. */
-const EXPIRATION_SECONDS = 3607;
 
 /** The source of the kube-api-access volume. It is frozen because all pods share this object. */
 const projected: core.ProjectedVolumeSource = deepFreeze({
   sources: [
-    { serviceAccountToken: { expirationSeconds: EXPIRATION_SECONDS, path: "token" } },
+    { serviceAccountToken: { expirationSeconds: POD_TOKEN_SECONDS, path: "token" } },
     { configMap: { name: "kube-root-ca.crt", items: [{ key: "ca.crt", path: "ca.crt" }] } },
     {
       downwardAPI: {

@@ -7,13 +7,14 @@ import type { KubeObject } from "../../api/object.ts";
 import {
   INVALID_SINCE_LABEL,
   LEGACY_TOKEN_ISSUER,
+  POD_TOKEN_SECONDS,
   parseLegacyTokenClaims,
   serviceAccountUsername,
 } from "../../api/rules/account-secrets.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { invalid } from "../../api/status.ts";
 import { Buffer } from "../../platform/buffer.ts";
-import { signingAlgorithm } from "../../platform/crypto/jwt.ts";
+import { jwtHeader } from "../../platform/crypto/jwt.ts";
 import {
   createPrivateKey,
   createPublicKey,
@@ -38,6 +39,8 @@ export interface ServiceAccountTokenOptions {
   audiences?: readonly string[];
   /** The longest lifetime of a new token; 0 for no limit. */
   maxSeconds?: number;
+  /** Whether the token that every pod gets stays valid after the kubelet has replaced it. */
+  extendsPodTokens?: boolean;
   lookup: {
     serviceAccount: Lookup;
     pod: Lookup;
@@ -85,6 +88,7 @@ export interface TokenReviewResult {
 const EXTRA = "authentication.kubernetes.io";
 const MIN_SECONDS = 600;
 const MAX_SECONDS = 2 ** 32;
+const EXTENDED_SECONDS = 365 * 86_400;
 /** The number of verified tokens that are cached. */
 const MAX_CACHED = 1000;
 
@@ -277,22 +281,34 @@ export class ServiceAccountTokens {
       [bound.kind.toLowerCase()]: { name: bound.name, uid: bound.uid },
       ...(bound.node ? { node: bound.node } : {}),
     };
+    const aud = this.audiencesOf(spec);
+    const isExtended =
+      this.#options.extendsPodTokens &&
+      bound?.kind === "Pod" &&
+      seconds === POD_TOKEN_SECONDS &&
+      aud.every((audience) => this.#audiences.includes(audience));
+    const lifetime = isExtended ? Math.min(EXTENDED_SECONDS, this.maxSeconds) : seconds;
     const claims = {
       "kubernetes.io": {
         namespace: account.namespace,
         serviceaccount: { name: account.name, uid: account.uid },
         ...reference,
+        ...(isExtended && { warnafter: now + seconds }),
       },
       iss: issuer,
       sub: serviceAccountUsername(account.namespace, account.name),
-      aud: this.audiencesOf(spec),
+      aud,
       jti: randomUUID(),
       iat: now,
       nbf: now,
-      exp: now + seconds,
+      exp: now + lifetime,
     };
     const token = await (signer ? signer.sign(claims) : signWith(this.#signingKey!, claims));
-    return { token, expirationTimestamp: timestamp(claims.exp * 1000), id: `JTI=${claims.jti}` };
+    return {
+      token,
+      expirationTimestamp: timestamp((now + seconds) * 1000),
+      id: `JTI=${claims.jti}`,
+    };
   }
 
   /** The longest lifetime of a token. */
@@ -309,7 +325,7 @@ async function signWith(key: KeyObject, claims: Record<string, unknown>): Promis
   // Import only the library's signing code, because this import delays the startup of the first
   // pod.
   const { SignJWT } = await import("jose/jwt/sign");
-  return new SignJWT(claims).setProtectedHeader({ alg: signingAlgorithm(key) }).sign(key);
+  return new SignJWT(claims).setProtectedHeader(jwtHeader(key)).sign(key);
 }
 
 /** Returns a JWT's key ID: "" if it has none, and undefined if the JWT is malformed. */

@@ -18,6 +18,7 @@ import type { Document, OpenApi } from "../../api/openapi/mod.ts";
 import { notAcceptable } from "../../api/status.ts";
 import { type KubernetesVersion, versionInfo } from "../../api/version.ts";
 import { Buffer } from "../../platform/buffer.ts";
+import { publicKeyId } from "../../platform/crypto/jwt.ts";
 import { createPublicKey } from "../../platform/crypto/x509/keys.ts";
 import { createHash } from "../../platform/hash.ts";
 import type { Signer, SignerKey } from "../model/signer.ts";
@@ -46,6 +47,8 @@ export interface DiscoveryDocumentsOptions {
   /** Returns the "host:port" that clients use to reach this server. */
   serverAddress(): string;
   issuer: string;
+  /** Where verifiers get the keys, if not from this server. */
+  jwksUri?: string;
   publicKeysPem: readonly string[];
   signer?: Signer | undefined;
 }
@@ -268,10 +271,12 @@ export class DiscoveryDocuments {
   async openid(): Promise<Reply> {
     const document = {
       issuer: this.#options.issuer,
-      jwks_uri: `https://${this.#options.serverAddress()}/openid/v1/jwks`,
+      jwks_uri: this.#options.jwksUri || `https://${this.#options.serverAddress()}/openid/v1/jwks`,
       response_types_supported: ["id_token"],
       subject_types_supported: ["public"],
-      id_token_signing_alg_values_supported: [...new Set((await this.#keys()).map((k) => k.alg))],
+      id_token_signing_alg_values_supported: [
+        ...new Set((await this.#keys()).map((k) => k.alg)),
+      ].sort(),
     };
     return new Reply(
       200,
@@ -294,7 +299,9 @@ export class DiscoveryDocuments {
     const keys = signer
       ? (await signer.keys()).filter(({ isPublished }) => isPublished)
       : publicKeysPem.map(withId);
-    return keys.map(({ id, key }) => {
+    // Several files may have the same key, and a verifier refuses an ambiguous ID.
+    const byId = new Map(keys.map(({ id, key }) => [id, key]));
+    return Array.from(byId, ([id, key]) => {
       const jwk = key.export({ format: "jwk" });
       return {
         use: "sig",
@@ -315,10 +322,5 @@ const curveAlgorithms: Readonly<Record<string, string>> = { "P-384": "ES384", "P
 
 function withId(pem: string): Pick<SignerKey, "id" | "key"> {
   const key = createPublicKey(pem);
-  return {
-    id: createHash("sha256")
-      .update(key.export({ type: "spki", format: "der" }))
-      .digest("base64url"),
-    key,
-  };
+  return { id: publicKeyId(key), key };
 }

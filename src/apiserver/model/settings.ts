@@ -8,6 +8,7 @@ import {
   lenient,
   list,
   type Option,
+  text,
 } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { tlsOptions } from "../../api/options/tls.ts";
@@ -90,6 +91,19 @@ const tokenLifetime: Option<number> = {
     if (ms > 0 && ms < 600_000)
       throw new Error("must be at least 10m, the shortest lifetime of a token");
     return ms;
+  },
+};
+
+const jwksUri: Option<string> = {
+  ...text(
+    "URL",
+    "",
+    "the jwks_uri of the OpenID discovery document; by default this server's /openid/v1/jwks",
+  ),
+  parse(s) {
+    if (!URL.canParse(s) || new URL(s).protocol !== "https:")
+      throw new Error("must be an https URL");
+    return s;
   },
 };
 
@@ -197,6 +211,13 @@ export const apiServerOptions = {
   ...tlsOptions,
   strictTransportSecurityDirectives: lenient(hstsDirectives),
   serviceAccountMaxTokenExpiration: lenient(tokenLifetime),
+  serviceAccountExtendTokenExpiration: lenient(
+    bool(
+      true,
+      "keep a pod's default token valid for up to a year while the pod exists, for programs that read it only once",
+    ),
+  ),
+  serviceAccountJwksUri: lenient(jwksUri),
   eventTtl: lenient(duration(3_600_000, "how long to keep Events; 0 keeps them forever")),
   minRequestTimeout: lenient(
     integer(

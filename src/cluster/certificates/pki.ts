@@ -22,6 +22,7 @@ import {
 } from "../../platform/crypto/certificate.ts";
 import { readText, writeAtomic, writeDurable } from "../../platform/files.ts";
 import { isIP } from "../../platform/ip-version.ts";
+import { generateSigningKeys, type KeyAlgorithm } from "./key-algorithms.ts";
 
 const DAY = 86_400_000;
 
@@ -251,14 +252,20 @@ export class Pki {
     return { cert: hosts ? cert + this.crossSignedChain() : cert, key };
   }
 
+  /** Creates missing service account keys of this type, where the default would be P-256. */
+  async pregenerateServiceAccountKeys(algorithm: KeyAlgorithm | undefined): Promise<void> {
+    if (algorithm && !existsSync(join(this.#dir, "sa.pub")))
+      this.serviceAccountKeys(await generateSigningKeys(algorithm));
+  }
+
   /**
    * The key pair that signs service account tokens. During a rotation, `publicKey` has several
    * keys.
    */
-  serviceAccountKeys(): { privateKey: string; publicKey: string } {
+  serviceAccountKeys(newKeys?: Keys): { privateKey: string; publicKey: string } {
     const [keyFile, pubFile] = [join(this.#dir, "sa.key"), join(this.#dir, "sa.pub")];
     if (!existsSync(keyFile) || !existsSync(pubFile)) {
-      const keys = generateEcKeys();
+      const keys = newKeys ?? generateEcKeys();
       writeDurable(keyFile, privatePem(keys.privateKey), PRIVATE);
       writeDurable(pubFile, publicPem(keys.publicKey));
     }

@@ -8,6 +8,7 @@ import { enforceLinkConfig } from "../../network/watcher.ts";
 import type { Component } from "../../platform/component.ts";
 import { issueApiServerCertificates } from "../certificates/api-server.ts";
 import { transportWithCertificate } from "../certificates/client.ts";
+import { keyAlgorithmOf } from "../certificates/key-algorithms.ts";
 import { Pki } from "../certificates/pki.ts";
 import type { Renewal } from "../certificates/renewal.ts";
 import type { HostNetwork } from "../hosts/addresses.ts";
@@ -115,6 +116,7 @@ async function issueCertificates(
   const adminSpec = adminSpecOf(dir, cluster);
   await pki.pregenerateRsaLeaf(adminSpec);
   const admin = renewal.issue(pki, adminSpec);
+  await pki.pregenerateServiceAccountKeys(keyAlgorithmOf(cluster));
   issueApiServerCertificates(renewal, pki, dir, cluster, [...addresses, ...hosts]);
   // The client certificate for etcdctl.
   renewal.issue(etcd, { name: "client", commonName: "root" });

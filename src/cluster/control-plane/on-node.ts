@@ -1,6 +1,7 @@
 import type { Component } from "../../platform/component.ts";
 import { issueApiServerCertificates } from "../certificates/api-server.ts";
 import { transportWithCertificate } from "../certificates/client.ts";
+import { keyAlgorithmOf } from "../certificates/key-algorithms.ts";
 import { Pki } from "../certificates/pki.ts";
 import { adminSpecOf } from "../kubeadm/node.ts";
 import { maintainKubeconfigs } from "../kubeconfig/kubeconfig.ts";
@@ -60,6 +61,7 @@ export async function startControlPlaneOnNode(
   };
   const pki = await progress.run("certificates", async () => {
     const pki = Pki.open(dir.file("pki"));
+    await pki.pregenerateServiceAccountKeys(keyAlgorithmOf(cluster));
     issueApiServerCertificates(renewal, pki, dir, cluster, ips);
     return pki;
   });

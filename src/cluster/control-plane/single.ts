@@ -10,6 +10,7 @@ import { urlPort } from "../../platform/url-port.ts";
 import type { Store } from "../../store/mod.ts";
 import { ADMIN_GROUP, issueApiServerCertificates } from "../certificates/api-server.ts";
 import { transportWithCertificate } from "../certificates/client.ts";
+import { keyAlgorithmOf } from "../certificates/key-algorithms.ts";
 import { Pki } from "../certificates/pki.ts";
 import type { PlanePki } from "../certificates/plane-pki.ts";
 import type { Certificate, Renewal } from "../certificates/renewal.ts";
@@ -189,6 +190,7 @@ export async function startControlPlane(
         const adminSpec = adminSpecOf(dir, cluster);
         const admin = pki.pregenerateRsaLeaf(adminSpec).then(() => renewal.issue(pki, adminSpec));
         admin.catch(() => undefined);
+        await pki.pregenerateServiceAccountKeys(keyAlgorithmOf(cluster));
         return {
           pki,
           certificates: issueApiServerCertificates(renewal, pki, dir, cluster, ips),

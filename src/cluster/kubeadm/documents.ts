@@ -3,6 +3,7 @@ import { isObject } from "../../api/equal.ts";
 import { applyMergePatch } from "../../api/patch/merge.ts";
 import { nthAddressInCidr } from "../../api/rules/ip.ts";
 import { releaseOf } from "../../api/version.ts";
+import { KUBEADM_KEY_ALGORITHM } from "../certificates/key-algorithms.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
 import { cidrsOf } from "../model/dual-stack.ts";
 import type { Json } from "../model/kubeadm.ts";
@@ -97,7 +98,7 @@ export function clusterConfiguration(host: ControlPlaneHost): ClusterConfigurati
     certificateValidityPeriod: "8760h0m0s",
     certificatesDir: PKI_DIR,
     dns: {},
-    encryptionAlgorithm: "RSA-2048",
+    encryptionAlgorithm: KUBEADM_KEY_ALGORITHM,
     imageRepository: "registry.k8s.io",
     proxy: {},
     ...fields,

@@ -9,6 +9,7 @@ import {
   publicPem,
 } from "../../platform/crypto/certificate.ts";
 import { readText, writeDurable } from "../../platform/files.ts";
+import { generateKeysLike } from "../certificates/key-algorithms.ts";
 import { CROSS_SIGNED_FILE, caSpec, type Pki } from "../certificates/pki.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { addEncryptionKey, type EncryptionKey, newEncryptionKey } from "../spec/encryption.ts";
@@ -43,11 +44,10 @@ export function generateKeys(current: Pki): ClusterKeys {
   // Each new CA gets a unique name, because some TLS libraries try only the first trusted CA whose
   // subject matches the issuer.
   const suffix = randomBytes(4).toString("hex");
-  const [spec, caKeys, account] = [
-    caSpec(`kubernetes-${suffix}`),
-    generateEcKeys(),
-    generateEcKeys(),
-  ];
+  const spec = caSpec(`kubernetes-${suffix}`);
+  const caKeys = generateEcKeys();
+  // A verifier may accept only the algorithm that it has seen so far.
+  const account = generateKeysLike(current.serviceAccountKeys().privateKey);
   const chain = certificatesIn(
     issueCertificate(spec, current.ca, caKeys).cert + current.crossSignedChain(),
   );

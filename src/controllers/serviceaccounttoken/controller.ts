@@ -10,7 +10,7 @@ import {
 import { isConflict, isNotFound } from "../../api/status.ts";
 import { keyOf, resource, secrets, serviceAccounts, splitKey } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { signingAlgorithm } from "../../platform/crypto/jwt.ts";
+import { jwtHeader } from "../../platform/crypto/jwt.ts";
 import { createPrivateKey } from "../../platform/crypto/x509/keys.ts";
 import {
   type Controller,
@@ -39,13 +39,11 @@ export function serviceAccountTokenController(
     fieldSelector: `type=${SERVICE_ACCOUNT_TOKEN_TYPE}`,
   });
   const key = createPrivateKey(tokenKeyPem);
-  const algorithm = signingAlgorithm(key);
+  const header = jwtHeader(key);
 
   const sign = async (account: core.ServiceAccount, secret: string) => {
     const { SignJWT } = await import("jose/jwt/sign");
-    const token = new SignJWT(legacyTokenClaims(account, secret)).setProtectedHeader({
-      alg: algorithm,
-    });
+    const token = new SignJWT(legacyTokenClaims(account, secret)).setProtectedHeader(header);
     return token.setIssuer(LEGACY_TOKEN_ISSUER).sign(key);
   };
 

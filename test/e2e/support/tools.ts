@@ -9,6 +9,7 @@ import { cached, must, peerCache } from "./peer-cache.ts";
 export const root = resolve(import.meta.dirname, "../../..");
 const DENO = "2.9.6";
 const PYTHON_CLIENT = "35.0.0";
+const PYJWT = "2.10.1";
 const WORKERD = "1.20261211.1";
 const WRANGLER = "4.173.1";
 const VERDACCIO = "6.8.0";
@@ -44,13 +45,17 @@ function fromNpm(peer: string, name: string, version: string, file: string): str
   return join(dir, file);
 }
 
-/** The PYTHONPATH of the official Python client, which comes from PyPI. */
-export function pythonClient(): string {
-  return cached("python-client", `python-client-${PYTHON_CLIENT}`, (scratch) => {
+/** The PYTHONPATH of a package from PyPI. */
+function fromPyPi(peer: "python-client" | "pyjwt", name: string, version: string): string {
+  return cached(peer, `${peer}-${version}`, (scratch) => {
     const flags = ["--disable-pip-version-check", "--target=out"];
-    must(["python3", "-m", "pip", "install", ...flags, `kubernetes==${PYTHON_CLIENT}`], scratch);
+    must(["python3", "-m", "pip", "install", ...flags, `${name}==${version}`], scratch);
   });
 }
+
+export const pythonClient = (): string => fromPyPi("python-client", "kubernetes", PYTHON_CLIENT);
+
+export const pyJwt = (): string => fromPyPi("pyjwt", "PyJWT[crypto]", PYJWT);
 
 const isArm = process.arch === "arm64";
 

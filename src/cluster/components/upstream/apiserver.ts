@@ -92,13 +92,6 @@ export const unusedApiserverFlags: UnusedFlags = {
   "max-connection-bytes-per-sec": securityRelevant(
     ignoredFlag("the bandwidth of connections is not limited", "0"),
   ),
-  "service-account-extend-token-expiration": ignoredBoolean(
-    "a token never lasts longer than was requested",
-    "false",
-  ),
-  "service-account-jwks-uri": ignoredFlag(
-    "the discovery document always names this server's /openid/v1/jwks",
-  ),
   "service-account-lookup": ignoredBoolean(
     "a token always becomes invalid when its service account is deleted",
     "true",

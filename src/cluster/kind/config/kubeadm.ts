@@ -3,6 +3,7 @@
 import { resolve } from "node:path";
 import { validateShape } from "../../../api/config/shape.ts";
 import { isWithin } from "../../../kubelet/model/node-paths.ts";
+import { isKeyAlgorithm, keyAlgorithms } from "../../certificates/key-algorithms.ts";
 import { apiServerFlags } from "../../components/apiserver/flags.ts";
 import { controllerManagerFlags } from "../../components/controller-manager.ts";
 import { kubeletFlags } from "../../components/kubelet.ts";
@@ -63,6 +64,11 @@ const only =
   ({ value }: FieldChange): void => {
     if (value !== usual) throw new Error(`must be ${usual}`);
   };
+
+function checkKeyAlgorithm({ value }: FieldChange): void {
+  if (value && !isKeyAlgorithm(value))
+    throw new Error(`must be one of ${Object.keys(keyAlgorithms).join(", ")}`);
+}
 
 /** The static pod manifests are made from the document itself. */
 const inManifests = (): void => {};
@@ -132,6 +138,7 @@ export function clusterRules(
     ],
     [/^etcd\.local\./, ignore(draft, "only the ports of the built-in etcd can be changed")],
     [/^etcd\.external\./, refuse("kubun's kind clusters have their own etcd")],
+    [/^encryptionAlgorithm$/, checkKeyAlgorithm],
     [/^certificatesDir$/, only(PKI_DIR)],
     [
       /^(caC|c)ertificateValidityPeriod$/,

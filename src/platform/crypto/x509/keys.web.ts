@@ -100,7 +100,8 @@ export function createPrivateKey(input: string | { key: string }): KeyObject {
 }
 
 /** Reads a public or private key in PEM, or a SubjectPublicKeyInfo in DER. */
-export function createPublicKey(input: string | { key: Uint8Array }): KeyObject {
+export function createPublicKey(input: string | KeyObject | { key: Uint8Array }): KeyObject {
+  if (input instanceof KeyObject) return new KeyObject("public", input.material);
   if (typeof input !== "string") return new KeyObject("public", readSpki(input.key));
   const spki = findPemBlock(input, "PUBLIC KEY");
   return new KeyObject("public", spki ? readSpki(spki) : createPrivateKey(input).material);
