@@ -31,7 +31,7 @@ export interface VirtualRoutes {
   unreachable?: readonly string[];
 }
 
-const defaultRoutes: Record<Family, string> = { IPv4: "0.0.0.0/0", IPv6: "::/0" };
+export const defaultRoutes: Record<Family, string> = { IPv4: "0.0.0.0/0", IPv6: "::/0" };
 
 /** Returns the commands that turn one set of routes into another. */
 const routeCommands = (before: ReadonlySet<string>, after: ReadonlySet<string>) => ({
@@ -65,6 +65,11 @@ export class VirtualAddresses {
   get netns(): string {
     this.#namespaceFd ??= openNetworkNamespace();
     return `/proc/${process.pid}/fd/${this.#namespaceFd}`;
+  }
+
+  /** Precedes a command to run it in the namespace. */
+  get enterCommand(): string[] {
+    return ["nsenter", `--net=${this.netns}`, "--"];
   }
 
   /** Makes these the only routes. Returns a message for each of `ports` that the kernel refused. */
@@ -139,7 +144,7 @@ export class VirtualAddresses {
   }
 
   #inside(): IpRoute {
-    return new IpRoute(["nsenter", `--net=${this.netns}`, "--"]);
+    return new IpRoute(this.enterCommand);
   }
 
   #unreachableRoute(cidr: string): string {

@@ -4,17 +4,10 @@ import { LruCache } from "../../platform/lru-cache.ts";
 import { type Hash, Maglev, slotCount } from "../maglev/maglev.ts";
 import { Picker, PickerTable } from "../maglev/picker.ts";
 import type { Frontend, Pool } from "./model.ts";
-import { ipOf, isIPv4, sockaddrOf } from "./sockets.ts";
+import { ipOf, isIPv4, sockaddrOf, type Target } from "./sockets.ts";
 
 /** The clients whose session affinity is remembered, over all frontends. */
 const MAX_AFFINITIES = 65_535;
-
-export interface Target {
-  /** "ip:port". */
-  readonly name: string;
-  readonly sockaddr: Uint8Array;
-  readonly netns: string | undefined;
-}
 
 type ClientMatcher = (client: Uint8Array) => boolean;
 
@@ -69,14 +62,19 @@ function slotsOf({ backends }: Pool, hash: Hash | undefined, maglev: Maglev): In
   return maglev.table(names, slotCount(hash, names.length));
 }
 
+function sourceOf({ source }: Pool): Target["source"] {
+  if (!source) return undefined;
+  return source.ip ? sockaddrOf({ ip: source.ip, port: 0 }) : "client";
+}
+
 export class Balancer {
-  readonly #frontend: Frontend;
+  readonly frontend: Frontend;
   readonly #state: BalancerState;
   readonly #isAllowed: ClientMatcher;
   readonly #pools: readonly CompiledPool[];
 
   constructor(frontend: Frontend, state: BalancerState) {
-    this.#frontend = frontend;
+    this.frontend = frontend;
     this.#state = state;
     this.#isAllowed = matcherOf(frontend.allowedClients);
     this.#pools = frontend.pools.map((pool) => ({
@@ -84,10 +82,17 @@ export class Balancer {
       targets: pool.backends.map((backend) => ({
         name: joinHostPort(backend.ip, backend.port),
         sockaddr: sockaddrOf(backend),
-        netns: frontend.backendNetns,
+        netns: pool.source?.netns ?? frontend.backendNetns,
+        source: sourceOf(pool),
       })),
       table: new PickerTable(() => slotsOf(pool, frontend.hash, state.maglev)),
     }));
+  }
+
+  /** The backends of all pools, by name. */
+  targets(): Map<string, Target> {
+    const all = this.#pools.flatMap(({ targets }) => targets);
+    return new Map(all.map((target) => [target.name, target]));
   }
 
   /**
@@ -99,7 +104,7 @@ export class Balancer {
   choose(client: Uint8Array, now: number, failed?: readonly string[]): Target | undefined {
     const pool = this.#poolOf(client);
     if (!pool) return undefined;
-    const { affinity } = this.#frontend;
+    const { affinity } = this.frontend;
     if (!affinity) return this.#pick(pool, client, failed);
     const key = `${affinity.group} ${ipOf(client).join()}`;
     const last = this.#state.affinities.get(key);
@@ -140,7 +145,7 @@ export class Balancer {
   /** Returns the key's length. It has no destination, so that all nodes pick the same backend. */
   #writeKey(client: Uint8Array): number {
     const { key, counter } = this.#state;
-    const { hash } = this.#frontend;
+    const { hash } = this.frontend;
     if (!hash) {
       const number = counter[0]!++;
       for (let i = 0; i < 4; i++) key[i] = number >>> (8 * i);

@@ -10,12 +10,24 @@ import {
   type Epoll,
   type Watcher,
 } from "../../platform/linux/epoll.ts";
-import type { Balancer, Target } from "./balancer.ts";
+import type { Balancer } from "./balancer.ts";
+import { clientRecordPath, removeClientRecord, writeClientRecord } from "./client-records.ts";
 import { PIPE_SIZE, type Pipe, type PipePool } from "./pipes.ts";
-import { resetOnClose, setOption, socketFor } from "./sockets.ts";
+import {
+  backendSocket,
+  connectTo,
+  ipTextOf,
+  isAtUrgentByte,
+  localNameOf,
+  portIn,
+  resetOnClose,
+  setOption,
+  type Target,
+} from "./sockets.ts";
 
 /** SPLICE_F_MOVE and SPLICE_F_NONBLOCK. */
 const SPLICE_FLAGS = 1 | 2;
+const MSG_OOB = 0x1;
 const MSG_PEEK = 0x2;
 const MSG_TRUNC = 0x20;
 const MSG_NOSIGNAL = 0x4000;
@@ -67,7 +79,10 @@ export class Connection {
   readonly #clientAddress: Uint8Array;
   readonly #client: Side;
   readonly #backend: Side;
+  readonly #onUnreachable: () => void;
   #target: Target | undefined;
+  /** The path of the client's record. */
+  #record: string | undefined;
   /** The names of the backends that could not be reached. */
   #failed: string[] | undefined;
   #deadline = 0;
@@ -75,8 +90,18 @@ export class Connection {
   /** Whether bytes were lost, in which case the connection must not appear to end normally. */
   #isBroken = false;
 
-  /** @param fd the client's socket, which the connection closes */
-  constructor(context: ConnectionContext, balancer: Balancer, fd: number, address: Uint8Array) {
+  /**
+   * @param fd the client's socket, which the connection closes
+   * @param onUnreachable called if no backend that was tried has accepted
+   */
+  constructor(
+    context: ConnectionContext,
+    balancer: Balancer,
+    fd: number,
+    address: Uint8Array,
+    onUnreachable: () => void,
+  ) {
+    this.#onUnreachable = onUnreachable;
     this.#context = context;
     this.#balancer = balancer;
     this.#clientAddress = address;
@@ -119,17 +144,15 @@ export class Connection {
   #connect(): void {
     const now = performance.now();
     const target = this.#balancer.choose(this.#clientAddress, now, this.#failed);
-    const fd = target ? socketFor(target.sockaddr, "tcp", target.netns) : -1;
-    if (!target || fd < 0) return this.abort();
+    const fd = target ? backendSocket(target, "tcp", this.#clientAddress) : -1;
+    if (!target || fd < 0) return this.#giveUp();
     this.#target = target;
     this.#backend.fd = fd;
     setOption(fd, "noDelay", 1);
-    const { sockaddr } = target;
-    const connect = (): number =>
-      libc().connect(fd, ptr(sockaddr), sockaddr.length) === 0 ? 0 : errno();
-    let code = connect();
+    setOption(fd, "urgentInline", 1);
+    let code = connectTo(fd, target);
     // A pod on this node has answered already, and a second call says so without a wait in epoll.
-    if (code === Errno.EINPROGRESS) code = connect();
+    if (code === Errno.EINPROGRESS) code = connectTo(fd, target);
     if (code === 0) return this.#open();
     if (code !== Errno.EALREADY) return this.#tryNextBackend();
     this.#deadline = now + CONNECT_TIMEOUT;
@@ -143,12 +166,28 @@ export class Connection {
     this.#backend.interest = undefined;
     this.#failed = [...(this.#failed ?? []), this.#target!.name];
     if (this.#failed.length < MAX_ATTEMPTS) this.#connect();
-    else this.abort();
+    else this.#giveUp();
+  }
+
+  #giveUp(): void {
+    if (this.#failed) this.#onUnreachable();
+    this.abort();
+  }
+
+  #recordClient(dir: string): void {
+    const path = clientRecordPath(
+      dir,
+      localNameOf(this.#backend.fd),
+      portIn(this.#target!.sockaddr),
+    );
+    if (writeClientRecord(path, ipTextOf(this.#clientAddress))) this.#record = path;
   }
 
   #open(): void {
     this.#state = "open";
     this.#context.connecting.delete(this);
+    const { clientRecordDir } = this.#balancer.frontend;
+    if (clientRecordDir) this.#recordClient(clientRecordDir);
     // Most clients have sent their request by now.
     this.#forward(this.#client);
     this.#settle();
@@ -169,6 +208,8 @@ export class Connection {
     pipes.release(pipe);
     // A seccomp filter or a small kernel may lack splice(2).
     if (code === Errno.ENOSYS || code === Errno.EPERM) pipes.close();
+    // splice(2) stops at urgent data, as if nothing more had arrived.
+    else if ((code === 0 || code === Errno.EAGAIN) && isAtUrgentByte(from.fd)) this.#copy(from);
     else this.#onEmptyRead(from, code);
   }
 
@@ -190,7 +231,9 @@ export class Connection {
   #copy(from: Side): void {
     const count = libc().recv(from.fd, ptr(copyBuffer), copyBuffer.length, MSG_PEEK);
     if (count <= 0) return this.#onEmptyRead(from, count < 0 ? errno() : 0);
-    const sent = libc().send(from.peer.fd, ptr(copyBuffer), count, MSG_NOSIGNAL);
+    const sent = isAtUrgentByte(from.fd)
+      ? libc().send(from.peer.fd, ptr(copyBuffer), 1, MSG_NOSIGNAL | MSG_OOB)
+      : libc().send(from.peer.fd, ptr(copyBuffer), count, MSG_NOSIGNAL);
     if (sent < 0) return this.#onWriteError(from, errno());
     libc().recv(from.fd, ptr(copyBuffer), sent, MSG_TRUNC);
     from.isBlocked = sent < count;
@@ -243,6 +286,7 @@ export class Connection {
     if (this.#state === "connecting") this.#context.connecting.delete(this);
     this.#state = "closed";
     this.#context.connections.delete(this);
+    if (this.#record) removeClientRecord(this.#record);
     this.#closeSide(this.#client);
     this.#closeSide(this.#backend);
   }

@@ -1,18 +1,28 @@
 // The worker's side of the listening sockets: accepts TCP connections, and keeps UDP flows.
 import { Errno, errno, libc, ptr } from "../../platform/ffi.ts";
 import { EPOLLET, EPOLLIN, type Watcher } from "../../platform/linux/epoll.ts";
-import type { Balancer, Target } from "./balancer.ts";
+import type { Balancer } from "./balancer.ts";
 import { Connection, type ConnectionContext } from "./connection.ts";
 import { flowAddresses, payload, receiveFromClient, sendToClient } from "./datagrams.ts";
 import { counters, type Limits } from "./model.ts";
-import { DESCRIPTOR_FLAGS, resetOnClose, SOCKADDR_SIZE, socketFor } from "./sockets.ts";
+import { PortCheck, type PortCheckContext } from "./port-check.ts";
+import {
+  backendSocket,
+  connectTo,
+  DESCRIPTOR_FLAGS,
+  listenAgain,
+  resetOnClose,
+  SOCKADDR_SIZE,
+  stopListening,
+  type Target,
+} from "./sockets.ts";
 
 /** The connections or datagrams that one socket gets before the others have their turn. */
 const BATCH = 16;
 /** Milliseconds after which a silent UDP flow is forgotten, as conntrack does. */
 const FLOW_TIMEOUT = 120_000;
 
-export interface RelayContext extends ConnectionContext {
+export interface RelayContext extends ConnectionContext, PortCheckContext {
   readonly limits: Limits;
   readonly counters: Int32Array;
   /** All flows, the one that has been idle longest first. */
@@ -33,19 +43,29 @@ const acceptedLength = new Uint32Array(1);
 export class TcpListener implements Listener {
   readonly #context: RelayContext;
   readonly #fd: number;
+  readonly #portCheck: PortCheck | undefined;
+  readonly #onUnreachable = (): void => this.#portCheck?.start();
   #balancer: Balancer;
 
   constructor(context: RelayContext, fd: number, balancer: Balancer) {
     this.#context = context;
     this.#fd = fd;
     this.#balancer = balancer;
+    if (balancer.frontend.followsBackends)
+      this.#portCheck = new PortCheck(context, {
+        open: () => this.#open(),
+        close: () => stopListening(fd),
+      });
+    this.setBalancer(balancer);
   }
 
   setBalancer(balancer: Balancer): void {
     this.#balancer = balancer;
+    this.#portCheck?.setTargets(balancer.targets());
   }
 
   remove(): void {
+    this.#portCheck?.stop();
     this.#context.paused.delete(this);
     this.#context.epoll.remove(this.#fd);
   }
@@ -67,9 +87,20 @@ export class TcpListener implements Listener {
       );
       if (fd < 0) return this.#onAcceptError(errno());
       if (context.connections.size < context.limits.connections)
-        new Connection(context, this.#balancer, fd, acceptedAddress.slice()).start();
+        new Connection(
+          context,
+          this.#balancer,
+          fd,
+          acceptedAddress.slice(),
+          this.#onUnreachable,
+        ).start();
       else this.#refuse(fd);
     }
+  }
+
+  #open(): boolean {
+    this.resume();
+    return listenAgain(this.#fd);
   }
 
   #refuse(fd: number): void {
@@ -79,6 +110,8 @@ export class TcpListener implements Listener {
   }
 
   #onAcceptError(code: number): void {
+    // A socket that does not listen reports a hang-up, which would end every wait at once.
+    if (code === Errno.EINVAL) return this.#context.epoll.modify(this.#fd, EPOLLET);
     if (code !== Errno.EMFILE && code !== Errno.ENFILE) return;
     // The connection stays in the queue, and would end every wait at once.
     this.#context.epoll.modify(this.#fd, EPOLLET);
@@ -125,13 +158,11 @@ export class UdpListener implements Listener {
     const target = this.#balancer.choose(flowAddresses, performance.now());
     if (!target) return undefined;
     if (flows.size >= limits.flows) flows.values().next().value?.close();
-    const { sockaddr } = target;
-    const fd = socketFor(sockaddr, "udp", target.netns);
+    const fd = backendSocket(target, "udp", flowAddresses);
     if (fd < 0) return undefined;
     const flow = new Flow(this, key, target, fd);
     this.flows.set(key, flow);
-    if (libc().connect(fd, ptr(sockaddr), sockaddr.length) === 0 && epoll.add(fd, EPOLLIN, flow))
-      return flow;
+    if (connectTo(fd, target) === 0 && epoll.add(fd, EPOLLIN, flow)) return flow;
     flow.close();
     return undefined;
   }

@@ -11,6 +11,11 @@ export interface Pool {
   clients?: readonly string[] | undefined;
   /** Without backends, the clients are refused. */
   backends: readonly Backend[];
+  /**
+   * Connects from this network namespace, to which the replies must be routed. The source address
+   * is `ip`, or else the client's own.
+   */
+  source?: { netns: string; ip?: string | undefined } | undefined;
 }
 
 /** An address on which the relay accepts connections or datagrams. */
@@ -29,6 +34,10 @@ export interface Frontend {
   allowedClients?: readonly string[] | undefined;
   /** A client uses the first pool that includes it. */
   pools: readonly Pool[];
+  /** Whether the TCP port is closed while all backends refuse connections, as it is with NAT. */
+  followsBackends?: boolean | undefined;
+  /** Where each TCP connection's client is recorded. See client-records.ts. */
+  clientRecordDir?: string | undefined;
   /** What selects the backend. Default: a random number. */
   hash?: Hash | undefined;
   /** Keeps a client on its backend, on all frontends of the group, until it is idle this long. */

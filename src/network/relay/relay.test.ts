@@ -8,6 +8,8 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { logger } from "../../platform/log.ts";
+import { run } from "../../platform/process.ts";
+import { lacks } from "../../testing/needs.ts";
 import { freePort } from "../../testing/ports.ts";
 import { eventually } from "../../testing/until.ts";
 import type { Backend, Frontend, Limits } from "./model.ts";
@@ -220,3 +222,61 @@ test("a UDP reply comes from the address that the client has sent to", async () 
   for (const address of ["127.0.0.2", "127.0.0.3"])
     expect((await ask(client, address)).from).toBe(address);
 });
+
+/** Connects as `nc -z` does. */
+async function knock(socket: Socket): Promise<string> {
+  return once(socket, "connect").then(
+    () => "open",
+    (error: NodeJS.ErrnoException) => error.code!,
+  );
+}
+
+test("a port that follows its backends refuses clients while none listens, and stays reserved", async () => {
+  const backends = Array.from({ length: 20 }, () => ({ ip, port: freePort() }));
+  const { dial, port } = await relayTo(backends, { followsBackends: true });
+  const other = undo.adopt(new Relay({ log: logger("test") }), (r) => r.stop());
+  other.set("other", [{ protocol: "tcp", ip, port, pools: [] }]);
+  for (let round = 0; round < 2; round++) {
+    for (let i = 0; i < 10; i++) expect(await knock(dial())).toBe("ECONNREFUSED");
+    expect(await other.apply()).toMatchObject([{ code: "EADDRINUSE" }]);
+    const server = createServer((socket) => tracked(socket).end("up"));
+    undo.defer(() => void server.close());
+    await once(server.listen(backends.at(-1)!.port, ip), "listening");
+    await eventually(async () => expect(await outcomeOf(dial())).toBe("up"));
+    server.close();
+    await eventually(async () => expect(await knock(dial())).toBe("ECONNREFUSED"));
+  }
+});
+
+test("a backend does not see the probes of its port", async () => {
+  let accepted = 0;
+  const counting = () => tcpServer((socket) => socket.end(String(++accepted)));
+  const { dial, setBackends } = await relayTo([await counting()], { followsBackends: true });
+  expect(await outcomeOf(dial())).toBe("1");
+  await setBackends([await counting()]);
+  expect(await outcomeOf(dial())).toBe("2");
+});
+
+/** Sends an urgent byte in each direction, and prints what the other end gets. */
+const URGENT = `
+import select, socket, sys
+server = socket.create_server(("${ip}", int(sys.argv[1])))
+client = socket.create_connection(("${ip}", int(sys.argv[2])))
+backend = server.accept()[0]
+for sender, receiver in (client, backend), (backend, client):
+    sender.send(b"one"); sender.send(b"!", socket.MSG_OOB); sender.send(b"two")
+    sender.shutdown(socket.SHUT_WR)
+    select.select([], [], [receiver], 30)
+    print(receiver.recv(1, socket.MSG_OOB).decode(), receiver.makefile().read())`;
+
+test.skipIf(lacks("python3")).each([8, 0])(
+  "urgent data and what follows it arrive, with %d pipes",
+  async (pipes) => {
+    const backend = { ip, port: freePort() };
+    const { port } = await relayTo([backend], {}, { pipes });
+    expect(await run(["python3", "-c", URGENT, String(backend.port), String(port)])).toMatchObject({
+      stdout: "! onetwo\n! onetwo\n",
+      stderr: "",
+    });
+  },
+);

@@ -1,6 +1,6 @@
 // The relay's sockets, as raw descriptors that do not block.
-import { bytesOf, parseAddress } from "../../api/rules/ip.ts";
-import { checkSyscall, closeDescriptor, libc, ptr } from "../../platform/ffi.ts";
+import { bytesOf, formatAddress, joinHostPort, parseAddress } from "../../api/rules/ip.ts";
+import { checkSyscall, closeDescriptor, errno, libc, ptr } from "../../platform/ffi.ts";
 import { socketAddress } from "../../platform/linux/datagram-socket.ts";
 import { inNamespace } from "../../platform/linux/netns.ts";
 import type { Backend, Frontend } from "./model.ts";
@@ -18,13 +18,18 @@ const BACKLOG = 65_535;
 const options = {
   reuseAddress: [1, 2],
   keepAlive: [1, 9],
+  urgentInline: [1, 10],
   linger: [1, 13],
   packetInfo: [0, 8],
   mtuDiscovery: [0, 10],
   freeBind: [0, 15],
+  transparent: [0, 19],
+  portAtConnect: [0, 24],
   noDelay: [6, 1],
   keepIdle: [6, 4],
   keepInterval: [6, 5],
+  synRetries: [6, 7],
+  deferAck: [6, 9],
   ipv6Only: [41, 26],
   ipv6PacketInfo: [41, 49],
 } as const;
@@ -46,9 +51,33 @@ export const sockaddrOf = ({ ip, port }: Backend): Uint8Array =>
 
 export const isIPv4 = (sockaddr: Uint8Array): boolean => sockaddr[0] === AF_INET;
 
+/** A socket on :: shows an IPv4 client as ::ffff:a.b.c.d. */
+const isMapped = (sockaddr: Uint8Array): boolean =>
+  sockaddr[18] === 0xff && sockaddr[19] === 0xff && sockaddr.subarray(8, 18).every((b) => b === 0);
+
 /** The 4 or 16 bytes of a sockaddr's IP address. */
-export const ipOf = (sockaddr: Uint8Array): Uint8Array =>
-  isIPv4(sockaddr) ? sockaddr.subarray(4, 8) : sockaddr.subarray(8, 24);
+export function ipOf(sockaddr: Uint8Array): Uint8Array {
+  if (isIPv4(sockaddr)) return sockaddr.subarray(4, 8);
+  return sockaddr.subarray(isMapped(sockaddr) ? 20 : 8, 24);
+}
+
+export function ipTextOf(sockaddr: Uint8Array): string {
+  const ip = ipOf(sockaddr);
+  if (ip.length === 4) return ip.join(".");
+  return formatAddress({ family: "IPv6", value: BigInt(`0x${Buffer.from(ip).toString("hex")}`) });
+}
+
+export const portIn = (sockaddr: Uint8Array): number => (sockaddr[2]! << 8) | sockaddr[3]!;
+
+/** A backend, as the relay's thread reaches it. */
+export interface Target {
+  /** "ip:port". */
+  readonly name: string;
+  readonly sockaddr: Uint8Array;
+  readonly netns: string | undefined;
+  /** The sockaddr to connect from. By default, the kernel chooses. */
+  readonly source?: Uint8Array | "client" | undefined;
+}
 
 /** Returns a socket of the address's family, or -1. */
 export function socketFor(
@@ -65,12 +94,61 @@ export function socketFor(
   }
 }
 
-/** The port that a socket is bound to. */
-export function portOf(fd: number): number {
-  const address = Buffer.alloc(SOCKADDR_SIZE);
+/** Returns a socket for a client's traffic to a target, or -1. */
+export function backendSocket(
+  { sockaddr, netns, source }: Target,
+  protocol: Frontend["protocol"],
+  client: Uint8Array,
+): number {
+  const fd = socketFor(sockaddr, protocol, netns);
+  if (fd < 0 || !source) return fd;
+  const address = source === "client" ? socketAddress(ipOf(client), 0) : source;
+  setOption(fd, "transparent", 1);
+  setOption(fd, "portAtConnect", 1);
+  if (libc().bind(fd, ptr(address), address.length) === 0) return fd;
+  closeDescriptor(fd);
+  return -1;
+}
+
+/** Starts to connect, or asks how that went. Returns the errno, or 0 once it has succeeded. */
+export const connectTo = (fd: number, { sockaddr }: Target): number =>
+  libc().connect(fd, ptr(sockaddr), sockaddr.length) === 0 ? 0 : errno();
+
+function boundAddress(fd: number): Uint8Array {
+  const address = new Uint8Array(SOCKADDR_SIZE);
   const length = Uint32Array.of(SOCKADDR_SIZE);
   checkSyscall(libc().getsockname(fd, ptr(address), ptr(length)), "getsockname");
-  return address.readUInt16BE(2);
+  return address;
+}
+
+/** The port that a socket is bound to. */
+export const portOf = (fd: number): number => portIn(boundAddress(fd));
+
+/** "ip:port" of a socket's own end. */
+export function localNameOf(fd: number): string {
+  const address = boundAddress(fd);
+  return joinHostPort(ipTextOf(address), portIn(address));
+}
+
+const SIOCATMARK = 0x8905;
+const atMark = new Int32Array(1);
+
+/** Whether the next byte to read was sent as urgent data. */
+export const isAtUrgentByte = (fd: number): boolean =>
+  libc().ioctl(fd, SIOCATMARK, ptr(atMark)) === 0 && atMark[0] === 1;
+
+const SHUT_RD = 0;
+
+/** Makes the kernel refuse a TCP socket's clients. No other program can take its port meanwhile. */
+export function stopListening(fd: number): void {
+  setOption(fd, "reuseAddress", 0);
+  libc().shutdown(fd, SHUT_RD);
+}
+
+/** Undoes `stopListening`. Returns false if the kernel refuses. */
+export function listenAgain(fd: number): boolean {
+  setOption(fd, "reuseAddress", 1);
+  return libc().listen(fd, BACKLOG) === 0;
 }
 
 const F_DUPFD_CLOEXEC = 1030;
@@ -82,6 +160,7 @@ export const copySocket = (fd: number): number =>
 function prepareTcp(fd: number): void {
   setOption(fd, "reuseAddress", 1);
   setOption(fd, "noDelay", 1);
+  setOption(fd, "urgentInline", 1);
   // A client that vanishes must not keep its connection for ever.
   setOption(fd, "keepAlive", 1);
   setOption(fd, "keepIdle", 300);
@@ -101,7 +180,7 @@ function prepareUdp(fd: number, address: Uint8Array): void {
  * @throws SystemError with a code such as EADDRINUSE
  */
 export function listen(
-  frontend: Pick<Frontend, "protocol" | "ip" | "port" | "netns">,
+  frontend: Pick<Frontend, "protocol" | "ip" | "port" | "netns" | "followsBackends">,
   { isDualStack = false } = {},
 ): number {
   const address = sockaddrOf(frontend);
@@ -113,6 +192,7 @@ export function listen(
     else prepareUdp(fd, address);
     checkSyscall(libc().bind(fd, ptr(address), address.length), "bind");
     if (frontend.protocol === "tcp") checkSyscall(libc().listen(fd, BACKLOG), "listen");
+    if (frontend.protocol === "tcp" && frontend.followsBackends) stopListening(fd);
     return fd;
   } catch (error) {
     closeDescriptor(fd);

@@ -8,6 +8,10 @@ import { PipePool } from "./pipes.ts";
 
 /** Milliseconds between checks of timeouts, while there is something that can time out. */
 const SWEEP_PERIOD = 500;
+/** Milliseconds between rounds of probes, while the port of a frontend is closed. */
+const PROBE_PERIOD = 100;
+/** The frontends in one round. */
+const MAX_PROBED = 32;
 
 declare const self: Worker;
 
@@ -20,6 +24,7 @@ class RelayWorker {
   readonly #messages: WorkerMessage[] = [];
   #received = 0;
   #sweptAt = 0;
+  #probedAt = 0;
   #hasEnded = false;
 
   constructor(task: WorkerTask) {
@@ -33,6 +38,7 @@ class RelayWorker {
       connecting: new Set(),
       flows: new Set(),
       paused: new Set(),
+      portChecks: new Set(),
     };
   }
 
@@ -43,7 +49,7 @@ class RelayWorker {
 
   async run(): Promise<void> {
     const { wakeFd, counters: shared } = this.#task;
-    const { epoll, connections, connecting, flows, paused } = this.#context;
+    const { epoll, connections, connecting, flows, paused, portChecks } = this.#context;
     try {
       const count = new Uint8Array(8);
       epoll.add(wakeFd, EPOLLIN, { onEvents: () => libc().read(wakeFd, ptr(count), 8) });
@@ -53,10 +59,13 @@ class RelayWorker {
         // Messages are delivered only while this loop yields.
         else if (this.#received < Atomics.load(shared, counters.posted))
           await new Promise((resolve) => setImmediate(resolve));
-        else if (connecting.size + flows.size + paused.size === 0) epoll.dispatch(-1);
+        else if (connecting.size + flows.size + paused.size + portChecks.size === 0)
+          epoll.dispatch(-1);
         else {
-          epoll.dispatch(SWEEP_PERIOD);
-          this.#sweep(performance.now());
+          epoll.dispatch(portChecks.size > 0 ? PROBE_PERIOD : SWEEP_PERIOD);
+          const now = performance.now();
+          this.#sweep(now);
+          this.#probe(now);
         }
         shared[counters.connections] = connections.size;
         shared[counters.flows] = flows.size;
@@ -104,8 +113,15 @@ class RelayWorker {
     }
   }
 
+  #probe(now: number): void {
+    if (now - this.#probedAt < PROBE_PERIOD) return;
+    this.#probedAt = now;
+    for (const check of this.#context.portChecks.values().take(MAX_PROBED).toArray()) check.probe();
+  }
+
   #close(): void {
-    const { epoll, pipes, connections, flows } = this.#context;
+    const { epoll, pipes, connections, flows, portChecks } = this.#context;
+    for (const check of portChecks) check.stop();
     for (const connection of connections) connection.abort();
     for (const flow of flows) flow.close();
     pipes.close();

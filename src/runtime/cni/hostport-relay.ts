@@ -17,6 +17,7 @@ function frontendOf(pod: Address, port: HostPort): Frontend {
     protocol,
     ip: formatAddress(hostIP ?? { family: pod.family, value: 0n }),
     port: hostPort,
+    followsBackends: true,
     pools: [{ backends: [{ ip: formatAddress(pod), port: containerPort }] }],
   };
 }
