@@ -2,6 +2,8 @@
 import type * as core from "../api/gen/core/v1.ts";
 import type * as discovery from "../api/gen/discovery/v1.ts";
 import type { KubeObject } from "../api/object.ts";
+import { nthAddressInCidr } from "../api/rules/ip.ts";
+import { isInUserspaceMode } from "../api/rules/proxy-mode.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { SERVICE_NAME_LABEL } from "../api/rules/well-known.ts";
 import { type Informer, InformerFactory } from "../client/informer.ts";
@@ -10,6 +12,7 @@ import {
   endpointSlices,
   keyOf,
   namespaces,
+  nodes,
   pods,
   secrets,
   services,
@@ -61,12 +64,31 @@ const onlyHostPorts = (pod: core.Pod): core.Pod =>
     ? pod
     : ({ metadata: identity(pod), spec: { containers: [] as core.Container[] } } as core.Pod);
 
+const BY_ADDRESS = "address";
+
+/** Keeps addresses only of a node whose kube-proxy relays connections. */
+const onlyRelayAddresses = (node: core.Node): core.Node =>
+  ({
+    metadata: identity(node),
+    ...(isInUserspaceMode(node) && {
+      spec: { podCIDRs: node.spec?.podCIDRs },
+      status: { addresses: node.status?.addresses },
+    }),
+  }) as core.Node;
+
+/** A node's tunnel and bridge have the first two addresses of its pod CIDR. */
+const addressesOf = ({ spec, status }: core.Node): string[] => [
+  ...(status?.addresses ?? []).map(({ address }) => address),
+  ...(spec?.podCIDRs ?? []).flatMap((cidr) => [0, 1].map((n) => nthAddressInCidr(cidr, n))),
+];
+
 export class Caches {
   readonly informers: InformerFactory;
   readonly services: Informer<core.Service>;
   readonly endpointSlices: Informer<discovery.EndpointSlice>;
   readonly #secrets: Informer<core.Secret>;
   readonly #namespaces: Informer<core.Namespace>;
+  readonly #nodes: Informer<core.Node>;
   readonly #pods: Informer<core.Pod> | undefined;
   readonly #ingressClasses;
   readonly #ingresses;
@@ -115,6 +137,9 @@ export class Caches {
         ifReferenced(endpointSlices)(slice);
       },
     );
+    this.#nodes = informers
+      .for(nodes, { keep: onlyRelayAddresses })
+      .addIndex(BY_ADDRESS, addressesOf);
     if (nodeName)
       this.#pods = watch(
         informers.for(pods, { fieldSelector: `spec.nodeName=${nodeName}`, keep: onlyHostPorts }),
@@ -148,6 +173,15 @@ export class Caches {
 
   get pods(): core.Pod[] {
     return this.#pods?.lister.list() ?? [];
+  }
+
+  /** Whether an IP belongs to a node in kube-proxy's userspace mode. */
+  isRelay(ip: string): boolean {
+    return this.#nodes.lister.byIndex(BY_ADDRESS, ip).length > 0;
+  }
+
+  ingress(key: string): KubeObject | undefined {
+    return this.#ingresses.lister.get(key);
   }
 
   slicesOf(service: string): discovery.EndpointSlice[] {

@@ -2,14 +2,20 @@
 // and publishes statuses.
 import { deepEqual } from "../api/equal.ts";
 import { withDefaults } from "../api/options/settings.ts";
-import { parseNetwork } from "../api/rules/ip.ts";
-import { endpointSlices, services } from "../client/resources.ts";
+import { familyOf, parseNetwork } from "../api/rules/ip.ts";
+import { endpointSlices, keyOf, services } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { ExponentialLimiter, WorkQueue } from "../client/workqueue.ts";
+import {
+  clientRecordPath,
+  readClientRecord,
+  unknownClient,
+} from "../network/relay/client-records.ts";
 import type { Component } from "../platform/component.ts";
 import { logger } from "../platform/log.ts";
 import { waitAtMost } from "../platform/time/wait.ts";
 import { randomUUID } from "../platform/uuid.ts";
+import { ipOf } from "../rpc/model/peer.ts";
 import { Caches } from "./caches.ts";
 import { portName } from "./core/exposure.ts";
 import { withLocalhostService } from "./core/localhost.ts";
@@ -41,6 +47,8 @@ export interface GatewayOptions extends Partial<GatewaySettings> {
    * other gateway writes only while it holds the Lease.
    */
   isAddon?: boolean;
+  /** Where kube-proxy's userspace mode on this machine records its clients. */
+  clientRecordDir?: string;
 }
 
 /** Milliseconds in which changes are gathered into one plan. */
@@ -78,6 +86,7 @@ export class Gateway implements Component {
     advertiseAddress,
     nodeName = "",
     isAddon = false,
+    clientRecordDir,
     ...given
   }: GatewayOptions) {
     const settings = withDefaults(gatewayOptions, given);
@@ -100,6 +109,17 @@ export class Gateway implements Component {
       trustedProxies: settings.ingressTrustedProxies.map(parseNetwork),
       maxHeaderBytes: settings.ingressMaxHeaderBytes,
       clientTimeout: settings.ingressClientTimeout * 1000,
+      relayedClient: (source, port) => {
+        const recorded =
+          clientRecordDir && readClientRecord(clientRecordPath(clientRecordDir, source, port));
+        if (recorded) return recorded;
+        const ip = ipOf(source);
+        return this.#caches.isRelay(ip) ? unknownClient[familyOf(ip)] : undefined;
+      },
+      onUnknownClient: (metadata) => {
+        const ingress = this.#caches.ingress(keyOf({ metadata }));
+        if (ingress) this.#publisher.reportUnknownClient(ingress);
+      },
     };
     this.#servicePorts = new ServicePorts(this.#dataPath, advertiseAddress);
     this.#publisher = new Publisher({

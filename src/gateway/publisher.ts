@@ -11,7 +11,7 @@ import type { Lister } from "../client/store.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { portName } from "./core/exposure.ts";
 import type { FrontendService, Plan } from "./core/model.ts";
-import { FIELD_MANAGER, isManagedByGateway, SERVICE_LABEL } from "./model/ownership.ts";
+import { FIELD_MANAGER, ingresses, isManagedByGateway, SERVICE_LABEL } from "./model/ownership.ts";
 
 export interface PublisherOptions {
   readonly transport: ApiTransport;
@@ -109,6 +109,15 @@ export class Publisher {
 
   stop(): Promise<void> {
     return this.#events.stop();
+  }
+
+  reportUnknownClient(ingress: KubeObject): void {
+    this.#events.event(
+      referenceTo(ingress, ingresses),
+      "Warning",
+      "ClientAddressUnknown",
+      "Refused a request that could not be checked against the source ranges: a forwarded port, or kube-proxy's userspace mode on another machine, hid its client's address",
+    );
   }
 
   #warn({ warnings }: Plan): void {

@@ -33,6 +33,8 @@ export interface NetworkOptions {
    * old value. If this callback is given, NodePorts are served on 127.0.0.1 as well.
    */
   setSysctl?: (key: string, value: string) => void;
+  /** Where the userspace mode records the clients of the built-in gateway's Services. */
+  clientRecordDir?: string | undefined;
   /** A command prefix for nft, conntrack and ip, such as ["ip", "netns", "exec", NAME]. */
   commandPrefix?: readonly string[];
 }

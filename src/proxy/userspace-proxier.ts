@@ -3,6 +3,7 @@
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import { type Family, overlaps, parseNetwork } from "../api/rules/ip.ts";
+import { GATEWAY_SERVICE_LABEL } from "../api/rules/well-known.ts";
 import { IpRoute } from "../network/iproute.ts";
 import type { ListedRoute } from "../network/kernel/routes.ts";
 import { chooseMasquerade, NO_MASQUERADE } from "../network/masquerade/mod.ts";
@@ -35,6 +36,7 @@ const RETRY_PERIOD = 2000;
 interface ServiceState {
   ports: Record<Family, ServicePort[]>;
   plans: ServicePlan[];
+  isGateway: boolean;
 }
 
 /** The Service CIDRs that no route of the host includes. A narrower route wins by itself. */
@@ -50,6 +52,12 @@ const rejectedCidrs = ({ serviceCidrs, hostRoutedCidrs }: ServiceNetworks): stri
 
 const hasSctp = (state: ServiceState | undefined): boolean =>
   families.some((family) => state?.ports[family].some(({ protocol }) => protocol === "sctp"));
+
+const expectsClientAddress = (state: ServiceState | undefined): boolean =>
+  families.some((family) => state?.ports[family].some((port) => port.externalPolicyLocal));
+
+const CLIENT_ADDRESS_LOST =
+  "In kube-proxy's userspace mode, pods see the node as their client despite externalTrafficPolicy: Local; restrict clients with loadBalancerSourceRanges";
 
 export class UserspaceProxier implements Proxier {
   readonly subject = "the routes and sockets of Services";
@@ -120,10 +128,17 @@ export class UserspaceProxier implements Proxier {
         (port) => sharedPorts?.withoutConflicts(key, port) ?? port,
       );
     const before = this.#services.get(key);
-    const state = { ports: { IPv4: portsOf("IPv4"), IPv6: portsOf("IPv6") }, plans: [] };
-    if (JSON.stringify(before?.ports) === JSON.stringify(state.ports)) return;
+    const isGateway = service?.metadata.labels?.[GATEWAY_SERVICE_LABEL] !== undefined;
+    const state = { ports: { IPv4: portsOf("IPv4"), IPv6: portsOf("IPv6") }, plans: [], isGateway };
+    if (
+      JSON.stringify(before?.ports) === JSON.stringify(state.ports) &&
+      before?.isGateway === isGateway
+    )
+      return;
     if (hasSctp(state) && !hasSctp(before))
       warn(key, "UnsupportedProtocol", "kube-proxy's userspace mode does not serve SCTP ports");
+    if (!isGateway && expectsClientAddress(state) && !expectsClientAddress(before))
+      warn(key, "ClientAddressLost", CLIENT_ADDRESS_LOST);
     if (service) this.#services.set(key, state);
     else this.#services.delete(key);
     this.#plan(key, state);
@@ -174,9 +189,12 @@ export class UserspaceProxier implements Proxier {
     state.plans = this.#networks.map((network) =>
       planService(state.ports[network.family], network),
     );
+    const clientRecordDir = state.isGateway ? this.#options.clientRecordDir : undefined;
     this.#relay.set(
       key,
-      state.plans.flatMap(({ frontends }) => frontends),
+      state.plans
+        .flatMap(({ frontends }) => frontends)
+        .map((frontend) => ({ ...frontend, followsBackends: true, clientRecordDir })),
     );
   }
 

@@ -7,10 +7,13 @@ export type ProxyMode = (typeof proxyModes)[number];
 /** Has the value "userspace" on a Node in that mode. Other Nodes do not have it. */
 export const PROXY_MODE_ANNOTATION = "kubun.dev/proxy-mode";
 
+export const isInUserspaceMode = ({ metadata }: core.Node): boolean =>
+  metadata.annotations?.[PROXY_MODE_ANNOTATION] === "userspace";
+
 /** The names of the nodes that do not enforce network policies. */
 export const nodesWithoutPolicies = (nodes: Iterable<core.Node>): string[] =>
   Array.from(nodes)
-    .filter(({ metadata }) => metadata.annotations?.[PROXY_MODE_ANNOTATION] === "userspace")
+    .filter(isInUserspaceMode)
     .map(({ metadata }) => metadata.name!);
 
 /** @param nodes at least one name */

@@ -38,3 +38,6 @@ export const storageFinalizers = {
 
 /** Marks a simulated node, as in KWOK. */
 export const FAKE_NODE_ANNOTATION = "kwok.x-k8s.io/node";
+
+/** Labels the Services of the built-in Ingress and Gateway controller, and their EndpointSlices. */
+export const GATEWAY_SERVICE_LABEL = "kubun.dev/gateway-service";

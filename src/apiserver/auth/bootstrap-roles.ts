@@ -118,7 +118,7 @@ const kubunRoles: Rules = {
     rule("get update", "coordination.k8s.io", "leases", "calico-kube-controllers"),
   ],
   "system:kubun-gateway": [
-    rule("list watch", "core", "services secrets namespaces pods"),
+    rule("list watch", "core", "services secrets namespaces pods nodes"),
     rule("create patch delete", "core", "services"),
     rule("list watch create patch", "discovery.k8s.io", "endpointslices"),
     rule("create patch update", "core", "events"),

@@ -12,6 +12,7 @@ import {
   SERVICE_LABEL,
 } from "../../gateway/model/ownership.ts";
 import { type GatewaySettings, gatewayOptions } from "../../gateway/settings.ts";
+import { clientRecordDirOf } from "../../network/relay/client-records.ts";
 import { OnDemandGateway } from "../gateway/on-demand.ts";
 import { firstNodeAddress, nodeName } from "../model/node-layout.ts";
 import { apiAccess } from "../processes/api-access.ts";
@@ -38,7 +39,12 @@ export async function startGateway(
     commandPrefix: context.enterNode,
     transport: api,
     hostPorts: context.gatewayPorts,
-    settings: { ...settings, advertiseAddress: nodeIp, nodeName: nodeName(cluster, 0) },
+    settings: {
+      ...settings,
+      advertiseAddress: nodeIp,
+      nodeName: nodeName(cluster, 0),
+      clientRecordDir: clientRecordDirOf(cluster.runDir),
+    },
     credentials: () =>
       apiAccess(
         plane.server,

@@ -126,6 +126,7 @@ export class OnDemandGateway implements Component {
           port,
           isWildcard(first) ? "127.0.0.1" : first,
           hosts,
+          settings.advertiseAddress,
         ));
     await http.reserveFirstFree(
       sortByPortPreference(

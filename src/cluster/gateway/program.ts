@@ -12,6 +12,7 @@ export interface GatewayProgramSettings extends GatewaySettings {
   api: ApiAccess;
   advertiseAddress: string;
   nodeName: string;
+  clientRecordDir?: string;
 }
 
 /** Serves /metrics on the node's address, where pods can scrape it. */

@@ -28,7 +28,7 @@ const LOOPBACK = "127.0.0.1";
 type ControlRequest = ForwardRequest | RelayRequest | ResendRequest;
 
 const keyOf = ({ from, to }: Forward): string =>
-  `${from.host} ${from.port} ${to.host} ${to.port} ${to.protocol}`;
+  `${from.host} ${from.port} ${to.host} ${to.port} ${to.protocol} ${to.remote?.host}`;
 
 interface OpenForward {
   forward: Forward;

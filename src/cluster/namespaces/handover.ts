@@ -24,11 +24,14 @@ import {
   type ResendRequest,
   readJsonLine,
 } from "./port-protocol.ts";
+import { RemoteClients } from "./remote-clients.ts";
 
 const log = logger("kubun");
 
 /** How long a request is repeated if it fails although the other side runs, in milliseconds. */
 const retries = { interval: 20, timeout: 5000 };
+
+const loopbackCidrs = ["127.0.0.0/8", "::1/128"];
 
 const protocolOf = ({ protocol }: Address): Frontend["protocol"] => (protocol ? "udp" : "tcp");
 
@@ -118,6 +121,7 @@ export class ReceivedPorts {
   readonly #resolve: TargetResolver;
   /** The process has no other job, so it may use most of its descriptors. */
   readonly #relay = new Relay({ log, limits: defaultLimits(0.9) });
+  readonly #remoteClients = new RemoteClients();
   /** The descriptors, by ID. */
   readonly #sockets = new Map<string, number>();
   #queue: Promise<unknown> = Promise.resolve();
@@ -147,6 +151,7 @@ export class ReceivedPorts {
     await this.handle({ relay: [] });
     this.#firstClient = undefined;
     await this.#relay.stop();
+    await this.#remoteClients.stop();
     this.#inbox[Symbol.dispose]();
   }
 
@@ -164,6 +169,7 @@ export class ReceivedPorts {
       if (this.#sockets.has(id)) closeDescriptor(fd);
       else this.#sockets.set(id, fd);
     const targets = new Map(relay.map(({ id, to }) => [id, to]));
+    if (!this.#firstClient) await this.#remoteClients.sync([...targets.values()]);
     for (const [id, socket] of this.#sockets) {
       const to = targets.get(id);
       if (this.#firstClient) this.#firstClient.watch(socket);
@@ -180,13 +186,16 @@ export class ReceivedPorts {
 
   async #frontendOf(socket: number, to: Address): Promise<Frontend> {
     const { host, port, netns } = await this.#resolve(to);
+    const backends = [{ ip: host, port }];
     return {
       protocol: protocolOf(to),
       ip: "",
       port: portOf(socket),
       socket,
       backendNetns: netns,
-      pools: [{ backends: [{ ip: host, port }] }],
+      pools: to.remote
+        ? [{ clients: loopbackCidrs, backends }, ...this.#remoteClients.poolsOf(to.remote, port)]
+        : [{ backends }],
     };
   }
 }

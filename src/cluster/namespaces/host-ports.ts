@@ -16,6 +16,7 @@ import {
 
 /** Milliseconds between attempts to open a port that is taken. */
 const RETRY_INTERVAL = 5000;
+const LOOPBACK = /^(127\.|::1$)/;
 const MAX_LISTED_PORTS = 5;
 
 const nodePortsOf = ({ spec }: core.Service): number[] =>
@@ -28,13 +29,16 @@ export class HostPorts implements Component {
   /** The machine's address on which the API server, node ports and host ports are opened. */
   readonly address: string;
   readonly #runDir: string;
+  readonly #clusterCidrs: readonly string[];
   readonly #informers: Pick<Informer<never>, "stop">[] = [];
   #retry: ReturnType<typeof setTimeout> | undefined;
   #syncing: Promise<void> = Promise.resolve();
   #syncedPorts: string | undefined;
   #problem: string | undefined;
 
-  constructor(runDir: string, address: string) {
+  /** @param clusterCidrs the networks of the cluster's pods, Services and nodes */
+  constructor(runDir: string, address: string, clusterCidrs: readonly string[] = []) {
+    this.#clusterCidrs = clusterCidrs;
     this.#runDir = runDir;
     this.address = address;
   }
@@ -61,19 +65,29 @@ export class HostPorts implements Component {
     return readJsonLine<ListenErrors>(socket).finally(() => socket.destroy());
   }
 
+  /** A forward whose clients on other machines reach `nodeIp` with their own addresses. */
+  keepingClients({ from, to }: Forward, nodeIp: string = to.host): Forward {
+    if (LOOPBACK.test(from.host) || LOOPBACK.test(nodeIp)) return { from, to };
+    return { from, to: { ...to, remote: { host: nodeIp, clusterCidrs: this.#clusterCidrs } } };
+  }
+
   /**
    * Forwards `port` on each address in `hosts` to the same port at `to`. Returns false if the port
    * is in use or needs root.
+   * @param nodeIp replaces `to` for clients on other machines
    */
   async publishPort(
     holder: string,
     port: number,
     to: string,
     hosts: readonly string[] = [this.address],
+    nodeIp: string = to,
   ): Promise<boolean> {
     const listenErrors = await this.publish(
       holder,
-      hosts.map((host) => ({ from: { host, port }, to: { host: to, port } })),
+      hosts.map((host) =>
+        this.keepingClients({ from: { host, port }, to: { host: to, port } }, nodeIp),
+      ),
     );
     return listenErrors[port] === undefined;
   }
@@ -96,10 +110,12 @@ export class HostPorts implements Component {
       ].sort();
       if (ports.join() === this.#syncedPorts && this.#problem === undefined) return;
       this.#syncedPorts = ports.join();
-      const forwards = ports.map((port) => ({
-        from: { host: this.address, port },
-        to: { host: nodeIp, port },
-      }));
+      const forwards = ports.map((port) =>
+        this.keepingClients({
+          from: { host: this.address, port },
+          to: { host: nodeIp, port },
+        }),
+      );
       this.#problem = await this.publish("workloads", forwards).then(
         describeListenErrors,
         (error: Error) => error.message,

@@ -17,6 +17,15 @@ export interface Address {
   port: number;
   /** Defaults to TCP. */
   protocol?: "UDP" | undefined;
+  /** Set on a target that has to see the addresses of other machines' clients. */
+  remote?: RemoteTarget | undefined;
+}
+
+export interface RemoteTarget {
+  /** The target's IP for those clients, which cannot be a loopback address. */
+  host: string;
+  /** The networks of the cluster's pods, Services and nodes. */
+  clusterCidrs: readonly string[];
 }
 
 /**

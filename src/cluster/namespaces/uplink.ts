@@ -8,12 +8,15 @@ import { shellQuote } from "../../platform/shell-word.ts";
  * VirtualBox's, and would hide their network.
  */
 const PREFIX = "198.19.254";
+export const UPLINK_CIDR = `${PREFIX}.0/24`;
 export const UPLINK_DNS = `${PREFIX}.3`;
 /**
  * Where the cluster's DNS relay listens. Its port is not 53, which pods with hostNetwork or a
  * hostPort may need.
  */
 export const DNS_RELAY = { host: `${PREFIX}.53`, port: 10_053 } as const;
+/** The address of the link on which forwarded clients of other machines arrive. */
+export const CLIENTS_LINK_IP = `${PREFIX}.54`;
 const LINK = "tap0";
 const MTU = "65520";
 
@@ -26,7 +29,7 @@ const helpers: Readonly<Record<string, (pid: string) => string[]>> = {
   slirp4netns: (pid) => [
     "--configure",
     `--mtu=${MTU}`,
-    `--cidr=${PREFIX}.0/24`,
+    `--cidr=${UPLINK_CIDR}`,
     "--disable-host-loopback",
     pid,
     LINK,

@@ -4,6 +4,7 @@
 import { openSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import type { PodNetwork, Uplink } from "../../network/pod-network.ts";
+import { clientRecordDirOf } from "../../network/relay/client-records.ts";
 import type { Component } from "../../platform/component.ts";
 import { unshareHostname } from "../../platform/linux/netns.ts";
 import { machineRoot } from "../../platform/machine-root.ts";
@@ -77,6 +78,8 @@ export interface Host extends NodeHome {
   readonly imageCacheSize?: string | undefined;
   /** The mode that the start has chosen for this machine. */
   readonly proxyMode: ClusterFile["proxyMode"];
+  /** Where kube-proxy's userspace mode names its clients to the gateway. */
+  clientRecordDir: string;
   /** Sets a kernel setting, by its path below /proc/sys, so that `down` can restore it. */
   setSysctl(key: string, value: string): void;
   /**
@@ -93,6 +96,7 @@ export const hostBase = (dir: DataDir, cluster: ClusterFile, index: number) => (
   dataDir: dir.path,
   owner: cluster.owner,
   proxyMode: cluster.proxyMode,
+  clientRecordDir: clientRecordDirOf(cluster.runDir),
   hasOwnRoot: cluster.isolateNodes === true || isInNodeImage(dir.path),
   dockerConfig:
     cluster.dockerConfig && resolveInside(machineRoot(), resolve(dir.path, cluster.dockerConfig)),

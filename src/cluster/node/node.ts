@@ -320,6 +320,7 @@ async function startComponents(
     serviceCidrs: cidrsOf(cluster, "serviceCidr"),
     serviceLoadBalancing: cluster.serviceLoadBalancing,
     portClaims: new PortClaims(host.id),
+    clientRecordDir: host.clientRecordDir,
     hostRoutedCidrs: usedCidrsWithin(cluster.serviceCidr, host.id),
     setSysctl: kernel.setSysctl,
     // The health and metrics endpoints use upstream's ports.

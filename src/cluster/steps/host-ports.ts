@@ -2,12 +2,23 @@
 import { urlPort } from "../../platform/url-port.ts";
 import type { PublishedPorts } from "../addons/addon.ts";
 import type { ControlPlane } from "../control-plane/single.ts";
+import { hostCidrOf } from "../hosts/addresses.ts";
 import { boundAddress, isWildcard } from "../model/bind-address.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import { cidrsOf } from "../model/dual-stack.ts";
 import { nodeName, nodeNames } from "../model/node-layout.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { describeListenErrors, HostPorts } from "../namespaces/host-ports.ts";
 import { type Forward, PORT_MAPPINGS_HOLDER } from "../namespaces/port-protocol.ts";
+import { UPLINK_CIDR } from "../namespaces/uplink.ts";
 import type { StartupContext } from "./start.ts";
+
+const clusterCidrs = (cluster: ClusterFile): string[] => [
+  ...cidrsOf(cluster, "podCidr"),
+  ...cidrsOf(cluster, "serviceCidr"),
+  cluster.hostCidr ?? hostCidrOf(cluster),
+  UPLINK_CIDR,
+];
 
 async function publishMappings(
   { cluster }: StartupContext,
@@ -18,10 +29,10 @@ async function publishMappings(
     ({ node, nodePort, hostPort = 0, listenAddress = "127.0.0.1", ...mapping }): Forward => {
       const protocol = mapping.protocol === "UDP" ? "UDP" : undefined;
       const host = addressOf(node === undefined ? 0 : nodeNames(cluster).indexOf(node));
-      return {
+      return ports.keepingClients({
         from: { host: listenAddress, port: hostPort, protocol },
         to: { host, port: nodePort, protocol },
-      };
+      });
     },
   );
   const problem = describeListenErrors(await ports.publish(PORT_MAPPINGS_HOLDER, forwards));
@@ -33,7 +44,11 @@ async function publishMappings(
 
 async function publishApiServer(context: StartupContext, plane: ControlPlane): Promise<HostPorts> {
   const { runDir, bindAddress = "" } = context.cluster;
-  const ports = new HostPorts(runDir, isWildcard(bindAddress) ? bindAddress : "127.0.0.1");
+  const ports = new HostPorts(
+    runDir,
+    isWildcard(bindAddress) ? bindAddress : "127.0.0.1",
+    clusterCidrs(context.dir.read()!),
+  );
   context.group.adopt(ports);
   context.statusComponents.push(ports);
   await ports.start();

@@ -1,5 +1,7 @@
 // Decides whether a request may reach its backend, as nginx's access phase does: by address, by
 // password, then by subrequest.
+
+import { isUnknownClient } from "../../network/relay/client-records.ts";
 import { HOST } from "../../rpc/http1/syntax.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import { fieldValue, withoutFields } from "../../rpc/model/fields.ts";
@@ -38,6 +40,7 @@ export interface Denial {
   readonly status: number;
   readonly headers?: readonly string[];
   readonly error?: Error;
+  readonly isClientUnknown?: boolean;
 }
 
 /**
@@ -145,12 +148,20 @@ function removeCredentials({ basic, external }: Access, request: ProxyRequest): 
   request.headers = withoutFields(request.headers, (name) => names.has(name.replaceAll("_", "-")));
 }
 
+function checkAddress({ deny = [], allow }: Access, ip: string): Denial | undefined {
+  if (isUnknownClient(ip)) {
+    const admitsAll = deny.length === 0 && (allow?.some(({ prefix }) => prefix === 0) ?? true);
+    return admitsAll ? undefined : { status: 403, isClientUnknown: true };
+  }
+  const isDenied = isInNetworks(ip, deny) || (allow && !isInNetworks(ip, allow));
+  return isDenied ? { status: 403 } : undefined;
+}
+
 async function check(access: Access, context: AccessContext): Promise<Denial | undefined> {
-  const { deny, allow, basic, external, satisfyAny } = access;
-  const { ip } = context.variables;
-  const isDenied = (deny && isInNetworks(ip, deny)) || (allow && !isInNetworks(ip, allow));
+  const { allow, basic, external, satisfyAny } = access;
+  const byAddress = checkAddress(access, context.variables.ip);
   const checks = [
-    (isDenied || allow) && (async () => (isDenied ? { status: 403 } : undefined)),
+    (byAddress || allow) && (async () => byAddress),
     basic && (() => checkPassword(basic, context)),
     external && (() => checkExternalAuth(external, context)),
   ];

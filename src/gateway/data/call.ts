@@ -42,6 +42,8 @@ export interface PortContext {
   readonly trustedProxies: readonly Network[];
   /** Maps 80 and 443 to the fallback ports that are used in their place. */
   readonly fallbackPorts?: ReadonlyMap<number, number> | undefined;
+  /** Called when a rule's source ranges refuse a client because its address is unknown. */
+  readonly onUnknownClient?: ((source: RuleSource) => void) | undefined;
 }
 
 export interface Client extends ClientConnection {
@@ -206,6 +208,7 @@ export class RequestHandler implements Destination, CompletedRequest {
           cookies: context.cookies,
           always: access.external?.alwaysSetCookie ?? false,
         };
+        if (denial?.isClientUnknown) port.onUnknownClient?.(this.source!);
         return denial
           ? this.#respondWithError(denial.status, undefined, denial.error, denial.headers)
           : proceed();

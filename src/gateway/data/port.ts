@@ -24,6 +24,12 @@ export interface DataPath {
   readonly maxHeaderBytes: number;
   /** Milliseconds; 0 is no limit. */
   readonly clientTimeout: number;
+  /**
+   * Returns the client's IP, if kube-proxy has relayed a connection to this port.
+   * @param source the connection's "ip:port"
+   */
+  readonly relayedClient?: (source: string, port: number) => string | undefined;
+  readonly onUnknownClient?: PortContext["onUnknownClient"];
 }
 
 export interface PortOptions {
@@ -73,6 +79,7 @@ export class Port implements PortContext {
   readonly bodyTimeout: number;
   readonly trustedProxies: readonly Network[];
   readonly fallbackPorts: PortContext["fallbackPorts"];
+  readonly onUnknownClient: PortContext["onUnknownClient"];
   /** Set by `listen`. */
   number = 0;
   readonly #dataPath: DataPath;
@@ -90,6 +97,7 @@ export class Port implements PortContext {
     this.bodyTimeout = dataPath.clientTimeout;
     this.trustedProxies = dataPath.trustedProxies;
     this.fallbackPorts = fallbackPorts;
+    this.onUnknownClient = dataPath.onUnknownClient;
     this.#dataPath = dataPath;
     this.#publicPort = publicPort;
   }
@@ -174,7 +182,8 @@ export class Port implements PortContext {
   #clientOf(peer: Peer): Client {
     let client = this.#clients.get(peer);
     if (!client) {
-      const ip = ipOf(peer.address);
+      const relayed = this.#publicPort && this.#dataPath.relayedClient?.(peer.address, this.number);
+      const ip = relayed || ipOf(peer.address);
       client = {
         ip,
         trusted: isInNetworks(ip, this.trustedProxies),

@@ -1,6 +1,7 @@
 // Decides which objects belong to this controller.
 import type * as networking from "../../api/gen/networking/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { GATEWAY_SERVICE_LABEL } from "../../api/rules/well-known.ts";
 import { builtin } from "../../client/resources.ts";
 
 export const CONTROLLER = "kubun.dev/gateway";
@@ -85,4 +86,4 @@ export function unservedReason(
 }
 
 /** Labels the controller's own Services and their EndpointSlices. */
-export const SERVICE_LABEL = "kubun.dev/gateway-service";
+export const SERVICE_LABEL = GATEWAY_SERVICE_LABEL;

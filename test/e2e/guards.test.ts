@@ -1,0 +1,319 @@
+// Everything that decides by a client's address or by a policy, in each mode that lacks something.
+// The clients are two other machines: `friend` is allowed, and `stranger` is not.
+//
+// @long
+// @reads src/gateway src/proxy src/network/relay src/cluster/namespaces src/calico/felix
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { join } from "node:path";
+import { containers, lacks } from "../../src/testing/needs.ts";
+import { eventually } from "../../src/testing/until.ts";
+import { type TestHost, TestNetwork } from "./support/hosts.ts";
+import { addUser, userCommand } from "./support/ordinary-user.ts";
+
+const FRIEND = "198.19.0.21";
+const STRANGER = "198.19.0.22";
+/** Every address that a relay could give a client. The allow lists include them. */
+const INSIDE = [
+  "10.0.0.0/8",
+  "100.64.0.0/10",
+  "127.0.0.0/8",
+  "192.0.0.0/24",
+  "198.19.254.0/24",
+  "198.19.0.0/28",
+];
+const ALLOWED = [...INSIDE, `${FRIEND}/32`];
+const WITHOUT_NFTABLES = [process.execPath, join(import.meta.dir, "support/without-nftables.ts")];
+const READ_ONLY_CGROUPS =
+  "for top in $(findmnt -nlo TARGET -t cgroup,cgroup2 | sort -u); do mount -o remount,bind,ro $top; done";
+const PORTS = { ingress: 8880, node: 30080, host: 8088 };
+
+const UP = `kubun up --detach --ingress-trusted-proxies 10.0.0.0/8,100.64.0.0/10,127.0.0.0/8`;
+const ROOTLESS = `${UP} --bind-address 0.0.0.0 --ingress-address 0.0.0.0 --ingress-http-port ${PORTS.ingress}`;
+const KIND = `kubun kind create cluster --config - <<END
+kind: Cluster
+apiVersion: kind.x-k8s.io/v1alpha4
+nodes:
+- role: control-plane
+  extraPortMappings:
+  - {containerPort: 80, hostPort: ${PORTS.ingress}, listenAddress: "::"}
+  - {containerPort: ${PORTS.node}, hostPort: ${PORTS.node}}
+  - {containerPort: ${PORTS.host}, hostPort: ${PORTS.host}}
+END`;
+
+interface Mode {
+  name: string;
+  start: string;
+  isRootless?: boolean;
+  /** Only forwarded ports lead into the cluster. */
+  isForwarded?: boolean;
+  lacksNftables?: boolean;
+}
+
+const modes: Mode[] = [
+  { name: "nothing missing", start: UP },
+  { name: "no cgroups", start: `${READ_ONLY_CGROUPS}; ${UP}` },
+  { name: "the userspace proxy and no policy agent", start: UP, lacksNftables: true },
+  { name: "no root", start: ROOTLESS, isRootless: true, isForwarded: true },
+  {
+    name: "no root and no nftables",
+    start: ROOTLESS,
+    isRootless: true,
+    isForwarded: true,
+    lacksNftables: true,
+  },
+  { name: "kind's port mappings", start: KIND, isForwarded: true },
+  { name: "kind and no nftables", start: KIND, isForwarded: true, lacksNftables: true },
+];
+
+/** Answers with the client that the Ingress names, or else with its own. */
+const SERVER = `Bun.serve({ hostname: "0.0.0.0", port: 80, fetch: (request, server) =>
+  new Response(request.headers.get("x-real-ip") ?? server.requestIP(request).address) })`;
+
+const ingress = (name: string, annotations: Record<string, string> = {}) => ({
+  apiVersion: "networking.k8s.io/v1",
+  kind: "Ingress",
+  metadata: {
+    name,
+    annotations: Object.fromEntries(
+      Object.entries(annotations).map(([key, value]) => [
+        `nginx.ingress.kubernetes.io/${key}`,
+        value,
+      ]),
+    ),
+  },
+  spec: {
+    ingressClassName: "kubun",
+    rules: [
+      {
+        host: name,
+        http: {
+          paths: [
+            {
+              path: "/",
+              pathType: "Prefix",
+              backend: { service: { name: "web", port: { number: 80 } } },
+            },
+          ],
+        },
+      },
+    ],
+  },
+});
+
+const workload = [
+  {
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name: "web", labels: { app: "web" } },
+    spec: {
+      runtimeClassName: "bun",
+      containers: [
+        {
+          name: "web",
+          image: "kubun.dev/bun",
+          imagePullPolicy: "IfNotPresent",
+          args: ["-e", SERVER],
+          ports: [{ containerPort: 80, hostPort: PORTS.host }],
+        },
+      ],
+    },
+  },
+  {
+    apiVersion: "v1",
+    kind: "Service",
+    metadata: { name: "web" },
+    spec: {
+      type: "LoadBalancer",
+      selector: { app: "web" },
+      externalTrafficPolicy: "Local",
+      loadBalancerSourceRanges: ALLOWED,
+      ports: [
+        { name: "http", port: 80, nodePort: PORTS.node },
+        { name: "closed", port: 5432 },
+      ],
+    },
+  },
+  {
+    apiVersion: "v1",
+    kind: "Secret",
+    metadata: { name: "users" },
+    stringData: { auth: `jo:${Bun.password.hashSync("x", { algorithm: "bcrypt", cost: 4 })}` },
+  },
+  ingress("open"),
+  ingress("allow", { "whitelist-source-range": ALLOWED.join() }),
+  ingress("deny", { "denylist-source-range": STRANGER }),
+  ingress("any", {
+    "allowlist-source-range": ALLOWED.join(),
+    satisfy: "any",
+    "auth-type": "basic",
+    "auth-secret": "users",
+  }),
+];
+
+const policy = (...blocks: object[]) => ({
+  apiVersion: "networking.k8s.io/v1",
+  kind: "NetworkPolicy",
+  metadata: { name: "web" },
+  spec: { podSelector: {}, ingress: blocks.map((ipBlock) => ({ from: [{ ipBlock }] })) },
+});
+
+/** Returns the body of a 200 response, another status, or "blocked". */
+async function get(client: TestHost, address: string, ...headers: string[]): Promise<string> {
+  const flags = ["-gs", "--noproxy", "*", "-m", "2", "-w", "%{http_code}"];
+  const { stdout } = await client.run([
+    "curl",
+    ...flags,
+    ...headers.flatMap((h) => ["-H", h]),
+    `http://${address}/`,
+  ]);
+  const status = stdout.slice(-3);
+  if (status === "200") return stdout.slice(0, -3);
+  return status === "000" ? "blocked" : status;
+}
+
+describe
+  .skipIf(
+    lacks(...containers, "curl", "findmnt", "setpriv", "newuidmap", "slirp4netns", "/etc/subuid"),
+  )
+  .each(modes)("with $name", ({ start, isRootless, isForwarded, lacksNftables }) => {
+  let network: TestNetwork;
+  let server: TestHost;
+  let friend: TestHost;
+  let stranger: TestHost;
+  let home: string | undefined;
+  let ingressAddress: string;
+
+  function sh(script: string, stdin?: string): Promise<string> {
+    const asRoot = ["sh", "-ec", `export KUBECONFIG=$HOME/.kubun/admin.kubeconfig; ${script}`];
+    const command = home ? userCommand(home, script) : asRoot;
+    return server.ok([...(lacksNftables ? WITHOUT_NFTABLES : []), ...command], {
+      stdin,
+      timeout: 300_000,
+    });
+  }
+  const apply = (...items: object[]) =>
+    sh("kubectl apply -f - 2>&1", JSON.stringify({ apiVersion: "v1", kind: "List", items }));
+  const loadBalancerIp = (object: string) =>
+    sh(`kubectl wait ${object} --for jsonpath={.status.loadBalancer.ingress} --timeout 2m >/dev/null
+      kubectl get ${object} -o 'jsonpath={.status.loadBalancer.ingress[0].ip}'`);
+  const expectEvent = (pattern: RegExp) =>
+    eventually(async () => expect(await sh("kubectl get events")).toMatch(pattern));
+  /** Waits until the friend and the stranger get these answers. */
+  const expectAnswers = (expected: unknown[], address: string, ...headers: string[]) =>
+    eventually(async () =>
+      expect<unknown>(
+        await Promise.all([friend, stranger].map((client) => get(client, address, ...headers))),
+      ).toEqual(expected),
+    );
+
+  beforeAll(async () => {
+    network = await TestNetwork.create();
+    server = await network.host("server");
+    friend = await network.host("friend", { number: 21 });
+    stranger = await network.host("stranger", { number: 22 });
+    for (const client of [friend, stranger])
+      await client.sh(`ip route add 10.96.0.0/12 via ${server.address}`);
+    if (isRootless) home = await addUser(server);
+    await sh(start);
+    await apply(...workload);
+    await sh("kubectl wait pod/web --for condition=Ready --timeout 3m");
+    ingressAddress = isForwarded
+      ? `${server.address}:${PORTS.ingress}`
+      : await loadBalancerIp("ingress/open");
+  }, 400_000);
+  afterAll(() => network?.[Symbol.asyncDispose]());
+
+  test.each([
+    ["X-Real-IP is the client's address", "open", STRANGER],
+    ["allow list is enforced", "allow", "403"],
+    ["deny list is enforced", "deny", "403"],
+    ["allow list replaces the password only for its clients", "any", "401"],
+  ])("an Ingress's %s", (_, host, answer) =>
+    expectAnswers([FRIEND, answer], ingressAddress, `Host: ${host}`),
+  );
+
+  test("no client passes for a trusted proxy", () =>
+    expectAnswers([FRIEND, "403"], ingressAddress, "Host: allow", `X-Forwarded-For: ${FRIEND}`));
+
+  async function expectUnknownClient(client: TestHost, address: string): Promise<void> {
+    await eventually(async () =>
+      expect(await get(client, address, "Host: open")).toBe("192.0.0.8"),
+    );
+    for (const host of ["allow", "deny"]) {
+      expect(await get(client, address, `Host: ${host}`)).toBe("403");
+      await expectEvent(new RegExp(`ClientAddressUnknown +ingress/${host}`));
+    }
+  }
+
+  if (isForwarded) {
+    test("the machine itself reaches a forwarded port, on each of its addresses", async () => {
+      for (const ip of ["127.0.0.1", server.address])
+        expect(await get(server, `${ip}:${PORTS.ingress}`, "Host: allow")).toMatch(/^\d+\./);
+    });
+
+    test("a client whose address is one of the cluster's is refused with an Event", async () => {
+      await using twin = await network.host("twin");
+      await twin.sh(
+        `ip address add 10.244.0.77/32 dev eth0; ip route add ${server.address} dev eth0 src 10.244.0.77`,
+      );
+      await server.sh("ip route add 10.244.0.77 dev eth0");
+      await expectUnknownClient(twin, ingressAddress);
+    });
+  } else {
+    test("loadBalancerSourceRanges is enforced", async () =>
+      expectAnswers(
+        [expect.stringMatching(/^\d+\./), "blocked"],
+        await loadBalancerIp("service/web"),
+      ));
+
+    test("a port on which the pod does not listen is refused", async () => {
+      const { stderr } = await friend.run([
+        "bash",
+        "-c",
+        `</dev/tcp/${await loadBalancerIp("service/web")}/5432`,
+      ]);
+      expect(stderr).toContain("Connection refused");
+    });
+  }
+
+  if (start === KIND)
+    test("an IPv6 client of an IPv4 cluster is refused with an Event", () =>
+      expectUnknownClient(stranger, `[${server.addressV6}]:${PORTS.ingress}`));
+
+  if (lacksNftables && !isForwarded)
+    test("a client that another machine has relayed is refused with an Event", async () => {
+      const worker = await network.host("worker");
+      const join = (await sh("kubun token create")).trim();
+      await worker.ok([...WITHOUT_NFTABLES, "sh", "-c", `${join} --detach`], { timeout: 180_000 });
+      await stranger.sh(`ip route add ${ingressAddress} via ${worker.address}`);
+      await expectUnknownClient(stranger, ingressAddress);
+    });
+
+  if (lacksNftables)
+    test("a NetworkPolicy and externalTrafficPolicy: Local get warnings", async () => {
+      expect(await apply(policy())).toContain("Warning: network policies are not enforced");
+      await expectEvent(/NotEnforced +networkpolicy\/web/);
+      await expectEvent(/ClientAddressLost +service\/web/);
+    });
+  else
+    test.each([
+      ["allows all", [{ cidr: "0.0.0.0/0" }], [FRIEND, STRANGER]],
+      ["allows some addresses", ALLOWED.map((cidr) => ({ cidr })), [FRIEND, "blocked"]],
+      ["denies all", [], ["blocked", "blocked"]],
+      [
+        "excepts an address",
+        [{ cidr: "0.0.0.0/0", except: [`${STRANGER}/32`] }],
+        [FRIEND, "blocked"],
+      ],
+    ])(
+      "a NetworkPolicy that %s holds at a node port and a host port",
+      async (_, blocks, answers) => {
+        await apply(policy(...blocks));
+        await Promise.all(
+          [PORTS.node, PORTS.host].map((port) =>
+            expectAnswers(answers, `${server.address}:${port}`),
+          ),
+        );
+      },
+    );
+});
