@@ -1,5 +1,12 @@
 // Turns a Service's ports into the relay's frontends and the routes that lead to them.
-import { contains, type Family, parseAddress, parseNetwork } from "../api/rules/ip.ts";
+import {
+  addressBits,
+  contains,
+  type Family,
+  familyOf,
+  parseAddress,
+  parseNetwork,
+} from "../api/rules/ip.ts";
 import type { Backend, Frontend, Pool } from "../network/relay/model.ts";
 import type { VirtualPort } from "../network/virtual-addresses.ts";
 import { hashFor } from "./load-balancing.ts";
@@ -30,6 +37,10 @@ export interface ServicePlan {
 
 export const isIn = (cidrs: readonly string[], ip: string): boolean =>
   cidrs.some((cidr) => contains(parseNetwork(cidr), parseAddress(ip)!));
+
+/** Source ranges that allow the node also have the load balancer's IPs, without a prefix length. */
+const asCidr = (range: string): string =>
+  range.includes("/") ? range : `${range}/${addressBits(familyOf(range))}`;
 
 const backendsOf = (endpoints: readonly Endpoint[]): Backend[] =>
   endpoints.map(({ ip, port }) => ({ ip, port }));
@@ -76,7 +87,7 @@ function addPort(plan: ServicePlan, p: ServicePort, network: NodeNetwork): void 
     // An endpoint on the host's network serves this port itself, and the relay would call itself.
     if ([...p.cluster, ...p.local].some((e) => e.ip === ip && e.port === port)) continue;
     const isFiltered = p.loadBalancerVIPs.includes(ip) && p.loadBalancerSourceRanges.length > 0;
-    const allowedClients = isFiltered ? p.loadBalancerSourceRanges : undefined;
+    const allowedClients = isFiltered ? p.loadBalancerSourceRanges.map(asCidr) : undefined;
     frontends.push({ ...external, ...at(ip), allowedClients });
     if (isOwn(ip)) continue;
     if (isIn(network.serviceCidrs, ip)) plan.addresses.push(ip);
