@@ -252,9 +252,9 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
   const { dir, plan } = main;
   const stored = dir.read()!;
   let supervised: SupervisorHandle | undefined;
-  void restartRequested.then(() => {
+  void restartRequested.then((failure) => {
     if (interrupt.signal.aborted) return;
-    if (supervised) supervised.restart();
+    if (supervised) supervised.restart(failure);
     else replaceProcess(main, progress instanceof DetachedProgress);
   });
   const leftSession =

@@ -3,12 +3,16 @@
 // listeners and certificates.
 import { logger } from "../../platform/log.ts";
 
-const requested = Promise.withResolvers<string>();
+const requested = Promise.withResolvers<string | Error>();
 
-/** Resolves when a restart is requested. The code that runs the main process waits for it. */
-export const restartRequested: Promise<void> = requested.promise.then((reason) =>
-  logger("kubun").info("Restarting this process", { reason }),
-);
+/**
+ * Resolves when a restart is requested, with the failure that causes it, if any. The code that runs
+ * the main process waits for it.
+ */
+export const restartRequested: Promise<Error | undefined> = requested.promise.then((reason) => {
+  logger("kubun").info("Restarting this process", { reason: String(reason) });
+  return reason instanceof Error ? reason : undefined;
+});
 
 /** Requests a restart of this process. It can be called at any time, also during startup. */
-export const requestRestart: (reason: string) => void = requested.resolve;
+export const requestRestart: (reason: string | Error) => void = requested.resolve;

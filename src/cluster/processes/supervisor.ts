@@ -87,8 +87,8 @@ export interface SuperviseOptions extends Cluster {
 }
 
 export interface SupervisorHandle extends Disposable {
-  /** Exits so that the supervisor restarts the process. This does not count toward a crash loop. */
-  restart(): never;
+  /** Exits so that the supervisor restarts the process. Only a failure counts toward a crash loop. */
+  restart(failure?: Error): never;
 }
 
 /**
@@ -131,8 +131,8 @@ export function supervise(options: SuperviseOptions): SupervisorHandle {
   const stableTimer = setTimeout(resetRestartCount, BACKOFF_RESET_UPTIME).unref();
   armWatchdog();
   return {
-    restart() {
-      resetRestartCount();
+    restart(failure) {
+      if (!failure) resetRestartCount();
       process.exit(0);
     },
     [Symbol.dispose]() {

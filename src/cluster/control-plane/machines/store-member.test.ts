@@ -4,11 +4,13 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Store } from "../../../store/mod.ts";
+import { WalError } from "../../../store/wal/wal.ts";
 import { freePorts } from "../../../testing/ports.ts";
 import { until } from "../../../testing/until.ts";
 import { Renewal } from "../../certificates/renewal.ts";
 import { DataDir } from "../../model/data-dir.ts";
 import { specFromValues } from "../../model/spec-values.ts";
+import { restartRequested } from "../../processes/restart.ts";
 import { EtcdMembers } from "./etcd-members.ts";
 import { newMembership, readMembership, writeMembership } from "./membership.ts";
 import { PRE_RECOVERY_DIR, recoverStore } from "./recover.ts";
@@ -177,4 +179,13 @@ test("a lost quorum is recovered from one member, above every earlier revision, 
   expect((await b.put("after")).revision).toBeGreaterThan(revision + 1_000_000);
   await new Machine("c", b).join();
   expect(await roles(b)).toEqual(["b", "c"]);
+});
+
+test("a disk error restarts the process, on the first machine and on one that has joined", async () => {
+  const a = await firstMachine();
+  const b = await new Machine("b", a).join();
+  expect(a.member.store.member.onFatalError).toBe(b.member.store.member.onFatalError);
+  const failure = new WalError("fdatasync failed", true, undefined);
+  b.member.store.member.onWriteFailed(failure);
+  expect(await restartRequested).toBe(failure);
 });

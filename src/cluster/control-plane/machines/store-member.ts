@@ -16,6 +16,7 @@ import type { Certificate, Renewal } from "../../certificates/renewal.ts";
 import { freePort } from "../../machine/free-port.ts";
 import type { DataDir } from "../../model/data-dir.ts";
 import { remedy } from "../../model/remedy.ts";
+import { requestRestart } from "../../processes/restart.ts";
 import type { Progress } from "../../progress/progress.ts";
 import { EtcdMembers } from "./etcd-members.ts";
 import { addLearner } from "./learner.ts";
@@ -111,6 +112,8 @@ export class StoreMember implements Component {
     this.#network = await this.#describeNetwork();
     if (this.#store) await this.#store.expose(this.#network);
     else await this.#open();
+    // Only reading the log back shows what a failed write has left on the disk.
+    this.store.member.onFatalError = requestRestart;
     this.#certificate!.onRenewed((pair) => this.store.useCertificate(pair));
     const { dir, progress } = this.#options;
     const joinQuorum = () => this.#updatePeerUrl().then(() => this.#waitForQuorum());
