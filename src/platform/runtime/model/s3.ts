@@ -1,8 +1,8 @@
 export interface S3Settings {
   endpoint?: string | undefined;
   region?: string | undefined;
-  accessKeyId?: string | undefined;
-  secretAccessKey?: string | undefined;
+  accessKeyId: string;
+  secretAccessKey: string;
   sessionToken?: string | undefined;
 }
 

@@ -1,5 +1,4 @@
-// An S3 client with path-style URLs and Signature Version 4
-// (docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-header-based-auth.html).
+// An S3 client with path-style URLs. aws4fetch signs its requests.
 import type { S3Client, S3Settings } from "../../model/s3.ts";
 import { crypto } from "./modules.ts";
 
@@ -8,8 +7,10 @@ type Query = Readonly<Record<string, string>>;
 const sha256 = (data: string | Uint8Array): string =>
   crypto().createHash("sha256").update(data).digest("hex");
 
-const hmac = (key: string | Uint8Array, text: string): Buffer =>
-  crypto().createHmac("sha256", key).update(text).digest();
+/** As many as Bun's client makes. */
+const MAX_ATTEMPTS = 4;
+/** Milliseconds before the second attempt. Each later delay is twice as long. */
+const RETRY_DELAY = 100;
 
 /** Escapes all but RFC 3986's unreserved characters. */
 const encode = (text: string): string =>
@@ -40,34 +41,21 @@ function errorIn(xml: string, status: number): Error {
   return s3Error(code, message);
 }
 
-/** The headers that authenticate a request. `url` has its query in canonical form. */
-function sign(method: string, url: URL, body: string | Uint8Array, settings: S3Settings): Query {
-  const { region, accessKeyId, secretAccessKey, sessionToken } = settings;
-  const time = new Date().toISOString().replace(/[-:]|\.\d+/g, "");
-  const scope = [time.slice(0, 8), region!, "s3", "aws4_request"];
-  const headers = {
-    "x-amz-content-sha256": sha256(body),
-    "x-amz-date": time,
-    ...(sessionToken && { "x-amz-security-token": sessionToken }),
-  };
-  const signed = Object.entries({ host: url.host, ...headers });
-  const names = signed.map(([name]) => name).join(";");
-  const request = [
-    method,
-    url.pathname,
-    url.search.slice(1),
-    signed.map(([name, value]) => `${name}:${value}\n`).join(""),
-    names,
-    headers["x-amz-content-sha256"],
-  ].join("\n");
-  const key = scope.reduce<string | Uint8Array>(hmac, `AWS4${secretAccessKey}`);
-  const text = ["AWS4-HMAC-SHA256", time, scope.join("/"), sha256(request)].join("\n");
-  const fields = [
-    `Credential=${accessKeyId}/${scope.join("/")}`,
-    `SignedHeaders=${names}`,
-    `Signature=${hmac(key, text).toString("hex")}`,
-  ];
-  return { ...headers, authorization: `AWS4-HMAC-SHA256 ${fields.join(", ")}` };
+/** Repeats a request after a lost connection too, which aws4fetch's own `fetch` does not. */
+async function fetchWithRetries(url: URL, init: RequestInit): Promise<Response> {
+  for (let attempt = 1; ; attempt++) {
+    const isLast = attempt === MAX_ATTEMPTS;
+    try {
+      // biome-ignore lint/style/noRestrictedGlobals: like Bun's client, it takes the proxies of the environment
+      const response = await fetch(url, init);
+      if (isLast || (response.status < 500 && response.status !== 429)) return response;
+      await response.body?.cancel();
+    } catch (error) {
+      const { cause, message } = error as Error;
+      if (isLast) throw s3Error("ConnectionFailed", (cause as Error)?.message ?? message);
+    }
+    await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY * 2 ** (attempt - 1)));
+  }
 }
 
 /** Regroups a stream into parts of `size` bytes. Only the last is shorter, and may be empty. */
@@ -107,13 +95,15 @@ export function openS3(bucket: string, given: S3Settings): S3Client {
       .sort()
       .map((name) => `${name}=${encode(query[name]!)}`)
       .join("&");
-    const headers = sign(method, url, body ?? "", settings);
-    // biome-ignore lint/style/noRestrictedGlobals: like Bun's client, it takes the proxies of the environment
-    const response = await fetch(url, { method, headers, body, redirect: "manual" }).catch(
-      (error: Error) => {
-        throw s3Error("ConnectionFailed", (error.cause as Error)?.message ?? error.message);
-      },
-    );
+    const { AwsV4Signer } = await import("aws4fetch");
+    const { headers } = await new AwsV4Signer({
+      ...settings,
+      service: "s3",
+      method,
+      url: url.href,
+      headers: { "x-amz-content-sha256": sha256(body ?? "") },
+    }).sign();
+    const response = await fetchWithRetries(url, { method, headers, body, redirect: "manual" });
     if (!response.ok) throw errorIn(await response.text(), response.status);
     return response;
   }
