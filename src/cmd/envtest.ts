@@ -53,6 +53,18 @@ function scriptsOf(version: string, mode: string): Record<string, string> {
   };
 }
 
+function writeScripts(dir: string, scripts: readonly [name: string, text: string][]): void {
+  const foreign = scripts.find(([name]) => readText(join(dir, name))?.startsWith(HEADER) === false);
+  if (foreign)
+    throw new UsageError(
+      `${join(dir, foreign[0])} exists and was not written by kubun: choose another --dir`,
+    );
+  makeDirectories(dir, sudoUser());
+  for (const [name, text] of scripts)
+    if (readText(join(dir, name)) !== text)
+      writeAtomic(join(dir, name), text, 0o755, chownInUsersDirectory(dir));
+}
+
 export default command({
   name: "envtest",
   summary: "Prints a directory for KUBEBUILDER_ASSETS, in which kubun is kube-apiserver and etcd",
@@ -84,17 +96,13 @@ export default command({
     const dir = resolve(
       chosenDir ?? join(cacheDir(invokingHome()), "envtest", `${version}-${mode}-${launcherHash}`),
     );
-    const foreign = scripts.find(
-      ([name]) => readText(join(dir, name))?.startsWith(HEADER) === false,
-    );
-    if (foreign)
-      throw new UsageError(
-        `${join(dir, foreign[0])} exists and was not written by kubun: choose another --dir`,
-      );
-    makeDirectories(dir, sudoUser());
-    for (const [name, text] of scripts)
-      if (readText(join(dir, name)) !== text)
-        writeAtomic(join(dir, name), text, 0o755, chownInUsersDirectory(dir));
+    try {
+      writeScripts(dir, scripts);
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException;
+      if (!code) throw error;
+      throw new UsageError(`cannot write to ${dir} (${code}): choose another directory with --dir`);
+    }
     process.stderr.write(`kubun: these programs run Kubernetes ${releaseOf(version)}\n`);
     process.stdout.write(`${dir}\n`);
   },

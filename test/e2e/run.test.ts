@@ -260,3 +260,20 @@ test("envtest does not overwrite another kube-apiserver", async () => {
   expect((await kubun(["envtest", "--dir", dir], { env })).code).toBe(2);
   expect(readFileSync(join(dir, "kube-apiserver"), "utf8")).toBe("upstream's");
 });
+
+test("envtest names --dir if it cannot write to the home directory", async () => {
+  const { code, stderr } = await run([
+    "env",
+    "-u",
+    "KUBUN_HOME",
+    "-u",
+    "XDG_CACHE_HOME",
+    "-u",
+    "SUDO_UID",
+    "HOME=/sys",
+    ...program,
+    "envtest",
+  ]);
+  expect(stderr).toMatch(/cannot write to \/sys\/\.cache\/.*--dir/);
+  expect(code).toBe(2);
+});
