@@ -44,9 +44,9 @@ export const canStart = (checks: readonly Check[]): boolean =>
 
 const marks: Record<Finding["state"], string> = { ok: "✓", warning: "!", missing: "✗" };
 
-/** Picks the warnings of `renderChecks`, with their fix commands, out of a command's output. */
+/** Picks the warnings, with their fix commands, out of a command's output. */
 export const warningsIn = (output: string): string =>
-  output.match(/^! .*\n( +→ .*\n)?/gm)?.join("") ?? "";
+  output.match(/^(!|warning:) .*\n( +→ .*\n)?/gm)?.join("") ?? "";
 
 /** Formats each check as one line, followed by a line with its fix command if it has one. */
 export function renderChecks(checks: readonly Check[]): string {

@@ -5,6 +5,7 @@ import { createInterface } from "node:readline";
 import { type ProcessId, run, signalProcess } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
+import { warningsIn } from "../doctor/finding.ts";
 import { upCommand } from "../lifecycle/launch-options.ts";
 import { decodeValues } from "../model/spec-values.ts";
 import { envWithOriginalArgs } from "../model/typed-words.ts";
@@ -62,8 +63,8 @@ async function start(
     upCommand(dataDir, decodeValues(request), options),
   ];
   for (const step of steps) {
-    const { code, stderr } = await run(step, { env: envWithOriginalArgs(underSudo) });
-    process.stderr.write(stderr);
+    const { code, stdout, stderr } = await run(step, { env: envWithOriginalArgs(underSudo) });
+    process.stderr.write(warningsIn(stdout) + stderr);
     if (code !== 0) return code;
   }
   return 0;
@@ -84,9 +85,8 @@ export async function runKeeper(): Promise<number> {
   const input = readInput();
   const request = await input.request;
   if (!request) return 0;
-  const abandonedRemoved = Promise.all(
-    ScratchDir.lockAbandoned().map((each) => each.remove()),
-  ).catch(warn);
+  // First, because an abandoned cluster holds node ports and host ports.
+  await ScratchDir.removeAbandoned(warn);
   const scratch = ScratchDir.create();
   let outcome: Outcome | undefined;
   try {
@@ -110,7 +110,7 @@ export async function runKeeper(): Promise<number> {
         .catch(warn);
     return code;
   } finally {
-    await Promise.all([scratch.remove(), abandonedRemoved]);
+    await scratch.remove();
     // The first search misses a process that is in execve(2), whose environment reads as empty.
     if (outcome === "interrupted") terminateUnreportedCommand(scratch);
   }

@@ -1,14 +1,37 @@
 // The temporary directories of `kubun run`. Each keeper process locks its directory, so an unlocked
 // directory has been abandoned.
-import { existsSync, lstatSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, lstatSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { type FileLock, tryLockDirectory } from "../../platform/file-lock.ts";
 import { run } from "../../platform/process.ts";
+import { type KnownCluster, knownClusters } from "../catalog/catalog.ts";
 import { downCommand } from "../lifecycle/launch-options.ts";
+import { isRunning } from "../model/data-dir.ts";
 import { Access, grantAccessToFd, sudoUser } from "../model/owner.ts";
 
 const PREFIX = "kubun-run-";
+const DATA_DIR = new RegExp(`/${PREFIX}\\w{6}/cluster$`);
+/** Outside of TMPDIR, a name alone does not show that a directory is not the user's. */
+const MARKER = "temporary";
+
+/**
+ * Whether a job's TMPDIR was deleted after its processes were killed. A cluster that still runs may
+ * only be out of sight, in another service's private /tmp.
+ */
+const hasLostDirectory = ({ state, path, cluster }: KnownCluster): boolean =>
+  state === "orphaned" &&
+  !existsSync(dirname(path)) &&
+  lstatSync(cluster!.runDir, { throwIfNoEntry: false })?.uid === process.getuid?.() &&
+  !isRunning(cluster);
+
+async function down(dataDir: string, ...flags: string[]): Promise<void> {
+  const { code, stderr } = await run(downCommand(dataDir, ...flags));
+  if (code !== 0)
+    throw new Error(
+      `failed to delete the cluster in ${dataDir}: ${stderr.replace(/^kubun: /, "").trim()}`,
+    );
+}
 
 export class ScratchDir {
   readonly path: string;
@@ -24,15 +47,29 @@ export class ScratchDir {
   static create(): ScratchDir {
     const path = mkdtempSync(join(tmpdir(), PREFIX));
     const lock = tryLockDirectory(path)!;
+    writeFileSync(join(path, MARKER), "");
     grantAccessToFd(lock.fd, sudoUser(), Access.search);
     return new ScratchDir(path, lock);
   }
 
-  /** Locks and returns this user's directories that no keeper holds. */
-  static lockAbandoned(): ScratchDir[] {
-    const paths = readdirSync(tmpdir())
+  /** Deletes the clusters of this user's earlier runs that were killed, whatever their TMPDIR. */
+  static async removeAbandoned(onError: (error: unknown) => void): Promise<void> {
+    const known = knownClusters().filter(({ path }) => DATA_DIR.test(path));
+    const marked = known
+      .map(({ path }) => dirname(path))
+      .filter((path) => existsSync(join(path, MARKER)));
+    const here = readdirSync(tmpdir())
       .filter((name) => name.startsWith(PREFIX))
       .map((name) => join(tmpdir(), name));
+    const removals = [
+      ...ScratchDir.#lockAbandoned([...here, ...marked]).map((each) => each.remove()),
+      ...known.filter(hasLostDirectory).map(({ path }) => down(path, "--purge")),
+    ];
+    await Promise.all(removals.map((removal) => removal.catch(onError)));
+  }
+
+  /** Locks and returns those directories of this user that no keeper holds. */
+  static #lockAbandoned(paths: readonly string[]): ScratchDir[] {
     return paths.flatMap((path) => {
       const stats = lstatSync(path, { throwIfNoEntry: false });
       // Skip directories without cluster.json: another keeper may have just created the directory
@@ -50,11 +87,7 @@ export class ScratchDir {
 
   /** Stops the cluster. Throws the error message of `down`. */
   async down(...flags: string[]): Promise<void> {
-    const { code, stderr } = await run(downCommand(this.dataDir, ...flags));
-    if (code !== 0)
-      throw new Error(
-        `failed to delete the cluster in ${this.dataDir}: ${stderr.replace(/^kubun: /, "").trim()}`,
-      );
+    await down(this.dataDir, ...flags);
   }
 
   /**
