@@ -9,6 +9,7 @@ import { Maglev } from "../network/maglev/maglev.ts";
 import { Nft } from "../network/nft.ts";
 import { findMissingExpressions } from "../network/nft-expressions.ts";
 import { watchNetwork } from "../network/watcher.ts";
+import { hasReadOnlySysctls } from "../platform/linux/proc-sys.ts";
 import type { Logger } from "../platform/log.ts";
 import type { Clock, Timer } from "../platform/time/clock.ts";
 import { cleanStaleEntries, udpFrontends } from "./conntrack.ts";
@@ -59,7 +60,7 @@ export class NftablesProxier implements Proxier {
       podCidrs,
       hostCidrs,
       ...(masqueradeCidrs ? { masqueradeCidrs } : {}),
-      localhostNodePorts: setSysctl !== undefined,
+      localhostNodePorts: setSysctl !== undefined && !hasReadOnlySysctls(),
       limitsNodePorts: options.nodeportAddresses.length > 0,
       maglev: new Maglev(),
       loadBalancing: options.serviceLoadBalancing,
@@ -68,7 +69,11 @@ export class NftablesProxier implements Proxier {
     this.#tables = [new FamilyTable("IPv4", common), new FamilyTable("IPv6", common)];
     for (const table of this.#tables) {
       const isInKernel = common.localhostNodePorts && table.family === "IPv4";
-      if (!isInKernel && includesLocalhostExplicitly(options.nodeportAddresses, table.family))
+      const isDefault = setSysctl && table.family === "IPv4" && !common.limitsNodePorts;
+      if (
+        !isInKernel &&
+        (isDefault || includesLocalhostExplicitly(options.nodeportAddresses, table.family))
+      )
         this.#listeners.set(table, new LocalhostListeners(table.family, options));
     }
   }
@@ -99,7 +104,7 @@ export class NftablesProxier implements Proxier {
   start(): void {
     // Enable route_localnet only after the table has the rule that drops external packets to
     // 127.0.0.0/8.
-    this.#options.setSysctl?.("net/ipv4/conf/all/route_localnet", "1");
+    if (!hasReadOnlySysctls()) this.#options.setSysctl?.("net/ipv4/conf/all/route_localnet", "1");
     this.#schedulePoll();
   }
 

@@ -13,6 +13,7 @@ import { describeFailure, type ListenFailure, Relay } from "../network/relay/rel
 import { localNetworks, withoutOverlaps } from "../network/route-sets.ts";
 import { VirtualAddresses } from "../network/virtual-addresses.ts";
 import { watchNetwork } from "../network/watcher.ts";
+import { hasReadOnlySysctls } from "../platform/linux/proc-sys.ts";
 import type { Timer } from "../platform/time/clock.ts";
 import { deleteTables } from "./family-table.ts";
 import { nodePortNetworks } from "./node-port-addresses.ts";
@@ -101,7 +102,7 @@ export class UserspaceProxier implements Proxier {
 
   start(): void {
     // All connections to an endpoint come from one address, whose ports TIME_WAIT would use up.
-    this.#options.setSysctl?.("net/ipv4/tcp_tw_reuse", "1");
+    if (!hasReadOnlySysctls()) this.#options.setSysctl?.("net/ipv4/tcp_tw_reuse", "1");
     if (this.#prefix.length > 0) return;
     this.#unwatchNetwork = watchNetwork(async ({ routes }) => {
       // A sync may have changed the routes since they were listed.

@@ -18,6 +18,8 @@ const remountCgroups = (access: "ro" | "rw") =>
   `for top in $(findmnt -nlo TARGET -t cgroup,cgroup2 | sort -u); do mount -o remount,bind,${access} $top; done`;
 /** Whatever the machine has, a kernel with cgroup v2 can show that alone. */
 const READ_ONLY_V2 = "umount -R /sys/fs/cgroup; mount -t cgroup2 -o ro cgroup2 /sys/fs/cgroup";
+const READ_ONLY_SYSCTLS = "mount --bind /proc/sys /proc/sys; mount -o remount,bind,ro /proc/sys";
+const FORWARDING = "echo 1 >/proc/sys/net/ipv4/ip_forward";
 const WITHOUT_NFTABLES = [process.execPath, join(import.meta.dir, "support/without-nftables.ts")];
 
 const KUBECONFIG = "export KUBECONFIG=$HOME/.kubun/admin.kubeconfig";
@@ -275,6 +277,11 @@ describe.skipIf(lacks(...containers, "curl", "findmnt"))("a node", () => {
   test.each([
     ["without nftables", "no-nftables", "true"],
     ["without nftables and with read-only cgroup v2", "neither", READ_ONLY_V2],
+    [
+      "without nftables and with a read-only /proc/sys",
+      "no-nft-sysctls",
+      `${FORWARDING}; ${READ_ONLY_SYSCTLS}`,
+    ],
   ])("%s runs pods, and leaves nothing", async (_, name, restrict) => {
     const shell = new Shell(await network.host(name));
     shell.host.install([...WITHOUT_NFTABLES, ...program]);
@@ -285,6 +292,110 @@ describe.skipIf(lacks(...containers, "curl", "findmnt"))("a node", () => {
     await shell.run("kubun down --purge --grace-period 0");
     await shell.isAgain(before);
   });
+
+  test("with a read-only /proc/sys runs pods with their sysctls, and keeps the machine's", async () => {
+    const shell = new Shell(await network.host("no-sysctls"));
+    await shell.run(`${FORWARDING}; ${READ_ONLY_SYSCTLS}; ${remountCgroups("ro")}`);
+    const before = await shell.state();
+    await shell.run("kubun doctor; kubun up --detach");
+    await expectWorkingCluster(shell);
+    const sysctls = [{ name: "net.ipv4.tcp_keepalive_time", value: "123" }];
+    const ports = [{ containerPort: 80, hostPort: 8088 }];
+    const serve =
+      "cat /proc/sys/net/ipv4/tcp_keepalive_time >/dev/shm/index.html; exec /bin/busybox httpd -f -h /dev/shm";
+    await shell.start(
+      pod("web", serve, { securityContext: { runAsUser: 1000, sysctls } }, { ports }),
+    );
+    await shell.answers("curl -fsS -m 5 http://127.0.0.1:8088/", "123");
+    await shell.answers(
+      "curl -fsS -m 5 http://127.0.0.1:$(kubectl get service hello -o jsonpath={..nodePort})/",
+      /^Hello/,
+    );
+    expect(await shell.run("cat /proc/sys/net/ipv4/conf/all/route_localnet")).toBe("0\n");
+    await shell.run("kubun status; kubun down --purge --grace-period 0");
+    await shell.isAgain(before);
+  });
+
+  test.skipIf(lacks("slirp4netns"))(
+    "with a read-only /proc/sys and no forwarding is refused, except in kind",
+    async () => {
+      const shell = new Shell(await network.host("no-forwarding"));
+      await shell.run(READ_ONLY_SYSCTLS);
+      for (const command of ["doctor", "run --nodes 1 -- true"])
+        expect(await shell.run(`! kubun ${command} 2>&1`)).toContain(
+          "--sysctl net.ipv4.ip_forward=1",
+        );
+      await shell.run(`kubun kind create cluster; ${BUILD_BOX}`);
+      await shell.start(pod("box", "exec sleep 9999"));
+      await shell.answers(
+        "kubectl exec box -- nslookup -type=a kubernetes.default.svc.cluster.local",
+        "Name:",
+      );
+      expect(await shell.run("cat /proc/sys/net/ipv4/ip_forward")).toBe("0\n");
+      await shell.run("kubun kind delete cluster");
+    },
+  );
+
+  test.skipIf(lacks("setpriv", "newuidmap", "/etc/subuid"))(
+    "of an ordinary user is refused with a read-only /proc/sys",
+    async () => {
+      const host = await network.host("user-sysctls");
+      const home = await addUser(host);
+      await host.sh(READ_ONLY_SYSCTLS);
+      for (const command of ["doctor", "up --detach"])
+        expect(await host.ok(userCommand(home, `! kubun ${command} 2>&1`))).toContain(
+          "/proc/sys or another part is read-only",
+        );
+    },
+  );
+
+  test.skipIf(lacks("slirp4netns"))(
+    "of kind names a network helper that fails, and a missing TUN device",
+    async () => {
+      const shell = new Shell(await network.host("no-tun"));
+      const create = "! kubun kind create cluster 2>&1";
+      await shell.run("mount --bind /dev/null /dev/net/tun");
+      expect(await shell.run(create)).toMatch(/slirp4netns did not start: .*TUNSETIFF/);
+      await shell.run("mount -t tmpfs tmpfs /dev/net");
+      for (const script of ["kubun doctor", create])
+        expect(await shell.run(script)).toContain("cannot open /dev/net/tun (ENOENT)");
+    },
+  );
+
+  test("of kubun run prints what is not enforced", async () => {
+    const host = await network.host("run-warnings");
+    host.install([...WITHOUT_NFTABLES, ...program]);
+    await host.sh(remountCgroups("ro"));
+    const { stdout, stderr } = await host.run(["kubun", "run", "--nodes=1", "--", "echo", "ran"]);
+    expect(stdout).toBe("ran\n");
+    expect(stderr).toMatch(/^! cgroups .* have no effect$/im);
+    expect(stderr).toMatch(/^! nftables .* NetworkPolicies are not enforced/im);
+  });
+
+  test.each([
+    ["kept", "true"],
+    ["deleted", "rm -rf first 2>/dev/null || true"],
+  ])(
+    "of a killed kubun run is removed by a run with another TMPDIR, if the first is %s",
+    async (name, cleanUp) => {
+      const shell = new Shell(await network.host(`job-${name}`));
+      const before = await shell.state();
+      await shell.run(
+        "mkdir first second; cat >job; JOB=first TMPDIR=$PWD/first kubun run --nodes 1 -- sh -e job >log 2>&1 &",
+        `${BUILD_BOX}; kubectl run box --image box:local -- sleep 7000; exec sleep 9999`,
+      );
+      await shell.sleepersAre(7000);
+      const nextJob = "TMPDIR=$PWD/second kubun run -- true 2>&1";
+      await shell.run(nextJob);
+      await shell.sleepersAre(7000);
+      await shell.run(`pids=$(grep -lsxz JOB=first /proc/[0-9]*/environ | cut -d/ -f3)
+      kill -STOP $pids || true; kill -KILL $pids || true; ${cleanUp}`);
+      await shell.answers("kubun list", /stopped|orphaned/);
+      expect(await shell.run(nextJob)).not.toContain("failed");
+      await shell.isAgain(before);
+      expect((await shell.run("kubun list -o json")).trim()).toBe("[]");
+    },
+  );
 
   test("that has enforced policies runs without nftables only when told to", async () => {
     const shell = new Shell(await network.host("policies"));

@@ -5,6 +5,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { type Address, addressBits, formatAddress } from "../../api/rules/ip.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import { inNamespace } from "../../platform/linux/netns.ts";
+import { ownSysctlRoot } from "../../platform/linux/proc-sys.ts";
 import { type Limits, tbfCommand } from "./bandwidth.ts";
 
 /** The host side of every veth has this MAC address. */
@@ -101,11 +102,12 @@ export async function connect(link: PodLink): Promise<{ mac: string }> {
     ...(linkExists(host) ? [`link del ${host}`] : []),
     `link add ${host} address ${HOST_MAC} mtu ${mtu} type veth peer name ${ifName} mtu ${mtu} netns "${netns}"`,
   ]);
-  for (const [path, value] of hostSysctls(link)) writeFileSync(`/proc/sys/net/${path}`, value);
+  for (const [path, value] of hostSysctls(link))
+    writeFileSync(`${ownSysctlRoot()}/net/${path}`, value);
   if (addresses.some(({ family }) => family === "IPv6"))
     inNamespace("net", netns, () => {
       for (const which of ["all", "default"])
-        writeFileSync(`/proc/sys/net/ipv6/conf/${which}/disable_ipv6`, "0");
+        writeFileSync(`${ownSysctlRoot()}/net/ipv6/conf/${which}/disable_ipv6`, "0");
     });
   const podIpRoute = new IpRoute(enterNamespace(netns));
   await podIpRoute.applyOrThrow("ip", podSideCommands(link));

@@ -4,6 +4,7 @@ import { kubernetesVersions, minorOf } from "../../api/version.ts";
 import type { Facts } from "./facts.ts";
 import { applyRules, type Check, canStart, missing, ok, type Rule, warning } from "./finding.ts";
 import { nodeRules } from "./node-checks.ts";
+import { tunProblem } from "./tun.ts";
 
 /** Below these limits, a few programs that watch files exhaust a user's inotify quota. */
 const inotify = { instances: 512, watches: 65_536 };
@@ -22,6 +23,10 @@ const rules: readonly Rule<Facts>[] = [
     },
   },
   ...nodeRules,
+  {
+    name: "TUN device",
+    evaluate: ({ tunError }) => (tunError ? warning(tunProblem(tunError)) : ok("usable")),
+  },
   {
     name: "containerd",
     evaluate: ({ containerd }) =>

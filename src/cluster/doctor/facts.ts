@@ -27,6 +27,7 @@ import { isSudoUseless, simulatedCommand } from "./no-containers.ts";
 import { gatherNodeFacts, type NodeFacts } from "./node-facts.ts";
 import { containerd, findMissingPackages } from "./packages.ts";
 import { gatherRootlessFacts, rootlessProblems, rootlessWarnings } from "./rootless.ts";
+import { probeTun } from "./tun.ts";
 
 export interface Facts extends NodeFacts {
   /** The command line that reruns `kubun doctor` as root, unless root could do no more. */
@@ -47,6 +48,7 @@ export interface Facts extends NodeFacts {
   /** Variables such as HTTPS_PROXY, by name. */
   proxies: Record<string, string>;
   clockError?: string;
+  tunError?: string | undefined;
   limits: { openFiles: number; inotifyInstances: number; inotifyWatches: number };
   /** The minor version of kubectl on PATH, if known. */
   kubectl?: number;
@@ -126,6 +128,7 @@ export async function gatherFacts(dir: DataDir): Promise<Facts> {
       ),
     ),
     ...(clock ? { clockError: clock } : {}),
+    tunError: probeTun(),
     kubectl: await kubectlVersion(),
     kubernetesVersion: stored && versionOf(stored),
     limits: {

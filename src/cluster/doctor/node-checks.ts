@@ -5,6 +5,7 @@ import { formatFreeSpace, GIB, MIB } from "../../platform/byte-size.ts";
 import { missing, ok, type Rule, warning } from "./finding.ts";
 import { namespacesRefusal, simulatedCommand } from "./no-containers.ts";
 import type { NodeFacts } from "./node-facts.ts";
+import { judgeSysctls } from "./sysctls.ts";
 
 const MIN_INODES = 1000;
 const IN_CONTAINER = "a container needs --privileged";
@@ -144,6 +145,10 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
               "sudo modprobe br_netfilter",
             ),
       })[bridgeNetfilter],
+  },
+  {
+    name: "sysctls",
+    evaluate: ({ root, readOnlySysctls }) => (root ? judgeSysctls(readOnlySysctls) : notTested),
   },
   {
     name: "SELinux",

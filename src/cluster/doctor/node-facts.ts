@@ -31,6 +31,7 @@ import {
   probeOverlay,
   probeRules,
 } from "./probes.ts";
+import { probeSysctls, type ReadOnlySysctls } from "./sysctls.ts";
 
 export interface NodeRequirements {
   runtime: keyof typeof packagesByRuntime;
@@ -72,6 +73,7 @@ export interface NodeFacts {
   missingExpressions?: readonly OptionalExpression[];
   hasOwnCni?: boolean;
   bridgeNetfilter: Awaited<ReturnType<typeof probeBridgeNetfilter>>;
+  readOnlySysctls?: ReadOnlySysctls | undefined;
   selinuxEnforcing: boolean;
   /**
    * Free bytes and inodes; `files` is undefined on file systems that have no fixed number of
@@ -148,6 +150,9 @@ export async function gatherNodeFacts(
     ...nftables,
     hasOwnCni,
     bridgeNetfilter,
+    readOnlySysctls: root
+      ? probeSysctls({ ipv6: dualStack, nftables: !wantsUserspace && !nftables?.nftablesError })
+      : undefined,
     selinuxEnforcing: readText("/sys/fs/selinux/enforce")?.trim() === "1",
     disk: { free: bavail * bsize, files: files > 0 ? ffree : undefined },
   };

@@ -1,11 +1,10 @@
 // Whether an ordinary user can run a node on this machine, and what an administrator has to do if
 // not.
-import { constants, existsSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { release } from "node:os";
 import { readText } from "../../platform/files.ts";
 import { cgroups, cgroupWriteError } from "../../platform/linux/cgroup.ts";
 import { runSync } from "../../platform/process.ts";
-import { checkAccess } from "../../platform/runtime/access.ts";
 import { which } from "../../platform/runtime/which.ts";
 import {
   configuredCgroupParent,
@@ -18,6 +17,7 @@ import { applyRules, type Check, missing, ok, type Rule, warning } from "./findi
 import { WITHOUT_CGROUPS } from "./node-checks.ts";
 import { findPackageManager } from "./package-managers.ts";
 import { findMissingPackages, installCommand, type SystemPackage } from "./packages.ts";
+import { probeTun } from "./tun.ts";
 
 /**
  * The minimum number of subordinate IDs. Files in images are owned by UIDs up to 65534 (nobody).
@@ -96,6 +96,10 @@ const rules: readonly Rule<RootlessFacts>[] = [
       if (kernel.localeCompare(MIN_KERNEL, "en", { numeric: true }) < 0)
         return missing(`Linux ${kernel} is older than ${MIN_KERNEL}`);
       if (userNamespaceError === undefined) return ok("allowed");
+      if (userNamespaceError.includes("mount /proc"))
+        return missing(
+          "this user cannot mount /proc in one, because /proc/sys or another part is read-only or masked: start this container with --security-opt systempaths=unconfined",
+        );
       return missing(
         `this user cannot create one (${userNamespaceError})`,
         sysctls.length > 0 ? `sudo sysctl -w ${sysctls.join(" ")}` : undefined,
@@ -163,15 +167,6 @@ const rules: readonly Rule<RootlessFacts>[] = [
   },
 ];
 
-function isWritable(path: string): boolean {
-  try {
-    checkAccess(path, constants.W_OK);
-    return true;
-  } catch {
-    return false;
-  }
-}
-
 function probeUserNamespace(): string | undefined {
   if (!which("unshare")) return "unshare is not installed";
   const { code, stderr } = runSync([
@@ -180,6 +175,10 @@ function probeUserNamespace(): string | undefined {
     "--map-root-user",
     "--mount",
     "--net",
+    // Every container mounts /proc, which the kernel refuses if parts of it are covered.
+    "--pid",
+    "--fork",
+    "--mount-proc",
     "true",
   ]);
   return code === 0 ? undefined : stderr.trim();
@@ -212,7 +211,7 @@ export function gatherRootlessFacts(packages: readonly SystemPackage[]): Rootles
           controllers: controllersOf(userManagerCgroup()),
         },
     hasBridgeNetfilter: existsSync("/proc/sys/net/bridge/bridge-nf-call-iptables"),
-    hasTun: isWritable("/dev/net/tun"),
+    hasTun: probeTun() === undefined,
   };
 }
 

@@ -4,6 +4,8 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
 import { readText } from "../../platform/files.ts";
+import { hasReadOnlySysctls } from "../../platform/linux/proc-sys.ts";
+import { dottedSysctl } from "../../platform/sysctl-name.ts";
 import type { ClusterSpec } from "../model/spec.ts";
 import { originalValues } from "./changes.ts";
 import { loadModule } from "./modules.ts";
@@ -34,7 +36,8 @@ export function forwardingSysctlsV6(): Sysctls {
     throw new Error(
       "this cluster needs IPv6, which the kernel does not have: boot without ipv6.disable=1",
     );
-  const linksAcceptingRa = readdirSync(dir).filter(
+  // Whoever has turned on forwarding for a read-only /proc/sys has settled the routes too.
+  const linksAcceptingRa = (hasReadOnlySysctls() ? [] : readdirSync(dir)).filter(
     (link) => readFileSync(join(dir, link, "accept_ra"), "utf8").trim() === "1",
   );
   return {
@@ -89,6 +92,8 @@ export function setSysctl(key: string, value: string): boolean {
   }
   const before = readFileSync(file, "utf8").trim();
   if (before === value) return false;
+  if (hasReadOnlySysctls())
+    throw new Error(`${dottedSysctl(key)} must be ${value}, and /proc/sys is read-only`);
   if (isSharedSysctl(key)) recordOtherNetworks();
   originals.add({ [key]: before });
   writeFileSync(file, value);
@@ -118,6 +123,7 @@ export const valueBeforeKubun = (key: string): string | undefined =>
 export const changedSysctls = (): string[] => Object.keys(originals.read());
 
 export function restoreSysctls(keys: readonly string[]): void {
+  if (hasReadOnlySysctls()) return;
   for (const [key, value] of Object.entries(originals.read())) {
     // kubun sets nothing to 0, so that is another program's choice, as NetworkManager's for
     // accept_ra.

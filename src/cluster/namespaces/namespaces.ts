@@ -9,6 +9,7 @@ import { spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { readText } from "../../platform/files.ts";
+import { hasReadOnlySysctls } from "../../platform/linux/proc-sys.ts";
 import { identifyProcess, isProcessAlive, run } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { realPath } from "../../platform/real-path.ts";
@@ -44,8 +45,12 @@ import {
 } from "./uplink.ts";
 
 const LOG = "rootless.log";
+/** Starts the line that the log gets when a helper process has failed. */
+const EXITED = "exited with code";
 /** Milliseconds for the network helper and the port forwarder to start. */
 const START_TIMEOUT = 60_000;
+/** The failures of those processes after which the start is given up. */
+const MAX_FAILURES = 3;
 
 /**
  * What stays visible of /run: the user's sockets, removable disks, the programs of NixOS, and the
@@ -107,6 +112,10 @@ function routerCommands(cluster: ClusterFile): string[] {
   ];
 }
 
+/** Below /proc/sys/net, the cluster sees only its own network namespaces. */
+const OWN_NETWORK_SYSCTLS =
+  "mount -n --bind /proc/sys/net /proc/sys/net; mount -n -o remount,bind,rw /proc/sys/net";
+
 /** The script of the first process in the new namespaces. It keeps running, to hold them open. */
 function holderScript(
   dir: DataDir,
@@ -126,6 +135,7 @@ function holderScript(
   };
   return [
     "umask 022",
+    ...(hasReadOnlySysctls() ? [OWN_NETWORK_SYSCTLS] : []),
     `mount -n -t tmpfs -o mode=755 tmpfs ${stage}`,
     ...preservedRunPaths([cluster.runDir, dir.path]).map((path) => bindCommand(path)),
     bindCommand("/run", MACHINE_RUN),
@@ -200,10 +210,12 @@ async function connect(
     `--node-netns=${loopback}`,
   ];
   const restartLoop = (argv: readonly string[]) =>
-    `while kill -0 ${pid}; do ${argv.map(shellQuote).join(" ")} || true; sleep 1; done &`;
+    `while kill -0 ${pid}; do ${argv.map(shellQuote).join(" ")} || echo ${EXITED} $?; sleep 1; done &`;
   const script = [uplinkCommand(helper, pid), forwarder, dialer].map(restartLoop).join("\n");
   const { argv, env } = groupsOf(cluster).commandIn(cgroup, HOST_CGROUP, script);
+  const readLog = (): string => readText(dir.file("log", LOG)) ?? "";
   const log = dir.openLog(LOG);
+  const logStart = readLog().length;
   spawn(argv[0]!, argv.slice(1), {
     cwd: "/",
     env: { ...process.env, ...env },
@@ -216,10 +228,16 @@ async function connect(
   const forwards = async () =>
     (await canConnect({ unix: forwarderSocket(runDir) })) &&
     (await canConnect({ unix: dialerSocket(runDir) }));
-  if (await pollUntil(() => isRouted() && forwards(), { interval: 10, timeout: START_TIMEOUT }))
-    return;
-  const lastLine = (readText(dir.file("log", LOG)) ?? "").trim().split("\n").at(-1);
-  throw new Error(`${isRouted() ? "the port forwarder" : helper} did not start: ${lastLine}`);
+  const output = (): string[] => readLog().slice(logStart).trim().split("\n");
+  const keepsFailing = (): boolean =>
+    output().filter((line) => line.startsWith(EXITED)).length >= MAX_FAILURES;
+  const outcome = await pollUntil(
+    async () => (isRouted() && (await forwards()) ? "started" : keepsFailing()),
+    { interval: 10, timeout: START_TIMEOUT },
+  );
+  if (outcome === "started") return;
+  const reason = [...new Set(output())].join("; ");
+  throw new Error(`${isRouted() ? "the port forwarder" : helper} did not start: ${reason}`);
 }
 
 /**

@@ -7,12 +7,13 @@ import type { PodNetwork, Uplink } from "../../network/pod-network.ts";
 import { clientRecordDirOf } from "../../network/relay/client-records.ts";
 import type { Component } from "../../platform/component.ts";
 import { unshareHostname } from "../../platform/linux/netns.ts";
+import { ownSysctlRoot } from "../../platform/linux/proc-sys.ts";
 import { machineRoot } from "../../platform/machine-root.ts";
 import { resolveInside } from "../../runtime/images/layer.ts";
 import { uplinkOf } from "../hosts/namespaces.ts";
 import { isInNodeImage } from "../kubeadm/node.ts";
 import { shareMounts } from "../machine/shared-mounts.ts";
-import { procFile, setSysctl } from "../machine/sysctls.ts";
+import { setSysctl } from "../machine/sysctls.ts";
 import { type MachineUplink, nodeUplink, uplinkTo } from "../machine/uplink.ts";
 import { type ClusterFile, DEFAULT_MTU } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
@@ -130,7 +131,8 @@ export function firstHost(
 }
 
 /** The sysctls of a network namespace need no restoring. */
-const setOwnSysctl = (key: string, value: string): void => writeFileSync(procFile(key), value);
+const setOwnSysctl = (key: string, value: string): void =>
+  writeFileSync(`${ownSysctlRoot()}/${key}`, value);
 
 /** A network namespace of `up --nodes`, which this process runs in. */
 export function namespaceHost(

@@ -1,11 +1,13 @@
 // `kubun up` for an ordinary user, or with isolated nodes: creates the cluster's namespaces, and
 // continues in them.
 import { existsSync } from "node:fs";
+import { UsageError } from "../../api/options/usage-error.ts";
 import { tryLockDirectory } from "../../platform/file-lock.ts";
 import { renderChecks } from "../doctor/finding.ts";
 import { checkNamespaces, checkSudoHelps, installNodePackages } from "../doctor/no-containers.ts";
 import { isolationPackages, packagesByRuntime } from "../doctor/packages.ts";
 import { gatherRootlessFacts, rootlessProblems, rootlessWarnings } from "../doctor/rootless.ts";
+import { probeTun, tunProblem } from "../doctor/tun.ts";
 import { hostCidrOf, hostNetwork } from "../hosts/addresses.ts";
 import { userKubeconfigs } from "../kubeconfig/user-config.ts";
 import { freePort } from "../machine/free-port.ts";
@@ -52,6 +54,15 @@ function checkRootless(spec: ResolvedSpec, stored: ClusterFile | undefined): voi
   throw needsRoot(
     `a node needs root for containers and their networks. For pods that are only simulated, add --control-plane-only --simulated-nodes 1.\nTo run a node without root, this machine needs:\n${list}A cluster that root runs needs none of this`,
   );
+}
+
+/** Throws UsageError if the network helper could not start. */
+async function checkTun(): Promise<void> {
+  const code = probeTun();
+  if (!code) return;
+  // Where no container can run, the device would not help.
+  await checkNamespaces();
+  throw new UsageError(tunProblem(code));
 }
 
 /**
@@ -142,6 +153,7 @@ export async function upInNamespaces(up: PendingUp): Promise<number> {
     ]);
   else checkRootless(spec, stored);
   const needsNewNamespaces = !stored || !canUseNamespaces(stored);
+  if (needsNewNamespaces && isRoot()) await checkTun();
   // Inside the namespaces, a busy port of the machine would show only after the control plane has
   // started, and perhaps upgraded.
   if (!needsNewNamespaces) up.checkPortChange(stored);

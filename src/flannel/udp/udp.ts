@@ -19,6 +19,7 @@ import {
   socketAddress,
 } from "../../platform/linux/datagram-socket.ts";
 import { inNamespace } from "../../platform/linux/netns.ts";
+import { ownSysctlRoot } from "../../platform/linux/proc-sys.ts";
 import { openTun, type Tun } from "../../platform/linux/tun.ts";
 import { logger } from "../../platform/log.ts";
 import { peersOf, subnetOf } from "../model/peers.ts";
@@ -75,7 +76,7 @@ interface Running {
  */
 function enableAcceptLocal(device: string): void {
   try {
-    writeFileSync(`/proc/sys/net/ipv4/conf/${device}/accept_local`, "1");
+    writeFileSync(`${ownSysctlRoot()}/net/ipv4/conf/${device}/accept_local`, "1");
   } catch (error) {
     // /proc/sys is read-only in an unprivileged container.
     if (!["EROFS", "EACCES"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;

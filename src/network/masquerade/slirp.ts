@@ -2,6 +2,7 @@
 // which makes the same connections from sockets of the host.
 import { existsSync, writeFileSync } from "node:fs";
 import { inNamespace } from "../../platform/linux/netns.ts";
+import { ownSysctlRoot } from "../../platform/linux/proc-sys.ts";
 import { run } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
@@ -104,7 +105,7 @@ export class SlirpMasquerade implements Masquerade {
       throw new Error(`slirp4netns did not start: ${await exited}`);
     }
     for (const [key, value] of sysctls)
-      this.#inHost(() => writeFileSync(`/proc/sys/${key}`, value));
+      this.#inHost(() => writeFileSync(`${ownSysctlRoot()}/${key}`, value));
     await new IpRoute(prefix).applyOrThrow("ip", [`link set ${this.#link} up`]);
   }
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { lacks } from "../../testing/needs.ts";
 import { bindMount, detachAllUnder, MountFlag, mount, mountOverlay, mountsUnder } from "./mount.ts";
@@ -85,4 +85,14 @@ test.skipIf(lacks("root"))("an overlay takes as many layers as the kernel does",
     "0",
     "499",
   ]);
+});
+
+test.skipIf(lacks("root"))("a file has its directory's device, wherever its layer is", () => {
+  const top = makeDir("devices", "layer", "scratch", "root");
+  const at = (path: string): string => join(top, path);
+  mount("tmpfs", at("scratch"), "tmpfs", 0);
+  for (const name of ["scratch/upper", "scratch/work"]) mkdirSync(at(name));
+  writeFileSync(at("layer/file"), "");
+  mountOverlay(at("root"), [at("layer")], at("scratch/upper"), at("scratch/work"));
+  expect(statSync(at("root/file")).dev).toBe(statSync(at("root")).dev);
 });

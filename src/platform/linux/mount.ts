@@ -84,6 +84,18 @@ export function makeReadOnly(target: string): void {
     mount(null, target, null, MountFlag.BIND | MountFlag.REMOUNT | MountFlag.RDONLY);
 }
 
+const SYS_OPEN_TREE = 428;
+const OPEN_TREE_CLONE = 1;
+const OPEN_TREE_CLOEXEC = 0o2000000;
+
+/** Returns the descriptor of a bind mount that is attached nowhere. Throws a SystemError. */
+export function cloneMount(source: string, { recursive = false } = {}): number {
+  const path = cstring(source);
+  const flags = OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | (recursive ? AT_RECURSIVE : 0);
+  const fd = libc().syscall(SYS_OPEN_TREE, AT_FDCWD, ptr(path), flags, null, 0);
+  return checkSyscall(Number(fd), `open_tree ${source}`);
+}
+
 /** A path that needs no escaping in overlayfs options. */
 const NEEDS_NO_ESCAPING = /^[^\\,:]+$/;
 /** Mount options fill one page at most; the kernel cuts the rest off silently. */
@@ -105,8 +117,10 @@ export function mountOverlay(
     throw new Error(
       `too many image layers (${lower.length}): overlayfs takes at most ${MAX_LAYERS}`,
     );
+  // Without xino, the files of a layer on another file system report that device, so that `du -x`
+  // and `find -xdev` skip them.
   const options = (layers: readonly string[], top: string, scratch: string) =>
-    `lowerdir=${layers.join(":")},upperdir=${top},workdir=${scratch}${isInUserNamespace() ? ",userxattr" : ""}`;
+    `lowerdir=${layers.join(":")},upperdir=${top},workdir=${scratch},xino=on${isInUserNamespace() ? ",userxattr" : ""}`;
   const paths = [...lower, upper, work];
   const direct = options(lower, upper, work);
   if (

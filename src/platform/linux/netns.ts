@@ -6,6 +6,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { checkSyscall, closeDescriptor, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
 import { dottedSysctl } from "../sysctl-name.ts";
 import { bindMount, detachMount } from "./mount.ts";
+import { ownSysctlRoot } from "./proc-sys.ts";
 import { checkSysctls, sysctlFile } from "./sysctl.ts";
 
 const flags = { net: 0x40000000, ipc: 0x08000000, uts: 0x04000000 } as const;
@@ -239,7 +240,7 @@ export function setSysctls(
   checkSysctls(Object.keys(values), privateKinds);
   for (const [name, value] of Object.entries(values)) {
     try {
-      writeFileSync(sysctlFile(name), value);
+      writeFileSync(sysctlFile(name, ownSysctlRoot()), value);
     } catch (error) {
       const [reason] = (error as Error).message.split(", ");
       throw new Error(

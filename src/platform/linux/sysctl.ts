@@ -11,13 +11,13 @@ const ipc: ReadonlySet<string> = new Set(
 import { dottedSysctl } from "../sysctl-name.ts";
 
 /** The parameter's path. Throws on path traversal. */
-export function sysctlFile(name: string): string {
+export function sysctlFile(name: string, root = "/proc/sys"): string {
   const parts = dottedSysctl(name)
     .split(".")
     .map((part) => part.replaceAll("/", "."));
   if (parts.some((part) => part === "" || part === "." || part === ".." || part.includes("\0")))
     throw new Error(`sysctl ${JSON.stringify(name)} is not a name`);
-  return `/proc/sys/${parts.join("/")}`;
+  return `${root}/${parts.join("/")}`;
 }
 
 /** The namespace of a parameter; undefined if it is global. */

@@ -3,7 +3,7 @@ import { closeSync, mkdirSync, openSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { checkSyscall, closeDescriptor, cstring, libc, ptr } from "../ffi.ts";
 import { spawnPiped } from "../runtime/spawn.ts";
-import { bindMount } from "./mount.ts";
+import { bindMount, cloneMount } from "./mount.ts";
 import { type NamespaceKind, removeNamespace } from "./netns.ts";
 import { checkSysctls, sysctlFile } from "./sysctl.ts";
 
@@ -92,14 +92,10 @@ async function firstLine(stream: ReadableStream<Uint8Array>): Promise<string> {
 }
 
 /** These numbers are the same on all architectures (asm-generic/unistd.h). */
-const SYS_OPEN_TREE = 428;
 const SYS_MOVE_MOUNT = 429;
 const SYS_MOUNT_SETATTR = 442;
 const AT_FDCWD = -100;
 const AT_EMPTY_PATH = 0x1000;
-const AT_RECURSIVE = 0x8000;
-const OPEN_TREE_CLONE = 1;
-const OPEN_TREE_CLOEXEC = 0o2000000;
 const MOVE_MOUNT_F_EMPTY_PATH = 4;
 const MOUNT_ATTR_IDMAP = 0x0010_0000n;
 
@@ -109,13 +105,10 @@ const MOUNT_ATTR_IDMAP = 0x0010_0000n;
  * lacks support.
  */
 export function mountIdMapped(source: string, target: string, userNamespace: string): void {
-  const [from, to, emptyPath] = [cstring(source), cstring(target), cstring("")];
+  const to = cstring(target);
+  const emptyPath = cstring("");
   const { syscall } = libc();
-  const clone = OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE;
-  const tree = checkSyscall(
-    Number(syscall(SYS_OPEN_TREE, AT_FDCWD, ptr(from), clone, null, 0)),
-    `open_tree ${source}`,
-  );
+  const tree = cloneMount(source, { recursive: true });
   const userNsFd = openSync(userNamespace, "r");
   try {
     // struct mount_attr: attr_set, attr_clr, propagation and userns_fd, of 8 bytes each.

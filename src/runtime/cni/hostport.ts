@@ -14,6 +14,7 @@ import { describeClaim, PortClaims } from "../../network/port-claims.ts";
 import { localNetworks } from "../../network/route-sets.ts";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { countRules } from "../../platform/linux/nft-rules.ts";
+import { ownSysctlRoot } from "../../platform/linux/proc-sys.ts";
 import { logger } from "../../platform/log.ts";
 import { mustRun, run } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
@@ -159,7 +160,7 @@ export async function addHostPorts(
   // route_localnet lets packets from 127.0.0.0/8 reach the pod. The table's guard chain keeps pods
   // from reaching the host's loopback.
   for (const link of pods.some(({ family }) => family === "IPv4") ? links : []) {
-    const file = `/proc/sys/net/ipv4/conf/${link}/route_localnet`;
+    const file = `${ownSysctlRoot()}/net/ipv4/conf/${link}/route_localnet`;
     if (existsSync(file)) writeFileSync(file, "1");
   }
   const name = table(clusterId, sandboxId);

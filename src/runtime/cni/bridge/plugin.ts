@@ -15,6 +15,7 @@ import { IpRoute } from "../../../network/iproute.ts";
 import { Errno, SystemError } from "../../../platform/ffi.ts";
 import { Netlink, type Request } from "../../../platform/linux/netlink.ts";
 import { inNamespace } from "../../../platform/linux/netns.ts";
+import { ownSysctlRoot } from "../../../platform/linux/proc-sys.ts";
 import { gatewayOf, HostLocalIpam } from "./addresses.ts";
 import * as messages from "./messages.ts";
 
@@ -118,8 +119,8 @@ function find(netlink: Netlink, name: string): messages.Link | undefined {
 const randomBytes = (length: number) => crypto.getRandomValues(new Uint8Array(length));
 
 /** Sets a sysctl if it exists. The IPv6 sysctls are missing on a kernel without IPv6. */
-function setSysctl(path: string, value: string): void {
-  const file = `/proc/sys/net/${path}`;
+function setSysctl(path: string, value: string, root = ownSysctlRoot()): void {
+  const file = `${root}/net/${path}`;
   if (existsSync(file) && readFileSync(file, "utf8").trim() !== value) writeFileSync(file, value);
 }
 
@@ -158,7 +159,11 @@ function ensureBridge(
   );
   if (isGateway)
     for (const { family } of subnets)
-      setSysctl(family === "IPv4" ? "ipv4/ip_forward" : "ipv6/conf/all/forwarding", "1");
+      setSysctl(
+        family === "IPv4" ? "ipv4/ip_forward" : "ipv6/conf/all/forwarding",
+        "1",
+        "/proc/sys",
+      );
   return link;
 }
 
