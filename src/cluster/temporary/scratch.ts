@@ -6,8 +6,9 @@ import { dirname, join } from "node:path";
 import { type FileLock, tryLockDirectory } from "../../platform/file-lock.ts";
 import { run } from "../../platform/process.ts";
 import { type KnownCluster, knownClusters } from "../catalog/catalog.ts";
+import { hasData } from "../catalog/orphan.ts";
 import { downCommand } from "../lifecycle/launch-options.ts";
-import { isRunning } from "../model/data-dir.ts";
+import { DataDir, isRunning } from "../model/data-dir.ts";
 import { Access, grantAccessToFd, sudoUser } from "../model/owner.ts";
 
 const PREFIX = "kubun-run-";
@@ -21,7 +22,7 @@ const MARKER = "temporary";
  */
 const hasLostDirectory = ({ state, path, cluster }: KnownCluster): boolean =>
   state === "orphaned" &&
-  !existsSync(dirname(path)) &&
+  !hasData(new DataDir(path)) &&
   lstatSync(cluster!.runDir, { throwIfNoEntry: false })?.uid === process.getuid?.() &&
   !isRunning(cluster);
 
