@@ -3,6 +3,7 @@
 //
 // @long
 // @reads src/gateway src/proxy src/network/relay src/cluster/namespaces src/calico/felix
+// @reads src/cluster/node/kindnet-policies.ts
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { containers, lacks } from "../../src/testing/needs.ts";
@@ -29,16 +30,28 @@ const PORTS = { ingress: 8880, node: 30080, host: 8088 };
 
 const UP = `kubun up --detach --ingress-trusted-proxies 10.0.0.0/8,100.64.0.0/10,127.0.0.0/8`;
 const ROOTLESS = `${UP} --bind-address 0.0.0.0 --ingress-address 0.0.0.0 --ingress-http-port ${PORTS.ingress}`;
+const ISOLATED = `cat >spec.yaml <<END; ${UP} --config spec.yaml
+apiVersion: kubun.dev/v1alpha1
+kind: ClusterSpec
+nodes:
+  isolated: true
+  portMappings:
+  - {nodePort: 80, hostPort: ${PORTS.ingress}, listenAddress: "::"}
+  - {nodePort: ${PORTS.node}, hostPort: ${PORTS.node}, listenAddress: 0.0.0.0}
+  - {nodePort: ${PORTS.host}, hostPort: ${PORTS.host}, listenAddress: 0.0.0.0}
+  - {nodePort: ${PORTS.node}, hostPort: ${PORTS.node}, listenAddress: 0.0.0.0, protocol: UDP}
+END`;
 const KIND = `kubun kind create cluster --config - <<END
 kind: Cluster
 apiVersion: kind.x-k8s.io/v1alpha4
 nodes:
 - role: control-plane
   extraPortMappings:
-  - {containerPort: 80, hostPort: ${PORTS.ingress}, listenAddress: "::"}
   - {containerPort: ${PORTS.node}, hostPort: ${PORTS.node}}
   - {containerPort: ${PORTS.host}, hostPort: ${PORTS.host}}
-END`;
+END
+kubectl -n kube-system delete serviceaccount kindnet
+kubectl -n kube-system delete pod -l app=kindnet`;
 
 interface Mode {
   name: string;
@@ -61,13 +74,20 @@ const modes: Mode[] = [
     isForwarded: true,
     lacksNftables: true,
   },
-  { name: "kind's port mappings", start: KIND, isForwarded: true },
-  { name: "kind and no nftables", start: KIND, isForwarded: true, lacksNftables: true },
+  { name: "port mappings", start: ISOLATED, isForwarded: true },
+  {
+    name: "port mappings and no nftables",
+    start: ISOLATED,
+    isForwarded: true,
+    lacksNftables: true,
+  },
+  { name: "kind, whose policy agent has no pod", start: KIND, isForwarded: true },
 ];
 
 /** Answers with the client that the Ingress names, or else with its own. */
 const SERVER = `Bun.serve({ hostname: "0.0.0.0", port: 80, fetch: (request, server) =>
-  new Response(request.headers.get("x-real-ip") ?? server.requestIP(request).address) })`;
+  new Response(request.headers.get("x-real-ip") ?? server.requestIP(request).address) });
+  Bun.udpSocket({ port: 80, socket: { data: (s, _, port, ip) => s.send(ip, port, ip) } })`;
 
 const ingress = (name: string, annotations: Record<string, string> = {}) => ({
   apiVersion: "networking.k8s.io/v1",
@@ -129,6 +149,7 @@ const workload = [
       loadBalancerSourceRanges: ALLOWED,
       ports: [
         { name: "http", port: 80, nodePort: PORTS.node },
+        { name: "udp", port: 80, nodePort: PORTS.node, protocol: "UDP" },
         { name: "closed", port: 5432 },
       ],
     },
@@ -223,17 +244,20 @@ describe
   }, 400_000);
   afterAll(() => network?.[Symbol.asyncDispose]());
 
-  test.each([
-    ["X-Real-IP is the client's address", "open", STRANGER],
-    ["allow list is enforced", "allow", "403"],
-    ["deny list is enforced", "deny", "403"],
-    ["allow list replaces the password only for its clients", "any", "401"],
-  ])("an Ingress's %s", (_, host, answer) =>
-    expectAnswers([FRIEND, answer], ingressAddress, `Host: ${host}`),
-  );
+  // A kind cluster has no Ingress controller.
+  if (start !== KIND) {
+    test.each([
+      ["X-Real-IP is the client's address", "open", STRANGER],
+      ["allow list is enforced", "allow", "403"],
+      ["deny list is enforced", "deny", "403"],
+      ["allow list replaces the password only for its clients", "any", "401"],
+    ])("an Ingress's %s", (_, host, answer) =>
+      expectAnswers([FRIEND, answer], ingressAddress, `Host: ${host}`),
+    );
 
-  test("no client passes for a trusted proxy", () =>
-    expectAnswers([FRIEND, "403"], ingressAddress, "Host: allow", `X-Forwarded-For: ${FRIEND}`));
+    test("no client passes for a trusted proxy", () =>
+      expectAnswers([FRIEND, "403"], ingressAddress, "Host: allow", `X-Forwarded-For: ${FRIEND}`));
+  }
 
   async function expectUnknownClient(client: TestHost, address: string): Promise<void> {
     await eventually(async () =>
@@ -245,7 +269,7 @@ describe
     }
   }
 
-  if (isForwarded) {
+  if (isForwarded && start !== KIND) {
     test("the machine itself reaches a forwarded port, on each of its addresses", async () => {
       for (const ip of ["127.0.0.1", server.address])
         expect(await get(server, `${ip}:${PORTS.ingress}`, "Host: allow")).toMatch(/^\d+\./);
@@ -259,7 +283,7 @@ describe
       await server.sh("ip route add 10.244.0.77 dev eth0");
       await expectUnknownClient(twin, ingressAddress);
     });
-  } else {
+  } else if (!isForwarded) {
     test("loadBalancerSourceRanges is enforced", async () =>
       expectAnswers(
         [expect.stringMatching(/^\d+\./), "blocked"],
@@ -276,9 +300,16 @@ describe
     });
   }
 
-  if (start === KIND)
+  if (start === ISOLATED)
     test("an IPv6 client of an IPv4 cluster is refused with an Event", () =>
       expectUnknownClient(stranger, `[${server.addressV6}]:${PORTS.ingress}`));
+
+  if (start === ISOLATED)
+    test("a UDP client gets its answer", () =>
+      eventually(async () => {
+        const ask = `exec 3<>/dev/udp/${server.address}/${PORTS.node}; echo >&3; timeout 2 dd count=1 <&3`;
+        expect(await friend.ok(["bash", "-c", ask])).toBe(lacksNftables ? "10.244.0.1" : FRIEND);
+      }));
 
   if (lacksNftables && !isForwarded)
     test("a client that another machine has relayed is refused with an Event", async () => {
@@ -316,4 +347,10 @@ describe
         );
       },
     );
+
+  if (start === KIND)
+    test("policies end only when the user removes kindnet", async () => {
+      await sh("kubectl -n kube-system delete daemonset kindnet");
+      await expectAnswers([FRIEND, STRANGER], `${server.address}:${PORTS.node}`);
+    });
 });

@@ -98,6 +98,7 @@ const kubunRoles: Rules = {
   "system:kubun-agent": [
     ...componentRoles["system:node-proxier"]!,
     ...Object.values(nodeAgents).flat(),
+    rule("list watch", "apps", "daemonsets", "kindnet"),
     nonResourceRule("/kubun/v1/tunnel"),
   ],
   "system:kubun-join": componentRoles["system:node-bootstrapper"]!,

@@ -1,6 +1,5 @@
 // The components of a node that a kind cluster runs as pods.
 import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
-import { cleanup } from "../../calico/felix/mod.ts";
 import type { HttpTransport } from "../../client/http.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { copyLog } from "../../platform/log.ts";
@@ -17,11 +16,10 @@ import { BuiltInContainers } from "../built-in/containers.ts";
 import { TOKEN_DIR } from "../kubeadm/addons.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
 import { cidrsOf, hasIPv6 } from "../model/dual-stack.ts";
-import { policyTable } from "../model/node-layout.ts";
 import type { NodeCredentials } from "./credentials.ts";
-import type { PolicyAgent } from "./datapath.ts";
 import type { Host } from "./host.ts";
 import { hostDnsAddress } from "./host-dns-relay.ts";
+import type { KindnetPolicies } from "./kindnet-policies.ts";
 import type { NodeRuntime } from "./runtime.ts";
 
 export interface KindAddonOptions {
@@ -36,18 +34,15 @@ export interface KindAddonOptions {
   hasNftables: boolean;
   /** Called with the mode of each kube-proxy that starts. */
   onProxyModeChanged(mode: ProxyMode): void;
-  createFelix(): PolicyAgent;
-  /** Called with the Felix that enforces policies, and with undefined when it has stopped. */
-  onFelixChanged(felix: PolicyAgent | undefined): void;
+  policies: KindnetPolicies;
 }
 
 async function kindnetComponent(
   container: BuiltInContainer,
   options: KindAddonOptions,
 ): Promise<ContainerComponent> {
-  const { credentials, host, cluster, podCidrs, kindnetMtu: mtu, onFelixChanged } = options;
+  const { credentials, cluster, podCidrs, kindnetMtu: mtu, policies } = options;
   const clusterPodCidrs = container.env.POD_SUBNET?.split(",") ?? cidrsOf(cluster, "podCidr");
-  const felix = options.createFelix();
   const network =
     mtu !== undefined &&
     new (await import("../kindnet/kindnet.ts")).Kindnet({
@@ -63,22 +58,22 @@ async function kindnetComponent(
   const group = new ComponentGroup();
   const logCopies = new DisposableStack();
   return {
-    name: network ? network.name : felix.name,
-    notReady: () => group.notReady(),
+    get name() {
+      return (network || policies.agent)?.name ?? "felix";
+    },
+    notReady: () => group.notReady() ?? policies.agent?.notReady(),
     async start() {
       container.log.info("Starting", { podSubnet: clusterPodCidrs.join() });
-      for (const name of ["kindnet", felix.name])
+      for (const name of ["kindnet", "felix"])
         logCopies.use(copyLog(name, (line) => writeToLog(container, line)));
-      onFelixChanged(felix);
-      await group.startTogether(network ? [network, felix] : [felix]);
+      await Promise.all([network && group.start(network), policies.acquire()]);
     },
     async stop() {
-      onFelixChanged(undefined);
       await group.stop();
       logCopies.dispose();
     },
-    // As in kind, the CNI configuration and the routes stay, and policies are no longer enforced.
-    cleanUp: () => cleanup(policyTable(host.id)),
+    // As in kind, the CNI configuration and the routes stay.
+    cleanUp: async () => policies.release(),
   };
 }
 

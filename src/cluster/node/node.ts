@@ -213,9 +213,19 @@ async function startComponents(
       setSysctl: kernel.setSysctl,
       ...(agent.host ? failsafePortsFor(agent.host, ownAddresses()) : {}),
     });
-  // On kind's default network, the pod of kindnet enforces policies.
+  // On kind's default network, policies are enforced on behalf of kindnet.
   const hasOwnFelix = isBuiltInNetwork && !(cluster.kindAddons && !cluster.network);
-  let felix = hasOwnFelix ? createFelix() : undefined;
+  const ownFelix = hasOwnFelix ? createFelix() : undefined;
+  const kindnetPolicies = cluster.kindAddons
+    ? await background.start(
+        new (await import("./kindnet-policies.ts")).KindnetPolicies(
+          agent,
+          policyTable(host.id),
+          createFelix,
+        ),
+      )
+    : undefined;
+  const felix = ownFelix ?? kindnetPolicies;
   const admit: PolicyAgent["admit"] = async (pod, addresses) => {
     if (!felix) return;
     flows.admit(pod, addresses);
@@ -334,7 +344,7 @@ async function startComponents(
     !cluster.kindAddons &&
     new KubeProxy(overrides?.proxy(proxyOptions) ?? proxyOptions);
   let currentMode = proxyMode;
-  const builtIn: BuiltInContainers | undefined = cluster.kindAddons
+  const builtIn: BuiltInContainers | undefined = kindnetPolicies
     ? (await import("./kind-addons.ts")).kindAddons({
         credentials,
         host,
@@ -348,10 +358,7 @@ async function startComponents(
           currentMode = mode;
           nodeReconciler.syncNow();
         },
-        createFelix,
-        onFelixChanged: (current) => {
-          felix = current;
-        },
+        policies: kindnetPolicies,
       })
     : undefined;
   const networkRequirements = host.uplinkTo && podNet.underlayRequirements;
@@ -427,7 +434,7 @@ async function startComponents(
   };
   await Promise.all([
     startKubelet(),
-    ...[...reconcilers, ...(proxy ? [proxy] : []), ...(felix ? [felix] : []), ...addons].map(
+    ...[...reconcilers, ...(proxy ? [proxy] : []), ...(ownFelix ? [ownFelix] : []), ...addons].map(
       (component) => group.start(component),
     ),
     // This waits for the Node that the kubelet registers.

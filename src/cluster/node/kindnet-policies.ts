@@ -1,0 +1,109 @@
+// Enforces network policies for as long as kindnet should run. If they ended with its pod, then a
+// rollout, an eviction or an admission policy would open every pod on the node.
+import { cleanup } from "../../calico/felix/mod.ts";
+import { InformerFactory } from "../../client/informer.ts";
+import { daemonSets } from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { logger } from "../../platform/log.ts";
+import type { PolicyAgent } from "./datapath.ts";
+
+const log = logger("felix");
+
+export class KindnetPolicies implements PolicyAgent {
+  readonly name = "kindnet policies";
+  readonly #informers: InformerFactory;
+  readonly #tableName: string;
+  readonly #createAgent: () => PolicyAgent;
+  #agent: PolicyAgent | undefined;
+  /** Settles when the agent has started. */
+  #started: Promise<void> = Promise.resolve();
+  /** Resolves when the previous agent's rules are gone. */
+  #removed: Promise<void> = Promise.resolve();
+  #hasDaemonSet = false;
+  #containers = 0;
+  #stopped = false;
+
+  constructor(transport: ApiTransport, tableName: string, createAgent: () => PolicyAgent) {
+    this.#informers = new InformerFactory(transport, { log });
+    this.#tableName = tableName;
+    this.#createAgent = createAgent;
+  }
+
+  get hasHostEndpoints(): boolean {
+    return this.#agent?.hasHostEndpoints ?? false;
+  }
+
+  async start(): Promise<void> {
+    const informer = this.#informers.for(daemonSets, {
+      fieldSelector: "metadata.name=kindnet,metadata.namespace=kube-system",
+    });
+    const onChange = (): void => {
+      // A node selector that matches nothing is a common way to turn a DaemonSet off.
+      this.#hasDaemonSet = informer.lister
+        .list()
+        .some(({ status }) => status?.desiredNumberScheduled);
+      this.#reconcile();
+    };
+    informer.on({ add: onChange, update: onChange, delete: onChange });
+    this.#informers.start();
+  }
+
+  get agent(): PolicyAgent | undefined {
+    return this.#agent;
+  }
+
+  /** Runs the agent for a container of kindnet until `release`. Resolves when it has started. */
+  acquire(): Promise<void> {
+    this.#containers++;
+    this.#reconcile();
+    return this.#started;
+  }
+
+  release(): void {
+    this.#containers--;
+    // Until the DaemonSet is known, it must not count as deleted.
+    void this.#informers.settled().then(() => this.#reconcile());
+  }
+
+  readonly admit: PolicyAgent["admit"] = async (pod, addresses) => {
+    if (!this.#agent) await this.#informers.settled();
+    await this.#agent?.admit(pod, addresses);
+  };
+
+  /** Kindnet's pod reports the agent's state. */
+  notReady(): undefined {}
+
+  /** The rules stay. */
+  async stop(): Promise<void> {
+    this.#stopped = true;
+    await Promise.all([this.#informers.stop(), this.#removed, this.#agent?.stop()]);
+  }
+
+  #reconcile(): void {
+    if (this.#stopped) return;
+    const isWanted = this.#hasDaemonSet || this.#containers > 0;
+    if (isWanted && !this.#agent) this.#startAgent();
+    else if (!isWanted && this.#agent) this.#removeAgent(this.#agent);
+  }
+
+  #startAgent(): void {
+    const agent = this.#createAgent();
+    this.#agent = agent;
+    const isCurrent = (): boolean => this.#agent === agent && !this.#stopped;
+    this.#started = this.#removed.then(() => (isCurrent() ? agent.start() : undefined));
+    this.#started.catch((error) => {
+      log.error("Failed to start enforcing network policies", error);
+      // The container fails too, and its restart tries again.
+      if (isCurrent()) this.#agent = undefined;
+      return agent.stop();
+    });
+  }
+
+  #removeAgent(agent: PolicyAgent): void {
+    this.#agent = undefined;
+    this.#removed = this.#removed
+      .then(() => agent.stop())
+      .then(() => cleanup(this.#tableName))
+      .catch((error) => log.error("Failed to remove the rules of network policies", error));
+  }
+}
