@@ -28,3 +28,6 @@ export const notPrograms: Readonly<Record<string, readonly string[]>> = {
   ],
   "they check out still earlier releases": ["layers", "upgrade", "web-upgrade"],
 };
+
+/** Matches the names of the tests that run. Those on Deno would run the release's own sources. */
+export const PROGRAM_TESTS = "^(?!.*Deno)";

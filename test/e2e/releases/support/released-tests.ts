@@ -10,7 +10,7 @@ import { timeouts } from "../../../../scripts/tests/tiers.ts";
 import { containers, lacks } from "../../../../src/testing/needs.ts";
 import { run } from "../../support/cluster.ts";
 import { type Release, releaseInHistory } from "../../support/release.ts";
-import { corrections, notPrograms } from "../exceptions.ts";
+import { corrections, notPrograms, PROGRAM_TESTS } from "../exceptions.ts";
 import { checkOutPrograms, pagesOf } from "./programs.ts";
 
 export const MANUAL_TEST = "test/e2e/docs.test.ts";
@@ -35,6 +35,7 @@ async function expectToPass(commit: string, { dir }: Release, file: string): Pro
   const report = join(dir, `${randomUUID()}.xml`);
   const flags = [
     `--timeout=${timeouts.e2e.test * 1000}`,
+    `--test-name-pattern=${PROGRAM_TESTS}`,
     "--reporter=junit",
     `--reporter-outfile=${report}`,
   ];
