@@ -6,7 +6,7 @@ import { nthAddressInCidr } from "../api/rules/ip.ts";
 import { isInUserspaceMode } from "../api/rules/proxy-mode.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { SERVICE_NAME_LABEL } from "../api/rules/well-known.ts";
-import { type Informer, InformerFactory } from "../client/informer.ts";
+import { Informer, InformerFactory } from "../client/informer.ts";
 import {
   type Collection,
   endpointSlices,
@@ -89,6 +89,8 @@ export class Caches {
   readonly #secrets: Informer<core.Secret>;
   readonly #namespaces: Informer<core.Namespace>;
   readonly #nodes: Informer<core.Node>;
+  /** A separately started gateway may have a role without nodes. */
+  readonly #nodesForbidden = Promise.withResolvers<Error>();
   readonly #pods: Informer<core.Pod> | undefined;
   readonly #ingressClasses;
   readonly #ingresses;
@@ -137,9 +139,10 @@ export class Caches {
         ifReferenced(endpointSlices)(slice);
       },
     );
-    this.#nodes = informers
-      .for(nodes, { keep: onlyRelayAddresses })
-      .addIndex(BY_ADDRESS, addressesOf);
+    this.#nodes = new Informer<core.Node>(transport, nodes, {
+      keep: onlyRelayAddresses,
+      onForbidden: this.#nodesForbidden.resolve,
+    }).addIndex(BY_ADDRESS, addressesOf);
     if (nodeName)
       this.#pods = watch(
         informers.for(pods, { fieldSelector: `spec.nodeName=${nodeName}`, keep: onlyHostPorts }),
@@ -156,11 +159,22 @@ export class Caches {
 
   async start(): Promise<void> {
     this.informers.start();
+    this.#nodes.start();
+    const err = await Promise.race([this.#nodes.synced, this.#nodesForbidden.promise]);
+    if (err)
+      logger("gateway").warn(
+        "Cannot list nodes; source ranges will not recognize kube-proxy's userspace mode",
+        { err },
+      );
     // Do not require every informer to sync: Secrets cannot be listed while their KMS plugin is
     // down, and routes without Secrets must work meanwhile.
     await this.informers.settled();
     // Wait again, for the informers of the CRDs that were just found.
     await this.informers.settled();
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.informers.stop(), this.#nodes.stop()]);
   }
 
   /**

@@ -163,7 +163,7 @@ export class Gateway implements Component {
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.#queue.stop(), this.#caches.informers.stop(), this.#publisher.stop()]);
+    await Promise.all([this.#queue.stop(), this.#caches.stop(), this.#publisher.stop()]);
     await waitAtMost(this.#leadership.stop(), SHUTDOWN_GRACE);
     await Promise.all([
       this.#servicePorts.close(SHUTDOWN_GRACE),
