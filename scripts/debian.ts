@@ -70,6 +70,7 @@ export const testPackages: readonly SystemPackage[] = [
     why: "the same with a faster start",
     files: ["chromium-headless-shell"],
   },
+  { name: "strace", why: "makes system calls fail", files: ["strace"] },
   {
     name: "libnss3-tools",
     why: "gives Chromium a client certificate",

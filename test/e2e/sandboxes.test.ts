@@ -3,7 +3,7 @@
 //
 // @long
 // @reads src/cluster/doctor/ src/cluster/machine/ src/cluster/namespaces/ src/network/relay/
-// @reads src/proxy/
+// @reads src/proxy/ src/cluster/temporary/ src/platform/linux/proc-sys.ts
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";

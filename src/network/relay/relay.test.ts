@@ -5,13 +5,17 @@ import { afterEach, expect, test } from "bun:test";
 import { createHash, randomBytes } from "node:crypto";
 import { createSocket, type Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { logger } from "../../platform/log.ts";
 import { run } from "../../platform/process.ts";
 import { lacks } from "../../testing/needs.ts";
 import { freePort } from "../../testing/ports.ts";
 import { eventually } from "../../testing/until.ts";
+import { clientRecordPath, readClientRecord } from "./client-records.ts";
 import type { Backend, Frontend, Limits } from "./model.ts";
 import { Relay } from "./relay.ts";
 
@@ -280,3 +284,17 @@ test.skipIf(lacks("python3")).each([8, 0])(
     });
   },
 );
+
+test("a backend finds its client's address in a record, which ends with the connection", async () => {
+  const clientRecordDir = mkdtempSync(join(tmpdir(), "kubun-clients-"));
+  undo.defer(() => rmSync(clientRecordDir, { recursive: true }));
+  const backend = await tcpServer((socket) => {
+    const path = clientRecordPath(clientRecordDir, `${ip}:${socket.remotePort}`, socket.localPort!);
+    socket.on("data", () => socket.end(String(readClientRecord(path))));
+  });
+  const { port } = await relayTo([backend], { clientRecordDir });
+  const client = tracked(connect({ host: ip, port, localAddress: "127.0.0.9" }));
+  expect(await exchange(client, "?")).toBe("127.0.0.9");
+  client.end();
+  await eventually(() => expect(readdirSync(clientRecordDir)).toEqual([]));
+});

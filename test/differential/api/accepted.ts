@@ -835,6 +835,13 @@ export const apiDifferences: readonly Row<Pattern>[] = [
     reason: "Each of them also has an error of its own.",
   },
   {
+    accepts: [
+      wording("Secret", /^(patch)?$/, /contents redacted|expected \w+, got [^&]/, /map\[|\{/),
+    ],
+    difference: "The error of a patch or an apply does not quote a Secret's values.",
+    reason: "Such errors end up in logs and in the output of CI jobs.",
+  },
+  {
     accepts: [wording(WITH_CEL, /xpression$|\.rule$/, /Syntax error/, /Syntax error/)],
     difference: "A syntax error in a CEL expression can be described in other words.",
     reason: "Upstream's come from the error recovery of its generated parser.",

@@ -1,3 +1,6 @@
+// The retries of the S3 client.
+//
+// @integration
 import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { createServer } from "node:http";
