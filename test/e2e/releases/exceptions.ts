@@ -10,7 +10,14 @@ export interface Correction {
 }
 
 /** Any other failure is a break, whatever the changelog says. A row whose test passes fails too. */
-export const corrections: readonly Correction[] = [];
+export const corrections: readonly Correction[] = [
+  {
+    releases: ["e3175e433"],
+    file: "test/e2e/host.test.ts",
+    test: "up refuses a machine where no pod could start",
+    wrongResult: "doctor and up refused a machine without nftables, although pods can run there",
+  },
+];
 
 /** The files of test/e2e/ that use more than commands and the API, and what that is. */
 export const notPrograms: Readonly<Record<string, readonly string[]>> = {
