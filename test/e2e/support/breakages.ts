@@ -148,6 +148,7 @@ export const kindBreakages: readonly Breakage[] = [
     component: "kube-apiserver",
     how: "has its manifest edited while it restarts",
     inflict: onNode(`${addFlag("kube-apiserver", "--event-ttl=2h")}
+      timeout 5 sh -c 'while ss -Hltn | grep -q :6443; do :; done' || true
       ${addFlag("kube-apiserver", "--v=1")}`),
   },
   {
