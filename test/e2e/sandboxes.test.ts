@@ -362,6 +362,21 @@ describe.skipIf(lacks(...containers, "curl", "findmnt"))("a node", () => {
     },
   );
 
+  test.skipIf(lacks("setpriv", "newuidmap", "/etc/subuid", "slirp4netns"))(
+    "of kind has Services for an ordinary user whose node cannot create /lib/modules",
+    async () => {
+      const host = await network.host("usr-mount");
+      const home = await addUser(host);
+      // A mount below /usr makes it read-only in a rootless node.
+      await host.sh("mount --bind /usr/bin/true /usr/bin/true");
+      const script = `export KUBECONFIG=$HOME/config; kubun kind create cluster
+        kubun status --name kind; kubun kind delete cluster`;
+      const status = await host.ok(userCommand(home, script), { timeout: 300_000 });
+      for (const name of ["kube-proxy", "felix"])
+        expect(status).toMatch(new RegExp(`${name} +\\S+ +ok`));
+    },
+  );
+
   test("of kubun run prints what is not enforced", async () => {
     const host = await network.host("run-warnings");
     host.install([...WITHOUT_NFTABLES, ...program]);

@@ -90,10 +90,13 @@ export async function permissionProblems(
 ): Promise<Problem[]> {
   async function check({ account, ...what }: NeededWrite): Promise<Problem[]> {
     const component = account ? "kube-controller-manager" : "kube-scheduler";
-    const user =
-      account && kindAddons
-        ? `system:serviceaccount:${NAMESPACE}:${account}`
-        : `system:${component}`;
+    const isAccount = account && kindAddons;
+    const user = isAccount
+      ? `system:serviceaccount:${NAMESPACE}:${account}`
+      : `system:${component}`;
+    const groups = isAccount
+      ? ["system:serviceaccounts", `system:serviceaccounts:${NAMESPACE}`]
+      : [];
     const review = api.create<authorization.SubjectAccessReview>(
       builtin("authorization.k8s.io/v1/SubjectAccessReview"),
       {
@@ -101,7 +104,7 @@ export async function permissionProblems(
         kind: "SubjectAccessReview",
         spec: {
           user,
-          groups: ["system:authenticated"],
+          groups: [...groups, "system:authenticated"],
           resourceAttributes: { ...what, verb: "create" },
         },
       },

@@ -7,7 +7,7 @@ import { MACHINE_LABEL } from "../../api/rules/node-join.ts";
 import { findUntoleratedTaint } from "../../api/rules/taints.ts";
 import type { Absence, ComponentStatus } from "../../platform/component.ts";
 import { builtInComponentOf } from "../kubeadm/images.ts";
-import { isUsersTaint, type SystemWorkload } from "../kubeadm/workloads.ts";
+import { belongsTo, isUsersTaint, type SystemWorkload } from "../kubeadm/workloads.ts";
 
 export interface Observed {
   nodes: readonly core.Node[];
@@ -29,13 +29,6 @@ function mayRunOn(spec: core.PodSpec, node: core.Node): boolean {
     matchesNodeSelectorAndAffinity(spec, node) &&
     !findUntoleratedTaint(taints, spec.tolerations ?? [])
   );
-}
-
-/** A Deployment's pods belong to a ReplicaSet that has its name and the template's hash. */
-function belongsTo({ metadata }: core.Pod, { target }: SystemWorkload): boolean {
-  const owner = metadata.ownerReferences?.[0]?.name;
-  const replicaSet = `${target.name}-${metadata.labels?.["pod-template-hash"]}`;
-  return metadata.namespace === target.namespace && (owner === target.name || owner === replicaSet);
 }
 
 /**

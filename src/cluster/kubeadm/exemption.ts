@@ -6,6 +6,7 @@ import type { KubeObject } from "../../api/object.ts";
 import type { PolicyExemption } from "../../apiserver/admission/model/admission.ts";
 import { SUPER_ADMIN } from "../model/kubeadm.ts";
 import { isSystemNamespace, isWhollyBuiltIn, SYSTEM_NAMESPACE } from "./images.ts";
+import { belongsTo, systemWorkloads } from "./workloads.ts";
 
 /** An annotation of kube-system, which is set when the conversion is complete. */
 export const CONVERTED = "kubun.dev/converted";
@@ -18,6 +19,12 @@ export const predatesSystemPods = ({ metadata: { annotations = {} } }: KubeObjec
 const podCreators =
   /^system:(node:.+|kube-controller-manager|serviceaccount:kube-system:(daemon-set|deployment|replicaset)-controller)$/;
 
+/** A mirror pod, or one of the system workloads or what it owns. */
+const isSystemObject = (object: KubeObject): boolean =>
+  object.metadata.ownerReferences?.[0]?.kind === "Node" ||
+  systemWorkloads.some((workload) => belongsTo(object, workload));
+
+/** A built-in container has no other probes. */
 const runsCommands = (container: core.Container): boolean =>
   container.lifecycle !== undefined || container.readinessProbe?.exec !== undefined;
 
@@ -35,6 +42,7 @@ export const isExemptAfterConversion: PolicyExemption = ({ object, context }, so
   const isComponent =
     isSystemNamespace(object.metadata?.namespace) &&
     (isKubun || podCreators.test(context.user.name)) &&
+    isSystemObject(object) &&
     runsOnlyComponents(object);
   if (!isKubun && !isComponent) return false;
   const system = Iterator.from(source.list("", "namespaces")).find(

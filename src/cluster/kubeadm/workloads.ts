@@ -1,6 +1,7 @@
 // The workloads that run the add-ons of a kind cluster.
 
 import type * as core from "../../api/gen/core/v1.ts";
+import type { KubeObject } from "../../api/object.ts";
 import type { Target } from "../../client/transport.ts";
 import { type ClusterSpec, isAddonEnabled } from "../model/spec.ts";
 import { STORAGE_NAMESPACE, SYSTEM_NAMESPACE } from "./images.ts";
@@ -50,3 +51,10 @@ export const systemWorkloads: readonly SystemWorkload[] = [
 /** Whether a user set the taint, and not a controller for one of the node's conditions. */
 export const isUsersTaint = ({ key }: core.Taint): boolean =>
   !key.startsWith("node.kubernetes.io/") || key === "node.kubernetes.io/unschedulable";
+
+/** Whether the object is the workload, or one of its ReplicaSets or pods. */
+export function belongsTo({ metadata }: KubeObject, { target }: SystemWorkload): boolean {
+  const name = metadata.ownerReferences?.[0]?.name ?? metadata.name;
+  const replicaSet = `${target.name}-${metadata.labels?.["pod-template-hash"]}`;
+  return metadata.namespace === target.namespace && (name === target.name || name === replicaSet);
+}
