@@ -73,6 +73,11 @@ export class ApiServer implements Component {
     );
   }
 
+  /** Whether it is establishing a CRD, or writing the status of one. */
+  get isSyncingCrds(): boolean {
+    return this.#components.customResources.isSyncing;
+  }
+
   async start(): Promise<void> {
     const { listen } = this.#options;
     const { storages, registry, customResources, services, availability, peers } = this.#components;

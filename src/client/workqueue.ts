@@ -219,6 +219,7 @@ export class WorkQueue {
 
   start(): void {
     this.#running = true;
+    this.#clock.holdWhile?.(() => this.#queue.length > 0 || this.#active.size > 0);
     this.#schedule();
   }
 

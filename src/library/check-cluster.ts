@@ -1,14 +1,13 @@
 // The temporary cluster of `kubun check`: a control plane and three strict simulated nodes in this
 // process, on a clock that only the check advances.
 
-import type { CustomResourceDefinition } from "../api/gen/apiextensions/v1.ts";
 import { LOCAL_PROVISIONER } from "../api/rules/local-volumes.ts";
 import type { KubernetesVersion } from "../api/version.ts";
 import { taskThread } from "../apiserver/offload/thread.ts";
 import { type CheckCluster, type CheckControls, runCheck } from "../check/mod.ts";
 import type { CheckReport } from "../check/model/report.ts";
 import type { CheckRequest } from "../check/model/request.ts";
-import { builtin, storageClasses } from "../client/resources.ts";
+import { storageClasses } from "../client/resources.ts";
 import type { ApiTransport, Target, WriteOptions } from "../client/transport.ts";
 import { adminBinding } from "../cluster/addons/kubeadm-admins.ts";
 import { createIfMissing } from "../cluster/addons/objects.ts";
@@ -18,7 +17,7 @@ import { ADMINS } from "../cluster/model/kubeadm.ts";
 import { ComponentGroup } from "../platform/component-group.ts";
 import { setLogWriter } from "../platform/log.ts";
 import { nextTurn, sleep } from "../platform/time/timers.ts";
-import { pollUntil } from "../platform/time/wait.ts";
+
 import { MemoryStore } from "../store/memory.ts";
 import { newPki } from "./control-plane.ts";
 import { specOf } from "./spec.ts";
@@ -28,18 +27,6 @@ const NODES = 3;
 /** A pod that was ready at once would hide the gaps of a rollout. */
 const POD_START_DELAY = 1000;
 const MAX_FAILED_PODS = 5;
-/** Event loop turns without a request, enough for a write's watch events to cause the next. */
-const IDLE_TURNS = 6;
-
-/** Milliseconds. It only ends the wait for a CRD whose status cannot be written. */
-const CRD_TIMEOUT = 60_000;
-
-const crds = builtin("apiextensions.k8s.io/v1/CustomResourceDefinition");
-
-const isSettled = ({ status }: CustomResourceDefinition): boolean =>
-  (status?.conditions ?? []).some((each) =>
-    ["Established=True", "NamesAccepted=False"].includes(`${each.type}=${each.status}`),
-  );
 
 /** Not "standard", which a chart may bring: Helm would refuse to take it over. */
 const defaultClass = {
@@ -61,17 +48,16 @@ const isNormalEvent = ({ resource }: Target, object: { type?: string }): boolean
 /** Counts the requests of a cluster's components. */
 class Activity {
   progress = 0;
-  #started = 0;
-  #ended = 0;
+  inFlight = 0;
 
   async #count<T>(request: Promise<T>, changed?: Target): Promise<T> {
-    this.#started++;
+    this.inFlight++;
     try {
       const response = await request;
       if (changed && !["events", "leases"].includes(changed.resource)) this.progress++;
       return response;
     } finally {
-      this.#ended++;
+      this.inFlight--;
     }
   }
 
@@ -90,16 +76,6 @@ class Activity {
       watch: (...args) => api.watch(...args),
       raw: (path) => this.#count(api.raw(path)),
     };
-  }
-
-  async idle(): Promise<void> {
-    for (let quietTurns = 0; quietTurns < IDLE_TURNS; ) {
-      const before = this.#started;
-      // The API server's own controllers send a large CRD to its worker thread.
-      await (taskThread.isBusy ? sleep(1) : nextTurn());
-      const isQuiet = this.#started === before && this.#ended === before && !taskThread.isBusy;
-      quietTurns = isQuiet ? quietTurns + 1 : 0;
-    }
   }
 }
 
@@ -144,9 +120,14 @@ async function startCluster(kubernetesVersion: KubernetesVersion): Promise<Check
       root.create(storageClasses, defaultClass),
       createIfMissing(root, adminBinding),
     ]);
+    const idle = async (): Promise<void> => {
+      // Watch events travel in microtasks, so by the next turn a write has filled its queues.
+      do await (taskThread.isBusy ? sleep(1) : nextTurn());
+      while (clock.isHeld || activity.inFlight > 0 || api.isSyncingCrds);
+    };
     // Of two default StorageClasses, the newer counts.
     clock.advance(1000);
-    await activity.idle();
+    await idle();
     return {
       api: api.transport(administrator),
       get progress() {
@@ -166,13 +147,7 @@ async function startCluster(kubernetesVersion: KubernetesVersion): Promise<Check
             resource: plural,
             namespaced,
           })),
-      async idle() {
-        // The API server establishes a CRD by itself, with code that it may have to load first.
-        const areCrdsSettled = async () =>
-          (await root.list<CustomResourceDefinition>(crds)).items.every(isSettled);
-        await pollUntil(areCrdsSettled, { interval: 1, timeout: CRD_TIMEOUT });
-        await activity.idle();
-      },
+      idle,
       advance: (milliseconds) => clock.advance(milliseconds),
       [Symbol.asyncDispose]: () => group.stop(),
     };

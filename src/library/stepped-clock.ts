@@ -20,6 +20,18 @@ export class SteppedClock implements Clock {
     (a, b) => a.due < b.due || (a.due === b.due && a.sequence < b.sequence),
   );
 
+  readonly #immediates = new Set<unknown>();
+  readonly #holds: (() => boolean)[] = [];
+
+  /** Whether a queue on this clock has work, or a timer without a delay has yet to fire. */
+  get isHeld(): boolean {
+    return this.#immediates.size > 0 || this.#holds.some((isBusy) => isBusy());
+  }
+
+  holdWhile(isBusy: () => boolean): void {
+    this.#holds.push(isBusy);
+  }
+
   now(): number {
     return this.#now;
   }
@@ -30,8 +42,11 @@ export class SteppedClock implements Clock {
 
   after(ms: number, run: () => void): Timer {
     if (ms <= 0) {
-      const immediate = setImmediate(run);
-      return { cancel: () => clearImmediate(immediate) };
+      const immediate = setImmediate(() => {
+        if (this.#immediates.delete(immediate)) run();
+      });
+      this.#immediates.add(immediate);
+      return { cancel: () => void this.#immediates.delete(immediate) };
     }
     const timer = { due: this.#now + ms, sequence: this.#sequence++, run };
     this.#timers.push(timer);

@@ -232,6 +232,7 @@ export class Scheduler implements Component {
   }
 
   async start(): Promise<void> {
+    this.#clock.holdWhile?.(() => this.#scheduled || this.#awaitingPlugins);
     const handlers = new EventHandlers({
       cache: this.#cache,
       queue: this.#queue,
@@ -436,7 +437,8 @@ export class Scheduler implements Component {
       this.#awaitingPlugins = false;
       // Plugins that resolve immediately would otherwise starve the event loop until the queue is
       // empty.
-      onNextTurn(() => this.#wake());
+      this.#scheduled = true;
+      onNextTurn(() => this.#run());
     }
   }
 }

@@ -58,6 +58,8 @@ export class CrdController {
   readonly #unsubscribers: (() => void)[] = [];
   #stopped = false;
 
+  #activeSteps = 0;
+
   constructor(registry: Registry) {
     this.#registry = registry;
     this.#resource = registry.resources.mustFind(
@@ -90,6 +92,16 @@ export class CrdController {
     for (const undo of this.#unsubscribers.splice(0)) undo();
   }
 
+  /** A cleanup that only waits for finalizers does not count. */
+  get isSyncing(): boolean {
+    return this.#activeSteps > 0;
+  }
+
+  #counted<T>(step: Promise<T>): Promise<T> {
+    this.#activeSteps++;
+    return step.finally(() => this.#activeSteps--);
+  }
+
   /** Resolves when the cached generation of each CRD has been synced. */
   async whenServed(): Promise<void> {
     const isBehind = (name: string): boolean => {
@@ -111,7 +123,7 @@ export class CrdController {
 
   #reconcile(name: string): Promise<void> {
     const step = (this.#syncs.get(name) ?? Promise.resolve()).then(() =>
-      this.#runWithRetry(name, () => this.#sync(name)),
+      this.#runWithRetry(name, () => this.#counted(this.#sync(name))),
     );
     this.#syncs.set(name, step);
     return step;
@@ -201,7 +213,7 @@ export class CrdController {
     make: (current: CustomResourceDefinition) => CustomResourceDefinition["status"],
     finalizers?: (before: readonly string[]) => string[],
   ): Promise<void> {
-    await update(
+    const updating = update(
       this.#registry,
       this.#resource,
       loopbackContext,
@@ -217,6 +229,7 @@ export class CrdController {
       // ones.
       { subresource: "status", ...(finalizers && { prepare: () => {} }) },
     );
+    await this.#counted(updating);
   }
 
   async #serve(definition: CustomResourceDefinition): Promise<void> {

@@ -14,6 +14,7 @@ export class CustomResources {
   readonly #storage: Storage;
   readonly #watchCache: WatchCache;
   #controller: Promise<CrdController> | undefined;
+  #loaded: CrdController | undefined;
   #unsubscribe: (() => void) | undefined;
 
   constructor(registry: Registry) {
@@ -31,6 +32,10 @@ export class CustomResources {
   async start(): Promise<void> {
     if (this.#watchCache.size > 0) await this.#startController();
     else this.#unsubscribe = this.#watchCache.listen(() => void this.#startController());
+  }
+
+  get isSyncing(): boolean {
+    return this.#loaded?.isSyncing ?? this.#controller !== undefined;
   }
 
   stop(): void {
@@ -58,6 +63,7 @@ export class CustomResources {
     this.#controller ??= import("./definitions.ts").then(
       ({ CrdController }) => new CrdController(this.#registry),
     );
-    await (await this.#controller).start();
+    this.#loaded = await this.#controller;
+    await this.#loaded.start();
   }
 }

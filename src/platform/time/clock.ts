@@ -27,6 +27,8 @@ export interface Clock {
   elapsed(): number;
   /** Calls `fn` once, `ms` milliseconds from now at the earliest. */
   after(ms: number, fn: () => void, options?: TimerOptions): Timer;
+  /** Only on a clock that must not advance while a queue has work. The queue passes its question. */
+  holdWhile?(isBusy: () => boolean): void;
 }
 
 /** setTimeout fires at once past this many milliseconds (about 24.8 days). */
