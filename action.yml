@@ -8,7 +8,7 @@ inputs:
     description: Set to `false` to put kubun on PATH without starting a cluster
     default: "true"
   check:
-    description: Arguments for `kubun check`, separated by whitespace, such as `./chart --base origin/main`. The step then runs the check instead of starting a cluster
+    description: Arguments for `kubun check`, separated by whitespace, such as `. --base main`. The step then runs the check instead of starting a cluster
     default: ""
   url:
     description: URL or directory of a release to install. By default, that of the action's own tag or commit; without one, kubun is compiled

@@ -1,15 +1,17 @@
 // What `kubun check` and its peers find, and how long a check takes.
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { deployment, fileOf, object, reading, service } from "../src/check/testing.ts";
 import { Cluster } from "../src/library/mod.ts";
 import { mustRun, type RunResult, run } from "../src/platform/process.ts";
 import { executable } from "../src/testing/executable.ts";
 import { type Case, cases, NAMESPACE } from "./check/cases.ts";
+import { startSite } from "./check/mutants/oracle.ts";
 import { type OpenApi, writeSchemas } from "./check/schemas.ts";
 import { findPeer } from "./peers.ts";
 import { type BenchOptions, type Row, runGroups, spread } from "./report.ts";
+import { Upstream } from "./tasks/upstream.ts";
 
 const ONE_VERSION = "--kubernetes-version=1.35";
 
@@ -116,9 +118,64 @@ async function scale(cwd: string, { quick }: BenchOptions): Promise<Row[]> {
     const [, seconds] = await timed(() =>
       mustRun([executable, "check", "-", ONE_VERSION], { cwd, input: fileOf(objects) }),
     );
-    rows.push(row(`${count} objects, on one version`, [seconds], "linear"));
+    rows.push(row(`${count} objects, on one version`, [seconds], "5,000 in 25 s"));
   }
   return rows;
+}
+
+/** What `ct install --upgrade` asks of Helm, on a control plane that is running already. */
+async function withHelm(
+  upstream: Upstream,
+  names: readonly string[],
+  cwd: string,
+): Promise<number> {
+  await using parts = new AsyncDisposableStack();
+  const { env } = await startSite(upstream, parts);
+  const queue = names.values();
+  const work = async (): Promise<void> => {
+    for (const name of queue)
+      for (const args of [
+        ["install", name, `old/${name}`],
+        ["upgrade", name, `new/${name}`],
+        ["uninstall", name],
+      ])
+        await mustRun(["helm", ...args, "--wait"], { cwd, env });
+  };
+  return (await timed(() => Promise.all(Array.from({ length: availableParallelism() }, work))))[1];
+}
+
+async function repository(directory: string, { quick }: BenchOptions): Promise<Row[]> {
+  const cwd = mkdtempSync(join(directory, "repository-"));
+  const names = Array.from({ length: quick ? 3 : 50 }, (_, i) => `app-${i}`);
+  mkdirSync(join(cwd, "old"));
+  for (const name of names) {
+    await mustRun(["helm", "create", `old/${name}`], { cwd });
+    cpSync(join(cwd, "old", name), join(cwd, "new", name), { recursive: true });
+    writeFileSync(
+      join(cwd, "new", name, "Chart.yaml"),
+      `apiVersion: v2\nname: ${name}\nversion: 0.1.1\nappVersion: v2\n`,
+    );
+  }
+  const child = Bun.spawn([executable, "check", "new", "--base=old", ONE_VERSION], { cwd });
+  const [code, seconds] = await timed(() => child.exited);
+  if (code !== 0) throw new Error(await new Response(child.stdout).text());
+  const upstream = Upstream.find(executable);
+  const peerValue = upstream && (await withHelm(upstream, names, cwd));
+  const title = `${names.length} charts with upgrades`;
+  return [
+    {
+      ...row(`${title}, on one version`, [seconds], "under 60 s"),
+      ...(peerValue && {
+        peer: `Helm on ${upstream.title}`,
+        peerValue,
+        ratio: peerValue / seconds,
+      }),
+    },
+    {
+      ...row(`${title}, peak memory`, [child.resourceUsage()!.maxRSS / 2 ** 20], "under 1 GiB"),
+      unit: "MiB",
+    },
+  ];
 }
 
 export default async function check(options: BenchOptions): Promise<Row[]> {
@@ -127,6 +184,7 @@ export default async function check(options: BenchOptions): Promise<Row[]> {
     const groups = {
       peers: () => peers(directory, options),
       chart: () => chart(directory, options),
+      repository: () => repository(directory, options),
       scale: () => scale(directory, options),
     };
     return await runGroups(groups, options);

@@ -2,6 +2,7 @@
 import { resolve } from "node:path";
 import { isExecutable } from "./platform/program.ts";
 import {
+  checkEngineOptions,
   denoOptions,
   restartWithEngineOptions,
   shortLivedEngineOptions,
@@ -23,9 +24,13 @@ if (isExecutable && process.execPath.endsWith("/bun"))
 if (
   isExecutable &&
   (process.argv[2] === "check" || (process.env.KUBUN_ENVTEST && process.argv[2] === "etcd")) &&
-  process.argv[3] !== "--help"
+  process.argv[3] !== "--help" &&
+  // A restart would close the pipe of a `<(...)`.
+  !process.argv.some((argument) => /\/(dev|proc\/self)\/fd\//.test(argument))
 )
-  restartWithEngineOptions(shortLivedEngineOptions);
+  restartWithEngineOptions(
+    process.argv[2] === "check" ? checkEngineOptions : shortLivedEngineOptions,
+  );
 
 if (isDeno) restartWithEngineOptions(denoOptions);
 

@@ -56,3 +56,66 @@ export const reading = (name: string, key: string): Partial<core.Container> => (
 /** A file with one object on every second line, from line 1. */
 export const fileOf = (objects: readonly object[]): string =>
   objects.map((each) => JSON.stringify(each)).join("\n---\n");
+
+export const budget = (name: string, spec: object): object =>
+  object("policy/v1/PodDisruptionBudget", name, {
+    spec: { selector: { matchLabels: { app: name } }, ...spec },
+  });
+
+export const statefulSet = (
+  name: string,
+  storage: string,
+  storageClass?: string,
+  spec: object = {},
+): object =>
+  workload("StatefulSet", name, {
+    spec: {
+      volumeClaimTemplates: [
+        { metadata: { name: "data" }, spec: claimSpec(storage, storageClass) },
+      ],
+      ...spec,
+    },
+  });
+
+export const apart = (app: string, topologyKey: string) => ({
+  affinity: {
+    podAntiAffinity: {
+      requiredDuringSchedulingIgnoredDuringExecution: [
+        { topologyKey, labelSelector: { matchLabels: { app } } },
+      ],
+    },
+  },
+});
+
+export const mounting = (claimName: string) => ({
+  volumes: [{ name: "data", persistentVolumeClaim: { claimName } }],
+});
+
+export const crd = (kind: string, spec: object = {}): object =>
+  object("apiextensions.k8s.io/v1/CustomResourceDefinition", `${kind.toLowerCase()}s.example.com`, {
+    spec: {
+      group: "example.com",
+      names: { kind, plural: `${kind.toLowerCase()}s` },
+      scope: "Namespaced",
+      versions: ["v1", "v2"].map((name) => ({
+        name,
+        served: true,
+        storage: name === "v1",
+        schema: {
+          openAPIV3Schema: {
+            type: "object",
+            properties: { size: { type: "integer", minimum: 1 } },
+          },
+        },
+      })),
+      ...spec,
+    },
+  });
+
+export const ingress = (name: string, backend: string, port: object = { number: 80 }): object =>
+  object("networking.k8s.io/v1/Ingress", name, {
+    spec: { defaultBackend: { service: { name: backend, port } } },
+  });
+
+export const secret = (name: string, password = "p"): object =>
+  object("v1/Secret", name, { stringData: { password } });

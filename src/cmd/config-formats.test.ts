@@ -12,6 +12,7 @@ import { Authentication } from "../apiserver/auth/tokens/mod.ts";
 import { Authorization } from "../apiserver/auth/webhooks/mod.ts";
 import { Encryption } from "../apiserver/encryption/mod.ts";
 import { FileSource } from "../calico/bgp/config/source.ts";
+import { readAcceptances } from "../check/run/settings.ts";
 import { loadKubeconfig } from "../client/kubeconfig.ts";
 import { auditFlags, auditOptions } from "../cluster/components/apiserver/audit-flags.ts";
 import { type ConfigKind, readConfig } from "../cluster/components/model/component-config.ts";
@@ -383,6 +384,13 @@ test("files that are not YAML are read in every encoding", () => {
     expect(network.name, name).toBe("a");
     const directory = dirname(save(form('# comment\nserver = "http://a.test"\n'), "hosts.toml"));
     expect(hostsOf(".", [directory])[0]?.api, name).toBe("http://a.test/v2");
+  }
+});
+
+test("the accepted findings of a check are read in every form", () => {
+  for (const [name, form] of Object.entries(yamlForms)) {
+    const file = save(form("accept:\n- {message: a, reason: b}\n"), ".kubun-check.yaml");
+    expect(readAcceptances(dirname(file), root), name).toEqual([{ message: "a", reason: "b" }]);
   }
 });
 

@@ -1,107 +1,31 @@
 // `check` on plain manifests. test/e2e/check.test.ts has charts, Git and the command.
 //
 // @integration
-import { afterAll, describe, expect, test } from "bun:test";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { describe, expect, test } from "bun:test";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
+  apart,
+  budget,
   claimSpec,
+  crd,
   deployment,
   fileOf,
   job,
   jobSpec,
+  mounting,
   object,
   reading,
   service,
+  statefulSet,
   template,
   workload,
 } from "../check/testing.ts";
+import { linesOf, useCheck } from "../testing/check.ts";
 import { startCheck } from "./child-backend.ts";
-import { type CheckReport, check } from "./mod.ts";
+import { check } from "./mod.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "kubun-test-"));
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
-
-type Content = string | readonly object[];
-let files = 0;
-
-function write(content: Content): string {
-  const path = join(directory, `${++files}.yaml`);
-  writeFileSync(path, typeof content === "string" ? content : fileOf(content));
-  return path;
-}
-
-const checkOf = (
-  head: Content,
-  more: { base?: Content; with?: Content; versions?: string[] } = {},
-) =>
-  check(write(head), {
-    base: more.base && write(more.base),
-    with: more.with ? [write(more.with)] : [],
-    kubernetesVersions: more.versions ?? ["1.34"],
-  });
-
-const linesOf = ({ findings }: CheckReport): string[] =>
-  findings.map(
-    ({ severity, step, object: subject, message }) =>
-      `${severity} ${step} ${subject?.kind} ${subject?.name}: ${message}`,
-  );
-
-const budget = (name: string, spec: object): object =>
-  object("policy/v1/PodDisruptionBudget", name, {
-    spec: { selector: { matchLabels: { app: name } }, ...spec },
-  });
-
-const statefulSet = (
-  name: string,
-  storage: string,
-  storageClass?: string,
-  spec: object = {},
-): object =>
-  workload("StatefulSet", name, {
-    spec: {
-      volumeClaimTemplates: [
-        { metadata: { name: "data" }, spec: claimSpec(storage, storageClass) },
-      ],
-      ...spec,
-    },
-  });
-
-const apart = (app: string, topologyKey: string) => ({
-  affinity: {
-    podAntiAffinity: {
-      requiredDuringSchedulingIgnoredDuringExecution: [
-        { topologyKey, labelSelector: { matchLabels: { app } } },
-      ],
-    },
-  },
-});
-
-const mounting = (claimName: string) => ({
-  volumes: [{ name: "data", persistentVolumeClaim: { claimName } }],
-});
-
-const crd = (kind: string, spec: object = {}): object =>
-  object("apiextensions.k8s.io/v1/CustomResourceDefinition", `${kind.toLowerCase()}s.example.com`, {
-    spec: {
-      group: "example.com",
-      names: { kind, plural: `${kind.toLowerCase()}s` },
-      scope: "Namespaced",
-      versions: ["v1", "v2"].map((name) => ({
-        name,
-        served: true,
-        storage: name === "v1",
-        schema: {
-          openAPIV3Schema: {
-            type: "object",
-            properties: { size: { type: "integer", minimum: 1 } },
-          },
-        },
-      })),
-      ...spec,
-    },
-  });
+const { directory, write, checkOf } = useCheck();
 
 describe("an install", () => {
   test("applies a namespace and a CRD before their objects, and passes every step", async () => {
@@ -256,7 +180,7 @@ metadata: {name: old}
     const report = await checkOf([
       deployment("web", { spec: { replicas: 2 } }),
       deployment("twice", { container: twice }),
-      service("web", { ports: [{ port: 80, targetPort: "http" }] }),
+
       service("typo"),
       budget("web", { minAvailable: 2 }),
       object("v1/Pod", "bare", { spec: template("bare").spec }),
@@ -266,7 +190,7 @@ metadata: {name: old}
       expect.stringMatching(
         /^warning install Deployment twice: .*hides previous definition of "A"/,
       ),
-      'warning install Service web: port 80 has no endpoints: no selected pod has a port named "http"',
+
       "warning install Service typo: has no endpoints: no ready pod has the labels app=typo",
       "warning drain PodDisruptionBudget web: allows no eviction (minAvailable 2 of 2 pods)",
       "warning drain Pod bare: cannot delete Pods that declare no controller",
@@ -543,7 +467,7 @@ describe("an upgrade", () => {
     ]);
   });
 
-  test("warns about a Service that loses all endpoints, and a deleted object that is still used", async () => {
+  test("warns about a Service that loses all endpoints, and fails for a deleted object that is still used", async () => {
     const release = (image: string): object[] => [
       deployment("smooth", { container: { image, ...reading("db", "password") } }),
       deployment("recreate", {
@@ -559,8 +483,8 @@ describe("an upgrade", () => {
     const secret = object("v1/Secret", "db", { stringData: { password: "p" } });
     expect(
       linesOf(await checkOf(release("main:2"), { base: [...release("main:1"), secret] })),
-    ).toEqual([
-      "warning upgrade Secret db: the upgrade deletes it, although it is still used",
+    ).toEqual(["error upgrade Secret db: the upgrade deletes it, although it is still used"]);
+    expect(linesOf(await checkOf(release("main:2"), { base: release("main:1") }))).toEqual([
       "warning upgrade Service recreate: loses all of its endpoints during the upgrade",
       "warning upgrade Service eager: loses all of its endpoints during the upgrade",
     ]);

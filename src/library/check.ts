@@ -15,11 +15,17 @@ export interface CheckOptions {
   base?: string;
   /** The values files of a chart. */
   values?: readonly string[];
+  /** Values in the syntax of Helm's `--set`, such as "image.tag=v2". */
+  set?: readonly string[];
+  /** Default: the chart's name, and one other. */
+  releaseName?: string;
+  /** Whether warnings and assumptions are errors. */
+  strict?: boolean;
   /** Paths to install first, such as CRDs, policies, quotas or nodes. */
   with?: readonly string[];
   /** For the release, and for objects that have none. Default "default". */
   namespace?: string;
-  /** `["1.36", "1.37"]` or `["all"]`. Default: the three newest released versions. */
+  /** `["1.36", "1.37"]` or `["all"]`. Default: 1.35 to 1.37. */
   kubernetesVersions?: readonly string[];
   signal?: AbortSignal;
 }
@@ -29,6 +35,9 @@ const rules: OptionRules<CheckOptions> = {
   types: {
     base: "string",
     values: "array",
+    set: "array",
+    releaseName: "string",
+    strict: "boolean",
     with: "array",
     namespace: "string",
     kubernetesVersions: "array",
@@ -42,7 +51,7 @@ const rules: OptionRules<CheckOptions> = {
  * ```ts
  * const { ok, findings } = await check("./chart", { base: "main" });
  * ```
- * @param paths a chart, or kustomizations, files and directories
+ * @param paths charts, or kustomizations, files and directories
  * @throws Error if it could not check, such as for a file that is not valid YAML
  */
 export async function check(
@@ -59,6 +68,9 @@ export async function check(
     paths: all,
     base: options.base ?? undefined,
     values: options.values ?? [],
+    overrides: (options.set ?? []).map((value) => `--set=${value}`),
+    releaseName: options.releaseName ?? undefined,
+    strict: options.strict ?? false,
     with: options.with ?? [],
     namespace: options.namespace ?? "default",
     versions: selectVersions(options.kubernetesVersions ?? []),

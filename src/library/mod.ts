@@ -2,11 +2,14 @@
 // those of `kubun/client`, are public API. Start at cluster.ts.
 
 export type {
+  CheckCase,
   CheckedObject,
   CheckFinding,
   CheckReport,
   CheckStep,
   CheckStepName,
+  OtherUpgradeName,
+  UpgradeEffects,
 } from "../check/model/report.ts";
 export type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
 export * from "../client/mod.ts";

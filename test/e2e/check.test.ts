@@ -2,76 +2,19 @@
 //
 // @peers helm
 // @on-deno a chart is upgraded from a Git revision
-import { afterAll, expect, test } from "bun:test";
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { expect, test } from "bun:test";
+import { chmodSync, existsSync, readdirSync, readFileSync } from "node:fs";
+
+import { join } from "node:path";
 import { deployment, fileOf, job, object, reading } from "../../src/check/testing.ts";
-import { identifyProcess, mustRun, run } from "../../src/platform/process.ts";
+import { identifyProcess } from "../../src/platform/process.ts";
 import { executable } from "../../src/testing/executable.ts";
 import { lacks } from "../../src/testing/needs.ts";
 import { eventually, until } from "../../src/testing/until.ts";
-import { helm } from "./support/tools.ts";
-
-const top = mkdtempSync(join(tmpdir(), "kubun-test-"));
-afterAll(() => rmSync(top, { recursive: true, force: true }));
-
-/** A working directory, with a home and a temporary directory of its own. */
-class Project {
-  readonly path = mkdtempSync(join(top, "project-"));
-  readonly home = mkdtempSync(join(top, "home-"));
-  readonly env = {
-    PATH: `${this.path}/bin:${dirname(helm())}:${process.env.PATH}`,
-    HOME: this.home,
-    TMPDIR: this.home,
-    // The check must not use these.
-    KUBECONFIG: join(this.path, "absent"),
-    HELM_KUBECONTEXT: "production",
-    HELM_NAMESPACE: "production",
-  };
-
-  constructor(files: Record<string, string | object[]>) {
-    this.write(files);
-  }
-
-  write(files: Record<string, string | object[]>): void {
-    for (const [name, content] of Object.entries(files)) {
-      mkdirSync(dirname(join(this.path, name)), { recursive: true });
-      writeFileSync(join(this.path, name), typeof content === "string" ? content : fileOf(content));
-    }
-  }
-
-  git(...args: string[]): Promise<string> {
-    const identity = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
-    return mustRun(["git", ...identity, ...args], { cwd: this.path, env: this.env });
-  }
-
-  async commit(): Promise<void> {
-    await this.git("init", "--initial-branch=main");
-    await this.git("add", ".");
-    await this.git("commit", "--message=base");
-  }
-
-  check(args: string[], input?: string) {
-    const command = [executable, "check", "--kubernetes-version=1.35", ...args];
-    return run(command, { cwd: this.path, env: this.env, input });
-  }
-}
-
-const chartYaml = (more = ""): string => `apiVersion: v2\nname: web\nversion: 1.0.0\n${more}`;
-const hook = (events: string) => ({ annotations: { "helm.sh/hook": events } });
+import { chartYaml, hook, Project } from "./support/check-project.ts";
 
 test("a chart is upgraded from a Git revision, with that revision's values, and nothing is left or changed", async () => {
-  const project = new Project({
+  using project = new Project({
     ".gitignore": "charts/\n",
     "chart/Chart.yaml": chartYaml("dependencies: [{name: db, version: 1.0.0}]\n"),
     "chart/charts/db/Chart.yaml": chartYaml().replace("web", "db"),
@@ -104,13 +47,15 @@ test("a chart is upgraded from a Git revision, with that revision's values, and 
   ).toEqual({
     code: 1,
     stderr: "",
-    stdout: `Kubernetes 1.35; 5 objects
+    stdout: `Checked 2 pods
+Kubernetes 1.35; 5 objects
 ✓ install
 ✗ upgrade from main
   chart/templates/web.yaml: Deployment web: spec.selector: field is immutable
     changes the label "tier" from "a" to "b"
 ✓ drain
 ✓ uninstall
+✓ next upgrade
 Not checked:
   Namespace shop is assumed to exist
   main is assumed to use the working tree's copy of the chart db
@@ -124,7 +69,7 @@ Not checked:
 });
 
 test("a hook that cannot end is an error, without Helm's timeout", async () => {
-  const project = new Project({
+  using project = new Project({
     "Chart.yaml": chartYaml(),
     "templates/account.yaml": [object("v1/ServiceAccount", "web")],
     "templates/migrate.yaml": [
@@ -145,7 +90,7 @@ test("a hook that cannot end is an error, without Helm's timeout", async () => {
 });
 
 test("a removed API fails a chart, and a template that does not render ends the check", async () => {
-  const project = new Project({
+  using project = new Project({
     "Chart.yaml": chartYaml(),
     "templates/old.yaml": [object("batch/v1beta1/CronJob", "old")],
   });
@@ -168,7 +113,7 @@ test.skipIf(lacks("kubectl"))(
   async () => {
     const service = (clusterIP: string): string =>
       `kind: Service\napiVersion: v1\nmetadata: {name: web}\nspec:\n  ports: [{port: 80}]\n  clusterIP: ${clusterIP}\n`;
-    const project = new Project({
+    using project = new Project({
       "base/kustomization.yaml": "resources: [service.yaml]\n",
       "base/service.yaml": service('""'),
       "prod/kustomization.yaml": "resources: [../base]\nnamePrefix: prod-\n",
@@ -185,11 +130,12 @@ test.skipIf(lacks("kubectl"))(
 );
 
 test("standard input is checked, and an unknown base or path ends the check", async () => {
-  const project = new Project({ "web.yaml": [deployment("web")] });
+  using project = new Project({ "web.yaml": [deployment("web")] });
   await project.commit();
   expect(await project.check(["-", "--base=web.yaml"], fileOf([deployment("web")]))).toMatchObject({
     code: 0,
-    stdout: "Kubernetes 1.35; 1 object\n✓ install\n✓ upgrade from web.yaml\n✓ drain\n✓ uninstall\n",
+    stdout:
+      "Checked 1 pod\nKubernetes 1.35; 1 object\n✓ install\n✓ upgrade from web.yaml\n  restarts nothing; deletes nothing\n✓ drain\n✓ uninstall\n",
   });
   expect(await project.check(["web.yaml", "--base=mian"])).toMatchObject({
     code: 2,
@@ -205,7 +151,7 @@ test.each(["SIGINT", "SIGKILL"] as const)(
   "%s leaves no file and no Helm behind",
   async (signal) => {
     // This Helm never ends, so that the signal arrives while it runs.
-    const project = new Project({
+    using project = new Project({
       "chart/Chart.yaml": chartYaml(),
       "bin/helm": "#!/bin/sh\necho $$ > pid.new && mv pid.new pid && exec sleep 1000\n",
     });

@@ -1,4 +1,4 @@
-// Finds deletions that do not end, and PVCs that an upgrade deletes.
+// Finds deletions that do not end.
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { pvcNamesOf } from "../../api/rules/pod-references.ts";
@@ -66,21 +66,4 @@ export function deletionProblems(state: ClusterState): Problem[] {
   return stuck
     .filter((object) => !isConsequence(object) && !isKept(object))
     .map((object) => deletionProblem(object, state));
-}
-
-export function lostClaimProblems(before: ClusterState, after: ClusterState): Problem[] {
-  const kept = new Set(
-    after.claims.filter((claim) => !isTerminating(claim)).map(({ metadata }) => metadata.uid),
-  );
-  const isEphemeral = ({ metadata }: KubeObject): boolean =>
-    metadata.ownerReferences?.some(
-      ({ kind, name }) => kind === "Pod" && metadata.name!.startsWith(`${name}-`),
-    ) === true;
-  return before.claims
-    .filter((claim) => !kept.has(claim.metadata.uid) && !isEphemeral(claim))
-    .map((claim) => ({
-      severity: "error",
-      object: refOf(claim),
-      message: "the upgrade deletes this PVC",
-    }));
 }

@@ -1,9 +1,18 @@
 // Turns a failure of Helm that no refused request explains into problems.
-import { type Manifest, refOf } from "../model/manifest.ts";
+import { type Manifest, type Place, refOf } from "../model/manifest.ts";
 import type { Problem } from "../model/problem.ts";
 import { unservedProblem } from "./requests.ts";
 
-/** @param chart the path of the chart, which replaces its name in the path of a template */
+/**
+ * The template that Helm's error names, or else Chart.yaml.
+ * @param chart the path of the chart, which replaces its name in the path of a template
+ */
+export function placeInHelmError(message: string, chart: string): Place {
+  const [, file = "Chart.yaml", line] =
+    /(?:^|[\s(])[\w.-]+\/((?:charts\/\S+?\/)?templates\/[^\s:)]+)(?::(\d+))?/.exec(message) ?? [];
+  return { file: chart === "." ? file : `${chart}/${file}`, line: line ? Number(line) : undefined };
+}
+
 export function helmProblems(
   message: string,
   chart: string,
@@ -13,13 +22,6 @@ export function helmProblems(
     .map(({ object }) => unservedProblem(object))
     .filter((problem) => message.includes(problem.message));
   if (unserved.length > 0) return unserved;
-  const [, template, line, cause] =
-    /^execution error at \([^/]+\/(.*?):(\d+):\d+\): (.*)/.exec(message) ?? [];
-  const inChart = (file: string): string => (chart === "." ? file : `${chart}/${file}`);
-  if (template && cause)
-    return [
-      { severity: "error", place: { file: inChart(template), line: Number(line) }, message: cause },
-    ];
   const [, kind, name, conflict] =
     /(\w+) "([^"]+)" in namespace "[^"]*" (exists and cannot be imported[^:]*)/.exec(message) ?? [];
   const existing = manifests.find(
@@ -27,5 +29,9 @@ export function helmProblems(
   );
   if (existing && conflict)
     return [{ severity: "error", object: refOf(existing.object), message: conflict }];
-  return [{ severity: "error", place: { file: inChart("Chart.yaml") }, message }];
+  const cause = message.replace(
+    /^execution error at \(.*?\): |^(template: )?\S+:\d+:\d+:? executing "[^"]*" /,
+    "",
+  );
+  return [{ severity: "error", place: placeInHelmError(message, chart), message: cause }];
 }

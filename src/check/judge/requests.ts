@@ -40,13 +40,22 @@ function causesOf({ reason, details, message = "" }: Status): Pick<Problem, "fie
 }
 
 export const refusalProblems = ({ object, status }: Refusal): Problem[] =>
-  causesOf(status).map((cause) => ({ severity: "error", object, ...cause }));
+  causesOf(status).map((cause) => ({
+    severity: "error",
+    object,
+    ...cause,
+    // One helper or transformer usually labels all objects.
+    sharedCause: cause.field?.endsWith("metadata.labels")
+      ? /Invalid value: ".*/.exec(cause.message)?.[0]
+      : undefined,
+  }));
 
 export const warningProblem = (object: ObjectRef, message: string): Problem => ({
   severity: "warning",
   object,
   field: /^unknown field "(.*)"$|^((?:spec|metadata)\.\S+): /.exec(message)?.slice(1).find(Boolean),
   message,
+  sharedCause: message,
 });
 
 /** What kubectl and Helm say about a kind that the cluster does not serve. */

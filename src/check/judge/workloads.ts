@@ -4,10 +4,10 @@ import type { KubeObject } from "../../api/object.ts";
 import { condition, isReady } from "../../api/rules/conditions.ts";
 import { containerFailures } from "../../api/rules/container-failures.ts";
 import { pvcNamesOf } from "../../api/rules/pod-references.ts";
+import { referencesOf } from "../../api/rules/references/references.ts";
 import { idOfRef, isKind, type ObjectRef, refOf, titleOf } from "../model/manifest.ts";
-import { type Problem, unchecked } from "../model/problem.ts";
+import { assumed, type Problem } from "../model/problem.ts";
 import type { ClusterState } from "../model/state.ts";
-import { referencesOf } from "../plan/references.ts";
 import { shortfallOf } from "./readiness.ts";
 
 interface Cause {
@@ -145,7 +145,9 @@ export function workloadProblems(
   const unready = state.objects.filter(
     (object) =>
       shortfallOf(object) !== undefined &&
-      !referencesOf(object).some((reference) => absent.has(idOfRef(reference))),
+      !referencesOf(object).some(
+        ({ need, target }) => need === "start" && absent.has(idOfRef(target)),
+      ),
   );
   if (unready.length === 0) return [];
   const causes = new Causes(state);
@@ -157,7 +159,7 @@ export function workloadProblems(
     const found = causes.of(workload);
     const external = found.find(({ isExternal }) => isExternal);
     if (external) {
-      problems.push(unchecked(`${titleOf(object)} did not start: ${external.message}`));
+      problems.push(assumed(`${titleOf(object)} did not start: ${external.message}`));
       continue;
     }
     if (found.length === 0) problems.push({ severity: "error", object, message: shortfall });

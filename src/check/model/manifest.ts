@@ -1,6 +1,17 @@
 // An object of the input, and where it came from.
-import type * as core from "../../api/gen/core/v1.ts";
-import { fieldAt, type KubeObject, parseApiVersion } from "../../api/object.ts";
+import type { KubeObject } from "../../api/object.ts";
+
+export {
+  groupKindOf,
+  groupOf,
+  idOf,
+  idOfRef,
+  isKind,
+  type ObjectRef,
+  podTemplateOf,
+  refOf,
+  titleOf,
+} from "../../api/rules/references/objects.ts";
 
 /** The text of one YAML or JSON document, for finding the line of a field. */
 export interface SourceDocument {
@@ -16,14 +27,13 @@ export interface Manifest {
   readonly file: string;
   /** Absent if the object was rendered from a template. */
   readonly document?: SourceDocument | undefined;
+  /** The fields that have a placeholder for a value that only the deployer knows. */
+  readonly guessedFields?: readonly string[];
 }
 
-/** Identifies an object in all versions of its API. */
-export interface ObjectRef {
-  readonly group: string;
-  readonly kind: string;
-  readonly namespace?: string | undefined;
-  readonly name: string;
+export interface Place {
+  readonly file: string;
+  readonly line?: number | undefined;
 }
 
 /** A kind that a cluster serves. */
@@ -38,50 +48,22 @@ export interface ServedKind {
 /** The input cannot be read, or a program that it needs is missing. */
 export class InputError extends Error {
   override name = "InputError";
+  readonly place: Place | undefined;
+
+  constructor(message: string, place?: Place) {
+    super(message);
+    this.place = place;
+  }
 }
 
-export const groupOf = ({ apiVersion = "" }: KubeObject): string =>
-  parseApiVersion(apiVersion).group;
-
-export const refOf = (object: KubeObject): ObjectRef => ({
-  group: groupOf(object),
-  kind: object.kind ?? "",
-  namespace: object.metadata.namespace || undefined,
-  name: object.metadata.name || object.metadata.generateName || "",
-});
-
-export const idOfRef = ({ group, kind, namespace = "", name }: ObjectRef): string =>
-  `${group}/${kind}/${namespace}/${name}`;
-
-export const idOf = (object: KubeObject): string => idOfRef(refOf(object));
-
-/** "Deployment web" */
-export const titleOf = ({ kind, name }: Pick<ObjectRef, "kind" | "name">): string =>
-  `${kind} ${name}`;
-
-/** Whether an object has this kind: "apps/Deployment", or "/Pod" in the core group. */
-export const isKind = (object: KubeObject, groupKind: string): boolean =>
-  `${groupOf(object)}/${object.kind}` === groupKind;
+/** The input itself is at fault, and not the check or this machine. */
+export class BrokenInput extends InputError {}
 
 export const CRD = "apiextensions.k8s.io/CustomResourceDefinition";
 
 export const isHelmHook = ({ metadata }: KubeObject): boolean =>
   metadata.annotations?.["helm.sh/hook"] !== undefined;
 
-const templatePaths: Readonly<Record<string, string>> = {
-  "/ReplicationController": "spec.template",
-  "apps/DaemonSet": "spec.template",
-  "apps/Deployment": "spec.template",
-  "apps/ReplicaSet": "spec.template",
-  "apps/StatefulSet": "spec.template",
-  "batch/CronJob": "spec.jobTemplate.spec.template",
-  "batch/Job": "spec.template",
-};
-
-/** The pod that a workload creates, or the pod itself. */
-export function podTemplateOf(object: KubeObject): core.Pod | undefined {
-  const path = templatePaths[`${groupOf(object)}/${object.kind}`];
-  const template = isKind(object, "/Pod") ? object : path && fieldAt(object, path);
-  const { metadata, spec } = (template || {}) as Partial<core.Pod>;
-  return spec && { metadata: { ...metadata, namespace: object.metadata.namespace }, spec };
-}
+/** Whether only `helm test` creates an object. */
+export const isHelmTest = ({ metadata }: KubeObject): boolean =>
+  /^(\s*test(-success|-failure)?\s*,?)+$/.test(metadata.annotations?.["helm.sh/hook"] ?? "");

@@ -7,11 +7,16 @@ import {
 } from "../../api/version.ts";
 
 export interface CheckRequest {
-  /** A chart, or any number of kustomizations, files and directories. "-" is `stdin`. */
+  /** Charts, or any number of kustomizations, files and directories. "-" is `stdin`. */
   readonly paths: readonly string[];
   readonly stdin?: string | undefined;
   readonly base?: string | undefined;
   readonly values: readonly string[];
+  /** Helm's own arguments, such as "--set-string=a=1". */
+  readonly overrides?: readonly string[];
+  readonly releaseName?: string | undefined;
+  /** Whether assumptions and warnings are errors. */
+  readonly strict?: boolean | undefined;
   readonly with: readonly string[];
   readonly namespace: string;
   readonly versions: readonly KubernetesVersion[];
@@ -24,7 +29,7 @@ export interface CheckRequest {
 const DEFAULT_COUNT = 3;
 
 /**
- * Reads a list of versions, or "all". An empty list means the three newest released versions.
+ * Reads a list of versions, or "all". An empty list means the three up to `LATEST_VERSION`.
  * @throws RangeError for a version that is not supported
  */
 export function selectVersions(names: readonly string[]): KubernetesVersion[] {

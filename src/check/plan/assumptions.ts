@@ -3,17 +3,29 @@ import type { CustomResourceDefinition } from "../../api/gen/apiextensions/v1.ts
 import type * as core from "../../api/gen/core/v1.ts";
 import { type KubeObject, parseApiVersion } from "../../api/object.ts";
 import { LOCAL_PROVISIONER } from "../../api/rules/local-volumes.ts";
+import { referencesOf } from "../../api/rules/references/references.ts";
 import { storageClassOf } from "../../api/rules/volumes.ts";
-import { CRD, groupOf, idOf, idOfRef, isKind, type Manifest, titleOf } from "../model/manifest.ts";
+import {
+  CRD,
+  groupKindOf,
+  groupOf,
+  idOf,
+  idOfRef,
+  isKind,
+  type Manifest,
+  type ObjectRef,
+  titleOf,
+} from "../model/manifest.ts";
+import { listOf } from "../model/problem.ts";
 import type { ClusterState } from "../model/state.ts";
 import { definedKinds, isBuiltin, type Kinds } from "./kinds.ts";
-import { type Reference, type ReferencedKind, referencesOf } from "./references.ts";
+import { isMisspelling } from "./likeness.ts";
 
 export interface Assumption {
   /** Created unless the cluster has it already. */
   readonly object: KubeObject;
   /** The entry under "Not checked", unless the input brings the object later. */
-  readonly note?: string;
+  readonly note?: string | undefined;
 }
 
 const NO_PROVISIONER = "kubernetes.io/no-provisioner";
@@ -22,7 +34,7 @@ const ASSUMED_PATH = "/assumed";
 const dataOf = (keys: readonly string[], value: string): Record<string, string> =>
   Object.fromEntries(keys.map((key) => [key, value]));
 
-const standIns: Readonly<Record<ReferencedKind, (keys: readonly string[]) => object>> = {
+const standIns: Readonly<Record<string, (keys: readonly string[]) => object>> = {
   ConfigMap: (keys) => ({ data: dataOf(keys, "assumed") }),
   Namespace: () => ({}),
   PersistentVolumeClaim: () => ({
@@ -39,19 +51,27 @@ const standIns: Readonly<Record<ReferencedKind, (keys: readonly string[]) => obj
   }),
 };
 
-function assumeObject({ group, kind, namespace, name, keys }: Reference): Assumption {
+export function assumedNote(target: ObjectRef, keys: readonly string[]): string {
+  const withKeys = keys.length > 0 ? `, with ${[...new Set(keys)].sort().join(", ")}` : "";
+  return `${titleOf(target)} is assumed to exist${withKeys}`;
+}
+
+export const isInEveryNamespace = (target: ObjectRef): boolean =>
+  ["ServiceAccount default", "ConfigMap kube-root-ca.crt"].includes(titleOf(target));
+
+function assumeObject(target: ObjectRef, keys: readonly string[]): Assumption {
+  const { group, kind, namespace, name } = target;
   const object = {
     apiVersion: group ? `${group}/v1` : "v1",
     kind,
     metadata: { name, ...(namespace && { namespace }) },
-    ...standIns[kind as ReferencedKind](keys),
+    ...standIns[kind]!(keys),
   };
-  const withKeys = keys.length > 0 ? `, with ${keys.join(", ")}` : "";
-  return { object, note: `${titleOf({ kind, name })} is assumed to exist${withKeys}` };
+  return { object, note: assumedNote(target, keys) };
 }
 
 export const assumeNamespace = (name: string): Assumption =>
-  assumeObject({ group: "", kind: "Namespace", name, keys: [] });
+  assumeObject({ group: "", kind: "Namespace", name }, []);
 
 function assumeCrd(resources: readonly KubeObject[]): Assumption {
   const group = groupOf(resources[0]!);
@@ -83,6 +103,17 @@ function assumeCrd(resources: readonly KubeObject[]): Assumption {
   return { object, note: `the CRD of ${kind} (${group}) is assumed, and accepts any fields` };
 }
 
+/** Whether a "group/Kind" is another with a slip, or with another top-level domain. */
+function isMistakeFor(groupKind: string, known: string): boolean {
+  const withoutDomain = (text: string): string => text.replace(/\.\w+\//, "/");
+  // TCPRoute and UDPRoute, or IPv4Pool and IPv6Pool, are both meant.
+  const capitalsOf = (text: string): string => text.replace(/.*\/|[a-z]/g, "");
+  return (
+    withoutDomain(groupKind) === withoutDomain(known) ||
+    (isMisspelling(groupKind, known) && capitalsOf(groupKind) === capitalsOf(known))
+  );
+}
+
 /**
  * The CRDs that the manifests use, and that neither they nor the cluster have.
  * @param next the manifests that an upgrade will apply, whose API versions must be served too
@@ -92,7 +123,6 @@ export function assumeCrds(
   kinds: Kinds,
   next: readonly Manifest[] = [],
 ): Assumption[] {
-  const groupKindOf = (object: KubeObject): string => `${groupOf(object)}/${object.kind}`;
   const defined = definedKinds(manifests);
   const definedNext = definedKinds(next);
   const missing = manifests
@@ -103,14 +133,18 @@ export function assumeCrds(
     next.map(({ object }) => object),
     groupKindOf,
   );
-  return [...Map.groupBy(missing, groupKindOf)].map(([groupKind, resources]) => {
+  const known = [...kinds.builtinGroupKinds(), ...defined.keys()];
+  const plausible = [...Map.groupBy(missing, groupKindOf)].filter(
+    ([groupKind]) => !known.some((each) => isMistakeFor(groupKind, each)),
+  );
+  return plausible.map(([groupKind, resources]) => {
     const assumption = assumeCrd([...resources, ...(nextByKind.get(groupKind) ?? [])]);
     return { ...assumption, object: definedNext.get(groupKind) ?? assumption.object };
   });
 }
 
 /** Whether a PVC gets its name from one of these StatefulSets. */
-function isFromClaimTemplate({ kind, name }: Reference, prefixes: ReadonlySet<string>): boolean {
+function isFromClaimTemplate({ kind, name }: ObjectRef, prefixes: ReadonlySet<string>): boolean {
   return kind === "PersistentVolumeClaim" && prefixes.has(name.replace(/-\d+$/, ""));
 }
 
@@ -121,18 +155,27 @@ function claimPrefixesOf(object: KubeObject): string[] {
     : [];
 }
 
-/** The objects that the manifests refer to and do not have, with namespaces first. */
-export function assumeObjects(manifests: readonly Manifest[]): Assumption[] {
-  const objects = manifests.map(({ object }) => object);
+/** The objects that these need to start and do not have, with namespaces first. */
+export function assumeObjects(objects: readonly KubeObject[]): Assumption[] {
   const ids = new Set(objects.map(idOf));
   const claimPrefixes = new Set(objects.flatMap(claimPrefixesOf));
   const missing = objects
     .flatMap(referencesOf)
-    .filter((ref) => !ids.has(idOfRef(ref)) && !isFromClaimTemplate(ref, claimPrefixes));
-  return [...Map.groupBy(missing, idOfRef).values()]
-    .map((refs) => ({ ...refs[0]!, keys: [...new Set(refs.flatMap(({ keys }) => keys))].sort() }))
-    .sort((a, b) => Number(b.kind === "Namespace") - Number(a.kind === "Namespace"))
-    .map(assumeObject);
+    .filter(
+      ({ need, target }) =>
+        need === "start" && Object.hasOwn(standIns, target.kind) && !isInEveryNamespace(target),
+    )
+    .filter(
+      ({ target }) => !ids.has(idOfRef(target)) && !isFromClaimTemplate(target, claimPrefixes),
+    );
+  return [...Map.groupBy(missing, ({ target }) => idOfRef(target)).values()]
+    .map((refs) =>
+      assumeObject(
+        refs[0]!.target,
+        refs.flatMap(({ keys }) => keys),
+      ),
+    )
+    .sort((a, b) => Number(b.object.kind === "Namespace") - Number(a.object.kind === "Namespace"));
 }
 
 /** Volumes for the PVCs that wait for one that an administrator creates. */
@@ -191,4 +234,21 @@ export function notesOn(objects: readonly KubeObject[]): string[] {
       return [`the provisioner ${provisioner} is assumed to create volumes`];
     return [];
   });
+}
+
+/** Names the templates that wait for an API of another project. */
+export function unservedApiNotes(
+  conditions: readonly { file: string; api: string }[],
+  kinds: Kinds,
+): string[] {
+  const served = new Set(kinds.apiVersions());
+  const groupVersionOf = ({ api }: { api: string }): string => api.split("/", 2).join("/");
+  const waiting = conditions.filter(
+    (each) =>
+      !served.has(each.api) && !isBuiltin({ apiVersion: groupVersionOf(each), metadata: {} }),
+  );
+  return [...Map.groupBy(waiting, groupVersionOf)].map(
+    ([api, all]) =>
+      `what waits for the API ${api} in ${listOf(all.map(({ file }) => file).sort())}`,
+  );
 }

@@ -37,6 +37,12 @@ export class Kinds {
     return this.#byGroupKind.get(`${group}/${kind}`);
   }
 
+  builtinGroupKinds(): string[] {
+    return [...this.#byGroupKind].flatMap(([name, { group }]) =>
+      builtinGroups.has(group) ? name : [],
+    );
+  }
+
   /** The values of Helm's `.Capabilities.APIVersions`. */
   apiVersions(): string[] {
     return [...new Set([...this.#byKind.values()].map(apiVersion)), ...this.#byKind.keys()];

@@ -173,7 +173,7 @@ export class NodePlanner {
       const selector = Object.entries(selectedLabels(pod.spec)).map((label) => label.join("="));
       const note =
         (isSelected && !pod.spec.nodeName) || selector.length === 0
-          ? "the cluster is assumed to have more than three nodes"
+          ? (rolloutNote(pod, state) ?? "the cluster is assumed to have more than three nodes")
           : `a node with ${selector.join(", ")} is assumed to exist`;
       const count = labels[HOSTNAME_LABEL] ? 1 : Math.ceil(group.length / PODS_PER_NODE);
       for (let i = 0; i < count; i++) {
@@ -184,6 +184,19 @@ export class NodePlanner {
     }
     return changes;
   }
+}
+
+/** Explains the node for a new pod of a Deployment that keeps its old pods until that is ready. */
+function rolloutNote(pod: core.Pod, { replicaSets, nodes }: ClusterState): string | undefined {
+  const ownerOf = (object: KubeObject | undefined) => object?.metadata.ownerReferences?.[0];
+  const own = replicaSets.find(({ metadata }) => metadata.uid === ownerOf(pod)?.uid);
+  const deployment = ownerOf(own);
+  const hasOldPods = replicaSets.some(
+    (set) => set !== own && ownerOf(set)?.uid === deployment?.uid && set.status?.replicas,
+  );
+  if (!deployment || !hasOldPods) return undefined;
+  const reason = /available: (.*?)\.(?: |$)/.exec(schedulingMessage(pod))?.[1];
+  return `one more node is assumed, because the rollout of Deployment ${deployment.name} hangs on ${nodes.length}: maxUnavailable lets no old pod stop, and for a new one, ${reason}`;
 }
 
 function newNode(spec: core.PodSpec, wanted: Labels, nodes: readonly core.Node[]): core.Node {

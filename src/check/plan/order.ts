@@ -1,5 +1,6 @@
 // The order in which plain manifests are applied.
 import { type Manifest, podTemplateOf } from "../model/manifest.ts";
+import { waveOf } from "./gitops.ts";
 import { isBuiltin } from "./kinds.ts";
 
 const stageOfKind: Readonly<Record<string, number>> = {
@@ -26,6 +27,20 @@ function stageOf({ object }: Manifest): number {
   return isListed ? stageOfKind[object.kind!]! : OTHER_STAGE;
 }
 
+const inOrder = (
+  manifests: readonly Manifest[],
+  rankOf: (manifest: Manifest) => number,
+): Manifest[][] =>
+  [...Map.groupBy(manifests, rankOf)].sort(([a], [b]) => a - b).map(([, group]) => group);
+
 /** Groups the manifests so that each depends only on those of earlier groups. */
 export const inStages = (manifests: readonly Manifest[]): Manifest[][] =>
-  [...Map.groupBy(manifests, stageOf)].sort(([a], [b]) => a - b).map(([, stage]) => stage);
+  inOrder(manifests, stageOf);
+
+/** Groups the manifests by Argo CD's sync waves. It moves namespaces and CRDs before their objects. */
+export function inWaves(manifests: readonly Manifest[]): Manifest[][] {
+  const first = manifests.reduce((least, { object }) => Math.min(least, waveOf(object)), 0);
+  return inOrder(manifests, (manifest) =>
+    stageOf(manifest) === 0 ? first : waveOf(manifest.object),
+  );
+}

@@ -1,7 +1,7 @@
 // Reads the objects of a file, or of the output of `helm template`.
 import { parseManifestDocuments } from "../../api/config/documents.ts";
 import type { KubeObject } from "../../api/object.ts";
-import { InputError, type Manifest, type SourceDocument } from "../model/manifest.ts";
+import { BrokenInput, type Manifest, type Place, type SourceDocument } from "../model/manifest.ts";
 
 type Fields = Record<string, unknown>;
 
@@ -23,7 +23,12 @@ export function firstLineOf({ text, line }: SourceDocument): number {
   return line + Math.max(0, index);
 }
 
-function valuesOf(document: SourceDocument, where: (line: number) => string): unknown[] {
+type Where = (line: number) => Place;
+
+const brokenAt = (place: Place, message: string): BrokenInput =>
+  new BrokenInput(`${place.file}${place.line ? `:${place.line}` : ""}: ${message}`, place);
+
+function valuesOf(document: SourceDocument, where: Where): unknown[] {
   try {
     return parseManifestDocuments(document.text, { allowDuplicates: true });
   } catch (error) {
@@ -31,8 +36,9 @@ function valuesOf(document: SourceDocument, where: (line: number) => string): un
       (error as Error).message,
     )!;
     // The parser's message can quote the text.
-    const message = /\bSecret\b/.test(document.text) ? "not valid YAML" : problem;
-    throw new InputError(`${where(document.line + Number(line) - 1)}: ${message}`);
+    const message =
+      /\bSecret\b/.test(document.text) || /alias/i.test(problem!) ? "not valid YAML" : problem;
+    throw brokenAt(where(document.line + Number(line) - 1), message!);
   }
 }
 
@@ -57,41 +63,45 @@ function itemsOf(value: unknown, document: SourceDocument): [unknown, SourceDocu
   );
 }
 
-function manifestsIn(
-  whole: SourceDocument,
-  file: string,
-  where: (line: number) => string,
-): Manifest[] {
+function manifestsIn(whole: SourceDocument, file: string, where: Where): Manifest[] {
   const items = valuesOf(whole, where).flatMap((value) => itemsOf(value, whole));
   return items.map(([value, document]) => {
     const problem = problemOf(value);
-    if (problem) throw new InputError(`${where(firstLineOf(document))}: ${problem}`);
+    if (problem) throw brokenAt(where(firstLineOf(document)), problem);
     return { object: value as KubeObject, file, document };
   });
 }
 
-/** @throws InputError with the file and the line */
+/** @throws BrokenInput with the file and the line */
 export const parseFile = (text: string, file: string): Manifest[] =>
   splitDocuments(text).flatMap((document) =>
-    manifestsIn(document, file, (line) => `${file}:${line}`),
+    manifestsIn(document, file, (line) => ({ file, line })),
   );
 
 /** Whether a file in a directory is meant for a cluster, unlike a CI workflow or a values file. */
 export const looksLikeManifests = (text: string): boolean =>
-  /^["']?(apiVersion|kind)["']?\s*:|"apiVersion"\s*:|^(--- *)?\{.*\bapiVersion:/m.test(text);
+  /^["']?(apiVersion|kind)["']?\s*:|"apiVersion"\s*:|^(--- *)?\{.*\bapiVersion:/m.test(text) &&
+  // SOPS has encrypted all of it.
+  !/^kind: ENC\[/m.test(text);
+
+/** The objects of each document's text. A chart is rendered several times, mostly to the same. */
+export type ParsedDocuments = Map<string, readonly KubeObject[]>;
 
 /**
  * Reads the output of `helm template`, which names each document's template in a comment.
  * @param chart the path of the chart, which replaces its name in those comments
  */
-export function parseRendered(text: string, chart: string): Manifest[] {
+export function parseRendered(text: string, chart: string, parsed: ParsedDocuments): Manifest[] {
   let file = chart;
   return splitDocuments(text).flatMap((document) => {
     const source = /^---\n# Source: (?:[^/\n]+\/(?=templates\/|charts\/|crds\/))?(.*)/.exec(
       document.text,
     );
     if (source) file = chart === "." ? source[1]! : `${chart}/${source[1]}`;
-    const manifests = manifestsIn(document, file, () => file);
-    return manifests.map(({ object }) => ({ object, file }));
+    const objects =
+      parsed.get(document.text) ??
+      manifestsIn(document, file, () => ({ file })).map(({ object }) => object);
+    parsed.set(document.text, objects);
+    return objects.map((object) => ({ object, file }));
   });
 }

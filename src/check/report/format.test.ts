@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import type { CheckFinding, CheckReport } from "../model/report.ts";
-import { formatAnnotations, formatJson, formatText } from "./format.ts";
+import { formatJson, formatText } from "./format.ts";
+import { formatAnnotations } from "./github.ts";
 
 const finding: CheckFinding = {
   severity: "error",
@@ -17,6 +18,8 @@ const reportOf = (...findings: CheckFinding[]): CheckReport => ({
   ok: false,
   kubernetesVersions: ["1.36", "1.37"],
   objects: 2,
+  pods: 1,
+  otherUpgrades: [],
   base: "main",
   steps: [
     { name: "install", status: "passed" },
@@ -28,7 +31,8 @@ const reportOf = (...findings: CheckFinding[]): CheckReport => ({
 });
 
 test("a finding has its place, its object, its cause, and its versions if they differ", () => {
-  expect(formatText(reportOf(finding))).toBe(`Kubernetes 1.36, 1.37; 2 objects
+  expect(formatText(reportOf(finding))).toBe(`Checked 1 pod
+Kubernetes 1.36, 1.37; 2 objects
 ✓ install
 ✗ upgrade from main
   web.yaml:7: Deployment web: spec.selector: field is immutable (on 1.37)

@@ -1,7 +1,15 @@
-// Prints a report as text, as JSON, and as annotations for GitHub Actions.
+// Prints a report as text and as JSON.
 import { singleLine } from "../../platform/output.ts";
 import { titleOf } from "../model/manifest.ts";
-import type { CheckFinding, CheckReport, CheckStep } from "../model/report.ts";
+import { isError, listOf } from "../model/problem.ts";
+import type {
+  CheckCase,
+  CheckFinding,
+  CheckReport,
+  CheckStep,
+  StepName,
+  UpgradeEffects,
+} from "../model/report.ts";
 
 /**
  * Escapes what CI runners take for a command: `::` at the start of a line, and `##[` or `##vso[`
@@ -10,40 +18,106 @@ import type { CheckFinding, CheckReport, CheckStep } from "../model/report.ts";
 export const withoutWorkflowCommands = (text: string): string =>
   text.replace(/^([^\S\n]*)::/gm, "$1\\u003a:").replace(/##(?=\w*\[)/g, "#\\u0023");
 
-function describe(finding: CheckFinding, report: CheckReport): string {
+const stepTitles: Partial<Record<StepName, string>> = {
+  "next-upgrade": "next upgrade",
+  "base-values": "upgrade with the old values",
+  "reuse-values": "upgrade with --reuse-values",
+  rollback: "rollback",
+};
+
+export const stepOf = ({ step, otherUpgrade }: CheckFinding): StepName => otherUpgrade ?? step;
+
+const titleOfStep = (name: StepName, { base }: CheckReport): string =>
+  name === "upgrade" ? `upgrade from ${base}` : (stepTitles[name] ?? name);
+
+const count = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? "" : "s"}`;
+
+const podsOf = ({ pods }: CheckReport): string => (pods === 0 ? "no pods" : count(pods, "pod"));
+
+export const detailsOf = ({ details, accepted }: CheckFinding): readonly string[] =>
+  accepted ? [...details, `accepted: ${accepted}`] : details;
+
+export function describe(finding: CheckFinding, report: CheckReport): string {
   const { object, message, versions } = finding;
   const isOnAll = versions.length === report.kubernetesVersions.length;
-  const suffix = isOnAll ? "" : ` (on ${versions.join(", ")})`;
+  const suffix = isOnAll || finding.otherUpgrade ? "" : ` (on ${versions.join(", ")})`;
   return `${object ? `${titleOf(object)}: ` : ""}${message}${suffix}`;
 }
 
 function findingLines(finding: CheckFinding, report: CheckReport, isMixed: boolean): string[] {
-  const { severity, file, line, details } = finding;
+  const { severity, file, line } = finding;
   const place = file ? `${file}${line ? `:${line}` : ""}: ` : "";
   const label = isMixed && severity === "warning" ? "warning: " : "";
   return [
     `  ${place}${label}${describe(finding, report)}`,
-    ...details.map((detail) => `    ${detail}`),
+    ...detailsOf(finding).map((detail) => `    ${detail}`),
   ];
 }
 
-function stepLines({ name, status }: CheckStep, report: CheckReport): string[] {
-  const title = name === "upgrade" ? `upgrade from ${report.base}` : name;
+function describeEffects({ restarted, deleted }: UpgradeEffects): string {
+  const named = (objects: typeof deleted): string => listOf(objects.map(titleOf)) || "nothing";
+  return `restarts ${named(restarted)}; deletes ${named(deleted)}`;
+}
+
+function stepLines({ name, status }: CheckStep<StepName>, report: CheckReport): string[] {
+  const title = titleOfStep(name, report);
   const findings = report.findings
-    .filter(({ step }) => step === name)
+    .filter((finding) => stepOf(finding) === name)
     .sort((a, b) => a.severity.localeCompare(b.severity));
-  const lines = findings.flatMap((finding) => findingLines(finding, report, status === "failed"));
+  const lines = findings.flatMap((finding) => findingLines(finding, report, status !== "passed"));
+  if (name === "upgrade" && report.upgrade) lines.push(`  ${describeEffects(report.upgrade)}`);
   if (status === "skipped") return [`- ${title}: skipped`, ...lines];
   if (status === "passed") return [`${findings.length > 0 ? "!" : "✓"} ${title}`, ...lines];
   const isRepeat = findings.every(({ severity }) => severity !== "error");
   return [`✗ ${title}${isRepeat ? ": for the same reasons" : ""}`, ...lines];
 }
 
+/** Cases with the same findings share their lines. */
+function chartLines(label: string, cases: readonly CheckCase[]): string[] {
+  const nameOf = ({ values = "default", report }: CheckCase): string =>
+    report?.ok && report.pods === 0 ? `${values} (no pods)` : values;
+  const resultOf = ({ report, error }: CheckCase): string =>
+    JSON.stringify(error ?? report!.findings);
+  return [...Map.groupBy(cases, resultOf).values()].flatMap((same) => {
+    const { report, error } = same[0]!;
+    const title = `${label}  ${listOf(same.map(nameOf))}`;
+    if (!report) return [`? ${title}: could not be checked`, `    ${error!.message}`];
+    if (report.findings.length === 0) return [`✓ ${title}`];
+    return [...Map.groupBy(report.findings, stepOf)].flatMap(([step, findings]) => {
+      const hasFailed = findings.some(isError);
+      return [
+        `${hasFailed ? "✗" : "!"} ${title}: ${titleOfStep(step, report)}`,
+        ...findings
+          .flatMap((finding) => findingLines(finding, report, hasFailed))
+          .map((line) => `  ${line}`),
+      ];
+    });
+  });
+}
+
+function repositoryLines(report: CheckReport, cases: readonly CheckCase[]): string[] {
+  const byChart = [...Map.groupBy(cases, ({ chart }) => chart)];
+  const names = byChart.map(([chart]) => chart.slice(chart.lastIndexOf("/") + 1));
+  const labels = new Set(names).size === names.length ? names : byChart.map(([chart]) => chart);
+  const width = Math.max(...labels.map(({ length }) => length));
+  const total = count(report.charts!, "chart");
+  const scope = byChart.length < report.charts! ? `${byChart.length} of ${total} changed` : total;
+  return [
+    `${scope}; checked ${podsOf(report)} on Kubernetes ${report.kubernetesVersions.join(", ")}`,
+    ...byChart.flatMap(([, own], index) => chartLines(labels[index]!.padEnd(width), own)),
+  ];
+}
+
+const inputLines = (report: CheckReport): string[] => [
+  `Checked ${podsOf(report)}`,
+  `Kubernetes ${report.kubernetesVersions.join(", ")}; ${count(report.objects, "object")}`,
+  ...[...report.steps, ...report.otherUpgrades].flatMap((step) => stepLines(step, report)),
+];
+
 export function formatText(report: CheckReport): string {
-  const { kubernetesVersions, objects, steps, notChecked } = report;
+  const { cases, notChecked } = report;
   const lines = [
-    `Kubernetes ${kubernetesVersions.join(", ")}; ${objects} ${objects === 1 ? "object" : "objects"}`,
-    ...steps.flatMap((step) => stepLines(step, report)),
+    ...(cases ? repositoryLines(report, cases) : inputLines(report)),
     ...(notChecked.length === 1 ? [`Not checked: ${notChecked[0]}`] : []),
     ...(notChecked.length > 1 ? ["Not checked:", ...notChecked.map((note) => `  ${note}`)] : []),
   ];
@@ -52,27 +126,3 @@ export function formatText(report: CheckReport): string {
 
 export const formatJson = (report: CheckReport): string =>
   withoutWorkflowCommands(`${JSON.stringify(report, null, 2)}\n`);
-
-const escapeData = (text: string): string =>
-  withoutWorkflowCommands(singleLine(text)).replaceAll("%", "%25");
-
-const escapeProperty = (text: string): string =>
-  escapeData(text).replaceAll(":", "%3A").replaceAll(",", "%2C");
-
-/** @param inWorkspace returns a file's path from the root of the repository */
-export function formatAnnotations(
-  report: CheckReport,
-  inWorkspace: (file: string) => string,
-): string {
-  const annotationOf = (finding: CheckFinding): string => {
-    const { severity, file, line, step, details } = finding;
-    const properties = [
-      ...(file ? [`file=${escapeProperty(inWorkspace(file))}`] : []),
-      ...(line ? [`line=${line}`] : []),
-      `title=${escapeProperty(`kubun check: ${step}`)}`,
-    ];
-    const text = [describe(finding, report), ...details].map(escapeData).join("%0A");
-    return `::${severity} ${properties.join(",")}::${text}\n`;
-  };
-  return report.findings.map(annotationOf).join("");
-}

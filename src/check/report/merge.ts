@@ -1,8 +1,18 @@
 // Merges the results of all versions into one report, in which each cause appears once.
 import type { KubeObject } from "../../api/object.ts";
-import { idOfRef, type Manifest } from "../model/manifest.ts";
-import type { Problem, StepResult } from "../model/problem.ts";
-import type { CheckFinding, CheckReport, CheckStep, CheckStepName } from "../model/report.ts";
+import { idOfRef, type Manifest, titleOf } from "../model/manifest.ts";
+import { isError, listOf, type Problem, type StepResult } from "../model/problem.ts";
+import {
+  type CheckCase,
+  type CheckFinding,
+  type CheckReport,
+  type CheckStep,
+  otherUpgradeNames,
+  type StepName,
+  stepNames,
+  type UpgradeEffects,
+} from "../model/report.ts";
+import type { CheckRequest } from "../model/request.ts";
 import { lineOf, Sources } from "./locate.ts";
 import { type Redact, redactorOf } from "./redact.ts";
 
@@ -10,28 +20,34 @@ export interface VersionResult {
   readonly version: string;
   readonly steps: readonly StepResult[];
   readonly manifests: readonly Manifest[];
-  readonly baseManifests: readonly Manifest[];
+  readonly pods: number;
+  readonly effects: UpgradeEffects | undefined;
+  /** Those of the base, of upgrades and of tests. */
+  readonly otherManifests: readonly Manifest[];
+  /** The API server's messages. */
+  readonly refusedStandIns: readonly string[];
   /** Every Secret that a cluster got, because a chart can generate their values. */
   readonly secrets: readonly KubeObject[];
 }
 
-const stepOrder: readonly CheckStepName[] = ["install", "upgrade", "drain", "uninstall"];
-
 function findingOf(
-  { severity, object, field, place, message, details = [] }: Problem,
-  step: CheckStepName,
+  { severity, object, field, place, message, details = [], accepted }: Problem,
+  step: StepName,
   source: Manifest | undefined,
   redact: Redact,
 ): Omit<CheckFinding, "versions"> {
+  const otherUpgrade = otherUpgradeNames.find((name) => name === step);
   const isAboutSecret = object?.kind === "Secret";
   return {
     severity: severity as CheckFinding["severity"],
-    step,
+    step: stepNames.find((name) => name === step) ?? "upgrade",
+    ...(otherUpgrade && { otherUpgrade }),
     file: source?.file ?? place?.file,
     line: source?.document ? lineOf(source.document, field) : place?.line,
     object: object && { kind: object.kind, namespace: object.namespace, name: object.name },
     message: redact(message, isAboutSecret),
     details: details.map((detail) => redact(detail, isAboutSecret)),
+    ...(accepted && { accepted }),
   };
 }
 
@@ -39,58 +55,156 @@ function findingOf(
 const causeOf = (message: string): string =>
   message.replace(/, used: .*/, "").replace(/(?<=^|[ /])\d+(?=\/\d+ nodes| node)/g, "");
 
-function statusOf(results: readonly StepResult[]): CheckStep["status"] {
-  if (results.some(({ status }) => status === "failed")) return "failed";
-  return results.some(({ status }) => status === "passed") ? "passed" : "skipped";
+function mergeSteps<Name>(
+  names: readonly Name[],
+  all: readonly CheckStep<unknown>[],
+): CheckStep<Name>[] {
+  return names.flatMap((name) => {
+    const statuses = all.filter((step) => step.name === name).map(({ status }) => status);
+    const status = (["failed", "passed", "skipped"] as const).find((each) =>
+      statuses.includes(each),
+    );
+    return status ? { name, status } : [];
+  });
 }
 
+interface Occurrence {
+  readonly problem: Problem;
+  readonly step: StepName;
+  readonly version: string;
+}
+
+const isNote = ({ problem }: Occurrence): boolean =>
+  ["assumed", "unchecked"].includes(problem.severity);
+
+/** Leaves out what another step has a graver or a better explanation for. */
+function withoutConsequences(all: readonly Occurrence[]): Occurrence[] {
+  const subjectOf = ({ problem }: Occurrence) => problem.object && idOfRef(problem.object);
+  const gravityOf = ({ problem }: Occurrence) => ["warning", "error"].indexOf(problem.severity);
+  const ofNext = new Set(all.filter(({ step }) => step === "next-upgrade").map(subjectOf));
+  const byMissing = Map.groupBy(all, ({ problem }) => problem.missing);
+  return all.filter((each) => {
+    const { missing, yieldsToNextUpgrade } = each.problem;
+    if (yieldsToNextUpgrade) return !ofNext.has(subjectOf(each));
+    return (
+      !missing || byMissing.get(missing)!.every((other) => gravityOf(other) <= gravityOf(each))
+    );
+  });
+}
+
+function keyOf({
+  problem: { severity, object, message, sharedCause, missing, accepted },
+}: Occurrence): string {
+  // A stand-in's note has no object, and may come from another step than the reference's.
+  if (message.includes(" is assumed to exist")) return message;
+  return JSON.stringify([
+    severity,
+    accepted,
+    sharedCause ?? missing ?? [object && idOfRef(object), causeOf(message)],
+  ]);
+}
+
+/** Names the other objects that have a problem's cause. */
+function withOthers(same: readonly Occurrence[]): Problem {
+  const { problem } = same[0]!;
+  const [, ...others] = new Set(
+    same.flatMap(({ problem: { object } }) => (object ? titleOf(object) : [])),
+  );
+  if (!problem.sharedCause || others.length === 0) return problem;
+  return { ...problem, details: [...(problem.details ?? []), `also ${listOf(others)}`] };
+}
+
+/** @param secretValues the chart's values that must not be printed */
 export function mergeResults(
   results: readonly VersionResult[],
   base: string | undefined,
-  notes: readonly string[],
+  secretValues: readonly string[],
 ): CheckReport {
   const manifests = [
     // The lines of the base are not those of the working tree.
-    ...results.flatMap(({ baseManifests }) =>
-      baseManifests.map(({ object, file }) => ({ object, file })),
+    ...results.flatMap(({ otherManifests }) =>
+      otherManifests.map(({ object, file }) => ({ object, file })),
     ),
     ...results.flatMap((result) => result.manifests),
   ];
   const sources = new Sources(manifests);
-  const redact = redactorOf([
-    ...manifests.map(({ object }) => object),
-    ...results.flatMap(({ secrets }) => secrets),
-  ]);
-  const findings = new Map<string, CheckFinding & { versions: string[] }>();
-  const notChecked = new Set(notes);
-  const steps: CheckStep[] = [];
-  for (const name of stepOrder) {
-    const ofStep = results.flatMap(({ version, steps: all }) =>
-      all.filter((step) => step.name === name).map((step) => ({ ...step, version })),
-    );
-    if (ofStep.length > 0) steps.push({ name, status: statusOf(ofStep) });
-    for (const { version, problems } of ofStep)
-      for (const problem of problems) {
-        if (problem.severity === "unchecked") {
-          notChecked.add(problem.message);
-          continue;
-        }
-        const source = problem.object && sources.of(problem.object);
-        const subject = problem.object && idOfRef(problem.object);
-        const key = JSON.stringify([problem.severity, subject, causeOf(problem.message)]);
-        if (!findings.has(key))
-          findings.set(key, { ...findingOf(problem, name, source, redact), versions: [] });
-        const { versions } = findings.get(key)!;
-        if (!versions.includes(version)) versions.push(version);
-      }
-  }
+  const redact = redactorOf(
+    [...manifests.map(({ object }) => object), ...results.flatMap(({ secrets }) => secrets)],
+    secretValues,
+  );
+  const all = [...stepNames, ...otherUpgradeNames].flatMap((step) =>
+    results.flatMap(({ version, steps }) =>
+      (steps.find(({ name }) => name === step)?.problems ?? []).map((problem) => ({
+        problem,
+        step,
+        version,
+      })),
+    ),
+  );
+  const occurrences = withoutConsequences(all);
+  const causes = Map.groupBy(
+    occurrences.filter((each) => !isNote(each)),
+    keyOf,
+  );
+  const findings = [...causes.values()].map((same) => {
+    const problem = withOthers(same);
+    const versions = results
+      .map(({ version }) => version)
+      .filter((version) => same.some((each) => each.version === version));
+    return {
+      ...findingOf(problem, same[0]!.step, problem.object && sources.of(problem.object), redact),
+      versions,
+    };
+  });
+  const notes = occurrences.filter(isNote);
+  const steps = results.flatMap((result) => result.steps);
   return {
-    ok: steps.every(({ status }) => status !== "failed"),
+    ok: !findings.some(isError),
     kubernetesVersions: results.map(({ version }) => version),
     objects: Math.max(...results.map((result) => result.manifests.length)),
+    pods: Math.max(...results.map(({ pods }) => pods)),
     base,
-    steps,
-    findings: [...findings.values()],
-    notChecked: [...notChecked].map((note) => redact(note)).sort(),
+    upgrade: results.findLast(({ effects }) => effects)?.effects,
+    steps: mergeSteps(stepNames, steps),
+    otherUpgrades: mergeSteps(otherUpgradeNames, steps),
+    findings,
+    notChecked: [...new Set(notes.map(({ problem }) => problem.message))]
+      .map((note) => redact(note))
+      .sort(),
+  };
+}
+
+/** @param charts how many there are, changed or not */
+export function mergeCases(
+  cases: readonly CheckCase[],
+  charts: number,
+  { versions, base }: CheckRequest,
+): CheckReport {
+  const reports = cases.flatMap(({ report }) => report ?? []);
+  const findings = reports.flatMap((report) => report.findings);
+  return {
+    ok: cases.every(({ report }) => report?.ok),
+    kubernetesVersions: versions,
+    objects: reports.reduce((sum, { objects }) => sum + objects, 0),
+    pods: reports.reduce((sum, { pods }) => sum + pods, 0),
+    base,
+    steps: mergeSteps(
+      stepNames,
+      reports.flatMap(({ steps }) => steps),
+    ),
+    otherUpgrades: mergeSteps(
+      otherUpgradeNames,
+      reports.flatMap(({ otherUpgrades }) => otherUpgrades),
+    ),
+    findings: [...new Map(findings.map((finding) => [JSON.stringify(finding), finding])).values()],
+    notChecked: [
+      ...new Set(
+        cases.flatMap(
+          ({ chart, report }) => report?.notChecked.map((note) => `${chart}: ${note}`) ?? [],
+        ),
+      ),
+    ],
+    charts,
+    cases,
   };
 }

@@ -1,122 +1,175 @@
-// A Helm chart: its metadata, its dependencies and its rendered manifests.
-import { cpSync, existsSync, readdirSync } from "node:fs";
-import { join, resolve } from "node:path";
+// A Helm chart: its metadata, copies of it, and its rendered manifests.
+import {
+  existsSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { join } from "node:path";
 import { parseDocument } from "../../api/config/documents.ts";
-import { type KubernetesVersion, releaseOf } from "../../api/version.ts";
-import { InputError, type Manifest } from "../model/manifest.ts";
-import type { Kinds } from "../plan/kinds.ts";
-import { parseRendered } from "../plan/parse.ts";
-import { type Location, readText } from "./files.ts";
+import { shapeMismatches } from "../../api/config/shape.ts";
+import { placeInHelmError } from "../judge/helm.ts";
+import { BrokenInput, InputError } from "../model/manifest.ts";
+
+import { nextVersion } from "../plan/versions.ts";
+import { redactHelm } from "../report/redact.ts";
+import { below, type Location, readText } from "./files.ts";
 import type { Workspace } from "./workspace.ts";
 
+/** A chart's directory, with all of its dependencies. */
 export interface Chart extends Location {
+  readonly version: string;
   readonly release: string;
   readonly namespace: string;
   /** The paths of values files. */
   readonly values: readonly string[];
+  /** Further arguments for Helm, such as `--set`. */
+  readonly overrides: readonly string[];
+  /** The values that must not be printed. */
+  readonly secrets: readonly string[];
+}
+
+export interface Dependency {
+  readonly name: string;
+  readonly version?: string | number | undefined;
+  readonly repository?: string;
 }
 
 interface Metadata {
   readonly name?: unknown;
-  readonly dependencies?: readonly { readonly name: string; readonly repository?: string }[];
+  readonly version?: unknown;
+  readonly type?: unknown;
+  readonly deprecated?: unknown;
+  readonly dependencies?: readonly Dependency[];
 }
 
 /** The chart's `kubeVersion` excludes the cluster's version. */
-export class IncompatibleChart extends Error {}
+export class IncompatibleChart extends BrokenInput {}
 
-const MAX_RELEASE_NAME = 53;
+export const MAX_RELEASE_NAME = 53;
 
-/** Helm's error, without the warnings before it and the advice after it. */
-export const helmErrorOf = (stderr: string): string =>
-  stderr
+/** Helm's error, without the warnings before it, the advice after it, and the values in it. */
+export function helmErrorOf(stderr: string, secrets: readonly string[] = []): string {
+  const error = stderr
     .slice(Math.max(0, stderr.search(/^Error: /m)))
-    .replace(/^Error: (\w+ FAILED: )?|\s*Use --debug flag.*/g, "")
+    .replace(/^Error: (\w+ FAILED: )?|\s*Use --debug flag.*/g, "");
+  return redactHelm(error, secrets)
     .replace(/\s*\n\s*/g, " ")
     .trim();
+}
 
-export const chartArguments = ({ release, path, namespace, values }: Chart): string[] => [
+export const chartArguments = ({
+  release,
+  path,
+  namespace,
+  values,
+  overrides,
+}: Chart): string[] => [
   release,
   path,
   `--namespace=${namespace}`,
-  ...values.map((file) => `--values=${file}`),
+  // Helm reads this flag as a line of CSV.
+  ...values.map((file) => `--values="${file.replaceAll('"', '""')}"`),
+  ...overrides,
 ];
 
-function parseMetadata(text: string, file: string): Metadata {
+/** Reads Chart.yaml, or a file with some of its fields. A missing file has none. */
+export function readMetadata(chart: Location, file = "Chart.yaml"): Metadata {
+  const location = below(chart, file);
+  if (!existsSync(location.path)) return {};
+  const text = readText(location);
   try {
-    return parseDocument(text, { allowDuplicates: true }) ?? {};
+    const metadata = parseDocument(text, { allowDuplicates: true }) ?? {};
+    const shape = { dependencies: [{ name: "string", repository: "string" }] } as const;
+    for (const { message, isUnknownField } of shapeMismatches(metadata, shape))
+      if (!isUnknownField) throw new Error(message);
+    return metadata;
   } catch (error) {
-    throw new InputError(`${file}: ${(error as Error).message}`);
+    throw new BrokenInput(`${location.name}: ${(error as Error).message}`, { file: location.name });
   }
 }
 
-function readMetadata({ path, name }: Location, file = "Chart.yaml"): Metadata {
-  const location = { path: join(path, file), name: join(name, file) };
-  return existsSync(location.path) ? parseMetadata(readText(location), location.name) : {};
+/** Returns the directory of a chart, which may be an archive. */
+export async function unpacked(chart: Location, workspace: Workspace): Promise<Location> {
+  if (statSync(chart.path).isDirectory()) return chart;
+  const path = workspace.newDirectory();
+  const { code, stderr } = await workspace.run([
+    "tar",
+    "-xzof",
+    chart.path,
+    "--strip-components=1",
+    "-C",
+    path,
+  ]);
+  if (code !== 0)
+    throw new InputError(`${chart.name} cannot be unpacked: ${stderr.trim().split("\n")[0]}`);
+  return { ...chart, path };
 }
 
-/** A release has the name of its chart. */
-export async function releaseNameOf(chart: Location, workspace: Workspace): Promise<string> {
-  if (!workspace.which("helm")) throw new InputError(`${chart.name} is a chart, which needs helm`);
-  let { name } = readMetadata(chart);
-  if (name === undefined) {
-    const { code, stdout, stderr } = await workspace.run(["helm", "show", "chart", chart.path]);
-    if (code !== 0) throw new InputError(`${chart.name}: ${helmErrorOf(stderr)}`);
-    name = parseMetadata(stdout, chart.name).name;
-  }
-  const words = String(name)
+/** By default, a release has the name of its chart. */
+export function releaseNameOf(chart: Location): string {
+  const words = String(readMetadata(chart).name)
     .slice(0, MAX_RELEASE_NAME)
     .toLowerCase()
     .match(/[a-z0-9]+/g);
   return words?.join("-") ?? "release";
 }
 
-export const dependenciesOf = (chart: Location): NonNullable<Metadata["dependencies"]> =>
-  readMetadata(chart).dependencies ?? readMetadata(chart, "requirements.yaml").dependencies ?? [];
-
-/**
- * Adds the dependencies that a copy from Git lacks, because repositories usually ignore `charts/`.
- * Returns the names of those that came from the working tree.
- */
-export function addDependencies(copy: Location, original: Location): string[] {
-  const entryOf = ({ path }: Location, name: string): string | undefined =>
-    (existsSync(join(path, "charts")) ? readdirSync(join(path, "charts")) : []).find(
-      (entry) => entry.replace(/-v?\d+\.\d+.*\.tgz$/, "") === name,
-    );
-  const borrowed: string[] = [];
-  for (const { name, repository = "" } of dependenciesOf(copy)) {
-    if (entryOf(copy, name)) continue;
-    const local =
-      repository.startsWith("file://") && resolve(copy.path, repository.slice("file://".length));
-    const entry = entryOf(original, name);
-    const options = { recursive: true, dereference: true };
-    if (local && existsSync(local)) cpSync(local, join(copy.path, "charts", name), options);
-    else if (entry) {
-      cpSync(join(original.path, "charts", entry), join(copy.path, "charts", entry), options);
-      borrowed.push(name);
-    }
-  }
-  return borrowed;
+/** Returns a directory with links to all of a chart's entries but one. Helm follows links. */
+export function copyWithout(entry: string, chart: Location, workspace: Workspace): string {
+  const path = workspace.newDirectory();
+  for (const name of readdirSync(chart.path))
+    if (name !== entry) symlinkSync(join(chart.path, name), join(path, name));
+  return path;
 }
 
-/** @param cluster the variables with which Helm reaches the cluster */
+export function withNextVersion(chart: Chart, workspace: Workspace): Chart {
+  const path = copyWithout("Chart.yaml", chart, workspace);
+  const version = nextVersion(chart.version);
+  writeFileSync(join(path, "Chart.yaml"), JSON.stringify({ ...readMetadata(chart), version }));
+  return { ...chart, path, version };
+}
+
+/** The API versions for which a chart's own templates ask `.Capabilities`. */
+export function apiConditionsOf(chart: Location): { file: string; api: string }[] {
+  const templates = below(chart, "templates");
+  if (!existsSync(templates.path)) return [];
+  return readdirSync(templates.path, { recursive: true, encoding: "utf8" })
+    .filter((name) => /\.(ya?ml|tpl)$/i.test(name))
+    .map((name) => below(templates, name))
+    .filter(({ path }) => statSync(path, { throwIfNoEntry: false })?.isFile())
+    .flatMap(({ path, name }) =>
+      [...readFileSync(path, "utf8").matchAll(/APIVersions\.Has\s+"([^"]+)"/g)].map(([, api]) => ({
+        file: name,
+        api: api!,
+      })),
+    );
+}
+
+/**
+ * @param flags describe the cluster and the operation
+ * @param cluster the variables with which Helm reaches the cluster
+ */
 export async function renderChart(
   chart: Chart,
-  version: KubernetesVersion,
-  kinds: Kinds,
+  flags: readonly string[],
   workspace: Workspace,
   cluster: Record<string, string>,
-): Promise<Manifest[]> {
-  const command = [
-    ...["helm", "template", ...chartArguments(chart), "--include-crds", "--skip-tests"],
-    `--kube-version=${releaseOf(version)}`,
-    `--api-versions=${kinds.apiVersions().join()}`,
-  ];
+): Promise<string> {
+  const command = ["helm", "template", ...chartArguments(chart), "--include-crds", ...flags];
   const offline = await workspace.run(command);
-  if (offline.code === 0) return parseRendered(offline.stdout, chart.name);
-  const message = helmErrorOf(offline.stderr);
+  if (offline.code === 0) return offline.stdout;
+  const message = helmErrorOf(offline.stderr, chart.secrets);
   if (message.startsWith("chart requires kubeVersion")) throw new IncompatibleChart(message);
+  // A Helm that was killed says nothing about the chart.
+  if (!/^Error: /m.test(offline.stderr))
+    throw new InputError(`${chart.name}: helm exited with ${offline.code}: ${message}`);
   // The chart may insist on an object that it looks up.
   const online = await workspace.run([...command, "--dry-run=server"], { env: cluster });
-  if (online.code === 0) return parseRendered(online.stdout, chart.name);
-  throw new InputError(`${chart.name}: ${message}`);
+  if (online.code === 0) return online.stdout;
+  // Nor does a remote schema that it cannot download.
+  const Failure = /dial tcp|failing loading "http/.test(message) ? InputError : BrokenInput;
+  throw new Failure(`${chart.name}: ${message}`, placeInHelmError(message, chart.name));
 }

@@ -1,34 +1,235 @@
-// A whole check: reads the input, runs the scenario on each version, and merges the results.
+// A whole check: finds its cases, runs the scenario on each version, and merges the results.
+import { existsSync } from "node:fs";
+import { availableParallelism } from "node:os";
+import { basename, join, relative, resolve } from "node:path";
+import { type Acceptance, strictly } from "../judge/verdict.ts";
 import { InputError } from "../model/manifest.ts";
-import type { CheckReport, CheckStepName } from "../model/report.ts";
+import { listOf, type Problem, unchecked } from "../model/problem.ts";
+import type { CheckCase, CheckReport } from "../model/report.ts";
 import type { CheckRequest } from "../model/request.ts";
-import { mergeResults } from "../report/merge.ts";
+import { assumeNamespace } from "../plan/assumptions.ts";
+import { isBreaking } from "../plan/versions.ts";
+import { mergeCases, mergeResults } from "../report/merge.ts";
+import { type Base, baseAt, GitBase } from "./base.ts";
+import { MAX_RELEASE_NAME } from "./chart.ts";
 import type { StartCluster } from "./cluster.ts";
-import { readInputs } from "./inputs.ts";
+import { below, isChart, isWithin, type Location, locate, STDIN } from "./files.ts";
+import { Revision } from "./git.ts";
+import { type Case, InputReader, type Inputs } from "./inputs.ts";
+import { findCharts, isAffected } from "./repository.ts";
 import { allEnded, runScenario } from "./scenario.ts";
+import { ciValuesOf, readAcceptances } from "./settings.ts";
 import { Workspace } from "./workspace.ts";
 
 export interface CheckControls {
   readonly signal?: AbortSignal | undefined;
-  /** Called when a step begins on a version. */
-  onStep?(name: CheckStepName, version: string): void;
+  /** Called with a phrase whenever a step begins. */
+  onProgress?(text: string): void;
+}
+
+/** The clusters share one thread, which this many keep busy while the others wait for Helm. */
+const MAX_PARALLEL_CASES = 4;
+
+function validate({ namespace, releaseName }: CheckRequest): void {
+  if (!/^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/.test(namespace))
+    throw new InputError(`the namespace ${JSON.stringify(namespace)} is not an RFC 1123 label`);
+  if (releaseName === undefined) return;
+  if (
+    !/^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$/.test(releaseName) ||
+    releaseName.length > MAX_RELEASE_NAME
+  )
+    throw new InputError(
+      `the release name ${JSON.stringify(releaseName)} must have up to ${MAX_RELEASE_NAME} lowercase letters, digits and dashes`,
+    );
+}
+
+/** ct does not test such an upgrade at all. */
+function breakingChanges({ head, base }: Inputs): Acceptance[] {
+  if (!("chart" in head && base && "chart" in base)) return [];
+  const reason = `breaking changes from ${base.chart.version} to ${head.chart.version}`;
+  return isBreaking(base.chart.version, head.chart.version) ? [{ step: "upgrade", reason }] : [];
+}
+
+function unusedValuesNotes({ head }: Inputs, { path }: Location): Problem[] {
+  const unused =
+    "chart" in head
+      ? ciValuesOf(path).filter((file) => !head.chart.values.includes(join(path, file)))
+      : [];
+  return unused.length > 0
+    ? [unchecked(`${listOf(unused)}: use --values, or check the directory above the chart`)]
+    : [];
+}
+
+class Check {
+  readonly #request: CheckRequest;
+  readonly #workspace: Workspace;
+  readonly #startCluster: StartCluster;
+  readonly #controls: CheckControls;
+  readonly #locations: readonly Location[];
+  readonly #reader: InputReader;
+
+  constructor(
+    request: CheckRequest,
+    workspace: Workspace,
+    startCluster: StartCluster,
+    controls: CheckControls,
+  ) {
+    this.#request = request;
+    this.#workspace = workspace;
+    this.#startCluster = startCluster;
+    this.#controls = controls;
+    this.#locations = request.paths.map((path) => locate(path, request.cwd));
+    this.#reader = new InputReader(request, workspace);
+  }
+
+  run(): Promise<CheckReport> {
+    const charts = findCharts(this.#locations, this.#request.cwd);
+    return charts ? this.#checkCharts(charts) : this.#checkOne();
+  }
+
+  async #openBase(at: "tip" | "merge-base"): Promise<Revision | Location | undefined> {
+    const { base, cwd } = this.#request;
+    if (base === undefined) return undefined;
+    if (existsSync(resolve(cwd, base))) return locate(base, cwd);
+    if (this.#locations.some(({ path }) => path === STDIN))
+      throw new InputError(`with standard input, the base must be a path: ${base} does not exist`);
+    return Revision.open(base, this.#locations[0]!.path, this.#workspace, at);
+  }
+
+  async #checkOne(): Promise<CheckReport> {
+    const { paths, cwd, base: name } = this.#request;
+    const locations = this.#locations;
+    const opened = locations.length > 0 ? await this.#openBase("tip") : undefined;
+    const base = opened instanceof Revision ? new GitBase(name!, opened) : opened && baseAt(opened);
+    const inputs = await this.#reader.read({ locations, base });
+    if ("manifests" in inputs.head && inputs.head.manifests.length === 0)
+      throw new InputError(`found no Kubernetes objects in ${paths.join(", ")}`);
+    const notes = [...inputs.notes, ...unusedValuesNotes(inputs, locations[0]!)];
+    const acceptances = locations.flatMap(({ path }) => readAcceptances(resolve(cwd, path), cwd));
+    return this.#judge({ ...inputs, notes }, acceptances, "");
+  }
+
+  /** A directory that is the base of several charts has them at the same paths as the input. */
+  #baseOf(chart: Location, opened: Revision | Location): Base {
+    if (opened instanceof Revision) return new GitBase(this.#request.base!, opened);
+    if (isChart(opened.path))
+      throw new InputError(
+        `the base of several charts must be a revision or a directory of charts, and ${opened.name} is a chart`,
+      );
+    const given = this.#locations.find(({ path }) => isWithin(path, chart.path))!;
+    return baseAt(below(opened, relative(given.path, chart.path) || basename(chart.path)));
+  }
+
+  async #changedCharts(
+    charts: readonly Location[],
+    revision: Revision,
+  ): Promise<readonly Location[]> {
+    const { values, with: surroundings, cwd } = this.#request;
+    const files = await revision.changedFiles();
+    const shared = [...values, ...surroundings]
+      .map((path) => locate(path, cwd))
+      .filter(({ path }) => path !== STDIN && !/^\/(dev|proc)\//.test(path));
+    return shared.some((each) => isAffected(each, files))
+      ? charts
+      : charts.filter((chart) => isAffected(chart, files));
+  }
+
+  async #checkCharts(charts: readonly Location[]): Promise<CheckReport> {
+    if (charts.length === 0)
+      throw new InputError(
+        `found only library charts and excluded charts in ${this.#request.paths.join(", ")}`,
+      );
+    const opened = await this.#openBase("merge-base");
+    const changed = opened instanceof Revision ? await this.#changedCharts(charts, opened) : charts;
+    const cases = changed.flatMap((chart): Case[] => {
+      const files = ciValuesOf(chart.path);
+      const base = opened && this.#baseOf(chart, opened);
+      return (files.length > 0 ? files : [undefined]).map((values) => ({
+        locations: [chart],
+        values,
+        base,
+      }));
+    });
+    const results: CheckCase[] = [];
+    const queue = cases.entries();
+    const work = async (): Promise<void> => {
+      for (const [index, each] of queue)
+        results[index] = await this.#checkCase(each, `${index + 1} of ${cases.length}`);
+    };
+    await allEnded(
+      Array.from({ length: Math.min(availableParallelism(), MAX_PARALLEL_CASES) }, work),
+    );
+    return mergeCases(results, charts.length, this.#request);
+  }
+
+  async #checkCase(each: Case, position: string): Promise<CheckCase> {
+    const { name: chart, path } = each.locations[0]!;
+    const { values } = each;
+    try {
+      const inputs = await this.#reader.read(each);
+      const acceptances = [...readAcceptances(path, this.#request.cwd), ...breakingChanges(inputs)];
+      return {
+        chart,
+        values,
+        report: await this.#judge(inputs, acceptances, `${position}: ${basename(chart)}: `),
+      };
+    } catch (error) {
+      this.#workspace.signal.throwIfAborted();
+      const { message, place } = error as InputError;
+      return { chart, values, error: { message, ...place } };
+    }
+  }
+
+  /** @param label precedes each step in the progress */
+  async #judge(
+    inputs: Inputs,
+    acceptances: readonly Acceptance[],
+    label: string,
+  ): Promise<CheckReport> {
+    const request = this.#request;
+    const context = {
+      request,
+      inputs,
+      acceptances,
+      workspace: this.#workspace,
+      parsed: new Map(),
+      startCluster: this.#startCluster,
+    };
+    let results = await allEnded(
+      request.versions.map((version) =>
+        runScenario(version, {
+          ...context,
+          onStep: (name) => this.#controls.onProgress?.(`${label}${name} on Kubernetes ${version}`),
+        }),
+      ),
+    );
+    const isStated = ({ message }: Problem): boolean =>
+      message === assumeNamespace(request.namespace).note;
+    if (request.strict)
+      results = results.map((result) => ({
+        ...result,
+        steps: result.steps.map((step) => strictly(step, isStated)),
+      }));
+    const secrets = [inputs.head, inputs.base].flatMap((input) =>
+      input && "chart" in input ? input.chart.secrets : [],
+    );
+    const report = mergeResults(results, request.base, secrets);
+    const [refusal] = results.flatMap(({ refusedStandIns }) => refusedStandIns);
+    if (refusal && report.ok)
+      throw new InputError(
+        `cannot stand in for an object that the input needs: ${refusal}. Pass one that the cluster accepts with --with`,
+      );
+    return report;
+  }
 }
 
 /** @throws InputError if the input cannot be read, and the signal's reason after an abort */
 export async function runCheck(
   request: CheckRequest,
   startCluster: StartCluster,
-  { signal = new AbortController().signal, onStep }: CheckControls,
+  controls: CheckControls,
 ): Promise<CheckReport> {
-  await using workspace = new Workspace(request, signal);
-  const inputs = await readInputs(request, workspace);
-  if ("manifests" in inputs.head && inputs.head.manifests.length === 0)
-    throw new InputError(`found no Kubernetes objects in ${request.paths.join(", ")}`);
-  const context = { request, inputs, workspace, startCluster };
-  const results = await allEnded(
-    request.versions.map((version) =>
-      runScenario(version, { ...context, onStep: (name) => onStep?.(name, version) }),
-    ),
-  );
-  return mergeResults(results, request.base, inputs.notes);
+  validate(request);
+  await using workspace = new Workspace(request, controls.signal ?? new AbortController().signal);
+  return await new Check(request, workspace, startCluster, controls).run();
 }

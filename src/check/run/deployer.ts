@@ -1,13 +1,7 @@
 // How an input gets into a cluster and out of it.
 import type { KubeObject } from "../../api/object.ts";
 import type { Manifest } from "../model/manifest.ts";
-import type { Problem } from "../model/problem.ts";
-
-export interface Outcome {
-  /** Whether the tool did all that it was asked to. Otherwise a problem says why not. */
-  readonly isComplete: boolean;
-  readonly problems: readonly Problem[];
-}
+import type { Outcome } from "../model/problem.ts";
 
 export interface Deployer {
   /** The objects, each with its namespace. */

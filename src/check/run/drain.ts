@@ -64,9 +64,5 @@ export async function drainNodes(trial: Trial): Promise<Problem[]> {
     if (name) problems.push(...(await drainNode(trial, name, onNode)));
   const state = await trial.state();
   const ownPods = state.objects.filter((object) => isKind(object, "/Pod")) as core.Pod[];
-  return [
-    ...problems,
-    ...barePodProblems(ownPods),
-    ...workloadProblems(state, trial.standIns.refused),
-  ];
+  return [...problems, ...barePodProblems(ownPods), ...workloadProblems(state, trial.absent())];
 }

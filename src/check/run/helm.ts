@@ -4,11 +4,11 @@ import { deletionProblems, isTerminating } from "../judge/deletions.ts";
 import { helmProblems } from "../judge/helm.ts";
 import { shortfallOf } from "../judge/readiness.ts";
 import { workloadProblems } from "../judge/workloads.ts";
-import { CRD, isHelmHook, isKind, type Manifest } from "../model/manifest.ts";
-import { hasErrors, type Problem } from "../model/problem.ts";
+import { CRD, InputError, isHelmHook, isKind, type Manifest } from "../model/manifest.ts";
+import { hasErrors, type Outcome, type Problem } from "../model/problem.ts";
 import type { ClusterState } from "../model/state.ts";
 import { type Chart, chartArguments, helmErrorOf } from "./chart.ts";
-import type { Deployer, Outcome } from "./deployer.ts";
+import type { Deployer } from "./deployer.ts";
 import type { Trial } from "./trial.ts";
 import type { Workspace } from "./workspace.ts";
 
@@ -58,8 +58,18 @@ export class HelmDeployer implements Deployer {
     return this.#helm(["install", ...chartArguments(this.#chart), NO_OPENAPI]);
   }
 
+  /** Without any values, Helm would keep those of the installed release. */
   upgrade(): Promise<Outcome> {
-    return this.#helm(["upgrade", ...chartArguments(this.#chart), NO_OPENAPI]);
+    return this.#helm(["upgrade", ...chartArguments(this.#chart), "--reset-values", NO_OPENAPI]);
+  }
+
+  upgradeReusingValues(): Promise<Outcome> {
+    const chart = { ...this.#chart, values: [], overrides: [] };
+    return this.#helm(["upgrade", ...chartArguments(chart), "--reuse-values", NO_OPENAPI]);
+  }
+
+  rollBack(): Promise<Outcome> {
+    return this.#helm(["rollback", this.#chart.release, `--namespace=${this.#chart.namespace}`]);
   }
 
   uninstall(): Promise<Outcome> {
@@ -88,6 +98,7 @@ export class HelmDeployer implements Deployer {
     const stuck = new AbortController();
     const ofHooks: Problem[] = [];
     trial.recorder.onWrite = async (object) => {
+      if (isKind(object, "/Namespace")) await trial.standIns.createWaiting();
       if (awaitedKinds.some((kind) => isKind(object, kind))) await trial.cluster.idle();
       if (!isHelmHook(object) || !isPending(object)) return;
       ofHooks.push(...(await this.#finishHook(object)));
@@ -98,14 +109,25 @@ export class HelmDeployer implements Deployer {
         env,
         signal: stuck.signal,
       });
-      const problems = trial.recorder.takeProblems();
+      // Helm sends the objects of a kind side by side.
+      const problems = trial.recorder
+        .takeProblems()
+        .sort((a, b) => a.object!.name.localeCompare(b.object!.name));
       if (code === 0)
         return {
           isComplete: true,
           problems: problems.filter(({ severity }) => severity !== "error"),
         };
+      if (!/^Error: /m.test(stderr))
+        throw new InputError(`helm ${args[0]} exited with ${code}, and gave no error`);
       if (!hasErrors(problems))
-        problems.push(...helmProblems(helmErrorOf(stderr), this.#chart.name, this.manifests));
+        problems.push(
+          ...helmProblems(
+            helmErrorOf(stderr, this.#chart.secrets),
+            this.#chart.name,
+            this.manifests,
+          ),
+        );
       return { isComplete: false, problems };
     } catch (error) {
       if (!stuck.signal.aborted) throw error;

@@ -1,136 +1,156 @@
-// Finds out what the paths of a request are, and reads the input, its base and its surroundings.
-import { existsSync } from "node:fs";
-import { basename, dirname, join, normalize, relative, resolve } from "node:path";
-import { InputError, type Manifest } from "../model/manifest.ts";
+// Reads the input of one case, its base and its surroundings.
+import { existsSync, statSync } from "node:fs";
+import { join, relative } from "node:path";
+import { BrokenInput, InputError, type Manifest } from "../model/manifest.ts";
+import type { Problem } from "../model/problem.ts";
 import type { CheckRequest } from "../model/request.ts";
+import { asDeployed } from "../plan/gitops.ts";
 import { parseFile } from "../plan/parse.ts";
-import { addDependencies, type Chart, dependenciesOf, releaseNameOf } from "./chart.ts";
-import { isChart, isKustomization, type Location, readManifests } from "./files.ts";
-import { Revision } from "./git.ts";
+import type { Base } from "./base.ts";
+import { type Chart, readMetadata, releaseNameOf, unpacked } from "./chart.ts";
+import { Dependencies, type Lender } from "./dependencies.ts";
+import { readDirectory } from "./directory.ts";
+import { isChart, isWithin, type Location, locate, readText, STDIN } from "./files.ts";
+import { buildKustomization, isKustomization } from "./kustomize.ts";
+import { readValues, secretValuesOf, type Values } from "./values.ts";
 import type { Workspace } from "./workspace.ts";
 
 export type Input = { readonly chart: Chart } | { readonly manifests: readonly Manifest[] };
 
 export interface Inputs {
   readonly head: Input;
-  /** Absent without a base, or if the base does not have the input yet. */
-  readonly base: Input | undefined;
+  /** A `fault` says why there is nothing to upgrade from, such as "does not have the input". */
+  readonly base: Input | { readonly fault: string } | undefined;
   readonly surroundings: readonly Input[];
-  readonly notes: readonly string[];
+  readonly notes: readonly Problem[];
 }
 
-const STDIN = "-";
+/** One check of a chart with its values, or of manifests. */
+export interface Case {
+  readonly locations: readonly Location[];
+  /** A values file that comes before the user's, by its path in the chart. */
+  readonly values?: string | undefined;
+  readonly base: Base | undefined;
+}
 
-class InputReader {
-  readonly notes: string[] = [];
+const noValues: Values = { values: [], overrides: [] };
+
+export class InputReader {
   readonly #request: CheckRequest;
   readonly #workspace: Workspace;
+  readonly #values: Values;
+  readonly #dependencies: Dependencies;
+  #surroundings: Promise<Input[]> | undefined;
+  readonly #surroundingNotes: Problem[] = [];
 
   constructor(request: CheckRequest, workspace: Workspace) {
     this.#request = request;
     this.#workspace = workspace;
+    this.#values = readValues(request, workspace);
+    this.#dependencies = new Dependencies(workspace);
   }
 
-  locate(given: string): Location {
-    if (given === STDIN) return { path: STDIN, name: "<stdin>" };
-    const namesDirectory = /^(Chart\.yaml|kustomization\.ya?ml|Kustomization)$/.test(
-      basename(given),
-    );
-    const name = normalize(namesDirectory ? dirname(given) : given).replace(/(?<=.)\/$/, "");
-    if (!existsSync(resolve(this.#request.cwd, given)))
-      throw new InputError(`${given}: no such file or directory`);
-    return { path: resolve(this.#request.cwd, name), name };
+  /** @throws InputError */
+  async read({ locations, values: ofCase, base }: Case): Promise<Inputs> {
+    const notes: Problem[] = [];
+    const files = [...(ofCase ? [join(locations[0]!.path, ofCase)] : []), ...this.#values.values];
+    const input = await this.#read(locations, { ...this.#values, values: files }, notes);
+    const release = this.#request.releaseName;
+    const head = "chart" in input && release ? { chart: { ...input.chart, release } } : input;
+    if (release && !("chart" in head)) throw new InputError("a release name needs a chart");
+    this.#surroundings ??= this.#readSurroundings();
+    const surroundings = await this.#surroundings;
+    notes.push(...this.#surroundingNotes);
+    return {
+      head,
+      base: base && (await this.#readBase(base, locations, head, notes)),
+      surroundings,
+      notes,
+    };
   }
 
-  async read(locations: readonly Location[], values: readonly string[] = []): Promise<Input> {
+  async #readSurroundings(): Promise<Input[]> {
+    const inputs: Input[] = [];
+    for (const path of this.#request.with)
+      inputs.push(
+        await this.#read([locate(path, this.#request.cwd)], noValues, this.#surroundingNotes),
+      );
+    return inputs;
+  }
+
+  async #read(locations: readonly Location[], values: Values, notes: Problem[]): Promise<Input> {
     const chart = locations.find(({ path }) => isChart(path));
-    if (chart && locations.length > 1)
-      throw new InputError(`${chart.name} is a chart: check it by itself`);
-    if (chart) {
-      const release = await releaseNameOf(chart, this.#workspace);
-      return { chart: { ...chart, release, namespace: this.#request.namespace, values } };
-    }
-    if (values.length > 0) throw new InputError("values files need a chart");
+    if (chart) return { chart: await this.#readChart(chart, values) };
+    if (values.values.length > 0) throw new InputError("values files need a chart");
+    if (values.overrides.length > 0) throw new InputError("--set and its relatives need a chart");
     const manifests: Manifest[][] = [];
-    for (const location of locations)
-      manifests.push(
-        location.path === STDIN
-          ? parseFile(this.#request.stdin ?? "", location.name)
-          : await readManifests(location, this.#workspace, this.notes),
+    for (const location of locations) manifests.push(await this.#readManifests(location, notes));
+    return { manifests: asDeployed(manifests.flat(), notes) };
+  }
+
+  async #readManifests(location: Location, notes: Problem[]): Promise<Manifest[]> {
+    if (location.path === STDIN) return parseFile(this.#request.stdin ?? "", location.name);
+    if (isKustomization(location.path)) return buildKustomization(location, this.#workspace);
+    if (statSync(location.path).isDirectory()) return readDirectory(location, notes);
+    return parseFile(readText(location), location.name);
+  }
+
+  async #readChart(given: Location, values: Values, lender?: Lender): Promise<Chart> {
+    if (!this.#workspace.which("helm"))
+      throw new InputError(`${given.name} is a chart, which needs helm`);
+    const location = await unpacked(given, this.#workspace);
+    // An archive is installed as it is.
+    const chart =
+      location === given ? await this.#dependencies.complete(location, lender) : location;
+    return {
+      ...chart,
+      ...values,
+      version: String(readMetadata(chart).version),
+      release: releaseNameOf(chart),
+      namespace: this.#request.namespace,
+      secrets: secretValuesOf(chart, values, this.#request.cwd),
+    };
+  }
+
+  async #readBase(
+    base: Base,
+    locations: readonly Location[],
+    head: Input,
+    notes: Problem[],
+  ): Promise<Inputs["base"]> {
+    const name = this.#request.base!;
+    try {
+      const found = await base.find(locations, notes);
+      const [first] = found;
+      if (!first) return { fault: "does not have the input" };
+      if (isChart(first.path) !== "chart" in head)
+        throw new InputError(`the input and the base ${name} must both be charts, or neither`);
+      if (!("chart" in head)) {
+        const input = await this.#read(found, noValues, []);
+        return "manifests" in input && input.manifests.length === 0
+          ? { fault: "has no objects" }
+          : input;
+      }
+      const values: string[] = [];
+      for (const file of head.chart.values) {
+        const inChart = join(first.path, relative(locations[0]!.path, file));
+        const hasOwn = isWithin(locations[0]!.path, file) && existsSync(inChart);
+        values.push(hasOwn ? inChart : ((await base.findFile(file)) ?? file));
+      }
+      const chart = await this.#readChart(
+        first,
+        { ...this.#values, values },
+        { chart: head.chart, base: name, notes },
       );
-    return { manifests: manifests.flat() };
-  }
-
-  async readBase(
-    name: string,
-    locations: readonly Location[],
-    head: Input,
-  ): Promise<Input | undefined> {
-    const base = existsSync(resolve(this.#request.cwd, name))
-      ? await this.#fromPath(this.locate(name), head)
-      : await this.#fromGit(name, locations, head);
-    if (!base) return undefined;
-    if ("chart" in base !== "chart" in head)
-      throw new InputError(`the input and the base ${name} must both be charts, or neither`);
-    if (!("chart" in base && "chart" in head)) return base;
-    return { chart: { ...base.chart, release: head.chart.release } };
-  }
-
-  /** A values file inside the chart is replaced by the base's, if that has one. */
-  #fromPath(location: Location, head: Input): Promise<Input> {
-    if (!("chart" in head && isChart(location.path))) return this.read([location]);
-    const values = head.chart.values.map((file) => {
-      const inChart = relative(head.chart.path, file);
-      const inBase = join(location.path, inChart);
-      return !inChart.startsWith("..") && existsSync(inBase) ? inBase : file;
-    });
-    return this.read([location], values);
-  }
-
-  async #fromGit(
-    name: string,
-    locations: readonly Location[],
-    head: Input,
-  ): Promise<Input | undefined> {
-    if (locations.some(({ path }) => path === STDIN))
-      throw new InputError(`with standard input, the base must be a path: ${name} does not exist`);
-    const revision = await Revision.open(name, locations[0]!.path, this.#workspace);
-    const copies: Location[] = [];
-    for (const location of locations) {
-      const path = await revision.copy(location.path);
-      if (path) copies.push({ path, name: location.name });
+      return { chart: { ...chart, release: head.chart.release } };
+    } catch (error) {
+      if (error instanceof BrokenInput) return { fault: `does not render: ${error.message}` };
+      if (!(error instanceof InputError)) throw error;
+      const remedy = "Correct that, or pass a complete copy of that version as --base PATH";
+      throw new InputError(
+        `cannot rebuild the base ${name}: ${error.message}. ${remedy}`,
+        error.place,
+      );
     }
-    const [first] = copies;
-    if (!first) return undefined;
-    const refersOutside = (copy: Location): boolean =>
-      isKustomization(copy.path) ||
-      dependenciesOf(copy).some(({ repository }) => repository?.startsWith("file://"));
-    if (copies.some(refersOutside)) await revision.copyAll();
-    if (!("chart" in head && isChart(first.path))) return this.read(copies);
-    for (const dependency of addDependencies(first, head.chart))
-      this.notes.push(
-        `${name} is assumed to use the working tree's copy of the chart ${dependency}`,
-      );
-    const values: string[] = [];
-    for (const file of head.chart.values) values.push((await revision.copy(file)) ?? file);
-    return this.read(copies, values);
   }
-}
-
-/** @throws InputError */
-export async function readInputs(request: CheckRequest, workspace: Workspace): Promise<Inputs> {
-  if (!/^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/.test(request.namespace))
-    throw new InputError(
-      `the namespace ${JSON.stringify(request.namespace)} is not an RFC 1123 label`,
-    );
-  const reader = new InputReader(request, workspace);
-  const locations = request.paths.map((path) => reader.locate(path));
-  const values = request.values.map((file) => reader.locate(file).path);
-  if (values.includes(STDIN)) throw new InputError("a values file cannot be standard input");
-  const head = await reader.read(locations, values);
-  const surroundings: Input[] = [];
-  for (const path of request.with) surroundings.push(await reader.read([reader.locate(path)]));
-  const base =
-    request.base === undefined ? undefined : await reader.readBase(request.base, locations, head);
-  return { head, base, surroundings, notes: reader.notes };
 }

@@ -1,13 +1,24 @@
-// Applies plain manifests as `kubectl apply --server-side --prune` would, in dependency order.
+// Applies plain manifests as `kubectl apply --server-side --prune` would, in dependency order,
+// and obeys the annotations of Flux and Argo CD.
 import { apiVersion, type KubeObject } from "../../api/object.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { unservedProblem } from "../judge/requests.ts";
-import { groupOf, idOf, isKind, type Manifest, refOf, type ServedKind } from "../model/manifest.ts";
-import { hasErrors, type Problem } from "../model/problem.ts";
+import { workloadProblems } from "../judge/workloads.ts";
+import {
+  groupOf,
+  idOf,
+  isKind,
+  type Manifest,
+  refOf,
+  type ServedKind,
+  titleOf,
+} from "../model/manifest.ts";
+import { assumed, hasErrors, isError, type Outcome, type Problem } from "../model/problem.ts";
+import { isAboutGuess, isCreatedOnce, isKept, isReplaceable } from "../plan/gitops.ts";
 import { definedKinds } from "../plan/kinds.ts";
 import { asStrictNode } from "../plan/nodes.ts";
-import { inStages } from "../plan/order.ts";
-import type { Deployer, Outcome } from "./deployer.ts";
+import { inStages, inWaves } from "../plan/order.ts";
+import type { Deployer } from "./deployer.ts";
 import type { Trial } from "./trial.ts";
 
 const QUERY = "?fieldManager=kubectl&fieldValidation=Strict";
@@ -41,34 +52,85 @@ export class PlainDeployer implements Deployer {
 
   async install(): Promise<Outcome> {
     const problems: Problem[] = [];
+    const waves = inWaves(this.manifests);
+    for (const wave of waves) {
+      problems.push(...(await this.applyAtOnce(wave)).problems);
+      const stuck = wave === waves.at(-1) ? [] : await this.#awaitWave(wave);
+      if (stuck.length > 0) return { isComplete: false, problems: [...problems, ...stuck] };
+    }
+    return { isComplete: true, problems };
+  }
+
+  async #awaitWave(wave: readonly Manifest[]): Promise<Problem[]> {
+    const state = await this.#trial.settle();
+    const ids = new Set(wave.map(({ object }) => idOf(object)));
+    const objects = state.objects.filter(
+      (object) => ids.has(idOf(object)) || object.metadata.generateName,
+    );
+    return workloadProblems({ ...state, objects }, this.#trial.absent())
+      .filter(isError)
+      .map((problem) => ({
+        ...problem,
+        details: ["Argo CD waits for it before the next sync wave"],
+      }));
+  }
+
+  async applyAtOnce(manifests = this.manifests): Promise<Outcome> {
+    const problems: Problem[] = [];
     const crds = definedKinds(this.manifests);
-    const refusedIds = new Set<string>();
-    for (const stage of inStages(this.manifests)) {
+    const { explained, standIns, cluster } = this.#trial;
+    for (const stage of inStages(manifests)) {
       const kinds = this.#trial.kinds();
-      for (const { object } of stage) {
+      for (const manifest of stage) {
+        const { object } = manifest;
         const kind = kinds.of(object);
         // The objects of a refused namespace or CRD would only repeat its error.
         const crd = crds.get(`${groupOf(object)}/${object.kind}`);
-        if (refusedIds.has(`/Namespace//${object.metadata.namespace}`)) continue;
-        if (crd && refusedIds.has(idOf(crd))) continue;
-        const found = kind ? await this.#apply(toApply(object), kind) : [unservedProblem(object)];
-        if (hasErrors(found)) refusedIds.add(idOf(object));
-        problems.push(...found);
+        if (explained.has(`/Namespace//${object.metadata.namespace}`)) continue;
+        if (crd && explained.has(idOf(crd))) continue;
+        const found = kind
+          ? await this.#reconcile(toApply(object), kind)
+          : [unservedProblem(object)];
+        if (hasErrors(found)) explained.add(idOf(object));
+        const note = `${titleOf(refOf(object))} is left out, because it needs the real values of its variables`;
+
+        problems.push(
+          ...found.map((problem) => (isAboutGuess(problem, manifest) ? assumed(note) : problem)),
+        );
       }
-      await this.#trial.cluster.idle();
+      await standIns.createWaiting();
+      await cluster.idle();
     }
     return { isComplete: true, problems };
   }
 
   async upgrade(base: readonly Manifest[]): Promise<Outcome> {
-    const { problems } = await this.install();
+    const applied = await this.install();
+    if (!applied.isComplete) return applied;
     const kept = new Set(this.manifests.map(({ object }) => idOf(object)));
-    const pruned = await this.#delete(base.filter(({ object }) => !kept.has(idOf(object))));
-    return { isComplete: true, problems: [...problems, ...pruned] };
+    const pruned = await this.#delete(
+      base.filter(({ object }) => !kept.has(idOf(object)) && !isKept(object, "Prune")),
+    );
+    return { isComplete: true, problems: [...applied.problems, ...pruned] };
   }
 
   async uninstall(): Promise<Outcome> {
-    return { isComplete: true, problems: await this.#delete(this.manifests) };
+    const problems = await this.#delete(
+      this.manifests.filter(({ object }) => !isKept(object, "Delete")),
+    );
+    return { isComplete: true, problems };
+  }
+
+  async #reconcile(object: KubeObject, kind: ServedKind): Promise<Problem[]> {
+    const { namespace, name } = object.metadata;
+    const exists = async () =>
+      name && (await this.#trial.recorder.get({ ...kind, namespace, name }));
+    if (isCreatedOnce(object) && (await exists())) return [];
+    const problems = await this.#apply(object, kind);
+    if (!hasErrors(problems) || !isReplaceable(object) || !(await exists())) return problems;
+    await this.#delete([{ object, file: "" }]);
+    await this.#trial.pause();
+    return this.#apply(object, kind);
   }
 
   async #send(method: string, path: string, body: object): Promise<Problem[]> {

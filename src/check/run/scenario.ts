@@ -1,195 +1,47 @@
 // The scenario on one Kubernetes version. The upgrade has a cluster of its own, so that its failure
 // does not hide what a drain or an uninstall would find.
-import type { KubeObject } from "../../api/object.ts";
+import { readFileSync } from "node:fs";
 import type { KubernetesVersion } from "../../api/version.ts";
-import { helmProblems } from "../judge/helm.ts";
-import { InputError, isHelmHook, isKind, type Manifest, titleOf } from "../model/manifest.ts";
-import { hasErrors, type Problem, type StepResult, unchecked } from "../model/problem.ts";
-import type { CheckStepName } from "../model/report.ts";
-import type { CheckRequest } from "../model/request.ts";
-import { assumeCrds, assumeNamespace } from "../plan/assumptions.ts";
-import { inNamespaces } from "../plan/kinds.ts";
-import { lineOf, Sources } from "../report/locate.ts";
+import { helmProblems, placeInHelmError } from "../judge/helm.ts";
+import {
+  driftProblems,
+  effectsOf,
+  regeneratedSecretProblems,
+  staleEnvironmentProblems,
+} from "../judge/states.ts";
+import { type Acceptance, errorsAsWarnings, errorsOfName, resultOf } from "../judge/verdict.ts";
+import { BrokenInput, type Manifest } from "../model/manifest.ts";
+import {
+  assumed,
+  describe,
+  hasErrors,
+  type Outcome,
+  type Problem,
+  unchecked,
+} from "../model/problem.ts";
+import type { StepName } from "../model/report.ts";
+import type { ClusterState } from "../model/state.ts";
+import { unservedApiNotes } from "../plan/assumptions.ts";
 import type { VersionResult } from "../report/merge.ts";
-import { redactorOf } from "../report/redact.ts";
-import { IncompatibleChart, renderChart } from "./chart.ts";
-import type { StartCluster } from "./cluster.ts";
-import type { Deployer, Outcome } from "./deployer.ts";
+import { apiConditionsOf, type Chart, IncompatibleChart, withNextVersion } from "./chart.ts";
+import type { Deployer } from "./deployer.ts";
 import { drainNodes } from "./drain.ts";
-import { HelmDeployer } from "./helm.ts";
-import type { Input, Inputs } from "./inputs.ts";
-import { type Listener, listen } from "./listener.ts";
-import { PlainDeployer } from "./plain.ts";
-import { install, installBase, uninstall, upgrade } from "./steps.ts";
-import { Trial } from "./trial.ts";
-import type { Workspace } from "./workspace.ts";
+import type { HelmDeployer } from "./helm.ts";
+import type { Input } from "./inputs.ts";
+import { Site, type SiteContext } from "./site.ts";
+import {
+  install,
+  installBase,
+  rollBack,
+  runTestHooks,
+  type Upgrade,
+  uninstall,
+  upgrade,
+} from "./steps.ts";
 
-export interface ScenarioContext {
-  readonly request: CheckRequest;
-  readonly inputs: Inputs;
-  readonly workspace: Workspace;
-  readonly startCluster: StartCluster;
-  onStep(name: CheckStepName): void;
-}
-
-const describe = ({ object, message }: Problem): string =>
-  object ? `${titleOf(object)}: ${message}` : message;
-
-function resultOf(name: CheckStepName, { isComplete, problems }: Outcome): StepResult {
-  const otherwise = isComplete ? "passed" : "skipped";
-  return { name, status: hasErrors(problems) ? "failed" : otherwise, problems };
-}
-
-const skipped = (name: CheckStepName, ...notes: string[]): StepResult => ({
-  name,
-  status: "skipped",
-  problems: notes.map(unchecked),
-});
-
-/** A temporary cluster with the surroundings, in which inputs can be deployed. */
-class Site implements AsyncDisposable {
-  readonly trial: Trial;
-  readonly #version: KubernetesVersion;
-  readonly #context: ScenarioContext;
-  #listener: Listener | undefined;
-
-  constructor(trial: Trial, version: KubernetesVersion, context: ScenarioContext) {
-    this.trial = trial;
-    this.#version = version;
-    this.#context = context;
-  }
-
-  get #helmEnv(): Record<string, string> {
-    const { recorder } = this.trial;
-    this.#listener ??= listen(
-      (request) => recorder.fetch(request),
-      this.#context.workspace.newDirectory(),
-    );
-    return this.#listener.env;
-  }
-
-  async render(input: Input): Promise<Manifest[]> {
-    const { workspace, request } = this.#context;
-    const kinds = this.trial.kinds();
-    const manifests =
-      "chart" in input
-        ? await renderChart(input.chart, this.#version, kinds, workspace, this.#helmEnv)
-        : input.manifests;
-    return inNamespaces(manifests, kinds, request.namespace);
-  }
-
-  deployerOf(input: Input, manifests: readonly Manifest[]): Deployer {
-    const { trial } = this;
-    if (!("chart" in input)) return new PlainDeployer(manifests, trial);
-    const { workspace } = this.#context;
-    return new HelmDeployer(input.chart, manifests, { trial, workspace, env: this.#helmEnv });
-  }
-
-  /** @throws InputError if the cluster refuses one of them */
-  async installSurroundings(): Promise<void> {
-    const { trial } = this;
-    const { head, surroundings } = this.#context.inputs;
-    if (surroundings.length === 0) return;
-    const rendered = await Promise.all(surroundings.map((input) => this.render(input)));
-    const manifests = rendered.flat().filter(({ object }) => !isHelmHook(object));
-    if (manifests.some(({ object }) => isKind(object, "/Node")))
-      trial.standIns.mayChangeNodes = false;
-    // Namespaces come before the policies that could refuse a stand-in. Other references stay
-    // open, because the input may bring those objects.
-    const ofInput = "manifests" in head ? head.manifests : [];
-    const names = new Set([
-      this.#context.request.namespace,
-      ...[...manifests, ...ofInput].flatMap(({ object }) => object.metadata.namespace || []),
-    ]);
-    for (const { object } of manifests)
-      if (isKind(object, "/Namespace")) names.delete(object.metadata.name!);
-    const deployer = this.deployerOf(head, []);
-    const namespaces = [...names].map((name) => ({
-      object: deployer.adoptable(assumeNamespace(name).object),
-    }));
-    await trial.standIns.create([...namespaces, ...assumeCrds(manifests, trial.kinds())]);
-    const { problems } = await new PlainDeployer(manifests, trial).install();
-    const refusal = problems.find(({ severity }) => severity === "error");
-    if (refusal) {
-      const { file, document } = new Sources(manifests).of(refusal.object!) ?? {};
-      const redact = redactorOf(manifests.map(({ object }) => object));
-      const message = redact(describe(refusal), refusal.object?.kind === "Secret");
-      const line = document ? `:${lineOf(document, refusal.field)}` : "";
-      throw new InputError(`${file}${line}: ${message} (on Kubernetes ${this.#version})`);
-    }
-    await trial.pause();
-    trial.recorder.written.clear();
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.#listener?.[Symbol.asyncDispose]();
-    await this.trial.cluster[Symbol.asyncDispose]();
-  }
-}
-
-async function openSite(version: KubernetesVersion, context: ScenarioContext): Promise<Site> {
-  const trial = new Trial(await context.startCluster(version), context.workspace.signal);
-  return new Site(trial, version, context);
-}
-
-/** Adds the assumptions that were made so far to a step. */
-const withNotes = (step: StepResult, { standIns }: Trial): StepResult => ({
-  ...step,
-  problems: [...step.problems, ...[...standIns.notes].map(unchecked)],
-});
-
-async function checkLifecycle(
-  site: Site,
-  deployer: Deployer,
-  context: ScenarioContext,
-): Promise<StepResult[]> {
-  const { trial } = site;
-  context.onStep("install");
-  const installed = resultOf("install", await install(trial, deployer));
-  if (installed.status !== "passed")
-    return [withNotes(installed, trial), skipped("drain"), skipped("uninstall")];
-  context.onStep("drain");
-  const drained = resultOf("drain", { isComplete: true, problems: await drainNodes(trial) });
-  context.onStep("uninstall");
-  const uninstalled = resultOf("uninstall", await uninstall(trial, deployer));
-  return [installed, drained, withNotes(uninstalled, trial)];
-}
-
-interface UpgradeResult {
-  readonly step: StepResult;
-  readonly manifests: readonly Manifest[];
-  readonly secrets: readonly KubeObject[];
-}
-
-async function checkUpgrade(
-  version: KubernetesVersion,
-  head: Promise<readonly Manifest[]>,
-  context: ScenarioContext,
-): Promise<UpgradeResult> {
-  const { inputs, request } = context;
-  const skip = (why: string): StepResult =>
-    skipped("upgrade", `the upgrade, because ${request.base} ${why}`);
-  if (!inputs.base) return { step: skip("does not have the input"), manifests: [], secrets: [] };
-  await using site = await openSite(version, context);
-  const { trial } = site;
-  const { secrets } = trial.recorder;
-  await site.installSurroundings();
-  let manifests: Manifest[];
-  try {
-    manifests = await site.render(inputs.base);
-  } catch (error) {
-    if (!(error instanceof InputError || error instanceof IncompatibleChart)) throw error;
-    return { step: skip(`does not render: ${error.message}`), manifests: [], secrets };
-  }
-  const base = site.deployerOf(inputs.base, manifests);
-  const next = site.deployerOf(inputs.head, await head);
-  const failure = await installBase(trial, base, next);
-  if (failure) return { step: skip(`does not install: ${describe(failure)}`), manifests, secrets };
-  // What only the base expects says nothing about the input.
-  trial.standIns.notes.clear();
-  context.onStep("upgrade");
-  const step = withNotes(resultOf("upgrade", await upgrade(trial, base, next)), trial);
-  return { step, manifests, secrets };
+export interface ScenarioContext extends SiteContext {
+  readonly acceptances: readonly Acceptance[];
+  onStep(name: StepName): void;
 }
 
 /** Like `Promise.all`, but lets every cluster stop before it rejects. */
@@ -200,41 +52,296 @@ export async function allEnded<T extends readonly unknown[] | []>(
   return Promise.all(work);
 }
 
+/** A cluster in which the base is installed. */
+interface Start {
+  readonly site: Site;
+  readonly base: Deployer;
+  readonly head: Deployer;
+}
+
+interface Installed {
+  readonly manifests: readonly Manifest[];
+  readonly pods: number;
+  /** Absent if the install failed. */
+  readonly state?: ClusterState;
+}
+
+const notRun: Outcome = { isComplete: false, problems: [] };
+
+const notesOf = ({ trial }: Site): Problem[] => [...trial.standIns.notes].map(assumed);
+
+const haveSameValues = (a: Chart, b: Chart): boolean =>
+  a.values.every((file, index) => readFileSync(file).equals(readFileSync(b.values[index]!)));
+
+class Scenario implements AsyncDisposable {
+  readonly #version: KubernetesVersion;
+  readonly #context: ScenarioContext;
+  /** The input, if it is a chart and this is the version that gets the further upgrades. */
+  readonly #chart: Chart | undefined;
+  readonly #sites: Site[] = [];
+  readonly #outcomes = new Map<StepName, Outcome>();
+
+  constructor(version: KubernetesVersion, context: ScenarioContext) {
+    const { inputs, request } = context;
+    this.#version = version;
+    this.#context = context;
+    this.#chart =
+      "chart" in inputs.head && version === request.versions.at(-1) ? inputs.head.chart : undefined;
+    for (const name of ["install", "drain", "uninstall"] as const) this.#outcomes.set(name, notRun);
+    if (inputs.base) this.#outcomes.set("upgrade", notRun);
+    this.#add("install", inputs.notes);
+  }
+
+  async run(): Promise<VersionResult> {
+    const { inputs, acceptances } = this.#context;
+    let installed: Installed = { manifests: [], pods: 0 };
+    let upgraded: (Upgrade & Start) | undefined;
+    try {
+      [installed, upgraded] = await allEnded([this.#checkLifecycle(), this.#checkUpgrade()]);
+      if (upgraded) this.#compareStates(installed, upgraded);
+      if (this.#chart && this.#hasPassed("install"))
+        await allEnded([
+          this.#checkOtherName(this.#chart),
+          upgraded &&
+            !hasErrors(upgraded.problems) &&
+            this.#checkOtherUpgrades(this.#chart, upgraded),
+        ]);
+    } catch (error) {
+      if (!(error instanceof IncompatibleChart && "chart" in inputs.head)) throw error;
+      this.#add(
+        "install",
+        helmProblems(error.message.replace(/ v\d[\d.]*$/, ""), inputs.head.chart.name, []),
+      );
+    }
+    return {
+      version: this.#version,
+      steps: [...this.#outcomes].map(([name, outcome]) => resultOf(name, outcome, acceptances)),
+      manifests: installed.manifests,
+      pods: installed.pods,
+      effects: upgraded && effectsOf(upgraded.before, upgraded.after),
+      otherManifests: this.#sites.flatMap(({ rendered }) => rendered.flat()),
+      secrets: this.#sites.flatMap(({ trial }) => trial.recorder.secrets),
+      refusedStandIns: this.#sites.flatMap(({ trial }) => [...trial.standIns.refused.values()]),
+    };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await allEnded(this.#sites.map((site) => site[Symbol.asyncDispose]()));
+  }
+
+  async #openSite(head = this.#context.inputs.head): Promise<Site> {
+    const site = await Site.open(this.#version, {
+      ...this.#context,
+      inputs: { ...this.#context.inputs, head },
+    });
+    this.#sites.push(site);
+    return site;
+  }
+
+  #add(name: StepName, problems: readonly Problem[], isComplete?: boolean): void {
+    const earlier = this.#outcomes.get(name) ?? notRun;
+    this.#outcomes.set(name, {
+      isComplete: isComplete ?? earlier.isComplete,
+      problems: [...earlier.problems, ...problems],
+    });
+  }
+
+  async #step<T extends Outcome>(name: StepName, work: () => Promise<T>): Promise<T> {
+    this.#context.onStep(name);
+    const outcome = await work();
+    this.#add(name, outcome.problems, outcome.isComplete);
+    return outcome;
+  }
+
+  #hasPassed(name: StepName): boolean {
+    const outcome = this.#outcomes.get(name) ?? notRun;
+    return (
+      outcome.isComplete && resultOf(name, outcome, this.#context.acceptances).status === "passed"
+    );
+  }
+
+  async #checkLifecycle(): Promise<Installed> {
+    const { head } = this.#context.inputs;
+    const site = await this.#openSite();
+    const { trial } = site;
+    const rendered = await site.render(head);
+    const deployer = site.deployerOf(head, rendered);
+    const { manifests } = deployer;
+    await this.#step("install", () => install(trial, deployer));
+    const pods = trial.podCount;
+    if (manifests.length === 0)
+      this.#add("install", [
+        { severity: "warning", message: "the chart has no objects with these values" },
+      ]);
+    if (this.#chart)
+      this.#add(
+        "install",
+        unservedApiNotes(apiConditionsOf(this.#chart), trial.kinds()).map(unchecked),
+      );
+    if ("chart" in head && this.#hasPassed("install"))
+      this.#add("install", await runTestHooks(trial, rendered));
+    this.#add("install", notesOf(site));
+    if (!this.#hasPassed("install")) return { manifests, pods };
+    const state = await trial.state();
+    await this.#step("drain", async () => ({
+      isComplete: true,
+      problems: [...(await drainNodes(trial)), ...notesOf(site)],
+    }));
+    const chart = this.#chart;
+    if (chart) await this.#step("next-upgrade", () => this.#upgradeToNext(site, chart, deployer));
+    await this.#step("uninstall", () => uninstall(trial, deployer));
+    this.#add("uninstall", notesOf(site));
+    return { manifests, pods, state };
+  }
+
+  async #upgradeToNext(site: Site, current: Chart, installed: Deployer): Promise<Outcome> {
+    const chart = withNextVersion(current, this.#context.workspace);
+    let manifests: Manifest[];
+    try {
+      manifests = await site.renderUpgrade({ chart });
+    } catch (error) {
+      if (!(error instanceof BrokenInput)) throw error;
+      // The upgrade itself reports it.
+      manifests = [...installed.manifests];
+    }
+    const { isComplete, problems, before, after } = await upgrade(
+      site.trial,
+      installed,
+      site.helmOf(chart, manifests),
+    );
+    return {
+      isComplete,
+      problems: [
+        ...problems,
+        ...regeneratedSecretProblems(before, after, chart.version),
+        ...notesOf(site),
+      ],
+    };
+  }
+
+  /** Installs the base in a new cluster. Returns what is wrong with it, if it is broken. */
+  async #start(baseInput: Input, headInput: Input): Promise<Start | string> {
+    const site = await this.#openSite(headInput);
+    let base: Deployer;
+    try {
+      base = site.deployerOf(baseInput, await site.render(baseInput));
+    } catch (error) {
+      if (!(error instanceof BrokenInput)) throw error;
+      return `does not render: ${error.message}`;
+    }
+    const head = site.deployerOf(headInput, await site.renderUpgrade(headInput));
+    const failure = await installBase(site.trial, base, head);
+    return failure ? `does not install: ${describe(failure)}` : { site, base, head };
+  }
+
+  /** Returns the upgrade if it was applied. */
+  async #checkUpgrade(): Promise<(Upgrade & Start) | undefined> {
+    const { inputs, request } = this.#context;
+    if (!inputs.base) return undefined;
+    const start =
+      "fault" in inputs.base ? inputs.base.fault : await this.#start(inputs.base, inputs.head);
+    if (typeof start === "string") {
+      const place =
+        "chart" in inputs.head ? placeInHelmError("", inputs.head.chart.name) : undefined;
+      const message = `the upgrade was not checked, because ${request.base} ${start}`;
+      this.#add("upgrade", [{ severity: "warning", place, message }]);
+      return undefined;
+    }
+    const { site, base, head } = start;
+    const upgraded = await this.#step("upgrade", () => upgrade(site.trial, base, head));
+    this.#add("upgrade", [...upgraded.outages, ...notesOf(site)]);
+    return upgraded.isComplete ? { ...upgraded, ...start } : undefined;
+  }
+
+  #compareStates(
+    { state, manifests }: Installed,
+    { before, after, problems, site }: Upgrade & Start,
+  ): void {
+    if (!state || hasErrors(problems)) return;
+    this.#add("upgrade", [
+      ...staleEnvironmentProblems(before, after),
+      ...driftProblems(state, after, manifests, site.trial.standIns.created),
+    ]);
+  }
+
+  /** A rollback, and the upgrades of users who keep their values. */
+  async #checkOtherUpgrades(chart: Chart, upgraded: Start): Promise<void> {
+    const old = this.#context.inputs.base as { chart: Chart };
+    const { site, base, head } = upgraded;
+    const rollback = await this.#step("rollback", async () => {
+      const helm = site.helmOf(old.chart, base.manifests);
+      return errorsAsWarnings(await rollBack(site.trial, head, helm));
+    });
+    const fromBase = (
+      name: StepName,
+      next: Chart,
+      apply: (helm: HelmDeployer) => Promise<Outcome>,
+      reused?: Start,
+    ) =>
+      this.#step(name, async () => {
+        const start = reused ?? (await this.#start(old, { chart }));
+        if (typeof start === "string") return notRun;
+        const helm = start.site.helmOf(next, start.head.manifests);
+        return errorsAsWarnings(
+          await upgrade(start.site.trial, start.base, helm, () => apply(helm)),
+        );
+      });
+    const withOldValues = {
+      ...chart,
+      values: old.chart.values,
+      secrets: [...chart.secrets, ...old.chart.secrets],
+    };
+    const isBack = rollback.isComplete && rollback.problems.length === 0;
+    await fromBase(
+      "reuse-values",
+      withOldValues,
+      (helm) => helm.upgradeReusingValues(),
+      isBack ? upgraded : undefined,
+    );
+    if (!haveSameValues(chart, old.chart))
+      await fromBase("base-values", withOldValues, (helm) => helm.upgrade());
+  }
+
+  /** A release that has its chart's name hides every mix-up of the two. */
+  async #checkOtherName(chart: Chart): Promise<void> {
+    const { inputs, request } = this.#context;
+    if (request.releaseName) return;
+    const release =
+      ["demo", "trial"].find(
+        (name) => !name.includes(chart.release) && !chart.release.includes(name),
+      ) ?? "x";
+    const renamed = (input: { chart: Chart }): Input => ({ chart: { ...input.chart, release } });
+    const known = [...this.#outcomes.values()].flatMap(({ problems }) => problems);
+    const head = renamed({ chart });
+    const canUpgrade = inputs.base && "chart" in inputs.base && this.#hasPassed("upgrade");
+    try {
+      const start = canUpgrade ? await this.#start(renamed(inputs.base), head) : undefined;
+      if (typeof start === "object") {
+        const { problems } = await upgrade(start.site.trial, start.base, start.head);
+        this.#add("upgrade", errorsOfName(release, problems, known));
+        return;
+      }
+      const site = await this.#openSite(head);
+      const { problems } = await install(
+        site.trial,
+        site.deployerOf(head, await site.render(head)),
+      );
+      this.#add("install", errorsOfName(release, problems, known));
+    } catch (error) {
+      if (!(error instanceof BrokenInput)) throw error;
+      this.#add("install", [
+        assumed(
+          `the release is assumed to have the chart's name, because another does not render: ${error.message}`,
+        ),
+      ]);
+    }
+  }
+}
+
 export async function runScenario(
   version: KubernetesVersion,
   context: ScenarioContext,
 ): Promise<VersionResult> {
-  const { inputs, request } = context;
-  await using site = await openSite(version, context);
-  await site.installSurroundings();
-  const head = site.render(inputs.head);
-  try {
-    const [manifests, steps, upgraded] = await allEnded([
-      head,
-      head.then((rendered) =>
-        checkLifecycle(site, site.deployerOf(inputs.head, rendered), context),
-      ),
-      request.base === undefined ? undefined : checkUpgrade(version, head, context),
-    ]);
-    return {
-      version,
-      steps: upgraded ? [...steps, upgraded.step] : steps,
-      manifests,
-      baseManifests: upgraded?.manifests ?? [],
-      secrets: [...site.trial.recorder.secrets, ...(upgraded?.secrets ?? [])],
-    };
-  } catch (error) {
-    if (!(error instanceof IncompatibleChart && "chart" in inputs.head)) throw error;
-    const message = error.message.replace(/ v\d[\d.]*$/, "");
-    const steps = [
-      resultOf("install", {
-        isComplete: false,
-        problems: helmProblems(message, inputs.head.chart.name, []),
-      }),
-      ...(request.base === undefined ? [] : [skipped("upgrade")]),
-      skipped("drain"),
-      skipped("uninstall"),
-    ];
-    return { version, steps, manifests: [], baseManifests: [], secrets: [] };
-  }
+  await using scenario = new Scenario(version, context);
+  return await scenario.run();
 }

@@ -2,8 +2,8 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { condition } from "../../api/rules/conditions.ts";
-import { StatusError } from "../../api/status.ts";
-import { nodes, pods } from "../../client/resources.ts";
+import { isNamespaceTerminating, StatusError } from "../../api/status.ts";
+import { namespaces, nodes, pods } from "../../client/resources.ts";
 import { isTerminating, operatorFinalizers } from "../judge/deletions.ts";
 import { idOf, refOf, titleOf } from "../model/manifest.ts";
 import type { ClusterState } from "../model/state.ts";
@@ -15,13 +15,17 @@ import type { NamedTarget, Recorder } from "./recorder.ts";
 
 export class StandIns {
   readonly notes = new Set<string>();
-  /** The IDs of the objects that the cluster's policies or quotas did not let it create. */
-  readonly refused = new Set<string>();
+  /** The IDs of the objects that it has created. */
+  readonly created = new Set<string>();
+  /** Why the cluster did not let it create an object, such as for a policy, by the object's ID. */
+  readonly refused = new Map<string, string>();
   /** If the user describes nodes, no others are assumed. */
   mayChangeNodes = true;
   readonly #cluster: CheckCluster;
   readonly #recorder: Recorder;
-  readonly #created = new Set<string>();
+  readonly #notesById = new Map<string, string>();
+  /** Those whose namespace the input has yet to create. */
+  readonly #waiting: Assumption[] = [];
   readonly #nodePlanner = new NodePlanner();
 
   constructor(cluster: CheckCluster, recorder: Recorder) {
@@ -41,27 +45,46 @@ export class StandIns {
     const created: KubeObject[] = [];
     for (const { object, note } of assumptions.filter((each) => kinds.of(each.object))) {
       const target = this.#targetOf(object, kinds);
+      if (
+        target.namespace &&
+        !(await this.#recorder.get({ ...namespaces, name: target.namespace }))
+      ) {
+        this.#waiting.push({ object, note });
+        continue;
+      }
       const exists = await this.#recorder.get(target);
       if (!exists && (await this.#create(object, target))) created.push(object);
-      if (!this.#created.has(idOf(object))) continue;
+      if (!this.created.has(idOf(object))) continue;
       // The upgrade may read more keys than the base.
       if (exists && ("data" in object || "stringData" in object))
         await this.#cluster.api.patch(target, "merge", object);
-      if (note) this.notes.add(note);
+      if (!note) continue;
+      this.notes.add(note);
+      this.#notesById.set(idOf(object), note);
     }
     return created;
+  }
+
+  async createWaiting(): Promise<void> {
+    await this.create(this.#waiting.splice(0));
+  }
+
+  /** Takes an object off the list, because a problem now speaks of it. */
+  unlist(id: string): void {
+    this.notes.delete(this.#notesById.get(id) ?? "");
   }
 
   async #create(object: KubeObject, { name, ...collection }: NamedTarget): Promise<boolean> {
     try {
       await this.#cluster.api.create(collection, object);
-      this.#created.add(idOf(object));
+      this.created.add(idOf(object));
       return true;
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
       // If the name is invalid, the object that refers to it fails too, with a better message.
-      if (!/ is forbidden: /.test(error.message)) return false;
-      this.refused.add(idOf(object));
+      const isInvalid = error.status.reason === "Invalid" && !/ is forbidden: /.test(error.message);
+      if (isInvalid || isNamespaceTerminating(error)) return false;
+      this.refused.set(idOf(object), error.message);
       this.notes.add(
         `what needs ${titleOf(refOf(object))}, because a policy or quota refused its stand-in`,
       );

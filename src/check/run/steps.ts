@@ -1,21 +1,34 @@
 // The steps of a check on one cluster.
 import { endpointSlices } from "../../client/resources.ts";
 import { withChanges } from "../judge/changes.ts";
-import { deletionProblems, isTerminating, lostClaimProblems } from "../judge/deletions.ts";
-import { outageProblems, serviceProblems, servingServices } from "../judge/services.ts";
+import { abandonedClaimProblems, deletedDataProblems } from "../judge/data.ts";
+import { deletionProblems, isTerminating } from "../judge/deletions.ts";
+import {
+  missingObjectProblems,
+  missingPartProblems,
+  type ReleaseGraph,
+} from "../judge/references.ts";
+import { selectorProblems } from "../judge/selectors.ts";
+import { outageProblems, servingServices } from "../judge/services.ts";
 import { workloadProblems } from "../judge/workloads.ts";
-import { idOf, idOfRef, isHelmHook, type Manifest, refOf } from "../model/manifest.ts";
-import { hasErrors, type Problem, unchecked } from "../model/problem.ts";
+import { idOf, idOfRef, isHelmTest, type Manifest } from "../model/manifest.ts";
+import { hasErrors, isError, type Outcome, type Problem, unchecked } from "../model/problem.ts";
+import type { ClusterState } from "../model/state.ts";
 import { assumeCrds, assumeNamespace, assumeObjects, notesOn } from "../plan/assumptions.ts";
-import type { Deployer, Outcome } from "./deployer.ts";
+import type { Deployer } from "./deployer.ts";
+import { readGraph } from "./graph.ts";
+import type { HelmDeployer } from "./helm.ts";
 import { expireJobs, runCronJobs } from "./jobs.ts";
+import { PlainDeployer } from "./plain.ts";
 import type { Trial } from "./trial.ts";
+
+const objectsOf = (manifests: readonly Manifest[]) => manifests.map(({ object }) => object);
 
 /**
  * Creates what the manifests expect from elsewhere.
  * @param next the manifests of the upgrade. If they bring such an object, that is its stand-in.
  */
-export async function prepare(
+async function prepare(
   trial: Trial,
   deployer: Deployer,
   next: readonly Manifest[] = [],
@@ -24,9 +37,10 @@ export async function prepare(
   const assumptions = [
     ...(ownNamespace ? [{ object: assumeNamespace(ownNamespace).object }] : []),
     ...assumeCrds(manifests, trial.kinds(), next),
-    ...assumeObjects(manifests),
+    ...assumeObjects(objectsOf(manifests)),
   ];
   const brought = new Map([...manifests, ...next].map(({ object }) => [idOf(object), object]));
+  trial.explained.clear();
   await trial.standIns.create(
     assumptions.map((assumption) => {
       const object = brought.get(idOf(assumption.object));
@@ -36,29 +50,69 @@ export async function prepare(
   await trial.cluster.idle();
 }
 
-/** Waits for the objects that a tool wrote, and adds their problems to the tool's own. */
-async function judgeRollout(trial: Trial, outcome: Outcome): Promise<Outcome> {
+/**
+ * Waits for the objects that a tool wrote, and adds their problems to the tool's own.
+ * @param before the release before an upgrade
+ */
+async function judgeRollout(
+  trial: Trial,
+  { manifests }: Deployer,
+  outcome: Outcome,
+  before?: ReleaseGraph,
+): Promise<Outcome & { graph?: ReleaseGraph }> {
   if (!outcome.isComplete) return outcome;
+  // What an upgrade has deleted gets one error, and then a stand-in, so that the rest is judged.
+  if (before) await trial.standIns.create(assumeObjects((await trial.state()).objects));
   const state = await trial.settle();
-  const refused = outcome.problems.flatMap(({ severity, object }) =>
-    severity === "error" && object ? idOfRef(object) : [],
-  );
-  const absent = new Set([...refused, ...trial.standIns.refused]);
-  const ofWorkloads = [...workloadProblems(state, absent), ...deletionProblems(state)];
-  const isSound = ofWorkloads.length === 0 && absent.size === 0;
+  const graph = await readGraph(trial, state, manifests);
+  const missing = missingObjectProblems(graph, before);
+  for (const problem of missing) trial.standIns.unlist(problem.missing!);
+  const absent = trial.absent();
+  const ofWorkloads = [
+    ...workloadProblems(state, absent),
+    ...deletionProblems(state),
+    ...(await runCronJobs(trial, state, absent)),
+  ];
+  const havePodsFailed = hasErrors(ofWorkloads);
   const problems = [
     ...outcome.problems,
+    ...missing,
     ...ofWorkloads,
-    ...(await runCronJobs(trial, state, absent)),
-    ...(isSound ? serviceProblems(state) : []),
+    ...missingPartProblems(graph, havePodsFailed),
+    ...(havePodsFailed || absent.size > 0 ? [] : selectorProblems(graph, before)),
     ...notesOn(state.objects).map(unchecked),
   ];
-  return { isComplete: true, problems };
+  return { isComplete: true, problems, graph };
 }
 
 export async function install(trial: Trial, deployer: Deployer): Promise<Outcome> {
   await prepare(trial, deployer);
-  return judgeRollout(trial, await deployer.install());
+  return judgeRollout(trial, deployer, await deployer.install());
+}
+
+/** Creates a chart's test hooks, waits for their pods, and deletes them. */
+export async function runTestHooks(
+  trial: Trial,
+  manifests: readonly Manifest[],
+): Promise<Problem[]> {
+  const tests = manifests.filter(
+    ({ object }) => isHelmTest(object) && !trial.recorder.written.has(idOf(object)),
+  );
+  if (tests.length === 0) return [];
+  const deployer = new PlainDeployer(tests, trial);
+  await prepare(trial, deployer);
+  const { problems } = await deployer.applyAtOnce();
+  const state = await trial.settle();
+  const ofPods = workloadProblems(
+    { ...state, objects: state.objects.filter(isHelmTest) },
+    trial.absent(),
+  );
+  await deployer.uninstall();
+  await trial.pause();
+  trial.explained.clear();
+  return [...problems, ...ofPods]
+    .filter(isError)
+    .map((problem) => ({ ...problem, details: ["`helm test` creates it"] }));
 }
 
 /** Installs the base. Returns why it could not, if that leaves nothing to upgrade. */
@@ -69,28 +123,28 @@ export async function installBase(
 ): Promise<Problem | undefined> {
   await prepare(trial, base, head.manifests);
   const { isComplete, problems } = await base.install();
-  if (!isComplete) return problems.find(({ severity }) => severity === "error") ?? problems.at(-1);
-  await trial.settle();
+  const { objects } = await trial.settle();
+  // What only the base expects says nothing about the input.
+  trial.standIns.notes.clear();
+  return isComplete && objects.length > 0 ? undefined : (problems.find(isError) ?? problems.at(-1));
+}
+
+export interface Upgrade extends Outcome {
+  readonly before: ClusterState;
+  readonly after: ClusterState;
+  readonly outages: readonly Problem[];
+}
+
+/** @param apply changes the release from `base` to `head` */
+export async function upgrade(
+  trial: Trial,
+  base: Deployer,
+  head: Deployer,
+  apply = () => head.upgrade(base.manifests),
+): Promise<Upgrade> {
   await expireJobs(trial);
-  return undefined;
-}
-
-/** Stands in for the objects that the upgrade has deleted and still uses. */
-async function replaceDeleted(trial: Trial, base: Deployer, head: Deployer): Promise<Problem[]> {
-  const ofBase = new Set(
-    base.manifests.filter(({ object }) => !isHelmHook(object)).map(({ object }) => idOf(object)),
-  );
-  const dropped = assumeObjects(head.manifests).filter(({ object }) => ofBase.has(idOf(object)));
-  const created = await trial.standIns.create(dropped);
-  return created.map((object) => ({
-    severity: "warning",
-    object: refOf(object),
-    message: "the upgrade deletes it, although it is still used",
-  }));
-}
-
-export async function upgrade(trial: Trial, base: Deployer, head: Deployer): Promise<Outcome> {
   const before = await trial.state();
+  const oldGraph = await readGraph(trial, before, base.manifests);
   const serving = servingServices(before.slices);
   const interrupted = new Set<string>();
   trial.onIdle = async () => {
@@ -98,17 +152,36 @@ export async function upgrade(trial: Trial, base: Deployer, head: Deployer): Pro
     for (const service of serving) if (!now.has(service)) interrupted.add(service);
   };
   await prepare(trial, head);
-  const applied = await head.upgrade(base.manifests);
-  const replaced = await replaceDeleted(trial, base, head);
-  const { isComplete, problems } = await judgeRollout(trial, applied);
+  const { isComplete, problems, graph } = await judgeRollout(trial, head, await apply(), oldGraph);
+  trial.onIdle = async () => {};
   const after = await trial.state();
-  const lost = lostClaimProblems(before, after);
-  const lostIds = new Set(lost.map(({ object }) => idOfRef(object!)));
-  const others = [...withChanges(problems, base.manifests, head.manifests), ...replaced].filter(
-    ({ object }) => !object || !lostIds.has(idOfRef(object)),
+  const deleted = deletedDataProblems(before, after);
+  const deletedIds = new Set(deleted.map(({ object }) => idOfRef(object!)));
+  const others = withChanges(problems, base.manifests, head.manifests).filter(
+    ({ object }) =>
+      !object ||
+      !(deletedIds.has(idOfRef(object)) || deletedIds.has(`/Namespace//${object.namespace}`)),
   );
-  const outages = hasErrors(problems) ? [] : outageProblems(after, interrupted);
-  return { isComplete, problems: [...lost, ...others, ...outages] };
+  return {
+    isComplete,
+    problems: [
+      ...deleted,
+      ...abandonedClaimProblems(before, after, trial.standIns.created),
+      ...others,
+    ],
+    before,
+    after,
+    outages: graph && !hasErrors(problems) ? outageProblems(after, graph, interrupted) : [],
+  };
+}
+
+/** It is meant to delete what the upgrade added, so only a refusal or a stuck rollout counts. */
+export async function rollBack(trial: Trial, head: Deployer, base: HelmDeployer): Promise<Outcome> {
+  const { isComplete, problems } = await base.rollBack();
+  if (!isComplete)
+    return { isComplete, problems: withChanges(problems, head.manifests, base.manifests) };
+  await prepare(trial, base, head.manifests);
+  return { isComplete, problems: workloadProblems(await trial.settle(), trial.absent()) };
 }
 
 export async function uninstall(trial: Trial, deployer: Deployer): Promise<Outcome> {

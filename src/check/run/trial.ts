@@ -35,7 +35,11 @@ export class Trial {
   readonly standIns: StandIns;
   /** Runs whenever the cluster is idle, before its clock moves on. */
   onIdle: () => Promise<void> = async () => {};
+  /** The IDs of the objects whose absence a problem explains. */
+  readonly explained = new Set<string>();
   readonly #signal: AbortSignal;
+  readonly #seenPods = new Set<string | undefined>();
+  #foreignPods = 0;
 
   constructor(cluster: CheckCluster, signal: AbortSignal) {
     this.cluster = cluster;
@@ -46,6 +50,21 @@ export class Trial {
 
   kinds(): Kinds {
     return new Kinds(this.cluster.kinds());
+  }
+
+  /** The IDs of the objects that are known to be missing. What needs one is not judged. */
+  absent(): Set<string> {
+    return new Set([...this.explained, ...this.standIns.refused.keys()]);
+  }
+
+  /** How many of the input's pods have reached a node. */
+  get podCount(): number {
+    return this.#seenPods.size - this.#foreignPods;
+  }
+
+  async ignorePresentPods(): Promise<void> {
+    await this.state();
+    this.#foreignPods = this.#seenPods.size;
   }
 
   async list<T>(collection: resources.Collection<T>): Promise<T[]> {
@@ -59,9 +78,11 @@ export class Trial {
       if (object) objects.push(object);
       else this.recorder.written.delete(id);
     }
+    const pods = await this.list(resources.pods);
+    for (const { metadata, spec } of pods) if (spec.nodeName) this.#seenPods.add(metadata.uid);
     return {
       objects,
-      pods: await this.list(resources.pods),
+      pods,
       replicaSets: await this.list(resources.replicaSets),
       daemonSets: await this.list(resources.daemonSets),
       events: await this.list(resources.coreEvents),

@@ -38,8 +38,11 @@ export class Workspace implements AsyncDisposable {
     const inherited = Object.entries(env).filter(
       ([name]) => !/^(HELM_(KUBE|NAMESPACE|DRIVER|DEBUG)|KUBERNETES_)/.test(name),
     );
+    // Git exports these to its hooks, and with them it takes any directory for the repository's top.
+    const ofGit = env.GIT_WORK_TREE ? /^GIT_INDEX_FILE$/ : /^GIT_(DIR|INDEX_FILE|PREFIX)$/;
+    const kept = inherited.filter(([name]) => !ofGit.test(name));
     // Helm spends a third of its short life on garbage collection.
-    this.#env = { GOGC: "800", ...Object.fromEntries(inherited), KUBECONFIG: "/dev/null" };
+    this.#env = { GOGC: "800", ...Object.fromEntries(kept), KUBECONFIG: "/dev/null" };
     mkdirSync(this.#path, { mode: 0o700 });
     mkdirSync(join(this.#path, "running"));
   }

@@ -11,6 +11,13 @@ export const shortLivedEngineOptions: Readonly<Record<string, string>> = {
   BUN_JSC_heapGrowthMaxIncrease: "1",
 };
 
+export const checkEngineOptions: Readonly<Record<string, string>> = {
+  ...shortLivedEngineOptions,
+  // Each cluster's scheduler has a WebAssembly memory. The engine has only a few fast ones, and
+  // collects the whole heap to free one.
+  BUN_JSC_useWasmFastMemory: "0",
+};
+
 export const denoOptions: Readonly<Record<string, string>> = {
   // By default, Deno polls sockets only in every 61st turn of a busy event loop. Work that yields
   // between slices, such as a long list, would then hold up every other request.

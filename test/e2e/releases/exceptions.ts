@@ -17,6 +17,12 @@ export const corrections: readonly Correction[] = [
     test: "up refuses a machine where no pod could start",
     wrongResult: "doctor and up refused a machine without nftables, although pods can run there",
   },
+  ...["a chart is upgraded from a Git revision", "standard input is checked"].map((test) => ({
+    releases: ["9f1a91162"],
+    file: "test/e2e/check.test.ts",
+    test,
+    wrongResult: "the whole report, which hid that no pod, or no later upgrade, had been checked",
+  })),
 ];
 
 /** The files of test/e2e/ that use more than commands and the API, and what that is. */

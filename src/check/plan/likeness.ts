@@ -1,0 +1,21 @@
+// Whether one name was meant to be another.
+
+/** Whether two names differ by one wrong, extra, missing or swapped character. */
+export function isMisspelling(a: string, b: string): boolean {
+  if (a === b || Math.abs(a.length - b.length) > 1 || Math.max(a.length, b.length) < 3)
+    return false;
+  let at = 0;
+  while (a[at] === b[at]) at++;
+  const endsMatch = (inA: number, inB: number): boolean => a.slice(at + inA) === b.slice(at + inB);
+  const isSwap = a[at] === b[at + 1] && a[at + 1] === b[at] && endsMatch(2, 2);
+  return isSwap || endsMatch(1, 1) || endsMatch(1, 0) || endsMatch(0, 1);
+}
+
+/** Whether one name is the other with a prefix, one more word, or a longer last word. */
+export function isVariant(a: string, b: string): boolean {
+  if (a.length > b.length) return isVariant(b, a);
+  if (b.endsWith(`-${a}`)) return true;
+  if (b.startsWith(a)) return /^-?[a-z0-9]+$/.test(b.slice(a.length));
+  const words = a.length < b.length ? b.split("-") : [];
+  return words.some((_, index) => words.toSpliced(index, 1).join("-") === a);
+}

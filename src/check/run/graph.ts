@@ -1,0 +1,76 @@
+// Reads the graph of a release's references from its cluster.
+import type { KubeObject } from "../../api/object.ts";
+import { selectorFields } from "../../api/rules/references/fields.ts";
+import { referenceGraph } from "../../api/rules/references/graph.ts";
+import { referencesOf } from "../../api/rules/references/references.ts";
+import { isTerminating } from "../judge/deletions.ts";
+import type { ReleaseGraph } from "../judge/references.ts";
+import {
+  groupKindOf,
+  idOf,
+  idOfRef,
+  isHelmHook,
+  type Manifest,
+  type ObjectRef,
+} from "../model/manifest.ts";
+import type { ClusterState } from "../model/state.ts";
+import { isHook, isKept } from "../plan/gitops.ts";
+import type { Trial } from "./trial.ts";
+
+/** The targets that Kubernetes, the surroundings or a controller have created. */
+async function findTargets(trial: Trial, targets: Iterable<ObjectRef>): Promise<KubeObject[]> {
+  const kinds = trial.kinds();
+  const found: KubeObject[] = [];
+  for (const target of targets) {
+    const { group, kind, namespace, name } = target;
+    const served = kinds.inAnyVersion(group, kind);
+    if (!served || served.namespaced !== Boolean(namespace) || /[/%]|^\.\.?$/.test(name)) continue;
+    const object = await trial.recorder.get({ ...served, namespace, name });
+    if (object && !isTerminating(object) && !trial.standIns.created.has(idOfRef(target)))
+      found.push(object);
+  }
+  return found;
+}
+
+/**
+ * It has what the cluster got, and not what was rendered beforehand, because `lookup` can make the
+ * two differ. Only hooks come from the manifests: they may be gone, or not be due yet.
+ */
+export async function readGraph(
+  trial: Trial,
+  state: ClusterState,
+  manifests: readonly Manifest[],
+): Promise<ReleaseGraph> {
+  const live = state.objects.filter((object) => !isTerminating(object));
+  const ids = new Set(live.map(idOf));
+  const hooks = manifests
+    .map(({ object }) => object)
+    .filter(
+      (object) =>
+        isHelmHook(object) && !ids.has(idOf(object)) && !selectorFields[groupKindOf(object)],
+    );
+  const rendered = new Set(manifests.map(({ object }) => idOf(object)));
+  // Hooks and kept objects outlive the release that had them.
+  const isLeftOver = (object: KubeObject): boolean =>
+    !rendered.has(idOf(object)) && (isHook(object) || isKept(object, "Prune"));
+  const objects = [...live.filter((object) => !isLeftOver(object)), ...hooks];
+  const outside = new Map(
+    objects.flatMap(referencesOf).map(({ target }) => [idOfRef(target), target]),
+  );
+  for (const id of ids) outside.delete(id);
+  const { links, selections } = referenceGraph([
+    ...live,
+    ...hooks,
+    ...(await findTargets(trial, outside.values())),
+    ...state.pods,
+  ]);
+  const sources = new Set(objects);
+  const absent = trial.absent();
+  return {
+    objects,
+    links: links.filter(
+      ({ source, target }) => sources.has(source) && !absent.has(idOfRef(target)),
+    ),
+    selections: selections.filter(({ source }) => sources.has(source)),
+  };
+}
