@@ -1,4 +1,6 @@
 // Runs the control plane with every Linux-only facility made to fail: see src/testing/as-macos.ts.
+//
+// @peers helm
 import { afterAll, expect, test } from "bun:test";
 import {
   existsSync,
@@ -9,7 +11,8 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
+import { helm } from "../../test/e2e/support/tools.ts";
 import { Client } from "../client/client.ts";
 import { HttpTransport } from "../client/http.ts";
 import { builtin } from "../client/resources.ts";
@@ -101,6 +104,13 @@ test.skipIf(lacks("kubectl"))(
     expect([...filesOf("fsync ").difference(filesOf("F_FULLFSYNC "))]).toEqual([]);
   },
 );
+
+test("check installs and upgrades a chart", async () => {
+  const chart = join(root, "examples/chart");
+  const command = [program, "check", chart, `--base=${chart}`, "--kubernetes-version=1.35"];
+  const withHelm = { ...env, PATH: `${dirname(helm())}:${env.PATH}` };
+  expect(await mustRun(command, { env: withHelm })).toContain("✓ rollback");
+});
 
 test("envtest's etcd and kube-apiserver serve requests", async () => {
   const assets = (await mustRun([program, "envtest"], { env })).trim();
