@@ -1,4 +1,6 @@
 // Explains a pod's scheduling against a snapshot of a live cluster.
+
+import type { Features } from "../api/features/gates.ts";
 import { gatesOf } from "../api/features/gates.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import type { StatusError } from "../api/status.ts";
@@ -28,7 +30,7 @@ export async function explainPod(
     transport,
     ...features
   }: Pick<
-    SchedulerOptions,
+    SchedulerOptions & Features,
     "configuration" | "plugins" | "transport" | "featureGates" | "kubernetesVersion"
   >,
 ): Promise<Explanation> {

@@ -118,6 +118,7 @@ function laggingStore(): { store: MemoryStore; lag(): void } {
       progress: (revision) => deliver(() => handlers.progress?.(revision)),
     });
     return {
+      hasImmediateProgress: true,
       cancel: () => open.cancel(),
       requestProgress() {
         const calls = held ?? [];
