@@ -13,6 +13,12 @@ export interface Correction {
 export const corrections: readonly Correction[] = [
   {
     releases: ["e3175e433"],
+    file: "test/e2e/ingress.test.ts",
+    test: "until an Ingress of its class exists",
+    wrongResult: "an Event advised up without --name, which creates a second cluster",
+  },
+  {
+    releases: ["e3175e433"],
     file: "test/e2e/host.test.ts",
     test: "up refuses a machine where no pod could start",
     wrongResult: "doctor and up refused a machine without nftables, although pods can run there",
