@@ -5,12 +5,11 @@ import { daemonSets, deployments, pods } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { ComponentStatus } from "../../platform/component.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
-import { getIfExists } from "../addons/objects.ts";
 import { SYSTEM_NAMESPACE } from "../kubeadm/images.ts";
 import { type SystemWorkload, systemWorkloads, WORKLOADS_STEP } from "../kubeadm/workloads.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { nodeName } from "../model/node-layout.ts";
-import { getCached, PROBE_TIMEOUT } from "./probes.ts";
+import { find, fromCache, PROBE_TIMEOUT } from "./probes.ts";
 import { absentRows, type Observed, type Workload } from "./workloads.ts";
 
 /** The causes need etcd, which may be down. */
@@ -33,8 +32,8 @@ async function workloadRows(
   const { target } = workload;
   // A workload that was just created may not be in the cache yet.
   const live =
-    (await getCached<Workload>(api, target)) ??
-    ((await waitAtMost(getIfExists(api, target), PROBE_TIMEOUT)) as Workload | undefined);
+    (await find<Workload>(api, target, fromCache)) ??
+    (await waitAtMost(find<Workload>(api, target), PROBE_TIMEOUT));
   // The real kind installs kindnet itself, in a cluster whose spec has no network.
   if (!live && !workload.isConfigured(cluster)) return [];
   const rows = absentRows(workload, live, observed);

@@ -20,11 +20,12 @@ const NAMESPACE = "kube-system";
 /** Read from the watch cache, so that `status` still works while etcd is down. */
 export const fromCache = { resourceVersion: "0" };
 
-export const getCached = <T>(
+export const find = <T>(
   api: ApiTransport,
   target: Target & { name: string },
+  options?: typeof fromCache,
 ): Promise<T | undefined> =>
-  api.get<T>(target, fromCache).catch((error: unknown) => {
+  api.get<T>(target, options).catch((error: unknown) => {
     if (!isNotFound(error)) throw error;
     return undefined;
   });
@@ -57,7 +58,7 @@ export async function dnsProblems(
 ): Promise<Problem[]> {
   if (!isServing(components, DNS_SERVICE_NAME) || !isServing(components, "kube-proxy")) return [];
   const target = { ...services, namespace: NAMESPACE, name: DNS_SERVICE_NAME };
-  const address = (await getCached<core.Service>(api, target))?.spec.clusterIP;
+  const address = (await find<core.Service>(api, target, fromCache))?.spec.clusterIP;
   const name = `kubernetes.default.svc.${cluster.clusterDomain}`;
   if (!address) return [problem("DnsFailing", name, "its Service does not exist")];
   try {
