@@ -99,6 +99,44 @@ const badFlag = (component: string, port: number): Breakage => ({
   cause: "no-such",
 });
 
+/** Holds up the API server's start for a second after it has begun to listen. */
+const silentWebhook = {
+  apiVersion: "admissionregistration.k8s.io/v1",
+  kind: "ValidatingWebhookConfiguration",
+  metadata: { name: "silent" },
+  webhooks: [
+    {
+      name: "silent.example.com",
+      clientConfig: { url: "https://127.0.0.1:9" },
+      rules: [
+        {
+          apiGroups: ["*"],
+          apiVersions: ["*"],
+          operations: ["CREATE", "UPDATE"],
+          resources: ["leases"],
+        },
+      ],
+      matchConditions: [
+        { name: "own", expression: "request.userInfo.username == 'system:apiserver'" },
+      ],
+      admissionReviewVersions: ["v1"],
+      sideEffects: "None",
+      failurePolicy: "Ignore",
+      timeoutSeconds: 2,
+    },
+  ],
+};
+
+const editDuringRestart = `nft 'table inet silent { chain in { type filter hook input priority 0; tcp dport 9 drop; }; }'
+  listener() { ss -Hltne 'src 127.0.0.1:6443' | grep -o 'ino:[0-9]*' || echo $before; }
+  before=$(listener)
+  ${addFlag("kube-apiserver", "--event-ttl=2h")}
+  ${waitWhile("[ $(listener) = $before ]")}
+  ${addFlag("kube-apiserver", "--v=1")}
+  before=$(listener)
+  ${waitWhile("[ $(listener) = $before ]")}
+  nft delete table inet silent`;
+
 const onAnyCluster: readonly Breakage[] = [
   killed("kube-apiserver"),
   killed("kubelet"),
@@ -147,9 +185,7 @@ export const kindBreakages: readonly Breakage[] = [
   {
     component: "kube-apiserver",
     how: "has its manifest edited while it restarts",
-    inflict: onNode(`${addFlag("kube-apiserver", "--event-ttl=2h")}
-      timeout 5 sh -c 'while ss -Hltn | grep -q :6443; do :; done' || true
-      ${addFlag("kube-apiserver", "--v=1")}`),
+    inflict: `${apply(silentWebhook)}; ${onNode(editDuringRestart)}`,
   },
   {
     component: "kube-apiserver",
