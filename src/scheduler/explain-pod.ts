@@ -1,7 +1,5 @@
 // Explains a pod's scheduling against a snapshot of a live cluster.
-
-import type { Features } from "../api/features/gates.ts";
-import { gatesOf } from "../api/features/gates.ts";
+import { type Features, gatesOf } from "../api/features/gates.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import type { StatusError } from "../api/status.ts";
 import { InformerFactory } from "../client/informer.ts";
