@@ -16,7 +16,7 @@ import {
   tryReadDir,
   tryReadJson,
 } from "../model/state-dir.ts";
-import { removeFromIndex } from "../model/state-index.ts";
+import { addToIndex, removeFromIndex } from "../model/state-index.ts";
 import { isDeleted } from "./missing.ts";
 
 /** The data directory of the cluster that `kubun install` creates. */
@@ -88,7 +88,10 @@ function fromIndexEntry(entry: IndexEntry): KnownCluster[] {
     return found ? [] : [{ path, name, id, state: "missing", missing: entry }];
   // The cluster's next start adds it to the index again, with its new path.
   if (!existsSync(runDir)) removeFromIndex(id);
-  return [];
+  if (!found?.cluster || name === undefined || found.name !== name) return [];
+  // An earlier cluster of this name is back, as from a CI cache. The name must lead to it.
+  addToIndex({ ...found.cluster, path });
+  return [found];
 }
 
 /**

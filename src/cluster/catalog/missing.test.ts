@@ -108,6 +108,16 @@ test("without a recorded mount point, an empty parent may be a disk that is not 
   expect(clusterToStart({ "data-dir": path }).dir.path).toBe(path);
 });
 
+test("a replaced cluster has its name again when its directory comes back", () => {
+  const path = create(join(root, "k"), "ci");
+  renameSync(path, join(root, "cache"));
+  create(clusterToStart({ name: "ci", "data-dir": path }).dir.path, "ci");
+  rmSync(path, { recursive: true });
+  renameSync(join(root, "cache"), path);
+  expect(clusterToStart({ name: "ci" }).dir.path).toBe(path);
+  expect(readIndex().map(({ id }) => id)).toEqual([new DataDir(path).read()!.id]);
+});
+
 test("a service waits until its data directory is back", async () => {
   const path = create(join(root, "k"));
   unmount(path);

@@ -78,7 +78,12 @@ export function forgetReplaced(missing: readonly IndexEntry[], path: string, nam
     (entry) => entry.path === path || (name !== undefined && entry.name === name),
   );
   if (replaced.some(mayBeUnmounted)) return;
-  for (const { id } of replaced) removeFromIndex(id);
+  for (const entry of replaced) {
+    removeFromIndex(entry.id);
+    process.stderr.write(
+      `the cluster ${entry.name ?? entry.id} is no longer in ${entry.path}, so this is a new one\n`,
+    );
+  }
 }
 
 /** Set by the units of `kubun install`. */
