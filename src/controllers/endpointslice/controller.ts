@@ -5,7 +5,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
-import { matchesLabels } from "../../api/rules/label-matcher.ts";
+
 import type { MonitoredComponent } from "../../api/rules/metrics-ports.ts";
 import { isNamespaceTerminating } from "../../api/status.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
@@ -42,7 +42,7 @@ class EndpointSliceController implements Controller {
   readonly #events: EventSink;
   readonly #queue: WorkQueue;
   readonly #services: Informer<coreV1.Service>;
-  readonly #pods: Informer<coreV1.Pod>;
+  readonly #podsOf: (service: coreV1.Service) => coreV1.Pod[];
   readonly #slices: Informer<discoveryV1.EndpointSlice>;
   readonly #nodes: Informer<coreV1.Node>;
   readonly #components: ComponentEndpoints | undefined;
@@ -65,14 +65,16 @@ class EndpointSliceController implements Controller {
       queueOptions(ctx, workers),
     );
     this.#services = ctx.informers.for(services);
-    this.#pods = ctx.informers.for(pods);
+    const allPods = ctx.informers.for(pods);
     this.#nodes = ctx.informers.for(nodes);
     this.#slices = ctx.informers
       .for(endpointSlices)
       .addIndex(SERVICE_INDEX, (s) => (serviceKey(s) ? [serviceKey(s)!] : []));
     const enqueue = (s: coreV1.Service) => this.#queue.add(keyOf(s));
     this.#services.on({ add: enqueue, update: (_, s) => enqueue(s), delete: enqueue });
-    enqueueServicesOnPodChange(this.#pods, this.#services, (key) => this.#queue.add(key));
+    this.#podsOf = enqueueServicesOnPodChange(allPods, this.#services, (key) =>
+      this.#queue.add(key),
+    );
     this.#components = watchComponents(ctx, components, (key) => this.#queue.add(key));
     const enqueueSlice = (slice: discoveryV1.EndpointSlice) => {
       const key = serviceKey(slice);
@@ -157,9 +159,7 @@ class EndpointSliceController implements Controller {
     const wait = this.#throttle.remainingDelay(key);
     if (wait !== undefined) return { requeueAfter: wait };
     const writes = this.#throttle.run(key, () => {
-      const matching = this.#pods.lister
-        .list(service.metadata.namespace)
-        .filter((p) => matchesLabels(selector, p.metadata.labels));
+      const matching = this.#podsOf(service);
       return reconcileSlices({
         service,
         pods: this.#components?.withPlaceholderPods(service, matching) ?? matching,

@@ -5,15 +5,23 @@ import type { Informer } from "../../client/informer.ts";
 import { keyOf } from "../../client/resources.ts";
 import { endpointChanged } from "./endpoints.ts";
 
-/** When a pod changes, calls `add` with each Service that selected it before or selects it now. */
+/**
+ * When a pod changes, calls `add` with each Service that selected it before or selects it now.
+ * Returns a function that gives a Service's pods, and scans its namespace only once for each version.
+ */
 export function enqueueServicesOnPodChange(
   pods: Informer<coreV1.Pod>,
   services: Informer<coreV1.Service>,
   add: (key: string) => void,
-): void {
+): (service: coreV1.Service) => coreV1.Pod[] {
+  /** The keys of the pods that a Service has selected since its last sync. */
+  const selected = new WeakMap<coreV1.Service, Set<string>>();
   const enqueue = (pod: coreV1.Pod) => {
     for (const service of services.lister.list(pod.metadata.namespace))
-      if (matchesLabels(service.spec?.selector, pod.metadata.labels)) add(keyOf(service));
+      if (matchesLabels(service.spec?.selector, pod.metadata.labels)) {
+        selected.get(service)?.add(keyOf(pod));
+        add(keyOf(service));
+      }
   };
   pods.on({
     add: enqueue,
@@ -24,4 +32,15 @@ export function enqueueServicesOnPodChange(
     },
     delete: enqueue,
   });
+  return (service) => {
+    const keys = selected.get(service);
+    const candidates = keys
+      ? [...keys].flatMap((key) => pods.lister.get(key) ?? [])
+      : pods.lister.list(service.metadata.namespace);
+    const matching = candidates.filter(({ metadata }) =>
+      matchesLabels(service.spec?.selector, metadata.labels),
+    );
+    if (!keys || keys.size > matching.length) selected.set(service, new Set(matching.map(keyOf)));
+    return matching;
+  };
 }
