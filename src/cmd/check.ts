@@ -17,6 +17,9 @@ import { describeFailure } from "./model/failure.ts";
 import { bool, command, type Flag, list, optionalText, text, UsageError } from "./model/flags.ts";
 import { output } from "./model/shared-flags.ts";
 
+/** Keeps large CRDs on the main thread, where no other client waits for it. */
+const OFFLOAD_THRESHOLD_FACTOR = 10;
+
 const versionList = list(
   "LIST",
   [],
@@ -70,6 +73,8 @@ function print(report: CheckReport, format: "text" | "json"): void {
 async function check(request: CheckRequest, signal: AbortSignal): Promise<CheckReport> {
   showProgress("… starting");
   try {
+    const { scaleOffloadThresholds } = await import("../apiserver/offload/weight.ts");
+    scaleOffloadThresholds(OFFLOAD_THRESHOLD_FACTOR);
     const { checkInProcess } = await import("../library/check-cluster.ts");
     return await checkInProcess(request, {
       signal,

@@ -87,11 +87,14 @@ describe("a reference that leads nowhere", () => {
     ]);
   });
 
-  test("is an error if it is a misspelled API group", async () => {
-    expect(linesOf(await checkOf([object("networking.k8s.com/v1/Ingress", "web")]))).toEqual([
-      'error install Ingress web: no matches for kind "Ingress" in version "networking.k8s.com/v1"',
-    ]);
-  });
+  test.each(["networking.k8s.com", "network.k8s.io"])(
+    "is an error if it is the API group %s",
+    async (group) => {
+      expect(linesOf(await checkOf([object(`${group}/v1/Ingress`, "web")]))).toEqual([
+        `error install Ingress web: no matches for kind "Ingress" in version "${group}/v1"`,
+      ]);
+    },
+  );
 
   test("is an error if the upgrade deletes its target", async () => {
     const kept = [ingress("web", "front"), service("db")];
@@ -194,6 +197,26 @@ describe("an upgrade", () => {
     ).toEqual([
       ["warning", "web", "also Service web-headless"],
       ["warning", "db", "the old value stays in Deployment stale"],
+    ]);
+  });
+
+  test("warns about pods that lose their PVC, their nodes or their scheduler", async () => {
+    const claim = object("v1/PersistentVolumeClaim", "data", { spec: claimSpec() });
+    const pod = mounting("data");
+    const container = { volumeMounts: [{ name: "data", mountPath: "/data" }] };
+    const report = await checkOf(
+      [
+        claim,
+        deployment("a", { pod }),
+        deployment("b", { pod: { nodeSelector: { "kubernetes.io/os": "linx" } } }),
+        deployment("c", { pod: { schedulerName: "other" } }),
+      ],
+      { base: [claim, deployment("a", { pod, container }), deployment("b"), deployment("c")] },
+    );
+    expect(linesOf(report)).toEqual([
+      "warning upgrade Deployment a: the upgrade no longer mounts its PVC at /data",
+      "warning upgrade Deployment b: its new pods select none of the nodes that the base could run on",
+      "warning upgrade Deployment c: its new pods are not scheduled, unlike those of the base",
     ]);
   });
 

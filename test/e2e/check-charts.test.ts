@@ -284,6 +284,7 @@ describe("a chart", () => {
     ["{{ fail .Values.db.password }}", "db: {password: hunter22}"],
     ["", "word: *hunter22"],
     ["", "pin: hunter22"],
+    ["apiVersion: v1\nkind: Secret\nmetadata: {name: a}\nstringData: {a:hunter22}", ""],
     [
       fileOf([object("v1/ConfigMap", "a", {}, { labels: { a: "{{ trunc 9 .Values.token }}" } })]),
       "token: hunter22!!!",
@@ -308,7 +309,8 @@ test("a repository's changed charts are checked as ct would, and reported to Git
   });
   const dependencies = [{ name: "common", version: "1.x", repository: "file://../common" }];
   using project = new Project({
-    "ct.yaml": "chart-dirs: [charts]\nexcluded-charts: [excluded]\n",
+    "ct.yaml":
+      "chart-dirs: [charts]\nexcluded-charts: [excluded]\nhelm-extra-set-args: --set tier=a\n",
     ...library("a"),
     ...chart("charts/worker", tiered("{{ include `tier` . }}"), { dependencies }),
     ...Object.assign(
@@ -323,7 +325,8 @@ test("a repository's changed charts are checked as ct would, and reported to Git
   await project.git("checkout", "work");
   project.write({
     ...library("b"),
-    "charts/api/ci/default-values.yaml": "",
+
+    "charts/api/ci/other.yml": "",
     "charts/api/ci/ha-values.yaml": "replicas: 2\n",
     ...chart("charts/broken", "\n{{ nonsense }}"),
     ...chart("charts/excluded", "{{ nonsense }}"),
@@ -331,7 +334,7 @@ test("a repository's changed charts are checked as ct would, and reported to Git
     ...chart("charts/known", tiered("b")),
     "charts/known/.kubun-check.yaml":
       "accept: [{object: Deployment web, message: immutable, reason: not released yet}]\n",
-    ...chart("charts/new", tiered("a")),
+    ...chart("charts/new", tiered("{{ required `a tier` .Values.tier }}")),
     ...chart("charts/web", tiered("b"), { version: "2.0.0" }),
   });
   const { code, stdout } = await project.bash(
@@ -342,7 +345,7 @@ test("a repository's changed charts are checked as ct would, and reported to Git
   expect(
     stdout.replace(/^::.*\n/gm, ""),
   ).toBe(`6 of 7 charts changed; checked 6 pods on Kubernetes 1.35
-✓ api     ci/default-values.yaml, ci/ha-values.yaml
+✓ api     default, ci/ha-values.yaml
 ? broken  default: could not be checked
     charts/broken: parse error at (broken/templates/all.yaml:2): function "nonsense" not defined
 ! known   default: upgrade from main
@@ -355,6 +358,10 @@ ${finding("web")}
       accepted: breaking changes from 1.0.0 to 2.0.0
 ✗ worker  default: upgrade from main
 ${finding("worker")}
+Not checked:
+  charts/api: ci/other.yml, because only ci/*-values.yaml is a case
+  charts/excluded, which is excluded or a library chart
+  examples/other, which is excluded or a library chart
 `);
   expect(code).toBe(1);
   expect(stdout).toContain("::error file=charts/broken/templates/all.yaml,line=2,");
@@ -364,6 +371,23 @@ ${finding("worker")}
     code: 2,
   });
   expect(await project.check(["charts/api", ONE_NAME])).toMatchObject(
-    printing(0, "Not checked: ci/default-values.yaml, ci/ha-values.yaml"),
+    printing(0, "Not checked: ci/ha-values.yaml"),
   );
 });
+
+test.skipIf(lacks("kubectl"))(
+  "a directory has its kustomizations, unless they are alternatives",
+  async () => {
+    using project = new Project({
+      "apps/base/kustomization.yaml": "resources: [web.yaml]\n",
+      "apps/base/web.yaml": [deployment("web")],
+      "apps/prod/kustomization.yaml": "resources: [../base/]\nreplicas: [{name: web, count: 2}]\n",
+      "apps/DB.YAML": [deployment("db")],
+    });
+    expect(await project.check(["apps"])).toMatchObject(printing(0, "Checked 3 pods"));
+    project.write({ "apps/test/kustomization.yaml": "resources: [../base]\n" });
+    expect(await project.check(["apps"])).toMatchObject(
+      refusing(/apps.prod and apps.test both have Deployment web/),
+    );
+  },
+);

@@ -94,6 +94,8 @@ async function judge(directory: string, files: readonly string[]): Promise<void>
 }
 
 async function countMisses(directory: string): Promise<void> {
+  const options = { kubernetesVersions: ["1.34"] };
+  const passed = new Set<string>();
   const results: { group: string; isFound: boolean }[] = [];
   for (const file of readdirSync(directory)
     .filter((name) => name.endsWith(".json"))
@@ -102,9 +104,12 @@ async function countMisses(directory: string): Promise<void> {
       join(directory, file),
     );
     if (harm.length === 0) continue;
+    if (!passed.has(soundChart) && !(await check(soundChart, { ...options, base: soundChart })).ok)
+      throw new Error(`${soundChart} fails without a mistake`);
+    passed.add(soundChart);
     const chart = join(directory, basename(file, ".json"));
     const base = isUpgrade ? soundChart : undefined;
-    const report = await check(chart, { base, kubernetesVersions: ["1.34"] });
+    const report = await check(chart, { ...options, base });
     writeFileSync(`${chart}.txt`, formatText(report));
     const scenario = isUpgrade ? "upgrade" : "install";
     if (report.ok) console.log(`missed ${chart}: ${scenario}: ${description}: ${harm[0]}`);

@@ -108,3 +108,30 @@ export function abandonedClaimProblems(
     ];
   });
 }
+
+/** Finds the workloads that go on without a PVC, and with no other volume in its place. */
+export function unmountedClaimProblems(before: ClusterState, after: ClusterState): Problem[] {
+  const exists = uidsOf([...after.claims, ...podsByWorkload(after).keys()]);
+  const mounts = Map.groupBy(mountsOf(after), ({ workload }) => idOf(workload));
+  const isReplaced = ({ workload, volume, path, claim }: Mount): boolean | undefined =>
+    mounts
+      .get(idOf(workload))
+      ?.some(
+        (next) =>
+          next.path &&
+          (next.path === path ||
+            next.volume === volume ||
+            next.claim?.metadata.uid === claim!.metadata.uid),
+      );
+  return mountsOf(before)
+    .filter(
+      ({ workload, claim, path }) =>
+        path && exists.has(claim?.metadata.uid) && exists.has(workload.metadata.uid),
+    )
+    .filter((mount) => !isReplaced(mount))
+    .map(({ workload, path }) => ({
+      severity: "warning",
+      object: refOf(workload),
+      message: `the upgrade no longer mounts its PVC at ${path}`,
+    }));
+}

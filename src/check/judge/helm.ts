@@ -4,10 +4,12 @@ import type { Problem } from "../model/problem.ts";
 import { unservedProblem } from "./requests.ts";
 
 /**
- * The template that Helm's error names, or else Chart.yaml.
+ * The template or the values file that Helm's error names, or else Chart.yaml.
  * @param chart the path of the chart, which replaces its name in the path of a template
  */
 export function placeInHelmError(message: string, chart: string): Place {
+  const values = /^failed to parse (.+?): /.exec(message)?.[1];
+  if (values) return { file: values };
   const [, file = "Chart.yaml", line] =
     /(?:^|[\s(])[\w.-]+\/((?:charts\/\S+?\/)?templates\/[^\s:)]+)(?::(\d+))?/.exec(message) ?? [];
   return { file: chart === "." ? file : `${chart}/${file}`, line: line ? Number(line) : undefined };

@@ -26,7 +26,7 @@ export interface ReleaseGraph extends ReferenceGraph {
 
 const wordsIn = (value: unknown): string[] => JSON.stringify(value).match(/[\w.-]+/g) ?? [];
 
-const argumentsOf = (object: KubeObject): string[] =>
+export const argumentsOf = (object: KubeObject): string[] =>
   ["command|args", "env.value"].flatMap((path) =>
     wordsIn(textsAt(podTemplateOf(object), `spec.${CONTAINERS}.${path}`)),
   );

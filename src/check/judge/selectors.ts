@@ -6,9 +6,18 @@ import { CRD, idOf, isHelmHook, isKind, podTemplateOf, refOf, titleOf } from "..
 import type { Problem } from "../model/problem.ts";
 import { isBuiltin } from "../plan/kinds.ts";
 import { isMisspelling, isVariant } from "../plan/likeness.ts";
-import type { ReleaseGraph } from "./references.ts";
+import { argumentsOf, type ReleaseGraph } from "./references.ts";
 
 const withoutDigits = (text: string): string => text.replace(/\d/g, "");
+
+/** Whether a Service's pods declare none of its target ports, and have none in their arguments. */
+function reachesNoPort({ source, objects, faults }: Selection): boolean {
+  const { ports = [] } = (source as core.Service).spec;
+  const words = new Set(objects.flatMap(argumentsOf));
+  return (
+    faults.length === ports.length && !ports.some(({ targetPort }) => words.has(String(targetPort)))
+  );
+}
 
 class SelectorJudge {
   readonly #workloads: readonly KubeObject[];
@@ -54,20 +63,23 @@ class SelectorJudge {
     return meant && `${titleOf(refOf(workload))} has ${meant.join("=")}`;
   }
 
-  #contradiction(selection: Selection): string | undefined {
+  #contradiction(selection: Selection): Pick<Problem, "severity" | "details"> | undefined {
     for (const workload of this.#workloads) {
       const nearMiss = this.#nearMiss(selection, workload);
-      if (nearMiss) return nearMiss;
+      if (nearMiss) return { severity: "error", details: [nearMiss] };
     }
     const [earlier] = this.#before.get(idOf(selection.source))?.objects ?? [];
+    if (!earlier) return undefined;
     // A policy that has outlived its pods does no harm.
-    if (!earlier || this.#addsResources || selection.source.kind === "NetworkPolicy")
-      return undefined;
-    return `before the upgrade, it selected ${titleOf(refOf(earlier))}`;
+    const mayBeMeant = this.#addsResources || selection.source.kind === "NetworkPolicy";
+    return {
+      severity: mayBeMeant ? "warning" : "error",
+      details: [`before the upgrade, it selected ${titleOf(refOf(earlier))}`],
+    };
   }
 
   judge(selection: Selection, { type, field, message }: Fault): Problem {
-    const { source, faults } = selection;
+    const { source } = selection;
     const object = refOf(source);
     const problem = { object, field, message };
     const assume = (what: string): Problem => ({
@@ -77,11 +89,11 @@ class SelectorJudge {
     });
     if (type === "port") return { ...problem, severity: "error" };
     if (type === "undeclared-port")
-      return faults.length === (source as core.Service).spec.ports!.length
+      return reachesNoPort(selection)
         ? { ...problem, severity: "warning" }
         : assume("listen on ports that they do not declare");
     const contradiction = this.#contradiction(selection);
-    if (contradiction) return { ...problem, severity: "error", details: [contradiction] };
+    if (contradiction) return { ...problem, ...contradiction };
     const isExpected =
       this.#hasOperator || object.namespace === "kube-system" || object.kind !== "Service";
     return {

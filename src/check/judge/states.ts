@@ -1,7 +1,9 @@
 // Compares the cluster after an upgrade with the cluster before it, and with a new install.
 import { deepEqual } from "../../api/equal.ts";
 import type { CustomResourceDefinition } from "../../api/gen/apiextensions/v1.ts";
+import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { matchesNodeSelectorAndAffinity } from "../../api/rules/node-affinity.ts";
 import { dataOf } from "../../api/rules/references/objects.ts";
 import { referencesOf } from "../../api/rules/references/references.ts";
 import {
@@ -110,6 +112,25 @@ export function staleEnvironmentProblems(before: ClusterState, after: ClusterSta
     message: `the upgrade changes ${listOf(uses.map(({ key }) => key))}, but does not restart the pods that have it in their environment`,
     details: [`the old value stays in ${listOf(uses.map(({ workload }) => workload))}`],
   }));
+}
+
+/** Finds the workloads that ran, and that now need a node or a scheduler that the base did not. */
+export function placementProblems(before: ClusterState, after: ClusterState): Problem[] {
+  const isPlaced = ({ spec }: core.Pod): boolean => Boolean(spec.nodeName);
+  const ran = new Set(
+    [...podsByWorkload(before)].flatMap(([workload, pods]) =>
+      pods.every(isPlaced) ? idOf(workload) : [],
+    ),
+  );
+  return [...podsByWorkload(after)].flatMap(([workload, pods]): Problem[] => {
+    const { spec } = podTemplateOf(workload)!;
+    const fits = before.nodes.some((node) => matchesNodeSelectorAndAffinity(spec, node));
+    if (!ran.has(idOf(workload)) || (fits && pods.every(isPlaced))) return [];
+    const message = fits
+      ? "its new pods are not scheduled, unlike those of the base"
+      : "its new pods select none of the nodes that the base could run on";
+    return [{ severity: "warning", object: refOf(workload), message }];
+  });
 }
 
 interface Schema {

@@ -88,6 +88,8 @@ export interface CheckReport {
   readonly notChecked: readonly string[];
   /** For several charts: how many there are, changed or not. */
   readonly charts?: number;
+  /** For several charts with a Git base. */
+  readonly changedCharts?: number;
   /** For several charts. The other fields then sum these up. */
   readonly cases?: readonly CheckCase[];
 }

@@ -103,12 +103,19 @@ function assumeCrd(resources: readonly KubeObject[]): Assumption {
   return { object, note: `the CRD of ${kind} (${group}) is assumed, and accepts any fields` };
 }
 
-/** Whether a "group/Kind" is another with a slip, or with another top-level domain. */
+/** Whether a "group/Kind" is another with a slip, or with a wrong domain. */
 function isMistakeFor(groupKind: string, known: string): boolean {
   const withoutDomain = (text: string): string => text.replace(/\.\w+\//, "/");
+  const [group = "", kind] = groupKind.split("/");
+  // Such as "apps.k8s.io", "core.k8s.io" or "network.k8s.io".
+  const isGuessed =
+    /^\w+\.(k8s|kubernetes)\.io$/.test(group) &&
+    known.endsWith(`/${kind}`) &&
+    (known.startsWith("/") || known.startsWith(group.slice(0, 3)));
   // TCPRoute and UDPRoute, or IPv4Pool and IPv6Pool, are both meant.
   const capitalsOf = (text: string): string => text.replace(/.*\/|[a-z]/g, "");
   return (
+    isGuessed ||
     withoutDomain(groupKind) === withoutDomain(known) ||
     (isMisspelling(groupKind, known) && capitalsOf(groupKind) === capitalsOf(known))
   );

@@ -77,13 +77,16 @@ function chartLines(label: string, cases: readonly CheckCase[]): string[] {
   const nameOf = ({ values = "default", report }: CheckCase): string =>
     report?.ok && report.pods === 0 ? `${values} (no pods)` : values;
   const resultOf = ({ report, error }: CheckCase): string =>
-    JSON.stringify(error ?? report!.findings);
+    JSON.stringify(error ?? [report!.findings, report!.upgrade?.deleted]);
   return [...Map.groupBy(cases, resultOf).values()].flatMap((same) => {
     const { report, error } = same[0]!;
     const title = `${label}  ${listOf(same.map(nameOf))}`;
     if (!report) return [`? ${title}: could not be checked`, `    ${error!.message}`];
-    if (report.findings.length === 0) return [`✓ ${title}`];
-    return [...Map.groupBy(report.findings, stepOf)].flatMap(([step, findings]) => {
+    const effects = report.upgrade?.deleted.length
+      ? [`    the upgrade ${describeEffects(report.upgrade)}`]
+      : [];
+    if (report.findings.length === 0) return [`✓ ${title}`, ...effects];
+    const lines = [...Map.groupBy(report.findings, stepOf)].flatMap(([step, findings]) => {
       const hasFailed = findings.some(isError);
       return [
         `${hasFailed ? "✗" : "!"} ${title}: ${titleOfStep(step, report)}`,
@@ -92,6 +95,7 @@ function chartLines(label: string, cases: readonly CheckCase[]): string[] {
           .map((line) => `  ${line}`),
       ];
     });
+    return [...lines, ...effects];
   });
 }
 
@@ -101,7 +105,8 @@ function repositoryLines(report: CheckReport, cases: readonly CheckCase[]): stri
   const labels = new Set(names).size === names.length ? names : byChart.map(([chart]) => chart);
   const width = Math.max(...labels.map(({ length }) => length));
   const total = count(report.charts!, "chart");
-  const scope = byChart.length < report.charts! ? `${byChart.length} of ${total} changed` : total;
+  const scope =
+    report.changedCharts === undefined ? total : `${report.changedCharts} of ${total} changed`;
   return [
     `${scope}; checked ${podsOf(report)} on Kubernetes ${report.kubernetesVersions.join(", ")}`,
     ...byChart.flatMap(([, own], index) => chartLines(labels[index]!.padEnd(width), own)),

@@ -174,10 +174,9 @@ export function mergeResults(
   };
 }
 
-/** @param charts how many there are, changed or not */
 export function mergeCases(
   cases: readonly CheckCase[],
-  charts: number,
+  notes: readonly string[],
   { versions, base }: CheckRequest,
 ): CheckReport {
   const reports = cases.flatMap(({ report }) => report ?? []);
@@ -198,13 +197,13 @@ export function mergeCases(
     ),
     findings: [...new Map(findings.map((finding) => [JSON.stringify(finding), finding])).values()],
     notChecked: [
+      ...notes,
       ...new Set(
         cases.flatMap(
           ({ chart, report }) => report?.notChecked.map((note) => `${chart}: ${note}`) ?? [],
         ),
       ),
     ],
-    charts,
     cases,
   };
 }

@@ -1,5 +1,6 @@
 // Keeps the values of Secrets out of messages. The API server and Helm quote what they refuse.
 import type { KubeObject } from "../../api/object.ts";
+import { dataOf } from "../../api/rules/references/objects.ts";
 import { referencesOf } from "../../api/rules/references/references.ts";
 import { isKind } from "../model/manifest.ts";
 
@@ -8,6 +9,8 @@ const MIN_LENGTH = 6;
 const HIDDEN = "<redacted>";
 
 const URL_PASSWORD = /(?<=:\/\/[^\s/:@]*:)[^\s/]+(?=@)/g;
+
+const ENV_VALUE = /(?<=\.env\[[^\]]*\]\.value: expected string, got ).*/;
 
 const leavesOf = (value: unknown): string[] =>
   typeof value === "object"
@@ -20,9 +23,12 @@ function valuesOf(secret: KubeObject): string[] {
   const { data, stringData } = secret as { data?: unknown; stringData?: unknown };
   const encoded = leavesOf(data);
   const decoded = encoded.map((value) => Buffer.from(value, "base64").toString());
-  return [...encoded, ...decoded, ...leavesOf(stringData)];
+  // Without a space, YAML reads `{password:abc}` as one key.
+  const inKeys = Object.keys(dataOf(secret)).flatMap((key) => /[:=](.+)/.exec(key)?.[1] ?? []);
+  return [...encoded, ...decoded, ...inKeys, ...leavesOf(stringData)];
 }
 
+const LABEL_KEY = /^[a-z0-9.-]+\.(io|com)\/[a-z.-]+$/;
 const SECRET_NAME = /pass|pwd|secret|token|key|credential|salt|dsn|licen[cs]e|connection|cookie/i;
 /** These values say where a secret is, or how it is used. */
 const PLAIN_NAME =
@@ -39,6 +45,7 @@ export function secretValuesIn(value: unknown, path: readonly string[] = []): st
     });
   if (value === undefined || typeof value === "boolean" || value === "") return [];
   const text = String(value);
+  if (LABEL_KEY.test(text)) return [];
   const isNamed =
     path.slice(-2).some((name) => SECRET_NAME.test(name)) && !PLAIN_NAME.test(path.at(-1)!);
   const looksRandom = /^(?=.*[a-z])(?=.*[A-Z])(?=.*\d)\S{10,}$/.test(text);
@@ -121,10 +128,9 @@ export function redactorOf(
     !names.has(quoted) &&
     values.some((value) => value.includes(quoted));
   return (text, isAboutSecret = false) => {
-    const result = hide(text, values, isAboutSecret).replace(
-      /(?<=(?:value:|from|to) ")[^"]*/g,
-      (quoted) => (isPart(quoted) ? HIDDEN : quoted),
-    );
+    const result = hide(text, values, isAboutSecret)
+      .replace(ENV_VALUE, HIDDEN)
+      .replace(/(?<=(?:value:|from|to) ")[^"]*/g, (quoted) => (isPart(quoted) ? HIDDEN : quoted));
     return isAboutSecret
       ? result.replace(/(?<=, got ).*|(?<=invalid character )'.*?'/g, HIDDEN)
       : result;

@@ -5,6 +5,7 @@ import { InputError } from "../model/manifest.ts";
 import { assumed, type Problem } from "../model/problem.ts";
 import { readMetadata } from "./chart.ts";
 import { dependenciesOf, localSourceOf } from "./dependencies.ts";
+import { entriesBelow } from "./directory.ts";
 import { isChart, isWithin, type Location } from "./files.ts";
 import type { Revision } from "./git.ts";
 import { isKustomization, pathsIn } from "./kustomize.ts";
@@ -55,8 +56,10 @@ export class GitBase implements Base {
         ? this.#findChart(location)
         : this.findFile(location.path));
       if (!path) continue;
-      const copy = { ...location, path };
-      await this.#copyReferenced(copy, notes, new Set());
+      const moved = relative(this.#realPath(location.path), this.#revision.pathOfOriginal(path));
+      const copy = { name: join(location.name, moved), path };
+      const visited = new Set<string>();
+      for (const entry of entriesBelow(copy)) await this.#copyReferenced(entry, notes, visited);
       copies.push(copy);
     }
     return copies;

@@ -1,9 +1,9 @@
 // A whole check: finds its cases, runs the scenario on each version, and merges the results.
-import { existsSync } from "node:fs";
+import { existsSync, realpathSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { basename, join, relative, resolve } from "node:path";
 import { type Acceptance, strictly } from "../judge/verdict.ts";
-import { InputError } from "../model/manifest.ts";
+import { BrokenInput, InputError } from "../model/manifest.ts";
 import { listOf, type Problem, unchecked } from "../model/problem.ts";
 import type { CheckCase, CheckReport } from "../model/report.ts";
 import type { CheckRequest } from "../model/request.ts";
@@ -16,9 +16,9 @@ import type { StartCluster } from "./cluster.ts";
 import { below, isChart, isWithin, type Location, locate, STDIN } from "./files.ts";
 import { Revision } from "./git.ts";
 import { type Case, InputReader, type Inputs } from "./inputs.ts";
-import { findCharts, isAffected } from "./repository.ts";
+import { findCharts, isAffected, uncoveredCharts } from "./repository.ts";
 import { allEnded, runScenario } from "./scenario.ts";
-import { ciValuesOf, readAcceptances } from "./settings.ts";
+import { casesOf, ciFilesOf, ciValuesOf, readAcceptances, readCtSettings } from "./settings.ts";
 import { Workspace } from "./workspace.ts";
 
 export interface CheckControls {
@@ -67,6 +67,8 @@ class Check {
   readonly #controls: CheckControls;
   readonly #locations: readonly Location[];
   readonly #reader: InputReader;
+  /** What is left out of a repository as a whole. */
+  readonly #notes: string[] = [];
 
   constructor(
     request: CheckRequest,
@@ -83,7 +85,7 @@ class Check {
   }
 
   run(): Promise<CheckReport> {
-    const charts = findCharts(this.#locations, this.#request.cwd);
+    const charts = findCharts(this.#locations, this.#request.cwd, this.#notes);
     return charts ? this.#checkCharts(charts) : this.#checkOne();
   }
 
@@ -126,6 +128,11 @@ class Check {
   ): Promise<readonly Location[]> {
     const { values, with: surroundings, cwd } = this.#request;
     const files = await revision.changedFiles();
+    for (const path of uncoveredCharts(charts, files, revision.files)) {
+      const why = isChart(path) ? "is excluded or a library chart" : "has no Chart.yaml any more";
+      if (this.#locations.some((given) => isWithin(realpathSync(given.path), path)))
+        this.#notes.push(`${relative(realpathSync(cwd), path)}, which ${why}`);
+    }
     const shared = [...values, ...surroundings]
       .map((path) => locate(path, cwd))
       .filter(({ path }) => path !== STDIN && !/^\/(dev|proc)\//.test(path));
@@ -142,15 +149,22 @@ class Check {
     const opened = await this.#openBase("merge-base");
     const changed = opened instanceof Revision ? await this.#changedCharts(charts, opened) : charts;
     const cases = changed.flatMap((chart): Case[] => {
-      const files = ciValuesOf(chart.path);
+      const files = casesOf(chart.path);
+      const others = ciFilesOf(chart.path).filter((file) => !files.includes(file));
+      if (others.length > 0)
+        this.#notes.push(
+          `${chart.name}: ${listOf(others)}, because only ci/*-values.yaml is a case`,
+        );
       const base = opened && this.#baseOf(chart, opened);
-      return (files.length > 0 ? files : [undefined]).map((values) => ({
+      const { overrides } = readCtSettings(chart.path, this.#request.cwd);
+      return files.map((values) => ({
         locations: [chart],
         values,
+        overrides,
         base,
       }));
     });
-    const results: CheckCase[] = [];
+    const results: (CheckCase | undefined)[] = [];
     const queue = cases.entries();
     const work = async (): Promise<void> => {
       for (const [index, each] of queue)
@@ -159,10 +173,19 @@ class Check {
     await allEnded(
       Array.from({ length: Math.min(availableParallelism(), MAX_PARALLEL_CASES) }, work),
     );
-    return mergeCases(results, charts.length, this.#request);
+    const report = mergeCases(
+      results.flatMap((result) => result ?? []),
+      this.#notes.sort(),
+      this.#request,
+    );
+    return {
+      ...report,
+      charts: charts.length,
+      ...(opened instanceof Revision && { changedCharts: changed.length }),
+    };
   }
 
-  async #checkCase(each: Case, position: string): Promise<CheckCase> {
+  async #checkCase(each: Case, position: string): Promise<CheckCase | undefined> {
     const { name: chart, path } = each.locations[0]!;
     const { values } = each;
     try {
@@ -175,6 +198,10 @@ class Check {
       };
     } catch (error) {
       this.#workspace.signal.throwIfAborted();
+      if (error instanceof BrokenInput && !values && ciValuesOf(path).length > 0) {
+        this.#notes.push(`${chart}: its defaults, which do not render without values`);
+        return undefined;
+      }
       const { message, place } = error as InputError;
       return { chart, values, error: { message, ...place } };
     }

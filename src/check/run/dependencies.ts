@@ -149,8 +149,9 @@ export class Dependencies {
       new InputError(`${chart.name} needs the chart ${name} ${version}, which ${why}`, {
         file: join(chart.name, "Chart.yaml"),
       });
-    if (!repository || repository.startsWith(LOCAL))
-      throw failure(`is not in ${repository || "charts/"}`);
+    if (!repository) throw failure("is not in charts/");
+    if (repository.startsWith(LOCAL))
+      throw new BrokenInput(failure(`is not in ${repository}`).message);
     const dependencies = [{ name, version: String(version), repository }];
     const metadata = JSON.stringify({
       apiVersion: "v2",

@@ -1,5 +1,5 @@
 // The files and directories that the user names.
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join, normalize, resolve } from "node:path";
 import { readTextFile } from "../../platform/text-file.ts";
 import { InputError } from "../model/manifest.ts";
@@ -16,6 +16,9 @@ export const below = ({ path, name }: Location, child: string): Location => ({
   path: join(path, child),
   name: join(name, child),
 });
+
+export const isDirectory = (path: string): boolean =>
+  existsSync(path) && statSync(path).isDirectory();
 
 export const isChart = (path: string): boolean =>
   existsSync(join(path, "Chart.yaml")) || /\.(tgz|tar\.gz)$/i.test(path);

@@ -1,7 +1,7 @@
 // Reads the graph of a release's references from its cluster.
 import type { KubeObject } from "../../api/object.ts";
 import { selectorFields } from "../../api/rules/references/fields.ts";
-import { referenceGraph } from "../../api/rules/references/graph.ts";
+import { type Link, referenceGraph } from "../../api/rules/references/graph.ts";
 import { referencesOf } from "../../api/rules/references/references.ts";
 import { isTerminating } from "../judge/deletions.ts";
 import type { ReleaseGraph } from "../judge/references.ts";
@@ -66,11 +66,18 @@ export async function readGraph(
   ]);
   const sources = new Set(objects);
   const absent = trial.absent();
+  const guesses = new Map(
+    manifests.map(({ object, guessedFields }) => [idOf(object), guessedFields ?? []]),
+  );
+  const hasGuess = (id: string, field: string): boolean =>
+    guesses.get(id)?.some((guess) => guess.startsWith(field)) === true;
+  const canBeJudged = ({ source, field, target }: Link): boolean =>
+    !absent.has(idOfRef(target)) &&
+    !hasGuess(idOf(source), field) &&
+    !hasGuess(idOfRef(target), "spec.ports");
   return {
     objects,
-    links: links.filter(
-      ({ source, target }) => sources.has(source) && !absent.has(idOfRef(target)),
-    ),
+    links: links.filter((link) => sources.has(link.source) && canBeJudged(link)),
     selections: selections.filter(({ source }) => sources.has(source)),
   };
 }

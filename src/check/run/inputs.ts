@@ -1,5 +1,5 @@
 // Reads the input of one case, its base and its surroundings.
-import { existsSync, statSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join, relative } from "node:path";
 import { BrokenInput, InputError, type Manifest } from "../model/manifest.ts";
 import type { Problem } from "../model/problem.ts";
@@ -10,7 +10,7 @@ import type { Base } from "./base.ts";
 import { type Chart, readMetadata, releaseNameOf, unpacked } from "./chart.ts";
 import { Dependencies, type Lender } from "./dependencies.ts";
 import { readDirectory } from "./directory.ts";
-import { isChart, isWithin, type Location, locate, readText, STDIN } from "./files.ts";
+import { isChart, isDirectory, isWithin, type Location, locate, readText, STDIN } from "./files.ts";
 import { buildKustomization, isKustomization } from "./kustomize.ts";
 import { readValues, secretValuesOf, type Values } from "./values.ts";
 import type { Workspace } from "./workspace.ts";
@@ -30,6 +30,8 @@ export interface Case {
   readonly locations: readonly Location[];
   /** A values file that comes before the user's, by its path in the chart. */
   readonly values?: string | undefined;
+  /** Arguments for Helm that come before the user's. */
+  readonly overrides?: readonly string[];
   readonly base: Base | undefined;
 }
 
@@ -51,10 +53,14 @@ export class InputReader {
   }
 
   /** @throws InputError */
-  async read({ locations, values: ofCase, base }: Case): Promise<Inputs> {
+  async read({ locations, values: ofCase, overrides = [], base }: Case): Promise<Inputs> {
     const notes: Problem[] = [];
     const files = [...(ofCase ? [join(locations[0]!.path, ofCase)] : []), ...this.#values.values];
-    const input = await this.#read(locations, { ...this.#values, values: files }, notes);
+    const input = await this.#read(
+      locations,
+      { values: files, overrides: [...overrides, ...this.#values.overrides] },
+      notes,
+    );
     const release = this.#request.releaseName;
     const head = "chart" in input && release ? { chart: { ...input.chart, release } } : input;
     if (release && !("chart" in head)) throw new InputError("a release name needs a chart");
@@ -91,7 +97,7 @@ export class InputReader {
   async #readManifests(location: Location, notes: Problem[]): Promise<Manifest[]> {
     if (location.path === STDIN) return parseFile(this.#request.stdin ?? "", location.name);
     if (isKustomization(location.path)) return buildKustomization(location, this.#workspace);
-    if (statSync(location.path).isDirectory()) return readDirectory(location, notes);
+    if (isDirectory(location.path)) return readDirectory(location, this.#workspace, notes);
     return parseFile(readText(location), location.name);
   }
 
@@ -139,7 +145,7 @@ export class InputReader {
       }
       const chart = await this.#readChart(
         first,
-        { ...this.#values, values },
+        { values, overrides: head.chart.overrides },
         { chart: head.chart, base: name, notes },
       );
       return { chart: { ...chart, release: head.chart.release } };

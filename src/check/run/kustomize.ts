@@ -30,19 +30,26 @@ const fileIn = (directory: string): string | undefined =>
 
 export const isKustomization = (path: string): boolean => fileIn(path) !== undefined;
 
-/** The local files and directories that a kustomization names. */
-export function pathsIn(directory: Location): Location[] {
+function readKustomization(directory: Location): unknown {
   const file = below(directory, fileIn(directory.path)!);
-  let kustomization: unknown;
   try {
-    [kustomization] = parseDocuments(readText(file), { allowDuplicates: true });
+    return parseDocuments(readText(file), { allowDuplicates: true })[0];
   } catch {
     throw new BrokenInput(`${file.name}: not valid YAML`, { file: file.name });
   }
+}
+
+/** A component cannot be built by itself. */
+export const isComponent = (directory: Location): boolean =>
+  textsAt(readKustomization(directory), "kind").includes("Component");
+
+/** The local files and directories that a kustomization names. */
+export function pathsIn(directory: Location): Location[] {
+  const kustomization = readKustomization(directory);
   return pathFields
     .flatMap((field) => textsAt(kustomization, field))
     .filter((path) => !/[:?\n]/.test(path))
-    .map((path) => below(directory, path.replace(/^.*=/, "")));
+    .map((path) => below(directory, path.replace(/^.*=|\/+$/g, "")));
 }
 
 /** kustomize downloads charts into the kustomization's directory, so it gets a copy. */

@@ -1,28 +1,16 @@
 // Finds the charts of a repository, and those that a change affects.
-import { existsSync, readdirSync, realpathSync, statSync } from "node:fs";
-import { basename, join, relative } from "node:path";
+import { existsSync, readdirSync, realpathSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
 import { InputError } from "../model/manifest.ts";
+
 import { readMetadata } from "./chart.ts";
 import { dependenciesOf, localSourceOf } from "./dependencies.ts";
-import { below, isChart, isWithin, type Location, STDIN } from "./files.ts";
+import { entriesBelow } from "./directory.ts";
+import { isChart, isDirectory, isWithin, type Location, readText, STDIN } from "./files.ts";
 import { isKustomization } from "./kustomize.ts";
 import { readCtSettings } from "./settings.ts";
 
-const isDirectory = (path: string): boolean => existsSync(path) && statSync(path).isDirectory();
-
-const isOwn = (name: string): boolean => !/^\.|^(node_modules|vendor|testdata)$/.test(name);
-
-function chartsBelow(directory: Location, depth: number, visited: Set<string>): Location[] {
-  // A symbolic link can lead back to a directory that was read.
-  if (!isDirectory(directory.path) || visited.has(realpathSync(directory.path))) return [];
-  visited.add(realpathSync(directory.path));
-  if (isChart(directory.path)) return [directory];
-  if (depth === 0 || isKustomization(directory.path)) return [];
-  return readdirSync(directory.path)
-    .filter(isOwn)
-    .sort()
-    .flatMap((name) => chartsBelow(below(directory, name), depth - 1, visited));
-}
+const NOT_OWN = /^\.|^(node_modules|vendor|testdata)$/;
 
 /** A chart that cannot be read stays in the list, and its case reports why. */
 function unlessBroken<T>(read: () => T): T | undefined {
@@ -34,25 +22,36 @@ function unlessBroken<T>(read: () => T): T | undefined {
   }
 }
 
+const hasManifests = (entry: Location): boolean =>
+  isKustomization(entry.path) ||
+  (/\.ya?ml$/i.test(entry.path) && /^kind: /m.test(unlessBroken(() => readText(entry)) ?? ""));
+
 /** Returns nothing if the location has no charts, not even excluded ones. */
-function chartsIn(location: Location, cwd: string): Location[] | undefined {
+function chartsIn(location: Location, cwd: string, notes: string[]): Location[] | undefined {
   if (isChart(location.path)) return [location];
-  const all =
-    location.path === STDIN ? [] : chartsBelow(location, Number.POSITIVE_INFINITY, new Set());
+  const entries = entriesBelow(location, NOT_OWN);
+  // The archives in a repository are its published versions.
+  const all = entries.filter(({ path }) => isDirectory(path) && isChart(path));
   if (all.length === 0) return undefined;
   const { directories, excluded, excludesDeprecated } = readCtSettings(location.path, cwd);
-  const named = directories.flatMap((path) =>
-    chartsBelow(below(location, relative(location.path, path)), 1, new Set()),
+  const named = all.filter(
+    ({ path }) => directories.includes(path) || directories.includes(dirname(path)),
   );
+  const other = named.length === 0 && entries.find(hasManifests);
+  if (other) notes.push(`the manifests outside of the charts, such as ${other.name}`);
   return (named.length > 0 ? named : all)
     .filter(({ path }) => !excluded.includes(basename(path)))
     .filter((chart) => !(excludesDeprecated && unlessBroken(() => readMetadata(chart).deprecated)));
 }
 
 /** The installable charts, unless the input is one chart or has none. */
-export function findCharts(locations: readonly Location[], cwd: string): Location[] | undefined {
+export function findCharts(
+  locations: readonly Location[],
+  cwd: string,
+  notes: string[],
+): Location[] | undefined {
   if (locations.length === 1 && isChart(locations[0]!.path)) return undefined;
-  const found = locations.map((location) => chartsIn(location, cwd));
+  const found = locations.map((location) => chartsIn(location, cwd, notes));
   if (!found.some(Boolean)) return undefined;
   // `charts/*` also names a README.
   const other = locations.find(
@@ -86,3 +85,22 @@ export const isAffected = (input: Location, changedFiles: readonly string[]): bo
   [...sourcesOf(input)].some((source) =>
     changedFiles.some((file) => isWithin(source, file) || isWithin(file, source)),
   );
+
+/**
+ * The directories of the charts that have changed, and that no case covers.
+ * @param oldFiles those of the base
+ */
+export function uncoveredCharts(
+  checked: readonly Location[],
+  changedFiles: readonly string[],
+  oldFiles: readonly string[],
+): string[] {
+  const covered = checked.flatMap((chart) => [...sourcesOf(chart)]);
+  const uncovered = changedFiles.filter(
+    (file) => !covered.some((source) => isWithin(source, file)),
+  );
+  const charts = [...oldFiles, ...changedFiles]
+    .filter((file) => basename(file) === "Chart.yaml")
+    .map((file) => dirname(file));
+  return [...new Set(charts)].filter((chart) => uncovered.some((file) => isWithin(chart, file)));
+}

@@ -2,10 +2,12 @@
 // does not hide what a drain or an uninstall would find.
 import { readFileSync } from "node:fs";
 import type { KubernetesVersion } from "../../api/version.ts";
+import { unmountedClaimProblems } from "../judge/data.ts";
 import { helmProblems, placeInHelmError } from "../judge/helm.ts";
 import {
   driftProblems,
   effectsOf,
+  placementProblems,
   regeneratedSecretProblems,
   staleEnvironmentProblems,
 } from "../judge/states.ts";
@@ -15,6 +17,7 @@ import {
   assumed,
   describe,
   hasErrors,
+  isError,
   type Outcome,
   type Problem,
   unchecked,
@@ -57,6 +60,8 @@ interface Start {
   readonly site: Site;
   readonly base: Deployer;
   readonly head: Deployer;
+  /** For manifests, of which the others are applied all the same. */
+  readonly refusal: Problem | undefined;
 }
 
 interface Installed {
@@ -196,14 +201,7 @@ class Scenario implements AsyncDisposable {
 
   async #upgradeToNext(site: Site, current: Chart, installed: Deployer): Promise<Outcome> {
     const chart = withNextVersion(current, this.#context.workspace);
-    let manifests: Manifest[];
-    try {
-      manifests = await site.renderUpgrade({ chart });
-    } catch (error) {
-      if (!(error instanceof BrokenInput)) throw error;
-      // The upgrade itself reports it.
-      manifests = [...installed.manifests];
-    }
+    const manifests = await site.renderUpgrade({ chart }, installed.manifests);
     const { isComplete, problems, before, after } = await upgrade(
       site.trial,
       installed,
@@ -230,8 +228,11 @@ class Scenario implements AsyncDisposable {
       return `does not render: ${error.message}`;
     }
     const head = site.deployerOf(headInput, await site.renderUpgrade(headInput));
-    const failure = await installBase(site.trial, base, head);
-    return failure ? `does not install: ${describe(failure)}` : { site, base, head };
+    const { isComplete, problems } = await installBase(site.trial, base, head);
+    const refusal = problems.find(isError);
+    return isComplete
+      ? { site, base, head, refusal }
+      : `does not install: ${describe(refusal ?? problems.at(-1)!)}`;
   }
 
   /** Returns the upgrade if it was applied. */
@@ -247,7 +248,14 @@ class Scenario implements AsyncDisposable {
       this.#add("upgrade", [{ severity: "warning", place, message }]);
       return undefined;
     }
-    const { site, base, head } = start;
+    const { site, base, head, refusal } = start;
+    if (refusal)
+      this.#add("upgrade", [
+        {
+          severity: "warning",
+          message: `${request.base} installs only in part: ${describe(refusal)}`,
+        },
+      ]);
     const upgraded = await this.#step("upgrade", () => upgrade(site.trial, base, head));
     this.#add("upgrade", [...upgraded.outages, ...notesOf(site)]);
     return upgraded.isComplete ? { ...upgraded, ...start } : undefined;
@@ -260,6 +268,8 @@ class Scenario implements AsyncDisposable {
     if (!state || hasErrors(problems)) return;
     this.#add("upgrade", [
       ...staleEnvironmentProblems(before, after),
+      ...unmountedClaimProblems(before, after),
+      ...placementProblems(before, after),
       ...driftProblems(state, after, manifests, site.trial.standIns.created),
     ]);
   }

@@ -1,11 +1,11 @@
 // The files of a repository that configure a check: its accepted findings, and chart-testing's.
-import { existsSync, readdirSync, statSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { parseDocument } from "../../api/config/documents.ts";
 import { type Shape, validateShape } from "../../api/config/shape.ts";
 import type { Acceptance } from "../judge/verdict.ts";
 import { InputError } from "../model/manifest.ts";
-import { isWithin, readText } from "./files.ts";
+import { isDirectory, readText } from "./files.ts";
 
 const ACCEPT_FILE = ".kubun-check.yaml";
 /** ct looks in the first two, and workflows pass it a file from one of the others. */
@@ -65,6 +65,8 @@ export interface CtSettings {
   /** The names of charts' directories. */
   readonly excluded: readonly string[];
   readonly excludesDeprecated: boolean;
+  /** Arguments for Helm, such as "--set=a=b". */
+  readonly overrides: readonly string[];
 }
 
 /** ct takes a list, or a text with commas. */
@@ -85,22 +87,38 @@ export function readCtSettings(directory: string, cwd: string): CtSettings {
     const named =
       asList(settings.charts).length > 0 ? settings.charts : (settings["chart-dirs"] ?? "charts");
     return {
-      directories: asList(named)
-        .map((path) => resolve(root, path))
-        .filter((path) => isWithin(directory, path) && existsSync(path)),
+      directories: asList(named).map((path) => resolve(root, path)),
       excluded: asList(settings["excluded-charts"]),
       excludesDeprecated: settings["exclude-deprecated"] === true,
+      overrides:
+        String(settings["helm-extra-set-args"] ?? "")
+          .match(/--set[\w-]*(=|\s+)\S+/g)
+          ?.map((each) => each.replace(/\s+/, "=")) ?? [],
     };
   }
-  return { directories: [], excluded: [], excludesDeprecated: false };
+  return { directories: [], excluded: [], excludesDeprecated: false, overrides: [] };
 }
 
-/** The values files with which ct installs a chart, by their paths in it. */
-export function ciValuesOf(chart: string): string[] {
+/** The YAML files in a chart's ci/, by their paths in the chart. */
+export function ciFilesOf(chart: string): string[] {
   const directory = join(chart, "ci");
-  if (!existsSync(directory) || !statSync(directory).isDirectory()) return [];
+  if (!isDirectory(directory)) return [];
   return readdirSync(directory)
-    .filter((name) => /-values\.yaml$/i.test(name))
+    .filter((name) => /\.ya?ml$/i.test(name) && existsSync(join(directory, name)))
     .sort()
     .map((name) => `ci/${name}`);
+}
+
+/** The values files with which ct installs a chart. */
+export const ciValuesOf = (chart: string): string[] =>
+  ciFilesOf(chart).filter((file) => /-values\.yaml$/i.test(file));
+
+/** The values file of each case. The defaults have none, unless an empty file stands for them. */
+export function casesOf(chart: string): (string | undefined)[] {
+  const files = ciValuesOf(chart);
+  const isEmpty = (file: string): boolean =>
+    readFileSync(join(chart, file), "utf8")
+      .replace(/#.*|---|\{\}/g, "")
+      .trim() === "";
+  return files.some(isEmpty) ? files : [undefined, ...files];
 }

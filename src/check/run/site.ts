@@ -91,12 +91,12 @@ export class Site implements AsyncDisposable {
   }
 
   /** If that fails, the install's objects serve for planning, and the upgrade itself decides. */
-  async renderUpgrade(input: Input): Promise<Manifest[]> {
+  async renderUpgrade(input: Input, ofInstall?: readonly Manifest[]): Promise<readonly Manifest[]> {
     try {
       return await this.render(input, "--is-upgrade");
     } catch (error) {
       if (!(error instanceof BrokenInput)) throw error;
-      return this.render(input);
+      return ofInstall ?? this.render(input);
     }
   }
 

@@ -115,18 +115,14 @@ export async function runTestHooks(
     .map((problem) => ({ ...problem, details: ["`helm test` creates it"] }));
 }
 
-/** Installs the base. Returns why it could not, if that leaves nothing to upgrade. */
-export async function installBase(
-  trial: Trial,
-  base: Deployer,
-  head: Deployer,
-): Promise<Problem | undefined> {
+/** Installs the base. It is incomplete if that leaves nothing to upgrade. */
+export async function installBase(trial: Trial, base: Deployer, head: Deployer): Promise<Outcome> {
   await prepare(trial, base, head.manifests);
   const { isComplete, problems } = await base.install();
   const { objects } = await trial.settle();
   // What only the base expects says nothing about the input.
   trial.standIns.notes.clear();
-  return isComplete && objects.length > 0 ? undefined : (problems.find(isError) ?? problems.at(-1));
+  return { isComplete: isComplete && (objects.length > 0 || !hasErrors(problems)), problems };
 }
 
 export interface Upgrade extends Outcome {
