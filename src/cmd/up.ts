@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import { waitForDataDir } from "../cluster/catalog/missing.ts";
 import { runDetached } from "../cluster/lifecycle/launch.ts";
 import { specSettings } from "../cluster/model/spec.ts";
+import { isInClusterNamespaces } from "../cluster/model/user.ts";
 import { setVerbosity } from "../platform/log.ts";
 import { clusterToStart, newClusterNotice } from "./model/find-cluster.ts";
 import { command } from "./model/flags.ts";
@@ -77,9 +78,10 @@ export default command({
     if (values["detached-child"])
       return runDetached("up", values["data-dir"], values.v, values.preload);
     // The detached process would keep the preflight checks and their 40 modules in memory.
-    const [{ up }, { reporter }] = await Promise.all([
+    const [{ up }, { reporter }, { isScratchCluster, ScratchDir }] = await Promise.all([
       import("../cluster/lifecycle/up.ts"),
       import("./up/report.ts"),
+      import("../cluster/temporary/scratch.ts"),
     ]);
     await waitForDataDir(values["data-dir"]);
     return withSpecValues({ values, given }, async (request) => {
@@ -88,6 +90,9 @@ export default command({
         "data-dir": given.has("data-dir") ? values["data-dir"] : undefined,
       };
       const { dir, name } = clusterToStart(selector);
+      // A killed `kubun run` may still hold node ports and host ports.
+      if (!isScratchCluster(dir.path) && !isInClusterNamespaces())
+        await ScratchDir.removeAbandoned();
       const notice = await newClusterNotice(selector, dir);
       if (notice) process.stderr.write(`${notice}\n`);
       const kubeconfig = given.has("kubeconfig")

@@ -19,6 +19,7 @@ const remountCgroups = (access: "ro" | "rw") =>
 /** Whatever the machine has, a kernel with cgroup v2 can show that alone. */
 const READ_ONLY_V2 = "umount -R /sys/fs/cgroup; mount -t cgroup2 -o ro cgroup2 /sys/fs/cgroup";
 const READ_ONLY_SYSCTLS = "mount --bind /proc/sys /proc/sys; mount -o remount,bind,ro /proc/sys";
+const NEXT_RUN = "TMPDIR=$PWD/second kubun run -- true 2>&1";
 const FORWARDING = "echo 1 >/proc/sys/net/ipv4/ip_forward";
 const WITHOUT_NFTABLES = [process.execPath, join(import.meta.dir, "support/without-nftables.ts")];
 
@@ -388,11 +389,12 @@ describe.skipIf(lacks(...containers, "curl", "findmnt"))("a node", () => {
   });
 
   test.each([
-    ["kept", "true"],
-    ["deleted", "rm -rf first 2>/dev/null || true"],
+    ["kept", "true", NEXT_RUN],
+    ["found-by-up", "true", "kubun up --detach --control-plane-only 2>&1; kubun down --purge"],
+    ["deleted", "rm -rf first 2>/dev/null || true", NEXT_RUN],
   ])(
-    "of a killed kubun run is removed by a run with another TMPDIR, if the first is %s",
-    async (name, cleanUp) => {
+    "of a killed kubun run is removed by a command with another TMPDIR, if the first is %s",
+    async (name, cleanUp, nextJob) => {
       const shell = new Shell(await network.host(`job-${name}`));
       const before = await shell.state();
       await shell.run(
@@ -400,7 +402,6 @@ describe.skipIf(lacks(...containers, "curl", "findmnt"))("a node", () => {
         `${BUILD_BOX}; kubectl run box --image box:local -- sleep 7000; exec sleep 9999`,
       );
       await shell.sleepersAre(7000);
-      const nextJob = "TMPDIR=$PWD/second kubun run -- true 2>&1";
       await shell.run(nextJob);
       await shell.sleepersAre(7000);
       await shell.run(`pids=$(grep -lsxz JOB=first /proc/[0-9]*/environ | cut -d/ -f3)

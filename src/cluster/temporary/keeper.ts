@@ -86,7 +86,7 @@ export async function runKeeper(): Promise<number> {
   const request = await input.request;
   if (!request) return 0;
   // First, because an abandoned cluster holds node ports and host ports.
-  await ScratchDir.removeAbandoned(warn);
+  await ScratchDir.removeAbandoned(ScratchDir.inTmpDir());
   const scratch = ScratchDir.create();
   let outcome: Outcome | undefined;
   try {

@@ -1,6 +1,14 @@
 // The temporary directories of `kubun run`. Each keeper process locks its directory, so an unlocked
 // directory has been abandoned.
-import { existsSync, lstatSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  lstatSync,
+  mkdtempSync,
+  readdirSync,
+  rmdirSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type FileLock, tryLockDirectory } from "../../platform/file-lock.ts";
@@ -16,15 +24,22 @@ const DATA_DIR = new RegExp(`/${PREFIX}\\w{6}/cluster$`);
 /** Outside of TMPDIR, a name alone does not show that a directory is not the user's. */
 const MARKER = "temporary";
 
-/**
- * Whether a job's TMPDIR was deleted after its processes were killed. A cluster that still runs may
- * only be out of sight, in another service's private /tmp.
- */
+/** Whether a job's TMPDIR was deleted, and is not just another service's private /tmp. */
 const hasLostDirectory = ({ state, path, cluster }: KnownCluster): boolean =>
   state === "orphaned" &&
   !hasData(new DataDir(path)) &&
   lstatSync(cluster!.runDir, { throwIfNoEntry: false })?.uid === process.getuid?.() &&
-  !isRunning(cluster);
+  !(isRunning(cluster) && existsSync(`/proc/${cluster.pid}/root${path}/cluster.json`));
+
+async function removeLost({ path }: KnownCluster): Promise<void> {
+  await down(path, "--purge");
+  const scratch = dirname(path);
+  if (existsSync(scratch) && readdirSync(scratch).length === 0) rmdirSync(scratch);
+}
+
+const warn = ({ message }: Error): void => void process.stderr.write(`kubun: ${message}\n`);
+
+export const isScratchCluster = (dataDir: string): boolean => DATA_DIR.test(dataDir);
 
 async function down(dataDir: string, ...flags: string[]): Promise<void> {
   const { code, stderr } = await run(downCommand(dataDir, ...flags));
@@ -53,20 +68,27 @@ export class ScratchDir {
     return new ScratchDir(path, lock);
   }
 
-  /** Deletes the clusters of this user's earlier runs that were killed, whatever their TMPDIR. */
-  static async removeAbandoned(onError: (error: unknown) => void): Promise<void> {
-    const known = knownClusters().filter(({ path }) => DATA_DIR.test(path));
+  /** The directories of runs in this TMPDIR, which another KUBUN_HOME may have made. */
+  static inTmpDir(): string[] {
+    return readdirSync(tmpdir())
+      .filter((name) => name.startsWith(PREFIX))
+      .map((name) => join(tmpdir(), name));
+  }
+
+  /**
+   * Deletes the clusters of this user's earlier runs that were killed, whatever their TMPDIR.
+   * @param others directories to check besides those of the catalog
+   */
+  static async removeAbandoned(others: readonly string[] = []): Promise<void> {
+    const known = knownClusters().filter(({ path }) => isScratchCluster(path));
     const marked = known
       .map(({ path }) => dirname(path))
       .filter((path) => existsSync(join(path, MARKER)));
-    const here = readdirSync(tmpdir())
-      .filter((name) => name.startsWith(PREFIX))
-      .map((name) => join(tmpdir(), name));
     const removals = [
-      ...ScratchDir.#lockAbandoned([...here, ...marked]).map((each) => each.remove()),
-      ...known.filter(hasLostDirectory).map(({ path }) => down(path, "--purge")),
+      ...ScratchDir.#lockAbandoned([...others, ...marked]).map((each) => each.remove()),
+      ...known.filter(hasLostDirectory).map(removeLost),
     ];
-    await Promise.all(removals.map((removal) => removal.catch(onError)));
+    await Promise.all(removals.map((removal) => removal.catch(warn)));
   }
 
   /** Locks and returns those directories of this user that no keeper holds. */
