@@ -8,6 +8,8 @@ import { IpRoute } from "../../network/iproute.ts";
 import { backgroundComponent, type Component } from "../../platform/component.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { splice } from "../../platform/splice.ts";
+import { keyAlgorithmOf } from "../certificates/key-algorithms.ts";
+import { Pki } from "../certificates/pki.ts";
 import { startControlPlaneOnNode } from "../control-plane/on-node.ts";
 import type { ControlPlane, ControlPlaneNode } from "../control-plane/single.ts";
 import { type HostNetwork, hostNetworkOf } from "../hosts/addresses.ts";
@@ -125,7 +127,13 @@ export async function prepareIsolatedNodes(context: StartupContext): Promise<Pre
   const nodeAddress = (index: number) => addressOf(cluster, net, index);
   const nodeHosts = new IsolatedHosts(dir, cluster, nodeAddress);
   group.adopt(backgroundComponent("isolated nodes", () => nodeHosts.settled()));
-  await Promise.all([connectFirstNode(cluster, net), nodeHosts.boot(0)]);
+  const algorithm = keyAlgorithmOf(cluster);
+  await Promise.all([
+    connectFirstNode(cluster, net),
+    nodeHosts.boot(0),
+    // An RSA key takes a while, and the control plane cannot start without it.
+    algorithm && Pki.open(dir.file("pki")).pregenerateServiceAccountKeys(algorithm),
+  ]);
   return {
     network,
     nodeIp: firstNodeAddress(cluster),
