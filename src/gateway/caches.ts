@@ -2,8 +2,6 @@
 import type * as core from "../api/gen/core/v1.ts";
 import type * as discovery from "../api/gen/discovery/v1.ts";
 import type { KubeObject } from "../api/object.ts";
-import { nthAddressInCidr } from "../api/rules/ip.ts";
-import { isInUserspaceMode } from "../api/rules/proxy-mode.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { SERVICE_NAME_LABEL } from "../api/rules/well-known.ts";
 import { Informer, InformerFactory } from "../client/informer.ts";
@@ -23,6 +21,7 @@ import type { Snapshot } from "./core/model.ts";
 import { gatewayClasses, gateways, grpcRoutes, httpRoutes, referenceGrants } from "./model/api.ts";
 import { OptionalInformer } from "./model/definitions.ts";
 import { hostPortsOf } from "./model/host-ports.ts";
+import { sourceAddressesOf } from "./model/node-addresses.ts";
 import { ingressClasses, ingresses, SERVICE_LABEL } from "./model/ownership.ts";
 import { passwordCheck } from "./model/passwords.ts";
 
@@ -66,21 +65,12 @@ const onlyHostPorts = (pod: core.Pod): core.Pod =>
 
 const BY_ADDRESS = "address";
 
-/** Keeps addresses only of a node whose kube-proxy relays connections. */
-const onlyRelayAddresses = (node: core.Node): core.Node =>
+const onlyAddresses = (node: core.Node): core.Node =>
   ({
-    metadata: identity(node),
-    ...(isInUserspaceMode(node) && {
-      spec: { podCIDRs: node.spec?.podCIDRs },
-      status: { addresses: node.status?.addresses },
-    }),
+    metadata: { ...identity(node), annotations: node.metadata.annotations },
+    spec: { podCIDRs: node.spec?.podCIDRs },
+    status: { addresses: node.status?.addresses },
   }) as core.Node;
-
-/** A node's tunnel and bridge have the first two addresses of its pod CIDR. */
-const addressesOf = ({ spec, status }: core.Node): string[] => [
-  ...(status?.addresses ?? []).map(({ address }) => address),
-  ...(spec?.podCIDRs ?? []).flatMap((cidr) => [0, 1].map((n) => nthAddressInCidr(cidr, n))),
-];
 
 export class Caches {
   readonly informers: InformerFactory;
@@ -140,9 +130,9 @@ export class Caches {
       },
     );
     this.#nodes = new Informer<core.Node>(transport, nodes, {
-      keep: onlyRelayAddresses,
+      keep: onlyAddresses,
       onForbidden: this.#nodesForbidden.resolve,
-    }).addIndex(BY_ADDRESS, addressesOf);
+    }).addIndex(BY_ADDRESS, sourceAddressesOf);
     if (nodeName)
       this.#pods = watch(
         informers.for(pods, { fieldSelector: `spec.nodeName=${nodeName}`, keep: onlyHostPorts }),
@@ -163,7 +153,7 @@ export class Caches {
     const err = await Promise.race([this.#nodes.synced, this.#nodesForbidden.promise]);
     if (err)
       logger("gateway").warn(
-        "Cannot list nodes; source ranges will not recognize kube-proxy's userspace mode",
+        "Cannot list nodes; source ranges will apply to the nodes that pass connections on",
         { err },
       );
     // Do not require every informer to sync: Secrets cannot be listed while their KMS plugin is
@@ -189,9 +179,8 @@ export class Caches {
     return this.#pods?.lister.list() ?? [];
   }
 
-  /** Whether an IP belongs to a node in kube-proxy's userspace mode. */
-  isRelay(ip: string): boolean {
-    return this.#nodes.lister.byIndex(BY_ADDRESS, ip).length > 0;
+  nodesAt(ip: string): core.Node[] {
+    return this.#nodes.lister.byIndex(BY_ADDRESS, ip);
   }
 
   ingress(key: string): KubeObject | undefined {

@@ -3,14 +3,12 @@
 import { deepEqual } from "../api/equal.ts";
 import { withDefaults } from "../api/options/settings.ts";
 import { familyOf, parseNetwork } from "../api/rules/ip.ts";
+import { isInUserspaceMode } from "../api/rules/proxy-mode.ts";
+import { unknownClient } from "../api/rules/unknown-client.ts";
 import { endpointSlices, keyOf, services } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { ExponentialLimiter, WorkQueue } from "../client/workqueue.ts";
-import {
-  clientRecordPath,
-  readClientRecord,
-  unknownClient,
-} from "../network/relay/client-records.ts";
+import { clientRecordPath, readClientRecord } from "../network/relay/client-records.ts";
 import type { Component } from "../platform/component.ts";
 import { logger } from "../platform/log.ts";
 import { waitAtMost } from "../platform/time/wait.ts";
@@ -114,7 +112,16 @@ export class Gateway implements Component {
           clientRecordDir && readClientRecord(clientRecordPath(clientRecordDir, source, port));
         if (recorded) return recorded;
         const ip = ipOf(source);
-        return this.#caches.isRelay(ip) ? unknownClient[familyOf(ip)] : undefined;
+        // Only nftables on this node leaves a client's address as it is.
+        const nodes = this.#caches.nodesAt(ip);
+        const own = this.#caches.nodesAt(advertiseAddress);
+        const isThisNode = nodes.some(
+          (node) => node.metadata.name === nodeName || own.includes(node),
+        );
+        const isHidden = isThisNode
+          ? nodes.some(isInUserspaceMode)
+          : nodes.length > 0 && ip !== advertiseAddress;
+        return isHidden ? unknownClient[familyOf(ip)] : undefined;
       },
       onUnknownClient: (metadata) => {
         const ingress = this.#caches.ingress(keyOf({ metadata }));

@@ -116,7 +116,7 @@ export class Publisher {
       referenceTo(ingress, ingresses),
       "Warning",
       "ClientAddressUnknown",
-      "Refused a request that could not be checked against the source ranges: a forwarded port, or kube-proxy's userspace mode on another machine, hid its client's address",
+      "Refused a request that could not be checked against the source ranges: another node or a forwarded port hid its client's address",
     );
   }
 

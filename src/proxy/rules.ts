@@ -175,7 +175,8 @@ function addPort(
   const fitsMaps = (endpoints: readonly Endpoint[]) =>
     !chainPerService && p.affinity === undefined && endpoints.length <= MAX_MAP_ENDPOINTS;
   const usesMaps = fitsMaps(internal);
-  const externalMapHash = !p.externalPolicyLocal && fitsMaps(p.cluster) ? chainHash : undefined;
+  const externalMapHash =
+    !p.externalPolicyLocal && !p.isGateway && fitsMaps(p.cluster) ? chainHash : undefined;
   const usesCluster = (external && !externalMapHash) || !(p.internalPolicyLocal || usesMaps);
   const usesLocal = (p.internalPolicyLocal && !usesMaps) || (external && p.externalPolicyLocal);
   if (usesCluster && p.cluster.length > 0) chains.set(clusterChain, balance(p.cluster));
@@ -244,13 +245,15 @@ function addPort(
     }
   } else if (p.cluster.length > 0 || (p.externalPolicyLocal && p.local.length > 0)) {
     const rules: string[] = [];
+    // Pods keep their addresses.
+    if ((p.externalPolicyLocal || p.isGateway) && hasPodCidrs && p.cluster.length > 0) {
+      const excludeHosts = hostCidrs.map((cidr) => `${proto} saddr != ${cidr} `).join("");
+      rules.push(`${proto} saddr @pod-networks ${excludeHosts}goto ${clusterChain}`);
+    }
     if (!p.externalPolicyLocal) rules.push("jump mark-for-masquerade", `goto ${clusterChain}`);
     else {
       if (p.cluster.length > 0) {
         // externalTrafficPolicy Local does not apply to traffic from pods or from this node.
-        const excludeHosts = hostCidrs.map((cidr) => `${proto} saddr != ${cidr} `).join("");
-        if (hasPodCidrs)
-          rules.push(`${proto} saddr @pod-networks ${excludeHosts}goto ${clusterChain}`);
         const fromNode = localMatch(proto, "saddr", missingExpressions);
         rules.push(`${fromNode} jump mark-for-masquerade`, `${fromNode} goto ${clusterChain}`);
       }

@@ -10,6 +10,8 @@ import {
   parseNetwork,
 } from "../api/rules/ip.ts";
 import { clusterIPsOf } from "../api/rules/services.ts";
+import { loadBalancerSourceRanges } from "../api/rules/source-ranges.ts";
+import { GATEWAY_SERVICE_LABEL } from "../api/rules/well-known.ts";
 import { addressesOf } from "./family.ts";
 import { loadBalancingOf } from "./load-balancing.ts";
 import type { LoadBalancing } from "./settings.ts";
@@ -42,6 +44,8 @@ export interface ServicePort {
   loadBalancing: LoadBalancing;
   internalPolicyLocal: boolean;
   externalPolicyLocal: boolean;
+  /** Whether the endpoint is the built-in gateway, which decides by its clients' addresses. */
+  isGateway?: boolean;
   /** Endpoints for traffic that may go to any node. */
   cluster: Endpoint[];
   /** Endpoints for traffic that has to stay on this node. */
@@ -128,15 +132,17 @@ function usableEndpoints(
 
 /** The loadBalancerSourceRanges of one family. Empty allows all. */
 function sourceRangesOf(
-  { loadBalancerSourceRanges = [] }: coreV1.ServiceSpec,
+  service: coreV1.Service,
   family: Family,
   loadBalancerIPs: string[],
   localNode: LocalNode,
 ): string[] {
-  const networks = loadBalancerSourceRanges
-    .map((text) => parseNetwork(text.trim()))
-    .filter((n) => n.family === family);
-  if (networks.length === 0 || networks.some((n) => n.prefix === 0)) return [];
+  const all = loadBalancerSourceRanges(service).map(parseNetwork);
+  const networks = all.filter((n) => n.family === family);
+  const allowsAll = (networks.length > 0 ? networks : all).some((n) => n.prefix === 0);
+  if (all.length === 0 || allowsAll) return [];
+  // Upstream leaves a family without ranges to the cloud's load balancer. Here there is none.
+  if (networks.length === 0) return loadBalancerIPs;
   const isNodeAllowed = (localNode.addresses ?? [])
     .flatMap((text) => parseAddress(text) ?? [])
     .some((a) => networks.some((n) => contains(n, a)));
@@ -180,7 +186,7 @@ export function servicePorts(
       loadBalancerVIPs,
       loadBalancerSourceRanges:
         loadBalancerVIPs.length > 0
-          ? sourceRangesOf(spec, family, loadBalancerVIPs, localNode)
+          ? sourceRangesOf(service, family, loadBalancerVIPs, localNode)
           : [],
       affinity: sticky
         ? (spec.sessionAffinityConfig?.clientIP?.timeoutSeconds ?? 10_800)
@@ -188,6 +194,7 @@ export function servicePorts(
       loadBalancing: loadBalancingOf(service, defaultLoadBalancing),
       internalPolicyLocal: spec.internalTrafficPolicy === "Local",
       externalPolicyLocal: spec.externalTrafficPolicy === "Local",
+      isGateway: metadata.labels?.[GATEWAY_SERVICE_LABEL] !== undefined,
       cluster: usableEndpoints(all, (ready) => filterByHints(ready, localNode)),
       local: usableEndpoints(all.filter((e) => e.local)),
     };

@@ -322,6 +322,24 @@ describe("load balancers", () => {
     ]);
   });
 
+  test("allow no client of a family that their source ranges leave out", () => {
+    const ip = [{ ip: "198.51.100.1" }];
+    expect(portOf(balanced(["fd00::/8"], ip)).loadBalancerSourceRanges).toEqual(["198.51.100.1"]);
+    expect(portOf(balanced(["::/0"], ip)).loadBalancerSourceRanges).toEqual([]);
+  });
+
+  test("take source ranges from the annotation, unless the field has some", () => {
+    const rangesWith = (field: string[]): string[] => {
+      const s = balanced(field, [{ ip: "198.51.100.1" }]);
+      s.metadata.annotations = {
+        "service.beta.kubernetes.io/load-balancer-source-ranges": "10.1.0.0/24, 10.2.0.0/24",
+      };
+      return portOf(s).loadBalancerSourceRanges;
+    };
+    expect(rangesWith([])).toEqual(["10.1.0.0/24", "10.2.0.0/24"]);
+    expect(rangesWith(["10.3.0.0/24"])).toEqual(["10.3.0.0/24"]);
+  });
+
   test("with ipMode Proxy are not intercepted", () => {
     const s = balanced(
       [],

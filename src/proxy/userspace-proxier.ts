@@ -3,7 +3,6 @@
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import { type Family, overlaps, parseNetwork } from "../api/rules/ip.ts";
-import { GATEWAY_SERVICE_LABEL } from "../api/rules/well-known.ts";
 import { IpRoute } from "../network/iproute.ts";
 import type { ListedRoute } from "../network/kernel/routes.ts";
 import { chooseMasquerade, NO_MASQUERADE } from "../network/masquerade/mod.ts";
@@ -37,7 +36,6 @@ const RETRY_PERIOD = 2000;
 interface ServiceState {
   ports: Record<Family, ServicePort[]>;
   plans: ServicePlan[];
-  isGateway: boolean;
 }
 
 /** The Service CIDRs that no route of the host includes. A narrower route wins by itself. */
@@ -55,7 +53,9 @@ const hasSctp = (state: ServiceState | undefined): boolean =>
   families.some((family) => state?.ports[family].some(({ protocol }) => protocol === "sctp"));
 
 const expectsClientAddress = (state: ServiceState | undefined): boolean =>
-  families.some((family) => state?.ports[family].some((port) => port.externalPolicyLocal));
+  families.some((family) =>
+    state?.ports[family].some((port) => port.externalPolicyLocal && !port.isGateway),
+  );
 
 const CLIENT_ADDRESS_LOST =
   "In kube-proxy's userspace mode, pods see the node as their client despite externalTrafficPolicy: Local; restrict clients with loadBalancerSourceRanges";
@@ -129,16 +129,11 @@ export class UserspaceProxier implements Proxier {
         (port) => sharedPorts?.withoutConflicts(key, port) ?? port,
       );
     const before = this.#services.get(key);
-    const isGateway = service?.metadata.labels?.[GATEWAY_SERVICE_LABEL] !== undefined;
-    const state = { ports: { IPv4: portsOf("IPv4"), IPv6: portsOf("IPv6") }, plans: [], isGateway };
-    if (
-      JSON.stringify(before?.ports) === JSON.stringify(state.ports) &&
-      before?.isGateway === isGateway
-    )
-      return;
+    const state = { ports: { IPv4: portsOf("IPv4"), IPv6: portsOf("IPv6") }, plans: [] };
+    if (JSON.stringify(before?.ports) === JSON.stringify(state.ports)) return;
     if (hasSctp(state) && !hasSctp(before))
       warn(key, "UnsupportedProtocol", "kube-proxy's userspace mode does not serve SCTP ports");
-    if (!isGateway && expectsClientAddress(state) && !expectsClientAddress(before))
+    if (expectsClientAddress(state) && !expectsClientAddress(before))
       warn(key, "ClientAddressLost", CLIENT_ADDRESS_LOST);
     if (service) this.#services.set(key, state);
     else this.#services.delete(key);
@@ -190,7 +185,8 @@ export class UserspaceProxier implements Proxier {
     state.plans = this.#networks.map((network) =>
       planService(state.ports[network.family], network),
     );
-    const clientRecordDir = state.isGateway ? this.#options.clientRecordDir : undefined;
+    const isGateway = families.some((family) => state.ports[family][0]?.isGateway);
+    const clientRecordDir = isGateway ? this.#options.clientRecordDir : undefined;
     this.#relay.set(
       key,
       state.plans

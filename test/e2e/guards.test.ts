@@ -48,7 +48,7 @@ nodes:
 - role: control-plane
   extraPortMappings:
   - {containerPort: ${PORTS.node}, hostPort: ${PORTS.node}}
-  - {containerPort: ${PORTS.host}, hostPort: ${PORTS.host}}
+  - {containerPort: ${PORTS.host}, hostPort: ${PORTS.host}, listenAddress: "::"}
 END
 kubectl -n kube-system delete serviceaccount kindnet
 kubectl -n kube-system delete pod -l app=kindnet`;
@@ -311,13 +311,41 @@ describe
         expect(await friend.ok(["bash", "-c", ask])).toBe(lacksNftables ? "10.244.0.1" : FRIEND);
       }));
 
-  if (lacksNftables && !isForwarded)
+  if (start === UP)
     test("a client that another machine has relayed is refused with an Event", async () => {
       const worker = await network.host("worker");
       const join = (await sh("kubun token create")).trim();
-      await worker.ok([...WITHOUT_NFTABLES, "sh", "-c", `${join} --detach`], { timeout: 180_000 });
+      await worker.ok(
+        [...(lacksNftables ? WITHOUT_NFTABLES : []), "sh", "-c", `${join} --detach`],
+        { timeout: 180_000 },
+      );
       await stranger.sh(`ip route add ${ingressAddress} via ${worker.address}`);
       await expectUnknownClient(stranger, ingressAddress);
+      expect(await get(server, ingressAddress, "Host: allow")).toMatch(/^\d+\./);
+    });
+
+  if (start === UP && !lacksNftables)
+    test("a pod on another machine keeps its address at the Ingress", async () => {
+      const [web] = workload;
+      await apply({
+        ...web,
+        metadata: { name: "far" },
+        spec: { ...web!.spec, nodeName: "worker" },
+      });
+      await sh("kubectl wait pod/far --for condition=Ready --timeout 3m");
+      const ask = `process.stdout.write(await (await fetch("http://${ingressAddress}", { headers: { host: "allow" } })).text())`;
+      expect(await sh(`kubectl exec far -- bun -e '${ask}'`)).toBe(
+        await sh("kubectl get pod far -o jsonpath={.status.podIP}"),
+      );
+    });
+
+  if (start === UP)
+    test("the source ranges of the Ingresses' Service outlast the last Ingress", async () => {
+      await sh(`kubectl -n kube-system annotate service kubun-ingress service.beta.kubernetes.io/load-balancer-source-ranges=${FRIEND}/32
+        kubectl delete ingress --all`);
+      await expectAnswers(["404", "blocked"], ingressAddress, "Host: open");
+      await apply(ingress("open"));
+      await expectAnswers([FRIEND, "blocked"], ingressAddress, "Host: open");
     });
 
   if (lacksNftables)
@@ -349,8 +377,18 @@ describe
     );
 
   if (start === KIND)
+    test("a client whose address is unknown passes no ipBlock that has exceptions", async () => {
+      const overIPv6 = `[${server.addressV6}]:${PORTS.host}`;
+      await apply(policy({ cidr: "0.0.0.0/0" }));
+      await expectAnswers(["192.0.0.8", "192.0.0.8"], overIPv6);
+      await apply(policy({ cidr: "0.0.0.0/0", except: [`${STRANGER}/32`] }));
+      await expectAnswers(["blocked", "blocked"], overIPv6);
+    });
+
+  if (start === KIND)
     test("policies end only when the user removes kindnet", async () => {
       await sh("kubectl -n kube-system delete daemonset kindnet");
+      await expectEvent(/NotEnforced +networkpolicy\/web +kindnet does not run/);
       await expectAnswers([FRIEND, STRANGER], `${server.address}:${PORTS.node}`);
     });
 });

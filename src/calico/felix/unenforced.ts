@@ -44,14 +44,19 @@ export async function listPolicies(transport: ApiTransport): Promise<string[]> {
 export class UnenforcedPolicies implements Component {
   readonly name = "policy warnings";
   readonly hasHostEndpoints = false;
-  readonly #nodeName: string;
+  readonly #message: string;
   readonly #informers: InformerFactory;
   readonly #events: EventRecorder;
   readonly #removeRules: (() => Promise<void>) | undefined;
 
   /** @param removeRules removes what Felix has left, which nothing would update */
-  constructor(transport: ApiTransport, nodeName: string, removeRules?: () => Promise<void>) {
-    this.#nodeName = nodeName;
+  constructor(
+    transport: ApiTransport,
+    nodeName: string,
+    removeRules?: () => Promise<void>,
+    message = policiesNotEnforced([nodeName]),
+  ) {
+    this.#message = message;
     this.#informers = new InformerFactory(transport, { log });
     const source = { component: "kube-proxy", host: nodeName };
     this.#events = new EventRecorder(transport, { ...source, clock: realClock, log });
@@ -59,10 +64,9 @@ export class UnenforcedPolicies implements Component {
   }
 
   async start(): Promise<void> {
-    const message = policiesNotEnforced([this.#nodeName]);
     await this.#removeRules?.();
     await watchPolicies(this.#informers, (policy, resource) =>
-      this.#events.event(referenceTo(policy, resource), "Warning", "NotEnforced", message),
+      this.#events.event(referenceTo(policy, resource), "Warning", "NotEnforced", this.#message),
     );
   }
 

@@ -4,9 +4,9 @@
 // Their connections start in a network namespace of their own, to which the replies are routed.
 import { writeFileSync } from "node:fs";
 import { type Family, familyOf } from "../../api/rules/ip.ts";
+import { unknownClient } from "../../api/rules/unknown-client.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import { Nft } from "../../network/nft.ts";
-import { unknownClient } from "../../network/relay/client-records.ts";
 import type { Pool } from "../../network/relay/model.ts";
 import { type RoutingRule, RoutingTable } from "../../network/routing-table.ts";
 import { defaultRoutes, VirtualAddresses } from "../../network/virtual-addresses.ts";

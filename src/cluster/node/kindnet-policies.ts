@@ -1,6 +1,7 @@
 // Enforces network policies for as long as kindnet should run. If they ended with its pod, then a
 // rollout, an eviction or an admission policy would open every pod on the node.
 import { cleanup } from "../../calico/felix/mod.ts";
+import { UnenforcedPolicies } from "../../calico/felix/unenforced.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import { daemonSets } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -9,11 +10,20 @@ import type { PolicyAgent } from "./datapath.ts";
 
 const log = logger("felix");
 
+export interface KindnetPoliciesOptions {
+  transport: ApiTransport;
+  nodeName: string;
+  tableName: string;
+  /** Whether the cluster was created with kindnet, so that policies without it get an Event. */
+  expectsKindnet: boolean;
+  createAgent(): PolicyAgent;
+}
+
 export class KindnetPolicies implements PolicyAgent {
   readonly name = "kindnet policies";
   readonly #informers: InformerFactory;
-  readonly #tableName: string;
-  readonly #createAgent: () => PolicyAgent;
+  readonly #options: KindnetPoliciesOptions;
+  #warnings: UnenforcedPolicies | undefined;
   #agent: PolicyAgent | undefined;
   /** Settles when the agent has started. */
   #started: Promise<void> = Promise.resolve();
@@ -23,10 +33,9 @@ export class KindnetPolicies implements PolicyAgent {
   #containers = 0;
   #stopped = false;
 
-  constructor(transport: ApiTransport, tableName: string, createAgent: () => PolicyAgent) {
-    this.#informers = new InformerFactory(transport, { log });
-    this.#tableName = tableName;
-    this.#createAgent = createAgent;
+  constructor(options: KindnetPoliciesOptions) {
+    this.#options = options;
+    this.#informers = new InformerFactory(options.transport, { log });
   }
 
   get hasHostEndpoints(): boolean {
@@ -46,6 +55,7 @@ export class KindnetPolicies implements PolicyAgent {
     };
     informer.on({ add: onChange, update: onChange, delete: onChange });
     this.#informers.start();
+    void informer.synced.then(onChange);
   }
 
   get agent(): PolicyAgent | undefined {
@@ -76,7 +86,12 @@ export class KindnetPolicies implements PolicyAgent {
   /** The rules stay. */
   async stop(): Promise<void> {
     this.#stopped = true;
-    await Promise.all([this.#informers.stop(), this.#removed, this.#agent?.stop()]);
+    await Promise.all([
+      this.#informers.stop(),
+      this.#removed,
+      this.#agent?.stop(),
+      this.#warnings?.stop(),
+    ]);
   }
 
   #reconcile(): void {
@@ -84,10 +99,22 @@ export class KindnetPolicies implements PolicyAgent {
     const isWanted = this.#hasDaemonSet || this.#containers > 0;
     if (isWanted && !this.#agent) this.#startAgent();
     else if (!isWanted && this.#agent) this.#removeAgent(this.#agent);
+    if (isWanted) {
+      void this.#warnings?.stop();
+      this.#warnings = undefined;
+    } else if (this.#options.expectsKindnet) this.#warnings ??= this.#startWarnings();
+  }
+
+  #startWarnings(): UnenforcedPolicies {
+    const { transport, nodeName } = this.#options;
+    const message = `kindnet does not run on node ${nodeName}, so network policies are not enforced there unless another agent does that`;
+    const warnings = new UnenforcedPolicies(transport, nodeName, undefined, message);
+    warnings.start().catch((error) => log.error("Failed to watch network policies", error));
+    return warnings;
   }
 
   #startAgent(): void {
-    const agent = this.#createAgent();
+    const agent = this.#options.createAgent();
     this.#agent = agent;
     const isCurrent = (): boolean => this.#agent === agent && !this.#stopped;
     this.#started = this.#removed.then(() => (isCurrent() ? agent.start() : undefined));
@@ -103,7 +130,7 @@ export class KindnetPolicies implements PolicyAgent {
     this.#agent = undefined;
     this.#removed = this.#removed
       .then(() => agent.stop())
-      .then(() => cleanup(this.#tableName))
+      .then(() => cleanup(this.#options.tableName))
       .catch((error) => log.error("Failed to remove the rules of network policies", error));
   }
 }

@@ -218,11 +218,13 @@ async function startComponents(
   const ownFelix = hasOwnFelix ? createFelix() : undefined;
   const kindnetPolicies = cluster.kindAddons
     ? await background.start(
-        new (await import("./kindnet-policies.ts")).KindnetPolicies(
-          agent,
-          policyTable(host.id),
-          createFelix,
-        ),
+        new (await import("./kindnet-policies.ts")).KindnetPolicies({
+          transport: agent,
+          nodeName,
+          tableName: policyTable(host.id),
+          expectsKindnet: !cluster.network,
+          createAgent: createFelix,
+        }),
       )
     : undefined;
   const felix = ownFelix ?? kindnetPolicies;

@@ -1,4 +1,6 @@
 // Turns the Ingresses into two frontends, for HTTP and HTTPS, with the same rules.
+
+import { loadBalancerSourceRanges } from "../../api/rules/source-ranges.ts";
 import { keyOf } from "../../client/resources.ts";
 import { ingresses, ingressFilter, isManagedByGateway } from "../model/ownership.ts";
 import { addressesOf, ingressFrontendService } from "./exposure.ts";
@@ -15,11 +17,13 @@ export function planIngresses(snapshot: Snapshot, plan: Plan): void {
       object.status?.loadBalancer?.ingress?.length
     )
       plan.statuses.push({ collection: ingresses, object, status: { loadBalancer: {} } });
-  if (served.length === 0) return;
+  const service = keyOf(ingressFrontendService);
+  // A new Service for the next Ingress would lack the source ranges that the user has set.
+  const existing = snapshot.services.get(service);
+  if (served.length === 0 && !(existing && loadBalancerSourceRanges(existing).length > 0)) return;
 
   const table = new IngressTable(snapshot, plan, served);
   const addresses = addressesOf(snapshot, ingressFrontendService);
-  const service = keyOf(ingressFrontendService);
   const failure = snapshot.serviceErrors.get(service);
   for (const object of served) {
     if (typeof addresses !== "string")

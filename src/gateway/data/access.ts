@@ -1,7 +1,7 @@
 // Decides whether a request may reach its backend, as nginx's access phase does: by address, by
 // password, then by subrequest.
 
-import { isUnknownClient } from "../../network/relay/client-records.ts";
+import { isUnknownClient } from "../../api/rules/unknown-client.ts";
 import { HOST } from "../../rpc/http1/syntax.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import { fieldValue, withoutFields } from "../../rpc/model/fields.ts";

@@ -13,6 +13,7 @@ import {
   wide,
 } from "../../printers/column.ts";
 import { selectorFromSet } from "../../rules/selectors.ts";
+import { SOURCE_RANGES } from "../../rules/source-ranges.ts";
 import { validateCIDR, validateEndpointIP } from "../../validation/addresses.ts";
 import { validatePortNumOrName } from "../../validation/container.ts";
 import type { Errors } from "../../validation/errors.ts";
@@ -55,7 +56,6 @@ function validatePorts(s: core.Service, errors: Errors): void {
   });
 }
 
-const SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges";
 const TOPOLOGY_HINTS = "service.kubernetes.io/topology-aware-hints";
 const TOPOLOGY_MODE = "service.kubernetes.io/topology-mode";
 

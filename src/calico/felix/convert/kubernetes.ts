@@ -2,9 +2,18 @@
 import type * as coreV1 from "../../../api/gen/core/v1.ts";
 import type * as metaV1 from "../../../api/gen/meta/v1.ts";
 import type * as networkingV1 from "../../../api/gen/networking/v1.ts";
-import { formatAddress, type Network, parseAddress, parseNetwork } from "../../../api/rules/ip.ts";
+import {
+  addressBits,
+  contains,
+  formatAddress,
+  type Network,
+  networkOf,
+  parseAddress,
+  parseNetwork,
+} from "../../../api/rules/ip.ts";
 import { isTerminal, longRunningContainers } from "../../../api/rules/pods.ts";
 import { SelectorError } from "../../../api/rules/selectors.ts";
+import { unknownClient } from "../../../api/rules/unknown-client.ts";
 import { and, fromLabelSelector, type Labels, type Selector } from "../model/selector.ts";
 import {
   DEFAULT_TIER,
@@ -93,10 +102,13 @@ const network = (cidr: string): Network => parseNetwork(cidr);
 function peerMatch(peer: Peer, namespace: string): EntityMatch {
   const { ipBlock } = peer;
   if (!ipBlock) return { selector: peerSelector(peer, namespace) };
-  return {
-    nets: [network(ipBlock.cidr)],
-    ...(ipBlock.except?.length ? { notNets: ipBlock.except.map(network) } : {}),
-  };
+  const net = network(ipBlock.cidr);
+  if (!ipBlock.except?.length) return { nets: [net] };
+  const notNets = ipBlock.except.map(network);
+  // A client whose address was lost may be one of the exceptions.
+  const unknown = parseAddress(unknownClient[net.family])!;
+  if (contains(net, unknown)) notNets.push(networkOf(unknown, addressBits(net.family)));
+  return { nets: [net], notNets };
 }
 
 /**
