@@ -13,6 +13,12 @@ export interface Correction {
 export const corrections: readonly Correction[] = [
   {
     releases: ["e3175e433"],
+    file: "test/e2e/shared-layers.test.ts",
+    test: "as root, whose cache gets nothing that needed a login",
+    wrongResult: "layers had hard links into the cache, so cron and gzip refused an image's files",
+  },
+  {
+    releases: ["e3175e433"],
     file: "test/e2e/ingress.test.ts",
     test: "until an Ingress of its class exists",
     wrongResult: "an Event advised up without --name, which creates a second cluster",
