@@ -32,11 +32,12 @@ const extraMounts = [join(root, "node_modules"), peerCache].map((path) => ({
   containerPath: path,
   readOnly: true,
 }));
-const config = {
+const configWith = (maxPods: number): object => ({
   kind: "Cluster",
   apiVersion: "kind.x-k8s.io/v1alpha4",
   nodes: [{ role: "control-plane", extraMounts }],
-};
+  kubeadmConfigPatches: [JSON.stringify({ kind: "KubeletConfiguration", maxPods })],
+});
 
 for (const isHalfConverted of [false, true])
   test.skipIf(lacks(...containers, "slirp4netns", "kubectl", ...history))(
@@ -53,6 +54,8 @@ for (const isHalfConverted of [false, true])
         JSON.parse(await sh("cat /var/lib/kubun/clusters/kind/cluster.json")).format;
       const podNames = (): Promise<string> => sh("kubectl get pods -o name");
 
+      // Ten are the three pods of this test, and seven of the system.
+      const config = configWith(isHalfConverted ? 110 : 10);
       host.install(oldest.program);
       await sh(
         `echo '${JSON.stringify(config)}' | kubun kind create cluster --config -; ${startWitnesses("kind")}`,
@@ -109,6 +112,18 @@ for (const isHalfConverted of [false, true])
           ),
         );
       }
+      const claim = {
+        apiVersion: "v1",
+        kind: "PersistentVolumeClaim",
+        metadata: {
+          name: "data",
+          annotations: { "volume.kubernetes.io/selected-node": "kind-control-plane" },
+        },
+        spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Mi" } } },
+      };
+      await sh(
+        `${apply(claim)}; kubectl wait pvc/data --for=jsonpath={.status.phase}=Bound --timeout=100s`,
+      );
       await sh("kubun kind delete cluster");
     },
     900_000,

@@ -12,6 +12,7 @@ import { logger } from "../../platform/log.ts";
 import { LOCAL_PATH_ROOT, Provisioner, type ProvisionerOptions } from "../../provisioner/mod.ts";
 import { ANY_NODE, LOCAL_PATH_CONFIG } from "../kubeadm/addons.ts";
 import { builtInComponentOf, STORAGE_NAMESPACE } from "../kubeadm/images.ts";
+import { worksUnscheduled } from "../kubeadm/workloads.ts";
 import { type BuiltInContainer, type ContainerComponent, fileIn } from "./container.ts";
 
 interface NodePaths {
@@ -83,7 +84,7 @@ export class LocalPathProvisioner implements Component {
   }
 
   #sync(): void {
-    if (!this.#pods.lister.list().some(runsProvisioner))
+    if (!this.#pods.lister.list().some((pod) => runsProvisioner(pod) || worksUnscheduled(pod)))
       return this.#provisioner.setLocalPathRoots(undefined, []);
     // The permission to read the ConfigMap comes with the pod.
     if (!this.#watchesConfig) this.#config.start();

@@ -7,7 +7,12 @@ import { MACHINE_LABEL } from "../../api/rules/node-join.ts";
 import { findUntoleratedTaint } from "../../api/rules/taints.ts";
 import type { Absence, ComponentStatus } from "../../platform/component.ts";
 import { builtInComponentOf } from "../kubeadm/images.ts";
-import { belongsTo, isUsersTaint, type SystemWorkload } from "../kubeadm/workloads.ts";
+import {
+  belongsTo,
+  isUsersTaint,
+  type SystemWorkload,
+  worksUnscheduled,
+} from "../kubeadm/workloads.ts";
 
 export interface Observed {
   nodes: readonly core.Node[];
@@ -68,7 +73,7 @@ export function absentRows(
   const served = new Set(
     pods
       .filter((pod) => belongsTo(pod, workload) && !pod.metadata.deletionTimestamp)
-      .filter((pod) => isReady(pod) && hasStarted(pod))
+      .filter((pod) => (isReady(pod) && hasStarted(pod)) || worksUnscheduled(pod))
       .map(({ spec }) => spec.nodeName),
   );
 

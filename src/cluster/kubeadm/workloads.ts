@@ -2,9 +2,10 @@
 
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { condition } from "../../api/rules/conditions.ts";
 import type { Target } from "../../client/transport.ts";
 import { type ClusterSpec, isAddonEnabled } from "../model/spec.ts";
-import { STORAGE_NAMESPACE, SYSTEM_NAMESPACE } from "./images.ts";
+import { builtInComponentOf, STORAGE_NAMESPACE, SYSTEM_NAMESPACE } from "./images.ts";
 
 /** The setup step that creates them. It has a row in `status` until it succeeds. */
 export const WORKLOADS_STEP = "kind-addons";
@@ -58,3 +59,8 @@ export function belongsTo({ metadata }: KubeObject, { target }: SystemWorkload):
   const replicaSet = `${target.name}-${metadata.labels?.["pod-template-hash"]}`;
   return metadata.namespace === target.namespace && (name === target.name || name === replicaSet);
 }
+
+/** The nodes do the provisioner's work, so it goes on while `maxPods` leaves no place for its pod. */
+export const worksUnscheduled = (pod: core.Pod): boolean =>
+  condition(pod, "PodScheduled")?.message?.includes("Too many pods") === true &&
+  pod.spec.containers.some((each) => builtInComponentOf(pod, each) === "local-path-provisioner");

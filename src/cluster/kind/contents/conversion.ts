@@ -2,16 +2,57 @@
 // that 0.4.0 converted without these steps.
 import type * as apps from "../../../api/gen/apps/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
+import { applyMergePatch } from "../../../api/patch/merge.ts";
 import { findUntoleratedTaint } from "../../../api/rules/taints.ts";
 import { builtin, nodes, pods } from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
 import { createIfMissing, getIfExists, kubeSystem, runOnce } from "../../addons/objects.ts";
 import { CONVERTED, predatesSystemPods } from "../../kubeadm/exemption.ts";
-import { isWhollyBuiltIn, noRequests, SYSTEM_NAMESPACE } from "../../kubeadm/images.ts";
-import { isUsersTaint, type SystemWorkload, systemWorkloads } from "../../kubeadm/workloads.ts";
+import {
+  controlPlaneComponents,
+  isWhollyBuiltIn,
+  noRequests,
+  SYSTEM_NAMESPACE,
+} from "../../kubeadm/images.ts";
+import type { Manifest } from "../../kubeadm/objects.ts";
+import {
+  belongsTo,
+  isUsersTaint,
+  type SystemWorkload,
+  systemWorkloads,
+} from "../../kubeadm/workloads.ts";
 
 /** What 0.4.0 gave CoreDNS and kindnet. Any other request is the user's. */
 const FORMER_CPU_REQUEST = "100m";
+
+/** With these, the system needs no more places than its former pods had: see `worksUnscheduled`. */
+const patchesForFullNode: Readonly<Record<string, object>> = {
+  coredns: { spec: { replicas: 1 } },
+  kindnet: { spec: { template: { spec: { priorityClassName: "system-node-critical" } } } },
+};
+
+/** Keeps the workloads from preempting pods on a first node that is nearly full by `maxPods`. */
+export async function withinMaxPods(
+  api: ApiTransport,
+  firstNode: string,
+  workloads: readonly Manifest[],
+): Promise<readonly Manifest[]> {
+  const node = await api.get<core.Node>({ ...nodes, name: firstNode });
+  const fieldSelector = `spec.nodeName=${firstNode},status.phase!=Succeeded,status.phase!=Failed`;
+  const { items } = await api.list<core.Pod>(pods, { fieldSelector });
+  const isSystemPod = (pod: core.Pod): boolean =>
+    controlPlaneComponents.some((name) => pod.metadata.name === `${name}-${firstNode}`) ||
+    systemWorkloads.some((workload) => belongsTo(pod, workload));
+  const used = items.filter((pod) => !isSystemPod(pod)).length + controlPlaneComponents.length;
+  const needed = workloads.reduce(
+    (sum, { spec }) => sum + ((spec as apps.DeploymentSpec).replicas ?? 1),
+    0,
+  );
+  if (used + needed <= Number(node.status?.allocatable?.pods)) return workloads;
+  return workloads.map(
+    (each) => applyMergePatch(each, patchesForFullNode[each.metadata.name!] ?? {}) as Manifest,
+  );
+}
 
 /** Lets the pods run where the component did: on the first node, however full or tainted. */
 async function fitWorkload(

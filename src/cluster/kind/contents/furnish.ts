@@ -25,7 +25,7 @@ import { isAddonEnabled } from "../../model/spec.ts";
 import { versionOf } from "../../model/upgrade.ts";
 import { nodeRootOf, writeNodeFile } from "../../node/node-root.ts";
 import { publishClusterInfo } from "../../tokens/published.ts";
-import { completeConversion } from "./conversion.ts";
+import { completeConversion, withinMaxPods } from "./conversion.ts";
 import { desiredObjects, installObjects, isWorkload, removeStandIns } from "./install.ts";
 
 /**
@@ -141,9 +141,13 @@ export class KindFurnisher {
     if (installed === this.#release) return;
     if (installed) await upgradeProxy(api, installed, imageOf("kube-proxy", versionOf(cluster)));
     else {
-      const workloads = this.#workloads ?? (await this.#installConfiguration());
+      let workloads = this.#workloads ?? (await this.#installConfiguration());
+      if (this.#isExisting) {
+        // First, because the new pods need their places.
+        await removeStandIns(api);
+        workloads = await withinMaxPods(api, this.#host.name, workloads);
+      }
       await installObjects(api, workloads, cluster.clusterDomain);
-      if (this.#isExisting) await removeStandIns(api);
     }
     const annotations = { [INSTALLED]: this.#release };
     await api.patch(kubeSystem, "merge", { metadata: { annotations } });
