@@ -225,8 +225,15 @@ export class LeaderElector {
         !isHolder &&
         holder !== "" &&
         this.#observed.at + Math.max(duration, 1) > this.#clock.elapsed()
-      )
+      ) {
+        // A Lease of the usual duration soon expires by itself.
+        if (
+          this.#clock.elapsed() - this.#observed.at > this.#renewDeadline &&
+          duration > this.#leaseDuration
+        )
+          this.#problem = `${holder} holds the Lease ${namespace}/${name}, and does not renew it`;
         return false;
+      }
       spec.acquireTime = isHolder ? current.spec.acquireTime : spec.acquireTime;
       spec.leaseTransitions = (current.spec.leaseTransitions ?? 0) + (isHolder ? 0 : 1);
       const next = { ...current, spec: { ...current.spec, ...spec } };

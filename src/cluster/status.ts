@@ -17,6 +17,7 @@ import { lacksSandbox, nodeProblems } from "./health/nodes.ts";
 import { dnsProblems, fromCache, permissionProblems } from "./health/probes.ts";
 import { componentProblem, nodeRows } from "./health/report.ts";
 import { restrictionProblems } from "./health/restrictions.ts";
+import { disabledControllerProblems, dnsPolicyProblems } from "./health/settings.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
 import { nodeHomes } from "./model/node-layout.ts";
@@ -73,6 +74,8 @@ async function examine(
   const problems = await Promise.all([
     nodeProblems(nodes, pods, events),
     rotationProblems(api),
+    disabledControllerProblems(cluster, pods),
+    dnsPolicyProblems(api, cluster, { nodes, pods, components }),
     permissionProblems(api, cluster),
     dnsProblems(api, cluster, components),
   ]);

@@ -3,6 +3,7 @@
 // @integration
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { eventually } from "../testing/until.ts";
+import type { ControlPlane } from "./control-plane.ts";
 import { builtin, Client, Cluster, collection, operate } from "./mod.ts";
 import { createApp, Cluster as WebCluster } from "./web.ts";
 
@@ -175,4 +176,16 @@ test("waitFor prints the cause while it waits, because a test runner's timeout c
   );
   end.abort();
   await waiting;
+});
+
+test("waitFor names a component that is not healthy", async () => {
+  await using broken = await Cluster.start({ nodes: 1, simulated: true });
+  const { api } = (broken.backend as unknown as { controlPlane: ControlPlane }).controlPlane;
+  await api.colocatedComponents.find(({ name }) => name === "kube-scheduler")!.stop();
+  await broken.apply(deployment("web", {}, {}));
+  await eventually(() =>
+    expect(
+      broken.waitFor("apps/v1/Deployment", "web", "Available", { timeout: 50 }),
+    ).rejects.toThrow("scheduler is not healthy: stopped"),
+  );
 });

@@ -154,6 +154,24 @@ describe.skipIf(lacks("chromium"))("the console of a whole cluster", () => {
     });
   });
 
+  test("the overview shows the errors of status", async () => {
+    const bindTo = (name: string) =>
+      cluster.kubectl([
+        "patch",
+        "clusterrolebinding",
+        "system:kube-scheduler",
+        "-p",
+        JSON.stringify({ subjects: [{ kind: "User", name }] }),
+      ]);
+    await bindTo("nobody");
+    try {
+      await page.waitForText("kube-scheduler is not healthy");
+    } finally {
+      await bindTo("system:kube-scheduler");
+    }
+    await page.until(`!document.body.innerText.includes("The cluster is not ready")`);
+  });
+
   test("up and status name the console, and kubun console opens it signed in and leaves no code in the URL", async () => {
     const dataDir = `--data-dir=${cluster.dataDir}`;
     for (const output of [await cluster.start(), (await cluster.kubun(["status", dataDir])).stdout])

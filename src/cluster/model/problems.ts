@@ -241,7 +241,8 @@ export const problemKinds = {
   NodeFull: {
     severity: "warning",
     message: (node, limit) => `node ${node} has reached its limit of ${limit} pods`,
-    remedy: () => "delete pods, or restart the cluster with more --nodes",
+    remedy: () =>
+      "delete pods, raise the kubelet's maxPods, or restart the cluster with more --nodes",
   },
   AllNodesCordoned: {
     severity: "warning",

@@ -1,6 +1,6 @@
 // Ways to break one component of the cluster "test", which has one node.
 import { shellQuote } from "../../../src/platform/shell-word.ts";
-import { admissionPolicy, apply } from "./working-cluster.ts";
+import { admissionPolicy, apply, denyIngress } from "./working-cluster.ts";
 
 export interface Breakage {
   /** `status` must name it, unless the cluster works. */
@@ -164,6 +164,20 @@ export const kindBreakages: readonly Breakage[] = [
   podsRefused("kindnet", "ds/kindnet"),
   podsRefused("kube-dns", "deploy/coredns"),
   wrongZone(deletePods("kube-dns")),
+  {
+    component: "kube-dns",
+    how: "is closed by a NetworkPolicy",
+    inflict: apply(denyIngress("kube-system")),
+    repair: `${SYSTEM} delete networkpolicy deny`,
+    cause: "kube-system/deny",
+  },
+  {
+    component: "kube-scheduler",
+    how: "waits for a leader that is gone",
+    inflict: `${SYSTEM} patch lease kube-scheduler -p '{"spec":{"holderIdentity":"ghost","leaseDurationSeconds":3600}}'`,
+    repair: `${SYSTEM} delete lease kube-scheduler`,
+    cause: "ghost",
+  },
   badFlag("kube-apiserver", 6443),
   badFlag("kube-controller-manager", 10257),
   badFlag("kube-scheduler", 10259),
