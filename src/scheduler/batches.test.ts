@@ -94,7 +94,7 @@ test("a batch of identical pods gets the same nodes as when scheduled one by one
             return next / 2 ** 32;
           };
           const empty = {
-            services: new Store(),
+            services: { get: () => undefined, list: () => [], byIndex: () => [], size: 0 },
             replicationControllers: new Store(),
             replicaSets: new Store(),
             statefulSets: new Store(),

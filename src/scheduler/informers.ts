@@ -23,6 +23,7 @@ import {
   volumeAttachments,
 } from "../client/resources.ts";
 import { taintRulesIn } from "../client/served-versions.ts";
+import { SELECTOR_INDEX, selectorIndexOf } from "../client/service-index.ts";
 import type { DeviceListers } from "./devices/inventory.ts";
 import type { DefaultSelectorListers } from "./spread-constraints.ts";
 import type { StorageListers } from "./volumes.ts";
@@ -73,7 +74,7 @@ export class SchedulerInformers {
     const taintRules = taintRulesIn(gates);
     this.taintRules = taintRules && devices.for(taintRules);
     this.#defaultSelectorInformers = {
-      services: informers.for(services),
+      services: informers.for(services).addIndex(SELECTOR_INDEX, selectorIndexOf),
       replicationControllers: informers.for(replicationControllers),
       replicaSets: informers.for(replicaSets),
       statefulSets: informers.for(statefulSets),

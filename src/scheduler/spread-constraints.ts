@@ -3,8 +3,9 @@
 import type * as appsV1 from "../api/gen/apps/v1.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as metaV1 from "../api/gen/meta/v1.ts";
-import { labelMatcher, matchesLabels, selectsAll } from "../api/rules/label-matcher.ts";
+import { labelMatcher, selectsAll } from "../api/rules/label-matcher.ts";
 import { labelOf } from "../api/rules/selectors.ts";
+import { servicesSelecting } from "../client/service-index.ts";
 import type { Lister } from "../client/store.ts";
 
 export type WhenUnsatisfiable = "DoNotSchedule" | "ScheduleAnyway";
@@ -85,10 +86,10 @@ export function defaultSelector(
   pod: coreV1.Pod,
   listers: DefaultSelectorListers,
 ): metaV1.LabelSelector | undefined {
-  const { namespace, labels, ownerReferences } = pod.metadata;
+  const { namespace, ownerReferences } = pod.metadata;
   const matchLabels: Record<string, string> = {};
-  for (const { spec } of listers.services.list(namespace))
-    if (matchesLabels(spec?.selector, labels)) Object.assign(matchLabels, spec!.selector);
+  for (const { spec } of servicesSelecting(listers.services, pod))
+    Object.assign(matchLabels, spec!.selector);
   const owner = ownerReferences?.find((o) => o.controller);
   const key = `${namespace}/${owner?.name}`;
   let selector: metaV1.LabelSelector | undefined;

@@ -3,6 +3,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { matchesLabels } from "../../api/rules/label-matcher.ts";
 import type { Informer } from "../../client/informer.ts";
 import { keyOf } from "../../client/resources.ts";
+import { SELECTOR_INDEX, selectorIndexOf, servicesSelecting } from "../../client/service-index.ts";
 import { endpointChanged } from "./endpoints.ts";
 
 /**
@@ -16,12 +17,12 @@ export function enqueueServicesOnPodChange(
 ): (service: coreV1.Service) => coreV1.Pod[] {
   /** The keys of the pods that a Service has selected since its last sync. */
   const selected = new WeakMap<coreV1.Service, Set<string>>();
+  services.addIndex(SELECTOR_INDEX, selectorIndexOf);
   const enqueue = (pod: coreV1.Pod) => {
-    for (const service of services.lister.list(pod.metadata.namespace))
-      if (matchesLabels(service.spec?.selector, pod.metadata.labels)) {
-        selected.get(service)?.add(keyOf(pod));
-        add(keyOf(service));
-      }
+    for (const service of servicesSelecting(services.lister, pod)) {
+      selected.get(service)?.add(keyOf(pod));
+      add(keyOf(service));
+    }
   };
   pods.on({
     add: enqueue,
