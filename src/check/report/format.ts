@@ -72,31 +72,47 @@ function stepLines({ name, status }: CheckStep<StepName>, report: CheckReport): 
   return [`✗ ${title}${isRepeat ? ": for the same reasons" : ""}`, ...lines];
 }
 
-/** Cases with the same findings share their lines. */
+/** What a case has to say: a heading, in which its name goes between the two parts, and lines. */
+interface Remark {
+  readonly mark: string;
+  readonly suffix: string;
+  readonly lines: readonly string[];
+}
+
+function remarksOf({ report, error }: CheckCase): Remark[] {
+  if (!report)
+    return [{ mark: "?", suffix: ": could not be checked", lines: [`  ${error!.message}`] }];
+  if (report.findings.length === 0)
+    return [{ mark: "✓", suffix: report.pods === 0 ? " (no pods)" : "", lines: [] }];
+  return report.findings.map((finding) => ({
+    mark: isError(finding) ? "✗" : "!",
+    suffix: `: ${titleOfStep(stepOf(finding), report)}`,
+    lines: findingLines(finding, report, false),
+  }));
+}
+
+/** A finding stands once, under all the cases that have it. */
 function chartLines(label: string, cases: readonly CheckCase[]): string[] {
-  const nameOf = ({ values = "default", report }: CheckCase): string =>
-    report?.ok && report.pods === 0 ? `${values} (no pods)` : values;
-  const resultOf = ({ report, error }: CheckCase): string =>
-    JSON.stringify(error ?? [report!.findings, report!.upgrade?.deleted]);
-  return [...Map.groupBy(cases, resultOf).values()].flatMap((same) => {
-    const { report, error } = same[0]!;
-    const title = `${label}  ${listOf(same.map(nameOf))}`;
-    if (!report) return [`? ${title}: could not be checked`, `    ${error!.message}`];
-    const effects = report.upgrade?.deleted.length
-      ? [`    the upgrade ${describeEffects(report.upgrade)}`]
-      : [];
-    if (report.findings.length === 0) return [`✓ ${title}`, ...effects];
-    const lines = [...Map.groupBy(report.findings, stepOf)].flatMap(([step, findings]) => {
-      const hasFailed = findings.some(isError);
-      return [
-        `${hasFailed ? "✗" : "!"} ${title}: ${titleOfStep(step, report)}`,
-        ...findings
-          .flatMap((finding) => findingLines(finding, report, hasFailed))
-          .map((line) => `  ${line}`),
-      ];
-    });
-    return [...lines, ...effects];
-  });
+  const remarks = cases.flatMap((each) =>
+    remarksOf(each).map((remark) => ({ remark, name: each.values ?? "default" })),
+  );
+  const distinct = [...Map.groupBy(remarks, ({ remark }) => JSON.stringify(remark)).values()].map(
+    (same) => {
+      const { mark, suffix, lines } = same[0]!.remark;
+      return {
+        heading: `${mark} ${label}  ${listOf(same.map(({ name }) => name))}${suffix}`,
+        lines,
+      };
+    },
+  );
+  const deleted = cases.flatMap(({ report }) => report?.upgrade?.deleted ?? []).map(titleOf);
+  return [
+    ...[...Map.groupBy(distinct, ({ heading }) => heading)].flatMap(([heading, all]) => [
+      heading,
+      ...all.flatMap(({ lines }) => lines).map((line) => `  ${line}`),
+    ]),
+    ...(deleted.length > 0 ? [`    the upgrade deletes ${listOf(deleted)}`] : []),
+  ];
 }
 
 function repositoryLines(report: CheckReport, cases: readonly CheckCase[]): string[] {
