@@ -391,3 +391,23 @@ test.skipIf(lacks("kubectl"))(
     );
   },
 );
+
+test("a repository's report names the settings and the defaults that it leaves out", async () => {
+  using project = new Project({
+    "ct.yaml": "chart-dirs: charts,incubater\nhelm-extra-args: --values all.yaml\n",
+    ...chart("charts/web", tiered("{{ required `a tier` .Values.tier }}")),
+    "charts/web/ci/a-values.yaml": "tier: a\n",
+  });
+  const { code, stdout } = await project.bash(`check . --with <(true) -ojson ${ONE_NAME}`);
+  expect([code, JSON.parse(stdout)]).toMatchObject([
+    0,
+    {
+      findings: [{ message: expect.stringMatching(/^--with .* has no objects/) }],
+      notChecked: [
+        "charts/web: its defaults, which do not render without values",
+        "ct.yaml: incubater, which does not exist",
+        "ct.yaml: its values files; pass them with --values",
+      ],
+    },
+  ]);
+});

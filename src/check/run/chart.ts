@@ -48,6 +48,9 @@ interface Metadata {
 /** The chart's `kubeVersion` excludes the cluster's version. */
 export class IncompatibleChart extends BrokenInput {}
 
+/** The chart asks for other values, with `required`, `fail` or its schema. */
+export class ValuesRejected extends BrokenInput {}
+
 export const MAX_RELEASE_NAME = 53;
 
 /** Helm's error, without the warnings before it, the advice after it, and the values in it. */
@@ -169,7 +172,9 @@ export async function renderChart(
   // The chart may insist on an object that it looks up.
   const online = await workspace.run([...command, "--dry-run=server"], { env: cluster });
   if (online.code === 0) return online.stdout;
-  // Nor does a remote schema that it cannot download.
-  const Failure = /dial tcp|failing loading "http/.test(message) ? InputError : BrokenInput;
-  throw new Failure(`${chart.name}: ${message}`, placeInHelmError(message, chart.name));
+  const failure = [`${chart.name}: ${message}`, placeInHelmError(message, chart.name)] as const;
+  // A remote schema that Helm cannot download is not the chart's fault.
+  if (/dial tcp|failing loading "http/.test(message)) throw new InputError(...failure);
+  if (/^execution error at|^values don't meet/.test(message)) throw new ValuesRejected(...failure);
+  throw new BrokenInput(...failure);
 }

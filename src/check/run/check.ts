@@ -3,7 +3,7 @@ import { existsSync, realpathSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { basename, join, relative, resolve } from "node:path";
 import { type Acceptance, strictly } from "../judge/verdict.ts";
-import { BrokenInput, InputError } from "../model/manifest.ts";
+import { InputError } from "../model/manifest.ts";
 import { listOf, type Problem, unchecked } from "../model/problem.ts";
 import type { CheckCase, CheckReport } from "../model/report.ts";
 import type { CheckRequest } from "../model/request.ts";
@@ -11,7 +11,7 @@ import { assumeNamespace } from "../plan/assumptions.ts";
 import { isBreaking } from "../plan/versions.ts";
 import { mergeCases, mergeResults } from "../report/merge.ts";
 import { type Base, baseAt, GitBase } from "./base.ts";
-import { MAX_RELEASE_NAME } from "./chart.ts";
+import { MAX_RELEASE_NAME, ValuesRejected } from "./chart.ts";
 import type { StartCluster } from "./cluster.ts";
 import { below, isChart, isWithin, type Location, locate, STDIN } from "./files.ts";
 import { Revision } from "./git.ts";
@@ -133,7 +133,10 @@ class Check {
       if (this.#locations.some((given) => isWithin(realpathSync(given.path), path)))
         this.#notes.push(`${relative(realpathSync(cwd), path)}, which ${why}`);
     }
-    const shared = [...values, ...surroundings]
+    if (files.length === 0)
+      this.#notes.push(`any chart, because no file has changed since ${this.#request.base}`);
+    const ct = readCtSettings(charts[0]!.path, cwd);
+    const shared = [...values, ...surroundings, ...(ct.overrides.length > 0 ? [ct.file!] : [])]
       .map((path) => locate(path, cwd))
       .filter(({ path }) => path !== STDIN && !/^\/(dev|proc)\//.test(path));
     return shared.some((each) => isAffected(each, files))
@@ -198,7 +201,7 @@ class Check {
       };
     } catch (error) {
       this.#workspace.signal.throwIfAborted();
-      if (error instanceof BrokenInput && !values && ciValuesOf(path).length > 0) {
+      if (error instanceof ValuesRejected && !values && ciValuesOf(path).length > 0) {
         this.#notes.push(`${chart}: its defaults, which do not render without values`);
         return undefined;
       }

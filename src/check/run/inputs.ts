@@ -77,10 +77,19 @@ export class InputReader {
 
   async #readSurroundings(): Promise<Input[]> {
     const inputs: Input[] = [];
-    for (const path of this.#request.with)
-      inputs.push(
-        await this.#read([locate(path, this.#request.cwd)], noValues, this.#surroundingNotes),
+    for (const path of this.#request.with) {
+      const input = await this.#read(
+        [locate(path, this.#request.cwd)],
+        noValues,
+        this.#surroundingNotes,
       );
+      if ("manifests" in input && input.manifests.length === 0)
+        this.#surroundingNotes.push({
+          severity: "warning",
+          message: `--with ${path} has no objects`,
+        });
+      inputs.push(input);
+    }
     return inputs;
   }
 

@@ -33,7 +33,9 @@ function chartsIn(location: Location, cwd: string, notes: string[]): Location[] 
   // The archives in a repository are its published versions.
   const all = entries.filter(({ path }) => isDirectory(path) && isChart(path));
   if (all.length === 0) return undefined;
-  const { directories, excluded, excludesDeprecated } = readCtSettings(location.path, cwd);
+  const settings = readCtSettings(location.path, cwd);
+  const { directories, excluded, excludesDeprecated } = settings;
+  notes.push(...settings.notes);
   const named = all.filter(
     ({ path }) => directories.includes(path) || directories.includes(dirname(path)),
   );

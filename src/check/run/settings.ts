@@ -60,6 +60,8 @@ export function readAcceptances(input: string, cwd: string): Acceptance[] {
 }
 
 export interface CtSettings {
+  /** Absent if there is none. */
+  readonly file?: string;
   /** The directories that are or have the charts, if the file names any. */
   readonly directories: readonly string[];
   /** The names of charts' directories. */
@@ -67,6 +69,8 @@ export interface CtSettings {
   readonly excludesDeprecated: boolean;
   /** Arguments for Helm, such as "--set=a=b". */
   readonly overrides: readonly string[];
+  /** What the check does not follow. */
+  readonly notes: readonly string[];
 }
 
 /** ct takes a list, or a text with commas. */
@@ -84,19 +88,30 @@ export function readCtSettings(directory: string, cwd: string): CtSettings {
       .find((path) => existsSync(path));
     if (!file) continue;
     const settings = readSettings<Record<string, unknown>>(file, cwd, { "*": "any" }, "ignore");
-    const named =
-      asList(settings.charts).length > 0 ? settings.charts : (settings["chart-dirs"] ?? "charts");
+    const named = asList(
+      asList(settings.charts).length > 0 ? settings.charts : settings["chart-dirs"],
+    );
+    const args = `${settings["helm-extra-args"] ?? ""} ${settings["helm-extra-set-args"] ?? ""}`;
+    const name = relative(cwd, file);
     return {
-      directories: asList(named).map((path) => resolve(root, path)),
+      file,
+      directories: (named.length > 0 ? named : ["charts"]).map((path) => resolve(root, path)),
       excluded: asList(settings["excluded-charts"]),
       excludesDeprecated: settings["exclude-deprecated"] === true,
-      overrides:
-        String(settings["helm-extra-set-args"] ?? "")
-          .match(/--set[\w-]*(=|\s+)\S+/g)
-          ?.map((each) => each.replace(/\s+/, "=")) ?? [],
+      overrides: (args.match(/--set[\w-]*(=|\s+)\S+/g) ?? []).map((each) =>
+        each.replace(/\s+/, "="),
+      ),
+      notes: [
+        ...named
+          .filter((path) => !existsSync(resolve(root, path)))
+          .map((path) => `${name}: ${path}, which does not exist`),
+        ...(/(^|\s)(-f|--values)/.test(args)
+          ? [`${name}: its values files; pass them with --values`]
+          : []),
+      ],
     };
   }
-  return { directories: [], excluded: [], excludesDeprecated: false, overrides: [] };
+  return { directories: [], excluded: [], excludesDeprecated: false, overrides: [], notes: [] };
 }
 
 /** The YAML files in a chart's ci/, by their paths in the chart. */
