@@ -362,6 +362,8 @@ Not checked:
   charts/api: ci/other.yml, because only ci/*-values.yaml is a case
   charts/excluded, which is excluded or a library chart
   examples/other, which is excluded or a library chart
+  charts/known: the rest of the upgrade, which stops at an accepted error
+  charts/web: the rest of the upgrade, which stops at an accepted error
 `);
   expect(code).toBe(1);
   expect(stdout).toContain("::error file=charts/broken/templates/all.yaml,line=2,");
@@ -410,4 +412,20 @@ test("a repository's report names the settings and the defaults that it leaves o
       ],
     },
   ]);
+});
+
+test("an empty base, a local dependency of another version and an install that has stopped do not pass", async () => {
+  using project = new Project({
+    ...chart("db", [], { version: "2.0.0" }),
+    ...chart("web", [], {
+      dependencies: [{ name: "db", version: "1.x", repository: "file://../db" }],
+    }),
+    ...chart("api", [object("v1/ConfigMap", "A")]),
+    ".kubun-check.yaml": "accept: [{message: metadata.name, reason: known}]\n",
+  });
+  expect(await project.check([".", "--base="])).toMatchObject(refusing(/the base is empty/));
+  expect(await project.check(["web"])).toMatchObject(refusing(/db 1.x, which is not in file:/));
+  expect(await project.check(["api", "--strict"])).toMatchObject(
+    printing(1, "the install stops at an accepted error"),
+  );
 });

@@ -9,7 +9,8 @@ import { unservedProblem } from "./requests.ts";
  */
 export function placeInHelmError(message: string, chart: string): Place {
   const values = /^failed to parse (.+?): /.exec(message)?.[1];
-  if (values) return { file: values };
+  // The copy of a pipe is gone by the time anyone looks.
+  if (values && !values.includes("/kubun-check-")) return { file: values };
   const [, file = "Chart.yaml", line] =
     /(?:^|[\s(])[\w.-]+\/((?:charts\/\S+?\/)?templates\/[^\s:)]+)(?::(\d+))?/.exec(message) ?? [];
   return { file: chart === "." ? file : `${chart}/${file}`, line: line ? Number(line) : undefined };

@@ -49,7 +49,8 @@ export function effectsOf(before: ClusterState, after: ClusterState): UpgradeEff
       oldPods.get(idOf(workload))?.some(({ metadata }) => !exists.has(metadata.uid)),
   );
   const deleted = before.objects.filter(
-    (object) => !remaining.has(idOf(object)) && !isHelmHook(object),
+    (object) =>
+      remaining.get(idOf(object))?.metadata.uid !== object.metadata.uid && !isHelmHook(object),
   );
   const inOrder = (objects: readonly KubeObject[]): CheckedObject[] =>
     objects

@@ -6,6 +6,7 @@ import {
   type Outcome,
   type Problem,
   type StepResult,
+  unchecked,
 } from "../model/problem.ts";
 import type { StepName } from "../model/report.ts";
 
@@ -40,7 +41,17 @@ export function resultOf(
   acceptances: readonly Acceptance[],
 ): StepResult {
   const problems = outcome.problems.map((problem) => accept(problem, name, acceptances));
-  const otherwise = outcome.isComplete || hasErrors(outcome.problems) ? "passed" : "skipped";
+  if (!outcome.isComplete && hasErrors(outcome.problems) && !hasErrors(problems))
+    problems.push(
+      name === "install"
+        ? {
+            severity: "warning",
+            message:
+              "the install stops at an accepted error, so its pods and the later steps were not checked",
+          }
+        : unchecked(`the rest of the ${name}, which stops at an accepted error`),
+    );
+  const otherwise = outcome.isComplete ? "passed" : "skipped";
   return { name, status: hasErrors(problems) ? "failed" : otherwise, problems };
 }
 

@@ -21,3 +21,14 @@ export function isBreaking(from: string, to: string): boolean {
 /** The one version that a constraint allows, without a "v" and build metadata. A range has none. */
 export const exactVersion = (constraint: unknown): string | undefined =>
   /^=?\s*v?(\d+\.\d+\.\d+(?:-[\w.-]+)?)(?:\+[\w.-]+)?$/.exec(String(constraint))?.[1];
+
+/** Whether a constraint such as "1.2.3", "1.x" or "^1.2" rules a version out. Others never do. */
+export function excludes(constraint: string, version: string): boolean {
+  if (exactVersion(constraint)) return exactVersion(constraint) !== exactVersion(version);
+  const [, operator, major, minor] =
+    /^([~^]?)v?(\d+)(?:\.(\d+))?[.\dxX*-]*$/.exec(constraint) ?? [];
+  if (!major) return false;
+  const parts = partsOf(version);
+  const fixesMinor = minor !== undefined && (operator !== "^" || major === "0");
+  return parts[0] !== Number(major) || (fixesMinor && parts[1] !== Number(minor));
+}

@@ -34,6 +34,8 @@ export interface Chart extends Location {
 export interface Dependency {
   readonly name: string;
   readonly version?: string | number | undefined;
+  /** The range in Chart.yaml, if `version` is from the lock file. */
+  readonly range?: string;
   readonly repository?: string;
 }
 

@@ -30,7 +30,8 @@ export interface CheckControls {
 /** The clusters share one thread, which this many keep busy while the others wait for Helm. */
 const MAX_PARALLEL_CASES = 4;
 
-function validate({ namespace, releaseName }: CheckRequest): void {
+function validate({ base, namespace, releaseName }: CheckRequest): void {
+  if (base === "") throw new InputError("the base is empty: name a Git revision or a path");
   if (!/^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/.test(namespace))
     throw new InputError(`the namespace ${JSON.stringify(namespace)} is not an RFC 1123 label`);
   if (releaseName === undefined) return;

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from "
 import { basename, join, resolve } from "node:path";
 import { BrokenInput, InputError } from "../model/manifest.ts";
 import { assumed, type Problem } from "../model/problem.ts";
-import { exactVersion } from "../plan/versions.ts";
+import { exactVersion, excludes } from "../plan/versions.ts";
 import { copyWithout, type Dependency, helmErrorOf, readMetadata, unpacked } from "./chart.ts";
 import { below, isChart, type Location } from "./files.ts";
 import type { Workspace } from "./workspace.ts";
@@ -36,7 +36,7 @@ export function dependenciesOf(chart: Location): Dependency[] {
     const lock = [locked[index], ...locked].find((each) => each?.name === dependency.name);
     return exactVersion(dependency.version) || !lock
       ? dependency
-      : { ...dependency, version: lock.version };
+      : { ...dependency, version: lock.version, range: String(dependency.version) };
   });
 }
 
@@ -45,6 +45,13 @@ export function localSourceOf(chart: Location, { repository }: Dependency): Loca
   if (!repository?.startsWith(LOCAL)) return undefined;
   const path = repository.slice(LOCAL.length);
   return { path: resolve(chart.path, path), name: join(chart.name, path) };
+}
+
+function fittingSource(chart: Location, dependency: Dependency): Location | undefined {
+  const source = localSourceOf(chart, dependency);
+  if (!source || !isChart(source.path)) return undefined;
+  const constraint = dependency.range ?? String(dependency.version);
+  return excludes(constraint, String(readMetadata(source).version)) ? undefined : source;
 }
 
 function findIn(subcharts: readonly Subchart[], dependency: Dependency): Subchart | undefined {
@@ -86,15 +93,10 @@ export class Dependencies {
         present.find(
           (each) => each.name === dependency.name && !(isArchive(each) && dependency.repository),
         );
-      const source = localSourceOf(chart, dependency);
+      // The working tree's archive of a local chart may be older than its source.
       const isCurrent = own && (lender || !isArchive(own));
-      if (
-        source &&
-        isChart(source.path) &&
-        !isCurrent &&
-        (!own || own.version === exactVersion(readMetadata(source).version))
-      )
-        paths.add((await this.complete(source, lender, [...parents, chart.path])).path);
+      const source = isCurrent ? undefined : fittingSource(chart, dependency);
+      if (source) paths.add((await this.complete(source, lender, [...parents, chart.path])).path);
       else
         paths.add(
           own?.path ??

@@ -160,9 +160,7 @@ class Scenario implements AsyncDisposable {
 
   #hasPassed(name: StepName): boolean {
     const outcome = this.#outcomes.get(name) ?? notRun;
-    return (
-      outcome.isComplete && resultOf(name, outcome, this.#context.acceptances).status === "passed"
-    );
+    return resultOf(name, outcome, this.#context.acceptances).status === "passed";
   }
 
   async #checkLifecycle(): Promise<Installed> {

@@ -1,0 +1,13 @@
+import { expect, test } from "bun:test";
+import { excludes, isBreaking } from "./versions.ts";
+
+test("a constraint excludes a version by its exact, major or minor version", () => {
+  const excluding = ["1.2.0", "2.x", "1.1.*", "~1.1.0", "^0.2.0"];
+  const allowing = ["v1.2.3", "1.x.x", "^1.1.0", "~1.2", "*", ">=1.0.0", "0.x || 1.x"];
+  expect([...excluding, ...allowing].filter((each) => excludes(each, "1.2.3"))).toEqual(excluding);
+});
+
+test("a new major version is breaking, and so is a new minor version before 1.0.0", () => {
+  expect(["1.3.0", "2.0.0"].map((to) => isBreaking("1.2.3", to))).toEqual([false, true]);
+  expect(["0.2.4", "0.3.0"].map((to) => isBreaking("0.2.3", to))).toEqual([false, true]);
+});
