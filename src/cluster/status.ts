@@ -14,7 +14,7 @@ import {
   stateProblems,
 } from "./health/data-dir.ts";
 import { lacksSandbox, nodeProblems } from "./health/nodes.ts";
-import { dnsProblems, fromCache, permissionProblems } from "./health/probes.ts";
+import { clusterDnsProblems, dnsProblems, fromCache, permissionProblems } from "./health/probes.ts";
 import { componentProblem, nodeRows } from "./health/report.ts";
 import { restrictionProblems } from "./health/restrictions.ts";
 import { disabledControllerProblems, dnsPolicyProblems } from "./health/settings.ts";
@@ -78,6 +78,7 @@ async function examine(
     dnsPolicyProblems(api, cluster, { nodes, pods, components }),
     permissionProblems(api, cluster),
     dnsProblems(api, cluster, components),
+    clusterDnsProblems(api, cluster, components),
   ]);
   return { components, nodes: nodeRows(nodes, pods), problems: problems.flat() };
 }

@@ -171,6 +171,10 @@ export class Kubelet implements Component {
     return this.#server?.address;
   }
 
+  get clusterDns(): readonly string[] {
+    return this.#options.clusterDNS;
+  }
+
   apiProblem(): string | undefined {
     return this.#podInformer?.trouble ?? this.#node?.leaseProblem;
   }

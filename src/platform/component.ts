@@ -14,6 +14,8 @@ export interface Component {
    * but it is not healthy.
    */
   apiProblem?(): string | undefined;
+  /** The DNS servers that a kubelet gives to its pods. */
+  readonly clusterDns?: readonly string[] | undefined;
   readonly absence?: Absence | undefined;
   /** The component's URL, such as "https://127.0.0.1:6443". */
   readonly address?: string;
@@ -45,6 +47,7 @@ export interface ComponentStatus {
   /** Why the component is unhealthy. */
   message: string;
   absence?: Absence | undefined;
+  clusterDns?: readonly string[];
   version: string;
   address: string;
   /** 0 if the component is external or not running. */

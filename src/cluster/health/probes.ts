@@ -2,6 +2,7 @@
 import { Resolver } from "node:dns/promises";
 import type * as authorization from "../../api/gen/authorization/v1.ts";
 import type * as core from "../../api/gen/core/v1.ts";
+import { contains, nthAddressInCidr, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { isNotFound } from "../../api/status.ts";
 import { builtin, services } from "../../client/resources.ts";
 import type { ApiTransport, Target } from "../../client/transport.ts";
@@ -69,6 +70,38 @@ export async function dnsProblems(
     if (code === "ETIMEOUT" && (await mayBeFiltered(api, cluster))) return [];
     return [problem("DnsFailing", name, `the query to ${address} failed with ${code}`)];
   }
+}
+
+/**
+ * Finds the kubelets that send their pods to a cluster IP which no Service has. An address outside
+ * the Service CIDR, such as a node-local cache's, may answer only on its node.
+ */
+export async function clusterDnsProblems(
+  api: ApiTransport,
+  { serviceCidr }: ClusterFile,
+  components: readonly ComponentStatus[],
+): Promise<Problem[]> {
+  if (!isServing(components, DNS_SERVICE_NAME)) return [];
+  const isOtherClusterIp = (ip: string): boolean => {
+    const address = parseAddress(ip);
+    if (!address || ip === nthAddressInCidr(serviceCidr, 10)) return false;
+    return contains(parseNetwork(serviceCidr), address);
+  };
+  const kubelets = components.filter(
+    ({ clusterDns }) => clusterDns?.length && clusterDns.every(isOtherClusterIp),
+  );
+  if (kubelets.length === 0) return [];
+  const { items } = await api.list<core.Service>(services, fromCache);
+  const assigned = new Set(items.flatMap(({ spec }) => spec.clusterIPs ?? []));
+  return kubelets.flatMap(({ name, node, clusterDns = [] }) =>
+    clusterDns.some((ip) => assigned.has(ip))
+      ? []
+      : problem(
+          "ComponentUnhealthy",
+          `${name} on ${node}`,
+          `no Service has the IP of its clusterDNS, ${clusterDns.join()}`,
+        ),
+  );
 }
 
 interface NeededWrite extends authorization.ResourceAttributes {

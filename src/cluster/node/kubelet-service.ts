@@ -46,6 +46,10 @@ export class KubeletService implements Component {
     await this.call("start");
   }
 
+  get clusterDns(): readonly string[] | undefined {
+    return this.current?.clusterDns;
+  }
+
   apiProblem(): string | undefined {
     return this.current?.apiProblem();
   }

@@ -137,6 +137,9 @@ const editDuringRestart = `nft 'table inet silent { chain in { type filter hook 
   ${waitWhile("[ $(listener) = $before ]")}
   nft delete table inet silent`;
 
+const editKubeletConfig = (from: string, to: string): string =>
+  onNode(`sed -i s/${from}/${to}/ /var/lib/kubelet/config.yaml; systemctl restart kubelet`);
+
 const onAnyCluster: readonly Breakage[] = [
   killed("kube-apiserver"),
   killed("kubelet"),
@@ -177,6 +180,13 @@ export const kindBreakages: readonly Breakage[] = [
     inflict: `${SYSTEM} patch lease kube-scheduler -p '{"spec":{"holderIdentity":"ghost","leaseDurationSeconds":3600}}'`,
     repair: `${SYSTEM} delete lease kube-scheduler`,
     cause: "ghost",
+  },
+  {
+    component: "kubelet",
+    how: "has a typo in clusterDNS",
+    inflict: editKubeletConfig("10.96.0.10", "10.96.0.19"),
+    repair: editKubeletConfig("10.96.0.19", "10.96.0.10"),
+    cause: "10.96.0.19",
   },
   badFlag("kube-apiserver", 6443),
   badFlag("kube-controller-manager", 10257),
