@@ -8,6 +8,7 @@ import { SERVERS_FILE, ServerList } from "../cluster/control-plane/machines/serv
 import { ClusterConnection } from "../cluster/join/connection.ts";
 import { NodeIdentity } from "../cluster/join/identity.ts";
 import { nodeName } from "../cluster/model/node-layout.ts";
+import { chooseAddons } from "../cluster/node/choose-addons.ts";
 import { issuedCredentials } from "../cluster/node/credentials.ts";
 import { type RunningNode, startNode } from "../cluster/node/node.ts";
 import { type NodeProcessFile, nodeFile, processDir } from "../cluster/node/process-file.ts";
@@ -49,12 +50,9 @@ async function startFirst(
   };
   const credentials = issuedCredentials(node, watchCertificate, servers.pool);
   servers.watchRecords(credentials.agent);
-  return startNode(
-    credentials,
-    await providerOf(cluster).hostOf(dir, cluster, 0, file),
-    file.settings,
-    progress,
-  );
+  const host = await providerOf(cluster).hostOf(dir, cluster, 0, file);
+  const description = { credentials, host, settings: file.settings };
+  return startNode(description, await chooseAddons(description), progress);
 }
 
 /** Starts an additional node, which joins as another machine would. */
@@ -77,12 +75,12 @@ async function startWorker(
   });
   cleanup.defer(() => identity.stop());
   await progress.run(identity.name, () => identity.start());
-  return startNode(
-    identity,
-    host,
-    { ...file.settings, cluster: await currentSettings(identity.agent, file.settings.cluster) },
-    progress,
-  );
+  const settings = {
+    ...file.settings,
+    cluster: await currentSettings(identity.agent, file.settings.cluster),
+  };
+  const description = { credentials: identity, host, settings };
+  return startNode(description, await chooseAddons(description), progress);
 }
 
 export default subprocessCommand({

@@ -27,6 +27,7 @@ import { podNetwork } from "../model/network-choice.ts";
 import { withOfflineFallback } from "../model/offline.ts";
 import { problem } from "../model/problems.ts";
 import { clusterFeatures } from "../model/upgrade.ts";
+import { chooseAddons } from "../node/choose-addons.ts";
 import { machineHost } from "../node/machine-host.ts";
 import { type RunningNode, startNode } from "../node/node.ts";
 import { checkNoPolicies } from "../node/policy-check.ts";
@@ -227,13 +228,12 @@ export async function startWorker(
       dir: join(host.dir, "last-known"),
       isApiServerDown: () => monitor.isDown,
     });
-    node = await startNode(
-      { ...identity, agent },
+    const description = {
+      credentials: { ...identity, agent },
       host,
-      nodeSettingsOf(cluster),
-      reporter,
-      abort.signal,
-    );
+      settings: nodeSettingsOf(cluster),
+    };
+    node = await startNode(description, await chooseAddons(description), reporter, abort.signal);
     cluster = { ...cluster, runtimeEndpoint: node.runtimeEndpoint };
     // The port in a worker's URL belongs to another machine.
     await saveSpec(dir, cluster, {

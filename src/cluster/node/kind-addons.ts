@@ -1,4 +1,11 @@
 // The components of a node that a kind cluster runs as pods.
+import type { AddonComponents, NodeAddons, NodeParts } from "./addons.ts";
+import type { NodeDescription } from "./context.ts";
+import { KubeletFiles } from "./kubelet-files.ts";
+import { KINDNET_LINKS } from "../kindnet/core.ts";
+import { nodeUplink } from "../machine/uplink.ts";
+import { offersKindnet } from "../model/network-choice.ts";
+import { policyTable } from "../model/node-layout.ts";
 import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
 import type { HttpTransport } from "../../client/http.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
@@ -19,21 +26,12 @@ import { cidrsOf, hasIPv6 } from "../model/dual-stack.ts";
 import type { NodeCredentials } from "./credentials.ts";
 import type { Host } from "./host.ts";
 import { hostDnsAddress } from "./host-dns-relay.ts";
-import type { KindnetPolicies } from "./kindnet-policies.ts";
+import { KindnetPolicies } from "./kindnet-policies.ts";
 import type { NodeRuntime } from "./runtime.ts";
 
-export interface KindAddonOptions {
-  credentials: NodeCredentials;
-  host: Host;
-  cluster: ClusterSettings;
-  runtime: NodeRuntime;
-  proxyOptions: ProxyOptions;
-  podCidrs: readonly string[];
+interface KindAddonOptions extends NodeParts {
   /** Set if kindnet makes the pod network too. Otherwise it only enforces policies. */
   kindnetMtu: number | undefined;
-  hasNftables: boolean;
-  /** Called with the mode of each kube-proxy that starts. */
-  onProxyModeChanged(mode: ProxyMode): void;
   policies: KindnetPolicies;
 }
 
@@ -41,7 +39,9 @@ async function kindnetComponent(
   container: BuiltInContainer,
   options: KindAddonOptions,
 ): Promise<ContainerComponent> {
-  const { credentials, cluster, podCidrs, kindnetMtu: mtu, policies } = options;
+  const { credentials, kindnetMtu: mtu, policies } = options;
+  const { cluster } = options.settings;
+  const { podCidrs, datapath } = options.networking;
   const clusterPodCidrs = container.env.POD_SUBNET?.split(",") ?? cidrsOf(cluster, "podCidr");
   const network =
     mtu !== undefined &&
@@ -51,7 +51,7 @@ async function kindnetComponent(
       podCidrs,
       clusterPodCidrs,
       mtu,
-      hasNftables: options.hasNftables,
+      hasNftables: datapath.hasNftables,
       // The embedded runtime opens host ports itself.
       hostPortPlugins: options.runtime.kind === "containerd" ? [hostPortPlugin] : [],
     });
@@ -78,8 +78,9 @@ async function kindnetComponent(
 }
 
 /** Not yet started. */
-export function kindAddons(options: KindAddonOptions): BuiltInContainers {
-  const { credentials, host, cluster, runtime } = options;
+function builtInContainers(options: KindAddonOptions): BuiltInContainers {
+  const { credentials, host, runtime } = options;
+  const { cluster } = options.settings;
   const anyAddress = hasIPv6(cluster) ? "::" : "0.0.0.0";
   const asServiceAccount = (container: BuiltInContainer): HttpTransport =>
     credentials.connect({ tokenFile: `${rootOf(container)}${TOKEN_DIR}/token` });
@@ -116,4 +117,53 @@ export function kindAddons(options: KindAddonOptions): BuiltInContainers {
         (await import("../built-in/local-path.ts")).localPathComponent(container),
     },
   });
+}
+
+async function createComponents(node: NodeParts, kindnetMtu: number | undefined): Promise<AddonComponents> {
+  const { credentials, host, settings, networking } = node;
+  // On kind's default network, policies are enforced on behalf of kindnet.
+  const expectsKindnet = !settings.cluster.network;
+  const felix = networking.isBuiltIn && !expectsKindnet ? networking.createPolicyAgent() : undefined;
+  const kindnetPolicies = await node.background.start(
+    new KindnetPolicies({
+      transport: credentials.agent,
+      nodeName: credentials.nodeName,
+      tableName: policyTable(host.id),
+      expectsKindnet,
+      createAgent: networking.createPolicyAgent,
+    }),
+  );
+  const policies = felix ?? kindnetPolicies;
+  const containers = builtInContainers({ ...node, kindnetMtu, policies: kindnetPolicies });
+  const mayEnforce = networking.isBuiltIn || kindnetMtu !== undefined;
+  const files = new KubeletFiles({
+    credentials,
+    settings,
+    hasOwnRoot: host.hasOwnRoot,
+    base: {
+      ...node.kubeletOptions,
+      onSandboxNetworkReady: mayEnforce ? networking.admitWith(policies) : undefined,
+      adaptPod: (pod) => containers.adaptPod(pod),
+      adaptStatus: (pod, status) => containers.adaptStatus(pod, status),
+      onPodObserved: (pod) => containers.observe(pod),
+    },
+  });
+  await files.write();
+  return {
+    policies,
+    createKubelet: () => files.createKubelet(),
+    beforeKubelet: [containers],
+    withKubelet: felix ? [felix] : [],
+    afterKubelet: [],
+    ofPods: () => containers.components,
+  };
+}
+
+/** The components' flags are in the cluster's files and objects. */
+export async function kindAddons({ host, settings }: NodeDescription): Promise<NodeAddons> {
+  const uplink = offersKindnet(settings.cluster) ? await nodeUplink(host.address) : undefined;
+  return {
+    addonNetwork: uplink && { podLinks: KINDNET_LINKS, addressV6: uplink.addressV6 },
+    create: (node) => createComponents(node, uplink?.mtu),
+  };
 }

@@ -1,0 +1,110 @@
+// The options of the kubelet and kube-proxy that a node decides, before the user's configuration.
+
+import { nthAddressInCidr } from "../../api/rules/ip.ts";
+import { metricsPorts } from "../../api/rules/metrics-ports.ts";
+import type { KubeletOptions } from "../../kubelet/mod.ts";
+import { PortClaims } from "../../network/port-claims.ts";
+import type { ProxyOptions } from "../../proxy/mod.ts";
+import type { Http2Listener } from "../../rpc/transport/server.ts";
+import { usedCidrsWithin } from "../machine/claims.ts";
+import { cidrsOf } from "../model/dual-stack.ts";
+import { proxyTable } from "../model/node-layout.ts";
+import { isAddonEnabled } from "../model/spec.ts";
+import { clusterFeatures } from "../model/upgrade.ts";
+import type { NodeDescription } from "./context.ts";
+import { hostDnsAddress } from "./host-dns-relay.ts";
+import { imageHooks } from "./image-hooks.ts";
+import type { Networking } from "./networking.ts";
+import { kubeletPaths } from "./paths.ts";
+import { canChangePodCidr, isPodCidrFree } from "./registration.ts";
+import type { NodeRuntime } from "./runtime.ts";
+import { sharedHostWarnings } from "./shared-host-warnings.ts";
+
+export const KUBELET_PORT = 10250;
+
+/** @param isRunning whether a kubelet listens at the moment */
+export function kubeletOptionsOf(
+  { credentials, host, settings }: NodeDescription,
+  { podCidrs, addressV6, isBuiltIn, flows }: Networking,
+  runtime: NodeRuntime,
+  isRunning: () => boolean,
+): KubeletOptions {
+  const { nodeName, ca, agent, serving } = credentials;
+  const { cluster } = settings;
+  const directories = kubeletPaths(host, runtime.netnsDir);
+  // Nodes with an external runtime cannot be isolated.
+  const couldBeIsolated = host.sharingNodes > 0 && runtime.kind !== "external";
+  const sharedHost = { paths: directories.paths, hasOtherNodes: host.sharingNodes > 1 };
+  let listener: Pick<Http2Listener, "useCertificate"> | undefined;
+  serving.onRenewed((pair) => (isRunning() ? listener?.useCertificate(pair) : undefined));
+  return {
+    transport: credentials.kubelet,
+    nodeName,
+    nodeIP: addressV6 ? `${host.address},${addressV6}` : host.address,
+    podCIDR: podCidrs.join(),
+    isPodCidrFree: canChangePodCidr(host, settings)
+      ? () => isPodCidrFree(agent, podCidrs)
+      : undefined,
+    registerWithTaints: [...(settings.taints ?? [])],
+    containerRuntimeEndpoint: runtime.endpoint,
+    ...directories,
+    podWarnings: couldBeIsolated ? (pod) => sharedHostWarnings(pod, sharedHost) : undefined,
+    ...imageHooks(credentials, host, cluster.firstNode, runtime),
+    serving: {
+      host: host.address,
+      port: KUBELET_PORT,
+      tls: { ...serving.current, clientCa: ca },
+      fallbackToFreePort: true,
+      onListening: (_, opened) => {
+        listener = opened;
+      },
+    },
+    clusterDNS: [nthAddressInCidr(cluster.serviceCidr, 10)],
+    hostDnsRelay: {
+      address: hostDnsAddress(host),
+      hasOwnLoopback: host.machineNetns !== undefined,
+    },
+    clusterDomain: cluster.clusterDomain,
+    ...clusterFeatures(cluster),
+    cgroupRoot: host.cgroupRoot,
+    // The user may keep the disk as full as they like, so disk pressure evicts no pods.
+    evictionHard: { "memory.available": "100Mi" },
+    // Only the embedded runtime says which images cannot be pulled again.
+    ...(runtime.kind === "embedded" ? {} : { imageGCHighThresholdPercent: 100 }),
+    listFlows: isBuiltIn ? (request) => flows.list(request) : undefined,
+  };
+}
+
+export function proxyOptionsOf(
+  { credentials, host, settings }: NodeDescription,
+  { datapath, network, kernel }: Networking,
+): ProxyOptions {
+  const { nodeName, agent } = credentials;
+  const { cluster } = settings;
+  const metricsHosts = [
+    "127.0.0.1",
+    ...(isAddonEnabled(cluster, "metrics-endpoints") ? [host.address] : []),
+  ];
+  return {
+    transport: agent,
+    nodeName,
+    mode: datapath.proxyMode,
+    tableName: proxyTable(host.id),
+    ...clusterFeatures(cluster),
+    podCidrs: [...cidrsOf(cluster, "podCidr"), ...host.hostNetworks],
+    hostCidrs: host.hostNetworks,
+    nodeCidrs: cluster.hostCidr ? [cluster.hostCidr] : [],
+    ...(network.masquerades ? { masqueradeCidrs: host.hostNetworks } : {}),
+    serviceCidrs: cidrsOf(cluster, "serviceCidr"),
+    serviceLoadBalancing: cluster.serviceLoadBalancing,
+    portClaims: new PortClaims(host.id),
+    clientRecordDir: host.clientRecordDir,
+    hostRoutedCidrs: usedCidrsWithin(cluster.serviceCidr, host.id),
+    setSysctl: kernel.setSysctl,
+    // The health and metrics endpoints use upstream's ports.
+    status: {
+      health: [host.address, "127.0.0.1"].map((host) => ({ host, port: 10256 })),
+      status: metricsHosts.map((host) => ({ host, port: metricsPorts["kube-proxy"] })),
+    },
+  };
+}

@@ -1,0 +1,68 @@
+// The add-ons of a node of `kubun up` or `kubun join`, which run for as long as the node does.
+import { Kubelet } from "../../kubelet/mod.ts";
+import { logger } from "../../platform/log.ts";
+import { Proxy as KubeProxy } from "../../proxy/mod.ts";
+import type { configureNode } from "../components/node.ts";
+import type { NodeSettings } from "../model/node-settings.ts";
+import { hasNodeArguments, isAddonEnabled } from "../model/spec.ts";
+import type { AddonComponents, NodeAddons, NodeParts } from "./addons.ts";
+import type { NodeDescription } from "./context.ts";
+
+type Overrides = Awaited<ReturnType<typeof configureNode>> | undefined;
+
+/** Combines the cluster's and this machine's --kubelet-arg and --proxy-arg. */
+async function overridesOf(settings: NodeSettings): Promise<Overrides> {
+  const layers = [settings.cluster, settings];
+  if (!layers.some(hasNodeArguments)) return undefined;
+  const { configureNode } = await import("../components/node.ts");
+  return configureNode(layers, settings.cluster, (warning) => logger("kubelet").warn(warning));
+}
+
+async function createComponents(node: NodeParts, overrides: Overrides): Promise<AddonComponents> {
+  const { credentials, host, networking, kubeletOptions, proxyOptions } = node;
+  const { cluster } = node.settings;
+  const felix = networking.isBuiltIn ? networking.createPolicyAgent() : undefined;
+  const proxy = isAddonEnabled(cluster, "kube-proxy")
+    ? new KubeProxy(overrides?.proxy(proxyOptions) ?? proxyOptions)
+    : undefined;
+  const systemPods =
+    cluster.systemPods && isAddonEnabled(cluster, "system-pods")
+      ? (await import("../addons/system-pods.ts")).nodeSystemPods(
+          credentials,
+          host,
+          cluster,
+          () => [...node.group.members, ...node.background.members],
+        )
+      : undefined;
+  const serving = kubeletOptions.serving!;
+  return {
+    policies: felix,
+    createKubelet: async () => ({
+      kubelet: new Kubelet({
+        ...kubeletOptions,
+        onSandboxNetworkReady: felix && networking.admitWith(felix),
+        componentLogs: systemPods?.logs,
+        ...overrides?.kubelet.options,
+        nodeLabels: kubeletOptions.nodeLabels,
+        serving: {
+          ...serving,
+          port: overrides?.kubelet.port ?? serving.port,
+          tls: { ...credentials.serving.current, clientCa: credentials.ca },
+        },
+      }),
+    }),
+    beforeKubelet: [],
+    withKubelet: [proxy, felix].filter((component) => component !== undefined),
+    afterKubelet: systemPods ? [systemPods.publisher] : [],
+    ofPods: () => [],
+  };
+}
+
+export async function defaultAddons({ settings }: NodeDescription): Promise<NodeAddons> {
+  const overrides = await overridesOf(settings);
+  return {
+    proxyMode: overrides?.proxyMode,
+    labels: overrides?.kubelet.options.nodeLabels,
+    create: (node) => createComponents(node, overrides),
+  };
+}

@@ -1,0 +1,149 @@
+// Joins a node to the pod network, and prepares what its policies need.
+
+import { join } from "node:path";
+import { nthAddressInCidr } from "../../api/rules/ip.ts";
+import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
+import { failsafePortsFor, ownAddresses } from "../../calico/felix/mod.ts";
+import { FlowsOnDemand } from "../../calico/flow-logs/on-demand.ts";
+import { bridgeName } from "../../network/bridge.ts";
+import { writeCniConfig } from "../../network/cni.ts";
+import type { NodeNetwork, PodNetwork, Uplink } from "../../network/pod-network.ts";
+import type { Component } from "../../platform/component.ts";
+import { hostPortPlugin } from "../../runtime/cni/hostport-plugin.ts";
+import { applicableSysctls, forwardingSysctlsV4, forwardingSysctlsV6 } from "../machine/sysctls.ts";
+import { hasIPv6 } from "../model/dual-stack.ts";
+import { podNetwork } from "../model/network-choice.ts";
+import { cniConfDirOf, flowTable, policyTable } from "../model/node-layout.ts";
+import type { NodeContext } from "./context.ts";
+import { type Datapath, datapathOf, type PolicyAgent } from "./datapath.ts";
+import { KernelReconciler } from "./kernel-reconciler.ts";
+import { obtainPodCidrs } from "./registration.ts";
+
+/** What a node's add-ons need of its network. */
+export interface NetworkRequest {
+  proxyMode?: ProxyMode | undefined;
+  /** Set if an add-on may make the pod network: the pods' interfaces, and the node's address. */
+  addonNetwork?: { podLinks: string; addressV6: string | undefined } | undefined;
+}
+
+interface JoinedNetwork {
+  podCidrs: readonly string[];
+  podNet: PodNetwork;
+  network: NodeNetwork;
+  datapath: Datapath;
+  kernel: KernelReconciler;
+  /** They keep the host's links and routes, and are not yet started. */
+  reconcilers: readonly Component[];
+}
+
+export interface Networking extends JoinedNetwork {
+  /** False if the user's plugin writes the CNI configuration and enforces policies. */
+  isBuiltIn: boolean;
+  addressV6: string | undefined;
+  flows: FlowsOnDemand;
+  updateCniConfig(uplink?: Uplink): void;
+  createPolicyAgent(): PolicyAgent;
+  /** Returns the kubelet's hook that holds a new pod back until the agent protects it. */
+  admitWith(policies: PolicyAgent): PolicyAgent["admit"];
+}
+
+async function joinNetwork(
+  { credentials, host, settings, background }: NodeContext,
+  request: NetworkRequest,
+): Promise<JoinedNetwork> {
+  const { nodeName, agent } = credentials;
+  const { cluster } = settings;
+  const podCidrs = host.podCidrs ?? (await obtainPodCidrs(credentials, host, settings));
+  const [podCidr = "", podCidrV6] = podCidrs;
+  const podNet = await podNetwork(cluster);
+  const datapath = await datapathOf(host, request.proxyMode);
+  const { proxyMode, hasNftables } = datapath;
+  const kernel = await background.start(new KernelReconciler(host.setSysctl, hasIPv6(cluster)));
+  const sysctls = {
+    ...forwardingSysctlsV4,
+    ...podNet.sysctls,
+    ...(hasIPv6(cluster) ? forwardingSysctlsV6() : {}),
+  };
+  for (const [key, value] of Object.entries(applicableSysctls({ ...cluster, proxyMode }, sysctls)))
+    kernel.setSysctl(key, value);
+  const reconcilers = await host.prepare({ name: nodeName, podCidrs, network: podNet });
+  datapath.addIptablesHint(hasIPv6(cluster));
+  const network = await podNet.join({
+    name: nodeName,
+    clusterId: host.id,
+    podCidr,
+    podCidrV6,
+    clusterPodCidr: cluster.podCidr,
+    clusterPodCidrV6: cluster.ipv6?.podCidr,
+    ipamDir: join(host.dir, "cni/ipam"),
+    wireguardKeyFile: join(host.dir, "wireguard.key"),
+    runDir: host.runDir,
+    networkId: cluster.clusterId,
+    address: host.address,
+    hasJoined: host.index === 0 && !host.podCidrs,
+    mtu: host.mtu,
+    hasNftables,
+    transport: () => agent,
+  });
+  kernel.linkConfig = network.linkConfig ?? {};
+  return { podCidrs, podNet, network, datapath, kernel, reconcilers };
+}
+
+export async function setUpNetworking(
+  context: NodeContext,
+  request: NetworkRequest,
+): Promise<Networking> {
+  const { host, settings, group } = context;
+  const { nodeName, agent } = context.credentials;
+  const { cluster } = settings;
+  const joined = await joinNetwork(context, request);
+  const { podCidrs, network, datapath, kernel } = joined;
+  const isBuiltIn = cluster.network?.name !== "none";
+  const hasBridge = isBuiltIn && !network.daemon;
+  // The embedded runtime opens host ports itself.
+  const ports = settings.runtime === "containerd" ? [hostPortPlugin] : [];
+  const updateCniConfig = (uplink?: Uplink): void =>
+    writeCniConfig(cniConfDirOf(host), [...network.plugins(uplink), ...ports]);
+  if (hasBridge) updateCniConfig();
+  const routedLinks = request.addonNetwork?.podLinks ?? network.podLinks;
+  const podLinks = routedLinks ?? bridgeName(host.id);
+  const ipv4Only = !hasIPv6(cluster);
+  const flows = new FlowsOnDemand({
+    transport: agent,
+    nodeName,
+    tableName: flowTable(host.id),
+    links: podLinks,
+    ipv4Only,
+  });
+  group.adopt(flows);
+  const createPolicyAgent = await datapath.loadPolicyAgent();
+  const [, podCidrV6] = podCidrs;
+  // The pod bridge has an IPv6 address from the start. Other pod networks create their interfaces
+  // later, or assign no such address.
+  const addressV6 =
+    podCidrV6 &&
+    (host.addressV6 ??
+      (hasBridge ? nthAddressInCidr(podCidrV6, 1) : request.addonNetwork?.addressV6));
+  return {
+    ...joined,
+    isBuiltIn,
+    addressV6,
+    flows,
+    updateCniConfig,
+    createPolicyAgent: () =>
+      createPolicyAgent({
+        transport: agent,
+        nodeName,
+        tableName: policyTable(host.id),
+        podNetworks: routedLinks ? [] : podCidrs,
+        bridge: podLinks,
+        ipv4Only,
+        setSysctl: kernel.setSysctl,
+        ...(agent.host ? failsafePortsFor(agent.host, ownAddresses()) : {}),
+      }),
+    admitWith: (policies) => async (pod, addresses) => {
+      flows.admit(pod, addresses);
+      return policies.admit(pod, addresses);
+    },
+  };
+}
