@@ -25,6 +25,7 @@ import {
 } from "./steps/nodes.ts";
 import type { StartPlan } from "./steps/start.ts";
 import { beginStart, finishStart, type StartupContext } from "./steps/start.ts";
+import { waitForStaticPods } from "./steps/static-pods.ts";
 
 export interface RunningCluster {
   server: string;
@@ -58,6 +59,7 @@ async function runSteps(start: StartupContext): Promise<StatusSources> {
   await startFetchThread();
   const machine = await providerOf(start.cluster).prepare(start);
   const plane = await startControlPlaneStep(start, machine);
+  const earlyNode = await waitForStaticPods(start, machine, plane);
   await saveStorageSettings(start.dir, start.previous, start.cluster);
   const addons = addonContext(start, machine, plane, await machine.publishPorts?.(plane));
   await revokeControlPlaneTokens(start, addons);
@@ -70,7 +72,7 @@ async function runSteps(start: StartupContext): Promise<StatusSources> {
         )
       : undefined;
   const firstNodeStarted = Promise.all([
-    startFirstNode(start, machine, plane),
+    startFirstNode(start, machine, plane, earlyNode),
     startAddons("onApiServerReady", addons),
     kind?.createConfiguration(),
   ]);

@@ -20,6 +20,7 @@ import { moveToSystemdScope } from "./machine/systemd.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import { ConcurrentStartError, type DataDir, isRunning } from "./model/data-dir.ts";
 import { explainFullDisk } from "./model/full-disk.ts";
+import { nodeName } from "./model/node-layout.ts";
 import { remedy } from "./model/remedy.ts";
 import { SpecError } from "./model/spec-error.ts";
 import { restartRequested } from "./processes/restart.ts";
@@ -60,6 +61,9 @@ export async function isResponding(cluster: ClusterFile): Promise<boolean> {
   while (isRunning(cluster) && cluster.pid !== process.pid) {
     const status = await fetchStatus(cluster.runDir).catch(() => undefined);
     if (status && !status.starting) return true;
+    const blocked = status?.components.find(({ absence }) => absence === "failed");
+    if (blocked && performance.now() > deadline)
+      throw new Error(`${blocked.name} waits for a repair in its node: ${blocked.message}`);
     if (status && performance.now() > deadline)
       throw new Error(
         `process ${cluster.pid} is still starting the cluster: ${remedy("status")} shows what it is waiting for`,
@@ -172,6 +176,7 @@ export async function detach(
         const message = JSON.parse(line) as DetachedMessage;
         if (message.type === "step") checklist.step(message.step);
         else if (message.type !== "problem") done(message);
+        if (message.type === "step" && message.step.state === "blocked") done(message);
         // Do not block while etcd waits for a quorum: a script may start the other machines only
         // after this command returns.
         if (
@@ -192,6 +197,13 @@ export async function detach(
   if (outcome?.type === "ready") {
     await onReady();
     return 0;
+  }
+  if (outcome?.type === "step" && outcome.step.state === "blocked") {
+    const shell = remedy(`hosts exec ${nodeName(dir.read()!, 0)} -- sh`);
+    process.stderr.write(
+      `\nNot ready: ${outcome.step.note}\nThe node is running: repair the file in ${shell}. The start then continues by itself; ${remedy("status")} shows when.\n`,
+    );
+    return 1;
   }
   if (outcome?.type === "step") {
     process.stdout.write(

@@ -11,6 +11,7 @@ import { checkAccess } from "../platform/runtime/access.ts";
 import { realClock } from "../platform/time/clock.ts";
 import { VERSION } from "../platform/version.ts";
 import { type RunningCluster, startComponents } from "./cluster.ts";
+import { componentProblem } from "./health/report.ts";
 import type { WorkerFile } from "./join/worker-dir.ts";
 import { procFile } from "./machine/sysctls.ts";
 import { stopAtShutdown } from "./machine/systemd.ts";
@@ -79,6 +80,7 @@ function startingStatus(
     node: "",
     healthy: state === "ready",
     message: state === "ready" ? "" : note || "starting",
+    absence: state === "blocked" ? ("failed" as const) : undefined,
     version: VERSION,
     address: "",
     pid: process.pid,
@@ -91,7 +93,10 @@ function startingStatus(
     server,
     components,
     nodes: [],
-    problems: restartProblems({ runDir }),
+    problems: [
+      ...components.filter(({ absence }) => absence).map(componentProblem),
+      ...restartProblems({ runDir }),
+    ],
   };
 }
 

@@ -21,7 +21,7 @@ import { makePrivateDirectory } from "../platform/linux/private-directory.ts";
 import { logger } from "../platform/log.ts";
 import type { Histogram } from "../platform/metrics.ts";
 import { realPath } from "../platform/real-path.ts";
-import { type Clock, realClock } from "../platform/time/clock.ts";
+import { type Clock, realClock, UNREF } from "../platform/time/clock.ts";
 import { retry } from "../platform/time/wait.ts";
 import { SysctlAllowlist } from "../pod/sysctls.ts";
 import type { RpcListener } from "../rpc/server.ts";
@@ -65,6 +65,8 @@ import { VolumeReconciler } from "./volumes/reconciler.ts";
 /** Milliseconds between attempts to connect to a runtime that is starting. */
 const DIAL_PERIOD = 20;
 const DIAL_TIMEOUT = 60_000;
+/** Milliseconds that static pods wait for the API server, whose failure their logs may explain. */
+const MAX_HOLD = 2000;
 
 export class Kubelet implements Component {
   readonly name = "kubelet";
@@ -97,7 +99,7 @@ export class Kubelet implements Component {
   #runtimeError: string | undefined = "the container runtime has not responded yet";
   readonly #background: { stop(): void }[] = [];
   /** By UID: the static pods that `adaptPod` has changed, until the Node is registered. */
-  readonly #heldPods = new Map<string, coreV1.Pod>();
+  #heldPods: Map<string, coreV1.Pod> | undefined = new Map();
   #stopped = false;
 
   constructor(options: KubeletOptions) {
@@ -352,11 +354,12 @@ export class Kubelet implements Component {
     });
     informer.start();
     const registered = node.start();
+    const holdTimer = this.#clock.after(MAX_HOLD, () => this.#releaseHeldPods(manager), UNREF);
     // Admission needs the registered Node.
     void Promise.all([informer.synced, registered]).then(() => {
       if (this.#stopped) return;
-      for (const pod of this.#heldPods.values()) manager.put(pod);
-      this.#heldPods.clear();
+      holdTimer.cancel();
+      this.#releaseHeldPods(manager);
       mirrors?.markSynced();
       manager.markSynced();
     });
@@ -523,12 +526,12 @@ export class Kubelet implements Component {
       put: (pod) => {
         const adapted = this.#options.adaptPod?.(pod) ?? pod;
         // Nothing waits for such a pod, so it leaves the CPU to the node's registration.
-        if (adapted !== pod && !manager.isSynced) this.#heldPods.set(pod.metadata.uid!, adapted);
+        if (adapted !== pod && this.#heldPods) this.#heldPods.set(pod.metadata.uid!, adapted);
         else manager.put(adapted);
         reconciler.putStatic(pod);
       },
       delete: (pod) => {
-        this.#heldPods.delete(pod.metadata.uid!);
+        this.#heldPods?.delete(pod.metadata.uid!);
         manager.delete(pod);
         reconciler.deleteStatic(pod);
       },
@@ -536,6 +539,12 @@ export class Kubelet implements Component {
     await files.start();
     this.#background.push(files, reconciler);
     return reconciler;
+  }
+
+  #releaseHeldPods(manager: PodManager): void {
+    if (this.#stopped) return;
+    for (const pod of this.#heldPods?.values() ?? []) manager.put(pod);
+    this.#heldPods = undefined;
   }
 
   /** Connects to the runtime, with retries, because it may still be starting. */

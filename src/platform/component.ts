@@ -33,10 +33,11 @@ export interface Component {
 }
 
 /**
- * Why kubun does not run a component of the cluster's configuration. Only "missing" is not the
- * user's choice; "unschedulable" means that they have tainted or cordoned every node.
+ * Why kubun does not run a component of the cluster's configuration. A "missing" one may still
+ * start, and a "failed" one has rejected its configuration. The others are the user's choice;
+ * "unschedulable" means that they have tainted or cordoned every node.
  */
-export type Absence = "missing" | "removed" | "replaced" | "unschedulable";
+export type Absence = "missing" | "failed" | "removed" | "replaced" | "unschedulable";
 
 /** One row of the `kubun status` table. */
 export interface ComponentStatus {

@@ -1,6 +1,7 @@
 // The control plane of a kind cluster: it runs what /etc/kubernetes/manifests says, and restarts a
 // component when its manifest changes. It reads the files itself, so that it neither waits for the
 // kubelet nor ends with it. The kubelet runs a placeholder container for each built-in component.
+import { componentStatuses } from "../processes/status-socket.ts";
 import { hash } from "node:crypto";
 import { type FSWatcher, mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -14,7 +15,7 @@ import type { ComponentGroup } from "../../platform/component-group.ts";
 import { readJson } from "../../platform/files.ts";
 import { logger, setLoggerVerbosity } from "../../platform/log.ts";
 import { isProcessAlive } from "../../platform/process.ts";
-import { realClock } from "../../platform/time/clock.ts";
+import { realClock, type Timer } from "../../platform/time/clock.ts";
 import { watchDirectory } from "../../platform/watch-directory.ts";
 import { type ContainerRecord, recordsDir } from "../built-in/container.ts";
 import type { PlanePki } from "../certificates/plane-pki.ts";
@@ -24,7 +25,7 @@ import {
   controlPlaneComponents,
   SYSTEM_NAMESPACE,
 } from "../kubeadm/images.ts";
-import { type ControlPlaneHost, MANIFESTS_DIR } from "../kubeadm/node.ts";
+import { type ControlPlaneHost, MANIFESTS_DIR, manifestFile } from "../kubeadm/node.ts";
 import { clusterFeatures } from "../model/upgrade.ts";
 import type { ControlPlaneOptions } from "./control-plane.ts";
 import { type Manifest, ManifestArguments } from "./manifest-arguments.ts";
@@ -38,6 +39,9 @@ import { type EtcdPortsOptions, serveEtcdPorts, usesClusterData } from "./manife
 import { type Desired, ManifestUnit } from "./manifest-unit.ts";
 
 const log = logger("kubun");
+
+/** Milliseconds between the starts of a failed component. No watch covers the files that it names. */
+const RETRY_PERIOD = 3000;
 
 /** A component restarts with the one that it calls in the process. */
 const dependencies: Readonly<Partial<Record<ControlPlaneComponent, ControlPlaneComponent>>> = {
@@ -67,7 +71,7 @@ function electionIdentity({ cluster, name }: ControlPlaneHost, replica: number):
 
 class ManifestPlane {
   readonly units = Object.fromEntries(
-    controlPlaneComponents.map((name) => [name, new ManifestUnit(name)]),
+    controlPlaneComponents.map((name) => [name, new ManifestUnit(name, () => this.#files.errorOf(manifestFile(name)))]),
   ) as Readonly<Record<ControlPlaneComponent, ManifestUnit>>;
   readonly #context: ManifestContext;
   readonly #store: StoreClient;
@@ -79,6 +83,7 @@ class ManifestPlane {
   readonly #keys = new Map<ControlPlaneComponent, string>();
   #watcher: FSWatcher | undefined;
   #reconciling: Promise<unknown> = Promise.resolve();
+  #retryTimer: Timer | undefined;
   #isFollowing = false;
   #hasOpenedEtcd = false;
 
@@ -135,11 +140,16 @@ class ManifestPlane {
     this.#files.stop();
     this.#watcher?.close();
     await this.#reconciling;
+    this.#retryTimer?.cancel();
   }
 
   #requestReconcile(): void {
+    this.#enqueue(() => this.#reconcile());
+  }
+
+  #enqueue(work: () => Promise<void>): void {
     this.#reconciling = this.#reconciling
-      .then(() => this.#reconcile())
+      .then(work)
       .catch((error: unknown) => log.error("Failed to apply the static pod manifests", error));
   }
 
@@ -152,6 +162,20 @@ class ManifestPlane {
     const changed = controlPlaneComponents.filter((name) => this.#mustRestart(name));
     for (const name of changed.toReversed()) await this.units[name].halt();
     for (const name of changed) if (this.#isFollowing) await this.run(name);
+    if (Object.values(this.units).some(({ failure }) => failure))
+      this.#retryTimer ??= realClock.after(RETRY_PERIOD, () => this.#enqueue(() => this.#retry()));
+  }
+
+  async #retry(): Promise<void> {
+    this.#retryTimer = undefined;
+    for (const name of controlPlaneComponents) {
+      if (!this.#isFollowing || !this.units[name].failure || this.#mustRestart(name)) continue;
+      await this.run(name);
+      if (this.units[name].failure) continue;
+      for (const other of controlPlaneComponents)
+        if (dependencies[other] === name) this.#keys.delete(other);
+    }
+    await this.#reconcile();
   }
 
   #keyOf(name: ControlPlaneComponent): string {
@@ -215,7 +239,7 @@ class ManifestPlane {
 
 /**
  * Like `controlPlane`. The node must have kubeadm's files.
- * @throws Error if the built-in API server cannot start
+ * @throws Error if a component of a new cluster cannot start
  */
 export async function controlPlaneFromManifests(
   host: ControlPlaneHost,
@@ -230,7 +254,7 @@ export async function controlPlaneFromManifests(
     options: { ...options, electionIdentity: electionIdentity(host, replica) },
   };
   const plane = new ManifestPlane(context, store, etcd);
-  const start = (name: ControlPlaneComponent, isRequired: boolean): Promise<unknown> => {
+  const start = (name: ControlPlaneComponent): Promise<unknown> => {
     const unit = plane.units[name];
     const step: Component = {
       name,
@@ -244,20 +268,30 @@ export async function controlPlaneFromManifests(
       stop: () => unit.stop(),
       async start() {
         await plane.run(name);
-        if (isRequired && unit.failure) throw unit.failure;
+        if (unit.absence === "failed") throw unit.failure ?? new Error(unit.notReady());
       },
     };
-    return group.start(step, ({ address }) => (name === "kube-apiserver" && address) || "");
+    const started = group.start(step, ({ address }) => (name === "kube-apiserver" && address) || "");
+    // The user repairs the file in the node, so that has to run.
+    return isNew ? started : Promise.allSettled([started]);
   };
   const hidden = (name: string, stop: () => Promise<void>): Component => ({
     ...backgroundComponent(name, stop),
     childStatuses: async () => [],
   });
-  group.adopt(hidden("etcd ports", () => plane.units.etcd.stop()));
+  group.adopt({
+    ...backgroundComponent("etcd ports", () => plane.units.etcd.stop()),
+    // The store has a row of its own, which is enough while its manifest is in order.
+    async childStatuses() {
+      const unit = plane.units.etcd;
+      const isShown = etcd && unit.absence && unit.absence !== "missing";
+      return isShown ? componentStatuses([unit], "") : [];
+    },
+  });
   try {
     await plane.readManifests();
-    await start("kube-apiserver", true);
-    await Promise.all([start("kube-controller-manager", isNew), start("kube-scheduler", isNew)]);
+    await start("kube-apiserver");
+    await Promise.all([start("kube-controller-manager"), start("kube-scheduler")]);
   } finally {
     // It stops first, so that it restarts nothing while the others stop.
     group.adopt(hidden("static pod manifests", () => plane.stop()));

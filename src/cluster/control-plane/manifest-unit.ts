@@ -25,15 +25,20 @@ export class ManifestUnit {
   /** Raised when the kubelet has replaced the container, which asks for a restart. */
   restarts = 0;
   readonly #logCopy: Disposable;
+  readonly #fileError: () => Error | undefined;
   #desired: Desired | undefined;
   #group: ComponentGroup | undefined;
   #running: Component | undefined;
   #failure: Error | undefined;
   #container: ContainerRecord | undefined;
+  /** Whether a failure has ended that container. */
+  #hasEndedContainer = false;
   #pendingLines: string[] = [];
 
-  constructor(name: ControlPlaneComponent) {
+  /** @param fileError why the manifest has no valid pod */
+  constructor(name: ControlPlaneComponent, fileError: () => Error | undefined) {
     this.name = name;
+    this.#fileError = fileError;
     this.#logCopy = copyLog(name, (line) => this.#writeLog(line));
   }
 
@@ -48,7 +53,9 @@ export class ManifestUnit {
   get absence(): Absence | undefined {
     if (this.#running) return undefined;
     if (this.#isInContainer) return "replaced";
-    return this.#desired?.podUid || existsSync(manifestFile(this.name)) ? "missing" : "removed";
+    if (this.#failure) return "failed";
+    if (!this.#desired || this.#desired.podUid) return "missing";
+    return existsSync(manifestFile(this.name)) ? "failed" : "removed";
   }
 
   get #isInContainer(): boolean {
@@ -59,8 +66,10 @@ export class ManifestUnit {
     if (this.#running) return this.#running.notReady();
     if (this.#isInContainer) return undefined;
     if (this.absence === "removed") return `${manifestFile(this.name)} was removed`;
-    if (this.#desired && !this.#desired.podUid)
-      return `${manifestFile(this.name)} has no valid pod`;
+    if (this.#desired && !this.#desired.podUid) {
+      const why = this.#fileError()?.message ?? `it must be named ${this.name}, in kube-system`;
+      return `${manifestFile(this.name)} has no valid pod: ${why}`;
+    }
     return this.#failure?.message ?? "restarting";
   }
 
@@ -68,22 +77,24 @@ export class ManifestUnit {
   async run(desired: Desired): Promise<void> {
     if (desired.podUid !== this.#desired?.podUid) this.#pendingLines = [];
     this.#desired = desired;
-    this.#failure = undefined;
     const group = new ComponentGroup();
     this.#group = group;
     try {
       this.#running = await desired.start?.(group);
+      this.#failure = undefined;
     } catch (cause) {
       await group.stop();
       const problem = withoutFieldInErrors(cause as Error);
+      const previous = this.#failure?.message;
       this.#failure = new Error(`${manifestFile(this.name)}: ${problem}`, { cause });
-      logger(this.name).error("Failed to start", this.#failure);
+      if (this.#failure.message !== previous) logger(this.name).error("Failed to start", this.#failure);
       this.#endContainerIfFailed();
     }
   }
 
   async halt(): Promise<void> {
     this.#running = undefined;
+    this.#failure = undefined;
     await this.#group?.stop();
   }
 
@@ -97,7 +108,10 @@ export class ManifestUnit {
     const before = this.#container;
     if (before?.id === container.id) return;
     this.#container = container;
-    if (before?.podUid === container.podUid) {
+    // A retry may have succeeded while the kubelet backed off.
+    const hasRecovered = this.#hasEndedContainer && !this.#failure;
+    this.#hasEndedContainer = false;
+    if (before?.podUid === container.podUid && !hasRecovered) {
       this.restarts++;
       return;
     }
@@ -108,6 +122,7 @@ export class ManifestUnit {
 
   /** Undefined while the kubelet still runs the container of an earlier manifest. */
   get #ownContainer(): ContainerRecord | undefined {
+    if (this.#hasEndedContainer) return undefined;
     return this.#container?.podUid === this.#desired?.podUid ? this.#container : undefined;
   }
 
@@ -117,6 +132,8 @@ export class ManifestUnit {
   }
 
   #endContainerIfFailed(): void {
-    if (this.#failure && this.#ownContainer) endContainer(this.#ownContainer, this.#failure);
+    if (!this.#failure || !this.#ownContainer) return;
+    endContainer(this.#ownContainer, this.#failure);
+    this.#hasEndedContainer = true;
   }
 }

@@ -145,10 +145,10 @@ async function statusesOf(
     ),
     delay(PROBE_TIMEOUT).then(() => "no response from a quorum of etcd"),
   ]);
-  const rows = componentStatuses(
-    components.filter((component) => !component.childStatuses),
-    name,
-  );
+  const own = componentStatuses(components, name);
+  const rows = (
+    await Promise.all(components.map((each, i) => each.childStatuses?.() ?? own[i]!))
+  ).flat();
   if (problem === undefined) return rows;
   const needQuorum = ["etcd", "kube-apiserver"];
   return rows.map((row) =>
@@ -201,12 +201,7 @@ export async function startReplica(
     const running = {
       fatalError: broken,
       stop,
-      componentStatuses: () =>
-        statusesOf(
-          name,
-          group.members.filter((c) => !c.childStatuses),
-          client,
-        ),
+      componentStatuses: () => statusesOf(name, group.members, client),
     };
     if (!(await waitForStore(client, stopRequested))) return running;
     const host = plane.hosts[plane.index]!;

@@ -18,27 +18,29 @@ export interface Verdict {
   isIncomplete: boolean;
 }
 
-async function judge(cluster: ClusterFile): Promise<Verdict> {
+async function judge(cluster: ClusterFile): Promise<Verdict & { hasFailed: boolean }> {
   const { components, problems } = await fetchHealth(cluster);
   const errors = problems.filter(isError);
+  const hasFailed = components.some(({ absence }) => absence === "failed");
   const isIncomplete =
+    hasFailed ||
     components.some(({ absence }) => absence === "missing") ||
     errors.some(
       ({ code }) => code === "NotResponding" || (code === "DnsFailing" && cluster.kindAddons),
     );
-  return { errors, isIncomplete };
+  return { errors, isIncomplete, hasFailed };
 }
 
 export async function waitUntilHealthy(cluster: ClusterFile): Promise<Verdict> {
   // Its user installs the pod network after `up`, which says so.
   if (cluster.network?.name === "none") return { errors: [], isIncomplete: false };
   const began = performance.now();
-  let completeSince: number | undefined;
+  let settledSince: number | undefined;
   for (;;) {
     const verdict = await judge(cluster);
     const now = performance.now();
-    completeSince = verdict.isIncomplete ? undefined : (completeSince ?? now);
-    const deadline = completeSince ? completeSince + timeouts.other : began + timeouts.missing;
+    settledSince = verdict.isIncomplete && !verdict.hasFailed ? undefined : (settledSince ?? now);
+    const deadline = settledSince ? settledSince + timeouts.other : began + timeouts.missing;
     if (verdict.errors.length === 0 || now > deadline) return verdict;
     await delay(MIN_INTERVAL + (now - began) / 20);
   }

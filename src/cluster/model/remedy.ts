@@ -116,7 +116,8 @@ export function remedy(
     : clusterSelectorFlag(subject);
   // For `kubun kubectl`, the selector goes first, because everything from kubectl's first argument
   // on is passed to kubectl.
-  const args = words.toSpliced(words[0] === "kubectl" ? 1 : words.length, 0, ...selector);
+  const endOfFlags = words.includes("--") ? words.indexOf("--") : words.length;
+  const args = words.toSpliced(words[0] === "kubectl" ? 1 : endOfFlags, 0, ...selector);
   return `'${commandLine(args, needsSudo(text, storedCluster(subject)))}'`;
 }
 

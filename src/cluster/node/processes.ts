@@ -77,12 +77,17 @@ export class NodeProcesses implements Component {
     if (workers.length > 0)
       await Promise.all([this.#makeHosts(workers), this.#findTokens(workers)]);
     else if (this.#cluster.perNode?.[0]?.labels) await this.#register(0);
+    await this.startProcesses(progress);
+  }
+
+  /** The part of `start` that does not call the API, and that is enough for the first node. */
+  async startProcesses(progress?: Progress): Promise<void> {
     const startOne = async (index: number): Promise<void> => {
       await this.#options.hosts.boot(index);
       await this.#group.adopt(index);
       await this.#group.start(index, progress);
     };
-    await Promise.all(indexes.map(startOne));
+    await Promise.all(this.#options.indexes.map(startOne));
   }
 
   notReady(): string | undefined {

@@ -57,7 +57,7 @@ export const statusSocketPath = (runDir: string) => join(runDir, "kubun.sock");
 
 /** The statuses of the components that this process runs for `node`. */
 export function componentStatuses(
-  components: readonly Component[],
+  components: readonly Omit<Component, "start" | "stop">[],
   node: string,
 ): ComponentStatus[] {
   const [memory, proportionalMemory] = [process.memoryUsage.rss(), proportionalSetSize()];

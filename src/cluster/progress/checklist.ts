@@ -7,6 +7,7 @@ import { Progress, type StepEvent } from "./progress.ts";
 const marks: Record<StepEvent["state"], string> = {
   starting: "…",
   waiting: "…",
+  blocked: "✗",
   ready: "✓",
   failed: "✗",
 };

@@ -4,8 +4,11 @@ import type { ComponentStatus } from "../../platform/component.ts";
 
 export interface StepEvent {
   name: string;
-  /** "waiting" is a step that still runs after a long time; its note says why. */
-  state: "starting" | "waiting" | "ready" | "failed";
+  /**
+   * "waiting" is a step that still runs after a long time, and "blocked" one that goes on only
+   * after a repair by the user. The note says why.
+   */
+  state: "starting" | "waiting" | "blocked" | "ready" | "failed";
   note: string;
   /** The step's duration in milliseconds; 0 while it is starting. */
   took: number;

@@ -56,6 +56,8 @@ export class StartMonitor extends Progress {
   check(): void {
     const now = this.#clock.elapsed();
     for (const { event, since } of this.#steps.values()) {
+      if (event.state === "blocked" && this.#interrupt.aborted)
+        return this.#interrupted.reject(this.#interrupt.reason);
       if (
         (event.state !== "starting" && event.state !== "waiting") ||
         now - since < SLOW_STEP_THRESHOLD

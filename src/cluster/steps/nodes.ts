@@ -147,19 +147,35 @@ function nodeProcesses(
   return processes;
 }
 
-/** Resolves when the node is Ready. Returns undefined for a control plane without nodes. */
+/** Issues the first node's certificates, and returns its process, not yet started. */
+export function prepareFirstNode(
+  context: StartupContext,
+  machine: PreparedMachine,
+  plane: ControlPlane,
+): NodeProcesses {
+  const { cluster, renewal } = context;
+  for (const spec of Object.values(
+    certificateSpecs(nodeName(cluster, 0), firstNodeAddress(cluster)),
+  ))
+    renewal.issue(plane.pki, spec);
+  return nodeProcesses(context, machine, plane, [0]);
+}
+
+/**
+ * Resolves when the node is Ready. Returns undefined for a control plane without nodes.
+ * @param early its process, if that has started before the API server
+ */
 export async function startFirstNode(
   context: StartupContext,
   machine: PreparedMachine,
   plane: ControlPlane,
+  early: NodeProcesses | undefined,
 ): Promise<NodeProcesses | undefined> {
-  const { cluster, renewal, progress } = context;
+  const { cluster, progress } = context;
   if (machine.nodeIp === undefined) return undefined;
   await checkNoPolicies(context.dir, () => plane.transport("system:kubun", "system:masters"));
   const name = nodeName(cluster, 0);
-  for (const spec of Object.values(certificateSpecs(name, firstNodeAddress(cluster))))
-    renewal.issue(plane.pki, spec);
-  const node = nodeProcesses(context, machine, plane, [0]);
+  const node = early ?? prepareFirstNode(context, machine, plane);
   await progress.interruptible(node.start(progress));
   await progress.run(`node ${name}`, () => waitForNodeReady(context, plane, name));
   return node;

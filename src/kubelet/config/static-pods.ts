@@ -98,6 +98,7 @@ export interface StaticPodsOptions {
 export class StaticPods {
   readonly #o: StaticPodsOptions;
   #pods = new Map<string, coreV1.Pod>();
+  #errors = new Map<string, Error>();
   #watcher: FSWatcher | undefined;
   #timer: Timer | undefined;
   #reading: Promise<void> = Promise.resolve();
@@ -108,7 +109,6 @@ export class StaticPods {
 
   /** Resolves when the existing manifests have been read. */
   async start(): Promise<void> {
-    await this.#read();
     try {
       this.#watcher = watchDirectory(this.#o.path, () => this.#scheduleRead(DEBOUNCE_DELAY));
     } catch (error) {
@@ -118,6 +118,13 @@ export class StaticPods {
       });
     }
     this.#scheduleRead(REREAD_PERIOD);
+    this.#reading = this.#read();
+    await this.#reading;
+  }
+
+  /** Why a file gave no pod when it was last read. */
+  errorOf(file: string): Error | undefined {
+    return this.#errors.get(file);
   }
 
   stop(): void {
@@ -131,14 +138,15 @@ export class StaticPods {
     this.#timer = this.#o.clock.after(
       ms,
       () => {
+        // Before the read, or it would cancel the timer of a change that comes meanwhile.
+        this.#scheduleRead(REREAD_PERIOD);
         this.#reading = this.#reading
           .then(() => this.#read())
           .catch((error: unknown) =>
             this.#o.log.error("Failed to read the static pod path; will retry", error, {
               path: this.#o.path,
             }),
-          )
-          .finally(() => this.#scheduleRead(REREAD_PERIOD));
+          );
       },
       UNREF,
     );
@@ -155,6 +163,7 @@ export class StaticPods {
 
   async #read(): Promise<void> {
     const next = new Map<string, coreV1.Pod>();
+    const errors = new Map<string, Error>();
     for (const file of await this.#files()) {
       try {
         for (const document of parseDocuments(decodeText(await readFile(file)))) {
@@ -162,12 +171,14 @@ export class StaticPods {
           next.set(pod.metadata.uid!, this.#pods.get(pod.metadata.uid!) ?? pod);
         }
       } catch (error) {
+        errors.set(file, error as Error);
         this.#o.log.error("Could not process manifest file", error, { file });
       }
     }
     for (const [uid, pod] of this.#pods) if (!next.has(uid)) this.#o.delete(pod);
     for (const [uid, pod] of next) if (!this.#pods.has(uid)) this.#o.put(pod);
     this.#pods = next;
+    this.#errors = errors;
   }
 }
 
