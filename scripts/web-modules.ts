@@ -18,7 +18,7 @@ export const omittedModules: Readonly<Record<string, string>> = {
   "src/client/kubeconfig.ts": "read a kubeconfig",
   "src/cluster/components/plane.ts":
     "apply component arguments, configuration files or encryption at rest",
-  "src/cluster/control-plane/metrics-port.ts": "listen on a port",
+  "src/cluster/components/serving/metrics-port.ts": "listen on a port",
   "src/cluster/machine/address.ts": "find the machine's address",
   "src/cluster/model/ingress-ports.ts": "use files",
   "src/console/serve.ts": "serve the web console",

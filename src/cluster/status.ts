@@ -16,7 +16,7 @@ import {
 import { lacksSandbox, nodeProblems } from "./health/nodes.ts";
 import { clusterDnsProblems, dnsProblems, fromCache, permissionProblems } from "./health/probes.ts";
 import { componentProblem, nodeRows } from "./health/report.ts";
-import { restrictionProblems } from "./health/restrictions.ts";
+import { clusterRestrictionProblems } from "./health/restrictions.ts";
 import { disabledControllerProblems, dnsPolicyProblems } from "./health/settings.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
@@ -138,7 +138,7 @@ export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
     problems: [
       ...(machines?.problems ?? []),
       ...fileProblems(s),
-      ...(await restrictionProblems(s.cluster, s.dir.path)),
+      ...(await clusterRestrictionProblems(s.dir, s.cluster, components)),
       ...components.filter((c) => !c.healthy || c.absence === "removed").map(componentProblem),
       ...components.flatMap(({ crashLoop }) =>
         crashLoop ? [problem("CrashLoop", crashLoop)] : [],

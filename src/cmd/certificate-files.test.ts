@@ -7,12 +7,15 @@ import { connect } from "node:tls";
 import { proxiedHeaders } from "../apiserver/aggregation/trust.ts";
 import { HttpTransport } from "../client/http.ts";
 import { configMaps } from "../client/resources.ts";
+import {
+  watchCaBundle,
+  watchCertificateFiles,
+} from "../cluster/components/serving/certificate-files.ts";
 import { issueCertificate, type KeyPair } from "../platform/crypto/certificate.ts";
 import { logger } from "../platform/log.ts";
 import { startApiServer } from "../testing/api-server.ts";
 import { lacks } from "../testing/needs.ts";
 import { until } from "../testing/until.ts";
-import { watchCaBundle, watchCertificateFiles } from "./certificate-files.ts";
 
 /** The name in the certificate that a new connection receives. */
 function shown(server: string, ca: string): Promise<unknown> {

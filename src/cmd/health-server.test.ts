@@ -3,8 +3,9 @@ import { X509Certificate } from "node:crypto";
 import { mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { servingCertificate } from "../cluster/components/serving/certificate.ts";
 import { serveHttp } from "../platform/runtime/serve-http.ts";
-import { serveHealth, servingCertificate } from "./health-server.ts";
+import { serveHealth } from "./health-server.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-certs-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));

@@ -10,6 +10,11 @@ import { userAgentOf } from "../api/version.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { credentialProvidersOf, kubeletFlags } from "../cluster/components/kubelet.ts";
+import { certDir, servingCertificate } from "../cluster/components/serving/certificate.ts";
+import {
+  watchCaBundle,
+  watchCertificateFiles,
+} from "../cluster/components/serving/certificate-files.ts";
 import { kubeletConfig, unusedKubeletFlags } from "../cluster/components/upstream/kubelet.ts";
 import { delegateCgroupRoot } from "../cluster/machine/cgroup-root.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
@@ -24,9 +29,8 @@ import { kubeletOptions } from "../kubelet/settings.ts";
 import { setDefaultUmask } from "../platform/files.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
 import { lowerOomScore, oomScores } from "../platform/runtime/oom-score.ts";
-import { watchCaBundle, watchCertificateFiles } from "./certificate-files.ts";
 import { componentCommand } from "./component-command.ts";
-import { certDir, serveHealth, servingCertificate } from "./health-server.ts";
+import { serveHealth } from "./health-server.ts";
 import { bool, integer, text, UsageError, verbosity } from "./model/flags.ts";
 import { runComponent } from "./run-component.ts";
 

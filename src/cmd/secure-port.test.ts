@@ -2,11 +2,11 @@ import { afterAll, expect, test } from "bun:test";
 import { dirname, join } from "node:path";
 import { componentInfo } from "../api/features/z-pages.ts";
 import { DEFAULT_VERSION } from "../api/version.ts";
+import { serveSecurePort } from "../cluster/components/serving/secure-port.ts";
 import { startApiServer } from "../testing/api-server.ts";
 import { freePort } from "../testing/ports.ts";
 import { parseFlags } from "./model/flags.ts";
 import scheduler from "./scheduler.ts";
-import { serveSecurePort } from "./secure-port.ts";
 
 const tokens = [
   { token: "monitor", user: "monitor", groups: ["system:masters"] },

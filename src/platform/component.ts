@@ -16,6 +16,8 @@ export interface Component {
   apiProblem?(): string | undefined;
   /** The DNS servers that a kubelet gives to its pods. */
   readonly clusterDns?: readonly string[] | undefined;
+  /** The warnings about security settings of its files that it does not enforce. */
+  readonly unenforced?: readonly string[] | undefined;
   readonly absence?: Absence | undefined;
   /** The component's URL, such as "https://127.0.0.1:6443". */
   readonly address?: string;
@@ -49,6 +51,7 @@ export interface ComponentStatus {
   message: string;
   absence?: Absence | undefined;
   clusterDns?: readonly string[];
+  unenforced?: readonly string[];
   version: string;
   address: string;
   /** 0 if the component is external or not running. */

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Pki } from "../../cluster/certificates/pki.ts";
-import { servingCertificate } from "../../cmd/health-server.ts";
+import { servingCertificate } from "../../cluster/components/serving/certificate.ts";
 import { KubeletClient } from "./client.ts";
 import { type PodStream, podLocation } from "./location.ts";
 

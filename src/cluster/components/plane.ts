@@ -1,6 +1,5 @@
 // Converts a ClusterSpec's component arguments to options for the API server, the controller
 // manager and the scheduler.
-import { extname, isAbsolute } from "node:path";
 import { settingsOf } from "../../api/options/settings.ts";
 import type { ApiServerOptions } from "../../apiserver/mod.ts";
 import { type PortSettings, portOptions } from "../model/port-settings.ts";
@@ -9,7 +8,7 @@ import { type ApiServerBase, configureApiServer } from "./apiserver/configure.ts
 import { apiServerFlags } from "./apiserver/flags.ts";
 import { configureControllers, controllerManagerFlags } from "./controller-manager.ts";
 import { type ComponentFlags, resolveArguments, type Warn } from "./model/arguments.ts";
-import { locatePath, mapPaths } from "./model/paths.ts";
+import { locatePath, mapPaths, withSuffix } from "./model/paths.ts";
 import { configureScheduler, type SchedulerFactory, schedulerFlags } from "./scheduler.ts";
 
 export interface Files {
@@ -17,14 +16,10 @@ export interface Files {
   dataDir?: string | undefined;
   /** Added to the name of the audit log, which replicas on one machine can't share. */
   logSuffix?: string | undefined;
-  /** Whether absolute paths are as this process sees them. By default they are the machine's. */
-  hasLocalPaths?: boolean;
 }
 
 const locate = (c: ComponentFlags, args: readonly string[], files: Files): string[] =>
-  mapPaths(c, args, (path, use) =>
-    files.hasLocalPaths && isAbsolute(path) ? path : locatePath(path, use, files.dataDir ?? "."),
-  );
+  mapPaths(c, args, (path, use) => locatePath(path, use, files.dataDir ?? "."));
 
 export function apiServerOptionsOf(
   spec: ClusterSpec,
@@ -37,12 +32,12 @@ export function apiServerOptionsOf(
     ...(spec.apiServerArgs ?? []),
     ...(spec.encryptionKey ? [`encryption-provider-config=${ENCRYPTION_FILE}`] : []),
   ];
-  const withSuffix = (path: string) =>
-    path.slice(0, path.length - extname(path).length) + logSuffix + extname(path);
   const located = locate(apiServerFlags, args, files);
   return configureApiServer(
     base,
-    mapPaths(apiServerFlags, located, (path, use) => (use === "output" ? withSuffix(path) : path)),
+    mapPaths(apiServerFlags, located, (path, use) =>
+      use === "output" ? withSuffix(path, logSuffix) : path,
+    ),
     warn,
   );
 }

@@ -15,6 +15,7 @@ import type { ComponentGroup } from "../../platform/component-group.ts";
 import { logger } from "../../platform/log.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import { type PlanePki, PROXY_NAME } from "../certificates/plane-pki.ts";
+import type { MetricsProvider } from "../components/elected.ts";
 import type { Files } from "../components/plane.ts";
 import { nodeAddress } from "../machine/address.ts";
 import { describeHosts } from "../model/bind-address.ts";
@@ -25,7 +26,7 @@ import { readIngressPorts } from "../model/ingress-ports.ts";
 import { type ClusterSpec, isAddonEnabled, storageOptions } from "../model/spec.ts";
 import { clusterFeatures } from "../model/upgrade.ts";
 import { LeaderElected } from "./leader-elected.ts";
-import { type MetricsProvider, Monitoring, monitoredComponents } from "./monitoring.ts";
+import { Monitoring, monitoredComponents } from "./monitoring.ts";
 
 /** Where and how one instance of the control plane runs. */
 export interface ControlPlaneOptions extends Files {
@@ -159,6 +160,23 @@ const consoleClusterInfo = ({
   ...(path && { ingressPorts: readIngressPorts(path) }),
 });
 
+/** The options of a cluster's API server that have no flag. */
+export const clusterApiServerOptions = (
+  spec: ClusterSpec,
+  { clock, ...options }: ControlPlaneOptions,
+): Partial<ApiServerOptions> => ({
+  generation: spec.generation,
+  policyExemption: options.policyExemption,
+  explainers: { ...explainersFor(clusterFeatures(spec)), health: options.health },
+  history: historyOptions(spec, options.historyDir),
+  console: isAddonEnabled(spec, "console")
+    ? (request) => serveConsole(request, () => consoleClusterInfo(spec))
+    : undefined,
+  testing: options.testControls,
+  isOffline: options.isOffline,
+  now: clock && (() => clock.now()),
+});
+
 /**
  * Creates an API server without starting it. The server picks up renewed certificates without a
  * restart.
@@ -179,7 +197,7 @@ export async function createApiServer(
     serviceAccountKeys: keys,
     caBundle = pki.ca.cert,
   } = pki;
-  const { listen, advertiseAddress, clock } = options;
+  const { listen, advertiseAddress } = options;
   const base: ApiServerOptions = {
     store,
     ...storageOptions(spec),
@@ -203,17 +221,8 @@ export async function createApiServer(
     },
     serviceCidr: cidrsOf(spec, "serviceCidr").join(),
     bootstrapTokens: true,
-    generation: spec.generation,
     enabledAdmission: ["NodeRestriction"],
-    policyExemption: options.policyExemption,
-    explainers: { ...explainersFor(clusterFeatures(spec)), health: options.health },
-    history: historyOptions(spec, options.historyDir),
-    console: isAddonEnabled(spec, "console")
-      ? (request) => serveConsole(request, () => consoleClusterInfo(spec))
-      : undefined,
-    testing: options.testControls,
-    isOffline: options.isOffline,
-    now: clock && (() => clock.now()),
+    ...clusterApiServerOptions(spec, options),
   };
   const hasArguments = spec.apiServerArgs?.length || spec.encryptionKey;
   const fromArguments = hasArguments
@@ -233,7 +242,38 @@ export async function createApiServer(
 
 export type Transports = RunningControlPlane["transport"];
 
-export async function controllersOf(
+export const asServiceAccount = (transport: Transports, account: string): ApiTransport =>
+  transport(
+    `system:serviceaccount:kube-system:${account}`,
+    "system:serviceaccounts",
+    "system:serviceaccounts:kube-system",
+  );
+
+/** What the controllers do only in a cluster. Call it for each term as leader. */
+export function clusterControllerOptions(
+  spec: ClusterSpec,
+  transport: ApiTransport,
+  options: ControlPlaneOptions,
+): ControlPlaneOptions["controllerOptions"] {
+  const deletions = options.testControls?.kubectlDeletions;
+  return {
+    approvesNodeJoins: true,
+    mayEmptyNamespaceEarly: deletions && ((name) => !deletions.isInProgress(name)),
+    loadBalancerCidr: isAddonEnabled(spec, "load-balancers")
+      ? cidrsOf(spec, "serviceCidr").join()
+      : "",
+    loadBalancerNodeIp:
+      (spec.loadBalancerAddress === "node"
+        ? nodeAddress(familyOf(spec.serviceCidr))
+        : spec.loadBalancerAddress) ?? "",
+    externalLoadBalancers:
+      spec.network?.name === "calico"
+        ? new LoadBalancerClaims(transport, options.clock)
+        : undefined,
+  };
+}
+
+async function controllersOf(
   spec: ClusterSpec,
   pki: PlanePki,
   transport: Transports,
@@ -242,39 +282,20 @@ export async function controllersOf(
   const fromArguments = spec.controllerManagerArgs?.length
     ? await (await loadFlagParsers()).controllerOptionsOf(spec, warnAs("kube-controller-manager"))
     : undefined;
-  const asAccount = (account: string) =>
-    transport(
-      `system:serviceaccount:kube-system:${account}`,
-      "system:serviceaccounts",
-      "system:serviceaccounts:kube-system",
-    );
-  const deletions = options.testControls?.kubectlDeletions;
   return () =>
     new ControllerManager({
       transport: transport("system:kube-controller-manager"),
       rootCaPem: pki.caBundle ?? pki.ca.cert,
       tokenKeyPem: pki.serviceAccountKeys.privateKey,
       signingCaOf: () => pki.ca,
-      approvesNodeJoins: true,
-      mayEmptyNamespaceEarly: deletions && ((name) => !deletions.isInProgress(name)),
       clusterCidr: cidrsOf(spec, "podCidr").join(),
-      loadBalancerCidr: isAddonEnabled(spec, "load-balancers")
-        ? cidrsOf(spec, "serviceCidr").join()
-        : "",
-      loadBalancerNodeIp:
-        (spec.loadBalancerAddress === "node"
-          ? nodeAddress(familyOf(spec.serviceCidr))
-          : spec.loadBalancerAddress) ?? "",
-      externalLoadBalancers:
-        spec.network?.name === "calico"
-          ? new LoadBalancerClaims(transport("system:kube-controller-manager"), options.clock)
-          : undefined,
+      ...clusterControllerOptions(spec, transport("system:kube-controller-manager"), options),
       components: monitoredComponents(spec, options),
       ...clusterFeatures(spec),
       clock: options.clock,
       transportAs:
         (fromArguments?.useServiceAccountCredentials ?? options.useServiceAccountCredentials)
-          ? asAccount
+          ? (account) => asServiceAccount(transport, account)
           : undefined,
       ...fromArguments,
       ...options.controllerOptions,
@@ -290,7 +311,7 @@ export async function calicoControllersOf(
     new KubeControllers({ transport: transport("system:calico-kube-controllers"), clock });
 }
 
-export async function schedulerOf(
+async function schedulerOf(
   spec: ClusterSpec,
   transport: Transports,
   options: ControlPlaneOptions,

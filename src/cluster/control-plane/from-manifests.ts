@@ -1,6 +1,7 @@
 // The control plane of a kind cluster: it runs what /etc/kubernetes/manifests says, and restarts a
 // component when its manifest changes. It reads the files itself, so that it neither waits for the
 // kubelet nor ends with it. The kubelet runs a placeholder container for each built-in component.
+import { addHostAliases } from "../../platform/runtime/lookup.ts";
 import { componentStatuses } from "../processes/status-socket.ts";
 import { hash } from "node:crypto";
 import { type FSWatcher, mkdirSync } from "node:fs";
@@ -31,6 +32,7 @@ import type { ControlPlaneOptions } from "./control-plane.ts";
 import { type Manifest, ManifestArguments } from "./manifest-arguments.ts";
 import {
   type ManifestContext,
+  type StartedComponent,
   startApiServer,
   startControllerManager,
   startScheduler,
@@ -220,16 +222,16 @@ class ManifestPlane {
     return isOwn ? this.#store : undefined;
   }
 
-  async #start(manifest: Manifest, group: ComponentGroup): Promise<Component> {
+  async #start(manifest: Manifest, group: ComponentGroup): Promise<StartedComponent> {
     const { component } = manifest;
     const context = this.#context;
     const args = new ManifestArguments(manifest, context.host);
     if (component === "etcd") {
       if (!this.#etcd) throw new UsageError("the cluster has an external etcd");
-      return serveEtcdPorts(args, this.#etcd, group);
+      return { component: await serveEtcdPorts(args, this.#etcd, group), warnings: [] };
     }
-    setLoggerVerbosity(component, args.takeInteger("v"));
-    for (const argument of args.rest) logger(component).info(`FLAG: --${argument}`, undefined, 2);
+    const aliases = addHostAliases(manifest.pod.spec.hostAliases ?? []);
+    group.adopt(backgroundComponent("host aliases", async () => aliases[Symbol.dispose]()));
     if (component === "kube-scheduler") return startScheduler(args, context, group);
     if (component === "kube-controller-manager")
       return startControllerManager(args, context, group);
@@ -263,6 +265,9 @@ export async function controlPlaneFromManifests(
       },
       get absence() {
         return unit.absence;
+      },
+      get unenforced() {
+        return unit.unenforced;
       },
       notReady: () => unit.notReady(),
       stop: () => unit.stop(),

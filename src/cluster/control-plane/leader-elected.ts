@@ -12,8 +12,10 @@ const RELEASE_TIMEOUT = 1000;
 
 export interface LeaderElectedOptions {
   name: string;
-  /** The name of the Lease in kube-system. */
+  /** The name of the Lease. */
   lease: string;
+  /** That of the Lease. Defaults to kube-system. */
+  namespace?: string | undefined;
   /**
    * Unique among the candidates. Without it, the component runs unconditionally until
    * `enableLeaderElection`.
@@ -82,14 +84,14 @@ export class LeaderElected implements Component {
 
   async #run(identity: string): Promise<void> {
     const { signal } = this.#stop;
-    const { lease, timing, transport, make } = this.#options;
+    const { lease, namespace = "kube-system", timing, transport, make } = this.#options;
     while (!signal.aborted) {
       const component = make();
       this.#component = component;
       const failed = new AbortController();
       const elector = new LeaderElector(transport, {
         ...timing,
-        namespace: "kube-system",
+        namespace,
         name: lease,
         identity,
         work: component,

@@ -1,51 +1,53 @@
-// Starts the API server, the controller manager and the scheduler from the arguments of their
-// manifests. They call each other in the process wherever no client can tell.
+// The host of the components that static pod manifests describe. They call each other in the
+// process wherever no client can tell.
 
 import { X509Certificate } from "node:crypto";
-import { metricsPorts } from "../../api/rules/metrics-ports.ts";
+import { join } from "node:path";
+import { kebabCase, settingsOf } from "../../api/options/settings.ts";
 import { serviceUnavailable } from "../../api/status.ts";
-import { userAgentOf } from "../../api/version.ts";
-import type { ApiServer } from "../../apiserver/mod.ts";
+import { type ApiServer, type ApiServerOptions, proxiedHeaders } from "../../apiserver/mod.ts";
+import { apiServerOptions } from "../../apiserver/model/settings.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import { forwardingTransport } from "../../client/forwarding.ts";
-import { HttpTransport, type RestConfig } from "../../client/http.ts";
-import { loadKubeconfig } from "../../client/kubeconfig.ts";
-import { checkElectionTiming } from "../../client/leaderelection.ts";
-import { ensureServiceAccount, ServiceAccountTransports } from "../../client/service-account.ts";
-import { electionOptions } from "../../client/settings.ts";
-import type { ApiTransport } from "../../client/transport.ts";
+import type { RestConfig } from "../../client/http.ts";
+import { pingStore } from "../../client/ping-store.ts";
+import { ensureServiceAccount } from "../../client/service-account.ts";
 import { backgroundComponent, type Component } from "../../platform/component.ts";
 import type { ComponentGroup } from "../../platform/component-group.ts";
 import { findIssuer } from "../../platform/crypto/certificate.ts";
 import { logger } from "../../platform/log.ts";
-import { findKeyPair } from "../certificates/pki.ts";
+import { waitAtMost, withTimeout } from "../../platform/time/wait.ts";
 import type { PlanePki } from "../certificates/plane-pki.ts";
-import { apiServerFlags } from "../components/apiserver/flags.ts";
-import { controllerManagerFlags } from "../components/controller-manager.ts";
+import { checkInCluster } from "../components/apiserver/configure.ts";
+import { openApiServer } from "../components/apiserver/open.ts";
+import type { ApiClients, ElectedComponent, ElectedHost } from "../components/elected.ts";
 import { expandConfig } from "../components/model/arguments.ts";
+import { withSuffix } from "../components/model/paths.ts";
+import {
+  type ControllerOptions,
+  openControllerManager,
+} from "../components/open-controller-manager.ts";
+import { openScheduler } from "../components/open-scheduler.ts";
 import { schedulerFlags } from "../components/scheduler.ts";
-import { Arguments, flagOf } from "../kubeadm/command-line.ts";
+import { flagOf } from "../kubeadm/command-line.ts";
 import { isExemptAfterConversion } from "../kubeadm/exemption.ts";
 import { kubeconfigOf } from "../kubeadm/flags.ts";
 import { NO_METRICS_API } from "../kubeadm/manifests.ts";
-import type { ControlPlaneHost } from "../kubeadm/node.ts";
-import { describeHosts, isWildcard } from "../model/bind-address.ts";
+import { type ControlPlaneHost, pkiFile } from "../kubeadm/node.ts";
+import { isWildcard } from "../model/bind-address.ts";
 import { hasIPv6 } from "../model/dual-stack.ts";
-import type { ClusterSpec } from "../model/spec.ts";
-import { versionOf } from "../model/upgrade.ts";
+import { ENCRYPTION_ARGUMENT, ENCRYPTION_FILE, storageOptions } from "../model/spec.ts";
 import {
+  asServiceAccount,
   type ControlPlaneOptions,
   calicoControllersOf,
-  controllersOf,
-  createApiServer,
-  schedulerOf,
+  clusterApiServerOptions,
+  clusterControllerOptions,
   type Transports,
 } from "./control-plane.ts";
 import { LeaderElected } from "./leader-elected.ts";
 import type { ManifestArguments } from "./manifest-arguments.ts";
-import { type MetricsProvider, Monitoring } from "./monitoring.ts";
-
-const ACCOUNT_PREFIX = "system:serviceaccount:kube-system:";
+import { readManifestFlags } from "./manifest-flags.ts";
 
 export interface ManifestContext {
   host: ControlPlaneHost;
@@ -64,13 +66,16 @@ interface BuiltInApiServer {
   isAudited: boolean;
 }
 
-/** The spec without its arguments, which the manifests have. */
-const specOf = ({ host }: ManifestContext): ClusterSpec => ({
-  ...host.cluster,
-  apiServerArgs: undefined,
-  controllerManagerArgs: undefined,
-  schedulerArgs: undefined,
-});
+export interface StartedComponent {
+  component: Component;
+  /** About its flags. */
+  warnings: readonly string[];
+}
+
+/** Milliseconds that another etcd has to respond. The start is retried. */
+const ETCD_TIMEOUT = 4000;
+/** Milliseconds after which the start of a client of the API goes on in the background. */
+const START_WAIT = 2000;
 
 /** Each request goes to the API server that runs at that moment. */
 const inProcess =
@@ -81,51 +86,75 @@ const inProcess =
       return context.server.api.transport({ name, groups: [...groups, "system:authenticated"] });
     });
 
-function takeApiServerPki(args: ManifestArguments, own: PlanePki): PlanePki {
-  const publicKeys = [
-    own.serviceAccountKeys.publicKey,
-    ...args.takeFiles("service-account-key-file"),
+/** They are closed after the members that the group gets later. */
+function resourcesOf(group: ComponentGroup): AsyncDisposableStack {
+  const resources = new AsyncDisposableStack();
+  group.adopt(backgroundComponent("resources", () => resources.disposeAsync()));
+  return resources;
+}
+
+function apiServerDefaults({ host, options }: ManifestContext): string[] {
+  const { cluster } = host;
+  const isInSpec = (flag: string): boolean =>
+    cluster.apiServerArgs?.map(flagOf).includes(flag) ?? false;
+  return [
+    NO_METRICS_API,
+    `storage-media-type=${storageOptions(cluster).storageMediaType}`,
+    ...(cluster.encryptionKey
+      ? [`${ENCRYPTION_ARGUMENT}=${join(options.dataDir, ENCRYPTION_FILE)}`]
+      : []),
+    // In the manifest, an argument of the spec replaces kubeadm's, but for `kubun up` it adds to it.
+    ...(isInSpec("service-account-key-file")
+      ? [`service-account-key-file=${pkiFile("sa.pub")}`]
+      : []),
   ];
-  const proxyClient = args.takeCertificate(
-    "proxy-client-cert-file",
-    "proxy-client-key-file",
-    own.frontProxy?.client,
-  );
-  const proxyCa = args.takeFile("requestheader-client-ca-file") ?? own.frontProxy?.ca;
+}
+
+function completeApiServer(
+  fromFlags: ApiServerOptions,
+  { host, pki, options }: ManifestContext,
+): ApiServerOptions {
+  const {
+    kubeletClient,
+    peers,
+    requestHeaders,
+    enabledAdmission = [],
+    disabledAdmission,
+  } = fromFlags;
+  const ca = `${fromFlags.tls.clientCa}\n${pki.caBundle ?? pki.ca.cert}`;
   return {
-    ca: own.ca,
-    caBundle: args.takeFile("client-ca-file") ?? own.caBundle,
-    serviceAccountKeys: {
-      privateKey:
-        args.takeFile("service-account-signing-key-file") ?? own.serviceAccountKeys.privateKey,
-      publicKey: [...new Set(publicKeys)].join(""),
+    ...fromFlags,
+    ...clusterApiServerOptions(host.cluster, {
+      ...options,
+      policyExemption: isExemptAfterConversion,
+    }),
+    listen: options.listen,
+    advertiseAddress: options.advertiseAddress,
+    // A cluster is stricter than the flags' defaults: it verifies its kubelets, and restricts them.
+    kubeletClient: { ...kubeletClient, ca: kubeletClient?.ca ?? ca },
+    enabledAdmission: disabledAdmission?.includes("NodeRestriction")
+      ? enabledAdmission
+      : ["NodeRestriction", ...enabledAdmission],
+    peers: { ...peers, ca: peers?.ca ?? ca },
+    requestHeaders: requestHeaders && {
+      ...requestHeaders,
+      uidHeaders:
+        requestHeaders.uidHeaders.length > 0
+          ? requestHeaders.uidHeaders
+          : proxiedHeaders.uidHeaders,
     },
-    serving: args.takeCertificate("tls-cert-file", "tls-private-key-file", own.serving),
-    kubeletClient: args.takeCertificate(
-      "kubelet-client-certificate",
-      "kubelet-client-key",
-      own.kubeletClient,
-    ),
-    frontProxy: proxyCa && proxyClient ? { ca: proxyCa, client: proxyClient } : undefined,
   };
 }
 
-async function takeStore(
-  args: ManifestArguments,
-  builtIn: StoreClient | undefined,
-  group: ComponentGroup,
-): Promise<StoreClient> {
-  const servers = args.take("etcd-servers") ?? "";
-  if (builtIn && args.isUsual(`etcd-servers=${servers}`)) return builtIn;
-  const { ExternalEtcd } = await import("./external-etcd.ts");
-  const etcd = new ExternalEtcd({
-    servers: servers.split(","),
-    caFile: args.takePath("etcd-cafile"),
-    certFile: args.takePath("etcd-certfile"),
-    keyFile: args.takePath("etcd-keyfile"),
-    prefix: "",
-  });
-  return (await group.start(etcd)).client();
+async function probeStore(store: StoreClient, servers: string): Promise<true> {
+  await withTimeout(pingStore(store), ETCD_TIMEOUT, () => new Error("no response")).catch(
+    (cause: Error) => {
+      throw new Error(`etcd at ${servers} can't be used: ${cause.message} (--etcd-servers)`, {
+        cause,
+      });
+    },
+  );
+  return true;
 }
 
 /** @param store the cluster's own, unless etcd's manifest is gone or runs another etcd */
@@ -134,30 +163,39 @@ export async function startApiServer(
   context: ManifestContext,
   store: StoreClient | undefined,
   group: ComponentGroup,
-): Promise<Component> {
-  const { options } = context;
-  const pki = takeApiServerPki(args, context.pki);
-  const client = await takeStore(args, store, group);
-  // It listens on each of the node's addresses anyway.
-  args.drop((each) => flagOf(each) === "bind-address" && isWildcard(each.split("=")[1] ?? ""));
-  const rest = args.forComponent(apiServerFlags, options.dataDir);
-  const spec = { ...specOf(context), apiServerArgs: [NO_METRICS_API, ...rest] };
-  const api = await createApiServer(spec, pki, client, {
-    ...options,
-    hasLocalPaths: true,
-    policyExemption: isExemptAfterConversion,
-  });
-  await group.start(api);
-  const isAudited = rest.some((argument) => flagOf(argument) === "audit-policy-file");
-  context.server = { api, clientCa: pki.caBundle ?? pki.ca.cert, isAudited };
+): Promise<StartedComponent> {
+  const { host, options } = context;
+  const source = { name: "kube-apiserver", args, host, dataDir: options.dataDir } as const;
+  const flags = await readManifestFlags(source, apiServerDefaults(context));
+  const auditLog = flags.values["audit-log-path"];
+  checkInCluster(settingsOf(apiServerOptions, flags.values).authorizationModes, auditLog);
+  const values = {
+    ...flags.values,
+    "audit-log-path": auditLog && withSuffix(auditLog, options.logSuffix ?? ""),
+  };
+  const servers = values["etcd-servers"].join();
+  let clientCa = "";
+  const opened = await openApiServer(
+    { ...flags, values },
+    {
+      resources: resourcesOf(group),
+      store: args.isUsual(`etcd-servers=${servers}`) ? store : undefined,
+      waitForStore: async (each) => each === store || probeStore(each, servers),
+      complete(fromFlags) {
+        clientCa = fromFlags.tls.clientCa;
+        return completeApiServer(fromFlags, context);
+      },
+    },
+  );
+  const { server: api, component } = opened!;
+  await group.start(component);
+  context.server = { api, clientCa, isAudited: Boolean(values["audit-policy-file"]) };
   group.adopt(
     backgroundComponent("in-process clients", async () => {
       context.server = undefined;
     }),
   );
-  const hosts = describeHosts(options.listen.map(({ host }) => host));
-  logger(api.name).info("Serving securely", { hosts, port: context.host.port });
-  if (spec.network?.name === "calico") {
+  if (host.cluster.network?.name === "calico") {
     const name = "calico-kube-controllers";
     const transport = inProcess(context);
     await group.start(
@@ -170,7 +208,7 @@ export async function startApiServer(
       }),
     );
   }
-  return api;
+  return { component: api, warnings: flags.warnings };
 }
 
 type ElectedName = keyof typeof kubeconfigOf;
@@ -188,96 +226,64 @@ function isUsualKubeconfig(
   return new X509Certificate(cert).subject === `CN=system:${name}` && !!findIssuer(clientCa, cert);
 }
 
-async function connect(
-  kubeconfig: string,
+function inProcessClients(
+  config: RestConfig,
+  name: ElectedName,
+  context: ManifestContext,
+): ApiClients | undefined {
+  const { server } = context;
+  if (!server || server.isAudited || !isUsualKubeconfig(config, name, context, server))
+    return undefined;
+  const transports = inProcess(context);
+  return {
+    transport: transports(`system:${name}`),
+    transportAs: (account) => asServiceAccount(transports, account),
+  };
+}
+
+/** Gives the flags whose defaults would be the machine's the values of the node. */
+function onNode<V extends { kubeconfig: string; "bind-address": string }>(
+  values: V,
+  name: ElectedName,
+  { cluster }: ControlPlaneHost,
+): V {
+  const address = values["bind-address"];
+  return {
+    ...values,
+    kubeconfig: values.kubeconfig || kubeconfigOf[name],
+    // As in Go, the IPv4 wildcard takes IPv6 connections too.
+    "bind-address": isWildcard(address) && hasIPv6(cluster) ? "::" : address,
+  };
+}
+
+/** A lost election does not end the component: it stands again. */
+async function startElected(
   name: ElectedName,
   context: ManifestContext,
   group: ComponentGroup,
-): Promise<Transports> {
-  const config = await loadKubeconfig(kubeconfig);
-  const accountOf = (user: string): string | undefined =>
-    user.startsWith(ACCOUNT_PREFIX) ? user.slice(ACCOUNT_PREFIX.length) : undefined;
-  // As upstream, a controller has its ServiceAccount before it has anything to write.
-  const create = (api: ApiTransport, account: string): void =>
-    void ensureServiceAccount(api, "kube-system", account).catch((err: unknown) =>
-      logger(name).warn("Failed to create a ServiceAccount", { account, err }),
-    );
-  const { server } = context;
-  if (server && !server.isAudited && isUsualKubeconfig(config, name, context, server)) {
-    const transport = inProcess(context);
-    return (user, ...groups) => {
-      const account = accountOf(user);
-      if (account) create(transport(`system:${name}`), account);
-      return transport(user, ...groups);
-    };
-  }
-  const version = versionOf(context.host.cluster);
-  const own = new HttpTransport(config, {
-    userAgent: userAgentOf(name, version),
-    bigInts: true,
-    stripManagedFields: true,
-  });
-  const accounts = new ServiceAccountTransports(config, own, version);
-  group.adopt(
-    backgroundComponent("API clients", async () => {
-      accounts.close();
-      own.close();
-    }),
-  );
-  return (user): ApiTransport => {
-    const account = accountOf(user);
-    if (!account) return own;
-    create(own, account);
-    return accounts.forServiceAccount(account);
-  };
-}
-
-/** What the controller manager and the scheduler take from their arguments alike. */
-function takeCommonFlags(args: Arguments, name: ElectedName, { host, options }: ManifestContext) {
-  const timing = Object.entries(electionOptions).flatMap(([key, option]) => {
-    const text = args.take(option.flag!);
-    return text === undefined ? [] : [[key, option.parse(text)] as const];
-  });
-  const address = args.take("bind-address") ?? "0.0.0.0";
-  return {
-    election: {
-      lease: args.take("leader-elect-resource-name") ?? name,
-      identity: args.take("leader-elect") === "false" ? undefined : options.electionIdentity,
-      timing: checkElectionTiming(Object.fromEntries(timing)),
-    },
-    metricsAddress: {
-      host: isWildcard(address) && hasIPv6(host.cluster) ? "::" : address,
-      port: args.takeInteger("secure-port") ?? metricsPorts[name],
-    },
-  };
-}
-
-interface ElectedParts {
-  name: ElectedName;
-  common: ReturnType<typeof takeCommonFlags>;
-  spec: ClusterSpec;
-  pki: PlanePki;
-  transport: Transports;
-  make(): MetricsProvider;
-}
-
-async function startElected(
-  { name, common, spec, pki, transport, make }: ElectedParts,
-  context: ManifestContext,
-  group: ComponentGroup,
+  open: (host: ElectedHost) => Promise<ElectedComponent>,
 ): Promise<Component> {
-  const monitoring = new Monitoring();
-  const tracked = monitoring.track(make);
-  // An invalid configuration has to fail this start, and not the election.
-  const instances = [tracked()];
+  const { pki, options } = context;
+  let running: Component | undefined;
+  const { transport, lease, create } = await open({
+    resources: resourcesOf(group),
+    inProcess: (config) => inProcessClients(config, name, context),
+    portDefaults: { serving: pki.serving, clientCa: pki.caBundle ?? pki.ca.cert },
+    notReady: () => (running ? running.notReady() : "starting"),
+  });
   const elected = new LeaderElected({
     name,
-    ...common.election,
-    transport: transport(`system:${name}`),
-    make: () => instances.pop() ?? tracked(),
+    lease: lease?.name ?? name,
+    namespace: lease?.namespace,
+    timing: lease?.timing,
+    identity: lease && options.electionIdentity,
+    transport,
+    make: create,
   });
-  logger(name).info("Starting", { leaderElection: common.election.identity !== undefined });
-  await group.start(elected);
+  logger(name).info("Starting", { leaderElection: lease !== undefined });
+  // Without an election, the start waits for the API, whose repair must not wait for it in turn.
+  await waitAtMost(group.start(elected), START_WAIT);
+  running = elected;
   const colocated = context.server?.api.colocatedComponents ?? [];
   colocated.push(elected);
   group.adopt(
@@ -285,66 +291,74 @@ async function startElected(
       colocated.splice(colocated.indexOf(elected), 1);
     }),
   );
-  const { metricsAddress } = common;
-  const options = { ...context.options, hasLocalPaths: true, metricsAddress };
-  const ports = await monitoring.ports(
-    { ...spec, disable: [] },
-    pki,
-    options,
-    [elected],
-    transport,
-  );
-  if (metricsAddress.port > 0) await group.startTogether(ports);
   return elected;
+}
+
+function completeControllers(
+  fromFlags: ControllerOptions,
+  given: ReadonlySet<string>,
+  { host, options }: ManifestContext,
+): ControllerOptions {
+  const { transport, transportAs } = fromFlags;
+  const ofCluster = Object.entries(
+    clusterControllerOptions(host.cluster, transport, options) ?? {},
+  );
+  return {
+    ...fromFlags,
+    ...Object.fromEntries(ofCluster.filter(([setting]) => !given.has(kebabCase(setting)))),
+    ...options.controllerOptions,
+    // The components have pods, and so ordinary endpoints.
+    components: [],
+    transportAs:
+      transportAs &&
+      ((account) => {
+        // As upstream, a controller has its ServiceAccount before it has anything to write.
+        ensureServiceAccount(transport, "kube-system", account).catch((err: unknown) =>
+          logger("kube-controller-manager").warn("Failed to create a ServiceAccount", {
+            account,
+            err,
+          }),
+        );
+        return transportAs(account);
+      }),
+  };
 }
 
 export async function startControllerManager(
   args: ManifestArguments,
   context: ManifestContext,
   group: ComponentGroup,
-): Promise<Component> {
+): Promise<StartedComponent> {
   const name = "kube-controller-manager";
-  const { pki: own, options } = context;
-  const common = takeCommonFlags(args, name, context);
-  const signer = args.takeKeyPair("cluster-signing-cert-file", "cluster-signing-key-file");
-  const tokenKey = args.takeFile("service-account-private-key-file");
-  const pki: PlanePki = {
-    ca: signer ? (findKeyPair(signer.cert, signer.key) ?? signer) : own.ca,
-    caBundle: args.takeFile("root-ca-file") ?? own.caBundle,
-    serviceAccountKeys: { ...own.serviceAccountKeys, ...(tokenKey && { privateKey: tokenKey }) },
-    serving: args.takeCertificate("tls-cert-file", "tls-private-key-file", own.serving),
-  };
-  const kubeconfig = args.takePath("kubeconfig") ?? kubeconfigOf[name];
-  const transport = await connect(kubeconfig, name, context, group);
-  const controllerManagerArgs = args.forComponent(controllerManagerFlags, options.dataDir);
-  const spec = { ...specOf(context), controllerManagerArgs };
-  const make = await controllersOf(spec, pki, transport, {
-    ...options,
-    // The components have pods, and so ordinary endpoints.
-    controllerOptions: { ...options.controllerOptions, components: [] },
-  });
-  return startElected({ name, common, spec, pki, transport, make }, context, group);
+  const { host, options } = context;
+  const flags = await readManifestFlags({ name, args, host, dataDir: options.dataDir });
+  const values = onNode(flags.values, name, host);
+  const complete = (fromFlags: ControllerOptions) =>
+    completeControllers(fromFlags, flags.given, context);
+  const component = await startElected(name, context, group, (elected) =>
+    openControllerManager({ ...flags, values }, { ...elected, complete }),
+  );
+  return { component, warnings: flags.warnings };
 }
 
 export async function startScheduler(
   args: ManifestArguments,
   context: ManifestContext,
   group: ComponentGroup,
-): Promise<Component> {
+): Promise<StartedComponent> {
   const name = "kube-scheduler";
-  const { pki: own, options } = context;
-  const serving = args.takeCertificate("tls-cert-file", "tls-private-key-file", own.serving);
-  const schedulerArgs = args.forComponent(schedulerFlags, options.dataDir);
-  const config = schedulerArgs.filter((argument) => flagOf(argument) === "config");
-  const fromFile = await expandConfig(schedulerFlags, config, undefined, () => {});
-  // As upstream, the file's kubeconfig replaces the flag's, and other flags replace its fields.
-  const fileArgs = new Arguments(fromFile);
-  const inFile = fileArgs.take("kubeconfig");
-  const kubeconfig = inFile ? args.pathOf(inFile) : args.takePath("kubeconfig");
-  const common = takeCommonFlags(new Arguments([...fileArgs.rest, ...args.rest]), name, context);
-  const transport = await connect(kubeconfig ?? kubeconfigOf[name], name, context, group);
-  const spec = { ...specOf(context), schedulerArgs };
-  const make = await schedulerOf(spec, transport, { ...options, hasLocalPaths: true });
-  const pki = { ...own, serving };
-  return startElected({ name, common, spec, pki, transport, make }, context, group);
+  const { host, options } = context;
+  const defaultConfiguration = host.cluster.schedulerConfig;
+  const defaults = await expandConfig(schedulerFlags, [], defaultConfiguration, (warning) =>
+    logger(name).warn(warning),
+  );
+  // As upstream, the kubeconfig of the configuration file replaces the flag's.
+  const ofFlag = args.take("kubeconfig");
+  const flags = await readManifestFlags({ name, args, host, dataDir: options.dataDir }, defaults);
+  const path = flags.values.kubeconfig || ofFlag;
+  const values = onNode({ ...flags.values, kubeconfig: path ? args.pathOf(path) : "" }, name, host);
+  const component = await startElected(name, context, group, (elected) =>
+    openScheduler({ ...flags, values }, { ...elected, defaultConfiguration }),
+  );
+  return { component, warnings: flags.warnings };
 }

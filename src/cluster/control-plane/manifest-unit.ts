@@ -6,8 +6,10 @@ import { ComponentGroup } from "../../platform/component-group.ts";
 import { copyLog, logger } from "../../platform/log.ts";
 import { type ContainerRecord, endContainer, writeToLog } from "../built-in/container.ts";
 import { withoutFieldInErrors } from "../components/model/arguments.ts";
+import { isNotEnforced } from "../components/model/unused-flags.ts";
 import type { ControlPlaneComponent } from "../kubeadm/images.ts";
 import { manifestFile } from "../kubeadm/node.ts";
+import type { StartedComponent } from "./manifest-components.ts";
 
 /** The lines that are kept for a container that has not started yet. */
 const MAX_PENDING_LINES = 1000;
@@ -17,13 +19,14 @@ export interface Desired {
   /** The UID of the static pod, which changes with its file. Undefined without a manifest. */
   podUid: string | undefined;
   /** Undefined if an ordinary container runs the component. Adds what it starts to the group. */
-  start: ((group: ComponentGroup) => Promise<Component>) | undefined;
+  start: ((group: ComponentGroup) => Promise<StartedComponent>) | undefined;
 }
 
 export class ManifestUnit {
   readonly name: ControlPlaneComponent;
   /** Raised when the kubelet has replaced the container, which asks for a restart. */
   restarts = 0;
+  unenforced: readonly string[] = [];
   readonly #logCopy: Disposable;
   readonly #fileError: () => Error | undefined;
   #desired: Desired | undefined;
@@ -80,14 +83,17 @@ export class ManifestUnit {
     const group = new ComponentGroup();
     this.#group = group;
     try {
-      this.#running = await desired.start?.(group);
+      const started = await desired.start?.(group);
+      this.#running = started?.component;
+      this.unenforced = started?.warnings.filter(isNotEnforced) ?? [];
       this.#failure = undefined;
     } catch (cause) {
       await group.stop();
       const problem = withoutFieldInErrors(cause as Error);
       const previous = this.#failure?.message;
       this.#failure = new Error(`${manifestFile(this.name)}: ${problem}`, { cause });
-      if (this.#failure.message !== previous) logger(this.name).error("Failed to start", this.#failure);
+      if (this.#failure.message !== previous)
+        logger(this.name).error("Failed to start", this.#failure);
       this.#endContainerIfFailed();
     }
   }

@@ -1,26 +1,17 @@
 // Sets up the metrics ports of the scheduler and the controller manager in a cluster from
 // `kubun up`.
 
-import type { ComponentInfo } from "../../api/features/z-pages.ts";
 import { type MonitoredComponent, metricsPorts } from "../../api/rules/metrics-ports.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
-import type { MetricSource } from "../../rpc/prometheus/scrape.ts";
 import type { PlanePki } from "../certificates/plane-pki.ts";
+import type { MetricsProvider } from "../components/elected.ts";
 import { isWildcard } from "../model/bind-address.ts";
 import { type ClusterSpec, isAddonEnabled } from "../model/spec.ts";
-
-export interface MetricsProvider extends Component {
-  readonly name: "kube-controller-manager" | "kube-scheduler";
-  readonly metrics: MetricSource & { resourcesText?(): string };
-  readonly described: ComponentInfo;
-}
 
 interface MonitoringOptions {
   /** False for the library, whose clusters must not take the machine's well-known ports. */
   servesComponentMetrics?: boolean;
-  /** Replaces upstream's port on loopback and at the advertised address. */
-  metricsAddress?: { host: string; port: number };
   dataDir?: string | undefined;
   listen: readonly { host: string }[];
   advertiseAddress?: string | undefined;
@@ -75,11 +66,8 @@ export class Monitoring {
   ): Promise<Component[]> {
     if (!options.servesComponentMetrics || !serving || !isAddonEnabled(spec, "metrics-endpoints"))
       return [];
-    const { MetricsPort } = await import("./metrics-port.ts");
-    const { metricsAddress } = options;
-    const hosts = metricsAddress
-      ? [metricsAddress.host]
-      : [...new Set(["127.0.0.1", podFacingAddress(options) ?? "127.0.0.1"])];
+    const { MetricsPort } = await import("../components/serving/metrics-port.ts");
+    const hosts = [...new Set(["127.0.0.1", podFacingAddress(options) ?? "127.0.0.1"])];
     const hasArguments = spec.schedulerArgs?.length || spec.controllerManagerArgs?.length;
     const settings = hasArguments
       ? await (await import("../components/plane.ts")).portSettingsOf(spec, options)
@@ -98,7 +86,7 @@ export class Monitoring {
         component,
         componentInfo: () => this.#current.get(name)!.described,
         hosts,
-        port: metricsAddress?.port ?? metricsPorts[name],
+        port: metricsPorts[name],
         serving,
         settings: settings?.[name],
         clientCa: caBundle,

@@ -70,6 +70,7 @@ export function componentStatuses(
       healthy: why === undefined,
       message: why ?? "",
       ...(c.absence && { absence: c.absence }),
+      ...(c.unenforced?.length ? { unenforced: c.unenforced } : {}),
       ...(c.clusterDns && { clusterDns: c.clusterDns }),
       version: c.externalVersion ?? VERSION,
       address: c.address ?? "",

@@ -3,15 +3,9 @@
 import { closestMatch } from "../../api/options/nearest.ts";
 import { takesBooleans } from "../../api/options/option.ts";
 import { kebabCase } from "../../api/options/settings.ts";
+import { mergeFlagSources } from "../../cluster/components/model/parse-flags.ts";
 import { readTextFile } from "../../platform/text-file.ts";
-import {
-  type AnyCommand,
-  type Flag,
-  type FlagTable,
-  optionalText,
-  type ParsedFlags,
-  UsageError,
-} from "./flags.ts";
+import { type AnyCommand, type Flag, optionalText, type ParsedFlags, UsageError } from "./flags.ts";
 
 const configFlag = optionalText(
   "FILE",
@@ -32,22 +26,6 @@ const normalizeBoolean = (text: string): string =>
 export interface FlagSource {
   readonly values: Record<string, unknown>;
   readonly given: ReadonlySet<string>;
-}
-
-/** Merges flags from the command line and a file. The command line takes precedence. */
-export function mergeFlagSources(
-  flags: FlagTable,
-  commandLine: FlagSource,
-  file: FlagSource,
-): { values: Record<string, unknown>; given: Set<string> } {
-  const values = { ...commandLine.values };
-  for (const name of file.given) {
-    const { merge, mergesWithConfig } = flags[name]!;
-    if (!commandLine.given.has(name)) values[name] = file.values[name];
-    else if (merge && mergesWithConfig)
-      values[name] = merge(file.values[name], commandLine.values[name]);
-  }
-  return { values, given: new Set([...file.given, ...commandLine.given]) };
 }
 
 /**

@@ -1,4 +1,5 @@
 // Flags that several commands have, each declared once.
+import { clientFlags } from "../../cluster/components/model/client-flags.ts";
 import { bool, choice, type Flag, text } from "./flags.ts";
 
 /** For commands on a local cluster. */
@@ -9,15 +10,7 @@ export const output: Flag<"text" | "json"> = {
   short: "o",
 };
 
-/** For components that are API clients. */
-export const clientFlags = {
-  kubeconfig: text(
-    "FILE",
-    "",
-    "kubeconfig file (default: $KUBECONFIG, the pod's service account, or ~/.kube/config)",
-  ),
-  master: text("URL", "", "URL of the API server, overriding the kubeconfig"),
-};
+export { clientFlags };
 
 /** For commands that query a cluster. */
 export const clusterKubeconfigFlag = text(

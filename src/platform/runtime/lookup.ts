@@ -28,12 +28,34 @@ const ATTEMPT_DELAY = 250;
 const CONNECT_TIMEOUT = 10_000;
 const GETENT_NOT_FOUND = 2;
 
+type HostAliases = readonly { ip: string; hostnames?: readonly string[] }[];
+
+const hostAliases = new Set<HostAliases>();
+
+/** Resolves these names in this process as if /etc/hosts had them, until the result is disposed. */
+export function addHostAliases(aliases: HostAliases): Disposable {
+  hostAliases.add(aliases);
+  addressCache.clear();
+  return {
+    [Symbol.dispose]() {
+      hostAliases.delete(aliases);
+      addressCache.clear();
+    },
+  };
+}
+
+const aliasesOf = (name: string): string[] =>
+  [...hostAliases]
+    .flat()
+    .flatMap(({ ip, hostnames }) => (hostnames?.includes(name.replace(/\.$/, "")) ? [ip] : []));
+
 /**
- * Whether to resolve this host with getent. True on Bun on Linux, except for IP addresses and
- * "localhost".
+ * Whether this module resolves the host. True for an alias, and on Bun on Linux for all but IP
+ * addresses and "localhost".
  */
 export const needsLookup = (host: string): boolean =>
-  isBun && process.platform === "linux" && host !== "localhost" && !/^[\d.]*$|:/.test(host);
+  !/^[\d.]*$|:/.test(host) &&
+  ((isBun && process.platform === "linux" && host !== "localhost") || aliasesOf(host).length > 0);
 
 const failure = (code: string, hostname: string): Error =>
   Object.assign(new Error(`getaddrinfo ${code} ${hostname}`), {
@@ -103,6 +125,8 @@ const lookups = new Map<string, Promise<string[]>>();
 
 /** At least one address, the preferred first. Rejects as `dns.lookup` does. */
 function addressesOf(name: string): Promise<string[]> {
+  const aliased = aliasesOf(name);
+  if (aliased.length > 0) return Promise.resolve(aliased);
   const running = lookups.get(name);
   if (running) return running;
   if (lookups.size >= MAX_LOOKUPS) {

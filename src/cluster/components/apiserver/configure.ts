@@ -13,6 +13,16 @@ export type ApiServerBase = Pick<
   "kubernetesVersion" | "featureGates" | "serviceAccount" | "enabledAdmission" | "bootstrapTokens"
 >;
 
+/** @throws UsageError for the values that work only in an API server of its own */
+export function checkInCluster(modes: readonly string[], auditLogPath: string | undefined): void {
+  if (!modes.includes("AlwaysAllow") && !(modes.includes("Node") && modes.includes("RBAC")))
+    throw new UsageError(
+      `--authorization-mode=${modes.join()}: the cluster's components need both Node and RBAC, or AlwaysAllow`,
+    );
+  if (auditLogPath === "-")
+    throw new UsageError("--audit-log-path=-: standard output belongs to 'kubun up'; name a file");
+}
+
 /**
  * Converts --apiserver-arg to options. The API server closes the providers that this opens. Throws
  * a UsageError that names the argument.
@@ -31,14 +41,7 @@ export function configureApiServer(
     );
     const modes =
       settings.authorizationModes ?? apiServerFlags.settings.authorizationModes.fallback;
-    if (!modes.includes("AlwaysAllow") && !(modes.includes("Node") && modes.includes("RBAC")))
-      throw new UsageError(
-        `--authorization-mode=${modes.join()}: the cluster's components need both Node and RBAC, or AlwaysAllow`,
-      );
-    if (values["audit-log-path"] === "-")
-      throw new UsageError(
-        "--audit-log-path=-: standard output belongs to 'kubun up'; name a file",
-      );
+    checkInCluster(modes, values["audit-log-path"]);
     // Validate the CORS patterns now, so that an invalid pattern is not saved in the cluster's
     // settings, where it would prevent startup.
     if (settings.corsAllowedOrigins?.length)

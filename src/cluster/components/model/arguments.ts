@@ -186,7 +186,7 @@ export async function resolveArguments<F extends Options, S extends Options>(
   warn: Warn,
 ): Promise<ResolvedArguments<F, S>> {
   const isReadFromFiles = (argument: string): boolean =>
-    cluster.kindAddons === true && isFileOnlyFlag(c.name, splitArgument(argument)[0]);
+    cluster.kindAddons === true && isFileOnlyFlag(c, splitArgument(argument)[0]);
   const overrides = parse(
     c,
     args.filter((argument) => !isReadFromFiles(argument)),

@@ -1,47 +1,29 @@
 // The flags that `kubun up` refuses, and that work in the kubeadm files of a kind cluster.
 
-const electedFlags = [
-  "v",
-  "kubeconfig",
-  "authentication-kubeconfig",
-  "authorization-kubeconfig",
-  "bind-address",
-  "secure-port",
-  "tls-cert-file",
-  "tls-private-key-file",
-  "leader-elect",
-  "leader-elect-lease-duration",
-  "leader-elect-renew-deadline",
-  "leader-elect-retry-period",
-  "leader-elect-resource-name",
-] as const;
+import type { UnusedFlags } from "./unused-flags.ts";
 
-/** By the names of the components' commands. */
-const fileOnlyFlags: Readonly<Record<string, readonly string[]>> = {
-  apiserver: [
-    "v",
-    "client-ca-file",
-    "etcd-cafile",
-    "etcd-certfile",
-    "etcd-keyfile",
-    "etcd-servers",
-    "kubelet-client-certificate",
-    "kubelet-client-key",
-    "proxy-client-cert-file",
-    "proxy-client-key-file",
-    "requestheader-client-ca-file",
-    "service-account-signing-key-file",
-    "tls-cert-file",
-    "tls-private-key-file",
-  ],
-  "controller-manager": [
-    ...electedFlags,
-    "cluster-signing-cert-file",
-    "cluster-signing-key-file",
-    "root-ca-file",
-    "service-account-private-key-file",
-  ],
-  scheduler: electedFlags,
+const NETWORKS = "the nodes' routes have the CIDRs that the cluster was created with";
+const ADDRESSES = "the nodes and the machine's port lead to the API server's own address and port";
+const BACKUPS = "backups and clones would not find the objects";
+
+/** The flags whose values a manifest cannot change, with the reasons, by the command's name. */
+export const fixedFlags: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  apiserver: {
+    "advertise-address": ADDRESSES,
+    "bind-address": ADDRESSES,
+    "secure-port": ADDRESSES,
+    "etcd-prefix": BACKUPS,
+    "etcd-servers-overrides": BACKUPS,
+    "service-cluster-ip-range": NETWORKS,
+  },
+  "controller-manager": { "cluster-cidr": NETWORKS, "service-cluster-ip-range": NETWORKS },
+  scheduler: {},
+};
+
+/** A new node needs a /24, so only the manifest of an existing cluster can change these. */
+const fixedAtCreation: readonly string[] = ["allocate-node-cidrs", "node-cidr-mask-size"];
+
+const nodeFlags: Readonly<Record<string, readonly string[]>> = {
   kubelet: [
     "v",
     "address",
@@ -54,5 +36,11 @@ const fileOnlyFlags: Readonly<Record<string, readonly string[]>> = {
   proxy: ["v", "kubeconfig"],
 };
 
-export const isFileOnlyFlag = (command: string, flag: string): boolean =>
-  fileOnlyFlags[command]?.includes(flag) ?? false;
+export function isFileOnlyFlag(
+  { name, managed }: { name: string; managed: UnusedFlags },
+  flag: string,
+): boolean {
+  const fixed = fixedFlags[name];
+  if (!fixed) return nodeFlags[name]?.includes(flag) ?? false;
+  return flag in managed && !(flag in fixed) && !fixedAtCreation.includes(flag);
+}

@@ -2,7 +2,7 @@
 // that a backup, or a control plane on another machine, can start without the original.
 import { createHash } from "node:crypto";
 import { existsSync, lstatSync, readlinkSync } from "node:fs";
-import { basename, join, resolve } from "node:path";
+import { basename, extname, join, resolve } from "node:path";
 import { machineRoot } from "../../../platform/machine-root.ts";
 import { resolveSymlinks } from "../../../runtime/images/bytes.ts";
 import { type ComponentFlags, flagTableOf, splitArgument } from "./arguments.ts";
@@ -76,3 +76,7 @@ export const locatePaths = (
   args: readonly string[],
   dataDir: string,
 ): string[] => mapPaths(c, args, (path, use) => locatePath(path, use, dataDir));
+
+/** Inserts the suffix before the file's extension. */
+export const withSuffix = (path: string, suffix: string): string =>
+  path.slice(0, path.length - extname(path).length) + suffix + extname(path);

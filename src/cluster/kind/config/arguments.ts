@@ -61,7 +61,7 @@ export async function translateArgument(
   if (/^cgroup-(driver|root)$/.test(flag))
     return void draft.warn(fieldPath, "ignored: each node has a cgroup of its own");
   // The component checks these when it reads its files.
-  if (isFileOnlyFlag(component.name, flag)) return rawArgument;
+  if (isFileOnlyFlag(component, flag)) return rawArgument;
 
   if (flag === "feature-gates") checkGates(controlPlaneGatesOption.parse(value), draft);
   if (flag === "runtime-config") await checkApis(value, draft);

@@ -94,7 +94,7 @@ export function clusterRules(
     );
     for (const rawArgument of argumentsOf(change)) {
       const argument = await translateArgument(flags, rawArgument, change.fieldPath, draft);
-      if (!argument || isFileOnlyFlag(flags.name, flagOf(argument))) continue;
+      if (!argument || isFileOnlyFlag(flags, flagOf(argument))) continue;
       // The spec has the machine's paths, by which a backup finds the files.
       const onMachine = (path: string, use: PathUse) =>
         machinePath(path, use, { ...files, volumes });

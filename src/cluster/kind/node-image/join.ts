@@ -1,4 +1,5 @@
 // `kubeadm join` in the node image.
+
 import { readFileSync } from "node:fs";
 import { isReservedNodeLabel } from "../../../api/rules/node-labels.ts";
 import { HttpTransport } from "../../../client/http.ts";
@@ -6,6 +7,7 @@ import { loadKubeconfig } from "../../../client/kubeconfig.ts";
 import { nodes } from "../../../client/resources.ts";
 import { selfCommand } from "../../../platform/program.ts";
 import { shellQuote } from "../../../platform/shell-word.ts";
+import { kubeletFlags } from "../../components/kubelet.ts";
 import { isFileOnlyFlag } from "../../components/model/file-only-flags.ts";
 import { fetchUnverifiedCa, parseServer } from "../../join/discovery.ts";
 import { flagOf } from "../../kubeadm/command-line.ts";
@@ -28,7 +30,7 @@ function startJoin(
 ): Promise<void> {
   const { name, labels = {}, taints = [], kubeletArgs = [] } = node;
   // `kubun join` refuses these before it knows that the cluster is kind's.
-  const isFileOnly = (argument: string): boolean => isFileOnlyFlag("kubelet", flagOf(argument));
+  const isFileOnly = (argument: string): boolean => isFileOnlyFlag(kubeletFlags, flagOf(argument));
   const extraArgs = kubeletArgs.filter(isFileOnly).map((argument) => `--${argument}`);
   if (extraArgs.length > 0)
     writeFile(EXTRA_ARGS_FILE, `KUBELET_EXTRA_ARGS="${extraArgs.join(" ")}"\n`);

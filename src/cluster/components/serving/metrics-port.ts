@@ -6,21 +6,21 @@ import {
   type ComponentInfo,
   enabledZPagePaths,
   zPageResponse,
-} from "../../api/features/z-pages.ts";
-import { withDefaults } from "../../api/options/settings.ts";
-import { tlsLimitsOf } from "../../api/options/tls.ts";
-import { DelegatedAuth } from "../../client/delegated-auth.ts";
-import type { ApiTransport } from "../../client/transport.ts";
-import type { Component } from "../../platform/component.ts";
-import { healthEndpoints, type MonitoredComponent } from "../../platform/health-endpoints.ts";
-import { logger } from "../../platform/log.ts";
-import type { Exchange } from "../../rpc/model/exchange.ts";
-import type { Peer } from "../../rpc/model/peer.ts";
-import type { StreamListener } from "../../rpc/model/stream.ts";
-import { scrapeResponse } from "../../rpc/prometheus/scrape.ts";
-import { type Http2Listener, listen } from "../../rpc/transport/server.ts";
-import type { PlanePki } from "../certificates/plane-pki.ts";
-import { type PortSettings, portOptions, readClientCa } from "../model/port-settings.ts";
+} from "../../../api/features/z-pages.ts";
+import { withDefaults } from "../../../api/options/settings.ts";
+import { tlsLimitsOf } from "../../../api/options/tls.ts";
+import { DelegatedAuth } from "../../../client/delegated-auth.ts";
+import type { ApiTransport } from "../../../client/transport.ts";
+import type { Component } from "../../../platform/component.ts";
+import { healthEndpoints, type MonitoredComponent } from "../../../platform/health-endpoints.ts";
+import { logger } from "../../../platform/log.ts";
+import type { Exchange } from "../../../rpc/model/exchange.ts";
+import type { Peer } from "../../../rpc/model/peer.ts";
+import type { StreamListener } from "../../../rpc/model/stream.ts";
+import { scrapeResponse } from "../../../rpc/prometheus/scrape.ts";
+import { type Http2Listener, listen } from "../../../rpc/transport/server.ts";
+import type { PlanePki } from "../../certificates/plane-pki.ts";
+import { type PortSettings, portOptions, readClientCa } from "../../model/port-settings.ts";
 
 export interface MetricsPortOptions {
   name: string;
@@ -52,6 +52,8 @@ function matchesPath(pattern: string, path: string): boolean {
 export class MetricsPort implements Component {
   readonly name: string;
   readonly listeners: Http2Listener[] = [];
+  /** The PEM of the client CAs that it has started with. */
+  clientCa = "";
   readonly #options: MetricsPortOptions;
   readonly #settings: PortSettings;
   readonly #auth: DelegatedAuth;
@@ -73,14 +75,14 @@ export class MetricsPort implements Component {
       http2MaxStreamsPerConnection: maxStreams,
       clientCaFile,
     } = this.#settings;
-    const clientCa = clientCaFile ? readClientCa(clientCaFile) : this.#options.clientCa;
+    this.clientCa = clientCaFile ? readClientCa(clientCaFile) : this.#options.clientCa;
     const request = (exchange: Exchange, fields: readonly string[], _end: boolean, peer: Peer) =>
       this.#request(exchange, fields, peer);
     const tls = {
       ...serving.current,
       ...tlsLimitsOf(this.#settings),
       http1Only,
-      clientCa,
+      clientCa: this.clientCa,
       admitUnverified: true,
     };
     for (const host of hosts) {

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { MemoryStore } from "../../store/memory.ts";
-import { UsageError } from "../model/flags.ts";
+import { UsageError } from "../../../cmd/model/flags.ts";
+import { MemoryStore } from "../../../store/memory.ts";
 import { openOverrides, serversOverrides } from "./servers-overrides.ts";
 
 const parse = (text: string) => serversOverrides.parse(text);

@@ -1,6 +1,7 @@
 // The --requestheader-* flags, which configure authentication by a front proxy.
-import type { ApiServerOptions } from "../../apiserver/mod.ts";
-import { list, optionalText, UsageError } from "../model/flags.ts";
+import { list, optionalText } from "../../../api/options/option.ts";
+import { UsageError } from "../../../api/options/usage-error.ts";
+import type { ApiServerOptions } from "../../../apiserver/mod.ts";
 
 export const requestHeaderFlags = {
   "requestheader-client-ca-file": optionalText(

@@ -1,7 +1,7 @@
 // --etcd-servers-overrides: stores individual resources, such as events, in separate etcd clusters.
-import type { StoreClient } from "../../client/etcd.ts";
-import { checkEndpoints } from "../../client/external-etcd.ts";
-import type { Flag } from "../model/flags.ts";
+import type { Option } from "../../../api/options/option.ts";
+import type { StoreClient } from "../../../client/etcd.ts";
+import { checkEndpoints } from "../../../client/external-etcd.ts";
 
 /** Servers by "group/resource". */
 export type ServersOverrides = ReadonlyMap<string, readonly string[]>;
@@ -12,7 +12,7 @@ export type ServersOverrides = ReadonlyMap<string, readonly string[]>;
  */
 const notOverridable = ["/services", "networking.k8s.io/ipaddresses"];
 
-export const serversOverrides: Flag<ServersOverrides> = {
+export const serversOverrides: Option<ServersOverrides> = {
   placeholder: "LIST",
   fallback: new Map(),
   show: () => "",

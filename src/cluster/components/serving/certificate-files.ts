@@ -1,11 +1,11 @@
 // Reloads certificate and CA files when they change, as upstream's components do, so that renewal
 // needs no restart.
-import { X509Certificate } from "node:crypto";
+import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
-import { certificatesIn, type KeyPair } from "../platform/crypto/certificate.ts";
-import type { Logger } from "../platform/log.ts";
-import type { CertificateFlags } from "./health-server.ts";
+import { certificatesIn, type KeyPair } from "../../../platform/crypto/certificate.ts";
+import type { Logger } from "../../../platform/log.ts";
+import type { CertificateFlags } from "./certificate.ts";
 
 /** Milliseconds. The files are polled because a watch would miss a replaced symlink. */
 const PERIOD = 2000;
@@ -32,7 +32,7 @@ async function pollFiles(
     try {
       await delay(period, undefined, { signal, ref: false });
       const next = await Promise.all([file, ...others].map((path) => readFile(path, "utf8")));
-      if (next.every((text, i) => text === current[i])) continue;
+      if (next.every((text, i) => text.trim() === current[i]?.trim())) continue;
       await onChange(next);
       [current, lastError] = [next, undefined];
       log.info("Reloaded certificate file", { file });
@@ -59,6 +59,21 @@ export function watchCertificateFiles(
     { ...rest, initial: [initial.cert, initial.key], onChange: usePair },
     period,
   );
+}
+
+/** Reloads a client certificate and its key, if set. */
+export function watchClientCertificate(
+  certFile: string | undefined,
+  keyFile: string | undefined,
+  { initial, onChange, ...rest }: ReloadOptions<KeyPair>,
+): Promise<void> {
+  const useChecked = ([cert = "", key = ""]: string[]) => {
+    if (!new X509Certificate(cert).checkPrivateKey(createPrivateKey(key)))
+      throw new Error("the key does not belong to the certificate");
+    return onChange({ cert, key });
+  };
+  const options = { ...rest, initial: [initial.cert, initial.key], onChange: useChecked };
+  return pollFiles(certFile ?? "", [keyFile ?? ""], options, PERIOD);
 }
 
 /** Reloads a CA bundle such as --client-ca-file, if set. */

@@ -1,9 +1,13 @@
 // The kube-controller-manager flags that select the CAs for CertificateSigningRequests.
+
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
-import type { ManagerSettings } from "../controllers/framework/settings.ts";
-import type { KeyPair } from "../platform/crypto/certificate.ts";
-import { type Flag, text, UsageError } from "./model/flags.ts";
+import { type Option, text } from "../../api/options/option.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
+import type { ManagerSettings } from "../../controllers/framework/settings.ts";
+import type { KeyPair } from "../../platform/crypto/certificate.ts";
+import { findKeyPair } from "../certificates/pki.ts";
+import { unpaired } from "./model/definition.ts";
 
 /** Signer names by their part of the flag name. */
 const signers = {
@@ -41,7 +45,13 @@ export const signingFlags = {
       ],
     ]),
   ),
-} as Record<Name, Flag<string>>;
+} as Record<Name, Option<string>>;
+
+/** The problems of certificates without a key, and of keys without a certificate. */
+export const unpairedSigningFlags = (o: Readonly<Record<Name, string>>): (string | false)[] =>
+  ["" as const, ...kinds.map((kind) => `${kind}-` as const)].map((prefix) =>
+    unpaired(o, `cluster-signing-${prefix}cert-file`, `cluster-signing-${prefix}key-file`),
+  );
 
 function read(flag: Name, file: string): string {
   try {
@@ -52,8 +62,8 @@ function read(flag: Name, file: string): string {
 }
 
 /**
- * Returns a loader for a certificate flag and its key flag. Throws UsageError if only one is set or
- * the pair is invalid.
+ * Returns a loader for a certificate flag and its key flag. Throws UsageError if the pair
+ * is invalid.
  */
 function caLoader(
   o: Readonly<Record<Name, string>>,
@@ -64,9 +74,12 @@ function caLoader(
     `cluster-signing-${prefix}key-file`,
   ] as const;
   if (!o[certFlag] && !o[keyFlag]) return undefined;
-  if (!o[certFlag] || !o[keyFlag])
-    throw new UsageError(`--${certFlag} and --${keyFlag} must be set together`);
-  const pair = () => ({ cert: read(certFlag, o[certFlag]), key: read(keyFlag, o[keyFlag]) });
+  const pair = (): KeyPair => {
+    const cert = read(certFlag, o[certFlag]);
+    const key = read(keyFlag, o[keyFlag]);
+    // During a rotation, the file has several CAs.
+    return findKeyPair(cert, key) ?? { cert, key };
+  };
   const { cert, key } = pair();
   let keyMatches: boolean;
   try {
