@@ -1,16 +1,8 @@
 // The components of a node that a kind cluster runs as pods.
-import type { AddonComponents, NodeAddons, NodeParts } from "./addons.ts";
-import type { NodeDescription } from "./context.ts";
-import { KubeletFiles } from "./kubelet-files.ts";
-import { KINDNET_LINKS } from "../kindnet/core.ts";
-import { nodeUplink } from "../machine/uplink.ts";
-import { offersKindnet } from "../model/network-choice.ts";
-import { policyTable } from "../model/node-layout.ts";
-import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
+
 import type { HttpTransport } from "../../client/http.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { copyLog } from "../../platform/log.ts";
-import type { ProxyOptions } from "../../proxy/mod.ts";
 import { hostPortPlugin } from "../../runtime/cni/hostport-plugin.ts";
 import { SYSTEM_IMAGE } from "../../runtime/sandbox/system-image.ts";
 import {
@@ -20,14 +12,18 @@ import {
   writeToLog,
 } from "../built-in/container.ts";
 import { BuiltInContainers } from "../built-in/containers.ts";
+import { ignoredFieldWarnings, withIgnoredFields } from "../built-in/ignored-fields.ts";
+import { KINDNET_LINKS } from "../kindnet/core.ts";
 import { TOKEN_DIR } from "../kubeadm/addons.ts";
-import type { ClusterSettings } from "../model/cluster-settings.ts";
+import { nodeUplink } from "../machine/uplink.ts";
 import { cidrsOf, hasIPv6 } from "../model/dual-stack.ts";
-import type { NodeCredentials } from "./credentials.ts";
-import type { Host } from "./host.ts";
+import { offersKindnet } from "../model/network-choice.ts";
+import { policyTable } from "../model/node-layout.ts";
+import type { AddonComponents, NodeAddons, NodeParts } from "./addons.ts";
+import type { NodeDescription } from "./context.ts";
 import { hostDnsAddress } from "./host-dns-relay.ts";
 import { KindnetPolicies } from "./kindnet-policies.ts";
-import type { NodeRuntime } from "./runtime.ts";
+import { KubeletFiles } from "./kubelet-files.ts";
 
 interface KindAddonOptions extends NodeParts {
   /** Set if kindnet makes the pod network too. Otherwise it only enforces policies. */
@@ -119,11 +115,15 @@ function builtInContainers(options: KindAddonOptions): BuiltInContainers {
   });
 }
 
-async function createComponents(node: NodeParts, kindnetMtu: number | undefined): Promise<AddonComponents> {
+async function createComponents(
+  node: NodeParts,
+  kindnetMtu: number | undefined,
+): Promise<AddonComponents> {
   const { credentials, host, settings, networking } = node;
   // On kind's default network, policies are enforced on behalf of kindnet.
   const expectsKindnet = !settings.cluster.network;
-  const felix = networking.isBuiltIn && !expectsKindnet ? networking.createPolicyAgent() : undefined;
+  const felix =
+    networking.isBuiltIn && !expectsKindnet ? networking.createPolicyAgent() : undefined;
   const kindnetPolicies = await node.background.start(
     new KindnetPolicies({
       transport: credentials.agent,
@@ -143,7 +143,11 @@ async function createComponents(node: NodeParts, kindnetMtu: number | undefined)
     base: {
       ...node.kubeletOptions,
       onSandboxNetworkReady: mayEnforce ? networking.admitWith(policies) : undefined,
-      adaptPod: (pod) => containers.adaptPod(pod),
+      adaptPod: (pod) => containers.adaptPod(withIgnoredFields(pod)),
+      podWarnings: (pod) => [
+        ...(node.kubeletOptions.podWarnings?.(pod) ?? []),
+        ...ignoredFieldWarnings(pod),
+      ],
       adaptStatus: (pod, status) => containers.adaptStatus(pod, status),
       onPodObserved: (pod) => containers.observe(pod),
     },
