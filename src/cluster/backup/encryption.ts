@@ -1,10 +1,27 @@
 // Decrypts and re-encrypts stored objects when a cluster with encryption at rest is restored or
 // cloned.
+
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { Encryption } from "../../apiserver/encryption/mod.ts";
 import { locatePath } from "../components/model/paths.ts";
-import { type ClusterSpec, ENCRYPTION_FILE, userEncryptionConfig } from "../model/spec.ts";
+import { nodeFileCopyOf, readManifestEdits } from "../model/manifest-edits.ts";
+import {
+  type ClusterSpec,
+  ENCRYPTION_ARGUMENT,
+  ENCRYPTION_FILE,
+  userEncryptionConfig,
+} from "../model/spec.ts";
 import { relativeKeyOf, type StoredObject, storePrefixOf } from "./state.ts";
+
+/** In a kind cluster, the API server's manifest has the last word. */
+function encryptionConfigOf(spec: ClusterSpec, dataDir: string): string | undefined {
+  const edits = readManifestEdits(dataDir, "kube-apiserver");
+  if (edits?.encryptionConfig)
+    return nodeFileCopyOf(dataDir, "kube-apiserver", edits.encryptionConfig);
+  if (edits?.removedFlags.includes(ENCRYPTION_ARGUMENT)) return undefined;
+  const file = spec.encryptionKey ? ENCRYPTION_FILE : userEncryptionConfig(spec);
+  return file && locatePath(file, "input", dataDir);
+}
 
 /**
  * Opens the cluster's encryption providers, which the caller must close. Returns undefined if
@@ -14,9 +31,8 @@ export async function openClusterEncryption(
   spec: ClusterSpec,
   dataDir: string,
 ): Promise<Encryption | undefined> {
-  const file = spec.encryptionKey ? ENCRYPTION_FILE : userEncryptionConfig(spec);
-  if (!file) return undefined;
-  const path = locatePath(file, "input", dataDir);
+  const path = encryptionConfigOf(spec, dataDir);
+  if (!path) return undefined;
   const { Encryption } = await import("../../apiserver/encryption/mod.ts");
   return Encryption.open({ path, reload: false }).catch((error: Error) => {
     throw new UsageError(
@@ -27,6 +43,35 @@ export async function openClusterEncryption(
 
 export const isEncrypted = ({ value }: StoredObject): boolean =>
   Buffer.from(value.subarray(0, 8)).toString() === "k8s:enc:";
+
+/** @throws UsageError for an object that a copy of the cluster could not decrypt */
+export async function checkDecryptable(
+  objects: readonly StoredObject[],
+  spec: ClusterSpec,
+  dataDir: string,
+): Promise<void> {
+  const prefix = storePrefixOf(spec);
+  const refusal = (object: StoredObject, why: string): Error =>
+    new UsageError(
+      `a copy could not decrypt ${relativeKeyOf(object, prefix)}: ${why}. Start the API server with its key in --${ENCRYPTION_ARGUMENT}, and try again`,
+    );
+  const encrypted = objects.filter(isEncrypted);
+  if (encrypted[0] && !encryptionConfigOf(spec, dataDir))
+    throw refusal(encrypted[0], "the cluster has no encryption configuration");
+  // A KMS keeps its keys itself, and need not be reachable from here.
+  const withLocalKey = encrypted.filter(
+    ({ value }) => Buffer.from(value.subarray(8, 12)).toString() !== "kms:",
+  );
+  if (withLocalKey.length === 0) return;
+  const encryption = (await openClusterEncryption(spec, dataDir))!;
+  using _ = { [Symbol.dispose]: () => encryption.close() };
+  for (const object of withLocalKey)
+    await encryption
+      .unseal(prefix, relativeKeyOf(object, prefix), object.value)
+      .catch((error: Error) => {
+        throw refusal(object, error.message);
+      });
+}
 
 /** Edits encrypted objects as plaintext. Returns the changed ones, keyed by the original object. */
 export async function editEncrypted(

@@ -3,12 +3,14 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { UsageError } from "../../api/options/usage-error.ts";
 import { StoreError } from "../../client/etcd.ts";
 import { etcdTls } from "../../client/external-etcd.ts";
 import { isIntact, mostRecent, type SalvageResult, salvage } from "../../store/repair/salvage.ts";
 import type { StateMachine } from "../../store/state/machine.ts";
 import { DirectoryLocked, lockForReading } from "../../store/wal/lock.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
+import { readManifestEdits } from "../model/manifest-edits.ts";
 import { lockMembers, memberDirs } from "../model/members.ts";
 import { remedy } from "../model/remedy.ts";
 import { type StoreReader, storeReaders } from "../processes/store-socket.ts";
@@ -62,6 +64,11 @@ export async function* readObjects(
   cluster: ClusterFile,
   note: (line: string) => void,
 ): AsyncGenerator<ObjectBatch> {
+  const otherEtcd = readManifestEdits(dir.path, "kube-apiserver")?.otherEtcd;
+  if (otherEtcd)
+    throw new UsageError(
+      `the manifests keep the objects in another etcd than the built-in one: save ${otherEtcd} with 'etcdctl snapshot save'`,
+    );
   const prefix = storePrefixOf(cluster);
   const readerOrError = await connectWithQuorum(storeReaders(cluster.runDir), prefix).catch(
     (error: AggregateError) => error,

@@ -1,10 +1,14 @@
 // Reads the state of a running or stopped cluster.
+
 import { existsSync } from "node:fs";
 import { VERSION } from "../../platform/version.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { isNodeDir } from "../model/layout.ts";
+import { userEncryptionConfig } from "../model/spec.ts";
 import { tryReadDir } from "../model/state-dir.ts";
+import { refreshCopy } from "../spec/files.ts";
+import { checkDecryptable } from "./encryption.ts";
 import { readObjects } from "./read-objects.ts";
 import { TreeReader } from "./read-tree.ts";
 import {
@@ -58,6 +62,15 @@ export async function* readState(
   yield headerOf(cluster, volumes);
   // Read all pages first: during a slow upload, the store could compact the revision before the
   // last page.
-  yield* await Array.fromAsync(readObjects(dir, cluster, note));
+  const pages = await Array.fromAsync(readObjects(dir, cluster, note));
+  // The API server may have reloaded new keys since the start made its copy.
+  const keys = userEncryptionConfig(cluster);
+  if (keys) refreshCopy(keys, dir.path);
+  await checkDecryptable(
+    pages.flatMap(({ objects }) => objects),
+    cluster,
+    dir.path,
+  );
+  yield* pages;
   yield* readFiles(dir.path, volumes);
 }

@@ -12,10 +12,12 @@ import { clustersToAvoid } from "../catalog/catalog.ts";
 import { SPEC_FILES_DIR } from "../components/model/paths.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { MANIFEST_EDITS_DIR } from "../model/manifest-edits.ts";
 import { nodeHomes, nodeName, volumeNameOf, volumesDirOf } from "../model/node-layout.ts";
 import { tryReadDir } from "../model/state-dir.ts";
 import { prepareEncryptionForEmptyStore } from "../spec/encryption.ts";
 import { withoutIdentity } from "./identity.ts";
+import { copyManifestEdits } from "./manifest-edits.ts";
 import { copyImages, copyVolumes } from "./node-files.ts";
 import type { Snapshot } from "./rewind.ts";
 import { cloneSettings } from "./settings.ts";
@@ -119,6 +121,7 @@ export async function cloneCluster(
     const settings = cloneSettings(original, name, note);
     const cluster = { ...settings, encryptionKey: prepareEncryptionForEmptyStore(settings, dir) };
     copySpecFiles(source, dir);
+    copyManifestEdits(source.path, dir.path, note);
     const files = await copyNodeFiles(source, original, dir, note);
     noteOutsideVolumes(snapshot, dir, cluster, note);
     const ownNodes = new Set(
@@ -139,7 +142,9 @@ export async function cloneCluster(
       cluster,
       objects,
       revision,
-      hasUnsyncedFiles: files.volumes > 0 || existsSync(dir.file("registry")),
+      hasUnsyncedFiles:
+        files.volumes > 0 ||
+        ["registry", MANIFEST_EDITS_DIR].some((name) => existsSync(dir.file(name))),
       // Stopped clusters' CIDRs are avoided too, so that all clusters can run at once later.
       reservedClusters: () => [
         { ...original, dataDir: source.path },

@@ -1,4 +1,5 @@
 // Copies the volumes and images of a cluster's nodes. Only this part of a clone needs Linux.
+
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { mountTable } from "../../platform/linux/mount-table.ts";
@@ -11,6 +12,7 @@ import { imageStoreOf, layerSharing } from "../images/layer-sharing.ts";
 import { enableRuntimeFs, mountRuntimeFs } from "../machine/runtime-fs.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { isIncludedIn, isNodeDir } from "../model/layout.ts";
+import { MANIFEST_EDITS_DIR } from "../model/manifest-edits.ts";
 import { RUNTIME_FS } from "../model/node-layout.ts";
 
 /** Copies the paths that `includes` accepts, as reflinks if the file system has them. */
@@ -27,11 +29,11 @@ function copyTree(from: string, to: string, includes: (path: string) => boolean)
 
 /** Copies the nodes' volumes, and returns the number of volumes. */
 export function copyVolumes(source: DataDir, clone: DataDir, note: (line: string) => void): number {
-  // The spec's files are copied separately, because that must work on macOS too.
+  // The configuration's files are copied separately, because that must work on macOS too.
   const lost = copyTree(
     source.path,
     clone.path,
-    (path) => isIncludedIn("clone", path) && path !== SPEC_FILES_DIR,
+    (path) => isIncludedIn("clone", path) && path !== SPEC_FILES_DIR && path !== MANIFEST_EDITS_DIR,
   );
   if (lost.length > 0) note(`These extended attributes could not be set here: ${lost.join(", ")}.`);
   const dirs = readdirSync(clone.path).map((name) => clone.file(name, "volumes"));

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { Encryption } from "../../apiserver/encryption/mod.ts";
-import { openClusterEncryption } from "../backup/encryption.ts";
+import { checkDecryptable, openClusterEncryption } from "../backup/encryption.ts";
 import { hasStoreQuorum, readObjects } from "../backup/read-objects.ts";
 import { relativeKeyOf, type StoredObject, storePrefixOf } from "../backup/state.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
@@ -65,6 +65,7 @@ export async function readSource(
     );
   }
   const encryption = await openClusterEncryption(cluster, dataDir);
+  if (!encryption) await checkDecryptable(snapshot.objects, cluster, dataDir);
   try {
     return encryption ? { ...snapshot, objects: await decrypt(snapshot, encryption) } : snapshot;
   } finally {

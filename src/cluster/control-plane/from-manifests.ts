@@ -1,8 +1,7 @@
 // The control plane of a kind cluster: it runs what /etc/kubernetes/manifests says, and restarts a
 // component when its manifest changes. It reads the files itself, so that it neither waits for the
 // kubelet nor ends with it. The kubelet runs a placeholder container for each built-in component.
-import { addHostAliases } from "../../platform/runtime/lookup.ts";
-import { componentStatuses } from "../processes/status-socket.ts";
+
 import { hash } from "node:crypto";
 import { type FSWatcher, mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -14,8 +13,9 @@ import { StaticPods } from "../../kubelet/config/static-pods.ts";
 import { backgroundComponent, type Component } from "../../platform/component.ts";
 import type { ComponentGroup } from "../../platform/component-group.ts";
 import { readJson } from "../../platform/files.ts";
-import { logger, setLoggerVerbosity } from "../../platform/log.ts";
+import { logger } from "../../platform/log.ts";
 import { isProcessAlive } from "../../platform/process.ts";
+import { addHostAliases } from "../../platform/runtime/lookup.ts";
 import { realClock, type Timer } from "../../platform/time/clock.ts";
 import { watchDirectory } from "../../platform/watch-directory.ts";
 import { type ContainerRecord, recordsDir } from "../built-in/container.ts";
@@ -28,6 +28,7 @@ import {
 } from "../kubeadm/images.ts";
 import { type ControlPlaneHost, MANIFESTS_DIR, manifestFile } from "../kubeadm/node.ts";
 import { clusterFeatures } from "../model/upgrade.ts";
+import { componentStatuses } from "../processes/status-socket.ts";
 import type { ControlPlaneOptions } from "./control-plane.ts";
 import { type Manifest, ManifestArguments } from "./manifest-arguments.ts";
 import {
@@ -39,6 +40,7 @@ import {
 } from "./manifest-components.ts";
 import { type EtcdPortsOptions, serveEtcdPorts, usesClusterData } from "./manifest-etcd.ts";
 import { type Desired, ManifestUnit } from "./manifest-unit.ts";
+import { EditRecorder } from "./record-edits.ts";
 
 const log = logger("kubun");
 
@@ -73,11 +75,15 @@ function electionIdentity({ cluster, name }: ControlPlaneHost, replica: number):
 
 class ManifestPlane {
   readonly units = Object.fromEntries(
-    controlPlaneComponents.map((name) => [name, new ManifestUnit(name, () => this.#files.errorOf(manifestFile(name)))]),
+    controlPlaneComponents.map((name) => [
+      name,
+      new ManifestUnit(name, () => this.#files.errorOf(manifestFile(name))),
+    ]),
   ) as Readonly<Record<ControlPlaneComponent, ManifestUnit>>;
   readonly #context: ManifestContext;
   readonly #store: StoreClient;
   readonly #etcd: EtcdPortsOptions | undefined;
+  readonly #edits: EditRecorder | undefined;
   readonly #files: StaticPods;
   /** By UID. */
   readonly #pods = new Map<string, core.Pod>();
@@ -89,7 +95,13 @@ class ManifestPlane {
   #isFollowing = false;
   #hasOpenedEtcd = false;
 
-  constructor(context: ManifestContext, store: StoreClient, etcd: EtcdPortsOptions | undefined) {
+  constructor(
+    context: ManifestContext,
+    store: StoreClient,
+    etcd: EtcdPortsOptions | undefined,
+    edits: EditRecorder | undefined,
+  ) {
+    this.#edits = edits;
     this.#context = context;
     this.#store = store;
     this.#etcd = etcd;
@@ -119,6 +131,11 @@ class ManifestPlane {
   async run(name: ControlPlaneComponent): Promise<void> {
     this.#keys.set(name, this.#keyOf(name));
     await this.units[name].run(this.#desiredOf(name));
+    const pod = this.#podOf(name);
+    if (name === "etcd" || !pod || this.units[name].failure) return;
+    const { host, options } = this.#context;
+    const hasOwnEtcd = this.#builtInStore !== undefined;
+    this.#edits?.follow({ name, pod, host, dataDir: options.dataDir, hasOwnEtcd });
   }
 
   /** Opens etcd's ports, which the start does not need, and applies changes from now on. */
@@ -143,6 +160,7 @@ class ManifestPlane {
     this.#watcher?.close();
     await this.#reconciling;
     this.#retryTimer?.cancel();
+    this.#edits?.stop();
   }
 
   #requestReconcile(): void {
@@ -255,7 +273,9 @@ export async function controlPlaneFromManifests(
     pki,
     options: { ...options, electionIdentity: electionIdentity(host, replica) },
   };
-  const plane = new ManifestPlane(context, store, etcd);
+  // The replicas have the same manifests.
+  const edits = replica === 0 ? new EditRecorder() : undefined;
+  const plane = new ManifestPlane(context, store, etcd, edits);
   const start = (name: ControlPlaneComponent): Promise<unknown> => {
     const unit = plane.units[name];
     const step: Component = {
@@ -276,9 +296,12 @@ export async function controlPlaneFromManifests(
         if (unit.absence === "failed") throw unit.failure ?? new Error(unit.notReady());
       },
     };
-    const started = group.start(step, ({ address }) => (name === "kube-apiserver" && address) || "");
+    const started = group.start(
+      step,
+      ({ address }) => (name === "kube-apiserver" && address) || "",
+    );
     // The user repairs the file in the node, so that has to run.
-    return isNew ? started : Promise.allSettled([started]);
+    return isNew && !host.cluster.restoredFrom ? started : Promise.allSettled([started]);
   };
   const hidden = (name: string, stop: () => Promise<void>): Component => ({
     ...backgroundComponent(name, stop),

@@ -60,5 +60,7 @@ export async function prepareControlPlaneNode(
   createFlexVolumeDir(root);
   const files = [...credentialFiles(dir, host), ...(await manifestFiles(host, root))];
   writeGeneratedFiles(root, KUBERNETES_DIR, files);
+  if (host.cluster.restoredFrom && host.cluster.server === undefined)
+    (await import("./restore-edits.ts")).restoreEdits(dir.path, host, root, files);
   return superAdmin;
 }

@@ -65,6 +65,13 @@ const keyPairs: Readonly<Record<string, string>> = {
   "etcd/healthcheck-client": "etcd/healthcheck-client",
 };
 
+/** Whether the cluster writes this file of a node. */
+export const isCredentialFile = (path: string): boolean =>
+  /^\/etc\/kubernetes\/((super-)?admin|controller-manager|scheduler|kubelet)\.conf$/.test(path) ||
+  ["sa", ...Object.keys(keyPairs)].some(
+    (name) => path.replace(/\.(crt|key|pub)$/, "") === pkiFile(name),
+  );
+
 export const pkiNodeFile = (name: string, text: string): NodeFile => ({
   path: pkiFile(name),
   text,

@@ -32,6 +32,7 @@ const layout: Readonly<Record<string, Entry>> = {
   // etcd's certificates are not backed up, because a restored cluster has different etcd members.
   "pki/etcd": {},
   "spec-files": { backup: true, clone: true },
+  "manifest-edits": { backup: true, clone: true },
   registry: { clone: true },
   "registry/(port|uploads)": {},
   "runtime-fs(\\.img)?": {},

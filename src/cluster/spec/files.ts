@@ -93,6 +93,12 @@ export async function copyInputs(spec: ClusterSpec, dataDir: string): Promise<vo
     if (!neededCopies.has(name)) rmSync(join(dir, name), { recursive: true });
 }
 
+/** Updates the copy of an input file, if it has one. */
+export function refreshCopy(path: string, dataDir: string): void {
+  const to = join(dataDir, specFileCopyPath(path));
+  if (existsSync(to)) copy(resolve(dataDir, path), to);
+}
+
 function copy(from: string, to: string): void {
   const source = statSync(from, { throwIfNoEntry: false });
   if (source?.isDirectory()) {
