@@ -28,7 +28,7 @@ export class Login {
     return error instanceof RpcError && TOKEN_ERROR.test(error.message);
   }
 
-  /** Whether no token has been requested yet. */
+  /** Whether a call has to wait for a token. */
   get needsFirstToken(): boolean {
     return !this.#authenticated;
   }
@@ -45,6 +45,9 @@ export class Login {
   }
 
   async #authenticate(channel: Channel, timeout: number): Promise<void> {
+    // etcd 3.4 rejects even this call if it has an invalid token. Other calls wait for the new one.
+    delete this.headers.token;
+    this.#authenticated = false;
     try {
       const { token } = await createClient(Auth, channel).authenticate(this.#user, { timeout });
       this.headers.token = token;
@@ -58,7 +61,6 @@ export class Login {
         )
       )
         throw error;
-      delete this.headers.token;
     }
     this.#authenticated = true;
   }

@@ -294,6 +294,9 @@ export class WatchMux {
         if (watch.wantsProgress) this.#progress(watch, revision);
       return;
     }
+    // etcd does not name the watch that it refuses, as for a token that its restart has invalidated.
+    if (r.watchId === NO_WATCH && r.canceled)
+      return this.#failAll(new StoreError("invalid", r.cancelReason));
     const watch = this.#watches.get(r.watchId);
     if (!watch) return;
     if (r.canceled) {
