@@ -3,6 +3,7 @@
 
 import { Felix } from "../../src/calico/felix/mod.ts";
 import { networkPolicies, pods } from "../../src/client/resources.ts";
+import type { ApiTransport } from "../../src/client/transport.ts";
 import { inNamespace } from "../../src/platform/linux/netns.ts";
 import { nftablesGeneration } from "../../src/platform/linux/nft-generation.ts";
 import { TestNode } from "../../src/proxy/testing.ts";
@@ -50,7 +51,7 @@ const policy = (i: number, port: number) => ({
   },
 });
 
-async function startFelix(node: TestNode, api: MemoryApi): Promise<Felix> {
+export async function startFelix(node: TestNode, api: ApiTransport): Promise<Felix> {
   const felix = new Felix({
     transport: api,
     nodeName: "n1",
@@ -69,7 +70,7 @@ const applied = (felix: Felix) =>
   );
 
 /** Milliseconds from a write until the last resulting change of the nftables generation. */
-async function untilApplied(
+export async function untilApplied(
   node: TestNode,
   felix: Felix,
   write: () => Promise<unknown>,

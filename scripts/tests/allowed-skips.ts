@@ -53,10 +53,6 @@ export const allowedSkips: readonly AllowedSkip[] = [
     reason: "starts two more clusters; test:all runs it",
   },
   {
-    file: "src/calico/truth-table.system.test.ts",
-    reason: "needs upstream's Felix, which no package registry has",
-  },
-  {
     file: "src/calico/upstream.system.test.ts",
     reason: "needs upstream's Felix and calicoctl, which no package registry has",
   },

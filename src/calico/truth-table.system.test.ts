@@ -1,3 +1,5 @@
+// @long
+// @reads src/calico/felix src/calico/datastore src/calico/kubernetes
 import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -6,19 +8,17 @@ import { run } from "../platform/process.ts";
 import { lacks } from "../testing/needs.ts";
 import { seed } from "../testing/seed.ts";
 
-const programs = process.env.KUBUN_CALICO;
+const programs = process.env.KUBUN_CALICO ?? "";
 const cases = Number(process.env.KUBUN_CASES ?? 20);
 
-test.skipIf(
-  lacks(["KUBUN_CALICO", programs !== undefined], "root", "ip", "nft", "ipset", "unshare"),
-)(
-  "upstream's Felix and kubun's allow the same connections, given the same generated crd.projectcalico.org objects",
+test.skipIf(lacks("root", "ip", "nft", "unshare", ...(programs ? ["ipset"] : [])))(
+  "generated policies allow the same connections on both datastores, and under upstream's Felix if KUBUN_CALICO has it",
   async () => {
     const dir = mkdtempSync(join(tmpdir(), "kubun-truth-table-"));
     try {
       const script = [
         join(import.meta.dir, "testing/truth-table.ts"),
-        programs!,
+        programs,
         dir,
         String(seed),
         String(cases),
@@ -36,7 +36,10 @@ test.skipIf(
       process.stdout.write(
         `${cases} policy sets, ${verdicts.length} connections, ${verdicts.replaceAll("0", "").length} allowed\n`,
       );
-      expect(differences, readFileSync(join(dir, "felix.log"), "utf8").slice(-2000)).toEqual([]);
+      expect(
+        differences,
+        programs && readFileSync(join(dir, "felix.log"), "utf8").slice(-2000),
+      ).toEqual([]);
       // Two hosts that allow everything, or nothing, would agree too.
       expect(new Set(tables).size).toBeGreaterThan(cases / 2);
     } finally {

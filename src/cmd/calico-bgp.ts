@@ -4,30 +4,24 @@ import { settingsOf } from "../api/options/settings.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
 import type { ResourceSource } from "../calico/bgp/mod.ts";
 import { bgpOptions } from "../calico/bgp/settings.ts";
-import { datastoreTransport } from "../calico/model/datastore-transport.ts";
+import type { CalicoDatastore } from "../calico/datastore/model/datastore.ts";
 import { cleanup } from "../calico/node/cleanup.ts";
-import { HttpTransport } from "../client/http.ts";
-import { defaultConfig } from "../client/kubeconfig.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
 import { setVerbosity } from "../platform/log.ts";
 import { serveHealth } from "./health-server.ts";
+import { openNodeDatastore } from "./model/calico-datastore.ts";
 import { bool, command, integer, text, verbosity } from "./model/flags.ts";
 import { calicoNodeFlags } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";
 
-async function openSource(o: {
-  config: string;
-  kubeconfig: string;
-  master: string;
-}): Promise<ResourceSource> {
+async function openSource(
+  file: string,
+  datastore: CalicoDatastore | undefined,
+): Promise<ResourceSource> {
   const { ClusterSource, FileSource } = await import("../calico/bgp/mod.ts");
-  if (o.config !== "") return new FileSource(o.config);
-  const config = await defaultConfig(
-    o.kubeconfig || undefined,
-    o.master ? { server: o.master } : {},
-  );
+  if (!datastore) return new FileSource(file);
   return new ClusterSource({
-    transport: datastoreTransport(new HttpTransport(config, { userAgent: "calico-bgp" })),
+    transport: datastore.api,
     // As upstream, BGP passwords are read from the namespace of this pod.
     namespace: process.env.POD_NAMESPACE || "kube-system",
   });
@@ -70,12 +64,17 @@ export default command({
       return 0;
     }
     const node = o["node-name"] || process.env.NODENAME || nodeNameOf();
-    const bgp = new BgpNode({ node, source: await openSource(o), ...settingsOf(bgpOptions, o) });
+    await using datastore = o.config ? undefined : await openNodeDatastore(o, "calico-bgp");
+    const bgp = new BgpNode({
+      node,
+      source: await openSource(o.config, datastore),
+      ...settingsOf(bgpOptions, o),
+    });
     const health = serveHealth({
       flag: "metrics-port",
       host: o["metrics-host"],
       port: o["metrics-port"],
-      notReady: () => bgp.notReady(),
+      notReady: () => datastore?.trouble() ?? bgp.notReady(),
       metrics: () => bgp.metrics(),
     });
     try {

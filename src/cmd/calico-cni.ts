@@ -4,11 +4,11 @@
 import { readFileSync } from "node:fs";
 import { text } from "../api/options/option.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
-import { datastoreTransport } from "../calico/model/datastore-transport.ts";
-import { HttpTransport } from "../client/http.ts";
-import { defaultConfig } from "../client/kubeconfig.ts";
+import type { CalicoDatastore } from "../calico/datastore/model/datastore.ts";
+import { datastoreSettings, usesEtcd } from "../calico/datastore/settings.ts";
 import type { CniCall } from "../network/cni.ts";
 import { directFetch } from "../platform/runtime/direct-fetch.ts";
+import { clusterTransport, openEtcd, openKubernetes } from "./model/calico-datastore.ts";
 import { command, UsageError } from "./model/flags.ts";
 
 const versions = ["0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0"];
@@ -24,7 +24,11 @@ class CniError extends Error {
   }
 }
 
-type Config = CniCall["config"] & { nodename?: string; kubernetes?: { kubeconfig?: string } };
+type Config = CniCall["config"] & {
+  nodename?: string;
+  policy?: { type?: string };
+  kubernetes?: { kubeconfig?: string };
+};
 
 function parseConfig(text: string): Config {
   try {
@@ -86,6 +90,21 @@ async function forwardCall(socket: string, call: CniCall): Promise<object | unde
   }
 }
 
+async function openDatastore(config: Config): Promise<CalicoDatastore> {
+  const settings = datastoreSettings(process.env, config);
+  const kubeconfig = config.kubernetes?.kubeconfig;
+  if (usesEtcd(settings) && !kubeconfig && config.policy?.type !== "k8s") return openEtcd(settings);
+  if (!kubeconfig)
+    throw new CniError(
+      "input",
+      "the network configuration has no kubernetes.kubeconfig, which is needed to reach the API server",
+    );
+  const api = await clusterTransport({ kubeconfig }, "calico-cni");
+  return usesEtcd(settings)
+    ? openEtcd(settings, { api, resources: ["pods", "namespaces"] })
+    : openKubernetes(api);
+}
+
 async function handleCall(type: string, socket: string): Promise<object | undefined> {
   const config = parseConfig(readFileSync(0, "utf8"));
   const { cniVersion = "0.2.0" } = config;
@@ -98,21 +117,19 @@ async function handleCall(type: string, socket: string): Promise<object | undefi
     );
   const call = callOf(process.env, config);
   if (socket !== "") return forwardCall(socket, call);
-  const kubeconfig = config.kubernetes?.kubeconfig;
-  if (!kubeconfig)
-    throw new CniError(
-      "input",
-      "the network configuration has no kubernetes.kubeconfig, which is needed to reach the API server",
-    );
+  await using datastore = await openDatastore(config);
   const { calicoPlugins } = await import("../calico/cni/plugin.ts");
+  const { ContainerEndpoint } = await import("../calico/cni/endpoints.ts");
+  const nodeName = config.nodename || process.env.KUBERNETES_NODE_NAME || nodeNameOf();
   const plugins = calicoPlugins({
-    transport: datastoreTransport(
-      new HttpTransport(await defaultConfig(kubeconfig), { userAgent: "calico-cni" }),
-    ),
-    nodeName: config.nodename || process.env.KUBERNETES_NODE_NAME || nodeNameOf(),
-    linkPrefix: process.env.FELIX_INTERFACEPREFIX || "cali",
+    transport: datastore.api,
+    nodeName,
+    endpointOf: datastore.storesEndpoints
+      ? (call) => new ContainerEndpoint(datastore.api, nodeName, call)
+      : undefined,
+    linkPrefix: process.env.FELIX_INTERFACEPREFIX?.split(",")[0] || "cali",
   });
-  return plugins.get(type)!(call);
+  return await plugins.get(type)!(call);
 }
 
 export default command({

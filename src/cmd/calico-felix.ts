@@ -1,22 +1,17 @@
 // `kubun calico felix`: Felix on a node of any cluster, as a process of its own.
 
 import { networkInterfaces } from "node:os";
-import type * as coreV1 from "../api/gen/core/v1.ts";
 import { settingsOf } from "../api/options/settings.ts";
 import { contains, parseAddress, parseNetwork } from "../api/rules/ip.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
-import { isNotFound } from "../api/status.ts";
 import { felixOptions } from "../calico/felix/settings.ts";
-import { datastoreTransport } from "../calico/model/datastore-transport.ts";
-import { HttpTransport } from "../client/http.ts";
-import { defaultConfig } from "../client/kubeconfig.ts";
-import { nodes } from "../client/resources.ts";
 import { releaseHostSettings, setSysctlFor } from "../cluster/machine/machine.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
 import { IpRoute } from "../network/iproute.ts";
 import { setVerbosity } from "../platform/log.ts";
 import { serveHealth } from "./health-server.ts";
-import { bool, command, integer, text, UsageError, verbosity } from "./model/flags.ts";
+import { openNodeDatastore, registerNode } from "./model/calico-datastore.ts";
+import { bool, command, integer, text, verbosity } from "./model/flags.ts";
 import { calicoNodeFlags } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";
 
@@ -66,28 +61,13 @@ export default command({
       releaseHostSettings(tableName);
       return 0;
     }
-    const transport = datastoreTransport(
-      new HttpTransport(
-        await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {}),
-        {
-          userAgent: "felix",
-        },
-      ),
-    );
+    await using datastore = await openNodeDatastore(o, "felix");
     const nodeName = o["node-name"] || process.env.NODENAME || nodeNameOf();
-    const node = await transport
-      .get<coreV1.Node>({ ...nodes, name: nodeName })
-      .catch((error: unknown) => {
-        throw isNotFound(error)
-          ? new UsageError(
-              `node ${nodeName} not found in the cluster: set --node-name to this host's node`,
-            )
-          : error;
-      });
+    const node = await registerNode(datastore, nodeName);
     const podNetworks = node.spec?.podCIDRs ?? [];
-    const bridge = await bridgeOf(podNetworks);
+    const bridge = datastore.storesEndpoints ? "cali*" : await bridgeOf(podNetworks);
     const felix = new Felix({
-      transport,
+      transport: datastore.api,
       nodeName,
       tableName,
       podNetworks,
@@ -99,7 +79,7 @@ export default command({
       flag: "metrics-port",
       host: o["metrics-host"],
       port: o["metrics-port"],
-      notReady: () => felix.notReady(),
+      notReady: () => datastore.trouble() ?? felix.notReady(),
       metrics: () => felix.metrics.text(),
       metricsForbidden: () => felix.metricsDisabledReason(),
     });

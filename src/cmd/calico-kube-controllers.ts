@@ -1,11 +1,16 @@
 // `kubun calico kube-controllers`: calico-kube-controllers for any cluster.
 import { isNotFound } from "../api/status.ts";
+import { datastoreSettings, usesEtcd } from "../calico/datastore/settings.ts";
 import type { ControllerName } from "../calico/kube-controllers/kube-controllers.ts";
-import { datastoreTransport } from "../calico/model/datastore-transport.ts";
-import { HttpTransport } from "../client/http.ts";
-import { defaultConfig } from "../client/kubeconfig.ts";
 import { setVerbosity } from "../platform/log.ts";
 import { serveHealth } from "./health-server.ts";
+import {
+  clusterTransport,
+  combine,
+  openEtcd,
+  openKubernetes,
+  whenAvailable,
+} from "./model/calico-datastore.ts";
 import { command, integer, text, UsageError, verbosity } from "./model/flags.ts";
 import { clientFlags } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";
@@ -55,28 +60,32 @@ export default command({
       "../calico/kube-controllers/kube-controllers.ts"
     );
     const { createControllersConfiguration } = await import("../calico/install.ts");
-    parseEnvChoices("DATASTORE_TYPE", ["kubernetes"]);
-    const enabled = parseEnvChoices(
+    const { Copiers, copiers } = await import("../calico/kube-controllers/copiers.ts");
+    const settings = datastoreSettings(process.env);
+    const isEtcd = usesEtcd(settings);
+    const names = parseEnvChoices(
       "ENABLED_CONTROLLERS",
-      Object.keys(controllers) as ControllerName[],
+      Object.keys({ ...controllers, ...(isEtcd ? copiers : {}) }),
     );
+    const enabled = names?.filter((name): name is ControllerName => name in controllers);
     const [autoHostEndpoints] =
       parseEnvChoices("AUTO_HOST_ENDPOINTS", ["Enabled", "Disabled"]) ?? [];
-    const config = await defaultConfig(
-      o.kubeconfig || undefined,
-      o.master ? { server: o.master } : {},
-    );
-    const transport = datastoreTransport(
-      new HttpTransport(config, { userAgent: "calico-kube-controllers" }),
-    );
-    await createControllersConfiguration(transport).catch((error: unknown) => {
+    const cluster = await clusterTransport(o, "calico-kube-controllers");
+    await using datastore = isEtcd
+      ? await openEtcd(settings, { api: cluster, resources: ["services", "namespaces", "events"] })
+      : await openKubernetes(cluster);
+    const transport = datastore.api;
+    await whenAvailable(() => createControllersConfiguration(transport)).catch((error: unknown) => {
       throw isNotFound(error)
         ? new UsageError(
             "the cluster has no Calico CRDs: run 'kubun calico crds | kubectl apply -f -'",
           )
         : error;
     });
-    const component = new KubeControllers({ transport, enabled, autoHostEndpoints });
+    const component = combine(datastore, [
+      new KubeControllers({ transport, enabled, autoHostEndpoints }),
+      ...(isEtcd ? [new Copiers(cluster, transport, names)] : []),
+    ]);
     const health = serveHealth({
       flag: "metrics-port",
       host: o["metrics-host"],

@@ -4,23 +4,21 @@
 import { writeFileSync } from "node:fs";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
-import { isNotFound } from "../api/status.ts";
 import { bgpOptions } from "../calico/bgp/settings.ts";
+import { datastoreSettings } from "../calico/datastore/settings.ts";
+import { failsafePortsForEtcd } from "../calico/felix/settings.ts";
+import { WORKLOAD_PROTOCOL } from "../calico/felix/workload-routes.ts";
 import { annotate } from "../calico/model/annotations.ts";
-import { datastoreTransport } from "../calico/model/datastore-transport.ts";
 import { cleanup } from "../calico/node/cleanup.ts";
 import { checkEnvironment, felixEnvironment } from "../calico/node/environment.ts";
 import { createDefaultPools, selectNodeAddress } from "../calico/node/startup.ts";
 import { removeWireGuard } from "../calico/overlay/wireguard.ts";
-import { HttpTransport } from "../client/http.ts";
-import { defaultConfig } from "../client/kubeconfig.ts";
-import { nodes } from "../client/resources.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
 import { IpRoute } from "../network/iproute.ts";
 import type { ListedAddresses } from "../network/kernel/addresses.ts";
-import type { Component } from "../platform/component.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
 import { serveHealth } from "./health-server.ts";
+import { combine, openNodeDatastore, registerNode } from "./model/calico-datastore.ts";
 import { command, integer, text, UsageError, verbosity } from "./model/flags.ts";
 import { calicoNodeFlags, cleanupFlag } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";
@@ -53,14 +51,6 @@ async function uplinkOf({ status, metadata }: coreV1.Node): Promise<string> {
   );
 }
 
-/** Combines two components into one, which stops when either fails. */
-const combine = (parts: readonly Component[]): Component => ({
-  name: "calico-node",
-  start: async () => void (await Promise.all(parts.map((part) => part.start()))),
-  notReady: () => parts.map((part) => part.notReady()).find((why) => why !== undefined),
-  stop: async () => void (await Promise.all(parts.map((part) => part.stop()))),
-});
-
 export default command({
   name: "calico node",
   summary:
@@ -69,6 +59,10 @@ export default command({
     [
       "kubun calico node --kubeconfig admin.kubeconfig --node-name node-1",
       "Run Calico for the node node-1",
+    ],
+    [
+      "ETCD_ENDPOINTS=http://10.0.0.1:2379 kubun calico node",
+      "Run Calico on etcd, without Kubernetes",
     ],
   ],
   flags: {
@@ -91,13 +85,14 @@ export default command({
     setVerbosity(o.v);
     if (process.getuid?.() !== 0)
       throw needsRoot("calico node needs root to change the kernel's routes and tables");
-    const [{ CalicoNode }, { Felix }, { PROTOCOL }] = await Promise.all([
+    const [{ CalicoNode }, { Felix, ownAddresses }, { PROTOCOL }] = await Promise.all([
       import("../calico/node/node.ts"),
-      import("../calico/felix/mod.ts"),
+      import("../calico/felix/felix.ts"),
       import("../calico/bgp/mod.ts"),
     ]);
     if (o.cleanup) {
       for (const family of ["IPv4", "IPv6"] as const) await removeWireGuard(family, wireguard);
+      await cleanup({ protocol: WORKLOAD_PROTOCOL, links: [], tables: [] });
       await cleanup({
         protocol: PROTOCOL,
         links: Object.values(links),
@@ -112,22 +107,13 @@ export default command({
       logger("calico").warn("Ignoring environment variables that have no effect in kubun", {
         names: ignored.join(),
       });
-    const config = await defaultConfig(
-      o.kubeconfig || undefined,
-      o.master ? { server: o.master } : {},
-    );
-    const transport = datastoreTransport(new HttpTransport(config, { userAgent: "calico-node" }));
+    await using datastore = await openNodeDatastore(o, "calico-node");
+    const transport = datastore.api;
     const nodeName = o["node-name"] || process.env.NODENAME || nodeNameOf();
-    const node = await transport
-      .get<coreV1.Node>({ ...nodes, name: nodeName })
-      .catch((error: unknown) => {
-        throw isNotFound(error)
-          ? new UsageError(
-              `node ${nodeName} not found in the cluster: set --node-name to this host's node`,
-            )
-          : error;
-      });
-    const chosen = o.interface ? undefined : await selectNodeAddress(env, node);
+    const node = await registerNode(datastore, nodeName);
+    // No kubelet reports an InternalIP to etcd.
+    const detection = datastore.storesEndpoints ? { ...env, IP: env.IP || "autodetect" } : env;
+    const chosen = o.interface ? undefined : await selectNodeAddress(detection, node);
     if (env.AS) await annotate(transport, node, { ASNumber: env.AS });
     await createDefaultPools(transport, env);
     const uplink = o.interface || chosen?.link || (await uplinkOf(node));
@@ -138,6 +124,7 @@ export default command({
         nodeName,
         uplink,
         address: chosen?.address,
+        workloads: datastore.workloads,
         controlSocket: bgpOptions.controlSocket.fallback,
       },
       ...{
@@ -161,9 +148,10 @@ export default command({
         bridge: `${LINK_PREFIX}*`,
         overrides,
       },
+      ...failsafePortsForEtcd(datastoreSettings(env).etcdEndpoints ?? "", ownAddresses()),
       setSysctl: (key, value) => writeFileSync(`/proc/sys/${key}`, value),
     });
-    const component = combine([routes, felix]);
+    const component = combine(datastore, [routes, felix]);
     const health = serveHealth({
       ...{ flag: "metrics-port", host: o["metrics-host"], port: o["metrics-port"] },
       notReady: () => component.notReady(),

@@ -42,6 +42,19 @@ const equivalents: Readonly<Record<string, readonly string[]>> = {
   "kubectl get pods": ["get pods"],
 };
 
+/** Upstream's commands that kubun lacks. */
+const missingCommands: readonly string[] = [
+  "calicoctl cluster",
+  "calicoctl datastore",
+  "calicoctl ipam configure",
+  "calicoctl ipam split",
+  "calicoctl node checksystem",
+  "calicoctl node diags",
+  "calicoctl node run",
+  "calicoctl validate",
+  "calicoctl version",
+];
+
 /**
  * Looks up the first two words, or else the first word, in `equivalents`, and returns the command
  * line to suggest.
@@ -58,6 +71,10 @@ function equivalentOf(words: readonly string[]): string | undefined {
  */
 export function unknownCommand(group: readonly string[], rest: readonly string[]): UsageError {
   const prefix = group.map((word) => `${word} `).join("");
+  if (missingCommands.includes(prefix + rest[0]))
+    return new UsageError(
+      `kubun does not have upstream's '${prefix}${rest[0]}'; 'kubun help ${group[0]}' lists the commands`,
+    );
   const names = commands
     .filter((c) => c.name.startsWith(prefix))
     .map((c) => c.name.slice(prefix.length).split(" ")[0]!);

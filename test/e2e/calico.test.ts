@@ -3,6 +3,8 @@
 // @slow-variants containerd
 import { expect, test } from "bun:test";
 import { join } from "node:path";
+import { recipe } from "../../src/calico/testing/hosts.ts";
+import { executable } from "../../src/testing/executable.ts";
 import { containerdContainers, exhaustive, lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";
 import { TestCluster, until } from "./support/cluster.ts";
@@ -113,23 +115,9 @@ test("pods of three nodes reach each other and services over BGP, by a mesh and 
     const [first] = (
       await cluster.kubectl(["get", "nodes", "-o", "jsonpath={.items[*].metadata.name}"])
     ).split(" ");
-    await cluster.kubectl(["label", "node", first!, "route-reflector=true"]);
-    await cluster.kubectl([
-      "annotate",
-      "node",
-      first!,
-      "projectcalico.org/RouteReflectorClusterID=244.0.0.1",
-    ]);
-    const items2 = [
-      calico("BGPPeer", "reflectors", {
-        nodeSelector: "all()",
-        peerSelector: "route-reflector == 'true'",
-      }),
-      calico("BGPConfiguration", "default", { nodeToNodeMeshEnabled: false }),
-    ];
-    await cluster.kubectl(["apply", "-f", "-"], {
-      stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items: items2 }),
-    });
+    const [useReflector] = recipe("reference/calico.md", "### Route reflectors");
+    const kubun = `kubun() { ${executable} "$@" --kubeconfig ${cluster.kubeconfig}; }`;
+    await machine.ok(["sh", "-ec", `${kubun}\n${useReflector!.replaceAll("host-1", first!)}`]);
     await until(
       "sessions with the reflector",
       async () => (await sessions()).join() === Array(4).fill("node specific").join(),

@@ -4,6 +4,7 @@
 import type { KubeObject } from "../../api/object.ts";
 import { serviceUnavailable } from "../../api/status.ts";
 import type { StoreClient, Watch, WatchEvent } from "../../client/etcd.ts";
+import { prefixEnd } from "../../client/etcd-prefix.ts";
 import { logger } from "../../platform/log.ts";
 import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
 import type { Encryption } from "../encryption/mod.ts";
@@ -16,7 +17,6 @@ import {
   TOMBSTONE_PREFIX,
 } from "../storage/author.ts";
 import type { Codec } from "../storage/codec.ts";
-import { prefixEnd } from "../storage/prefix.ts";
 import { erasedValue, isErased } from "./erased-value.ts";
 import { type Block, type ChangeMetadata, encodeBlock, type Values } from "./format.ts";
 import type { ObjectName } from "./query.ts";

@@ -13,6 +13,7 @@ import {
   type Watch,
   type WatchEvent,
 } from "../../client/etcd.ts";
+import { prefixEnd, visitAll } from "../../client/etcd-prefix.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { logger } from "../../platform/log.ts";
 import { Backoff, backoffDelay } from "../../platform/time/backoff.ts";
@@ -26,7 +27,6 @@ import { interpretStoreError, TxnPartConflict } from "./errors.ts";
 import { checkStore } from "./health.ts";
 import type { IndexFunc } from "./indexes.ts";
 import { LeaseManager } from "./leases.ts";
-import { prefixEnd, visitAll } from "./prefix.ts";
 import { emptyTxnPart, type TxnPart } from "./txn-part.ts";
 import { namespaceKeySpan, type WatchCache } from "./watch-cache.ts";
 

@@ -6,6 +6,7 @@ import { type Address, addressBits, formatAddress } from "../../api/rules/ip.ts"
 import { IpRoute } from "../../network/iproute.ts";
 import { inNamespace } from "../../platform/linux/netns.ts";
 import { ownSysctlRoot } from "../../platform/linux/proc-sys.ts";
+import { hostSysctls } from "../model/workload-sysctls.ts";
 import { type Limits, tbfCommand } from "./bandwidth.ts";
 
 /** The host side of every veth has this MAC address. */
@@ -69,27 +70,6 @@ export function podSideCommands({ ifName, addresses, mac }: PodLink): string[] {
       : []),
   ];
 }
-
-/** Returns the sysctls of the host's end, by their path below /proc/sys/net. */
-export const hostSysctls = ({ host, addresses }: PodLink): [path: string, value: string][] => [
-  ...(addresses.some(({ family }) => family === "IPv4")
-    ? ([
-        [`ipv4/conf/${host}/proxy_arp`, "1"],
-        [`ipv4/neigh/${host}/proxy_delay`, "0"],
-        [`ipv4/conf/${host}/forwarding`, "1"],
-      ] as [string, string][])
-    : []),
-  ...(addresses.some(({ family }) => family === "IPv6")
-    ? ([
-        [`ipv6/conf/${host}/disable_ipv6`, "0"],
-        // Duplicate addresses are impossible on this link.
-        [`ipv6/conf/${host}/accept_dad`, "0"],
-        [`ipv6/conf/${host}/proxy_ndp`, "1"],
-        [`ipv6/conf/${host}/forwarding`, "1"],
-        [`ipv6/conf/${host}/accept_ra`, "0"],
-      ] as [string, string][])
-    : []),
-];
 
 const linkExists = (link: string) => existsSync(`/proc/sys/net/ipv4/conf/${link}`);
 const enterNamespace = (netns: string) => ["nsenter", `--net=${netns}`, "--"];

@@ -12,6 +12,7 @@ import type {
 } from "../../network/cni.ts";
 import { Ipam } from "../ipam/mod.ts";
 import { containerHandle } from "../ipam/model/names.ts";
+import type { ContainerEndpoint } from "./endpoints.ts";
 import { check, connect, disconnect, hostVethName } from "./link.ts";
 import { type PodRequest, podRequest } from "./request.ts";
 
@@ -22,6 +23,8 @@ export interface CalicoCniOptions {
   linkPrefix: string;
   /** The pods' MTU if the configuration has none. */
   mtu?: () => number;
+  /** Set if the datastore stores WorkloadEndpoints. */
+  endpointOf?: (call: CniCall) => ContainerEndpoint;
 }
 
 const MTU = 1500;
@@ -60,25 +63,36 @@ class Plugins {
       for (const address of addresses) await this.#ipam.assignAddress(address, owner);
       return addresses;
     } catch (error) {
-      await this.#ipam.releaseHandle(handle);
+      await this.#release(call);
       throw error;
     }
   }
 
+  /** Outside Kubernetes, containers of two hosts may have the same ID, and so the same handle. */
+  #release(call: CniCall): Promise<void> {
+    return call.args.K8S_POD_NAME
+      ? this.#ipam.releaseHandle(handleOf(call))
+      : this.#ipam.releaseHandleOn(this.#o.nodeName, handleOf(call));
+  }
+
   /** Reads the IPAM request from the annotations of the pod and its namespace. */
-  async #request({ args, config }: CniCall): Promise<PodRequest> {
+  async #request(
+    { args, config }: CniCall,
+    usesPod = true,
+  ): Promise<PodRequest & { pod?: coreV1.Pod }> {
     const { K8S_POD_NAMESPACE: namespace, K8S_POD_NAME: name } = args;
-    if (!namespace || !name) return podRequest({}, {}, config.ipam);
+    if (!namespace || !name || !usesPod) return podRequest({}, {}, config.ipam);
     const { transport } = this.#o;
     const [pod, podNamespace] = await Promise.all([
       resource<coreV1.Pod>(transport, pods, namespace).get(name),
       resource<coreV1.Namespace>(transport, namespaces).get(namespace),
     ]);
-    return podRequest(
+    const request = podRequest(
       pod.metadata.annotations ?? {},
       podNamespace.metadata.annotations ?? {},
       config.ipam,
     );
+    return { ...request, pod };
   }
 
   #linkOf({ args, containerId }: CniCall): string {
@@ -95,9 +109,11 @@ class Plugins {
         `ipam type ${JSON.stringify(config.ipam.type)} is not supported: calico requires calico-ipam`,
       );
     const host = this.#linkOf(call);
+    const endpoint = this.#o.endpointOf?.(call);
     if (command === "DEL") {
       await disconnect({ ifName, netns });
-      await this.#ipam.releaseHandle(handleOf(call));
+      await endpoint?.remove();
+      await this.#release(call);
       return undefined;
     }
     if (command === "CHECK") {
@@ -107,8 +123,28 @@ class Plugins {
       await check({ host, ifName, netns, addresses: given });
       return undefined;
     }
-    const request = await this.#request(call);
-    const addresses = await this.#assign(call, request);
+    const existing = (await endpoint?.find())?.spec;
+    if (existing) {
+      const addresses = (existing.ipNetworks ?? []).map(
+        (cidr) => parseAddress(cidr.split("/")[0]!)!,
+      );
+      await check({ host: existing.interfaceName, ifName, netns, addresses }).catch(
+        ({ message }: Error) => {
+          throw new Error(
+            `container ${call.containerId} already has an endpoint, but ${message}: call DEL first`,
+          );
+        },
+      );
+      return linkResult(call, existing.interfaceName, existing.mac, addresses);
+    }
+    const request = await this.#request(call, endpoint?.usesPod);
+    // An ADD that was killed before it wrote the endpoint may have left its link and addresses.
+    const held = endpoint ? await this.#ipam.addressesOf(handleOf(call), this.#o.nodeName) : [];
+    const addresses =
+      held.length === request.families.length && held.length > 0
+        ? held
+        : await this.#assign(call, request);
+    let isConnected = false;
     try {
       const mtu =
         typeof config.mtu === "number" && config.mtu > 0 ? config.mtu : (this.#o.mtu?.() ?? MTU);
@@ -117,18 +153,26 @@ class Plugins {
         ...{ host, ifName, netns, addresses, mtu, limits },
         ...(request.mac ? { mac: request.mac } : {}),
       });
-      const { ips = [], ...result } = resultOf(addresses, config.cniVersion);
-      const interfaces = [{ name: host }, { name: ifName, mac, sandbox: netns }];
-      return { ...result, interfaces, ips: ips.map((ip) => ({ ...ip, interface: 1 })) };
+      isConnected = true;
+      await endpoint?.write(
+        { interfaceName: host, mac, ipNetworks: addresses.map(hostCidr) },
+        request.pod,
+      );
+      return linkResult(call, host, mac, addresses);
     } catch (error) {
-      await this.#ipam.releaseHandle(handleOf(call));
+      // An address is released only once nothing uses it. A write that timed out may have succeeded.
+      if (isConnected) {
+        await disconnect({ ifName, netns });
+        await endpoint?.remove();
+      }
+      await this.#release(call);
       throw error;
     }
   };
 
   readonly ipam: InProcessCniPlugin = async (call) => {
     const { command, args, config } = call;
-    if (command === "DEL") await this.#ipam.releaseHandle(handleOf(call));
+    if (command === "DEL") await this.#release(call);
     if (command !== "ADD") return undefined;
     const wanted = args.IP ? parseAddress(args.IP) : undefined;
     if (args.IP && !wanted)
@@ -149,6 +193,17 @@ const resultOf = (addresses: readonly Address[], cniVersion = "0.2.0"): CniResul
     address: hostCidr(a),
   })),
 });
+
+function linkResult(
+  { config, ifName, netns }: CniCall,
+  host: string,
+  mac: string | undefined,
+  addresses: readonly Address[],
+): CniResult {
+  const { ips = [], ...result } = resultOf(addresses, config.cniVersion);
+  const interfaces = [{ name: host }, { name: ifName, mac, sandbox: netns }];
+  return { ...result, interfaces, ips: ips.map((ip) => ({ ...ip, interface: 1 })) };
+}
 
 export function calicoPlugins(options: CalicoCniOptions): InProcessCniPlugins {
   const plugins = new Plugins(options);

@@ -57,6 +57,22 @@ const mesh = [
   field("ASNUMBER", "asNumber", "-"),
 ];
 
+const bgpField = (heading: string, name: string, fallback = ""): Column => [
+  heading,
+  (object) => text((specOf(object).bgp as Json | undefined)?.[name]) || fallback,
+];
+const appliedLabels: Column = [
+  "LABELS",
+  (object) =>
+    text(Object.entries(specOf(object).labelsToApply ?? {}).map((label) => label.join("="))),
+];
+const workload: readonly Column[] = [
+  ["WORKLOAD", (object) => text(specOf(object).workload ?? specOf(object).pod)],
+  field("NODE", "node"),
+  field("NETWORKS", "ipNetworks"),
+  field("INTERFACE", "interfaceName"),
+];
+
 export const calicoKinds: readonly CalicoKind[] = [
   kind("BFDConfiguration", "bfdconfigurations", "bfdconfig bfdconfigs", [
     field("SELECTOR", "nodeSelector"),
@@ -141,6 +157,18 @@ export const calicoKinds: readonly CalicoKind[] = [
     "Namespaced",
   ),
   kind("NetworkSet", "networksets", "netsets", [], [field("NETS", "nets")], "Namespaced"),
+  kind(
+    "Node",
+    "nodes",
+    "no nos",
+    [],
+    [
+      bgpField("ASN", "asNumber", "(default)"),
+      bgpField("IPV4", "ipv4Address"),
+      bgpField("IPV6", "ipv6Address"),
+    ],
+  ),
+  kind("Profile", "profiles", "pro pros", [], [appliedLabels]),
   kind("StagedGlobalNetworkPolicy", "stagedglobalnetworkpolicies", "sgnp sgnps", [tier], policy),
   kind(
     "StagedKubernetesNetworkPolicy",
@@ -152,6 +180,14 @@ export const calicoKinds: readonly CalicoKind[] = [
   ),
   kind("StagedNetworkPolicy", "stagednetworkpolicies", "snp snps", [tier], policy, "Namespaced"),
   kind("Tier", "tiers", "", [field("ORDER", "order")]),
+  kind(
+    "WorkloadEndpoint",
+    "workloadendpoints",
+    "wep weps",
+    workload,
+    [...workload, field("PROFILES", "profiles")],
+    "Namespaced",
+  ),
 ];
 
 /**

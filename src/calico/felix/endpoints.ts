@@ -95,6 +95,16 @@ export class Endpoints {
     this.#onChange();
   }
 
+  /** Sets the labels that a namespace's network sets inherit from its stored profile. */
+  setNamespaceProfile(
+    namespace: string,
+    labelsToApply: Readonly<Record<string, string>> = {},
+  ): void {
+    this.#namespaces.set(namespace, { ...namespaceLabels(namespace), ...labelsToApply });
+    for (const [key, set] of this.#networkSets)
+      if (set.metadata.namespace === namespace) this.#putNetworkSet(key, set);
+  }
+
   #putNetworkSet(key: string, set: CalicoNetworkSet | undefined): void {
     const namespace = set?.metadata.namespace;
     const inherited = namespace

@@ -12,6 +12,7 @@ import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import type { Logger } from "../../platform/log.ts";
 import { backoffDelay } from "../../platform/time/backoff.ts";
 import { type Clock, type Timer, wait } from "../../platform/time/clock.ts";
+import { NAMESPACE_PROFILE_PREFIX, type Profile } from "../resources/workloads.ts";
 import { watchClusterDns } from "./cluster-dns.ts";
 import {
   type CalicoHostEndpoint,
@@ -29,11 +30,17 @@ import type { Metrics } from "./metrics.ts";
 import type { Member, Policy, Tier } from "./model/types.ts";
 import type { PodGuards } from "./rules/guards.ts";
 import type { Failsafe } from "./rules/hosts.ts";
+import { StoredEndpoints } from "./stored-endpoints.ts";
+import { WorkloadRoutes } from "./workload-routes.ts";
 
 export interface EnforcementOptions extends DataplaneOptions {
   informers: InformerFactory;
   nodeName: string;
   nftablesRefreshInterval: number;
+  /** Whether WorkloadEndpoints and Profiles are served. */
+  hasStoredEndpoints: boolean;
+  /** Without it, stored endpoints get no routes. */
+  setSysctl?: (key: string, value: string) => void;
   ownAddresses: () => ReadonlySet<string>;
   ownInterfaces: () => Interfaces;
   clock: Clock;
@@ -56,6 +63,10 @@ export class Enforcement {
   readonly #graph = new Graph();
   readonly #dataplane: Dataplane;
   readonly #endpoints: Endpoints;
+  readonly #stored: StoredEndpoints | undefined;
+  readonly #hostEndpoints = new Map<string, CalicoHostEndpoint>();
+  #routes: WorkloadRoutes | undefined;
+  #guards: PodGuards = {};
   readonly #conntrack: Conntrack;
   readonly #abort = new AbortController();
   /** The policies before host backends are added. */
@@ -83,6 +94,16 @@ export class Enforcement {
     this.#endpoints = new Endpoints(options.informers, this.#graph, options.nodeName, () =>
       this.#requestSync(),
     );
+    if (options.hasStoredEndpoints)
+      this.#stored = new StoredEndpoints({
+        ...options,
+        graph: this.#graph,
+        onEndpoint: (isLocal) => {
+          this.#requestSync();
+          if (isLocal) this.#routes?.requestSync();
+        },
+        onProfile: (name, profile) => this.#inheritProfile(name, profile),
+      });
     this.#conntrack = new Conntrack(
       options.commandPrefix ?? [],
       options.log,
@@ -91,7 +112,7 @@ export class Enforcement {
   }
 
   get syncError(): string | undefined {
-    return this.#syncError ?? this.#o.informers.trouble;
+    return this.#o.informers.trouble ?? this.#syncError ?? this.#routes?.problem;
   }
 
   /** The first sync waits for `previousTeardown`. */
@@ -99,6 +120,7 @@ export class Enforcement {
     this.ready = (async () => {
       const cachesSynced = Promise.all([
         this.#endpoints.start(),
+        this.#stored?.start(),
         watchClusterDns(this.#o.informers, (backends) => {
           this.#hostBackends = backends;
           for (const [name, policy] of this.#policies) this.setPolicy(name, policy);
@@ -111,9 +133,47 @@ export class Enforcement {
       this.#isInSync = true;
       await this.#sync();
       this.#watchKernel();
+      this.#routeWorkloads();
       if (await this.#dataplane.copiesRoutes)
         this.#unwatchNetwork = watchNetwork(() => this.#requestSync());
     })();
+  }
+
+  #routeWorkloads(): void {
+    const { setSysctl, bridge, clock, log } = this.#o;
+    const stored = this.#stored;
+    if (!stored || !setSysctl || !bridge) return;
+    this.#routes = new WorkloadRoutes({
+      endpoints: () => stored.local(),
+      isPoliced: (link) =>
+        [bridge, ...(this.#guards.otherInterfaces ?? [])].some((pattern) =>
+          link.startsWith(pattern.slice(0, -1)),
+        ),
+      enforced: async () => {
+        await this.#sync();
+        this.#abort.signal.throwIfAborted();
+        if (this.#syncError) throw new Error(this.#syncError);
+      },
+      setSysctl,
+      clock,
+      log,
+    });
+  }
+
+  #inheritProfile(name: string, profile: Profile | undefined): void {
+    if (name.startsWith(NAMESPACE_PROFILE_PREFIX))
+      this.#endpoints.setNamespaceProfile(
+        name.slice(NAMESPACE_PROFILE_PREFIX.length),
+        profile?.spec?.labelsToApply,
+      );
+    for (const [key, endpoint] of this.#hostEndpoints)
+      if (endpoint.spec.profiles?.includes(name)) this.setHostEndpoint(key, endpoint);
+    this.#requestSync();
+  }
+
+  #hostMember(endpoint: CalicoHostEndpoint, interfaces?: Interfaces): Member {
+    const member = hostEndpointMember(endpoint, interfaces);
+    return this.#stored?.withProfiles(member, endpoint.spec.profiles) ?? member;
   }
 
   #whenAborted(): Promise<void> {
@@ -139,6 +199,7 @@ export class Enforcement {
       this.#resync?.stopped,
     ]);
     await this.#unwatchNetwork?.();
+    await this.#routes?.stop();
   }
 
   /** Stops, and deletes the tables. */
@@ -178,7 +239,9 @@ export class Enforcement {
   }
 
   setGuards(guards: PodGuards): void {
+    this.#guards = guards;
     this.#dataplane.setGuards(guards);
+    this.#routes?.requestSync();
     this.#requestSync();
   }
 
@@ -193,6 +256,8 @@ export class Enforcement {
   }
 
   setHostEndpoint(key: string, endpoint: CalicoHostEndpoint | undefined): void {
+    if (endpoint) this.#hostEndpoints.set(key, endpoint);
+    else this.#hostEndpoints.delete(key);
     const isLocal = endpoint?.spec.node === this.#o.nodeName;
     if (isLocal && !endpoint.spec.interfaceName) {
       this.#hostEndpointsWithoutInterface.set(key, endpoint);
@@ -200,7 +265,7 @@ export class Enforcement {
       return;
     }
     this.#hostEndpointsWithoutInterface.delete(key);
-    this.#graph.setMember(key, endpoint && hostEndpointMember(endpoint), isLocal);
+    this.#graph.setMember(key, endpoint && this.#hostMember(endpoint), isLocal);
     this.#requestSync();
   }
 
@@ -213,7 +278,7 @@ export class Enforcement {
     if (this.#hostEndpointsWithoutInterface.size === 0) return;
     const interfaces = this.#o.ownInterfaces();
     for (const [key, endpoint] of this.#hostEndpointsWithoutInterface) {
-      const member = hostEndpointMember(endpoint, interfaces);
+      const member = this.#hostMember(endpoint, interfaces);
       if (deepEqual(member, this.#graph.member(key))) continue;
       this.#graph.setMember(key, member, true);
       this.#requestSync();
@@ -292,7 +357,8 @@ export class Enforcement {
       await before;
       await wait(clock, CONNTRACK_SCAN_DELAY, this.#abort.signal);
       this.#isConntrackScanScheduled = false;
-      if (this.#abort.signal.aborted || this.#graph.counts.activePolicies === 0) return;
+      const deniesNothing = !this.#stored && this.#graph.counts.activePolicies === 0;
+      if (this.#abort.signal.aborted || deniesNothing) return;
       try {
         for (const family of ["IPv4", "IPv6"] as const)
           metrics.recordTerminatedFlows(

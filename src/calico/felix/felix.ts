@@ -8,7 +8,9 @@ import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { type Logger, logger } from "../../platform/log.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
+import { watchServedKinds } from "../model/served-kinds.ts";
 import { type FelixConfiguration, type FelixSpec, felixSpecFor } from "../resources/felix.ts";
+import { workloadEndpoints } from "../resources/workloads.ts";
 import {
   type CalicoHostEndpoint,
   type CalicoNetworkSet,
@@ -101,6 +103,7 @@ export class Felix implements Component {
   /** The previous Enforcement's teardown, which must finish before a new Enforcement syncs. */
   #teardown: Promise<void> = Promise.resolve();
   #notReadyReason: string | undefined = "waiting for the policy caches to sync";
+  #hasStoredEndpoints = false;
   #started = false;
   #stopped = false;
 
@@ -142,7 +145,14 @@ export class Felix implements Component {
       },
       this.#log,
     );
-    await sources.start();
+    const kindsKnown = watchServedKinds(this.#informers, [workloadEndpoints], {
+      onServed: () => {
+        this.#hasStoredEndpoints = true;
+        sources.followsInterfacePrefix = true;
+      },
+      onRemoved: () => (this.#hasStoredEndpoints = false),
+    });
+    await Promise.all([sources.start(), kindsKnown]);
     this.#started = true;
     this.#notReadyReason = undefined;
     this.#reconcile();
@@ -155,7 +165,7 @@ export class Felix implements Component {
   notReady(): string | undefined {
     return this.#stopped
       ? "stopped"
-      : (this.#notReadyReason ?? this.#informers.trouble ?? this.#enforcement?.syncError);
+      : (this.#informers.trouble ?? this.#notReadyReason ?? this.#enforcement?.syncError);
   }
 
   /** Whether policies apply to the traffic of hosts, too. */
@@ -221,7 +231,11 @@ export class Felix implements Component {
 
   #guards(): PodGuards {
     const spec = this.#spec();
+    const prefixes = this.#hasStoredEndpoints ? spec.interfacePrefix?.match(/[^,]+/g) : undefined;
     return {
+      otherInterfaces: prefixes
+        ?.map((prefix) => `${prefix}*`)
+        .filter((pattern) => pattern !== this.#options.bridge),
       dropToHost: spec.defaultEndpointToHostAction?.toLowerCase() === "drop",
       dropIpip: spec.allowIPIPPacketsFromWorkloads === false,
       ...(spec.allowVXLANPacketsFromWorkloads === false
@@ -243,13 +257,15 @@ export class Felix implements Component {
   }
 
   /**
-   * Starts or ends enforcement as needed. A host endpoint needs it even without policies, because
-   * it denies by default.
+   * Starts or ends enforcement as needed. Host endpoints and stored workload endpoints need it
+   * even without policies, because they deny by default.
    */
   #reconcile(): void {
     if (!this.#started || this.#stopped) return;
     const isNeeded =
-      this.#policies.size + this.#hostEndpoints.size > 0 || hasGuards(this.#guards());
+      this.#hasStoredEndpoints ||
+      this.#policies.size + this.#hostEndpoints.size > 0 ||
+      hasGuards(this.#guards());
     const running = this.#enforcement;
     if (isNeeded && !running) this.#enforce();
     if (isNeeded || !running) return;
@@ -279,6 +295,7 @@ export class Felix implements Component {
     this.#options.onEnforcing?.();
     const enforcement = new Enforcement({
       ...this.#options,
+      hasStoredEndpoints: this.#hasStoredEndpoints,
       failsafe: this.#failsafe(),
       ownAddresses: this.#options.ownAddresses ?? ownAddresses,
       ownInterfaces: this.#options.ownInterfaces ?? ownInterfaces,

@@ -65,3 +65,24 @@ export function failsafePortsFor(
     failsafeOutboundHostPorts: [...felixOptions.failsafeOutboundHostPorts.fallback, api],
   };
 }
+
+/** Like `failsafePortsFor`, for comma-separated etcd endpoints. */
+export function failsafePortsForEtcd(
+  endpoints: string,
+  localAddresses: ReadonlySet<string>,
+): Partial<Settings<typeof felixOptions>> {
+  const servers = endpoints.match(/[^\s,/]+:\d+(?=[\s,/]|$)/g);
+  if (!servers) return {};
+  const all = servers.map((server) => failsafePortsFor(server, localAddresses));
+  const merged = (
+    name: "failsafeInboundHostPorts" | "failsafeOutboundHostPorts",
+  ): FailsafePort[] => [
+    ...new Map(
+      all.flatMap((ports) => ports[name]!).map((p) => [`${p.protocol}:${p.port}`, p]),
+    ).values(),
+  ];
+  return {
+    failsafeInboundHostPorts: merged("failsafeInboundHostPorts"),
+    failsafeOutboundHostPorts: merged("failsafeOutboundHostPorts"),
+  };
+}

@@ -42,6 +42,7 @@ export const policyKinds = [...policyDefinitions, clusterPolicyDefinition].map(
 const kinds: readonly Collection[] = [...policyKinds, felixConfigurations];
 
 export class PolicySources {
+  followsInterfacePrefix = false;
   readonly #informers: InformerFactory;
   readonly #sink: PolicySink;
   readonly #log: Logger;
@@ -85,7 +86,11 @@ export class PolicySources {
   async #warnUnsupported(object: KubeObject): Promise<void> {
     // This import loads all of Calico's schemas, which clusters without such objects do not need.
     const { unsupportedFields } = await import("../resources/unsupported-fields.ts");
-    const fields = unsupportedFields(object).join(", ");
+    // Stored workload endpoints may have interfaces of any name.
+    const followed = this.followsInterfacePrefix ? "interfacePrefix" : undefined;
+    const fields = unsupportedFields(object)
+      .filter((field) => field !== followed)
+      .join(", ");
     const key = `${object.kind} ${keyOf(object)}`;
     if (fields !== "" && this.#warnedFields.get(key) !== fields)
       this.#log.warn("Ignoring unsupported fields", { object: key, fields });

@@ -50,17 +50,25 @@ export function findDeletedNodes(
 const keyOf = ({ block, allocation }: Leak) =>
   `${block} ${allocation.address.value} ${JSON.stringify(allocation.attribute)}`;
 
+export type ListWorkloads = (node: string) => Promise<readonly coreV1.Pod[]>;
+
 export class IpamGarbageCollector {
   readonly #transport: ApiTransport;
   readonly #ipam: Ipam;
   readonly #node: string;
+  readonly #workloads: ListWorkloads;
   /**
    * Leak candidates, with when they were first seen. A starting pod has its address before its
    * status shows it.
    */
   #candidates: ReadonlyMap<string, number> = new Map();
 
-  constructor(transport: ApiTransport, ipam: Ipam, node: string) {
+  /** @param workloads the cluster's pods by default */
+  constructor(transport: ApiTransport, ipam: Ipam, node: string, workloads?: ListWorkloads) {
+    this.#workloads =
+      workloads ??
+      (async () =>
+        (await resource(transport, pods).list({ fieldSelector: `spec.nodeName=${node}` })).items);
     this.#transport = transport;
     this.#ipam = ipam;
     this.#node = node;
@@ -75,7 +83,7 @@ export class IpamGarbageCollector {
   async collect(now: number, grace = 0): Promise<number> {
     const [blocks, nodePods, allNodes, affinities] = await Promise.all([
       resource(this.#transport, ipamBlocks).list(),
-      resource(this.#transport, pods).list({ fieldSelector: `spec.nodeName=${this.#node}` }),
+      this.#workloads(this.#node),
       resource(this.#transport, nodes).list(),
       resource(this.#transport, blockAffinities).list(),
     ]);
@@ -86,7 +94,7 @@ export class IpamGarbageCollector {
       new Set(allNodes.items.map(({ metadata }) => metadata.name ?? "")),
     );
     const found = [
-      ...leaksOf(specs, this.#node, nodePods.items),
+      ...leaksOf(specs, this.#node, nodePods),
       ...deletedNodes.flatMap((node) => leaksOf(specs, node, [])),
     ];
     const confirmed = found.filter(

@@ -116,7 +116,8 @@ export class Ipam {
     return this.#serialized(() => this.#assignAddress(address, owner));
   }
 
-  async addressesOf(handle: string): Promise<Address[]> {
+  /** Returns a handle's addresses, or only those of one node. */
+  async addressesOf(handle: string, node?: string): Promise<Address[]> {
     const found = await this.#store.find(ipamHandles, handleName(handle));
     const blocks = await Promise.all(
       Object.keys(found?.spec.block ?? {}).map((cidr) =>
@@ -126,7 +127,9 @@ export class Ipam {
     return blocks.flatMap((block) =>
       block
         ? allocationsOf(block.spec).flatMap(({ address, attribute }) =>
-            attribute.handle_id === handle ? [address] : [],
+            attribute.handle_id === handle && (!node || attribute.secondary?.node === node)
+              ? [address]
+              : [],
           )
         : [],
     );
@@ -144,6 +147,19 @@ export class Ipam {
       // After a failed request, the handle may count addresses that it never got.
       if (!only) await this.#updateHandle(handle, block, Number.NEGATIVE_INFINITY);
     }
+  }
+
+  /** Like `releaseHandle`, but keeps the addresses that other nodes have under the same handle. */
+  async releaseHandleOn(node: string, handle: string): Promise<void> {
+    const found = await this.#store.find(ipamHandles, handleName(handle));
+    const blocks = Object.keys(found?.spec.block ?? {}).map(parseNetwork);
+    for (const block of blocks)
+      await this.#release(
+        block,
+        ({ handle_id, secondary }) => handle_id === handle && secondary?.node === node,
+      );
+    if ((await this.addressesOf(handle)).length > 0) return;
+    for (const block of blocks) await this.#updateHandle(handle, block, Number.NEGATIVE_INFINITY);
   }
 
   /** Releases allocations, unless their attributes have changed. */

@@ -77,6 +77,8 @@ export interface CheckInput {
   blocks: readonly IpamBlock[];
   handles: readonly IpamHandle[];
   pods: readonly coreV1.Pod[];
+  /** Whether `pods` also stands for the containers outside Kubernetes. */
+  hasContainers?: boolean;
 }
 
 export interface Findings {
@@ -92,7 +94,13 @@ export interface Findings {
   missingHandles: string[];
 }
 
-export function checkAddresses({ pools, blocks, handles, pods }: CheckInput): Findings {
+export function checkAddresses({
+  pools,
+  blocks,
+  handles,
+  pods,
+  hasContainers,
+}: CheckInput): Findings {
   const networks = pools.map(({ spec }) => parseNetwork(spec.cidr));
   const live = pods.filter(
     ({ spec, status }) =>
@@ -116,7 +124,10 @@ export function checkAddresses({ pools, blocks, handles, pods }: CheckInput): Fi
   return {
     ...{ allocations: allocations.length, podAddresses: used.size },
     leaked: allocations
-      .filter(({ attribute }) => attribute.secondary?.pod)
+      .filter(
+        ({ attribute: { secondary = {} } }) =>
+          secondary.pod || (hasContainers && secondary.node && !secondary.type),
+      )
       .map(({ address }) => formatAddress(address))
       .filter((ip) => !used.has(ip)),
     unallocated: [...used].filter((ip) => isPooled(ip) && !allocatedIps.has(ip)),

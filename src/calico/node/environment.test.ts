@@ -16,6 +16,7 @@ test("the variables of calico.yaml are accepted, and those of missing features a
     },
   };
   checkEnvironment(env);
+  checkEnvironment({ DATASTORE_TYPE: "etcdv3" });
   const failsafeInboundHostPorts = [
     { protocol: "tcp", port: 22 },
     { protocol: "udp", port: 68, net: "10.0.0.0/8" },
@@ -24,8 +25,8 @@ test("the variables of calico.yaml are accepted, and those of missing features a
     spec: { vxlanMTU: 1400, defaultEndpointToHostAction: "ACCEPT", failsafeInboundHostPorts },
     ignored: ["FELIX_HEALTHENABLED"],
   });
-  expect(() => checkEnvironment({ DATASTORE_TYPE: "etcdv3" })).toThrow(
-    "DATASTORE_TYPE=etcdv3 is not supported",
+  expect(() => checkEnvironment({ DATASTORE_TYPE: "etcdv2" })).toThrow(
+    "DATASTORE_TYPE=etcdv2 is not supported",
   );
   expect(() => felixEnvironment({ FELIX_BPFENABLED: "true" })).toThrow(
     "FELIX_BPFENABLED=true: kubun does not support the eBPF",

@@ -1,5 +1,6 @@
 // Parses and validates calico-node's environment variables, as its DaemonSet sets them.
 import { contains, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
+import { datastoreSettings, felixVariable, usesEtcd, variables } from "../datastore/settings.ts";
 import { type FelixSpec, withoutInvalidFields } from "../resources/felix.ts";
 import { felixFields } from "../resources/felix-schema.ts";
 import { isIgnored, isUnsupported } from "../resources/schema.ts";
@@ -8,8 +9,8 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Variables that must have one of these values, if they are set. */
 const supportedValues: Readonly<Record<string, readonly string[]>> = {
-  DATASTORE_TYPE: ["kubernetes"],
-  FELIX_DATASTORETYPE: ["kubernetes"],
+  DATASTORE_TYPE: ["kubernetes", "etcdv3"],
+  FELIX_DATASTORETYPE: ["kubernetes", "etcdv3"],
   CALICO_NETWORKING_BACKEND: ["bird"],
   CALICO_ROUTER_ID: [],
   USE_POD_CIDR: ["false"],
@@ -35,6 +36,8 @@ const fieldNames = new Map([
   ["IPINIPMTU", "ipipMTU"],
   ["IPINIPENABLED", "ipipEnabled"],
 ]);
+
+const datastoreVariables = Object.keys(variables).map(felixVariable);
 
 function failsafePort(text: string): object {
   const [, protocol = "tcp", net, port] =
@@ -63,7 +66,8 @@ export function felixEnvironment(env: Environment): { spec: FelixSpec; ignored: 
   const spec: Record<string, unknown> = {};
   const ignored: string[] = [];
   for (const [name, text] of Object.entries(env)) {
-    if (!text || !name.toUpperCase().startsWith("FELIX_") || name in supportedValues) continue;
+    if (!text || !name.toUpperCase().startsWith("FELIX_") || datastoreVariables.includes(name))
+      continue;
     const field = fieldNames.get(name.slice("FELIX_".length).toUpperCase());
     const schema = felixFields[field ?? ""];
     if (!field || !schema || isIgnored(schema)) {
@@ -74,7 +78,9 @@ export function felixEnvironment(env: Environment): { spec: FelixSpec; ignored: 
     if (value === 0 && field.includes("MTU")) continue;
     if (value === undefined || !(field in withoutInvalidFields({ [field]: value })))
       throw new Error(`${name}=${text} is not valid`);
-    if (isUnsupported(schema, value)) throw new Error(`${name}=${text}: ${schema.description}`);
+    const isForEtcd = field === "interfacePrefix" && usesEtcd(datastoreSettings(env));
+    if (!isForEtcd && isUnsupported(schema, value))
+      throw new Error(`${name}=${text}: ${schema.description}`);
     spec[field] = value;
   }
   return { spec, ignored };

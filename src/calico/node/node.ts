@@ -9,6 +9,7 @@ import type { Component } from "../../platform/component.ts";
 import { type Logger, logger } from "../../platform/log.ts";
 import { type Clock, realClock, wait } from "../../platform/time/clock.ts";
 import { BgpNode, ClusterSource } from "../bgp/mod.ts";
+import type { ListWorkloads } from "../ipam/collector.ts";
 import { Ipam, IpamGarbageCollector } from "../ipam/mod.ts";
 import { Overlay, type OverlayOptions } from "../overlay/overlay.ts";
 import { kubeControllersConfigurations, leakGracePeriod } from "../resources/kube-controllers.ts";
@@ -36,6 +37,8 @@ export interface CalicoNodeOptions {
     OverlayOptions,
     "links" | "tableName" | "vni" | "uplinkMtu" | "overrides" | "wireguard"
   >;
+  /** Lists the holders of addresses, for garbage collection. */
+  workloads?: ListWorkloads;
   clock?: Clock;
 }
 
@@ -156,7 +159,7 @@ export class CalicoNode implements Component {
 
   async #runIpamGc(): Promise<void> {
     const { transport, nodeName } = this.#o;
-    const collector = new IpamGarbageCollector(transport, this.#ipam, nodeName);
+    const collector = new IpamGarbageCollector(transport, this.#ipam, nodeName, this.#o.workloads);
     const { signal } = this.#abort;
     let grace: number | undefined;
     while (!signal.aborted) {

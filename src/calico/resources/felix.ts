@@ -17,6 +17,8 @@ export interface FelixSpec {
   allowVXLANPacketsFromWorkloads?: boolean;
   failsafeInboundHostPorts?: ProtoPort[];
   failsafeOutboundHostPorts?: ProtoPort[];
+  /** Comma-separated prefixes of the names of workload interfaces. */
+  interfacePrefix?: string;
   natOutgoingAddress?: string;
   natOutgoingExclusions?: "IPPoolsOnly" | "IPPoolsAndHostIPs";
   natPortRange?: string;
@@ -75,6 +77,7 @@ const validators: {
 } = {
   defaultEndpointToHostAction: (action) => /^(drop|accept|return)$/i.test(action),
   ...{ failsafeInboundHostPorts: arePorts, failsafeOutboundHostPorts: arePorts },
+  interfacePrefix: (text) => /^([\w.-]{1,14}(,|$))*$/.test(text),
   natOutgoingAddress: (text) => parseAddress(text)?.family === "IPv4",
   natPortRange: (range) => /^\d+(:\d+)?$/.test(range) && range.split(":").map(Number).every(isPort),
   ...{

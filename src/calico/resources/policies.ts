@@ -34,9 +34,9 @@ const selector = text({
 const BYTE = "(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])";
 const IPV4 = `${BYTE}(\\.${BYTE}){3}(/(3[0-2]|[12]?[0-9]))?`;
 const IPV6 = "[0-9a-fA-F]{0,4}:[0-9a-fA-F:.]*(/(12[0-8]|1[01][0-9]|[1-9]?[0-9]))?";
-const net = text({ pattern: `^(${IPV4}|${IPV6})$` });
+export const net: Schema = text({ pattern: `^(${IPV4}|${IPV6})$` });
 const ports = list(intOrString("^([0-9]{1,5}(:[0-9]{1,5})?|[-a-zA-Z0-9_.]{1,128})$"), 50);
-const protocol = intOrString("^(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)$");
+export const protocol: Schema = intOrString("^(TCP|UDP|ICMP|ICMPv6|SCTP|UDPLite)$");
 const byte = (maximum: number): Schema => ({ type: "integer", minimum: 0, maximum });
 
 const celRule = (rule: string, message: string, reason = "FieldValueInvalid"): Schema => ({
@@ -98,7 +98,7 @@ const havePorts = ["source", "destination"]
   .map((side) => `(has(self.${side}) && (has(self.${side}.ports) || has(self.${side}.notPorts)))`)
   .join(" || ");
 
-const rules = list(
+export const rules: Schema = list(
   object(
     {
       action: text({ enum: ["Allow", "Deny", "Log", "Pass"] }),

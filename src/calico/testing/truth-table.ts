@@ -1,16 +1,21 @@
-// Started by a test with `unshare --net`. Runs one API server and two copies of the same node and
-// its pods: upstream's Felix runs in this network namespace and kubun's in another. Prints where
-// their verdicts differ.
+// Started by a test with `unshare --net`. Runs copies of the same node and its pods: under kubun's
+// Felix on each datastore and, if there are upstream's programs, under upstream's Felix in this
+// network namespace. Prints where their verdicts differ.
 import { createHash } from "node:crypto";
 import { join } from "node:path";
+import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { CRD_V1 } from "../../api/rules/calico-groups.ts";
 import { HttpTransport } from "../../client/http.ts";
 import { namespaces, nodes, pods, serviceAccounts } from "../../client/resources.ts";
 import { run } from "../../platform/process.ts";
 import { startApiServer } from "../../testing/api-server.ts";
 import { until } from "../../testing/until.ts";
+import { startEtcdDatastore } from "../datastore/testing.ts";
 import { Felix } from "../felix/mod.ts";
 import { install } from "../install.ts";
+import { Copiers } from "../kube-controllers/copiers.ts";
+import { podEndpoint } from "../kubernetes/workloads.ts";
+import { profiles, workloadEndpoints } from "../resources/workloads.ts";
 import {
   EXTERNAL_IP,
   type GeneratedObject,
@@ -108,9 +113,17 @@ async function buildHost(enter: readonly string[]) {
   };
 }
 
-const kubunNetns = await startProbe();
-const [upstreamHost, kubunHost] = await Promise.all([buildHost([]), buildHost(kubunNetns.enter)]);
+const kubernetesNetns = await startProbe();
+const etcdNetns = await startProbe();
+await sh([], "ip link set lo up");
+const hosts = [
+  ...(programs ? [{ name: "upstream", ...(await buildHost([])) }] : []),
+  { name: "kubernetes", ...(await buildHost(kubernetesNetns.enter)) },
+  { name: "etcdv3", ...(await buildHost(etcdNetns.enter)) },
+];
 
+const stack = new AsyncDisposableStack();
+const { api: etcd } = await startEtcdDatastore(stack);
 await using api = await startApiServer();
 const transport = new HttpTransport({
   server: api.server,
@@ -128,9 +141,14 @@ for (const { namespace, name, address: ip, http } of workloads) {
   await transport.create({ ...serviceAccounts, namespace }, { metadata: { name } });
   const containers = [{ name: "c", image: "i", ports: [{ name: "http", containerPort: http }] }];
   const spec = { nodeName: "n1", serviceAccountName: name, containers };
-  await transport.create(
+  const pod = await transport.create<coreV1.Pod>(
     { ...pods, namespace },
     { metadata: { name, labels: { app: name } }, spec },
+  );
+  const interfaceName = endpoints.find(({ address }) => address === ip)!.link;
+  await etcd.create(
+    { ...workloadEndpoints, namespace },
+    podEndpoint(pod, { node: "n1", endpoint: "eth0", interfaceName, ipNetworks: [ip] }),
   );
   const status = { phase: "Running", podIP: ip, podIPs: [{ ip }] };
   await transport.patch({ ...pods, namespace, name, subresource: "status" }, "merge", { status });
@@ -145,8 +163,37 @@ function targetOf({ apiVersion, kind, metadata: { namespace } }: GeneratedObject
     ...(namespace ? { namespace } : {}),
   };
 }
-const create = (object: GeneratedObject) =>
-  transport.create(targetOf(object), object, { fieldValidation: "Strict" });
+const inEtcd = (object: GeneratedObject) => ({
+  ...targetOf(object),
+  group: profiles.group,
+  version: profiles.version,
+});
+
+/** Waits until kube-controllers has copied a Kubernetes policy to etcd, or deleted its copy. */
+const untilCopied = (object: GeneratedObject, exists: boolean) =>
+  until("kube-controllers", async () => {
+    const { items } = await etcd.list(inEtcd(object));
+    return (
+      items.some(({ metadata }) => metadata.name === `knp.default.${object.metadata.name}`) ===
+      exists
+    );
+  });
+
+async function create(object: GeneratedObject): Promise<void> {
+  await transport.create(targetOf(object), object, { fieldValidation: "Strict" });
+  await (object.apiVersion === CRD_V1
+    ? etcd.create(inEtcd(object), object)
+    : untilCopied(object, true));
+}
+
+async function remove(object: GeneratedObject): Promise<void> {
+  const { name } = object.metadata;
+  await transport.delete({ ...targetOf(object), name });
+  await (object.apiVersion === CRD_V1
+    ? etcd.delete({ ...inEtcd(object), name })
+    : untilCopied(object, false));
+}
+
 const tier = (name: string, spec: object) =>
   create({ apiVersion: CRD_V1, kind: "Tier", metadata: { name }, spec });
 await tier("default", { order: 1_000_000, defaultAction: "Deny" });
@@ -167,84 +214,93 @@ function markerPolicy(port: number): GeneratedObject {
   return { apiVersion: CRD_V1, kind: "GlobalNetworkPolicy", metadata: { name: "marker" }, spec };
 }
 
-const upstream = Bun.spawn([join(programs, "calico-felix")], {
-  stdout: Bun.file(join(dir, "felix.log")),
-  stderr: "ignore",
-  env: {
-    ...{
-      PATH: `${process.env.PATH}:/usr/sbin:/sbin`,
-      KUBECONFIG: api.kubeconfig,
-      DATASTORE_TYPE: "kubernetes",
-      CALICO_API_GROUP: CRD_V1,
+const startUpstream = () =>
+  Bun.spawn([join(programs, "calico-felix")], {
+    stdout: Bun.file(join(dir, "felix.log")),
+    stderr: "ignore",
+    env: {
+      ...{
+        PATH: `${process.env.PATH}:/usr/sbin:/sbin`,
+        KUBECONFIG: api.kubeconfig,
+        DATASTORE_TYPE: "kubernetes",
+        CALICO_API_GROUP: CRD_V1,
+      },
+      ...{
+        FELIX_DATASTORETYPE: "kubernetes",
+        FELIX_FELIXHOSTNAME: "n1",
+        FELIX_ENDPOINTSTATUSPATHPREFIX: dir,
+      },
+      ...{
+        FELIX_NFTABLESMODE: "Enabled",
+        FELIX_IPV6SUPPORT: "false",
+        FELIX_USAGEREPORTINGENABLED: "false",
+      },
+      ...{
+        FELIX_LOGFILEPATH: "none",
+        FELIX_LOGSEVERITYFILE: "none",
+        FELIX_LOGSEVERITYSYS: "none",
+        FELIX_LOGSEVERITYSCREEN: "Warning",
+      },
+      ...{ FELIX_DebugSkipCTLBCleanup: "true", FELIX_XDPENABLED: "false" },
     },
-    ...{
-      FELIX_DATASTORETYPE: "kubernetes",
-      FELIX_FELIXHOSTNAME: "n1",
-      FELIX_ENDPOINTSTATUSPATHPREFIX: dir,
-    },
-    ...{
-      FELIX_NFTABLESMODE: "Enabled",
-      FELIX_IPV6SUPPORT: "false",
-      FELIX_USAGEREPORTINGENABLED: "false",
-    },
-    ...{
-      FELIX_LOGFILEPATH: "none",
-      FELIX_LOGSEVERITYFILE: "none",
-      FELIX_LOGSEVERITYSYS: "none",
-      FELIX_LOGSEVERITYSCREEN: "Warning",
-    },
-    ...{ FELIX_DebugSkipCTLBCleanup: "true", FELIX_XDPENABLED: "false" },
-  },
-});
-const felix = new Felix({
-  transport,
+  });
+const upstream = programs ? startUpstream() : undefined;
+const node = {
   nodeName: "n1",
   tableName: "calico",
   podNetworks: [],
   bridge: "cali*",
   ipv4Only: true,
-  commandPrefix: kubunNetns.enter,
-});
+};
+const components = [
+  new Copiers(transport, etcd),
+  new Felix({ ...node, transport, commandPrefix: kubernetesNetns.enter }),
+  new Felix({ ...node, transport: etcd, commandPrefix: etcdNetns.enter }),
+];
 
 const cells = endpoints.flatMap(({ name, address }) =>
   targetsOf(address).map((target) => `${name} -> ${target.join(" ")}`),
 );
 const result = { differences: [] as object[], tables: [] as string[] };
 try {
-  await felix.start();
+  for (const component of components) await component.start();
   for (let i = 0; i < Number(cases); i++) {
     const marker = markers[i % markers.length]!;
     const objects = [...generatePolicyObjects(Number(seed) + i), markerPolicy(marker)];
     for (const object of objects) await create(object);
-    await Promise.all([
-      until("upstream's Felix to enforce the policies", () => {
-        if (upstream.exitCode !== null)
-          throw new Error(`upstream's Felix ended with exit code ${upstream.exitCode}`);
-        return upstreamHost.hasOnly(marker);
-      }),
-      until("kubun's Felix to enforce the policies", () => kubunHost.hasOnly(marker)),
-    ]);
-    let [a, b]: [boolean[], boolean[]] = [[], []];
-    for (const timeout of probeTimeouts) {
-      [a, b] = await Promise.all([upstreamHost.table(timeout), kubunHost.table(timeout)]);
-      if (Bun.deepEquals(a, b)) break;
-    }
-    const differing = cells.flatMap((cell, k) =>
-      a[k] === b[k] ? [] : [`${cell}: upstream ${a[k] ? "allows" : "denies"}`],
+    await Promise.all(
+      hosts.map((host) =>
+        until(`Felix (${host.name}) to enforce the policies`, () => {
+          if (upstream && upstream.exitCode !== null)
+            throw new Error(`upstream's Felix ended with exit code ${upstream.exitCode}`);
+          return host.hasOnly(marker);
+        }),
+      ),
     );
+    let tables: boolean[][] = [];
+    for (const timeout of probeTimeouts) {
+      tables = await Promise.all(hosts.map((host) => host.table(timeout)));
+      if (tables.every((table) => Bun.deepEquals(table, tables[0]))) break;
+    }
+    const differing = cells.flatMap((cell, k) => {
+      const allowing = hosts.filter((_, h) => tables[h]![k]).map(({ name }) => name);
+      return [0, hosts.length].includes(allowing.length)
+        ? []
+        : [`${cell}: only allowed by ${allowing}`];
+    });
     if (differing.length > 0)
       result.differences.push({
         seed: Number(seed) + i,
         differing,
         objects: objects.slice(0, -1).map((o) => JSON.stringify(o)),
       });
-    result.tables.push(a.map(Number).join(""));
-    for (const object of objects.toReversed())
-      await transport.delete({ ...targetOf(object), name: object.metadata.name });
+    result.tables.push(tables[0]!.map(Number).join(""));
+    for (const object of objects.toReversed()) await remove(object);
   }
 } finally {
-  upstream.kill();
-  await Promise.all([upstream.exited, felix.stop()]);
+  upstream?.kill();
+  await Promise.all([upstream?.exited, ...components.map((component) => component.stop())]);
+  await stack.disposeAsync();
 }
 process.stdout.write(JSON.stringify(result));
 process.exit(0);

@@ -5,7 +5,7 @@ import {
   clusterFlags,
   createResource,
   filename,
-  openCluster,
+  openDatastore,
   readResources,
   replaceResource,
   successMessage,
@@ -18,7 +18,8 @@ export default command({
   flags: { ...clusterFlags, filename },
   async run(o) {
     const resources = await readResources(o.filename);
-    const api = await openCluster(o);
+    await using datastore = await openDatastore(o);
+    const { api } = datastore;
     for (const resource of resources)
       await createResource(api, resource, o.namespace).catch((error: unknown) => {
         if (!isAlreadyExists(error)) throw error;

@@ -92,8 +92,8 @@ test("calicoctl applies, lists and deletes resources, and shows IP allocations",
       `Successfully released IP address ${text}\n`,
     );
     expect(await ipam.addressesOf("k8s.one")).toEqual([]);
-    expect(await calicoctl("get", "wep")).toContain(
-      "resource type 'wep' is not supported; supported types are",
+    expect(await calicoctl("get", "widget")).toContain(
+      "resource type 'widget' is not supported; supported types are",
     );
   } finally {
     rmSync(dir, { recursive: true });

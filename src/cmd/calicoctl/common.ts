@@ -1,17 +1,41 @@
 // Code that calicoctl's commands share: connecting to the cluster, and reading resources from
 // files.
+
+import { existsSync } from "node:fs";
 import type { KubeObject } from "../../api/object.ts";
 import { CALICO_V3_GROUP, CRD_V1, convertToCalicoGroup } from "../../api/rules/calico-groups.ts";
 import { type CalicoKind, calicoKinds } from "../../calico/ctl/kinds.ts";
-import { datastoreTransport } from "../../calico/model/datastore-transport.ts";
+import type { CalicoDatastore } from "../../calico/datastore/model/datastore.ts";
+import { InvalidValueError } from "../../calico/datastore/model/invalid-value.ts";
+import {
+  type DatastoreSettings,
+  datastoreSettings,
+  usesEtcd,
+} from "../../calico/datastore/settings.ts";
+import { endpointName, type WorkloadEndpoint } from "../../calico/resources/workloads.ts";
 import { HttpTransport } from "../../client/http.ts";
 import type { ApiTransport, Target } from "../../client/transport.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { type ApiSelector, apiFlags, selectedConfig } from "../model/api-config.ts";
+import { openEtcd, openKubernetes } from "../model/calico-datastore.ts";
 import { text, UsageError } from "../model/flags.ts";
 
-export const clusterFlags = {
+const CONFIG_FILE = "/etc/calico/calicoctl.cfg";
+
+export const datastoreFlags = {
   ...apiFlags,
+  config: {
+    ...text(
+      "FILE",
+      "",
+      `CalicoAPIConfig with the datastore's settings (default: ${CONFIG_FILE}, or variables such as $ETCD_ENDPOINTS)`,
+    ),
+    short: "c",
+  },
+};
+
+export const clusterFlags = {
+  ...datastoreFlags,
   namespace: {
     ...text("NAME", "default", "namespace of namespaced policies and network sets"),
     short: "n",
@@ -23,8 +47,29 @@ export const filename = {
   short: "f",
 };
 
-export const openCluster = async (choice: ApiSelector): Promise<ApiTransport> =>
-  datastoreTransport(new HttpTransport(await selectedConfig(choice), { userAgent: "calicoctl" }));
+type DatastoreSelector = ApiSelector & { config: string };
+
+/** A flag that names a cluster takes precedence over the default file and the environment. */
+async function settingsOf(choice: DatastoreSelector): Promise<DatastoreSettings> {
+  if (choice.kubeconfig || choice.name || choice["data-dir"]) {
+    if (choice.config)
+      throw new UsageError("--config cannot be used with --kubeconfig, --name or --data-dir");
+    return {};
+  }
+  if (!choice.config && !existsSync(CONFIG_FILE)) return datastoreSettings(process.env);
+  const { readCalicoApiConfig } = await import("../../calico/datastore/config-file.ts");
+  return readCalicoApiConfig(choice.config || CONFIG_FILE);
+}
+
+export async function openDatastore(choice: DatastoreSelector): Promise<CalicoDatastore> {
+  const settings = await settingsOf(choice);
+  if (usesEtcd(settings)) return openEtcd(settings);
+  const config = await selectedConfig({
+    ...choice,
+    kubeconfig: settings.kubeconfig ?? choice.kubeconfig,
+  });
+  return openKubernetes(new HttpTransport(config, { userAgent: "calicoctl" }));
+}
 
 export interface CalicoResource {
   kind: CalicoKind;
@@ -41,8 +86,9 @@ export async function readResources(file: string): Promise<CalicoResource[]> {
   const found: CalicoResource[] = [];
   const add = (item: (KubeObject & { items?: KubeObject[] }) | null): void => {
     if (item === null) return;
-    if (item.items) {
-      for (const inner of item.items) add(inner);
+    const items = Array.isArray(item) ? item : item.items;
+    if (items) {
+      for (const inner of items) add(inner);
       return;
     }
     if (item.apiVersion === CRD_V1) {
@@ -54,6 +100,9 @@ export async function readResources(file: string): Promise<CalicoResource[]> {
       throw new Error(
         `${file}: ${item.kind ?? "a resource without kind"} of ${item.apiVersion ?? "no apiVersion"} is not a Calico resource`,
       );
+    const { spec } = item as WorkloadEndpoint;
+    if (item.kind === "WorkloadEndpoint" && spec)
+      item.metadata = { name: endpointName(spec), ...item.metadata };
     if (!item.metadata?.name) throw new Error(`${file}: a ${item.kind} has no name`);
     found.push({ kind, object: item });
   };
@@ -100,7 +149,10 @@ export async function replaceResource(
   namespace: string,
 ): Promise<void> {
   const target = targetOf(kind, object.metadata.name!, object.metadata.namespace ?? namespace);
-  const { metadata } = await api.get<KubeObject>(target);
+  const { metadata } = await api.get<KubeObject>(target).catch((error: unknown) => {
+    if (error instanceof InvalidValueError) return object;
+    throw error;
+  });
   const { labels, annotations } = { ...metadata, ...object.metadata };
   const resourceVersion = object.metadata.resourceVersion ?? metadata.resourceVersion;
   const next = {

@@ -4,7 +4,7 @@ import { command, UsageError } from "../model/flags.ts";
 import {
   clusterFlags,
   filename,
-  openCluster,
+  openDatastore,
   readResources,
   successMessage,
   targetOf,
@@ -33,7 +33,8 @@ export default command({
             namespace: metadata.namespace,
           }))
         : names.map((name) => ({ kind: kindNamed(kindName), name, namespace: undefined }));
-    const api = await openCluster(o);
+    await using datastore = await openDatastore(o);
+    const { api } = datastore;
     for (const { kind, name, namespace } of found)
       await api.delete(targetOf(kind, name, namespace ?? o.namespace));
     process.stdout.write(

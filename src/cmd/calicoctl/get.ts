@@ -4,7 +4,14 @@ import { kindNamed, rowsOf } from "../../calico/ctl/kinds.ts";
 import { resource } from "../../client/resources.ts";
 import { formatColumns } from "../../platform/text-table.ts";
 import { bool, choice, command, UsageError } from "../model/flags.ts";
-import { clusterFlags, openCluster, targetOf } from "./common.ts";
+import { clusterFlags, openDatastore, targetOf } from "./common.ts";
+
+const exported = (metadata: KubeObject["metadata"]): object =>
+  Object.fromEntries(
+    Object.entries(metadata).filter(([field]) =>
+      ["name", "namespace", "labels", "annotations"].includes(field),
+    ),
+  );
 
 export default command({
   name: "calicoctl get",
@@ -21,13 +28,18 @@ export default command({
   flags: {
     ...clusterFlags,
     "all-namespaces": { ...bool(false, "list resources in all namespaces"), short: "A" },
+    export: bool(
+      false,
+      "leave out the metadata that the datastore sets, so that the output can be applied",
+    ),
     output: { ...choice(["ps", "wide", "yaml", "json"], "ps", "output format"), short: "o" },
   },
   async run(o, [kindName, ...names]) {
     if (kindName === undefined)
       throw new UsageError("calicoctl get needs a kind: calicoctl get ippools");
     const kind = kindNamed(kindName);
-    const api = await openCluster(o);
+    await using datastore = await openDatastore(o);
+    const { api } = datastore;
     const isClusterWide = !kind.collection.namespaced || o["all-namespaces"];
     const found: readonly KubeObject[] =
       names.length > 0
@@ -38,6 +50,7 @@ export default command({
             .items;
     const items = found.map((object) => ({
       ...object,
+      metadata: o.export ? exported(object.metadata) : object.metadata,
       apiVersion: `${kind.collection.group}/${kind.collection.version}`,
       kind: kind.collection.kind,
     }));

@@ -1,29 +1,30 @@
 // `kubun calicoctl ipam check`: checks that IPAM blocks, handles and pods agree.
 import { ipamBlocks, ipamHandles, ipPools } from "../../calico/ipam/model/resources.ts";
 import { checkAddresses } from "../../calico/ipam/report.ts";
-import { pods, resource } from "../../client/resources.ts";
-import { apiFlags } from "../model/api-config.ts";
+import { resource } from "../../client/resources.ts";
 import { command } from "../model/flags.ts";
-import { openCluster } from "./common.ts";
+import { datastoreFlags, openDatastore } from "./common.ts";
 
 export default command({
   name: "calicoctl ipam check",
   summary: "Checks Calico IPAM for leaked addresses and for pod addresses without an allocation",
   examples: [["kubun calicoctl ipam check", "Compare allocations with the addresses of pods"]],
-  flags: apiFlags,
+  flags: datastoreFlags,
   async run(o) {
-    const api = await openCluster(o);
+    await using datastore = await openDatastore(o);
+    const { api } = datastore;
     const [blocks, handles, pools, all] = await Promise.all([
       resource(api, ipamBlocks).list(),
       resource(api, ipamHandles).list(),
       resource(api, ipPools).list(),
-      resource(api, pods).list(),
+      datastore.workloads(),
     ]);
     const report = checkAddresses({
       pools: pools.items,
       blocks: blocks.items,
       handles: handles.items,
-      pods: all.items,
+      pods: all,
+      hasContainers: datastore.storesEndpoints,
     });
     const lists: [names: readonly string[], each: string, all: string][] = [
       [report.leaked, "leaked", "IPs that are allocated in IPAM but not actually in use."],

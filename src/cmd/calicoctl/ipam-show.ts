@@ -10,10 +10,9 @@ import {
 import { type Utilization, utilization } from "../../calico/ipam/report.ts";
 import { resource } from "../../client/resources.ts";
 import { formatBorderedTable } from "../../platform/text-table.ts";
-import { apiFlags } from "../model/api-config.ts";
 import { bool, command, text, UsageError } from "../model/flags.ts";
 import { tableColumns } from "../model/table-columns.ts";
-import { openCluster } from "./common.ts";
+import { datastoreFlags, openDatastore } from "./common.ts";
 
 const withPercentage = (part: bigint, { total }: Utilization) =>
   `${part} (${Math.round((100 * Number(part)) / Number(total))}%)`;
@@ -53,12 +52,13 @@ export default command({
     ["kubun calicoctl ipam show --ip 10.244.0.5", "Show which pod has an address"],
   ],
   flags: {
-    ...apiFlags,
+    ...datastoreFlags,
     ip: text("ADDRESS", "", "show the allocation of this IP address"),
     "show-blocks": bool(false, "also show each block of the pools"),
   },
   async run(o) {
-    const api = await openCluster(o);
+    await using datastore = await openDatastore(o);
+    const { api } = datastore;
     const blocks = (await resource(api, ipamBlocks).list()).items;
     if (o.ip !== "") {
       process.stdout.write(ownerOf(o.ip, blocks));

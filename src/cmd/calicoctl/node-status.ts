@@ -1,11 +1,14 @@
 // `kubun calicoctl node status`: a node's peers, as upstream prints them.
-import { existsSync } from "node:fs";
+import { statSync } from "node:fs";
 import { join } from "node:path";
 import { sendCommand } from "../../calico/bgp/control/client.ts";
 import { nodeStatus } from "../../calico/bgp/control/node-status.ts";
 import { bgpOptions } from "../../calico/bgp/settings.ts";
+import { needsRoot } from "../../cluster/model/sudo.ts";
 import { type ClusterSelector, clusterFlags, locateCluster } from "../model/find-cluster.ts";
 import { command, text } from "../model/flags.ts";
+
+const isDenied = (error: unknown): boolean => (error as NodeJS.ErrnoException).code === "EACCES";
 
 /**
  * The BGP control socket of the cluster's first node if it runs Calico, and otherwise upstream's
@@ -15,7 +18,9 @@ async function socketOf(choice: ClusterSelector, flagValue: string): Promise<str
   if (flagValue !== bgpOptions.controlSocket.fallback) return flagValue;
   const { runDir } = (await locateCluster(choice)).dir.read() ?? {};
   const clusterSocket = runDir && join(runDir, "calico.ctl");
-  return clusterSocket && existsSync(clusterSocket) ? clusterSocket : flagValue;
+  return clusterSocket && statSync(clusterSocket, { throwIfNoEntry: false })
+    ? clusterSocket
+    : flagValue;
 }
 
 export default command({
@@ -37,6 +42,8 @@ export default command({
       );
       return 0;
     } catch (error) {
+      if (isDenied(error))
+        throw needsRoot("calicoctl node status needs root to query the BGP speaker");
       process.stdout.write("Calico process is not running.\n");
       process.stderr.write(`${(error as Error).message}\n`);
       return 1;

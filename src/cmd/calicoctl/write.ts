@@ -7,7 +7,7 @@ import {
   clusterFlags,
   createResource,
   filename,
-  openCluster,
+  openDatastore,
   readResources,
   replaceResource,
   strictValidation,
@@ -26,7 +26,8 @@ export const create = command({
   },
   async run(o) {
     const resources = await readResources(o.filename);
-    const api = await openCluster(o);
+    await using datastore = await openDatastore(o);
+    const { api } = datastore;
     const created = [];
     for (const resource of resources)
       try {
@@ -47,7 +48,8 @@ export const replace = command({
   flags: { ...clusterFlags, filename },
   async run(o) {
     const resources = await readResources(o.filename);
-    const api = await openCluster(o);
+    await using datastore = await openDatastore(o);
+    const { api } = datastore;
     for (const resource of resources) await replaceResource(api, resource, o.namespace);
     const kinds = resources.map(({ kind }) => kind);
     process.stdout.write(successMessage("replaced", kinds));
@@ -85,7 +87,8 @@ export const patch = command({
       throw new UsageError(`--patch is not JSON: ${(error as Error).message}`);
     }
     const kind = kindNamed(kindName);
-    await (await openCluster(o)).patch(
+    await using datastore = await openDatastore(o);
+    await datastore.api.patch(
       targetOf(kind, name, o.namespace),
       o.type === "json" ? "json" : "merge",
       body,
@@ -112,7 +115,8 @@ export const label = command({
     if (kindName === undefined || name === undefined || !key || o.remove !== (value === undefined))
       throw new UsageError("calicoctl label needs a kind, a name, and KEY=VALUE or KEY --remove");
     const kind = kindNamed(kindName);
-    const api = await openCluster(o);
+    await using datastore = await openDatastore(o);
+    const { api } = datastore;
     const target = targetOf(kind, name, o.namespace);
     const object = await api.get<KubeObject>(target);
     const { [key]: before, ...labels } = object.metadata.labels ?? {};
@@ -122,10 +126,12 @@ export const label = command({
       throw new Error(
         `${kind.collection.kind} ${name} already has the label ${key}: use --overwrite`,
       );
-    await api.update(target, {
+    const { metadata } = await api.update(target, {
       ...object,
       metadata: { ...object.metadata, labels: o.remove ? labels : { ...labels, [key]: value } },
     });
+    if (metadata.labels?.[key] !== value)
+      throw new Error(`the label ${key} is reserved, and calicoctl cannot change it`);
     process.stdout.write(
       `Successfully ${o.remove ? `removed label ${key} from` : `set label ${key} on`} ${kindName} ${name}\n`,
     );

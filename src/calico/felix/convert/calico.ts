@@ -129,7 +129,7 @@ function portMatch(port: number | string): PortMatch {
   return { first, last };
 }
 
-function protocolOf(name: number | string): number {
+export function protocolOf(name: number | string): number {
   const key = String(name).toLowerCase();
   if (Object.hasOwn(protocols, key)) return protocols[key]!;
   if (!/^\d{1,3}$/.test(key) || Number(key) > 255)

@@ -32,7 +32,7 @@ import {
 } from "../model/types.ts";
 
 /** Calico's order for Kubernetes policies in the default tier. */
-const ORDER = 1000;
+export const ORDER = 1000;
 
 const inNamespace = (namespace: string): Selector => ({
   op: "in",

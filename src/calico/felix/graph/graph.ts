@@ -11,6 +11,7 @@ import {
   type EntityMatch,
   type Member,
   type Policy,
+  profileTier,
   type Rule,
   type Stage,
   type Tier,
@@ -53,7 +54,7 @@ interface ActivePolicy {
   readonly ports: readonly string[];
 }
 
-const builtinTiers: ReadonlyMap<string, Tier> = new Map(
+export const builtinTiers: ReadonlyMap<string, Tier> = new Map(
   [
     { name: ADMIN_TIER, order: 1000, defaultAction: "pass" as const },
     { name: DEFAULT_TIER, order: 1_000_000, defaultAction: "deny" as const },
@@ -345,6 +346,14 @@ export class Graph {
       ingress: this.#tiersOf(policies, "ingress"),
       egress: this.#tiersOf(policies, "egress"),
     };
+    if (member.profiles && stage === "local") {
+      const last = {
+        tier: profileTier,
+        policies: member.profiles.flatMap((name) => this.#policies.get(name)?.policy ?? []),
+      };
+      applied.ingress.push(last);
+      applied.egress.push(last);
+    }
     this.#endpointCache.set(`${stage} ${key}`, applied);
     return applied;
   }

@@ -94,6 +94,11 @@ export interface Member {
   readonly nets?: readonly Network[];
   readonly ports?: readonly NamedPort[];
   readonly host?: HostInterface;
+  /**
+   * The policies of the endpoint's profiles, in order. They decide what no tier has, and deny by
+   * default. Absent if the datastore stores no profiles.
+   */
+  readonly profiles?: readonly string[];
 }
 
 export const protocols: Readonly<Record<string, number>> = {
@@ -127,3 +132,5 @@ export const DEFAULT_TIER = "default";
 /** The tiers of ClusterNetworkPolicies. */
 export const ADMIN_TIER = "kube-admin";
 export const BASELINE_TIER = "kube-baseline";
+/** Follows all tiers. No Tier can have its name. */
+export const profileTier: Tier = { name: "(profiles)", defaultAction: "deny" };

@@ -98,6 +98,11 @@ export function policyBase(
     `${ip} ${addressField} vmap @${map}`,
     ...dropUnknownPods(addressField),
   ];
+  // Before nft 1.0.3, a set cannot hold patterns of interface names.
+  const forEachPattern = (rule: string): string[] => {
+    const others = rule.includes(`"${bridge}"`) ? (guards.otherInterfaces ?? []) : [];
+    return [rule, ...others.map((pattern) => rule.replaceAll(`"${bridge}"`, `"${pattern}"`))];
+  };
   const host = hasHostEndpoints
     ? hostBase(family, NDP_AND_MLD_MATCH, bridge, failsafe)
     : { maps: {}, chains: [] };
@@ -142,6 +147,6 @@ export function policyBase(
       },
       ...(bridge ? guardChains(family, NDP_AND_MLD_MATCH, bridge, guards) : []),
       ...host.chains,
-    ],
+    ].map((chain) => ({ ...chain, rules: chain.rules.flatMap(forEachPattern) })),
   };
 }

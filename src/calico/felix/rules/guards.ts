@@ -9,6 +9,8 @@ export interface PodGuards {
   readonly dropIpip?: boolean;
   /** Drops VXLAN packets that pods send to this UDP port. */
   readonly vxlanPort?: number;
+  /** Further patterns of workload interfaces, such as "tap*". */
+  readonly otherInterfaces?: readonly string[];
 }
 
 export const hasGuards = (guards: PodGuards): boolean => Object.values(guards).some(Boolean);

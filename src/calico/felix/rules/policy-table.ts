@@ -79,7 +79,11 @@ export class PolicyTable {
   setRoutes(routes: readonly ListedRoute[]): void {
     const { bridge, lacksFib } = this.#base;
     if (!bridge) return;
-    this.table.set("routes", routedSources(this.family, bridge, routes));
+    const patterns = [bridge, ...(this.#base.guards?.otherInterfaces ?? [])];
+    const elements = patterns.flatMap((pattern) => [
+      ...routedSources(this.family, pattern, routes).elements!,
+    ]);
+    this.table.set("routes", { elements: new Map(elements) });
     if (lacksFib) return;
     this.#base = { ...this.#base, lacksFib: true };
     this.table.setBase(policyBase(this.family, this.#base, this.#hosts.size > 0));

@@ -1,6 +1,7 @@
 // Paginated reads of all keys with a prefix.
-import type { KeyValue, StoreClient } from "../../client/etcd.ts";
-import { Buffer } from "../../platform/buffer.ts";
+
+import { Buffer } from "../platform/buffer.ts";
+import type { KeyValue, StoreClient } from "./etcd.ts";
 
 /** Keys per range response. */
 const PAGE_SIZE = 5000;

@@ -1,0 +1,184 @@
+// @integration
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { formatAddress } from "../../api/rules/ip.ts";
+import { nodes, pods, resource, serviceAccounts } from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { openEtcd } from "../../cmd/model/calico-datastore.ts";
+import { startEtcd } from "../../testing/etcd.ts";
+import { lacks } from "../../testing/needs.ts";
+import { seed, seeded } from "../../testing/seed.ts";
+import { Ipam, IpamGarbageCollector } from "../ipam/mod.ts";
+import { ipPools } from "../ipam/model/resources.ts";
+import { reorderingTransport } from "../ipam/testing.ts";
+import { podEndpoint } from "../kubernetes/workloads.ts";
+import { annotate } from "../model/annotations.ts";
+import { API_VERSION, calicoNodes, profiles, workloadEndpoints } from "../resources/workloads.ts";
+import type { CalicoDatastore } from "./model/datastore.ts";
+import { datastoreKinds } from "./model/kinds.ts";
+import { startEtcdDatastore, startKubernetesDatastore } from "./testing.ts";
+
+const hosts = ["host-1", "host-2", "host-3"];
+const sets = { ...datastoreKinds.get("networksets")!, namespace: "default" };
+const policies = datastoreKinds.get("globalnetworkpolicies")!;
+const reasonOf = (request: Promise<unknown>): Promise<string> =>
+  request.then(
+    () => "accepted",
+    (error) => error.reason,
+  );
+
+function contract(start: (stack: AsyncDisposableStack) => Promise<CalicoDatastore>): void {
+  const stack = new AsyncDisposableStack();
+  let datastore: CalicoDatastore;
+  let api: ApiTransport;
+  const create = (of: Omit<typeof policies, "schema">, name: string, spec: object) =>
+    api.create(
+      of,
+      { apiVersion: API_VERSION, kind: of.kind, metadata: { name }, spec },
+      { fieldValidation: "Strict" },
+    );
+
+  beforeAll(async () => {
+    datastore = await start(stack);
+    api = datastore.api;
+    for (const name of hosts) {
+      if (!datastore.storesEndpoints) await api.create(nodes, { metadata: { name } });
+      await datastore.registerNode(name);
+    }
+    await create(ipPools, "four", { cidr: "10.65.0.0/23", blockSize: 26 });
+    await create(ipPools, "six", { cidr: "fd65::/64" });
+  });
+  afterAll(() => stack.disposeAsync());
+
+  test("writes are compare-and-swap, and a watch reports them in order", async () => {
+    const target = { ...sets, name: "a" };
+    const { resourceVersion } = (await api.list(sets)).metadata;
+    const created = await create(sets, "a", { nets: ["10.0.0.0/8"] });
+    expect(await reasonOf(create(sets, "a", {}))).toBe("AlreadyExists");
+    const patched = await api.patch(target, "merge", { metadata: { labels: { x: "y" } } });
+    expect(patched.metadata.uid).toBe(created.metadata.uid);
+    expect(await reasonOf(api.update(target, created))).toBe("Conflict");
+    expect(
+      await reasonOf(
+        api.delete(target, {
+          preconditions: { resourceVersion: created.metadata.resourceVersion },
+        }),
+      ),
+    ).toBe("Conflict");
+    expect((await api.list(sets, { labelSelector: "x=y" })).items).toEqual([patched]);
+    expect((await api.list(sets, { labelSelector: "x=z" })).items).toEqual([]);
+    expect((await api.list({ ...sets, namespace: "other" })).items).toEqual([]);
+    await api.delete(target);
+    expect(await reasonOf(api.get(target))).toBe("NotFound");
+    const types = [];
+    for await (const { type } of api.watch(
+      sets,
+      { resourceVersion },
+      new AbortController().signal,
+    )) {
+      types.push(type);
+      if (type === "DELETED") break;
+    }
+    expect(types).toEqual(["ADDED", "MODIFIED", "DELETED"]);
+  });
+
+  test("objects get the defaults and the validation of the CRDs", async () => {
+    expect(await create(policies, "valid", {})).toMatchObject({ spec: { tier: "default" } });
+    expect(await reasonOf(create(policies, "p", { selectr: "all()" }))).toBe("BadRequest");
+    expect(await reasonOf(create(policies, "Not_A_Name", {}))).toBe("Invalid");
+    for (const rule of [
+      { action: "Permit" },
+      { action: "Allow", destination: { ports: [80] } },
+      { action: "Allow", http: {} },
+    ])
+      expect(await reasonOf(create(policies, "p", { ingress: [rule] }))).toBe("Invalid");
+    expect(
+      await reasonOf(api.patch({ ...ipPools, name: "four" }, "merge", { spec: { blockSize: 28 } })),
+    ).toBe("Invalid");
+  });
+
+  test("a Node's fields are the annotations that BGP and the tunnels read", async () => {
+    const patch = (bgp: object) =>
+      resource(api, calicoNodes).patch("host-1", "merge", {
+        metadata: { labels: { rack: "a" } },
+        spec: { bgp },
+      });
+    await annotate(api, await datastore.registerNode("host-1"), { IPv4Address: "192.0.2.1/24" });
+    expect(
+      (await patch({ routeReflectorClusterID: "244.0.0.1", asNumber: 65_001 })).spec?.bgp,
+    ).toMatchObject({ ipv4Address: "192.0.2.1/24", asNumber: 65_001 });
+    expect(await reasonOf(patch({ routeReflectorClusterID: "one" }))).toBe("Invalid");
+    await patch({ asNumber: null });
+    const { labels, annotations } = (await resource(api, nodes).get("host-1")).metadata;
+    expect(labels).toEqual({ rack: "a" });
+    expect(annotations).toEqual({
+      "projectcalico.org/IPv4Address": "192.0.2.1/24",
+      "projectcalico.org/RouteReflectorClusterID": "244.0.0.1",
+    });
+  });
+
+  test("garbage collection releases only the addresses that no workload has", async () => {
+    const ipam = new Ipam(api);
+    const namespace = "default";
+    const assign = (pod: string) =>
+      ipam.assign({ family: "IPv6", node: "host-1", handle: pod, attributes: { namespace, pod } });
+    const ip = formatAddress(await assign("web"));
+    await assign("gone");
+    const pod = {
+      metadata: { name: "web", namespace },
+      spec: { nodeName: "host-1", containers: [{ name: "c", image: "i" }] },
+    };
+    if (datastore.storesEndpoints)
+      await api.create(
+        { ...workloadEndpoints, namespace },
+        podEndpoint(pod, {
+          node: "host-1",
+          endpoint: "eth0",
+          interfaceName: "cali1",
+          ipNetworks: [`${ip}/128`],
+        }),
+      );
+    else {
+      await api.create({ ...serviceAccounts, namespace }, { metadata: { name: "default" } });
+      await api.create({ ...pods, namespace }, pod);
+      await api.patch({ ...pods, ...pod.metadata, subresource: "status" }, "merge", {
+        status: { podIP: ip, podIPs: [{ ip }] },
+      });
+    }
+    expect(
+      (await resource(api, workloadEndpoints, namespace).get("host--1-k8s-web-eth0")).spec
+        .ipNetworks,
+    ).toEqual([`${ip}/128`]);
+    const collector = new IpamGarbageCollector(api, ipam, "host-1", datastore.workloads);
+    expect([await collector.collect(0), await collector.collect(1)]).toEqual([0, 1]);
+    expect(await ipam.addressesOf("web")).toHaveLength(1);
+  });
+
+  test("the default-allow profile is built in", async () => {
+    const target = { ...profiles, name: "projectcalico-default-allow" };
+    expect((await api.list(profiles)).items).toContainEqual(await api.get(target));
+    expect(await reasonOf(api.delete(target))).toBe("BadRequest");
+  });
+
+  test("200 concurrent allocations on three hosts give no address twice, although responses are lost", async () => {
+    const lossy = reorderingTransport(api, seeded(seed), 0.02);
+    const clients = Array.from({ length: 6 }, () => new Ipam(lossy));
+    const results = await Promise.allSettled(
+      Array.from({ length: 200 }, (_, i) =>
+        clients[i % 6]!.assign({ family: "IPv4", node: hosts[i % 3]!, handle: `c${i}` }),
+      ),
+    );
+    const addresses = results.flatMap((result) =>
+      result.status === "fulfilled" ? [result.value.value] : [],
+    );
+    expect(addresses.length).toBeGreaterThan(150);
+    expect(new Set(addresses).size).toBe(addresses.length);
+  });
+}
+
+describe("kubernetes", () => contract(startKubernetesDatastore));
+describe("etcdv3 on kubun's store", () => contract(startEtcdDatastore));
+describe.skipIf(lacks("etcd"))("etcdv3 on upstream's etcd", () =>
+  contract(async (stack) =>
+    stack.use(await openEtcd({ etcdEndpoints: stack.use(await startEtcd()).endpoint })),
+  ),
+);

@@ -1,0 +1,302 @@
+// What only the etcd datastore has.
+//
+// @integration
+import { afterEach, beforeEach, expect, test } from "bun:test";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { StoreClient } from "../../client/etcd.ts";
+import { visitAll } from "../../client/etcd-prefix.ts";
+import { Informer } from "../../client/informer.ts";
+import {
+  namespaces,
+  networkPolicies,
+  nodes,
+  pods,
+  serviceAccounts,
+} from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { openEtcd } from "../../cmd/model/calico-datastore.ts";
+import { run } from "../../platform/process.ts";
+import { testPki } from "../../testing/certificates.ts";
+import { etcdctlEnv, startEtcd, startEtcdMembers } from "../../testing/etcd.ts";
+import { MemoryApi } from "../../testing/memory-api.ts";
+import { lacks } from "../../testing/needs.ts";
+import { freePorts } from "../../testing/ports.ts";
+import { eventually, until } from "../../testing/until.ts";
+import { ContainerEndpoint } from "../cni/endpoints.ts";
+import { Ipam } from "../ipam/mod.ts";
+import { Copiers } from "../kube-controllers/copiers.ts";
+import type { CalicoDatastore } from "./model/datastore.ts";
+import { datastoreKinds } from "./model/kinds.ts";
+import { datastoreSettings } from "./settings.ts";
+import { startStore } from "./testing.ts";
+
+const RESOURCES = "/calico/resources/v3/projectcalico.org";
+const policies = datastoreKinds.get("globalnetworkpolicies")!;
+
+let stack: AsyncDisposableStack;
+let raw: StoreClient;
+let datastore: CalicoDatastore;
+let api: ApiTransport;
+
+beforeEach(async () => {
+  stack = new AsyncDisposableStack();
+  const store = await startStore(stack);
+  raw = store.client();
+  datastore = stack.use(await openEtcd({ etcdEndpoints: store.address }));
+  api = datastore.api;
+});
+afterEach(() => stack.disposeAsync());
+
+const create = (plural: string, name: string, spec: object) =>
+  api.create(datastoreKinds.get(plural)!, { metadata: { name }, spec });
+const remove = (plural: string, name: string) =>
+  api.delete({ ...datastoreKinds.get(plural)!, name });
+const put = (key: string, value: string) =>
+  raw.txn([], [{ type: "put", key: Buffer.from(key), value: Buffer.from(value) }]);
+const compact = async () => raw.compact((await put("other", "")).revision);
+const errorOf = (request: Promise<unknown>): Promise<string> =>
+  request.then(() => "accepted", String);
+
+async function dump(prefix: string): Promise<Record<string, unknown>> {
+  const found: Record<string, unknown> = {};
+  await visitAll(raw, prefix, ({ key, value }) => {
+    found[Buffer.from(key).toString().slice(prefix.length)] = JSON.parse(
+      Buffer.from(value).toString(),
+    );
+  });
+  return found;
+}
+
+test("keys and values are libcalico-go's, and deleting a Node releases its addresses", async () => {
+  await create("nodes", "host-1", {});
+  await create("ippools", "pool", { cidr: "10.65.0.0/30", blockSize: 30 });
+  await create("networkpolicies", "web", { egress: [{ action: "Deny" }] });
+  await create("ipamconfigurations", "default", { strictAffinity: true });
+  await new Ipam(api).assign({ family: "IPv4", node: "host-1", handle: "lab.web" });
+  expect(await dump(RESOURCES)).toMatchObject({
+    "/ippools/pool": {
+      kind: "IPPool",
+      apiVersion: "projectcalico.org/v3",
+      spec: { ipipMode: "Never" },
+    },
+    "/networkpolicies/default/web": {
+      metadata: { annotations: { "projectcalico.org/metadata": '{"name":"web"}' } },
+      spec: { types: ["Egress"] },
+    },
+  });
+  expect(await dump("/calico/ipam/v2")).toMatchObject({
+    "/assignment/ipv4/block/10.65.0.0-30": {
+      affinity: "host:host-1",
+      affinity_claim_time: expect.any(String),
+      allocations: [0, null, null, null],
+    },
+    "/config": { strict_affinity: true, auto_allocate_blocks: true },
+    "/handle/lab.web": { block: { "10.65.0.0/30": 1 } },
+    "/host/host-1/ipv4/block/10.65.0.0-30": { state: "confirmed" },
+  });
+  await remove("nodes", "host-1");
+  expect(Object.keys(await dump("/calico/ipam/v2"))).toEqual(["/config"]);
+});
+
+test("objects that would have no effect, or conflict with others, are rejected", async () => {
+  await create("ippools", "a", { cidr: "10.65.0.0/16" });
+  expect(await errorOf(create("ippools", "b", { cidr: "10.65.1.0/24" }))).toContain(
+    "overlaps with IPPool a",
+  );
+  expect(await errorOf(create("networkpolicies", "p", { tier: "t" }))).toContain(
+    "tier t does not exist",
+  );
+  await create("tiers", "t", {});
+  await create("networkpolicies", "p", { tier: "t" });
+  expect(await errorOf(remove("tiers", "t"))).toContain("non-empty tier");
+  const spec = {
+    node: "n",
+    orchestrator: "o",
+    workload: "w",
+    endpoint: "e",
+    interfaceName: "tap0",
+  };
+  expect(await errorOf(create("workloadendpoints", "vm", spec))).toContain("expected name n-o-w-e");
+  expect(
+    await errorOf(create("workloadendpoints", "n-o-w-e", { ...spec, ipNetworks: ["10.0.0.0/8"] })),
+  ).toContain("multiple addresses");
+});
+
+const withSpec = (spec: unknown): string =>
+  JSON.stringify({ kind: policies.kind, metadata: {}, spec });
+
+test.each([
+  "",
+  "null",
+  "{",
+  "{}",
+  withSpec(7),
+  withSpec({ selector: "(all()" }),
+  withSpec({ ingress: [{ action: "Allow", destination: { ports: [80] } }] }),
+])("the invalid value %p leaves the last valid policy in force", async (value) => {
+  const key = `${RESOURCES}/globalnetworkpolicies/deny`;
+  const valid = await create(policies.resource, "deny", { ingress: [{ action: "Deny" }] });
+  await using informer = new Informer(api, policies);
+  informer.start();
+  await informer.synced;
+  await put(key, value);
+  await put(`${key}-new`, value);
+  const later = await create(policies.resource, "later", {});
+  await until("the next event", () => informer.lister.get("later"));
+  expect(informer.lister.list()).toEqual([valid, later]);
+  expect((await api.list(policies)).items).toEqual([valid, later]);
+  await compact();
+  expect(await errorOf(api.list(policies))).toContain(key);
+  await remove(policies.resource, "deny");
+  await eventually(() => expect(informer.lister.list()).toEqual([later]));
+});
+
+test("a compacted watch resynchronizes", async () => {
+  await create(policies.resource, "old", {});
+  const compacted = Promise.withResolvers<void>();
+  const delayed: ApiTransport = {
+    ...api,
+    async *watch(target, options, signal) {
+      await compacted.promise;
+      yield* api.watch(target, options, signal);
+    },
+  };
+  await using informer = new Informer(delayed, policies);
+  informer.start();
+  await informer.synced;
+  await remove(policies.resource, "old");
+  const created = await create(policies.resource, "new", {});
+  await compact();
+  compacted.resolve();
+  await eventually(() => expect(informer.lister.list()).toEqual([created]));
+});
+
+test("kube-controllers copies policies, namespaces, ServiceAccounts and labels, and leaves other objects alone", async () => {
+  const cluster = new MemoryApi();
+  const metadata = { name: "web", namespace: "shop", labels: { a: "b" } };
+  const pod = { metadata, spec: { containers: [] } };
+  await cluster.create(namespaces, { metadata: { name: "shop", labels: { a: "b" } } });
+  await cluster.create(nodes, { metadata: { name: "kube-1", labels: { a: "b" } } });
+  await cluster.create({ ...serviceAccounts, namespace: "shop" }, { metadata });
+  await cluster.create(
+    { ...pods, namespace: "shop" },
+    { ...pod, metadata: { ...metadata, labels: { a: "changed" } } },
+  );
+  const ports = Array.from({ length: 60 }, (_, i) => ({ port: i + 1 }));
+  await cluster.create(
+    { ...networkPolicies, namespace: "shop" },
+    { metadata, spec: { podSelector: { matchLabels: { a: "b" } }, ingress: [{ ports }] } },
+  );
+  await datastore.registerNode("n1", "kube-1");
+  await datastore.registerNode("plain");
+  await create("profiles", "kns.deleted", {});
+  await create("profiles", "lab", {});
+  const args = { K8S_POD_NAMESPACE: "shop", K8S_POD_NAME: "web" };
+  const sandbox = (containerId: string) =>
+    new ContainerEndpoint(api, "n1", {
+      command: "ADD",
+      containerId,
+      args,
+      ifName: "eth0",
+      netns: "",
+      config: { type: "calico" },
+    });
+  for (const id of ["old", "new"]) await sandbox(id).write({ interfaceName: "cali1" }, pod);
+  await sandbox("old").remove();
+
+  const copiers = stack.adopt(new Copiers(cluster, api), (running) => running.stop());
+  await copiers.start();
+  await eventually(async () =>
+    expect(await dump(RESOURCES)).toMatchObject({
+      "/profiles/kns.shop": { spec: { labelsToApply: { "pcns.a": "b" } } },
+      "/profiles/ksa.shop.web": { spec: { labelsToApply: { "pcsa.a": "b" } } },
+      "/networkpolicies/shop/knp.default.web": {
+        spec: { order: 1000, selector: "projectcalico.org/orchestrator == 'k8s' && a == 'b'" },
+      },
+      "/workloadendpoints/shop/n1-k8s-web-eth0": { metadata: { labels: { a: "changed" } } },
+      "/nodes/n1": { metadata: { labels: { a: "b" } } },
+    }),
+  );
+  await cluster.delete({ ...networkPolicies, ...metadata });
+  await cluster.delete({ ...nodes, name: "kube-1" });
+  await eventually(async () => {
+    const keys = Object.keys(await dump(RESOURCES)).filter((key) => /^\/(n|p|w)/.test(key));
+    expect(keys).toEqual([
+      "/nodes/plain",
+      "/profiles/kns.shop",
+      "/profiles/ksa.shop.web",
+      "/profiles/lab",
+    ]);
+  });
+});
+
+test.skipIf(lacks("etcd"))(
+  "the client passes over a dead endpoint, and presents its certificate",
+  async () => {
+    const dir = stack.adopt(mkdtempSync(join(tmpdir(), "kubun-calico-")), (path) =>
+      rmSync(path, { recursive: true }),
+    );
+    const pki = testPki();
+    const { cert, key } = pki.issue("calico");
+    for (const [name, pem] of Object.entries({ ca: pki.ca, cert, key }))
+      writeFileSync(join(dir, name), pem);
+    await using etcd = await startEtcd(
+      [
+        "--client-cert-auth",
+        `--trusted-ca-file=${dir}/ca`,
+        `--cert-file=${dir}/cert`,
+        `--key-file=${dir}/key`,
+      ],
+      "https",
+    );
+    const env = {
+      ETCD_ENDPOINTS: `https://127.0.0.1:${freePorts(1)}, https://${etcd.endpoint}`,
+      CALICO_ETCD_CA_CERT_FILE: `${dir}/ca`,
+    };
+    await using secure = await openEtcd(
+      datastoreSettings(env, { etcd_cert_file: `${dir}/cert`, etcd_key_file: `${dir}/key` }),
+    );
+    expect((await secure.registerNode("n1")).metadata.name).toBe("n1");
+  },
+);
+
+test.skipIf(lacks("etcd", "etcdctl"))(
+  "a user's watch continues after etcd has restarted and revoked its token",
+  async () => {
+    await using etcd = await startEtcdMembers(1);
+    const ETCD_ENDPOINTS = etcd.endpoints.join();
+    const etcdctl = async (line: string) =>
+      expect(
+        (
+          await run(["etcdctl", "--endpoints", ETCD_ENDPOINTS, ...line.split(" ")], {
+            env: { ...process.env, ...etcdctlEnv },
+          })
+        ).code,
+      ).toBe(0);
+    for (const line of [
+      "user add root:root",
+      "user add calico:secret",
+      "role add calico",
+      "role grant-permission calico --prefix readwrite /calico/",
+      "user grant-role calico calico",
+      "auth enable",
+    ])
+      await etcdctl(line);
+    await using user = await openEtcd(
+      datastoreSettings({ ETCD_ENDPOINTS, ETCD_USERNAME: "calico", ETCD_PASSWORD: "secret" }),
+    );
+    await using informer = new Informer(user.api, nodes);
+    informer.start();
+    await informer.synced;
+    await etcdctl("--user root:root auth disable");
+    await etcdctl("auth enable");
+    await etcd.kill(0);
+    etcd.start(0);
+    await eventually(() =>
+      etcdctl(`--user root:root put ${RESOURCES}/nodes/n1 {"kind":"Node","metadata":{}}`),
+    );
+    await until("the node", () => informer.lister.get("n1"));
+  },
+);

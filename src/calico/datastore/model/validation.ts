@@ -1,0 +1,180 @@
+// Defaults and validates objects that no API server checks: by the schemas of the CRDs, and by the
+// rules of upstream's client (libcalico-go's clientv3).
+import { shapeMismatches } from "../../../api/config/shape.ts";
+import { copy } from "../../../api/equal.ts";
+import { dns1123Subdomain } from "../../../api/names.ts";
+import type { KubeObject } from "../../../api/object.ts";
+import { addressBits } from "../../../api/rules/ip.ts";
+import { badRequest, type FieldError, invalid } from "../../../api/status.ts";
+import type { WriteOptions } from "../../../client/transport.ts";
+import { bgpNode } from "../../bgp/config/node.ts";
+import {
+  type CalicoHostEndpoint,
+  type CalicoNetworkSet,
+  type CalicoPolicy,
+  calicoPolicy,
+  checkHostEndpoint,
+  network,
+} from "../../felix/convert/calico.ts";
+import { profilePolicy, workloadMember } from "../../felix/convert/workloads.ts";
+import { NAMESPACE, ORCHESTRATOR } from "../../felix/model/types.ts";
+import type { IpPool } from "../../ipam/model/resources.ts";
+import { toKubernetesNode } from "../../kubernetes/nodes.ts";
+import { POLICY_PREFIX } from "../../kubernetes/policies.ts";
+import type { Schema } from "../../resources/schema.ts";
+import { endpointName, type WorkloadEndpoint, workloadField } from "../../resources/workloads.ts";
+import { type DatastoreKind, isTieredPolicy } from "./kinds.ts";
+
+/** The API server's handling of a CRD's schema. */
+export interface CompiledSchema {
+  prune(object: KubeObject): string[];
+  setDefaults(object: KubeObject): void;
+  validate(object: KubeObject, old?: KubeObject): readonly FieldError[];
+  validateMetadata(
+    object: KubeObject,
+    nameErrors: (name: string) => string[],
+  ): readonly FieldError[];
+}
+
+export type CompileSchema = (schema: Schema) => CompiledSchema;
+
+export const fieldError = (field: string, message: string): FieldError => ({
+  reason: "FieldValueInvalid",
+  field,
+  message,
+});
+
+function checkEndpoint(endpoint: WorkloadEndpoint): void {
+  const { metadata, spec } = endpoint;
+  const field = workloadField(spec.orchestrator);
+  if (!spec[field])
+    throw new RangeError(`${field} is required with the orchestrator ${spec.orchestrator}`);
+  if (metadata.name !== endpointName(spec))
+    throw new RangeError(
+      `the name must follow from node, orchestrator, ${field} and endpoint: expected name ${endpointName(spec)}`,
+    );
+  for (const text of spec.ipNetworks ?? []) {
+    const { family, prefix } = network(text);
+    if (prefix !== addressBits(family))
+      throw new RangeError(`IP network ${text} contains multiple addresses`);
+  }
+  workloadMember(endpoint);
+}
+
+/** Finds what a schema cannot, such as unbalanced parentheses, by reading as Felix and BGP do. */
+function conversionErrors(kind: string, object: KubeObject): FieldError[] {
+  try {
+    if (isTieredPolicy(kind)) calicoPolicy(object as CalicoPolicy);
+    if (kind === "Profile") profilePolicy(object);
+    if (kind === "HostEndpoint") checkHostEndpoint(object as CalicoHostEndpoint);
+    if (kind === "WorkloadEndpoint") checkEndpoint(object as WorkloadEndpoint);
+    if (kind === "Node") bgpNode(toKubernetesNode(object), 1);
+    if (kind.endsWith("NetworkSet")) (object as CalicoNetworkSet).spec?.nets?.map(network);
+    return [];
+  } catch (error) {
+    return [fieldError("spec", (error as Error).message)];
+  }
+}
+
+/** Upstream's Felix and IPAM rely on the writer for these. */
+function setClientDefaults(kind: string, object: KubeObject): void {
+  const { metadata } = object;
+  if (isTieredPolicy(kind)) {
+    const { spec } = object as CalicoPolicy;
+    if (!spec.egress?.length) spec.types ??= ["Ingress"];
+    spec.types ??= spec.ingress?.length ? ["Ingress", "Egress"] : ["Egress"];
+    metadata.labels = { ...metadata.labels, "projectcalico.org/tier": spec.tier || "default" };
+  }
+  if (kind === "WorkloadEndpoint") {
+    const { orchestrator } = (object as WorkloadEndpoint).spec;
+    metadata.labels = {
+      ...metadata.labels,
+      [NAMESPACE]: metadata.namespace!,
+      [ORCHESTRATOR]: orchestrator,
+    };
+  }
+  if (kind === "IPPool") {
+    const { spec } = object as IpPool;
+    spec.blockSize ??= spec.cidr.includes(":") ? 122 : 26;
+    spec.allowedUses ??= ["Workload", "Tunnel"];
+    spec.ipipMode ??= "Never";
+    spec.vxlanMode ??= "Never";
+  }
+}
+
+const metadataShape = {
+  name: "string",
+  namespace: "string",
+  labels: { "*": "string" },
+  annotations: { "*": "string" },
+} as const;
+
+function checkMetadataTypes({ metadata }: KubeObject): void {
+  for (const { message, isUnknownField } of shapeMismatches(metadata, metadataShape, "metadata"))
+    if (!isUnknownField) throw badRequest(message);
+}
+
+/** These bound the cost of CEL in the API server. Felix has no such limits. */
+const isSizeLimit = ({ reason, field }: FieldError): boolean =>
+  ["FieldValueTooLong", "FieldValueTooMany", "FieldValueDuplicate"].includes(reason) ||
+  field === "<nil>";
+
+export class Validator {
+  readonly #compile: CompileSchema;
+  readonly #compiled = new Map<DatastoreKind, CompiledSchema>();
+
+  constructor(compile: CompileSchema) {
+    this.#compile = compile;
+  }
+
+  /** Returns the object to store. Throws BadRequest or Invalid. */
+  forWrite(
+    kind: DatastoreKind,
+    given: KubeObject,
+    old?: KubeObject,
+    options: WriteOptions = {},
+  ): KubeObject {
+    const schema = this.#schemaOf(kind);
+    const object = copy(given) as KubeObject;
+    checkMetadataTypes(object);
+    const unknown = schema.prune(object).map((path) => `unknown field "${path}"`);
+    if (unknown.length > 0 && options.fieldValidation === "Strict")
+      throw badRequest(`strict decoding error: ${unknown.join(", ")}`);
+    schema.setDefaults(object);
+    // Kubernetes has accepted the original of a copy, which must not go unenforced for its size.
+    const isCopy = kind.kind === "NetworkPolicy" && object.metadata.name?.startsWith(POLICY_PREFIX);
+    const errors = schema.validate(object).filter((error) => !(isCopy && isSizeLimit(error)));
+    this.#check(kind, object, errors);
+    setClientDefaults(kind.kind, object);
+    // Only pools have immutable fields, which are compared with their defaults filled in.
+    const changes = old && kind.kind === "IPPool" ? schema.validate(object, old) : [];
+    const nameErrors = isCopy || kind.kind === "IPAMHandle" ? () => [] : dns1123Subdomain;
+    const others = [...changes, ...schema.validateMetadata(object, nameErrors)];
+    if (others.length > 0) throw invalid(kind, object.metadata.name ?? "", others);
+    return object;
+  }
+
+  /**
+   * Defaults a stored object in place. Throws if it is invalid. A feature that only upstream has is
+   * no reason: the components log it, and apply the rest of the object.
+   */
+  checkStored(kind: DatastoreKind, object: KubeObject): void {
+    const schema = this.#schemaOf(kind);
+    checkMetadataTypes(object);
+    schema.setDefaults(object);
+    const errors = schema
+      .validate(object)
+      .filter((error) => !isSizeLimit(error) && !error.message.includes("kubun does not support"));
+    this.#check(kind, object, errors);
+  }
+
+  #check(kind: DatastoreKind, object: KubeObject, schemaErrors: readonly FieldError[]): void {
+    const errors = schemaErrors.length > 0 ? schemaErrors : conversionErrors(kind.kind, object);
+    if (errors.length > 0) throw invalid(kind, object.metadata.name ?? "", errors);
+  }
+
+  #schemaOf(kind: DatastoreKind): CompiledSchema {
+    if (!this.#compiled.has(kind)) this.#compiled.set(kind, this.#compile(kind.schema));
+    return this.#compiled.get(kind)!;
+  }
+}

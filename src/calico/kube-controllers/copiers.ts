@@ -1,0 +1,215 @@
+// The controllers that copy Kubernetes' objects to an etcd datastore.
+import { deepEqual } from "../../api/equal.ts";
+import type { KubeObject } from "../../api/object.ts";
+import { isNotFound } from "../../api/status.ts";
+import { type Handler, InformerFactory } from "../../client/informer.ts";
+import {
+  type Collection,
+  collection,
+  keyOf,
+  namespaces,
+  networkPolicies,
+  nodes,
+  pods,
+  resource,
+  serviceAccounts,
+  splitKey,
+} from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { WorkQueue } from "../../client/workqueue.ts";
+import type { Component } from "../../platform/component.ts";
+import { logger } from "../../platform/log.ts";
+import { realClock } from "../../platform/time/clock.ts";
+import { POLICY_PREFIX, policyCopy } from "../kubernetes/policies.ts";
+import {
+  namespaceProfile,
+  podEndpointLabels,
+  serviceAccountProfile,
+} from "../kubernetes/workloads.ts";
+import {
+  ACCOUNT_PROFILE_PREFIX,
+  calicoNodes,
+  NAMESPACE_PROFILE_PREFIX,
+  type NodeResource,
+  profiles,
+  type WorkloadEndpoint,
+  workloadEndpoints,
+} from "../resources/workloads.ts";
+
+type WithSpec = KubeObject & { spec?: unknown };
+
+interface Sides {
+  cluster: InformerFactory;
+  datastore: InformerFactory;
+  /** Returns a handler that queues the keys of each changed object. */
+  queueing<T>(keysOf: (object: T) => string[]): Handler<T>;
+}
+
+/** Subscribes to both sides, and returns the function that reconciles a key. */
+type Copier = (sides: Sides) => (key: string) => Promise<void>;
+
+const INDEX = "counterpart";
+/** The labels that came from Kubernetes, so that those of `calicoctl label` can stay. */
+const KUBE_LABELS = "projectcalico.org/kube-labels";
+
+const calicoPolicies = collection<WithSpec>(
+  "projectcalico.org",
+  "v3",
+  "networkpolicies",
+  "NetworkPolicy",
+  "Namespaced",
+);
+
+/** Keeps exactly one copy of each original, among the objects whose names have the prefix. */
+function mirror<T extends KubeObject>(
+  from: Collection<T>,
+  to: Collection<WithSpec>,
+  prefix: string,
+  convert: (original: T) => WithSpec,
+): Copier {
+  return ({ cluster, datastore, queueing }) => {
+    const copyKeys = (original: T): string[] => [keyOf(convert(original))];
+    const originals = cluster.for(from).addIndex(INDEX, copyKeys);
+    const copies = datastore.for(to);
+    originals.on(queueing(copyKeys));
+    copies.on(queueing((copy) => (copy.metadata.name!.startsWith(prefix) ? [keyOf(copy)] : [])));
+    return async (key) => {
+      const { name, namespace } = splitKey(key);
+      const api = resource(datastore.transport, to, namespace);
+      const [desired] = originals.lister.byIndex(INDEX, key).map(convert);
+      const current = copies.lister.get(key);
+      if (!desired) {
+        if (current) await api.delete(name);
+      } else if (!current) await api.create(desired);
+      else if (!deepEqual(current.spec, desired.spec))
+        await api.update({
+          ...desired,
+          metadata: { ...current.metadata, resourceVersion: undefined },
+        });
+    };
+  };
+}
+
+/** The CNI plugin creates and deletes the endpoints. */
+const podLabels: Copier = ({ cluster, datastore, queueing }) => {
+  const podKeys = ({ metadata, spec }: WorkloadEndpoint): string[] =>
+    spec?.orchestrator === "k8s" ? [`${metadata.namespace}/${spec.pod}`] : [];
+  const allPods = cluster.for(pods);
+  const endpoints = datastore.for(workloadEndpoints).addIndex(INDEX, podKeys);
+  allPods.on(queueing((pod) => [keyOf(pod)]));
+  endpoints.on(queueing(podKeys));
+  return async (key) => {
+    const pod = allPods.lister.get(key);
+    if (!pod) return;
+    const labels = podEndpointLabels(pod);
+    const api = resource(datastore.transport, workloadEndpoints, pod.metadata.namespace);
+    for (const endpoint of endpoints.lister.byIndex(INDEX, key))
+      if (!deepEqual(endpoint.metadata.labels, labels))
+        await api.update({ ...endpoint, metadata: { ...endpoint.metadata, labels } });
+  };
+};
+
+function withKubernetesLabels(
+  node: NodeResource,
+  copied: Record<string, string> = {},
+): NodeResource {
+  const labels = { ...node.metadata.labels };
+  for (const key of Object.keys(JSON.parse(node.metadata.annotations?.[KUBE_LABELS] ?? "{}") ?? {}))
+    delete labels[key];
+  const annotations = { ...node.metadata.annotations, [KUBE_LABELS]: JSON.stringify(copied) };
+  return { ...node, metadata: { ...node.metadata, labels: { ...labels, ...copied }, annotations } };
+}
+
+/** Follows the labels and the deletion of nodes. Hosts outside Kubernetes are left alone. */
+const kubernetesNodes: Copier = ({ cluster, datastore, queueing }) => {
+  const namesOf = ({ spec }: NodeResource): string[] =>
+    (spec?.orchRefs ?? []).flatMap(({ orchestrator, nodeName }) =>
+      orchestrator === "k8s" && nodeName ? [nodeName] : [],
+    );
+  const originals = cluster.for(nodes);
+  const copies = datastore.for(calicoNodes).addIndex(INDEX, namesOf);
+  originals.on(queueing((node) => [keyOf(node)]));
+  copies.on(queueing(namesOf));
+  const api = resource(datastore.transport, calicoNodes);
+  return async (name) => {
+    // Deleting a node releases its addresses, so a cache that may be behind must not decide it.
+    const original =
+      originals.lister.get(name) ??
+      (await resource(cluster.transport, nodes)
+        .get(name)
+        .catch((error: unknown) => (isNotFound(error) ? undefined : Promise.reject(error))));
+    for (const node of copies.lister.byIndex(INDEX, name)) {
+      const desired = original && withKubernetesLabels(node, original.metadata.labels);
+      if (!desired) await api.delete(node.metadata.name!);
+      else if (!deepEqual(desired, node)) await api.update(desired);
+    }
+  };
+};
+
+const namespaceProfiles = mirror(namespaces, profiles, NAMESPACE_PROFILE_PREFIX, namespaceProfile);
+
+/** By their names in upstream's ENABLED_CONTROLLERS. */
+export const copiers: Readonly<Record<string, Copier>> = {
+  policy: mirror(networkPolicies, calicoPolicies, POLICY_PREFIX, policyCopy),
+  namespace: namespaceProfiles,
+  profile: namespaceProfiles,
+  serviceaccount: mirror(serviceAccounts, profiles, ACCOUNT_PROFILE_PREFIX, serviceAccountProfile),
+  workloadendpoint: podLabels,
+  node: kubernetesNodes,
+};
+
+export class Copiers implements Component {
+  readonly name = "calico-kube-controllers";
+  readonly #cluster: InformerFactory;
+  readonly #datastore: InformerFactory;
+  readonly #queues: WorkQueue[];
+  #notReadyReason: string | undefined = "waiting for the caches to sync";
+
+  constructor(
+    cluster: ApiTransport,
+    datastore: ApiTransport,
+    enabled: readonly string[] = Object.keys(copiers),
+  ) {
+    this.#cluster = new InformerFactory(cluster);
+    this.#datastore = new InformerFactory(datastore);
+    const names = new Map(
+      enabled.filter((name) => name in copiers).map((name) => [copiers[name]!, name]),
+    );
+    this.#queues = Array.from(names, ([copier, name]) => this.#queueOf(name, copier));
+  }
+
+  #queueOf(name: string, copier: Copier): WorkQueue {
+    const queue = new WorkQueue(name, (key) => reconcile(key), {
+      clock: realClock,
+      log: logger(this.name),
+    });
+    const reconcile = copier({
+      cluster: this.#cluster,
+      datastore: this.#datastore,
+      queueing<T>(keysOf: (object: T) => string[]): Handler<T> {
+        const add = (object: T): void => {
+          for (const key of keysOf(object)) queue.add(key);
+        };
+        return { add, update: (_, object) => add(object), delete: add };
+      },
+    });
+    return queue;
+  }
+
+  async start(): Promise<void> {
+    this.#cluster.start();
+    this.#datastore.start();
+    await Promise.all([this.#cluster.synced(), this.#datastore.synced()]);
+    for (const queue of this.#queues) queue.start();
+    this.#notReadyReason = undefined;
+  }
+
+  notReady(): string | undefined {
+    return this.#cluster.trouble ?? this.#datastore.trouble ?? this.#notReadyReason;
+  }
+
+  async stop(): Promise<void> {
+    this.#notReadyReason = "stopped";
+    await Promise.all([this.#cluster, this.#datastore, ...this.#queues].map((part) => part.stop()));
+  }
+}
