@@ -7,6 +7,10 @@ import { lacks } from "../testing/needs.ts";
 import { eventually, until } from "../testing/until.ts";
 import { addressIn, recipe, startHosts } from "./testing/hosts.ts";
 
+/** Go leaves out this field if it is false. */
+const asGoWrites = (field: string, value: unknown): unknown =>
+  field === "disableBGPExport" && !value ? undefined : value;
+
 const programs = process.env.KUBUN_CALICO;
 
 test.skipIf(
@@ -95,15 +99,15 @@ test.skipIf(
     await one.sh(addMachine!);
     await one.sh(recipe("reference/calico.md", "### Route reflectors")[0]!);
     const specs = async (program: string, kind: string): Promise<object> => {
-      const { items } = JSON.parse(await one.sh(`${program} get ${kind} -o json`)) as {
+      const { items } = JSON.parse(await one.sh(`${program} get ${kind} -o json`), asGoWrites) as {
         items: { metadata: { name: string }; spec: object }[];
       };
       expect(items, kind).not.toBeEmpty();
       return Object.fromEntries(items.map(({ metadata, spec }) => [metadata.name, spec]));
     };
-    for (const kind of "ippool node wep profile gnp hep tier bgppeer bgpconfig felixconfig ipreservation".split(
-      " ",
-    )) {
+    const kinds =
+      "ippool node wep profile gnp hep tier bgppeer bgpconfig felixconfig ipreservation";
+    for (const kind of kinds.split(" ")) {
       const ours = await specs("kubun calicoctl", kind);
       expect(await specs(upstream, kind)).toMatchObject(ours);
       // To set a label, upstream validates the whole object, and writes it in its own way.

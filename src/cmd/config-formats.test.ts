@@ -12,6 +12,7 @@ import { Authentication } from "../apiserver/auth/tokens/mod.ts";
 import { Authorization } from "../apiserver/auth/webhooks/mod.ts";
 import { Encryption } from "../apiserver/encryption/mod.ts";
 import { FileSource } from "../calico/bgp/config/source.ts";
+import { readCalicoApiConfig } from "../calico/datastore/config-file.ts";
 import { readAcceptances } from "../check/run/settings.ts";
 import { loadKubeconfig } from "../client/kubeconfig.ts";
 import { auditFlags, auditOptions } from "../cluster/components/apiserver/audit-flags.ts";
@@ -301,6 +302,16 @@ plugins:
 `,
     read: (file) => readAdmissionConfig(file, readTextFile, defaultGates),
     expected: { ImagePolicyWebhook: { defaultAllow: false } },
+  },
+  CalicoAPIConfig: {
+    text: `apiVersion: projectcalico.org/v3
+kind: CalicoAPIConfig
+metadata:
+spec:
+  etcdEndpoints: http://127.0.0.1:2379
+`,
+    read: readCalicoApiConfig,
+    expected: { etcdEndpoints: "http://127.0.0.1:2379" },
   },
   CredentialProviderConfig: {
     text: `apiVersion: kubelet.config.k8s.io/v1
