@@ -1,6 +1,6 @@
 import { encodeArchive } from "../cluster/backup/archive.ts";
 import { backupName, backupsToPrune, openLocation } from "../cluster/backup/location.ts";
-import { readState } from "../cluster/backup/read-state.ts";
+import { readRestorableState } from "../cluster/backup/read-state.ts";
 import { Summary } from "../cluster/backup/summary.ts";
 import { s3Config } from "../cluster/model/backup-settings.ts";
 import { isRunning } from "../cluster/model/data-dir.ts";
@@ -59,7 +59,9 @@ export default command({
     if (cluster.rootless && !isRoot()) return runAsMappedRoot(process.argv.slice(2));
     const summary = new Summary();
     const content = interruptible(
-      encodeArchive(summary.count(readState(dir, cluster, { volumes: values.volumes, note }))),
+      encodeArchive(
+        summary.count(readRestorableState(dir, cluster, { volumes: values.volumes, note })),
+      ),
     );
     if (target === "-") {
       if (!(await printAll(content))) return 1;

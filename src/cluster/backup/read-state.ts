@@ -62,15 +62,21 @@ export async function* readState(
   yield headerOf(cluster, volumes);
   // Read all pages first: during a slow upload, the store could compact the revision before the
   // last page.
-  const pages = await Array.fromAsync(readObjects(dir, cluster, note));
+  yield* await Array.fromAsync(readObjects(dir, cluster, note));
+  yield* readFiles(dir.path, volumes);
+}
+
+/** Like `readState`, but throws before an object that a restored cluster could not decrypt. */
+export async function* readRestorableState(
+  dir: DataDir,
+  cluster: ClusterFile,
+  options: ReadOptions,
+): AsyncGenerator<BackupPart> {
   // The API server may have reloaded new keys since the start made its copy.
   const keys = userEncryptionConfig(cluster);
   if (keys) refreshCopy(keys, dir.path);
-  await checkDecryptable(
-    pages.flatMap(({ objects }) => objects),
-    cluster,
-    dir.path,
-  );
-  yield* pages;
-  yield* readFiles(dir.path, volumes);
+  for await (const part of readState(dir, cluster, options)) {
+    if (part.type === "objects") await checkDecryptable(part.objects, cluster, dir.path);
+    yield part;
+  }
 }
