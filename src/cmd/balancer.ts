@@ -25,7 +25,8 @@ export default subprocessCommand({
     const { listen, otherHosts, backends } = JSON.parse(
       readFileSync(balancerFile(cluster), "utf8"),
     ) as BalancerFile;
-    const ca = readFileSync(dir.file("pki/ca.crt"), "utf8");
+    const readPki = (name: string): string => readFileSync(dir.file("pki", name), "utf8");
+    const ca = readPki("ca.crt");
     const balancer = new Balancer({
       listen,
       otherHosts,
@@ -35,10 +36,20 @@ export default subprocessCommand({
           ({ index, process }) => backends[index]?.name === name && isBusy(process),
         ),
       async probe({ host, port }, signal) {
-        const response = await directFetch(`https://${host}:${port}/readyz`, {
-          signal,
-          tls: tlsTrustOptions(ca),
-        });
+        const get = (client: object = {}): Promise<Response> =>
+          directFetch(`https://${host}:${port}/readyz`, {
+            signal,
+            tls: { ...tlsTrustOptions(ca), ...client },
+          });
+        let response = await get();
+        // The API server has --anonymous-auth=false.
+        if (response.status === 401) {
+          await response.arrayBuffer();
+          response = await get({
+            cert: readPki("apiserver-kubelet-client.crt"),
+            key: readPki("apiserver-kubelet-client.key"),
+          });
+        }
         if (!response.ok) throw new Error(`${response.status}: ${(await response.text()).trim()}`);
         await response.arrayBuffer();
       },
