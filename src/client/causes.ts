@@ -61,14 +61,13 @@ export async function causesOf(
     for (const member of candidates[index]!)
       if (member.metadata.ownerReferences?.some(({ uid }) => family.has(uid)))
         family.set(member.metadata.uid, { kind, member });
-  const warnings = Map.groupBy(
-    events.filter(({ type }) => type === "Warning"),
-    ({ involvedObject }) => involvedObject.uid,
+  const lastWarnings = new Map(
+    events.filter(({ type }) => type === "Warning").map((e) => [e.involvedObject.uid, e]),
   );
   const causes = new Map<string, string>();
   for (const [uid, { kind, member }] of family) {
     const problems = kind === pods.kind ? podProblems(member as core.Pod, now) : [];
-    const warning = warnings.get(uid)?.at(-1);
+    const warning = lastWarnings.get(uid);
     if (problems.length === 0 && warning) problems.push(`${warning.reason}: ${warning.message}`);
     for (const problem of problems)
       if (!causes.has(problem)) causes.set(problem, `${kind} ${member.metadata.name}: ${problem}`);

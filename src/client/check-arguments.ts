@@ -25,7 +25,7 @@ const withArticle = (type: string): string =>
 
 const normalized = (name: string): string => name.replaceAll(/[-_]/g, "").toLowerCase();
 
-/** Also finds a name with a word more or less, such as `nodes` for `simulatedNodes`. */
+/** Also finds a name with a word more or less, such as `nodes` for `workerNodes`. */
 export function nearestName(input: string, names: readonly string[]): string | undefined {
   const wanted = normalized(input);
   return (

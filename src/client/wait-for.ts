@@ -75,7 +75,9 @@ export async function waitFor<T extends KubeObject>(
     if (!last) return `${start} ${await describeUnseen(transport, { ...target, name })}`;
     const summary = `${start} does not meet the condition: ${statusSummary(last)}`;
     // The summary is still worth showing if the causes cannot be read.
-    const causes = await explainer?.causesOf(last).catch(() => []);
+    const causes = await explainer
+      ?.causesOf(last)
+      .catch((error: Error) => [`its causes could not be read: ${error.message}`]);
     return [summary, ...(causes ?? [])].join("\n  ");
   };
   const warn = async (): Promise<void> => {

@@ -15,15 +15,27 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.stop());
 
+test("an option also has its flag's name", async () => {
+  const flags = { "simulated-nodes": 2, apiserverArg: "service-node-port-range=80-90" };
+  await using other = await Cluster.start(untyped(flags));
+  expect((await other.in("v1/Node").list()).items).toHaveLength(2);
+  await other.apply(
+    "{apiVersion: v1, kind: Service, metadata: {name: a}, spec: {type: NodePort, ports: [{port: 1, nodePort: 85}]}}",
+  );
+  await expect(Cluster.start({ strict: false, strictNodes: true })).rejects.toThrow(
+    "give only one",
+  );
+});
+
 test("an unknown option gives one warning with the nearest valid name, and the program runs", async () => {
   using warn = spyOn(console, "warn").mockImplementation(() => {});
   await using other = await Cluster.start(
-    untyped({ simulatedNodes: 3, version: "1.37", colour: "blue" }),
+    untyped({ workerNodes: 3, version: "1.37", colour: "blue" }),
   );
   for (let i = 0; i < 2; i++)
     await other.in("v1/Pod").list(untyped({ selector: "app=web", limit: "5" }));
   expect(warn.mock.calls.flat()).toEqual([
-    'kubun: Cluster.start: unknown option "simulatedNodes" (did you mean nodes?)',
+    'kubun: Cluster.start: unknown option "workerNodes" (did you mean nodes?)',
     'kubun: Cluster.start: unknown option "version" (did you mean kubernetesVersion?)',
     expect.stringContaining('unknown option "colour" (the options are nodes, simulated,'),
     'kubun: list: unknown option "selector" (did you mean labelSelector?)',

@@ -24,6 +24,16 @@ export interface ClusterOptions extends SpecOptions {
    * or data directory.
    */
   from?: string;
+  /** As `--simulated-nodes`: `nodes` with `simulated`. */
+  simulatedNodes?: number;
+  /** As `--strict-nodes`: the same as `strict`. */
+  strictNodes?: boolean;
+  /** As `--apiserver-arg`: the same as `apiServerArgs`. */
+  apiserverArg?: string | readonly string[];
+  /** As `--controller-manager-arg`: the same as `controllerManagerArgs`. */
+  controllerManagerArg?: string | readonly string[];
+  /** As `--scheduler-arg`: the same as `schedulerArgs`. */
+  schedulerArg?: string | readonly string[];
 }
 
 /** The part of a backend that needs no operating system. */

@@ -2,7 +2,7 @@ import { checkArgument, checkOptions } from "../client/check-arguments.ts";
 import { isBun, isDeno } from "../platform/runtime/runtime.ts";
 import type { Backend, ClusterOptions } from "./backend.ts";
 import { BaseCluster } from "./base-cluster.ts";
-import { clusterOptionRules } from "./options.ts";
+import { clusterOptionRules, withOwnNames } from "./options.ts";
 
 /**
  * A cluster in this process: the API, its store, the controllers and the
@@ -53,8 +53,8 @@ export class Cluster extends BaseCluster<Backend> {
       throw new TypeError(
         'Cluster.start: storage needs the Cluster of "kubun/web"; this one keeps its data only in memory',
       );
-    checkOptions("Cluster.start", given, clusterOptionRules);
-    const options = given as ClusterOptions;
+    const options = withOwnNames(given as ClusterOptions);
+    checkOptions("Cluster.start", options, clusterOptionRules);
     const { startBackend } = await (isBun || isDeno
       ? import("./in-process.ts")
       : import("./child-backend.ts"));

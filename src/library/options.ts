@@ -1,5 +1,6 @@
 // The run-time checks of the library's options.
-import type { OptionRules } from "../client/check-arguments.ts";
+import { deepEqual } from "../api/equal.ts";
+import { checkArgument, type OptionRules } from "../client/check-arguments.ts";
 import type { WaitOptions } from "../client/wait-for.ts";
 import type { ClusterOptions } from "./backend.ts";
 
@@ -19,8 +20,46 @@ export const clusterOptionRules: OptionRules<ClusterOptions> = {
     schedulerArgs: "array",
     schedulerConfig: "object",
     disable: "array",
+    simulatedNodes: "number",
+    strictNodes: "boolean",
+    apiserverArg: ["string", "array"],
+    controllerManagerArg: ["string", "array"],
+    schedulerArg: ["string", "array"],
   },
 };
+
+/** The options whose flag of `kubun up` has another name, by that name. */
+const optionsByFlag: Readonly<Record<string, keyof ClusterOptions>> = {
+  simulatedNodes: "nodes",
+  strictNodes: "strict",
+  apiserverArg: "apiServerArgs",
+  controllerManagerArg: "controllerManagerArgs",
+  schedulerArg: "schedulerArgs",
+};
+
+/**
+ * Renames the options that have their flag's name, in camel case or with dashes.
+ * @throws TypeError if an option has different values under two names
+ */
+export function withOwnNames<Options extends object>(given: Options): Options {
+  checkArgument("Cluster.start", "options", given, "object");
+  const options: Record<string, unknown> = {};
+  for (const [name, value] of Object.entries(given)) {
+    const flag = name.replace(/-([a-z])/g, (_, letter: string) => letter.toUpperCase());
+    if (!Object.hasOwn(clusterOptionRules.types, flag)) {
+      options[name] = value;
+      continue;
+    }
+    if (value === undefined) continue;
+    const own = optionsByFlag[flag] ?? flag;
+    const converted = flag.endsWith("Arg") && typeof value === "string" ? [value] : value;
+    if (own in options && !deepEqual(options[own], converted))
+      throw new TypeError(`Cluster.start: ${own} is also set under its flag's name: give only one`);
+    options[own] = converted;
+    if (flag === "simulatedNodes") options.simulated = true;
+  }
+  return options as Options;
+}
 
 export const waitOptionRules: OptionRules<WaitOptions> = {
   types: { namespace: "string", timeout: "number", signal: "object" },

@@ -7,7 +7,7 @@ import { OffsetClock } from "../client/offset-clock.ts";
 import { MemoryStore } from "../store/memory.ts";
 import type { ClusterStorage } from "../store/persistence/storage.ts";
 import type { BaseBackend, ClusterOptions } from "./backend.ts";
-import { clusterOptionRules } from "./options.ts";
+import { clusterOptionRules, withOwnNames } from "./options.ts";
 import { checkNodeOptions, PortableBackend, type StartOptions } from "./portable-backend.ts";
 import { specOf } from "./spec.ts";
 import { openStoredCluster, type StorageLimits } from "./stored-cluster.ts";
@@ -15,6 +15,9 @@ import { openStoredCluster, type StorageLimits } from "./stored-cluster.ts";
 /** The library's options that can refer to files. */
 const unsupportedOptions = [
   "from",
+  "apiserverArg",
+  "controllerManagerArg",
+  "schedulerArg",
   "apiServerArgs",
   "controllerManagerArgs",
   "schedulerArgs",
@@ -71,9 +74,10 @@ class FetchBackend extends PortableBackend implements WebBackend {
  * @internal
  */
 export async function startWebBackend(
-  options: WebClusterOptions,
+  given: WebClusterOptions,
   limits?: StorageLimits,
 ): Promise<WebBackend> {
+  const options = withOwnNames(given);
   checkOptions("Cluster.start", options, optionRules);
   if (options.storage && typeof options.storage.open !== "function")
     throw new TypeError(

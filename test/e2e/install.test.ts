@@ -2,7 +2,7 @@
 // the repository, packages and Bun.
 //
 // @needs network
-// @peers deno
+// @peers deno oldest-nodejs
 // @slow-peers nodejs
 // @not-on-deno it tests the executable and its packaging
 // @long
@@ -29,6 +29,7 @@ import { noticesOf } from "../../src/cmd/executable/notices.ts";
 import { exhaustive, lacks, type Need, unmet } from "../../src/testing/needs.ts";
 import { copyCheckout } from "./support/checkout.ts";
 import { ok, run, TestCluster, until } from "./support/cluster.ts";
+import { condaDirectory } from "./support/conda-forge.ts";
 import { visitConsole } from "./support/console.ts";
 import { machineState } from "./support/machine.ts";
 import { OwnMachine } from "./support/own-machine.ts";
@@ -157,6 +158,10 @@ async function runExample(
   expect(left.filter((name) => name.includes(id))).toEqual([]);
 }
 
+/** Built-ins that Node.js 20 lacks. An error path that no scenario takes may call one. */
+const AFTER_NODE_20 =
+  /.*(\b(Map|Object)\.groupBy|Array\.fromAsync|Promise\.try\b|RegExp\.escape|Error\.isError|Iterator\.from|new \w*DisposableStack|\.(union|intersection|difference|isSubsetOf|toBase64|toHex)\(|\.(keys|values|entries)\(\)\.(map|flatMap|filter|find|some|every|take|reduce|forEach|toArray)\().*/g;
+
 const tsc = join(root, "node_modules/.bin/tsc");
 
 /** Makes a directory a project with the tests of testdata/library. */
@@ -175,9 +180,12 @@ async function addLibraryTests(dir: string): Promise<void> {
 async function useOnNode(dir: string): Promise<void> {
   await addLibraryTests(dir);
   await ok([tsc, "-p", "."], { cwd: dir });
-  expect(await ok(["node", "--test-reporter=tap", "node.mjs"], { cwd: dir })).toMatch(
-    /^# pass [1-9]/m,
-  );
+  for (const node of ["node", join(condaDirectory("oldest-nodejs"), "bin/node")])
+    expect(await ok([node, "--test-reporter=tap", "node.mjs"], { cwd: dir })).toMatch(
+      /^# pass [1-9]/m,
+    );
+  const bundle = readFileSync(join(dir, "node_modules/kubun/dist/lib/all.cjs"), "utf8");
+  expect(bundle.match(AFTER_NODE_20)).toBeNull();
   await using program = Bun.spawn(["node", "killed.mjs"], { cwd: dir, stdout: "pipe" });
   const kubeconfig = new TextDecoder()
     .decode((await program.stdout.getReader().read()).value)

@@ -40,6 +40,34 @@ export const scenarios: Record<string, () => Promise<void>> = {
     await cluster.waitFor("v1/Node", "simulated-0", ({ spec }) => Boolean(spec.taints?.length));
   },
 
+  async "a timeout names its cause, with options under their flags' names"() {
+    await using cluster = await Cluster.start({ simulatedNodes: 1, strictNodes: true });
+    await cluster.apply(web.replace("image: web", "image: web, envFrom: [{secretRef: {name: db}}]"));
+    const timeoutOf = async (name: string) => String(await errorOf(cluster.waitFor("apps/v1/Deployment", name, "Available", { timeout: 200 })));
+    let message = "";
+    for (let attempt = 0; attempt < 100 && !message.includes("db"); attempt++) message = await timeoutOf("web");
+    check(/secret "db" not found/.exec(message)?.[0] ?? message, 'secret "db" not found');
+    check(/waited .* default\/wbe/.test(await timeoutOf("wbe")), true);
+  },
+
+  async "mistakes get kubun's errors, and none of a missing built-in"() {
+    await using cluster = await Cluster.start();
+    const mistakes: [Promise<unknown>, RegExp][] = [
+      [errorOf(Cluster.start({ strict: false, strictNodes: true })), /give only one/],
+      [errorOf(Cluster.start({ apiserverArg: "no-such=1" })), /no-such/],
+      [errorOf(Cluster.start({ kubernetesVersion: "1.2" })), /1\.3\d/],
+      [errorOf(cluster.apply("a: [")), /line|YAML/i],
+      [errorOf(cluster.apply(web.replace("Deployment", "Deploymnt"))), /Deploymnt/],
+      [errorOf(cluster.apply(web.replace("replicas: 2", "replicas: -1"))), /spec\.replicas/],
+      [errorOf(cluster.stopNode("none")), /none/],
+      [errorOf(Client.connect("none", { kubeconfig: "/no/such" })), /\/no\/such/],
+    ];
+    for (const [error, pattern] of mistakes) {
+      const message = String(await error);
+      check(pattern.test(message) || message, true);
+    }
+  },
+
   async "a clone has the objects and the time of its source, and a life of its own"() {
     await using source = await Cluster.start();
     await source.apply({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "prepared" } });
