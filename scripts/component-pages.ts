@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { displayName } from "../src/cluster/model/component-names.ts";
 import { type ProblemKind, problemKinds } from "../src/cluster/model/problems.ts";
 import { settingRows } from "../src/cluster/model/spec.ts";
+import { flagOf } from "../src/cluster/spec/changes.ts";
 import { formatDefault } from "../src/cmd/model/help.ts";
 import { commandGroups, commands } from "../src/cmd/table.ts";
-import { flagOf } from "../src/cmd/up/flags.ts";
 import { specSchema } from "../src/cmd/up/schema.ts";
 import { acceptedDifferences } from "../test/differential/accepted.ts";
 

@@ -20,6 +20,7 @@ const equivalents: Readonly<Record<string, readonly string[]>> = {
     "cluster start",
     "compose up",
   ],
+  "kubun down --name NAME && kubun up --name NAME --detach": ["restart", "compose restart"],
   "kubun up --name NAME --nodes N": ["node add", "node create"],
   "kubun down": ["stop", "kill", "cluster stop", "compose down"],
   "kubun down --purge": ["delete", "destroy", "reset", "rm", "cluster delete"],

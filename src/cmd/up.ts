@@ -102,7 +102,12 @@ export default command({
       return up(
         dir,
         named,
-        { detach: values.detach, verbosity: values.v, owner: values.owner, kubeconfig },
+        {
+          detach: values.detach,
+          verbosity: given.has("v") ? values.v : undefined,
+          owner: values.owner,
+          kubeconfig,
+        },
         reporter,
       );
     });

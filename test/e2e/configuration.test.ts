@@ -96,11 +96,7 @@ test("an existing cluster gets audit, OIDC, encryption and another name from one
     "--tls-san=api.example.test",
     ...args.map((arg) => `--apiserver-arg=${arg}`),
   ];
-  await expect(succeed(cluster, up, dir)).rejects.toThrow(
-    /run '\S*kubun down --data-dir \S+' first/,
-  );
-  await succeed(cluster, ["down"]);
-  await succeed(cluster, up, dir);
+  expect(await succeed(cluster, up, dir)).toContain("restarting the control plane");
   expect(isEncrypted(cluster)).toBe(true);
 
   writeFileSync(join(dir, "printed.yaml"), await succeed(cluster, ["config"]));

@@ -460,11 +460,6 @@ describe.skipIf(lacks("etcdctl"))("one control plane that becomes three, and the
     await using cluster = await TestCluster.up();
     await cluster.kubectl(["apply", "-f", join(root, "examples/hello")]);
     await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=100s"]);
-    const three = ["up", "--detach", ...cluster.flags, "--control-planes=3"];
-    const running = await kubun(three);
-    expect(running.stderr).toMatch(/runs with 1: run '\S*kubun down --data-dir \S+' first/);
-    expect(running.code).toBe(2);
-    await kubun(["down", `--data-dir=${cluster.dataDir}`]);
     cluster.flags.push("--control-planes=3");
     await cluster.start();
     await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=120s"]);

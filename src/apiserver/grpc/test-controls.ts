@@ -13,6 +13,9 @@ import type { RestBridge } from "./rest.ts";
  */
 const MAX_ADVANCE = 366 * 86_400_000;
 
+const CLUSTER_WITH_CLOCK =
+  "'kubun up --name simulated --detach --testing --control-plane-only --simulated-nodes 1'";
+
 const messageOf = ({ id, rule, hits }: InjectedFault) => ({ id, rule: messageOfRule(rule), hits });
 
 export function testControlServices(
@@ -28,7 +31,7 @@ export function testControlServices(
     if (controls) return controls;
     throw new RpcError(
       Code.FailedPrecondition,
-      "this cluster was not started for testing: use 'kubun run' or 'kubun up --name NAME --testing'",
+      `this cluster was not started for testing: use 'kubun run' or ${what === "clock" ? CLUSTER_WITH_CLOCK : "'kubun up --name NAME --testing'"}`,
     );
   };
   const time = (clock: TestControls["clock"]) => ({
@@ -44,7 +47,7 @@ export function testControlServices(
         if (!clock)
           throw new RpcError(
             Code.FailedPrecondition,
-            "the clock of a cluster with real nodes cannot be advanced: use simulated nodes",
+            `the clock of a cluster with real nodes cannot be advanced: use simulated nodes, as with ${CLUSTER_WITH_CLOCK}`,
           );
         if (milliseconds < 0n || milliseconds > MAX_ADVANCE)
           throw invalidArgument(`the clock advances by 0 to 366 days: got ${milliseconds} ms`);

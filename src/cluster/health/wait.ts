@@ -18,7 +18,7 @@ export interface Verdict {
   isIncomplete: boolean;
 }
 
-async function judge(cluster: ClusterFile): Promise<Verdict & { hasFailed: boolean }> {
+export async function judge(cluster: ClusterFile): Promise<Verdict & { hasFailed: boolean }> {
   const { components, problems } = await fetchHealth(cluster);
   const errors = problems.filter(isError);
   const hasFailed = components.some(({ absence }) => absence === "failed");

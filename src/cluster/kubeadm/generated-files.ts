@@ -62,6 +62,18 @@ export function nextContent(
   return replaceVariables(current, last.variables, file.variables ?? []);
 }
 
+const readLedger = (file: string): Record<string, LedgerEntry> =>
+  JSON.parse(readText(file) || "{}");
+
+/** The paths of the generated files that have other content now. */
+export function editedFiles(root: string, ledgerDir: string): string[] {
+  const ledger = readLedger(resolveInside(root, join(ledgerDir, LEDGER)));
+  return Object.keys(ledger).filter((path) => {
+    const current = readText(resolveInside(root, path));
+    return current && hashOf(current) !== ledger[path]!.hash;
+  });
+}
+
 function writeUnlessMounted(path: string, text: string, mode: number): void {
   try {
     mkdirSync(dirname(path), { recursive: true, mode: 0o755 });
@@ -82,7 +94,7 @@ export function writeGeneratedFiles(
   files: readonly NodeFile[],
 ): void {
   const ledgerFile = resolveInside(root, join(ledgerDir, LEDGER));
-  const before = JSON.parse(readText(ledgerFile) || "{}") as Record<string, LedgerEntry>;
+  const before = readLedger(ledgerFile);
   const ledger = { ...before };
   for (const file of files) {
     const path = resolveInside(root, file.path);

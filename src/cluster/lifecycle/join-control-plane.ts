@@ -114,7 +114,7 @@ export async function joinControlPlane(join: JoinRequest, report: Reporter): Pro
   if (stored && (readMembership(dir) || isRunning(stored))) {
     await handleRejoin(join, stored);
     if (roleOf(dir.read()) === "first") throw dataDirInUseError(dir);
-    return up(dir, nodeOptions, join, report);
+    return up(dir, nodeOptions, { ...join, verbosity: join.verbosity || undefined }, report);
   }
   if (!server || !token)
     throw new UsageError(

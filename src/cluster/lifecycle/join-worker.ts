@@ -55,7 +55,7 @@ async function undoJoin(dir: DataDir, isNewNode: boolean): Promise<void> {
 }
 
 const mainProcess = (
-  { dir, verbosity }: JoinRequest,
+  { dir, verbosity = 0 }: JoinRequest,
   spec: ResolvedSpec,
   onReady: () => Promise<void>,
 ): MainProcess => ({
@@ -142,7 +142,7 @@ async function restart(
       ? { ...stored, nodeIp: nodeOptions.nodeIp }
       : stored,
     nodeOptions,
-    isUp,
+    isUp ? "running" : undefined,
   );
   const changesServer =
     server !== stored.server ||

@@ -5,7 +5,8 @@ import type { Owner } from "../model/user.ts";
 /** How a command runs the main process. None of it is part of the spec. */
 export interface LaunchOptions {
   detach: boolean;
-  verbosity: number;
+  /** Defaults to that of the running cluster, or else 0. */
+  verbosity: number | undefined;
   /** An absolute path for the admin kubeconfig; by default that of the last start. */
   kubeconfig?: string | undefined;
   /**

@@ -18,26 +18,28 @@ import { roleOf } from "../model/cluster-file.ts";
 import { ConcurrentStartError, DataDir, isRunning } from "../model/data-dir.ts";
 import { setTargetCluster, startRemedy } from "../model/remedy.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
-import { settingRows } from "../model/spec.ts";
+import { specSettings } from "../model/spec.ts";
 import { SpecError } from "../model/spec-error.ts";
-import { isSameValue, specToValues } from "../model/spec-values.ts";
+import { specToValues } from "../model/spec-values.ts";
 import { cancelRestart, isSupervised } from "../processes/supervisor.ts";
+import { changedKeys } from "../spec/changes.ts";
 import { checkEncryption } from "../spec/encryption.ts";
 import { resolveSpec } from "../spec/resolve.ts";
 import type { StartPlan } from "../steps/start.ts";
 
+/** @param runState set if the main process runs and responds */
 export function resolveLocalSpec(
   dir: DataDir,
   stored: ClusterFile | undefined,
   request: SpecValues,
-  staysRunning = false,
+  runState?: "running" | "detached",
 ): ResolvedSpec {
   return resolveSpec(stored, request, {
     path: dir.path,
-    state: staysRunning ? "running" : stored?.pid === undefined ? "stopped" : "containers",
+    state: runState ?? (stored?.pid === undefined ? "stopped" : "containers"),
     nodeName: nodeNameOf(),
     isRuntimeSocketMissing:
-      !staysRunning && stored?.runtime === "external" && !existsSync(stored.runtimeEndpoint ?? ""),
+      !runState && stored?.runtime === "external" && !existsSync(stored.runtimeEndpoint ?? ""),
   });
 }
 
@@ -108,9 +110,9 @@ export function appendToError(error: unknown, line: string): unknown {
 }
 
 function describeState(dir: DataDir, before: ClusterFile, after: ClusterFile): string {
-  const [earlier, current] = [specToValues(before), specToValues(after)];
-  const changed = settingRows.flatMap(([key, { field }]) =>
-    isSameValue(key, earlier[key], current[key]) ? [] : `${field} ${JSON.stringify(current[key])}`,
+  const current = specToValues(after);
+  const changed = changedKeys(before, after).map(
+    (key) => `${specSettings[key].field} ${JSON.stringify(current[key])}`,
   );
   const settings = `its earlier settings${changed.length > 0 ? `, except ${changed.join(", ")}, which cannot be undone` : ""}`;
   const subject = `The ${roleOf(after) === "worker" ? "node" : "cluster"} in ${dir.path}`;

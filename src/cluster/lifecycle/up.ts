@@ -1,10 +1,10 @@
 // Brings a cluster into the requested state: resolve, check, start.
 
-import { UsageError } from "../../api/options/usage-error.ts";
+import { resolve } from "node:path";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
-import { waitUntilHealthy } from "../health/wait.ts";
+import { judge, waitUntilHealthy } from "../health/wait.ts";
 import { addKubeconfig, checkKubeconfig } from "../kubeconfig/kubeconfig.ts";
 import { enableRuntimeFs } from "../machine/runtime-fs.ts";
 import type { PreloadedProcess } from "../main-process.ts";
@@ -14,19 +14,22 @@ import { ConcurrentStartError, type DataDir, isRunning } from "../model/data-dir
 import { imageCacheSizeFromEnvironment } from "../model/image-cache-settings.ts";
 import { podCidrOf } from "../model/node-layout.ts";
 import type { Problem } from "../model/problems.ts";
-import { remedy } from "../model/remedy.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
+import { specToValues } from "../model/spec-values.ts";
 import { storedPath } from "../model/stored-path.ts";
 import { checkMayChange } from "../model/sudo.ts";
 import { clusterTitle } from "../model/title.ts";
 import { checkUpgrade, versionOf } from "../model/upgrade.ts";
 import { sudoUser } from "../model/user.ts";
+import { isSupervised } from "../processes/supervisor.ts";
 import { providerForStart, providerOf } from "../providers/choose.ts";
 import type { PendingUp } from "../providers/provider.ts";
+import { changedKeys, RefusedChange } from "../spec/changes.ts";
 import { checkWritable } from "../spec/check.ts";
 import { mapSpecPaths } from "../spec/files.ts";
 import { resolveSpec } from "../spec/resolve.ts";
 import { allocateCidrsAndPort, checkPortChange, reserveCidrsAndPort } from "./allocate.ts";
+import { pickValues, withCommands } from "./change-commands.ts";
 import {
   checkData,
   checkNode,
@@ -39,6 +42,7 @@ import {
 import { lastKubeconfig, launch, resolveLocalSpec } from "./launch.ts";
 import { type LaunchOptions, upCommand } from "./launch-options.ts";
 import { recordProxyMode } from "./proxy-mode.ts";
+import { describeRestart, pendingChanges, runningVerbosity } from "./reconfigure.ts";
 import {
   fetchPeerVersions,
   isRunningAndResponsive,
@@ -76,20 +80,16 @@ const withStoredPaths = (request: SpecValues, dir: DataDir): Promise<SpecValues>
 async function useRunning(
   dir: DataDir,
   cluster: ClusterFile & RunState,
-  { kubeconfig, owner }: LaunchOptions,
+  { kubeconfig }: LaunchOptions,
   report: Reporter,
 ): Promise<number> {
-  if (owner && owner.uid !== (cluster.owner?.uid ?? 0))
-    throw new UsageError(
-      `--owner: ${clusterTitle(dir)} runs for another user: run ${remedy("down")} first`,
-    );
   if (kubeconfig) await addKubeconfig(dir, cluster, kubeconfig);
   process.stdout.write(`already running at ${cluster.server} (process ${cluster.pid})\n`);
   return reportHealth(dir, kubeconfig ?? cluster.kubeconfig, report);
 }
 
 /**
- * Creates, starts or upgrades the cluster in `dir`. Resolves with the exit code once it is ready,
+ * Creates, starts, changes or upgrades the cluster in `dir`. Resolves with the exit code once it is ready,
  * or in the foreground once it has stopped.
  *
  * @param request the requested settings, whose file paths must be absolute
@@ -105,6 +105,8 @@ export async function up(
   try {
     return await tryUp(dir, request, options, report, spawned);
   } catch (error) {
+    if (error instanceof RefusedChange)
+      throw await withCommands(error, dir, await withStoredPaths(request, dir), options);
     if (!(error instanceof ConcurrentStartError) || !options.detach || spawned) throw error;
     // A killed command or supervisor can leave a main process that has not recorded its PID yet.
     // Compare the request with that start.
@@ -143,25 +145,33 @@ async function tryUp(
   const reachesMainProcess =
     stored !== undefined && providerOf(stored).access.reachesMainProcess(stored);
   const upgrade = stored && (await upgradeTargetVersion(dir, stored, request.kubernetesVersion));
-  const staysRunning = reachesMainProcess && !upgrade && (await isRunningAndResponsive(stored));
+  const isUp = reachesMainProcess && !upgrade && (await isRunningAndResponsive(stored));
   const changes = {
-    // A variable is no reason to refuse a cluster that runs.
-    ...(staysRunning ? {} : imageCacheSizeFromEnvironment()),
+    // A variable is no reason to restart a cluster that runs.
+    ...(isUp ? {} : imageCacheSizeFromEnvironment()),
     ...(await withStoredPaths(request, dir)),
     ...(upgrade && { kubernetesVersion: upgrade }),
   };
-  const desired = resolveLocalSpec(dir, stored, changes, staysRunning);
+  const runState = isUp ? (isSupervised(stored) ? "detached" : "running") : undefined;
+  const desired = resolveLocalSpec(dir, stored, changes, runState);
 
   checkPlatform(desired, options.owner);
   if (options.kubeconfig) await checkKubeconfig(options.kubeconfig);
-  if (staysRunning) return useRunning(dir, dir.read() as ClusterFile & RunState, options, report);
+  const pending = isUp ? await pendingChanges(dir, stored, desired, changes, options) : [];
+  if (runState === "running" && pending.length > 0)
+    report.warn(
+      `not applying ${pending.join(", ")}: ${clusterTitle(dir)} runs in the foreground or as a service; restart it there`,
+    );
+  if (isUp && (runState === "running" || pending.length === 0))
+    return useRunning(dir, dir.read() as ClusterFile & RunState, options, report);
   const warnings = await checkSpec(dir, stored, desired, changes);
   const provider = providerForStart(stored, desired);
   const exitCode = await provider.access.delegateUp(pendingUp(dir, desired, request, options));
   if (exitCode !== undefined) return exitCode;
   warnings.forEach(report.warn);
-  const restartsForUpgrade = upgrade !== undefined && isRunning(stored);
-  const detaches = options.detach || restartsForUpgrade;
+  const restarts = (isUp || upgrade !== undefined) && isRunning(stored);
+  const verbosity = options.verbosity ?? (restarts ? runningVerbosity(stored) : undefined) ?? 0;
+  const detaches = options.detach || restarts;
   // Preloading overlaps module loading with the node's preflight checks. It gains nothing without a
   // node, or if the control plane is loaded in processes of its own.
   const preloads =
@@ -169,9 +179,9 @@ async function tryUp(
   using preloaded =
     desired.controlPlanes > 1
       ? undefined
-      : (spawned ?? (preloads ? preloadDetached(dir, options.verbosity) : undefined));
-  if (restartsForUpgrade && options.kubeconfig) checkWritable(options.kubeconfig);
-  if (restartsForUpgrade) await checkRestartable(dir, stored, desired);
+      : (spawned ?? (preloads ? preloadDetached(dir, verbosity) : undefined));
+  if (restarts && options.kubeconfig) checkWritable(options.kubeconfig);
+  if (restarts) await checkRestartable(dir, stored, desired);
   const facts = await checkNode(dir, desired);
   for (const note of await checkData(dir, stored, desired)) process.stdout.write(`${note}\n`);
 
@@ -180,12 +190,14 @@ async function tryUp(
   if (facts) await recordProxyMode(dir, spec, facts);
   if (upgrade)
     process.stdout.write(`upgrading from Kubernetes ${versionOf(stored)} to ${upgrade}\n`);
+  const wasComplete = isUp && !(await judge(stored)).isIncomplete;
+  if (isUp) process.stdout.write(`${describeRestart(stored, pending)}\n`);
   const takenPort =
     stored?.server && spec.port !== 0 && spec.port !== desired.port ? desired.port : undefined;
   const plan = {
     spec,
     kubeconfig: options.kubeconfig ?? lastKubeconfig(dir, stored),
-    verbosity: options.verbosity,
+    verbosity,
     takenPort,
   };
   let healthCode = 0;
@@ -195,6 +207,11 @@ async function tryUp(
     else await report.ready(dir, plan.kubeconfig);
   };
   const code = await launch({ dir, command: "up", plan, onReady }, stored, detaches, preloaded);
+  if (healthCode !== 0 && wasComplete) {
+    process.stdout.write("a component did not start; going back to the earlier settings\n");
+    const earlier = pickValues(specToValues(stored), changedKeys(stored, spec));
+    await up(dir, await mapSpecPaths(earlier, (path) => resolve(dir.path, path)), options, report);
+  }
   return code || healthCode;
 }
 

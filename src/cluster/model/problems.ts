@@ -17,6 +17,8 @@ const freeSpace = (): string =>
   `delete files on that file system, or pods and images that you do not need (${remedy("image prune --all --layer-cache")})`;
 const renewalFailed = (): string =>
   `${remedy("logs")} shows why it was not renewed; fix that, or run ${remedy("down")} and ${startRemedy()}`;
+const replaceKeys = (): string =>
+  `restore both from a backup; or run ${remedy("down")}, delete both, and run ${startRemedy()}`;
 const repairNetwork = (): string => "fix that cause; the node notices it within seconds";
 const rewrite = (file: string): string =>
   `run ${remedy(["up", "--detach", "--kubeconfig", file])} to write it again`;
@@ -141,15 +143,13 @@ export const problemKinds = {
     severity: "error",
     preventsStart: true,
     message: (dir) => `ca.crt or ca.key in ${dir} is missing or damaged, or they do not match`,
-    remedy: () =>
-      "restore both from a backup, or delete both while the cluster is down for a new CA, which invalidates all client certificates",
+    remedy: () => `${replaceKeys()} for a new CA, which invalidates all client certificates`,
   },
   ServiceAccountKeyDamaged: {
     severity: "error",
     preventsStart: true,
     message: (dir) => `sa.key or sa.pub in ${dir} is missing or damaged, or they do not match`,
-    remedy: () =>
-      "restore both from a backup, or delete both while the cluster is down for new keys, which invalidates all service account tokens",
+    remedy: () => `${replaceKeys()} for new keys, which invalidates all service account tokens`,
   },
   StoreLogMissing: {
     severity: "error",
@@ -157,14 +157,14 @@ export const problemKinds = {
     message: (dir) =>
       `etcd's write-ahead log in ${dir} is missing, and the cluster's objects can't be loaded without it`,
     remedy: () =>
-      `if the cluster still runs, export its objects with kubectl first; then put the files back, or keep the last snapshot's objects with ${remedy("etcd repair")}, or create a cluster from a backup with 'kubun restore FILE --name NEW', or delete the cluster and its volumes with ${remedy("down --purge")}`,
+      `if the cluster still runs, export its objects with kubectl first; then put the files back, or keep the last snapshot's objects with ${remedy("down")}, ${remedy("etcd repair")} and ${startRemedy()}, or create a cluster from a backup with 'kubun restore FILE --name NEW', or delete the cluster and its volumes with ${remedy("down --purge")}`,
   },
   StoreDamaged: {
     severity: "error",
     preventsStart: true,
     message: (dir, where) => `etcd's files in ${dir} are damaged: ${where}`,
     remedy: () =>
-      `keep what is readable with ${remedy("etcd repair")}, or create a cluster from a backup with 'kubun restore FILE --name NEW'`,
+      `keep what is readable with ${remedy("etcd repair")} and ${startRemedy()}, or create a cluster from a backup with 'kubun restore FILE --name NEW'`,
   },
   RestrictionNotEnforced: {
     severity: "warning",
@@ -242,7 +242,7 @@ export const problemKinds = {
     severity: "warning",
     message: (node, limit) => `node ${node} has reached its limit of ${limit} pods`,
     remedy: () =>
-      "delete pods, raise the kubelet's maxPods, or restart the cluster with more --nodes",
+      `delete pods, add nodes, or raise the kubelet's maxPods: ${remedy("up --kubelet-arg max-pods=250")}, with any other --kubelet-arg that the cluster has`,
   },
   AllNodesCordoned: {
     severity: "warning",

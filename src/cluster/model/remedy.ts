@@ -104,13 +104,19 @@ function needsSudo(command: string, cluster: ClusterFile | undefined): boolean {
  * @param command the subcommand and its arguments. Pass an array if an argument can contain a space
  * @param subject by default the cluster of this process. A component that runs alone has none
  */
-export function remedy(
+export const remedy = (
+  command: string | readonly string[],
+  subject: TargetCluster | undefined = current,
+): string => `'${remedyLine(command, subject)}'`;
+
+/** Like `remedy`, without the quotes, for a line of its own. */
+export function remedyLine(
   command: string | readonly string[],
   subject: TargetCluster | undefined = current,
 ): string {
   const words = typeof command === "string" ? command.split(" ") : command;
   const text = words.map(shellQuote).join(" ");
-  if (!subject) return `'kubun ${text}'`;
+  if (!subject) return `kubun ${text}`;
   const selector = DATA_DIR_COMMANDS.test(text)
     ? ["--data-dir", subject.path]
     : clusterSelectorFlag(subject);
@@ -118,7 +124,7 @@ export function remedy(
   // on is passed to kubectl.
   const endOfFlags = words.includes("--") ? words.indexOf("--") : words.length;
   const args = words.toSpliced(words[0] === "kubectl" ? 1 : endOfFlags, 0, ...selector);
-  return `'${commandLine(args, needsSudo(text, storedCluster(subject)))}'`;
+  return commandLine(args, needsSudo(text, storedCluster(subject)));
 }
 
 /** The command that starts a cluster, or this machine's part of one that it joined. */

@@ -12,8 +12,8 @@ export interface Setting<T> extends Option<T> {
    */
   readonly scope: "cluster" | "machine";
   /**
-   * How a later start may change the value. While the cluster is running, only the current value is
-   * accepted.
+   * How a later start may change the value. spec/changes.ts has the changes that also need the
+   * pods to stop.
    * - "never": the value is fixed when the cluster is created.
    * - "increase": the value can only be increased.
    * - "explicit": any value can be set, and omitting the setting keeps the saved value.

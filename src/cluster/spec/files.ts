@@ -57,7 +57,7 @@ export async function mapSpecPaths<S extends SpecSettings>(
 }
 
 /** The spec's paths that have one of these uses. */
-export async function pathsOf(spec: ClusterSpec, ...uses: PathUse[]): Promise<string[]> {
+export async function pathsOf(spec: SpecSettings, ...uses: PathUse[]): Promise<string[]> {
   const paths: string[] = [];
   await mapSpecPaths(spec, (path, use) => {
     if (uses.includes(use)) paths.push(path);
@@ -76,6 +76,17 @@ export async function missingInputWarnings(spec: ClusterSpec, dataDir: string): 
     .map(
       ([original, copy]) => `${original} is missing; using the copy from an earlier start, ${copy}`,
     );
+}
+
+/** The input files that were edited since the last start copied them. */
+export async function changedInputs(spec: SpecSettings, dataDir: string): Promise<string[]> {
+  const contentOf = (file: string): Buffer | undefined =>
+    statSync(file, { throwIfNoEntry: false })?.isFile() ? readFileSync(file) : undefined;
+  return (await pathsOf(spec, "input")).filter((path) => {
+    const original = contentOf(resolve(dataDir, path));
+    const copied = contentOf(join(dataDir, specFileCopyPath(path)));
+    return original && copied && !original.equals(copied);
+  });
 }
 
 /**

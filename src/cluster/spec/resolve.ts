@@ -12,6 +12,7 @@ import type { ClusterSpec, ResolvedSpec, SettingKey, SpecValues } from "../model
 import { fieldPlaceholder, specSettings, storageOptions } from "../model/spec.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { isSameValue, itemName, specFromValues, specToValues } from "../model/spec-values.ts";
+import { needsPodsStopped, type Prerequisite, RefusedChange } from "./changes.ts";
 import { validateSpec } from "./validate.ts";
 
 export interface ResolveContext {
@@ -19,9 +20,10 @@ export interface ResolveContext {
   path: string;
   /**
    * "containers": the main process has exited or is about to be replaced, and containers may still
-   * run.
+   * run. "detached": it runs, and is replaced for a change that keeps the pods. "running": it runs,
+   * and cannot be replaced.
    */
-  state: "stopped" | "containers" | "running";
+  state: "stopped" | "containers" | "detached" | "running";
   /** The hostname as a node name. */
   nodeName: string;
   /** Whether the socket of the stored external runtime is gone. */
@@ -88,80 +90,84 @@ function formatValue(value: unknown): string {
     .join();
 }
 
-/** Throws a SpecError for a value that its row's change rule forbids. */
-function checkChanges(
-  current: SpecValues,
-  request: SpecValues,
-  { path, state }: Pick<ResolveContext, "path" | "state">,
-): void {
-  for (const key of Object.keys(request) as SettingKey[]) {
-    if (isSameValue(key, current[key], request[key])) continue;
-    const { change, fallback } = specSettings[key];
-    const [currentText, requestedText] = [
-      formatValue(current[key] ?? fallback),
-      formatValue(request[key]),
-    ];
-    const subject =
-      request[key] && typeof request[key] !== "object" && request[key] !== true
-        ? `${fieldPlaceholder(key)} ${requestedText}`
-        : fieldPlaceholder(key);
-    const location = current.name ? `the data directory of ${current.name}` : path;
-    if (change === "never")
-      throw new SpecError(
-        `${subject}: ${location} holds a cluster made with ${currentText}, which can't change: ${recreateRemedy()}`,
-      );
-    if (
-      change === "increase" &&
-      requestedText.localeCompare(currentText, "en", { numeric: true }) < 0
-    )
-      throw new SpecError(
-        `${subject}: ${location} holds a cluster of ${currentText}, which can grow and not shrink: ${recreateRemedy()}`,
-      );
-    if (state !== "running") continue;
-    const nodeless =
-      current.controlPlaneOnly && ["controlPlaneOnly", "nodes", "runtime"].includes(key);
-    const how = nodeless
-      ? "without a node"
-      : key === "controlPlaneOnly"
-        ? "with a node"
-        : isEmpty(current[key] ?? fallback)
-          ? "without it"
-          : `with ${currentText}`;
-    throw new SpecError(
-      `${subject}: the cluster ${current.name ?? `in ${path}`} runs ${how}: run ${remedy("down")} first`,
-    );
-  }
+/** How a cluster runs, in the words that follow "runs". */
+function describeCurrent(key: SettingKey, current: SpecValues): string {
+  const value = current[key] ?? specSettings[key].fallback;
+  if (current.controlPlaneOnly && ["controlPlaneOnly", "nodes", "runtime"].includes(key))
+    return "without a node";
+  if (key === "controlPlaneOnly") return "with a node";
+  if (!value || isEmpty(value)) return "without it";
+  return value === true ? "with it" : `with ${formatValue(value)}`;
 }
 
-/** Throws for a change that would require moving objects or containers. */
-function checkTransition(
+/** The refusal of one changed value, if its row's rule or the cluster's state forbids it. */
+function refusalOf(
+  key: SettingKey,
+  current: SpecValues,
+  request: SpecValues,
+  { path, state }: ResolveContext,
+): RefusedChange | undefined {
+  const { change, fallback } = specSettings[key];
+  const currentText = formatValue(current[key] ?? fallback);
+  const requestedText = formatValue(request[key]);
+  const subject =
+    request[key] && typeof request[key] !== "object" && request[key] !== true
+      ? `${fieldPlaceholder(key)} ${requestedText}`
+      : fieldPlaceholder(key);
+  const location = current.name ? `the data directory of ${current.name}` : path;
+  if (change === "never")
+    return new RefusedChange(
+      `${subject}: ${location} holds a cluster made with ${currentText}, which can't change: ${recreateRemedy()}`,
+      "delete",
+    );
+  if (
+    change === "increase" &&
+    requestedText.localeCompare(currentText, "en", { numeric: true }) < 0
+  )
+    return new RefusedChange(
+      `${subject}: ${location} holds a cluster of ${currentText}, which can grow and not shrink: ${recreateRemedy()}`,
+      "delete",
+    );
+  const stopsPods = needsPodsStopped(key, current, request);
+  if (state !== "running" && !(state === "detached" && stopsPods)) return undefined;
+  return new RefusedChange(
+    `${subject}: the cluster ${current.name ?? `in ${path}`} runs ${describeCurrent(key, current)}: run ${remedy("down")} first`,
+    stopsPods ? "stop" : "exit",
+  );
+}
+
+/** The refusal of a change that would require moving objects or containers. */
+function refusalOfMove(
   stored: ClusterSpec,
   spec: ClusterSpec,
   { path, state, isRuntimeSocketMissing }: ResolveContext,
-): void {
+): RefusedChange | undefined {
   if (!stored.etcd !== !spec.etcd) {
     const where = stored.etcd
       ? `the etcd at ${stored.etcd.servers.join()}, not in the built-in etcd`
       : "the built-in etcd, and they would be missing there";
-    throw new SpecError(
+    return new RefusedChange(
       `{etcd.servers}: ${path} keeps its objects in ${where}: ${recreateRemedy()}`,
+      "delete",
     );
   }
   if (state === "containers" && !isSameValue("nodeMounts", stored.nodeMounts, spec.nodeMounts))
-    throw new SpecError(
+    return new RefusedChange(
       `{nodes.mounts}: containers of this cluster may use the earlier mounts: run ${remedy("down")} first`,
+      "stop",
     );
   const [before, after] = [stored, spec].map(({ runtime = "none", runtimeEndpoint }) =>
     runtime === "external" ? runtimeEndpoint : runtime !== "none" && `the ${runtime} runtime`,
   );
   if (state === "stopped" || isRuntimeSocketMissing || !before || !after || before === after)
-    return;
+    return undefined;
   const subject =
     spec.runtime === "external"
       ? `{nodes.containerRuntimeEndpoint} ${after}`
       : `{nodes.runtime} ${spec.runtime}`;
-  throw new SpecError(
+  return new RefusedChange(
     `${subject}: containers of this cluster run in ${before}: run ${remedy("down")} first`,
+    "stop",
   );
 }
 
@@ -190,11 +196,24 @@ export function resolveSpec(
     controlPlanes,
     encryptionKey: stored?.encryptionKey,
   } as ResolvedSpec;
-  if (stored) {
-    checkTransition(stored, spec, context);
-    checkChanges(current, changes, context);
-  }
+  const changed = (Object.keys(changes) as SettingKey[]).filter(
+    (key) => !isSameValue(key, current[key], changes[key]),
+  );
+  const refusals = stored
+    ? [
+        refusalOfMove(stored, spec, context),
+        ...changed.map((key) => refusalOf(key, current, changes, context)),
+      ]
+    : [];
+  const throwIfNeeds = (prerequisite: Prerequisite): void => {
+    const refusal = refusals.find((found) => found?.prerequisite === prerequisite);
+    if (refusal) throw refusal;
+  };
+  // The order keeps a user from stopping the cluster, only to be refused again.
+  throwIfNeeds("delete");
   validateSpec(spec, request);
+  throwIfNeeds("stop");
+  throwIfNeeds("exit");
   return Object.freeze(spec);
 }
 

@@ -4,6 +4,9 @@ import { mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { specFileOf } from "../../cmd/config.ts";
+import { parseFlags } from "../../cmd/model/flags.ts";
+import { allFlags } from "../../cmd/up/flags.ts";
+import { specValuesFromFlags } from "../../cmd/up/request.ts";
 import { readSpecFile } from "../../cmd/up/spec-file.ts";
 import { Store } from "../../store/mod.ts";
 import { decodeArchive, encodeArchive } from "../backup/archive.ts";
@@ -26,7 +29,9 @@ import {
   specToValues,
   withSpec,
 } from "../model/spec-values.ts";
+import { flagsOfValues } from "./changes.ts";
 import { saveSpec } from "./save.ts";
+import { sampleSettings } from "./testing/samples.ts";
 
 const root = realpathSync(mkdtempSync(join(tmpdir(), "kubun-rows-")));
 process.env.KUBUN_HOME ??= join(root, "home");
@@ -34,86 +39,7 @@ afterAll(() => rmSync(root, { recursive: true, force: true }));
 const pem = join(root, "any.pem");
 writeFileSync(pem, "");
 
-/** A non-default value for each row of the spec. A new row does not compile without one. */
-const samples: Record<SettingKey, string> = {
-  name: "sample",
-  contextPrefix: "kind",
-  kubernetesVersion: "1.36",
-  featureGates: "ImageVolume=false",
-  podCidr: "198.18.0.0/16,fd00:1::/56",
-  serviceCidr: "198.19.0.0/16,fd00:2::/112",
-  ipv6Only: "true",
-  clusterDomain: "a.test",
-  network: "flannel",
-  flannelBackend: "udp",
-  mtu: "1400",
-  loadBalancers: "false",
-  loadBalancerAddress: "node",
-  wireguard: "true",
-  controlPlaneOnly: "true",
-  controlPlanes: "3",
-  nodes: "2",
-  simulatedNodes: "4",
-  strictNodes: "true",
-  runtime: "containerd",
-  containerRuntimeEndpoint: pem,
-  etcdServers: "https://etcd.test:2379",
-  etcdCafile: pem,
-  etcdCertfile: pem,
-  etcdKeyfile: pem,
-  etcdPrefix: "/prod",
-  storageMediaType: "application/vnd.kubernetes.protobuf",
-  port: "7443",
-  bindAddress: "0.0.0.0",
-  tlsSans: "api.test",
-  secretsEncryption: "true",
-  testing: "true",
-  apiServerArgs: "anonymous-auth=false",
-  controllerManagerArgs: "node-monitor-grace-period=20s",
-  schedulerArgs: "profiling=false",
-  schedulerConfig: '{"parallelism":2}',
-  nodeName: "box",
-  nodeIp: "203.0.113.77",
-  nodeLabels: "a=b",
-  nodeTaints: "c:NoSchedule",
-  dockerConfig: join(root, "config.json"),
-  imageCacheSize: "20Gi",
-  isolateNodes: "true",
-  perNode:
-    '[{"name":"one","labels":{"a":"b"},"taints":["c:NoSchedule"],"kubeletArgs":["max-pods=9"]}]',
-  nodeMounts: JSON.stringify([{ node: "one", hostPath: root, nodePath: "/data", readOnly: true }]),
-  nodeFiles: '[{"nodePath":"/etc/a","content":"b"}]',
-  dnsSearch: '["a.test"]',
-  portMappings: '[{"nodePort":53,"hostPort":5353,"protocol":"UDP"}]',
-  kubeletArgs: "max-pods=9",
-  proxyArgs: "masquerade-all=true",
-  kubeletConfig: '{"maxPods":9}',
-  proxyConfig: '{"mode":"nftables"}',
-  serviceLoadBalancing: specSettings.serviceLoadBalancing.choices!.at(-1)!,
-  manifests: root,
-  disable: "dns",
-  registry: "true",
-  registryPort: "5555",
-  kindAddons: "true",
-  kubeadm: '{"kubelet":{"maxPods":9}}',
-  systemPods: "true",
-  gatewayApi: String(!specSettings.gatewayApi.fallback),
-  ingressClass: "nginx",
-  ingressAddress: "0.0.0.0",
-  ingressHttpPort: "8001",
-  ingressHttpsPort: "8002",
-  ingressAccessLog: "true",
-  ingressIgnoreRestrictions: "true",
-  ingressTrustedProxies: "192.0.2.0/24",
-  ingressMaxHeaderBytes: "20000",
-  ingressClientTimeout: "7",
-  backupSchedule: "@every 6h",
-  backupTo: root,
-  backupKeep: "3",
-  backupVolumes: "true",
-  backupS3Config: pem,
-  historySize: "2Mi",
-};
+const samples = sampleSettings(root, pem);
 
 const externalEtcd: SettingKey[] = ["etcdServers", "etcdCafile", "etcdCertfile", "etcdKeyfile"];
 const isolation: SettingKey[] = [
@@ -212,12 +138,17 @@ describe.each(groups.map((keys) => [keys.slice(0, 3).join(), keys] as const))(
 
     test("differ from their defaults", () => expect(lostIn(specFromValues({}))).toEqual(keys));
 
+    test("can be printed as flags that mean the same", async () => {
+      const parsed = parseFlags({ name: "up", flags: allFlags }, flagsOfValues(request));
+      expect(await specValuesFromFlags(parsed)).toEqual(request);
+    });
+
     test("survive a restart, also with the file that `kubun config` prints", async () => {
       const [dir, cluster] = await started();
       expect(lostIn(resolveLocalSpec(dir, cluster, {}))).toEqual([]);
       writeFileSync(join(root, "spec.json"), JSON.stringify(await specFileOf(cluster, dir.path)));
       const { values } = await readSpecFile(join(root, "spec.json"));
-      expect(lostIn(resolveLocalSpec(dir, cluster, values, true))).toEqual([]);
+      expect(lostIn(resolveLocalSpec(dir, cluster, values, "running"))).toEqual([]);
       expect(lostIn(resolveLocalSpec(dir, undefined, values))).toEqual([]);
     });
 

@@ -8,11 +8,11 @@ import { checkKubeconfig } from "../../cluster/kubeconfig/kubeconfig.ts";
 import { parseClusterName } from "../../cluster/model/cluster-name.ts";
 import { checkLinux } from "../../cluster/model/needs-linux.ts";
 import { specSettings } from "../../cluster/model/spec.ts";
+import { flagOf } from "../../cluster/spec/changes.ts";
 import { standardInput } from "../../platform/runtime/stdin.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
 import { decodeText, readTextFile } from "../../platform/text-file.ts";
 import { bool, duration, type FlagValues, optionalText } from "../model/flags.ts";
-import { flagOf } from "../up/flags.ts";
 import { deleteIfExists } from "./delete.ts";
 import {
   clusterName,

@@ -1,6 +1,5 @@
-import { flagsOf, kebabCase } from "../../api/options/settings.ts";
+import { flagsOf } from "../../api/options/settings.ts";
 import { type Owner, parseOwner } from "../../cluster/model/owner.ts";
-import type { SettingKey } from "../../cluster/model/spec.ts";
 import { specSettings } from "../../cluster/model/spec.ts";
 import type { FlagTable } from "../model/flags.ts";
 import { bool, type Flag, optionalText, text, verbosity } from "../model/flags.ts";
@@ -36,5 +35,3 @@ export const flags = {
 };
 
 export const allFlags: FlagTable = { ...flagsOf(specSettings), ...flags };
-
-export const flagOf = (key: SettingKey): string => specSettings[key].flag ?? kebabCase(key);

@@ -9,9 +9,9 @@ import type { SpecValues } from "../../cluster/model/spec.ts";
 import { fieldPlaceholder, settingRows } from "../../cluster/model/spec.ts";
 import { SpecError } from "../../cluster/model/spec-error.ts";
 import { absolutePath } from "../../cluster/model/stored-path.ts";
+import { flagOf } from "../../cluster/spec/changes.ts";
 import { mapSpecPaths } from "../../cluster/spec/files.ts";
 import type { FlagSource } from "../model/flag-file.ts";
-import { flagOf } from "./flags.ts";
 
 export const renderWithFlagNames = (error: SpecError): string =>
   error.render(

@@ -9,11 +9,12 @@ import type { Setting } from "../../cluster/model/setting.ts";
 import type { SettingKey, SpecValues } from "../../cluster/model/spec.ts";
 import { settingRows } from "../../cluster/model/spec.ts";
 import { absolutePath } from "../../cluster/model/stored-path.ts";
+import { flagOf } from "../../cluster/spec/changes.ts";
 import { mapSpecPaths } from "../../cluster/spec/files.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { parseValue } from "../model/flag-file.ts";
 import { UsageError } from "../model/flags.ts";
-import { allFlags, flagOf } from "./flags.ts";
+import { allFlags } from "./flags.ts";
 import { API_VERSION, KIND, schemaOf } from "./schema.ts";
 
 export interface SpecFile {

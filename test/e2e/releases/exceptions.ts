@@ -29,6 +29,14 @@ export const corrections: readonly Correction[] = [
     test: "up refuses a machine where no pod could start",
     wrongResult: "doctor and up refused a machine without nftables, although pods can run there",
   },
+  ...[
+    { file: "test/e2e/configuration.test.ts", test: "gets audit, OIDC, encryption" },
+    { file: "test/e2e/control-planes.test.ts", test: "keeps its data with three members" },
+  ].map((row) => ({
+    ...row,
+    releases: ["9f1a91162", "e3175e433"],
+    wrongResult: "up refused a setting that a running cluster can take",
+  })),
   ...["a chart is upgraded from a Git revision", "standard input is checked"].map((test) => ({
     releases: ["9f1a91162"],
     file: "test/e2e/check.test.ts",

@@ -1,0 +1,128 @@
+// The complete commands for a change that `up` refuses to make by itself.
+import { resolve } from "node:path";
+import { nodeNameOf } from "../../api/rules/node-name.ts";
+import { envVarOf, ifReadable } from "../../platform/process-table.ts";
+import { isSamePath } from "../../platform/real-path.ts";
+import { SERVICE_VARIABLE } from "../catalog/missing.ts";
+import { type ClusterFile, roleOf } from "../model/cluster-file.ts";
+import { type DataDir, isRunning } from "../model/data-dir.ts";
+import { checkNetwork } from "../model/network-choice.ts";
+import { clusterSelectorFlag, remedyLine } from "../model/remedy.ts";
+import type { SettingKey, SpecValues } from "../model/spec.ts";
+import { SpecError } from "../model/spec-error.ts";
+import { isSameValue, specToValues } from "../model/spec-values.ts";
+import { namedClusterDir } from "../model/state-dir.ts";
+import { versionOf } from "../model/upgrade.ts";
+import { isRoot } from "../model/user.ts";
+import { flagsOfValues, type RefusedChange } from "../spec/changes.ts";
+import { mapSpecPaths } from "../spec/files.ts";
+import { type ResolveContext, resolveSpec } from "../spec/resolve.ts";
+import { checkSpec } from "./checks.ts";
+import type { LaunchOptions } from "./launch-options.ts";
+
+const keysOf = (values: SpecValues): SettingKey[] => Object.keys(values) as SettingKey[];
+
+export const pickValues = (values: SpecValues, keys: readonly SettingKey[]): SpecValues =>
+  Object.fromEntries(keys.map((key) => [key, values[key]]));
+
+const stoppedIn = ({ path }: DataDir): ResolveContext => ({
+  path,
+  state: "stopped",
+  nodeName: nodeNameOf(),
+});
+
+/** The values that differ from `base`. */
+const difference = (values: SpecValues, base: SpecValues): SpecValues =>
+  pickValues(
+    values,
+    keysOf(values).filter((key) => !isSameValue(key, base[key], values[key])),
+  );
+
+/**
+ * The request, with those of the cluster's settings that go with it and are not defaults.
+ * @throws SpecError if no cluster can have the request
+ */
+function valuesOfReplacement(dir: DataDir, stored: ClusterFile, request: SpecValues): SpecValues {
+  const specOf = (values: SpecValues) => resolveSpec(undefined, values, stoppedIn(dir));
+  const isValid = (values: SpecValues): boolean => {
+    try {
+      return Boolean(specOf(values));
+    } catch (error) {
+      if (error instanceof SpecError) return false;
+      throw error;
+    }
+  };
+  const defaults = specToValues(specOf({ name: stored.name }));
+  const current = { ...specToValues(stored), kubernetesVersion: versionOf(stored) };
+  const own = difference(current, defaults);
+  let values = { ...own, ...request };
+  if (!isValid(values)) {
+    values = request;
+    for (const key of keysOf(own)) {
+      const candidate = { ...pickValues(own, [key]), ...values };
+      if (isValid(candidate)) values = candidate;
+    }
+    specOf(values);
+  }
+  return difference(values, defaults);
+}
+
+const isService = (cluster: ClusterFile): boolean =>
+  isRunning(cluster) && Boolean(ifReadable(() => envVarOf(cluster.pid, SERVICE_VARIABLE)));
+
+const optionFlags = ({ kubeconfig, owner, verbosity }: LaunchOptions): string[] => [
+  ...(kubeconfig ? [`--kubeconfig=${kubeconfig}`] : []),
+  ...(owner ? [`--owner=${owner.uid}:${owner.gid}`] : []),
+  ...(verbosity ? [`--v=${verbosity}`] : []),
+];
+
+function missingSelector(dir: DataDir, { name }: ClusterFile): string[] {
+  if (name === undefined) return [];
+  if (clusterSelectorFlag(dir)[0] !== "--name") return [`--name=${name}`];
+  return isSamePath(namedClusterDir(name), dir.path) ? [] : [`--data-dir=${dir.path}`];
+}
+
+const introductions = {
+  exit: "These commands apply it, and keep the pods running",
+  stop: "These commands apply it, and restart all pods",
+  delete: "These commands delete the cluster with its objects and volumes, and create it again",
+} as const;
+
+/** Adds the commands to the refusal. The request has its paths as cluster.json stores them. */
+export async function withCommands(
+  refusal: RefusedChange,
+  dir: DataDir,
+  request: SpecValues,
+  options: LaunchOptions,
+): Promise<SpecError> {
+  const stored = dir.read()!;
+  const { prerequisite, template } = refusal;
+  const deletes = prerequisite === "delete";
+  if (deletes && roleOf(stored) !== "first") return refusal;
+  const values = deletes
+    ? valuesOfReplacement(dir, stored, request)
+    : difference(request, specToValues(stored));
+  // The commands must not stop the cluster for a start that is known to fail.
+  const kept = deletes ? undefined : stored;
+  const spec = resolveSpec(
+    kept,
+    deletes ? { name: stored.name, ...values } : request,
+    stoppedIn(dir),
+  );
+  await checkSpec(dir, kept, spec, values);
+  if (spec.runtime !== "none" && isRoot()) await checkNetwork(spec);
+  const flags = flagsOfValues(await mapSpecPaths(values, (path) => resolve(dir.path, path)));
+  const verb = isService(stored) ? ["install", "up"] : ["up", "--detach"];
+  // Once a cluster is deleted, its name no longer leads to its directory, nor the reverse.
+  const identity = deletes ? missingSelector(dir, stored) : [];
+  const start = remedyLine([...verb, ...flags, ...optionFlags(options), ...identity], dir);
+  const kill = `${start.startsWith("sudo ") ? "sudo " : ""}kill ${stored.pid}`;
+  const before = {
+    // `install` restarts its service.
+    exit: isService(stored) ? [] : [kill],
+    stop: [remedyLine("down", dir)],
+    delete: [remedyLine("down --purge", dir)],
+  }[prerequisite];
+  const lines = [...before, start].map((line) => `\n  ${line}`).join("");
+  return new SpecError(`${template}\nNothing was changed. ${introductions[prerequisite]}:${lines}`);
+}

@@ -1,0 +1,61 @@
+// Decides whether `up` restarts the components of a running cluster.
+import { commandLineOf, ifReadable } from "../../platform/process-table.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { remedy } from "../model/remedy.ts";
+import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
+import { clusterTitle } from "../model/title.ts";
+import { isRoot } from "../model/user.ts";
+import { changedKeys, flagOf, RefusedChange } from "../spec/changes.ts";
+import { changedInputs } from "../spec/files.ts";
+import type { LaunchOptions } from "./launch-options.ts";
+
+/** The -v of a detached main process. */
+export function runningVerbosity({ pid }: ClusterFile): number | undefined {
+  const args = pid === undefined ? undefined : ifReadable(() => commandLineOf(pid));
+  const flag = args?.findLast((arg) => arg.startsWith("--v="));
+  return flag ? Number(flag.slice("--v=".length)) : undefined;
+}
+
+/** Throws for a change that a restart of the components would not make. */
+function checkTakesEffect(
+  dir: DataDir,
+  stored: ClusterFile,
+  desired: ResolvedSpec,
+  { owner }: LaunchOptions,
+): void {
+  const stopFirst = (problem: string): RefusedChange =>
+    new RefusedChange(`${problem}: run ${remedy("down")} first`, "stop");
+  if (owner && owner.uid !== (stored.owner?.uid ?? 0))
+    throw stopFirst(`--owner: ${clusterTitle(dir)} runs for another user`);
+  // The whole cluster would move into namespaces, from which a failed start cannot go back.
+  if (!isRoot() && stored.runtime === "none" && desired.runtime !== "none")
+    throw stopFirst(`{nodes.count}: ${clusterTitle(dir)} runs without a node`);
+}
+
+/** Names the flags and files by which the request differs from what runs. */
+export async function pendingChanges(
+  dir: DataDir,
+  stored: ClusterFile,
+  desired: ResolvedSpec,
+  request: SpecValues,
+  options: LaunchOptions,
+): Promise<string[]> {
+  checkTakesEffect(dir, stored, desired, options);
+  if (stored.kindAddons) (await import("./kind-settings.ts")).checkNotIgnored(dir, stored, desired);
+  const { verbosity } = options;
+  // Resolving also fills in what the record of an earlier release lacks.
+  const keys = changedKeys({ nodeName: desired.nodeName, ...stored }, desired);
+  return [
+    ...keys.map((key) => `--${flagOf(key)}`),
+    ...(await changedInputs(request, dir.path)),
+    ...(verbosity !== undefined && verbosity !== (runningVerbosity(stored) ?? 0) ? ["-v"] : []),
+  ];
+}
+
+export function describeRestart(stored: ClusterFile, changes: readonly string[]): string {
+  const what = `to apply ${changes.join(", ")}`;
+  return stored.runtime === "none"
+    ? `restarting the control plane ${what}`
+    : `restarting the control plane, kubelets and add-ons ${what}; pods keep running`;
+}

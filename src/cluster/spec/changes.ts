@@ -1,0 +1,55 @@
+// What a changed setting costs a cluster that runs. It does no I/O.
+import { kebabCase } from "../../api/options/settings.ts";
+import type { ClusterSpec, SettingKey, SpecValues } from "../model/spec.ts";
+import { settingRows, specSettings } from "../model/spec.ts";
+import { SpecError } from "../model/spec-error.ts";
+import { isSameValue, specToValues } from "../model/spec-values.ts";
+
+/** What has to happen before a refused change can be made. */
+export type Prerequisite = "exit" | "stop" | "delete";
+
+export class RefusedChange extends SpecError {
+  /** "exit" is that of the main process alone, which leaves the pods running. */
+  readonly prerequisite: Prerequisite;
+
+  constructor(template: string, prerequisite: Prerequisite) {
+    super(template);
+    this.prerequisite = prerequisite;
+  }
+}
+
+/** Whether running pods would be lost by the change, or go on with the old value. */
+export function needsPodsStopped(key: SettingKey, from: SpecValues, to: SpecValues): boolean {
+  if (from.controlPlaneOnly) return false;
+  if (key === "nodes") return (to.nodes ?? 1) < (from.nodes ?? 1);
+  // WireGuard changes the MTU too. Pods on the host network have the node's address.
+  return ["controlPlaneOnly", "mtu", "wireguard", "nodeIp", "nodeMounts"].includes(key);
+}
+
+/** The settings that differ. */
+export function changedKeys(before: ClusterSpec, after: ClusterSpec): SettingKey[] {
+  const from = specToValues(before);
+  const to = specToValues(after);
+  return settingRows.map(([key]) => key).filter((key) => !isSameValue(key, from[key], to[key]));
+}
+
+export const flagOf = (key: SettingKey): string => specSettings[key].flag ?? kebabCase(key);
+
+function flagTexts(key: SettingKey, value: unknown): string[] {
+  if (specSettings[key].placeholder === "JSON") return [JSON.stringify(value ?? {})];
+  if (Array.isArray(value)) return value.length > 0 ? value.map(String) : [""];
+  if (typeof value !== "object" || value === null) return [String(value ?? "")];
+  return [
+    Object.entries(value)
+      .map(([name, item]) => `${name}=${item}`)
+      .join(),
+  ];
+}
+
+/** The flags of `up` that request these values. */
+export const flagsOfValues = (values: SpecValues): string[] =>
+  (Object.keys(values) as SettingKey[]).flatMap((key) => {
+    const value = values[key] ?? specSettings[key].fallback;
+    if (value === true) return [`--${flagOf(key)}`];
+    return flagTexts(key, value).map((text) => `--${flagOf(key)}=${text}`);
+  });
