@@ -5,7 +5,7 @@ import { expect, test } from "bun:test";
 import { withConfigFlag } from "../src/cmd/model/flag-file.ts";
 import { parseFlags } from "../src/cmd/model/flags.ts";
 import { commandOf } from "../src/cmd/names.ts";
-import { blocksOf, callsOf, firstLineNotPrinted, pages } from "./doc-blocks.ts";
+import { blocksOf, callsOf, firstLineNotPrinted, pages, proseCommandsOf } from "./doc-blocks.ts";
 
 test("kubun commands are found in shell text", () => {
   const text = [
@@ -70,8 +70,10 @@ test("every block of the pages is run by a test, or says why not", () => {
 test("no block of the manual relies on kubectl's current context", () => {
   const usesCurrentContext =
     /(?:^|[|(;&]) *(?:kubectl|helm(?! create )) (?!config |--context |--kube-context |--kubeconfig )/m;
-  // The README is one sequence, whose first command selects the context.
-  const blocks = pages.filter((page) => page !== "README.md").flatMap((page) => blocksOf(page));
+  // The README and the tour are each one sequence, whose first commands select the context.
+  const blocks = pages
+    .flatMap((page) => blocksOf(page))
+    .filter(({ page, test }) => page !== "README.md" && test !== "tour");
   const unpinned = blocks.filter(({ text }) =>
     usesCurrentContext.test(text.split(/^export KUBECONFIG=|^kubun run /m)[0]!),
   );
@@ -100,5 +102,19 @@ test("every command in the docs exists, and accepts its flags and values", async
       }
     }
   }
+  expect(wrong).toEqual([]);
+});
+
+test("every command in a sentence exists, and has only flags that it knows", async () => {
+  const wrong: string[] = [];
+  for (const page of pages)
+    for (const words of proseCommandsOf(page).flatMap(callsOf)) {
+      const row = commandOf(words);
+      const found = row && withConfigFlag(await row.load());
+      if (found?.forwardsArguments || /^[A-Z]/.test(words[0]!)) continue;
+      const flags = words.flatMap((word) => /^--([\w-]+)/.exec(word)?.[1] ?? []);
+      if (!found || flags.some((flag) => flag !== "help" && !found.flags[flag]))
+        wrong.push(`${page}: kubun ${words.join(" ")}`);
+    }
   expect(wrong).toEqual([]);
 });

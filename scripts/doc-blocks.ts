@@ -6,6 +6,7 @@
 //   <!-- test: alone, stays -->       its last command runs until it is stopped
 //   <!-- test: alone, first: LINE --> after setup commands that a reader does not need
 //   <!-- test: alone, then: LINE -->  before commands that check what the page claims
+//   <!-- test: tour -->               in test/e2e/tour.test.ts, with a terminal for each component
 //   <!-- no test: REASON -->
 // A text block directly below a shell block is its output, and is compared with what it prints.
 import { readdirSync, readFileSync } from "node:fs";
@@ -18,7 +19,7 @@ export interface Block {
   /** The line number of the block's first line. */
   readonly line: number;
   readonly text: string;
-  readonly test?: "cluster" | "alone";
+  readonly test?: "cluster" | "alone" | "tour";
   readonly asRoot?: true;
   /** The output that the page shows. */
   readonly shown?: string;
@@ -46,12 +47,12 @@ function markOf(
   const [, untested] = /^no test: (.+)$/.exec(comment) ?? [];
   if (untested) return { untested };
   const [, where, asRoot, stays, first, check] =
-    /^test: (cluster|alone)(, as root)?(, stays)?(?:, first: (.+?))?(?:, then: (.+))?$/.exec(
+    /^test: (cluster|alone|tour)(, as root)?(, stays)?(?:, first: (.+?))?(?:, then: (.+))?$/.exec(
       comment,
     ) ?? [];
   if (!where) return {};
   return {
-    test: where as "cluster" | "alone",
+    test: where as NonNullable<Block["test"]>,
     ...(asRoot ? { asRoot: true } : {}),
     ...(stays ? { stays: true } : {}),
     ...(first ? { first } : {}),
@@ -125,4 +126,12 @@ export function callsOf(text: string): string[][] {
     }
   }
   return found;
+}
+
+/** The kubun commands with arguments that a page gives in its sentences and tables. */
+export function proseCommandsOf(page: string): string[] {
+  const prose = readFileSync(join(root, page), "utf8").replace(/```.*?```|<!--.*?-->/gs, "");
+  return Array.from(prose.matchAll(/`([^`\n]+)`/g), (match) => match[1]!).filter((text) =>
+    /^(sudo )?(bin\/)?kubun \S+ /.test(text),
+  );
 }

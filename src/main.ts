@@ -38,8 +38,8 @@ if (isDeno) restartWithEngineOptions(denoOptions);
 if (process.env.KUBUN_HOME) process.env.KUBUN_HOME = resolve(process.env.KUBUN_HOME);
 
 deferJit();
-const [{ main }, { normalizedProcessArgs }] = await Promise.all([
+const [{ main }, { processInvocation }] = await Promise.all([
   import("./cmd/main.ts"),
   import("./cmd/names.ts"),
 ]);
-main(normalizedProcessArgs());
+main(processInvocation());

@@ -20,6 +20,8 @@ import { providerOf } from "./providers/choose.ts";
 export async function takeDown(dir: DataDir, options: PodStopOptions = {}): Promise<boolean> {
   const cluster = dir.readActive();
   if (!cluster) return false;
+  if (cluster.hasSeparateComponents)
+    await (await import("./local/stop.ts")).stopParts({ dir, cluster });
   const provider = providerOf(cluster);
   if (await provider.access.delegateDown(dir, cluster, options)) return true;
   await terminateMainProcess(dir, cluster);

@@ -11,6 +11,7 @@ import {
 } from "../cluster/deletion.ts";
 import { purgeWithLayers } from "../cluster/images/layer-cache.ts";
 import { removeFromKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
+import { deleteStoreData } from "../cluster/local/store-data.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { nodeHomes } from "../cluster/model/node-layout.ts";
 import { remedy } from "../cluster/model/remedy.ts";
@@ -33,6 +34,10 @@ async function purge(dir: DataDir): Promise<string> {
   for (const problem of await removeFromKubeconfigs(dir))
     process.stderr.write(`failed to remove the cluster from a kubeconfig: ${problem}\n`);
   const cluster = dir.read();
+  if (cluster?.hasSeparateComponents) {
+    const kept = await deleteStoreData(dir, cluster.id);
+    if (kept) process.stdout.write(`keeping ${kept}, which was not created for this cluster\n`);
+  }
   const others = await purgeWithLayers(dir, async () => {
     if (cluster?.rootless)
       await removeAsMappedRoot(nodeHomes(dir, cluster).map((home) => home.dir));

@@ -7,7 +7,11 @@ import { checkUnused, ignoredFlag, unusedFlags } from "../cluster/components/mod
 import { needsRoot } from "../cluster/model/sudo.ts";
 import type { SubnetManager } from "../flannel/model/types.ts";
 import { flannelOptions } from "../flannel/settings.ts";
-import { etcdLeaseOptions, nodeLeaseOptions } from "../flannel/subnets/settings.ts";
+import {
+  DEFAULT_ETCD_ENDPOINTS,
+  etcdLeaseOptions,
+  nodeLeaseOptions,
+} from "../flannel/subnets/settings.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
 import { serveHealth } from "./health-server.ts";
 import {
@@ -44,7 +48,7 @@ const unused = {
 const flags = {
   "etcd-endpoints": text(
     "URLS",
-    "http://127.0.0.1:4001,http://127.0.0.1:2379",
+    DEFAULT_ETCD_ENDPOINTS,
     "comma-separated URLs of the etcd that stores the subnet leases",
   ),
   "etcd-cafile": text("FILE", "", "CA file to verify the certificates of --etcd-endpoints"),

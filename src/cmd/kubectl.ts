@@ -79,7 +79,9 @@ async function select(
   const isImplicit = (choice.name ?? choice["data-dir"]) === undefined;
   const editsContexts = isImplicit && (await isAboutUserConfig(args));
   const found =
-    editsContexts || (isImplicit && needsNoCluster(args)) ? undefined : await findCluster(choice);
+    editsContexts || (isImplicit && needsNoCluster(args))
+      ? undefined
+      : await findCluster(choice, { usesOnlyApi: true });
   const usesUserKubeconfig =
     editsContexts || (isImplicit && found && (await isCurrentCluster(found.dir, found.cluster)));
   // Under sudo, kubectl would default to root's kubeconfig, so pass the invoking user's files

@@ -1,6 +1,7 @@
 // The CLI entry point: parses the arguments, runs the command, and exits with its exit code.
 
 import { installPackages, packagesByCommand } from "../cluster/doctor/packages.ts";
+import { isPartName, type PartName } from "../cluster/local/parts.ts";
 import { checkCommandSupportsOs } from "../cluster/model/needs-linux.ts";
 import { SpecError } from "../cluster/model/spec-error.ts";
 import { recordOriginalArgs } from "../cluster/model/typed-words.ts";
@@ -14,7 +15,7 @@ import { mergeConfigFile, withConfigFlag } from "./model/flag-file.ts";
 import { parseFlags } from "./model/flags.ts";
 import { helpText, shortHelpText, terminalWidth } from "./model/help.ts";
 import { withProgressMessages } from "./model/working.ts";
-import { aliases, commandOf } from "./names.ts";
+import { aliases, commandOf, type Invocation } from "./names.ts";
 import { fullOverview, shortOverview } from "./overview.ts";
 import { exitWithParent } from "./parent-watch.ts";
 import { unknownCommand } from "./suggest.ts";
@@ -59,7 +60,19 @@ async function complete(words: readonly string[]): Promise<number> {
   return 0;
 }
 
-async function run(words: readonly string[]): Promise<number> {
+/** Whether a component has kubun's name for it, and was told nothing about its cluster. */
+async function joinsLocalCluster(
+  name: PartName,
+  { words, isByLink }: Invocation,
+  given: ReadonlySet<string>,
+): Promise<boolean> {
+  const hasUpstreamName = isByLink || words[0] !== name.split(" ")[0];
+  if (hasUpstreamName || [...given].some((flag) => flag !== "v")) return false;
+  return (await import("../cluster/local/select.ts")).usesLocalCluster(name);
+}
+
+async function run(invocation: Invocation): Promise<number> {
+  const { words } = invocation;
   if (words[0] === "__complete") return complete(words.slice(1));
   const name = words[0];
   if (name === undefined || name === "help" || name === "--help" || name === "-h") {
@@ -85,7 +98,8 @@ async function run(words: readonly string[]): Promise<number> {
   if (rest.length === 1 && rest[0] === "version" && !command.maxArguments) rest = ["--version"];
   if (rest.length === 1 && rest[0] === "--version" && !command.flags.version)
     return printVersions();
-  const parsed = await mergeConfigFile(command, parseFlags(command, rest));
+  const commandLine = parseFlags(command, rest);
+  const parsed = await mergeConfigFile(command, commandLine);
   if (parsed.help) {
     // Scripts search the help for a flag, so a pipe gets all of it.
     const isShort = command.everydayFlags && process.stdout.isTTY;
@@ -97,12 +111,16 @@ async function run(words: readonly string[]): Promise<number> {
     return 0;
   }
   checkCommandSupportsOs(row.name);
-  if (!parsed.given.has("version")) installPackages(packagesByCommand[row.name] ?? []);
   restoreJitAfter();
   if (row.releasesMemoryWhenIdle) {
     shrinkWhenIdle();
     deferJitWhileIdle();
   }
+  if (isPartName(row.name) && (await joinsLocalCluster(row.name, invocation, commandLine.given))) {
+    const { runLocalComponent } = await import("./local-component.ts");
+    return (await runLocalComponent(row.name, command, rest)) ?? 0;
+  }
+  if (!parsed.given.has("version")) installPackages(packagesByCommand[row.name] ?? []);
   const work = () => command.run(parsed.values, parsed.args, parsed.given);
   return (
     (await (command.progressMessage
@@ -123,11 +141,11 @@ async function report(error: unknown): Promise<number> {
 }
 
 /** Runs the command, and exits the process with its exit code. */
-export function main(words: readonly string[]): void {
+export function main(invocation: Invocation): void {
   extendPath();
   const exit = exitWithParent();
   const done = installCrashHandlers();
   const flush = guardOutput();
   // Exits explicitly: a forgotten timer or idle connection must not keep a finished command alive.
-  void run(words).catch(report).finally(done).then(flush).then(exit);
+  void run(invocation).catch(report).finally(done).then(flush).then(exit);
 }

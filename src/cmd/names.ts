@@ -80,9 +80,16 @@ function calledAs(): string | undefined {
     .find((command) => command !== undefined);
 }
 
-/** The words that this process was started with, the command's name first. */
-export function normalizedProcessArgs(): string[] {
+export interface Invocation {
+  /** The words that this process was started with, the command's name first. */
+  words: string[];
+  /** Whether the command is the name of the program, as with a link named kubelet. */
+  isByLink: boolean;
+}
+
+export function processInvocation(): Invocation {
   const called = calledAs();
   const argv = process.argv.slice(2);
-  return called ? [...called.split(" "), ...argv] : subcommandFirst(expandShorthands(argv));
+  const words = called ? [...called.split(" "), ...argv] : subcommandFirst(expandShorthands(argv));
+  return { words, isByLink: called !== undefined };
 }

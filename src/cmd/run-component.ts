@@ -13,7 +13,13 @@ export function waitForShutdownSignal(): Promise<void> {
   });
 }
 
+const started = Promise.withResolvers<void>();
+
+/** Resolves when this process's component serves. */
+export const componentStarted: Promise<void> = started.promise;
+
 function onStarted(): void {
+  started.resolve();
   sdNotify("READY=1");
   // Clients such as a test suite send their requests as soon as the component is ready.
   restoreJitAfter(0);

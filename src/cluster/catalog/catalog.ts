@@ -103,7 +103,9 @@ function fromRunDirectories(): KnownCluster[] {
     ({ id, dataDir, podCidr = "", serviceCidr = "", ipv6 }) => {
       if (dataDir === undefined) return [];
       const [found] = atPath(dataDir);
-      if (found && (found.id ?? id) === id) return [found];
+      // No command but `down` works on separately started components.
+      if (found && (found.id ?? id) === id)
+        return found.cluster?.hasSeparateComponents ? [] : [found];
       const runDir = `/run/kubun/${id}`;
       const guessed: ClusterFile = {
         format: 1,

@@ -51,6 +51,8 @@ export interface ClusterConfig extends ClusterSpec {
   proxyMode?: "userspace" | undefined;
   /** Set if it did so unasked, until the API is known to have no network policies. */
   mustCheckPolicies?: true | undefined;
+  /** Set if the user starts each component with its own command: see cluster/local/. */
+  hasSeparateComponents?: boolean;
   createdAt: string;
 }
 

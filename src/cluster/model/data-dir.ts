@@ -213,7 +213,7 @@ export class DataDir {
     } catch (e) {
       throw new UsageError(`--data-dir ${this.path} can't be written: ${(e as Error).message}`);
     }
-    addToIndex({ ...cluster, path: this.path });
+    if (!cluster.hasSeparateComponents) addToIndex({ ...cluster, path: this.path });
   }
 
   /**
@@ -324,9 +324,11 @@ export function newIdentity(): Pick<ClusterFile, "format" | "id" | "runDir" | "c
   return { format: FORMAT, id, runDir: runDirOf(id), createdAt: new Date().toISOString() };
 }
 
+export const rootRunDirOf = (id: string): string => `/run/kubun/${id}`;
+
 /** A short directory for sockets, whose paths the kernel limits to 107 bytes. */
 export function runDirOf(id: string): string {
-  if (isRealRoot()) return `/run/kubun/${id}`;
+  if (isRealRoot()) return rootRunDirOf(id);
   return join(
     chooseSocketDir([process.env.XDG_RUNTIME_DIR ?? "", tmpdir(), "/tmp"]),
     `kubun-${id}`,

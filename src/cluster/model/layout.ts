@@ -23,6 +23,7 @@ const layout: Readonly<Record<string, Entry>> = {
   "admin\\.kubeconfig(\\.lock)?": {},
   growing: {},
   "\\.kubun-restoring": {},
+  "\\.kubun-processes": {},
   log: {},
   history: {},
   // Backups and clones read etcd's objects, not its files.

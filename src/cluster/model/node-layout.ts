@@ -76,6 +76,9 @@ export const machineFirewallTag = (clusterId: string) => `kubun-machines-${clust
 export const policyTable = (clusterId: string) => `kubun-felix-${clusterId}`;
 export const flowTable = (clusterId: string) => `kubun-flows-${clusterId}`;
 
+/** The name of the nftables table that keeps other machines out of a local cluster. */
+export const localGuardTable = (clusterId: string): string => `kubun-local-${clusterId}`;
+
 export const cgroupRootOf = (clusterId: string) => `/kubun-${clusterId}`;
 
 /**

@@ -19,6 +19,7 @@ import {
   cgroupRootOf,
   flowTable,
   hostDnsTable,
+  localGuardTable,
   machineFirewallTag,
   podCidrOf,
   policyTable,
@@ -71,6 +72,7 @@ async function cleanUpMachine(
     for (const table of [policyTable, flowTable, hostDnsTable])
       await felix.cleanup(table(cluster.id));
     await removeBridge(cluster.id);
+    if (cluster.hasSeparateComponents) await felix.cleanup(localGuardTable(cluster.id));
     await (await podNetwork(cluster)).remove({
       clusterId: cluster.id,
       clusterPodCidr: cluster.podCidr,

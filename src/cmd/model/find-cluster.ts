@@ -23,6 +23,11 @@ import { currentContext } from "../../cluster/kubeconfig/user-config.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { parseClusterName } from "../../cluster/model/cluster-name.ts";
 import { DataDir, isRunning } from "../../cluster/model/data-dir.ts";
+import {
+  hasLocalCluster,
+  isLocalKubeconfig,
+  LOCAL_DIR,
+} from "../../cluster/model/local-cluster.ts";
 import { isRealRoot } from "../../cluster/model/owner.ts";
 import {
   remedy,
@@ -160,6 +165,15 @@ export function selectedCluster(selector: ClusterSelector): LocatedCluster {
   return recordAsTarget(resolveChoice(effective), effective !== selector);
 }
 
+/** Throws a UsageError for a cluster without a main process, unless the command needs none. */
+function checkManaged(located: LocatedCluster, needsNoMainProcess: boolean): LocatedCluster {
+  const { dir } = located;
+  if (needsNoMainProcess || !storedCluster(dir)?.hasSeparateComponents) return located;
+  throw new UsageError(
+    `the components of ${dir.path} are started one by one, and this command needs a cluster of 'kubun up': use kubectl with KUBECONFIG=${dir.file("admin.kubeconfig")}`,
+  );
+}
+
 /**
  * Finds the cluster by the flags, KUBUN_CLUSTER, ./.kubun, kubectl's current context, the installed
  * cluster, or the only one running.
@@ -168,15 +182,17 @@ export function selectedCluster(selector: ClusterSelector): LocatedCluster {
  *   `inferClusterToStop`)
  * @param deletes the command deletes the cluster, so context names are not resolved: a script that
  *   passes "kubun-dev" must not delete "dev"
+ * @param usesOnlyApi the command also works on components that were started one by one
  * @throws UsageError if several clusters match
  */
 export async function locateCluster(
   selector: ClusterSelector,
-  { stops = false, deletes = false } = {},
+  { stops = false, deletes = false, usesOnlyApi = false } = {},
 ): Promise<LocatedCluster> {
   const { name, "data-dir": path } = withEnvironment(selector);
   const chosen = selectedCluster(selector);
-  if (path !== undefined || chosen.orphan || chosen.dir.read()) return chosen;
+  if (path !== undefined || chosen.orphan || chosen.dir.read())
+    return checkManaged(chosen, stops || usesOnlyApi);
   const known = knownClusters();
   if (name !== undefined) {
     if (chosen.missing) return chosen;
@@ -184,6 +200,10 @@ export async function locateCluster(
     return contextCluster
       ? recordAsTarget(locatedAt(contextCluster), name !== selector.name)
       : chosen;
+  }
+  if (hasLocalCluster() && (known.length === 0 || isLocalKubeconfig())) {
+    const local = { dir: new DataDir(LOCAL_DIR), inferredSelector: `--data-dir ${LOCAL_DIR}` };
+    return recordAsTarget(checkManaged(local, stops || usesOnlyApi), true);
   }
   if (known.length === 0 || chosen.missing) return chosen;
   const found = (stops ? inferClusterToStop : inferCluster)(
@@ -211,8 +231,9 @@ export function missingClusterMessage({ dir, name, orphan, missing }: LocatedClu
 /** The cluster that a command works on, running or not. Throws UsageError if there is none. */
 export async function findCluster(
   selector: ClusterSelector,
+  options: { usesOnlyApi?: boolean } = {},
 ): Promise<{ dir: DataDir; cluster: ClusterFile }> {
-  const located = await locateCluster(selector);
+  const located = await locateCluster(selector, options);
   const cluster = located.orphan ? undefined : located.dir.read();
   if (!cluster) throw new UsageError(missingClusterMessage(located));
   return { dir: located.dir, cluster };
@@ -225,7 +246,7 @@ export function clusterToStart(selector: ClusterSelector): LocatedCluster {
     const missing = knownClusters().flatMap((known) => known.missing ?? []);
     forgetReplaced(missing, new DataDir(requested["data-dir"]).path, requested.name);
   }
-  const located = selectedCluster(selector);
+  const located = checkManaged(selectedCluster(selector), false);
   if (isRunning(located.orphan)) throw new UsageError(missingClusterMessage(located));
   const { dir, name } = located;
   checkNotMissing(dir.path);

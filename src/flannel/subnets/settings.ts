@@ -1,6 +1,8 @@
 // The subnet managers' options, with upstream's defaults.
 import { integer, text } from "../../api/options/option.ts";
 
+export const DEFAULT_ETCD_ENDPOINTS = "http://127.0.0.1:4001,http://127.0.0.1:2379";
+
 export const etcdLeaseOptions = {
   prefix: {
     ...text(

@@ -31,7 +31,7 @@ class Clone implements Disposable {
   constructor() {
     chmodSync(this.dir, 0o755);
     // Programs are built in examples/.
-    const own = [".git", ".kubun", ".cache", "dist", "examples"];
+    const own = [".git", ".kubun", ".kubun-local", "default.etcd", ".cache", "dist", "examples"];
     for (const name of readdirSync(root))
       if (!own.includes(name)) symlinkSync(join(CHECKOUT, name), join(this.dir, name));
     cpSync(join(root, "examples"), join(this.dir, "examples"), { recursive: true });

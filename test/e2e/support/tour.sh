@@ -1,0 +1,61 @@
+# shellcheck shell=bash
+# What a reader of docs/components.md has: Bun in the home directory, no Node.js, and terminals.
+
+mkdir -p ~/.bun/bin ~/system ~/terminals
+ln -s "$(bin/bun -p process.execPath)" ~/.bun/bin/bun
+for directory in ${PATH//:/ }; do cp -sn "$directory"/* ~/system 2>/dev/null || true; done
+rm -f ~/system/{node,nodejs,npm,npx,bun,kubun}
+echo "Defaults secure_path=$HOME/system" | sudo tee /etc/sudoers.d/zz-path >/dev/null
+PATH=~/.bun/bin:~/system
+trap '[ $? = 0 ] || { tail -n 15 ~/terminals/*; sudo bin/kubun down --data-dir .kubun-local --purge; }' EXIT
+
+# `says NAME PATTERN` waits for a line in the terminal of the command whose last word is NAME.
+says() {
+  for _ in $(seq 1200); do
+    grep -qE "$2" ~/terminals/"$1" && return
+    sleep 0.1
+  done
+  echo "$1 never said: $2"
+  return 1
+}
+
+started() {
+  says "$1" 'Ready to serve|listens on|follows https|connects the pods|Starting to serve'
+}
+
+terminal() {
+  : >~/terminals/"${*: -1}"
+  env -u KUBECONFIG "$@" >>~/terminals/"${*: -1}" 2>&1 </dev/null &
+}
+
+# `refused PATTERN COMMAND…` expects a usage error.
+refused() {
+  local output code=0
+  output=$("${@:2}" 2>&1) || code=$?
+  echo "$output"
+  [ $code = 2 ] && grep -qE "$1" <<<"$output"
+}
+
+machine_state() {
+  ip -brief address
+  ip -4 route show table all
+  ip rule
+  sudo nft list ruleset
+  sysctl net.ipv4.ip_forward net.ipv4.conf.all.route_localnet
+  findmnt -rno TARGET
+  ls -A . /run /var/lib/kubun
+  pgrep -l 'kubun|conmon|deno|^bun' || true
+}
+
+# A neighbor that routes everything through this machine.
+add_neighbor() {
+  sudo sh -ec 'unshare --net sleep 1d & echo $! >/tmp/neighbor
+    until [ "$(readlink /proc/$!/ns/net)" != "$(readlink /proc/$$/ns/net)" ]; do sleep 0.1; done
+    ip link set far0 netns $!
+    nsenter -t $! -n sh -ec "ip link set far0 up; ip addr add 198.51.100.1/24 dev far0
+      ip route add default via 198.51.100.2"'
+}
+
+neighbor_connects() {
+  sudo nsenter -t "$(cat /tmp/neighbor)" -n timeout 1 bash -c "exec 3<>/dev/tcp/${1/://}" 2>/dev/null
+}

@@ -1,0 +1,48 @@
+// Components without flags, for a user with sudo and Bun alone.
+//
+// @peers helm
+// @not-on-deno local-cluster.test.ts has the components on Deno
+import { test } from "bun:test";
+import { ANSWERS_BY_NAME, componentCommands, followTour, step, tour } from "./support/tour.ts";
+
+const IS_PRIVATE = `
+[ -z "$(find .kubun-local/pki .kubun-local/admin.kubeconfig \\( -name '*.key' -o -name '*.kubeconfig' \\) \\( ! -perm 600 -o ! -user jo \\))" ]
+NODE=$(kubectl get nodes -o jsonpath='{..addresses[0].address}')
+[ -z "$(ss -Hltn | grep -vE " (127.0.0.1|\\[::1\\]|$NODE):")" ]
+terminal bun -e 'Bun.serve({ port: 9000, fetch() {} }); console.log("listens on")' control
+started control
+neighbor_connects 198.51.100.2:9000
+kill $!
+for address in $NODE:6443 $(kubectl get pods -o jsonpath='{.items[0].status.podIP}'):8080 \\
+  198.51.100.2:$(kubectl get service hello -o jsonpath='{..nodePort}'); do
+  timeout 5 bash -c "exec 3<>/dev/tcp/\${address/://}"
+  if neighbor_connects $address; then echo "a neighbor reaches $address"; exit 1; fi
+done`;
+
+test("the tour works as written, and other machines reach nothing", async () => {
+  await followTour([...tour.slice(0, -1), step(IS_PRIVATE)]);
+}, 300_000);
+
+test("the components start in reverse, with Calico", async () => {
+  const commands = componentCommands
+    .map((command) => command.replace("flannel", "calico node"))
+    .map((command) => command.replace("sudo bin/kubun", 'sudo "$(command -v bun)" run'));
+  const [store, ...others] = commands;
+  const nameOf = (command: string): string => command.split(" ").at(-1)!;
+  const waitsFor = (command: string): string =>
+    nameOf(command) === "apiserver" ? "store" : "apiserver";
+  await followTour([
+    ...others
+      .toReversed()
+      .map((c) => step(`terminal ${c}; says ${nameOf(c)} "Waiting .*'bun run ${waitsFor(c)}'"`)),
+    step(`terminal ${store}; for name in ${commands.map(nameOf).join(" ")}; do started $name; done
+      eval "$(grep 'export KUBECONFIG' ~/terminals/apiserver)"
+      kubectl apply -f examples/hello
+      kubectl rollout status deployment/hello --timeout=2m
+      ${ANSWERS_BY_NAME}
+      kubectl get ipamblocks -o name | grep .
+      refused 'pod network is calico' sudo bin/kubun flannel
+      refused 'runs already' bun run scheduler`),
+    tour.at(-2)!,
+  ]);
+}, 300_000);
