@@ -3,7 +3,7 @@
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { nodeImagePackages } from "../scripts/debian.ts";
+import { nodeImagePackages } from "../scripts/tests/debian.ts";
 import { installPackages } from "../src/cluster/doctor/packages.ts";
 import { shellQuote } from "../src/platform/shell-word.ts";
 import { executable } from "../src/testing/executable.ts";

@@ -1,6 +1,6 @@
 // The playground's first visit: the time until it shows a Ready node, and the bytes that it needs
 // to start.
-import { buildPlayground, type SiteFiles, serveSite } from "../scripts/playground-site.ts";
+import { buildPlayground, type SiteFiles, serveSite } from "../scripts/bundles/playground-site.ts";
 import { openPage } from "../src/testing/chromium.ts";
 import { unmet } from "../src/testing/needs.ts";
 import { type Benchmark, spread } from "./report.ts";

@@ -2,7 +2,7 @@
 // benchmarks, or all of them.
 import { readdirSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { benchPackages } from "../scripts/debian.ts";
+import { benchPackages } from "../scripts/tests/debian.ts";
 import { buildDenoLauncher } from "../scripts/tests/deno-launcher.ts";
 import { installPackages } from "../src/cluster/doctor/packages.ts";
 import { ExecutableCache } from "../src/cmd/executable/cache.ts";

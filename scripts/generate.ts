@@ -27,7 +27,7 @@ import {
 } from "@bufbuild/protobuf";
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import type { KindInfo } from "../src/api/kinds/model/kind.ts";
-import { buildsOf, kernelHome, kernels } from "./kernels.ts";
+import { buildsOf, kernelHome, kernels } from "./bundles/kernels.ts";
 
 const root = join(import.meta.dirname, "..");
 const check = process.argv.includes("--check");

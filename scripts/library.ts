@@ -13,8 +13,8 @@ import {
 import { dirname, join, relative, resolve } from "node:path";
 import { commitOf } from "../src/cmd/executable/commit.ts";
 import { NOTICES_FILE, noticesOf } from "../src/cmd/executable/notices.ts";
-import { buildForDeno, withoutPages } from "./deno-build.ts";
-import { buildWeb } from "./web-build.ts";
+import { buildForDeno, withoutPages } from "./bundles/deno-build.ts";
+import { buildWeb } from "./bundles/web-build.ts";
 
 const root = join(import.meta.dirname, "..");
 

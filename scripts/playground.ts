@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { bool, integer, parseFlags, UsageError } from "../src/cmd/model/flags.ts";
-import { buildPlayground, type SiteFiles, serveSite } from "./playground-site.ts";
+import { buildPlayground, type SiteFiles, serveSite } from "./bundles/playground-site.ts";
 
 const USAGE = "npm run playground -- [--port PORT] [--build-only]";
 

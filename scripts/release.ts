@@ -1,4 +1,4 @@
-// Builds the files of a release into a directory, which scripts/publish.ts publishes. The same
+// Builds the files of a release into a directory, which scripts/publishing/publish.ts publishes. The same
 // commit gives the same executables.
 import { createHash } from "node:crypto";
 import {

@@ -21,7 +21,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with: { persist-credentials: false }
-      - run: scripts/run exec scripts/publish.ts check "$GITHUB_REF_NAME"
+      - run: scripts/run exec scripts/publishing/publish.ts check "$GITHUB_REF_NAME"
       - run: |
           repository=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY
           scripts/release --url "$repository/releases/download/$GITHUB_REF_NAME" --package --repository "$repository"
@@ -65,11 +65,11 @@ jobs:
       - uses: actions/download-artifact@v5
         with: { name: release, path: dist/release }
       - run: scripts/run install
-      - run: bin/bun scripts/publish.ts images "$IMAGE" "--docker-flag=--label=org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
+      - run: bin/bun scripts/publishing/publish.ts images "$IMAGE" "--docker-flag=--label=org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
       # Only the x86-64 runner comes with kind.
       - uses: helm/kind-action@v1
         with: { install_only: true, version: v0.32.0 }
-      - run: bin/bun scripts/publish.ts try "$IMAGE"
+      - run: bin/bun scripts/publishing/publish.ts try "$IMAGE"
       - uses: actions/upload-artifact@v4
         with: { name: "images-${{ matrix.runner }}", path: dist/images }
 
@@ -91,11 +91,11 @@ jobs:
         with: { node-version: 24, package-manager-cache: false }
       - run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
         env: { TOKEN: "${{ github.token }}" }
-      - run: bin/bun scripts/publish.ts package
-      - run: bin/bun scripts/publish.ts push "$IMAGE"
-      - run: bin/bun scripts/publish.ts files
+      - run: bin/bun scripts/publishing/publish.ts package
+      - run: bin/bun scripts/publishing/publish.ts push "$IMAGE"
+      - run: bin/bun scripts/publishing/publish.ts files
         env: { GH_TOKEN: "${{ github.token }}" }
-      - run: bin/bun scripts/publish.ts manifests "$IMAGE"
+      - run: bin/bun scripts/publishing/publish.ts manifests "$IMAGE"
 
   playground:
     needs: publish

@@ -1,6 +1,6 @@
 // The packet rates of the WebAssembly kernel and its TypeScript twin, without system calls.
 
-import { compileKernel } from "../../scripts/kernels.ts";
+import { compileKernel } from "../../scripts/bundles/kernels.ts";
 import { parseNetwork } from "../../src/api/rules/ip.ts";
 import { loadKernel } from "../../src/flannel/udp/kernel.ts";
 import { createKernelTwin, type KernelTwin } from "../../src/flannel/udp/kernel-twin.ts";

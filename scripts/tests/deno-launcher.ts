@@ -5,7 +5,7 @@ import { denoBuildFile, LAUNCHER_VARIABLE } from "../../src/platform/program.ts"
 import { shellQuote } from "../../src/platform/shell-word.ts";
 import { denoLauncher } from "../../src/testing/executable.ts";
 import { deno } from "../../test/e2e/support/tools.ts";
-import { buildForDeno } from "../deno-build.ts";
+import { buildForDeno } from "../bundles/deno-build.ts";
 
 export async function buildDenoLauncher(): Promise<void> {
   const directory = dirname(denoLauncher);

@@ -4,7 +4,7 @@ import { installPackages } from "../../src/cluster/doctor/packages.ts";
 import { unmet } from "../../src/testing/needs.ts";
 import { fetchFromCondaForge } from "../../test/e2e/support/conda-forge.ts";
 import * as tools from "../../test/e2e/support/tools.ts";
-import { firefox, machinePackages, testPackages } from "../debian.ts";
+import { firefox, machinePackages, testPackages } from "./debian.ts";
 
 // These four modules need iproute2 as they load, and `npm test` does not.
 

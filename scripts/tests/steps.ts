@@ -23,16 +23,16 @@ const checkCommands: Readonly<Record<string, readonly string[]>> = {
   // Each further checker repeats much of the work, and other tasks can use the other CPUs.
   types: [bin("tsc"), "-p", ".", "--checkers", "1"],
   "generated code": [bun, "scripts/generate.ts", "--check"],
-  "dependency directions": [bun, "scripts/check-imports.ts"],
+  "dependency directions": [bun, "scripts/checks/check-imports.ts"],
   "unused code": [
     bun,
     "node_modules/knip/bin/knip-bun.js",
-    "--config=scripts/knip.jsonc",
+    "--config=scripts/checks/knip.jsonc",
     "--no-progress",
   ],
-  "third-party notices": [bun, "scripts/check-notices.ts"],
-  options: [bun, "scripts/check-options.ts"],
-  "feature gates": [bun, "scripts/check-gates.ts"],
+  "third-party notices": [bun, "scripts/checks/check-notices.ts"],
+  options: [bun, "scripts/checks/check-options.ts"],
+  "feature gates": [bun, "scripts/checks/check-gates.ts"],
 };
 
 export const checks: readonly Step[] = Object.entries(checkCommands).map(([name, command]) => ({

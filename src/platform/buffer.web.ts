@@ -1,5 +1,5 @@
 // The part of Node's Buffer that the control plane uses, on Web APIs. Each method behaves as Node
-// documents it. scripts/check-imports.ts rejects the use of a method that is missing here.
+// documents it. scripts/checks/check-imports.ts rejects the use of a method that is missing here.
 import { type EncodingName, textEncodings } from "./text-encodings.ts";
 
 const utf8Encoder = new TextEncoder();

@@ -29,7 +29,7 @@ export const sourceFile = (name: string): string =>
     name,
   );
 
-/** The path of a file in dist/deno, which scripts/deno-build.ts writes. */
+/** The path of a file in dist/deno, which scripts/bundles/deno-build.ts writes. */
 export const denoBuildFile = (name: string): string => sourceFile(join("../dist/deno", name));
 
 /** The file that runs an entry point below src/. Deno runs no TypeScript in node_modules. */

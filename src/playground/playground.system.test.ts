@@ -3,10 +3,14 @@
 //
 // @slow-peers firefox
 // @long
-// @reads src/playground/ src/console/page/ scripts/playground
+// @reads src/playground/ src/console/page/ scripts/bundles/
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
-import { buildPlayground, type SiteFiles, serveSite } from "../../scripts/playground-site.ts";
+import {
+  buildPlayground,
+  type SiteFiles,
+  serveSite,
+} from "../../scripts/bundles/playground-site.ts";
 import { clickExpression, type User, userOf } from "../console/testing/user.ts";
 import { type BrowserPage, openPage } from "../testing/chromium.ts";
 import { FIREFOX, openFirefox } from "../testing/firefox.ts";

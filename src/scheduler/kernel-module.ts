@@ -1,5 +1,5 @@
 // Compiles the scheduler's kernel on first use. The build for workerd replaces this file
-// (scripts/web-build.ts).
+// (scripts/bundles/web-build.ts).
 import { compileFirstSupported } from "../platform/wasm-kernel.ts";
 import builds from "./gen/kernel.ts";
 

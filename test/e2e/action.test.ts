@@ -1,4 +1,4 @@
-// The GitHub Action at a release's tag, for a user with sudo. scripts/action.system.test.ts runs it
+// The GitHub Action at a release's tag, for a user with sudo. scripts/publishing/action.system.test.ts runs it
 // from its sources.
 //
 // @not-on-deno the Action installs the executable

@@ -5,7 +5,7 @@ import { describe, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import { chownSync, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { fakeClocks } from "../../scripts/debian.ts";
+import { fakeClocks } from "../../scripts/tests/debian.ts";
 import { loadKubeconfig } from "../../src/client/kubeconfig.ts";
 import type { ClusterStatus } from "../../src/cluster/processes/status-socket.ts";
 import { getXattr } from "../../src/platform/ffi.ts";

@@ -9,7 +9,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fakeClocks } from "../../scripts/debian.ts";
+import { fakeClocks } from "../../scripts/tests/debian.ts";
 import type * as discovery from "../../src/api/gen/discovery/v1.ts";
 import { expiryOf, Pki } from "../../src/cluster/certificates/pki.ts";
 import { containers, exhaustive, hosts, lacks } from "../../src/testing/needs.ts";

@@ -3,7 +3,7 @@
 // @peers deno
 // @not-on-deno it chooses the runtimes itself
 // @long
-// @reads src/platform/runtime/ scripts/deno-build.ts
+// @reads src/platform/runtime/ scripts/bundles/deno-build.ts
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readlinkSync, realpathSync } from "node:fs";
 import { join } from "node:path";

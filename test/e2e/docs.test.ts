@@ -5,7 +5,7 @@
 // @long
 // @reads README.md docs/ examples/ src/cmd/
 import { test } from "bun:test";
-import { type Block, blocksOf, pages, proseCommandsOf } from "../../scripts/doc-blocks.ts";
+import { type Block, blocksOf, pages, proseCommandsOf } from "../../scripts/docs/doc-blocks.ts";
 import { followAlone, followOnCluster } from "./support/manual.ts";
 
 const blocks = pages.flatMap((page) => blocksOf(page));

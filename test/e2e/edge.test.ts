@@ -6,7 +6,7 @@ import { afterAll, expect, test } from "bun:test";
 import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { buildWeb } from "../../scripts/web-build.ts";
+import { buildWeb } from "../../scripts/bundles/web-build.ts";
 import { freePorts } from "../../src/testing/ports.ts";
 import { ok, until } from "./support/cluster.ts";
 import { kubectlOnPath, root, workerd } from "./support/tools.ts";

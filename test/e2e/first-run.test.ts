@@ -8,7 +8,7 @@
 // @reads README.md bin/ scripts/run package.json src/cmd/executable/ src/cluster/service/
 import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { blocksOf } from "../../scripts/doc-blocks.ts";
+import { blocksOf } from "../../scripts/docs/doc-blocks.ts";
 import { lacks } from "../../src/testing/needs.ts";
 import { ok, until } from "./support/cluster.ts";
 import { visitConsole } from "./support/console.ts";

@@ -6,7 +6,7 @@
 // @slow-peers nodejs
 // @not-on-deno it tests the executable and its packaging
 // @long
-// @reads package.json bin/ scripts/library.ts scripts/deno-build.ts src/library/
+// @reads package.json bin/ scripts/library.ts scripts/bundles/deno-build.ts src/library/
 // @reads src/cmd/executable/
 
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
@@ -23,7 +23,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { linksOf, resolves } from "../../scripts/doc-links.ts";
+import { linksOf, resolves } from "../../scripts/docs/doc-links.ts";
 import { findProcesses } from "../../src/cluster/processes/find.ts";
 import { noticesOf } from "../../src/cmd/executable/notices.ts";
 import { exhaustive, lacks, type Need, unmet } from "../../src/testing/needs.ts";

@@ -4,7 +4,7 @@
 // @reads src/cluster/join/ src/cluster/tokens/ src/cmd/join.ts
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
-import { fakeClocks } from "../../scripts/debian.ts";
+import { fakeClocks } from "../../scripts/tests/debian.ts";
 import { issueCertificate } from "../../src/platform/crypto/certificate.ts";
 import { lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";

@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { currentObjects, recordedObjects } from "../../scripts/public-objects.ts";
+import { currentObjects, recordedObjects } from "../../scripts/public/public-objects.ts";
 import { HttpTransport } from "../../src/client/http.ts";
 import { parseKubeconfig } from "../../src/client/kubeconfig.ts";
 import { eventually } from "../../src/testing/until.ts";

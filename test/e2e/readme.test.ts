@@ -3,7 +3,7 @@
 // @peers helm
 // @not-on-deno the README's bin/kubun runs the executable
 import { test } from "bun:test";
-import { blocksOf } from "../../scripts/doc-blocks.ts";
+import { blocksOf } from "../../scripts/docs/doc-blocks.ts";
 import { followOnCluster } from "./support/manual.ts";
 
 test("the commands of the README give the cluster that they describe", async () => {

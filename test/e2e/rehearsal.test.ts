@@ -59,7 +59,7 @@ describe.skipIf(
   const commitLine = `\ncommit ${commitOf(root)}\n`;
 
   const publish = (args: string[], env: Record<string, string>): Promise<string> =>
-    ok([process.execPath, "scripts/publish.ts", ...args, `--from=${release}`], {
+    ok([process.execPath, "scripts/publishing/publish.ts", ...args, `--from=${release}`], {
       cwd: checkout,
       env,
       timeout: TIMEOUT,
@@ -206,7 +206,7 @@ describe.skipIf(
     {
       await using runner = await DockerHost.boot(dir);
       await runner.sh(
-        `cd '${checkout}'; '${process.execPath}' scripts/publish.ts try ${images.join(" ")}`,
+        `cd '${checkout}'; '${process.execPath}' scripts/publishing/publish.ts try ${images.join(" ")}`,
       );
     }
     // The job that publishes has only the archives.

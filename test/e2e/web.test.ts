@@ -4,7 +4,7 @@
 // @peers helm kubectl-1.35 deno workerd wrangler nodejs
 // @not-on-deno it starts no kubun program
 // @long
-// @reads src/library/ src/store/persistence/ scripts/web- examples/web/
+// @reads src/library/ src/store/persistence/ scripts/bundles/web- examples/web/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import {
   cpSync,
@@ -18,7 +18,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { buildWeb } from "../../scripts/web-build.ts";
+import { buildWeb } from "../../scripts/bundles/web-build.ts";
 import { testPki } from "../../src/testing/certificates.ts";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";
 import { freePorts } from "../../src/testing/ports.ts";

@@ -3,7 +3,7 @@
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fakeClocks } from "../../scripts/debian.ts";
+import { fakeClocks } from "../../scripts/tests/debian.ts";
 
 const library = fakeClocks.find(existsSync);
 

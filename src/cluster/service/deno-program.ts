@@ -76,7 +76,8 @@ function copyPackage(to: string, script: string): void {
 
 /** Writes this version's directory below `root`, and the script that runs it to `file`. */
 export async function copyDenoProgram(file: string, root: string): Promise<void> {
-  if (!isBundled) await mustRun([bunProgram().path, sourceFile("../scripts/deno-build.ts")]);
+  if (!isBundled)
+    await mustRun([bunProgram().path, sourceFile("../scripts/bundles/deno-build.ts")]);
   const directory = join(PROGRAM_DIR, versionName());
   const target = underRoot(root, directory);
   if (!existsSync(target)) {

@@ -14,7 +14,7 @@ export const entries: readonly string[] = ["main.ts", ...threadFiles].map((file)
 );
 
 /**
- * Hashes of the code that a cluster uses, written by scripts/bytecode-order.ts. Bun places that
+ * Hashes of the code that a cluster uses, written by scripts/bundles/bytecode-order.ts. Bun places that
  * code together, so fewer pages of the executable are read. An outdated file only makes the saving
  * smaller.
  */

@@ -2,7 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { buildWeb } from "../../../scripts/web-build.ts";
+import { buildWeb } from "../../../scripts/bundles/web-build.ts";
 import type { ApiServerOptions } from "../../../src/apiserver/mod.ts";
 import { generateEcKeys, privatePem, publicPem } from "../../../src/platform/crypto/certificate.ts";
 import type { TestApiServer } from "../../../src/testing/api-server.ts";

@@ -6,7 +6,7 @@ import { describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { openProgram } from "../../../scripts/public-api.ts";
+import { openProgram } from "../../../scripts/public/public-api.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { ok } from "../support/cluster.ts";
 import { checkOutRelease, lastTwoReleases, releaseInHistory } from "../support/release.ts";
@@ -69,7 +69,8 @@ for (const commit of lastTwoReleases)
   describe.skipIf(lacks(await releaseInHistory(commit)))(commit, () => {
     test("each call of its public modules still compiles", async () => {
       await using release = await checkOutRelease(commit);
-      const record = readFileSync(join(release.dir, "scripts/public-api.txt"), "utf8");
+      const [recordFile] = new Bun.Glob("scripts/**/public-api.txt").scanSync(release.dir);
+      const record = readFileSync(join(release.dir, recordFile!), "utf8");
       const modules = [...new Set(record.match(/^kubun\S*/gm))];
       expect(modules).toContain("kubun/scheduler");
       const pairs = modules.map(

@@ -1,7 +1,7 @@
 // The manual, examples and end-to-end tests of the release before the last, against today's build.
 //
 // @long
-// @reads scripts/public- test/e2e/releases/exceptions.ts test/e2e/support/release.ts
+// @reads scripts/public/ test/e2e/releases/exceptions.ts test/e2e/support/release.ts
 // @needs time
 // @peers releases helm kubectl-1.35 openrc python-client grpc-web grpcurl
 // @not-on-deno the release's tests run the executable

@@ -1,5 +1,5 @@
 // Runs the commands of README.md and docs/ as a reader does: as a user with sudo, in a directory
-// that looks like a clone, in the order of the page, in one shell. scripts/doc-blocks.ts describes
+// that looks like a clone, in the order of the page, in one shell. scripts/docs/doc-blocks.ts describes
 // the comment before each block.
 import { expect } from "bun:test";
 import {
@@ -14,7 +14,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { type Block, firstLineNotPrinted } from "../../../scripts/doc-blocks.ts";
+import { type Block, firstLineNotPrinted } from "../../../scripts/docs/doc-blocks.ts";
 import { headlessChromium } from "../../../src/testing/chromium.ts";
 import { OwnMachine } from "./own-machine.ts";
 import { ADD_USER, asUser } from "./sudo-user.ts";

@@ -1,5 +1,5 @@
 // Follows docs/components.md, with the functions of tour.sh.
-import { type Block, blocksOf } from "../../../scripts/doc-blocks.ts";
+import { type Block, blocksOf } from "../../../scripts/docs/doc-blocks.ts";
 import { followAlone } from "./manual.ts";
 
 const IN_TERMINAL = /^(.*?(\S+)) +# in its own terminal$/gm;

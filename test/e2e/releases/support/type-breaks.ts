@@ -12,7 +12,7 @@ import {
   type Type,
   TypeFlags,
 } from "typescript/unstable/async";
-import { openProgram, publicProperties } from "../../../../scripts/public-api.ts";
+import { openProgram, publicProperties } from "../../../../scripts/public/public-api.ts";
 
 /** Whether the program supplies a value of the type, or gets one. */
 export type Role = "input" | "output";

@@ -1,0 +1,189 @@
+// Checks the import rules of ARCHITECTURE.md. Dependencies point one way:
+//   cmd → cluster → components → network, client, rpc, pod → api → platform
+// A component reaches another only through client/ or a generated stub. Only cluster/, cmd/,
+// library/, playground/ and testing/ import several.
+//
+// There are no cycles between files or directories, even for types. Shared code usually goes in the
+// package's model/.
+//
+// Only a runtime's adapter and tests use that runtime's own APIs, and what the web build imports
+// uses Web APIs alone.
+import { dirname, join, relative, resolve } from "node:path";
+import manifest from "../../package.json" with { type: "json" };
+import { bunApi, denoApi } from "./bun-api.ts";
+import { type Edges, shortestCycles } from "./cycles.ts";
+import { nonWebApis } from "./web-imports.ts";
+
+const root = resolve(import.meta.dirname, "../..");
+
+/** The packages that each shared package may import. All other packages are components. */
+const layers: Record<string, readonly string[]> = {
+  platform: [],
+  api: ["platform"],
+  rpc: ["api", "platform"],
+  client: ["rpc", "api", "platform"],
+  pod: ["api", "platform"],
+  network: ["client", "rpc", "api", "platform"],
+};
+const componentImports: readonly string[] = ["network", "pod", "client", "rpc", "api", "platform"];
+/** Packages that may import every component. */
+const topLayer: readonly string[] = ["cmd", "library", "playground", "testing", "main.ts"];
+
+/** Tests are exempt: they use shared helpers, and other components as peers. */
+const isTest = (file: string): boolean =>
+  file.endsWith(".test.ts") || file.endsWith("/testing.ts") || file.includes("/testing/");
+
+const packageOf = (file: string): string => file.split("/")[1]!;
+
+const mayImport = (pkg: string, other: string): boolean =>
+  other === pkg ||
+  (pkg === "cluster"
+    ? !topLayer.includes(other)
+    : (layers[pkg] ?? componentImports).includes(other));
+
+/** The text of each file below src/, by its path from the root. */
+async function read(): Promise<ReadonlyMap<string, string>> {
+  const found = new Map<string, string>();
+  for await (const file of new Bun.Glob("src/**/*.{ts,tsx}").scan(root))
+    found.set(file, await Bun.file(join(root, file)).text());
+  return found;
+}
+
+/** What each file imports, by paths from the root. */
+function imports(sources: ReadonlyMap<string, string>): Edges {
+  const found = new Map<string, Set<string>>();
+  for (const [file, source] of sources) {
+    // Type-only imports count too, so the text is scanned instead of what is left after compiling.
+    const paths = source.matchAll(/(?:from|import)\s*\(?\s*"(\.[^"]+)"/g);
+    found.set(
+      file,
+      new Set(Array.from(paths, ([, path]) => relative(root, resolve(root, dirname(file), path!)))),
+    );
+  }
+  return found;
+}
+
+/** Imports that violate the layering. */
+function layerViolations(edges: Edges): string[] {
+  return [...edges].flatMap(([file, targets]) => {
+    const pkg = packageOf(file);
+    if (topLayer.includes(pkg) || isTest(file)) return [];
+    const isFine = (target: string) => {
+      const [top, other] = target.split("/") as [string, string];
+      return top === "wasm" || top === "proto" || (top === "src" && mayImport(pkg, other));
+    };
+    return [...targets]
+      .filter((target) => !isFine(target))
+      .map((target) => {
+        const isAbove = ["cluster", ...topLayer].includes(packageOf(target));
+        return `${file} imports ${target}: ${isAbove ? "that package is a higher layer" : "a component reaches another one through client/ or a stub from proto/"}`;
+      });
+  });
+}
+
+/**
+ * This web variant imports the code that its sibling starts as a thread, and that code imports the
+ * rest of the API server.
+ */
+const INLINE_TASK_THREAD = "src/apiserver/offload/thread.web.ts";
+
+/** Cycles between files or directories within a package. */
+function cycles(edges: Edges): string[] {
+  const files = new Map<string, Set<string>>();
+  const directories = new Map<string, Set<string>>();
+  for (const [file, targets] of edges) {
+    if (isTest(file) || file === INLINE_TASK_THREAD) continue;
+    const samePackage = [...targets].filter(
+      (target) => edges.has(target) && packageOf(target) === packageOf(file),
+    );
+    files.set(file, new Set(samePackage));
+    const directory = dirname(file);
+    const others = samePackage
+      .map((target) => dirname(target))
+      .filter((other) => other !== directory);
+    directories.set(directory, new Set([...(directories.get(directory) ?? []), ...others]));
+  }
+  const describe = (what: string, remedy: string) => (cycle: readonly string[]) =>
+    `${what} import each other: ${[...cycle, cycle[0]].join(" → ")}; ${remedy}`;
+  return [
+    ...shortestCycles(files).map(
+      describe("files", "move what both need, often a type, to a file of its own"),
+    ),
+    ...shortestCycles(directories).map(
+      describe("directories", "move what both need below them, such as to the package's model/"),
+    ),
+  ];
+}
+
+const ownApis = { bun: bunApi, deno: denoApi };
+
+/** Uses of a runtime's own APIs outside of its adapter. */
+function runtimeApis(sources: ReadonlyMap<string, string>): string[] {
+  return [...sources].flatMap(([file, source]) =>
+    Object.entries(ownApis).flatMap(([runtime, firstUse]) => {
+      const adapter = `src/platform/runtime/adapter/${runtime}/`;
+      const used = file.startsWith(adapter) || isTest(file) ? undefined : firstUse(source);
+      return used === undefined
+        ? []
+        : `${file} uses ${used}, which only ${adapter} may: take Node's modules, or src/platform/runtime`;
+    }),
+  );
+}
+
+/** The control plane's packages, which must also run on macOS. */
+const portable: readonly string[] = [
+  "store",
+  "apiserver",
+  "controllers",
+  "scheduler",
+  "simulation",
+  "client",
+  "library",
+];
+
+/** Chains of imports from the control plane to platform/linux/. */
+function linuxInControlPlane(edges: Edges): string[] {
+  const chains = new Map(
+    [...edges.keys()]
+      .filter((file) => portable.includes(packageOf(file)) && !isTest(file))
+      .map((file) => [file, file]),
+  );
+  const found: string[] = [];
+  for (const [file, chain] of chains) {
+    if (file.startsWith("src/platform/linux/"))
+      found.push(`${chain}: the control plane must not depend on Linux`);
+    else
+      for (const target of edges.get(file) ?? [])
+        if (!chains.has(target)) chains.set(target, `${chain} → ${target}`);
+  }
+  return found;
+}
+
+/** Uses of devDependencies, which an installed kubun lacks. */
+function devDependencyUses(sources: ReadonlyMap<string, string>): string[] {
+  const names = Object.keys(manifest.devDependencies);
+  return [...sources].flatMap(([file, source]) => {
+    if (isTest(file)) return [];
+    const code = source.replace(/^\s*(?:\/\/|\/?\*|import type ).*$/gm, "");
+    const used = names.filter((name) =>
+      new RegExp(`(?:\\bfrom|\\bimport|\\brequire)\\s*\\(?\\s*"${name}["/]`).test(code),
+    );
+    return used.map((name) => `${file} uses ${name}, which package.json has among devDependencies`);
+  });
+}
+
+const webEntryPoints: readonly string[] = ["src/library/web.ts", "src/library/view.ts"];
+
+const sources = await read();
+const edges = imports(sources);
+const found = [
+  ...layerViolations(edges),
+  ...cycles(edges),
+  ...runtimeApis(sources),
+  ...linuxInControlPlane(edges),
+  ...devDependencyUses(sources),
+  ...nonWebApis(sources, webEntryPoints),
+];
+for (const problem of found) console.error(problem);
+if (found.length > 0) process.exit(1);
+console.log("dependencies point the right way");
