@@ -47,8 +47,8 @@ const resolverFlags: readonly string[] = [
  * would put the path of this checkout into the executable.
  */
 const WITHOUT_ADDON = "--external=cbor-extract";
-/** Bun has these built in. */
-const withoutDenoLibraries: readonly string[] = ["--external=bcryptjs", "--external=smol-toml"];
+/** Bun has bcrypt built in. */
+const withoutDenoLibraries: readonly string[] = ["--external=bcryptjs"];
 
 /** What a build cannot read from the package later, as definitions for the bundler. */
 export const embeddedGlobals = (root: string): Record<string, string> => ({

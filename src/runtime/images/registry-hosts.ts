@@ -4,8 +4,8 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseDuration } from "../../api/codec/time.ts";
 import type { ExternalTlsOptions } from "../../platform/outside-fetch.ts";
-import { parseToml } from "../../platform/runtime/toml.ts";
 import { readTextFile } from "../../platform/text-file.ts";
+import { parseToml } from "../../platform/toml.ts";
 
 export interface RegistryHost {
   /** URL of its API, without a slash at the end: "https://mirror.example/v2". */

@@ -3,7 +3,7 @@
 import { validateShape } from "../../../api/config/shape.ts";
 import { applyJsonPatch } from "../../../api/patch/json.ts";
 import { applyMergePatch } from "../../../api/patch/merge.ts";
-import { parseToml } from "../../../platform/runtime/toml.ts";
+import { parseToml } from "../../../platform/toml.ts";
 import { defaultConfigDirs, isLoopback } from "../../../runtime/images/registry-hosts.ts";
 import type { SpecDraft } from "./draft.ts";
 import { FieldError, USE_NODE_IMAGE, withFieldPath } from "./field-error.ts";

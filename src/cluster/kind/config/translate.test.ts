@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { LATEST_VERSION } from "../../../api/version.ts";
-import { parseToml } from "../../../platform/runtime/toml.ts";
+import { parseToml } from "../../../platform/toml.ts";
 import { parseKindConfig } from "./parse.ts";
 import { type TranslateOptions, type Translation, translate } from "./translate.ts";
 

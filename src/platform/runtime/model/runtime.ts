@@ -27,8 +27,6 @@ export interface Libraries {
   bcryptVerify(password: Uint8Array, hash: string): Promise<boolean>;
   zstdCompress(bytes: Uint8Array, level: number): Uint8Array;
   zstdDecompress(bytes: Uint8Array): Uint8Array;
-  /** Keeps the order of tables. An error's message has no position. */
-  parseToml(text: string): Record<string, unknown>;
   openS3(bucket: string, settings: S3Settings): S3Client;
 }
 

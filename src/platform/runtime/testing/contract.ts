@@ -412,12 +412,6 @@ const others = {
     assert.equal(text(runtime.zstdDecompress(compressed)), "ab".repeat(500));
   },
 
-  async "TOML keeps the order of tables"() {
-    const parsed = runtime.parseToml('[host.b]\nx = 1\n[host.a]\ny = ["z"]\n');
-    assert.equal(JSON.stringify(parsed), '{"host":{"b":{"x":1},"a":{"y":["z"]}}}');
-    assert.throws(() => runtime.parseToml("a = "));
-  },
-
   async "a garbage collection frees what is unreachable"() {
     const references = Array.from({ length: 100 }, () => new WeakRef({}));
     await new Promise((done) => setImmediate(done));

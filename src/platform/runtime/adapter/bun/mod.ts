@@ -19,7 +19,6 @@ export const bunRuntime = (): Runtime => ({
   bcryptVerify: (password, hash) => Bun.password.verify(password, hash, "bcrypt"),
   zstdCompress: (bytes, level) => Bun.zstdCompressSync(bytes, { level }),
   zstdDecompress: (bytes) => Bun.zstdDecompressSync(bytes),
-  parseToml: (text) => Bun.TOML.parse(text) as Record<string, unknown>,
   openS3,
   ...bunNative,
   ...bunProcesses,
