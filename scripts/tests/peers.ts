@@ -12,7 +12,7 @@ async function fetchReleases(): Promise<void> {
   const { fetchReleasePackages, lastTwoReleases, releaseInHistory, releases } = await import(
     "../../test/e2e/support/release.ts"
   );
-  for (const commit of [...Object.values(releases), ...lastTwoReleases])
+  for (const commit of [...releases, ...lastTwoReleases])
     if (!unmet(await releaseInHistory(commit))) await fetchReleasePackages(commit);
 }
 

@@ -29,11 +29,11 @@ import {
   untilHealthy,
 } from "./support/control-plane-hosts.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
-import { checkOutRelease, releaseInHistory, releases } from "./support/release.ts";
+import { checkOutRelease, releaseInHistory } from "./support/release.ts";
 
 const TIMEOUT = 900_000;
 const DAY = 86_400;
-const history = await releaseInHistory(releases.first);
+const history = await releaseInHistory("b3dfc06");
 const needs = [...containers, ...hosts, "kubectl", "nft"];
 
 const joinedDir = (host: TestHost): string => join(host.dir, "lib/kubun/join");
@@ -418,7 +418,7 @@ describe.skipIf(lacks(...needs, exhaustive))(
     test.skipIf(lacks(history, ["libfaketime", fakeClocks.some(existsSync)]))(
       "a cluster of the first release grows to five, renews its certificates on day 800, and outlives two",
       async () => {
-        await using release = await checkOutRelease(releases.first);
+        await using release = await checkOutRelease("b3dfc06");
         using clock = new Clock();
         await using network = await TestNetwork.create();
         const planes: TestHost[] = [];

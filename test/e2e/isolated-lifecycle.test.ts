@@ -11,7 +11,7 @@ import { eventually } from "../../src/testing/until.ts";
 import { program } from "./support/cluster.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
 import { peerCache } from "./support/peer-cache.ts";
-import { checkOutRelease, releaseInHistory, releases } from "./support/release.ts";
+import { checkOutRelease, releaseInHistory } from "./support/release.ts";
 import { root } from "./support/tools.ts";
 
 const NETWORK = {
@@ -102,23 +102,18 @@ const WRITER = {
   },
 };
 
-const inHistory = await releaseInHistory(releases.fourth);
-const isolatedInHistory = await releaseInHistory(releases.latest);
+const inHistory = await releaseInHistory("f5a6a5db");
+const isolatedInHistory = await releaseInHistory("e3175e433");
 
 for (const [title, commit, roles, needs] of [
-  ["a kind cluster", releases.fourth, ["control-plane", "worker"], [inHistory]],
+  ["a kind cluster", "f5a6a5db", ["control-plane", "worker"], [inHistory]],
   [
     "in test:all, one with three control planes",
-    releases.fourth,
+    "f5a6a5db",
     ["control-plane", "control-plane", "control-plane", "worker"],
     [inHistory, exhaustive],
   ],
-  [
-    "in test:all, one",
-    releases.latest,
-    ["control-plane", "worker"],
-    [isolatedInHistory, exhaustive],
-  ],
+  ["in test:all, one", "e3175e433", ["control-plane", "worker"], [isolatedInHistory, exhaustive]],
 ] as const)
   test.skipIf(lacks(...containers, "slirp4netns", "kubectl", ...needs))(
     `${title} of ${commit} keeps its addresses and volumes, and gets the nodes of this version`,
@@ -177,7 +172,7 @@ for (const [title, commit, roles, needs] of [
       const running = await startTime();
 
       host.install(program);
-      if (commit === releases.latest) {
+      if (commit === "e3175e433") {
         const { pid } = JSON.parse(await sh("cat /var/lib/kubun/clusters/kind/cluster.json"));
         await sh(`kill ${pid}`);
         await eventually(() => sh(`! test -e /proc/${pid}/exe`));

@@ -20,12 +20,12 @@ import { until } from "./support/cluster.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
 import { addUser, userCommand } from "./support/ordinary-user.ts";
 import { peerCache } from "./support/peer-cache.ts";
-import { checkOutRelease, releaseInHistory, releases } from "./support/release.ts";
+import { checkOutRelease, releaseInHistory } from "./support/release.ts";
 import { root as checkout, cronProgram } from "./support/tools.ts";
 
 const REGISTRY = "localhost:5000";
 const TIMEOUT = 900_000;
-const inHistory = await releaseInHistory(releases.latest);
+const inHistory = await releaseInHistory("e3175e433");
 
 type Shell = (script: string) => Promise<string>;
 
@@ -274,9 +274,9 @@ describe.skipIf(lacks(...needs, exhaustive))("in test:all", () => {
 
   for (const flags of ["", "--isolate-nodes"])
     test.skipIf(lacks(inHistory))(
-      `a cluster of ${releases.latest} keeps its containers, and new ones see one link ${flags}`,
+      `a cluster of e3175e433 keeps its containers, and new ones see one link ${flags}`,
       async () => {
-        await using release = await checkOutRelease(releases.latest);
+        await using release = await checkOutRelease("e3175e433");
         const sh: Shell = (script) =>
           root(`export KUBUN_HOME=$HOME/state KUBUN_CLUSTER=old; ${script}`);
         const layer = (text: string) => tarOf([{ name: "file", content: text }]);

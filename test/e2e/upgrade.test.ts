@@ -18,7 +18,7 @@ import { FAILOVER, kubectl, problemsOf, untilHealthy } from "./support/control-p
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
 import { BOX, buildBox } from "./support/images.ts";
 import { machineState } from "./support/machine.ts";
-import { checkOutRelease, type Release, releaseInHistory, releases } from "./support/release.ts";
+import { checkOutRelease, type Release, releaseInHistory } from "./support/release.ts";
 import { root } from "./support/tools.ts";
 
 interface ApiObject {
@@ -77,7 +77,7 @@ spec:
       containers: [{ name: box, image: ${BOX}, imagePullPolicy: Never, command: [echo, result] }]
 `;
 
-for (const released of [releases.first, releases.second, releases.fourth]) {
+for (const released of ["b3dfc06", "597c5941", "f5a6a5db"]) {
   const inHistory = await releaseInHistory(released);
   describe.skipIf(lacks(inHistory))(`a cluster of ${released}`, () => upgradeTests(released, []));
   describe.skipIf(lacks(inHistory, exhaustive))(
@@ -86,7 +86,7 @@ for (const released of [releases.first, releases.second, releases.fourth]) {
   );
 }
 
-for (const released of [releases.third, releases.latest])
+for (const released of ["81ae7b28", "e3175e433"])
   describe.skipIf(lacks(await releaseInHistory(released), exhaustive))(
     `in test:all, a cluster of ${released}`,
     () => upgradeTests(released, []),
@@ -164,7 +164,7 @@ function upgradeTests(released: string, flags: readonly string[]): void {
     // To validate, kubectl would parse an OpenAPI document again for each object.
     const everyKind = join(root, "test/e2e/testdata/every-kind.yaml");
     await cluster.kubectl(["create", "--validate=false", "-f", everyKind]);
-    if (released === releases.first)
+    if (released === "b3dfc06")
       await cluster.kubectl(["create", "-f", "-"], { stdin: REFUSED_NOW });
     await cluster.kubectl(["create", "-f", "-"], { stdin: PODS });
     await cluster.kubectl(["create", "-f", join(root, "examples/hello")]);
@@ -188,7 +188,7 @@ function upgradeTests(released: string, flags: readonly string[]): void {
     kinds = { namespaced: await names(true), global: await names(false) };
     objects = await stored();
     pods = await running();
-    if (released === releases.latest)
+    if (released === "e3175e433")
       await kubun("backup", backupFile(), `--data-dir=${cluster.dataDir}`);
 
     const { pid } = cluster.state;
@@ -227,7 +227,7 @@ function upgradeTests(released: string, flags: readonly string[]): void {
     expect(await running()).toEqual(pods);
   });
 
-  if (released === releases.latest)
+  if (released === "e3175e433")
     test("the backup that the release made is restored with every object", async () => {
       const dataDir = `--data-dir=${join(cluster.dir, "restored")}`;
       const kubeconfig = `--kubeconfig=${join(cluster.dir, "restored.kubeconfig")}`;
@@ -245,7 +245,7 @@ function upgradeTests(released: string, flags: readonly string[]): void {
       }
     });
 
-  if (released === releases.second)
+  if (released === "597c5941")
     test("it is upgraded to the newest Kubernetes version in steps, with every object and container kept", async () => {
       const up = (version: string) =>
         cluster.kubun(
@@ -326,153 +326,156 @@ function upgradeTests(released: string, flags: readonly string[]): void {
   });
 }
 
-describe.skipIf(
-  lacks(await releaseInHistory(releases.fourth), ...containers, ...hosts, exhaustive),
-)(`in test:all, three control plane machines and a worker of ${releases.fourth}`, () => {
-  const undo = new AsyncDisposableStack();
-  let network: TestNetwork;
-  let planes: TestHost[];
-  let worker: TestHost;
-  let before: string;
-  const dirOf = (host: TestHost) =>
-    `/var/lib/kubun/${host.name === "one" ? "clusters/ha" : "join"}`;
-  const podStates = () =>
-    kubectl(
-      planes[0]!,
-      "get pods -o 'jsonpath={..containerID} {..restartCount} {..podIP} {..ready}'",
-    );
-  const password = (host: TestHost) =>
-    kubectl(host, "get secret login -o jsonpath={.data.password} | base64 -d");
+describe.skipIf(lacks(await releaseInHistory("f5a6a5db"), ...containers, ...hosts, exhaustive))(
+  "in test:all, three control plane machines and a worker of f5a6a5db",
+  () => {
+    const undo = new AsyncDisposableStack();
+    let network: TestNetwork;
+    let planes: TestHost[];
+    let worker: TestHost;
+    let before: string;
+    const dirOf = (host: TestHost) =>
+      `/var/lib/kubun/${host.name === "one" ? "clusters/ha" : "join"}`;
+    const podStates = () =>
+      kubectl(
+        planes[0]!,
+        "get pods -o 'jsonpath={..containerID} {..restartCount} {..podIP} {..ready}'",
+      );
+    const password = (host: TestHost) =>
+      kubectl(host, "get secret login -o jsonpath={.data.password} | base64 -d");
 
-  beforeAll(async () => {
-    const release = undo.use(await checkOutRelease(releases.fourth));
-    network = undo.use(await TestNetwork.create());
-    planes = [await network.host("one"), await network.host("two"), await network.host("three")];
-    worker = await network.host("worker");
-    const [one, ...joined] = planes as [TestHost, ...TestHost[]];
-    for (const host of [...planes, worker]) host.install(release.program);
-    await one.sh(
-      "kubun up --name ha --detach --kubernetes-version 1.36 --secrets-encryption --tls-san api.test --kubelet-arg max-pods=42",
-    );
-    for (const host of joined)
-      await host.sh(`${(await one.sh("kubun token create --control-plane")).trim()} --detach`);
-    await worker.sh(
-      `${(await one.sh("kubun token create")).trim()} --detach --node-label tier=edge`,
-    );
-    await kubectl(one, "create secret generic login --from-literal password=kept");
-    const claim = {
-      apiVersion: "v1",
-      kind: "PersistentVolumeClaim",
-      metadata: { name: "data" },
-      spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Mi" } } },
-    };
-    await kubectl(one, `create -f - <<END\n${JSON.stringify(claim)}\nEND`);
-    await one.sh(
-      `mkdir -p box/bin; cp $(command -v busybox) box/bin; kubun image build box -t ${BOX}`,
-    );
-    for (const { name } of [...planes, worker]) {
-      const spec = {
-        nodeSelector: { "kubernetes.io/hostname": name },
-        containers: [
-          {
-            name,
-            image: BOX,
-            command: ["/bin/busybox", "sleep", "9999"],
-            volumeMounts: [{ name: "v", mountPath: "/v" }],
-          },
-        ],
-        volumes: [
-          {
-            name: "v",
-            ...(name === "one"
-              ? { persistentVolumeClaim: { claimName: "data" } }
-              : { emptyDir: {} }),
-          },
-        ],
+    beforeAll(async () => {
+      const release = undo.use(await checkOutRelease("f5a6a5db"));
+      network = undo.use(await TestNetwork.create());
+      planes = [await network.host("one"), await network.host("two"), await network.host("three")];
+      worker = await network.host("worker");
+      const [one, ...joined] = planes as [TestHost, ...TestHost[]];
+      for (const host of [...planes, worker]) host.install(release.program);
+      await one.sh(
+        "kubun up --name ha --detach --kubernetes-version 1.36 --secrets-encryption --tls-san api.test --kubelet-arg max-pods=42",
+      );
+      for (const host of joined)
+        await host.sh(`${(await one.sh("kubun token create --control-plane")).trim()} --detach`);
+      await worker.sh(
+        `${(await one.sh("kubun token create")).trim()} --detach --node-label tier=edge`,
+      );
+      await kubectl(one, "create secret generic login --from-literal password=kept");
+      const claim = {
+        apiVersion: "v1",
+        kind: "PersistentVolumeClaim",
+        metadata: { name: "data" },
+        spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Mi" } } },
       };
-      await kubectl(one, `run ${name} --image ${BOX} --overrides '${JSON.stringify({ spec })}'`);
-    }
-    await until(
-      "the pods",
-      () => kubectl(one, "wait --for=condition=Ready pods --all --timeout=15s"),
-      FAILOVER,
-    );
-    await kubectl(one, "exec one -- /bin/busybox sh -c 'echo kept >/v/word'");
-    before = await podStates();
-    for (const host of planes.slice(0, 2)) await host.sh("kubun backup saved.backup --volumes");
-  }, 900_000);
-
-  afterAll(() => undo.disposeAsync());
-
-  test("go to this version one at a time, with their settings and the same containers", async () => {
-    for (const host of [...planes, worker]) {
-      const config = async () =>
-        host === worker ? {} : JSON.parse(await host.sh("kubun config -o json"));
-      const [settings, { pid }] = [
-        await config(),
-        JSON.parse(await host.sh(`cat ${dirOf(host)}/cluster.json`)),
-      ];
-      await host.sh(`kill ${pid}; while [ -e /proc/${pid}/fd/0 ]; do sleep 0.1; done`);
-      host.install(program);
-      await host.sh(`kubun ${host.name === "one" ? "up --name ha" : "join"} --detach`);
-      expect(await config()).toMatchObject(settings);
-      await untilHealthy(planes);
-    }
-    for (const { name } of [...planes, worker])
-      await until(`exec on ${name}`, () =>
-        kubectl(planes[2]!, `exec ${name} -- /bin/busybox hostname`),
+      await kubectl(one, `create -f - <<END\n${JSON.stringify(claim)}\nEND`);
+      await one.sh(
+        `mkdir -p box/bin; cp $(command -v busybox) box/bin; kubun image build box -t ${BOX}`,
       );
-    expect(await podStates()).toBe(before);
-    expect(await Promise.all(planes.map(password))).toEqual(["kept", "kept", "kept"]);
-    expect(await kubectl(planes[0]!, "get nodes -l tier=edge -o jsonpath={..capacity.pods}")).toBe(
-      "42",
-    );
-  }, 900_000);
-
-  test(`${releases.second} refuses the worker's directory`, async () => {
-    await using earlier = await checkOutRelease(releases.second);
-    expect(
-      (await worker.run([...earlier.program, "up", "--detach", `--data-dir=${dirOf(worker)}`]))
-        .stderr,
-    ).toContain("written by a newer version of kubun");
-  });
-
-  test("without a quorum, an upgrade is refused before anything stops", async () => {
-    const [one, ...others] = planes as [TestHost, ...TestHost[]];
-    for (const host of others) await host[Symbol.asyncDispose]();
-    await until(
-      "the lost quorum",
-      async () => (await problemsOf(one)).includes("QuorumLost"),
-      FAILOVER,
-    );
-    const { stderr } = await one.run([
-      "kubun",
-      "up",
-      "--name=ha",
-      "--detach",
-      "--kubernetes-version=1.37",
-    ]);
-    expect(stderr).toMatch(/QuorumLost.*is still running/s);
-  });
-
-  test.each([0, 1])(
-    "that release's backup of control plane %d restores on another machine",
-    async (index) => {
-      await Promise.all([...planes, worker].map((host) => host[Symbol.asyncDispose]()));
-      await using host = await network.host(`new${index}`);
-      await host.sh(
-        `kubun restore ${planes[index]!.home}/saved.backup --name ha; kubun up --name ha --detach`,
+      for (const { name } of [...planes, worker]) {
+        const spec = {
+          nodeSelector: { "kubernetes.io/hostname": name },
+          containers: [
+            {
+              name,
+              image: BOX,
+              command: ["/bin/busybox", "sleep", "9999"],
+              volumeMounts: [{ name: "v", mountPath: "/v" }],
+            },
+          ],
+          volumes: [
+            {
+              name: "v",
+              ...(name === "one"
+                ? { persistentVolumeClaim: { claimName: "data" } }
+                : { emptyDir: {} }),
+            },
+          ],
+        };
+        await kubectl(one, `run ${name} --image ${BOX} --overrides '${JSON.stringify({ spec })}'`);
+      }
+      await until(
+        "the pods",
+        () => kubectl(one, "wait --for=condition=Ready pods --all --timeout=15s"),
+        FAILOVER,
       );
-      expect(await password(host)).toBe("kept");
-      expect(await kubectl(host, "get pods -o jsonpath={.items[*].metadata.name}")).toBe(
-        "one three two worker",
+      await kubectl(one, "exec one -- /bin/busybox sh -c 'echo kept >/v/word'");
+      before = await podStates();
+      for (const host of planes.slice(0, 2)) await host.sh("kubun backup saved.backup --volumes");
+    }, 900_000);
+
+    afterAll(() => undo.disposeAsync());
+
+    test("go to this version one at a time, with their settings and the same containers", async () => {
+      for (const host of [...planes, worker]) {
+        const config = async () =>
+          host === worker ? {} : JSON.parse(await host.sh("kubun config -o json"));
+        const [settings, { pid }] = [
+          await config(),
+          JSON.parse(await host.sh(`cat ${dirOf(host)}/cluster.json`)),
+        ];
+        await host.sh(`kill ${pid}; while [ -e /proc/${pid}/fd/0 ]; do sleep 0.1; done`);
+        host.install(program);
+        await host.sh(`kubun ${host.name === "one" ? "up --name ha" : "join"} --detach`);
+        expect(await config()).toMatchObject(settings);
+        await untilHealthy(planes);
+      }
+      for (const { name } of [...planes, worker])
+        await until(`exec on ${name}`, () =>
+          kubectl(planes[2]!, `exec ${name} -- /bin/busybox hostname`),
+        );
+      expect(await podStates()).toBe(before);
+      expect(await Promise.all(planes.map(password))).toEqual(["kept", "kept", "kept"]);
+      expect(
+        await kubectl(planes[0]!, "get nodes -l tier=edge -o jsonpath={..capacity.pods}"),
+      ).toBe("42");
+    }, 900_000);
+
+    test("597c5941 refuses the worker's directory", async () => {
+      await using earlier = await checkOutRelease("597c5941");
+      expect(
+        (await worker.run([...earlier.program, "up", "--detach", `--data-dir=${dirOf(worker)}`]))
+          .stderr,
+      ).toContain("written by a newer version of kubun");
+    });
+
+    test("without a quorum, an upgrade is refused before anything stops", async () => {
+      const [one, ...others] = planes as [TestHost, ...TestHost[]];
+      for (const host of others) await host[Symbol.asyncDispose]();
+      await until(
+        "the lost quorum",
+        async () => (await problemsOf(one)).includes("QuorumLost"),
+        FAILOVER,
       );
-      expect(JSON.parse(await host.sh("kubun config -o json")).apiServer).toMatchObject({
-        secretsEncryption: true,
-        tlsSANs: ["api.test"],
-      });
-      if (index === 0)
-        expect(await host.sh("cat /var/lib/kubun/clusters/ha/node/volumes/*/word")).toBe("kept\n");
-    },
-  );
-});
+      const { stderr } = await one.run([
+        "kubun",
+        "up",
+        "--name=ha",
+        "--detach",
+        "--kubernetes-version=1.37",
+      ]);
+      expect(stderr).toMatch(/QuorumLost.*is still running/s);
+    });
+
+    test.each([0, 1])(
+      "that release's backup of control plane %d restores on another machine",
+      async (index) => {
+        await Promise.all([...planes, worker].map((host) => host[Symbol.asyncDispose]()));
+        await using host = await network.host(`new${index}`);
+        await host.sh(
+          `kubun restore ${planes[index]!.home}/saved.backup --name ha; kubun up --name ha --detach`,
+        );
+        expect(await password(host)).toBe("kept");
+        expect(await kubectl(host, "get pods -o jsonpath={.items[*].metadata.name}")).toBe(
+          "one three two worker",
+        );
+        expect(JSON.parse(await host.sh("kubun config -o json")).apiServer).toMatchObject({
+          secretsEncryption: true,
+          tlsSANs: ["api.test"],
+        });
+        if (index === 0)
+          expect(await host.sh("cat /var/lib/kubun/clusters/ha/node/volumes/*/word")).toBe(
+            "kept\n",
+          );
+      },
+    );
+  },
+);

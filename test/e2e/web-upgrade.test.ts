@@ -10,7 +10,7 @@ import { Cluster, createApp } from "../../src/library/web.ts";
 import { MapStorage } from "../../src/testing/map-storage.ts";
 import { lacks } from "../../src/testing/needs.ts";
 import { ok } from "./support/cluster.ts";
-import { checkOutRelease, releaseInHistory, releases } from "./support/release.ts";
+import { checkOutRelease, releaseInHistory } from "./support/release.ts";
 
 const labels = { app: "web" };
 const template = { metadata: { labels }, spec: { containers: [{ name: "web", image: "nginx" }] } };
@@ -56,7 +56,7 @@ const lists = await Promise.all(${JSON.stringify(kinds)}.map(async (kind) => (aw
 const records = [...storage.records].map(([name, value]) => [name, Buffer.from(value).toString("base64")]);
 await Bun.write("written.json", JSON.stringify({ records, lists, token: (await issued.json()).status.token, time: cluster.clock.now() }));`;
 
-for (const released of [releases.fourth, releases.latest])
+for (const released of ["f5a6a5db", "e3175e433"])
   test.skipIf(lacks(await releaseInHistory(released)))(
     `a storage of ${released} keeps its objects, tokens and time, and its controllers continue`,
     async () => {

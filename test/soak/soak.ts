@@ -11,7 +11,7 @@ import { freePort } from "../../src/testing/ports.ts";
 import { seeded } from "../../src/testing/seed.ts";
 import { program, run, TestCluster, until } from "../e2e/support/cluster.ts";
 import { buildBox } from "../e2e/support/images.ts";
-import { checkOutRelease, releaseInHistory, releases } from "../e2e/support/release.ts";
+import { checkOutRelease, releaseInHistory } from "../e2e/support/release.ts";
 import { root } from "../e2e/support/tools.ts";
 import { Clients, type Registers } from "./clients.ts";
 import { Clock } from "./clock.ts";
@@ -113,7 +113,7 @@ function* rounds<T>(all: readonly T[], random: () => number): Generator<T, never
 }
 
 /** The release that the cluster is upgraded from. */
-const released = releases.highlyAvailable;
+const released = "d0f1e5f";
 
 /** Seconds by which the cluster's creation is backdated. */
 const AGE = 7200;

@@ -25,14 +25,14 @@ export interface Release extends AsyncDisposable {
 }
 
 /** The commits whose clusters the tests upgrade. */
-export const releases = {
-  first: "b3dfc06",
-  highlyAvailable: "d0f1e5f",
-  second: "597c5941",
-  third: "81ae7b28",
-  fourth: "f5a6a5db",
-  latest: "e3175e433",
-} as const;
+export const releases = [
+  "b3dfc06", // 0.1.0
+  "d0f1e5f", // 0.2.0, with several control planes
+  "597c5941", // 0.2.0
+  "81ae7b28", // 0.2.0
+  "f5a6a5db", // 0.2.0
+  "e3175e433", // 0.3.0
+] as const;
 
 /** The releases whose programs must work, newest first. Change them after each release. */
 export const lastTwoReleases = ["9f1a91162", "e3175e433"] as const;
