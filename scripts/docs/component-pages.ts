@@ -6,33 +6,21 @@ import { displayName } from "../../src/cluster/model/component-names.ts";
 import { type ProblemKind, problemKinds } from "../../src/cluster/model/problems.ts";
 import { settingRows } from "../../src/cluster/model/spec.ts";
 import { flagOf } from "../../src/cluster/spec/changes.ts";
-import { formatDefault } from "../../src/cmd/model/help.ts";
-import { commandGroups, commands } from "../../src/cmd/table.ts";
+import { commandGroups } from "../../src/cmd/table.ts";
 import { specSchema } from "../../src/cmd/up/schema.ts";
 import { acceptedDifferences } from "../../test/differential/accepted.ts";
 
 const root = join(import.meta.dirname, "../..");
-const directory = join(root, "docs/reference/components");
+const DIRECTORY = "docs/reference/components";
 
-/** Matches from "<!-- flags of store -->" or "<!-- metrics of src/store -->" to "<!-- end -->". */
-const PART = /<!-- (flags|metrics) of (.+?) -->\n[\s\S]*?<!-- end -->/g;
+/** Matches from "<!-- metrics of src/store -->" to "<!-- end -->". */
+const PART = /<!-- metrics of (.+?) -->\n[\s\S]*?<!-- end -->/g;
 
 const METRIC =
   /"([a-z]+(?:_[a-z0-9]+)+)",\s*(?:"(?:counter|gauge|histogram)",\s*)?"(?:\[ALPHA\] )?([A-Z][^"]* [^"]*)"/g;
 
 const cell = (text: string) =>
   text.replaceAll("|", "\\|").replaceAll("<", "&lt;").replaceAll("\n", " ");
-
-async function flagsOf(command: string): Promise<string> {
-  const { flags } = await commands.find(({ name }) => name === command)!.load();
-  const rows = Object.entries(flags)
-    .filter(([, flag]) => !flag.hidden)
-    .map(([name, flag]) => {
-      const value = formatDefault(flag);
-      return `| \`--${name}${flag.placeholder ? cell(` ${flag.placeholder}`) : ""}\` | ${cell(flag.help)} | ${value ? `\`${cell(value)}\`` : ""} |`;
-    });
-  return ["| Flag | Description | Default |", "| --- | --- | --- |", ...rows].join("\n");
-}
 
 /** Expands the PREFIX constant that some files prepend to their metric names. */
 function withPrefix(source: string): string {
@@ -192,21 +180,16 @@ interface Page {
 }
 
 /** Returns each page's current and regenerated text. */
-export async function upToDate(): Promise<Page[]> {
-  const names = readdirSync(directory).filter((name) => name.endsWith(".md"));
-  const pages = await Promise.all(
-    names.sort().map(async (name) => {
-      const file = join(directory, name);
-      const before = readFileSync(file, "utf8");
-      let after = before;
-      for (const [part, kind, of] of before.matchAll(PART)) {
-        const table = kind === "flags" ? await flagsOf(of!) : metricsOf(of!);
-        after = after.replace(part, () => `<!-- ${kind} of ${of} -->\n${table}\n<!-- end -->`);
-      }
-      return { file, before, after };
-    }),
-  );
+export function upToDate(): Page[] {
+  const withMetrics = (text: string): string =>
+    text.replace(
+      PART,
+      (_, paths: string) => `<!-- metrics of ${paths} -->\n${metricsOf(paths)}\n<!-- end -->`,
+    );
+  const pages = readdirSync(join(root, DIRECTORY))
+    .filter((name) => name.endsWith(".md"))
+    .map((name) => page(join(DIRECTORY, name), withMetrics));
   return [...pages, ...specPages(), differencesPage(), commandsPage(), problemsPage()];
 }
 
-if (import.meta.main) for (const { file, after } of await upToDate()) writeFileSync(file, after);
+if (import.meta.main) for (const { file, after } of upToDate()) writeFileSync(file, after);

@@ -11,8 +11,8 @@ import { upToDate } from "./component-pages.ts";
 
 const root = join(import.meta.dirname, "../..");
 
-test("the components' pages have the flags and metrics that are declared; 'sh scripts/run exec scripts/docs/component-pages.ts' writes them", async () => {
-  for (const { file, before, after } of await upToDate())
+test("the components' pages have the metrics that are declared; 'sh scripts/run exec scripts/docs/component-pages.ts' writes them", () => {
+  for (const { file, before, after } of upToDate())
     expect({ file, text: before }).toEqual({ file, text: after });
 });
 
