@@ -8,6 +8,7 @@ import { type AnswerClass, isInZones } from "./model/config.ts";
 import { typeText } from "./model/types.ts";
 import { type RewrittenQuery, rewrite } from "./rewrite.ts";
 import type { ServerBlock } from "./server-block.ts";
+import { answerFromTemplates } from "./template.ts";
 import { unpack } from "./unpack.ts";
 import {
   CLASS_IN,
@@ -187,6 +188,8 @@ export class Handler {
 
   #runPlugins(block: ServerBlock, query: Query, limit: number, depth: number): PendingAnswer {
     const { name, type } = query;
+    const fromTemplate = block.templates && this.#template(block, query, limit, depth);
+    if (fromTemplate) return fromTemplate;
     const fromHosts = block.hosts?.answer(name, type);
     if (fromHosts) return this.#reply(query, fromHosts, limit);
     const fromCluster = block.kubernetes && this.#kubernetes(block, query, limit, depth);
@@ -197,6 +200,31 @@ export class Handler {
     return forwarder
       ? this.#forward(forwarder, query, limit)
       : this.#errorResponse(query, limit, Rcode.SERVFAIL);
+  }
+
+  /** The template plugin. Returns undefined to pass the query to the next plugin. */
+  #template(
+    { templates = [] }: ServerBlock,
+    query: Query,
+    limit: number,
+    depth: number,
+  ): PendingAnswer | undefined {
+    const { name, type } = query;
+    try {
+      const reply = answerFromTemplates(templates, name, type);
+      if (!reply) return undefined;
+      const answer = this.#reply(query, reply, limit, this.#zone.generation);
+      const last = reply.answers.at(-1)?.data;
+      const isAddressQuery = type === RecordType.A || type === RecordType.AAAA;
+      if (last?.type !== "CNAME" || !isAddressQuery) return answer;
+      // As in CoreDNS, the CNAME is returned even if its target cannot be resolved.
+      return this.#chaseCname(query, reply, last.target.toLowerCase(), limit, depth).then(
+        (chased) => (chased.rcode === reply.rcode ? chased : this.#reply(query, reply, limit)),
+      );
+    } catch (error) {
+      this.#log.error("Failed to make a record from a template", error, { name });
+      return this.#errorResponse(query, limit, Rcode.SERVFAIL);
+    }
   }
 
   /** The kubernetes plugin. Returns undefined to pass the query to the next plugin. */
@@ -227,7 +255,7 @@ export class Handler {
       : this.#errorResponse(query, limit, Rcode.NXDOMAIN);
   }
 
-  /** Follows an ExternalName's CNAME, and appends the target's addresses. */
+  /** Follows a CNAME, and appends the target's addresses. */
   async #chaseCname(
     query: Query,
     reply: Reply,

@@ -18,7 +18,7 @@ export interface BlockContext {
 }
 
 export interface ServerBlock
-  extends Pick<ServerConfig, "zones" | "log" | "rewrites" | "kubernetes"> {
+  extends Pick<ServerConfig, "zones" | "log" | "rewrites" | "templates" | "kubernetes"> {
   hosts: Hosts | undefined;
   /** The forwarder for a name, if any. */
   forwarder(name: string): Forwarder | undefined;
@@ -45,7 +45,7 @@ function upstreamsOf(
 }
 
 export function newServerBlock(config: ServerConfig, context: BlockContext): ServerBlock {
-  const { zones, log, rewrites, kubernetes, cache } = config;
+  const { zones, log, rewrites, templates, kubernetes, cache } = config;
   const forwards = config.forwards.map((forward) => ({
     ...forward,
     forwarder: new Forwarder({
@@ -63,6 +63,7 @@ export function newServerBlock(config: ServerConfig, context: BlockContext): Ser
     zones,
     ...(log ? { log } : {}),
     rewrites,
+    ...(templates ? { templates } : {}),
     ...(kubernetes ? { kubernetes } : {}),
     hosts:
       config.hosts && new Hosts(config.hosts, () => (file === undefined ? "" : context.text(file))),

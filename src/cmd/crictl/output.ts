@@ -1,8 +1,8 @@
 // crictl's output formats.
 import { type DescMessage, type JsonObject, type MessageShape, toJson } from "@bufbuild/protobuf";
 import { encodeYaml } from "../../api/codec/yaml.ts";
+import { compileGoTemplate } from "../../api/template/run.ts";
 import { formatColumns } from "../../platform/text-table.ts";
-import { compileGoTemplate } from "../../simulation/template/run.ts";
 import { bool, choice, type FlagValues, text } from "../model/flags.ts";
 import { printLine, withShort } from "../model/stand-in.ts";
 

@@ -1,5 +1,7 @@
 // Turns a Corefile into the DNS server's configuration. Unsupported directives are rejected with
 // their line, so that responses never differ silently from CoreDNS's.
+
+import { createRequire, lacksRequire } from "../../platform/require.ts";
 import {
   type AnswerClass,
   ConfigError,
@@ -177,9 +179,16 @@ const plugins = [
   "kubernetes",
   "log",
   "rewrite",
+  "template",
 ]
   .sort()
   .join(", ");
+
+/** Loaded on first use, with its regular expression and template engines. */
+const templatePlugin = () =>
+  (lacksRequire
+    ? createRequire(import.meta.url)("./template.ts")
+    : require("./template.ts")) as typeof import("./template.ts");
 
 function parseServerBlock(
   block: Block,
@@ -191,7 +200,7 @@ function parseServerBlock(
   const draft: Draft = { zones, rewrites: [], forwards: [], cache: disabledCacheConfig };
   const seen = new Set<string>();
   for (const d of block.directives) {
-    if (seen.has(d.name) && !["forward", "rewrite", "log"].includes(d.name))
+    if (seen.has(d.name) && !["forward", "rewrite", "log", "template"].includes(d.name))
       throw directiveError(d, "appears twice in a server block");
     seen.add(d.name);
     if (d.name === "cache") draft.cache = parseCache(d, zones);
@@ -204,6 +213,8 @@ function parseServerBlock(
       );
     else if (d.name === "log") draft.log = parseLog(d);
     else if (d.name === "rewrite") draft.rewrites = [...draft.rewrites, parseRewriteRule(d)];
+    else if (d.name === "template")
+      draft.templates = [...(draft.templates ?? []), templatePlugin().parseTemplate(d, zones)];
     else if (Object.hasOwn(alwaysEnabled, d.name)) {
       if (d.name === "loadbalance" && d.args.length > 0 && d.args[0] !== "round_robin")
         throw directiveError(d, `${d.args[0]} is not supported, only round_robin is`);

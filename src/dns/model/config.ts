@@ -1,5 +1,6 @@
 // The parsed configuration: one server block per set of zones, as in CoreDNS. Names are in lower
 // case, without the trailing dot.
+import type { RE2JS } from "re2js";
 import type { UpstreamAddress } from "./upstream.ts";
 
 export interface ServerConfig {
@@ -9,6 +10,7 @@ export interface ServerConfig {
   /** Set if the block's `prometheus` directive has a loopback address. */
   hasLocalMetrics?: true;
   rewrites: readonly RewriteRule[];
+  templates?: readonly TemplateConfig[];
   hosts?: HostsConfig;
   kubernetes?: KubernetesConfig;
   /** The first entry whose zone contains the name is used. */
@@ -30,6 +32,24 @@ export interface KubernetesConfig {
   /** Seconds. */
   ttl: number;
   /** Zones in which an unknown name is passed to the next plugin. */
+  fallthrough: readonly string[];
+}
+
+/** Returns one record in the syntax of zone files. */
+export type RecordTemplate = (fields: object) => string;
+
+export interface TemplateConfig {
+  /** The type of the queries, or ANY. */
+  type: number;
+  /** The most specific comes first. */
+  zones: readonly string[];
+  /** One has to match the name, with its trailing dot. */
+  patterns: RE2JS[];
+  rcode: number;
+  answers: RecordTemplate[];
+  authorities: RecordTemplate[];
+  additionals: RecordTemplate[];
+  /** Zones in which a name that no pattern matches is passed on. */
   fallthrough: readonly string[];
 }
 

@@ -8,9 +8,9 @@ import {
 } from "../../api/cel/mod.ts";
 import { fieldAt, type KubeObject } from "../../api/object.ts";
 import { duration } from "../../api/options/option.ts";
+import type { FuncMap } from "../../api/template/functions.ts";
+import { compileGoTemplate } from "../../api/template/run.ts";
 import { compileJq } from "../jq/run.ts";
-import type { FuncMap } from "../template/functions.ts";
-import { compileGoTemplate } from "../template/run.ts";
 import { quoted, templateFunctions } from "./functions.ts";
 import type { StageContext, StageRule, Step } from "./rule.ts";
 import type {

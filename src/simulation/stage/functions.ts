@@ -1,7 +1,7 @@
 // KWOK's additional template functions.
 import type { KubeObject } from "../../api/object.ts";
+import type { FuncMap } from "../../api/template/functions.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
-import type { FuncMap } from "../template/functions.ts";
 import { healthyNodeConditions } from "./conditions.ts";
 import type { StageContext } from "./rule.ts";
 import { yaml } from "./yaml.ts";

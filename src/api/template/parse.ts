@@ -1,4 +1,4 @@
-// Parses Go's text/template syntax, which KWOK's stages use.
+// Parses Go's text/template syntax, which KWOK's stages, crictl and Corefiles use.
 
 export type Value =
   | { type: "dot" }

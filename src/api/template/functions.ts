@@ -1,9 +1,10 @@
 // Template functions: Go's built-ins, and the sprig functions that stages use.
-import { deepEqual } from "../../api/equal.ts";
+
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { createHash } from "../../platform/hash.ts";
 import { randomUUID } from "../../platform/uuid.ts";
+import { deepEqual } from "../equal.ts";
 
 export type FuncMap = Readonly<Record<string, (...args: never[]) => unknown>>;
 
