@@ -1,5 +1,5 @@
 // `kubeadm certs` and `kubeadm kubeconfig`.
-import { generateKeyPairSync } from "node:crypto";
+import { generateKeyPairSync, X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { formatTime } from "../../api/codec/time.ts";
@@ -7,8 +7,12 @@ import { encodeYaml } from "../../api/codec/yaml.ts";
 import { parseDocuments } from "../../api/config/documents.ts";
 import { loadKubeconfig, readKubeconfig } from "../../client/kubeconfig.ts";
 import { expiryOf, findKeyPair } from "../../cluster/certificates/pki.ts";
-import { issueCertificate } from "../../platform/crypto/certificate.ts";
-import { readText } from "../../platform/files.ts";
+import {
+  issueCertificate,
+  type KeyPair,
+  renewCertificate,
+} from "../../platform/crypto/certificate.ts";
+import { readText, writeDurable } from "../../platform/files.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { formatColumns } from "../../platform/text-table.ts";
 import { duration, list, text, UsageError } from "../model/flags.ts";
@@ -149,6 +153,76 @@ async function clusterOf(
 
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
 
+const loginOf = ({ cert, key }: KeyPair): object => ({
+  "client-certificate-data": base64(cert),
+  "client-key-data": base64(key),
+});
+
+const YEAR = 365 * 86_400_000;
+
+const validFor = (milliseconds: number): { notBefore: Date; notAfter: Date } => ({
+  // As kubeadm does, for a server whose clock is behind.
+  notBefore: new Date(Date.now() - 300_000),
+  notAfter: new Date(Date.now() + milliseconds),
+});
+
+function readCa(kubernetesDir: string, name: string): KeyPair {
+  const certFile = pkiFile(kubernetesDir, name, "crt");
+  const keyFile = pkiFile(kubernetesDir, name, "key");
+  const ca = findKeyPair(readTextFile(certFile), readTextFile(keyFile));
+  if (!ca) throw new Error(`${keyFile} does not match ${certFile}`);
+  return ca;
+}
+
+async function writeCertificate(kubernetesDir: string, name: string, pair: KeyPair): Promise<void> {
+  if (!name.endsWith(".conf")) {
+    writeDurable(pkiFile(kubernetesDir, name, "key"), pair.key, 0o600);
+    writeDurable(pkiFile(kubernetesDir, name, "crt"), pair.cert, 0o644);
+    return;
+  }
+  const file = join(kubernetesDir, name);
+  const config = await readKubeconfig(readTextFile(file), file);
+  const current = config.contexts?.find((each) => each.name === config["current-context"]);
+  const users = config.users?.map((each) =>
+    each.name === current?.context.user ? { ...each, user: loginOf(pair) } : each,
+  );
+  writeDurable(file, encodeYaml({ apiVersion: "v1", kind: "Config", ...config, users }), 0o600);
+}
+
+/** Returns the line to print. */
+async function renewOne(kubernetesDir: string, name: string): Promise<string> {
+  const caName = CERTIFICATES[name]!;
+  const cert = await readCertificate(kubernetesDir, name);
+  if (cert === undefined) return `MISSING! certificate ${name}`;
+  if (!existsSync(pkiFile(kubernetesDir, caName, "key")))
+    return `Detected external ${caName}, certificate ${name} can't be renewed`;
+  const { modulusLength } = new X509Certificate(cert).publicKey.asymmetricKeyDetails ?? {};
+  const keys = modulusLength ? generateKeyPairSync("rsa", { modulusLength }) : undefined;
+  const pair = renewCertificate(cert, validFor(YEAR), readCa(kubernetesDir, caName), keys);
+  await writeCertificate(kubernetesDir, name, pair);
+  return `certificate ${name} renewed`;
+}
+
+const renew = subcommand({
+  names: ["certs renew"],
+  usage: "NAME|all",
+  flags: {
+    ...commonFlags,
+    config: text("FILE", "", "has no effect: a certificate keeps its names, and lasts a year"),
+  },
+  async run(_, [chosen], kubernetesDir) {
+    const known = Object.keys(CERTIFICATES);
+    const names = known.filter((name) => chosen === "all" || chosen === name);
+    if (names.length === 0)
+      throw new UsageError(`invalid subcommand "${chosen}": choose all, ${known.join(", ")}`);
+    for (const name of names) printLine(await renewOne(kubernetesDir, name));
+    if (chosen === "all")
+      printLine(
+        "\nDone renewing certificates. Restart kube-apiserver, kube-controller-manager, kube-scheduler and etcd, so that they use them.",
+      );
+  },
+});
+
 const kubeconfigUser = subcommand({
   names: ["kubeconfig user"],
   flags: {
@@ -157,7 +231,7 @@ const kubeconfigUser = subcommand({
     "client-name": text("NAME", "", "the user's name"),
     org: list("GROUPS", [], "the user's groups"),
     token: text("TOKEN", "", "authenticate with this token instead of a certificate"),
-    "validity-period": duration(365 * 86_400_000, "how long the certificate is valid"),
+    "validity-period": duration(YEAR, "how long the certificate is valid"),
   },
   async run(flags, _, kubernetesDir) {
     const name = flags["client-name"];
@@ -166,19 +240,14 @@ const kubeconfigUser = subcommand({
     const caBundle = readTextFile(pkiFile(kubernetesDir, "ca", "crt"));
 
     const certificateLogin = (): object => {
-      const ca = findKeyPair(caBundle, readTextFile(pkiFile(kubernetesDir, "ca", "key")));
-      if (!ca) throw new Error(`ca.key does not match ca.crt in ${join(kubernetesDir, "pki")}`);
       const spec = {
         commonName: name,
         organizations: flags.org,
         usages: ["clientAuth"] as const,
-        // As kubeadm does, for a server whose clock is behind.
-        notBefore: new Date(Date.now() - 300_000),
-        notAfter: new Date(Date.now() + flags["validity-period"]),
+        ...validFor(flags["validity-period"]),
       };
       const keys = generateKeyPairSync("rsa", { modulusLength: 2048 });
-      const { cert, key } = issueCertificate(spec, ca, keys);
-      return { "client-certificate-data": base64(cert), "client-key-data": base64(key) };
+      return loginOf(issueCertificate(spec, readCa(kubernetesDir, "ca"), keys));
     };
 
     const context = `${name}@${cluster}`;
@@ -197,4 +266,4 @@ const kubeconfigUser = subcommand({
   },
 });
 
-export const certificateCommands = [checkExpiration, kubeconfigUser];
+export const certificateCommands = [checkExpiration, renew, kubeconfigUser];

@@ -3,6 +3,7 @@ import {
   extensions,
   issuerOf,
   keyIdentifier,
+  renewableExtensions,
   signCertificate,
   spkiOf,
 } from "./x509/certificate.ts";
@@ -13,7 +14,7 @@ import {
   X509Certificate,
 } from "./x509/keys.ts";
 import { encodeAltNames } from "./x509/names.ts";
-import { encodeSubject } from "./x509/subject.ts";
+import { encodeSubject, subjectField } from "./x509/subject.ts";
 
 /** A certificate and its private key, both in PEM. The key has the format of `privatePem`. */
 export interface KeyPair {
@@ -107,6 +108,30 @@ export function issueCertificate(
   };
   return {
     cert: signCertificate(contents, issuer ? createPrivateKey(issuer.key) : keys.privateKey),
+    key: privatePem(keys.privateKey),
+  };
+}
+
+/** Issues a certificate with the subject, names and usages of `cert`, for other keys and dates. */
+export function renewCertificate(
+  cert: string,
+  validity: Pick<CertificateSpec, "notBefore" | "notAfter">,
+  issuer: KeyPair,
+  keys = generateEcKeys(),
+): KeyPair {
+  const parent = issuerOf(issuer.cert);
+  const contents = {
+    ...validity,
+    subject: subjectField(new X509Certificate(cert).raw).fullBytes,
+    issuer: parent.name,
+    publicKey: spkiOf(keys.publicKey),
+    extensions: [
+      ...renewableExtensions(cert),
+      extensions.authorityKeyIdentifier(parent.keyIdentifier),
+    ],
+  };
+  return {
+    cert: signCertificate(contents, createPrivateKey(issuer.key)),
     key: privatePem(keys.privateKey),
   };
 }

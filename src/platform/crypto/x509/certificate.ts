@@ -29,6 +29,7 @@ const extension = (id: string, value: Uint8Array, isCritical = false): Buffer =>
   );
 
 const SUBJECT_KEY_IDENTIFIER = "2.5.29.14";
+const AUTHORITY_KEY_IDENTIFIER = "2.5.29.35";
 export const SUBJECT_ALTERNATIVE_NAME = "2.5.29.17";
 
 /** Numbers of the bits of keyUsage. */
@@ -59,7 +60,7 @@ export const extensions = {
   subjectKeyIdentifier: (id: Uint8Array) =>
     extension(SUBJECT_KEY_IDENTIFIER, der(Tag.octetString, id)),
   authorityKeyIdentifier: (id: Uint8Array) =>
-    extension("2.5.29.35", sequence(der(primitiveTag(0), id))),
+    extension(AUTHORITY_KEY_IDENTIFIER, sequence(der(primitiveTag(0), id))),
   subjectAlternativeName: (names: readonly Uint8Array[]) =>
     extension(SUBJECT_ALTERNATIVE_NAME, sequence(...names)),
 };
@@ -91,16 +92,25 @@ export interface Issuer {
   readonly notAfter: Date;
 }
 
+function extensionListOf({ raw }: { raw: Uint8Array }): Element | undefined {
+  const [toBeSigned] = parseChildren(parseElements(raw)[0]!, 3);
+  const field = parseChildren(toBeSigned!, 6).find(({ tag }) => tag === constructedTag(3));
+  return field && parseElements(field.content)[0];
+}
+
+/** The extensions of a certificate that hold for another key and issuer too. */
+export function renewableExtensions(pem: string): Uint8Array[] {
+  const list = extensionListOf(new X509Certificate(pem));
+  const identifiers = [SUBJECT_KEY_IDENTIFIER, AUTHORITY_KEY_IDENTIFIER];
+  return (list ? parseChildren(list) : [])
+    .filter((each) => !identifiers.includes(oidOf(parseChildren(each, 2)[0]!)))
+    .map(({ fullBytes }) => fullBytes);
+}
+
 /** Reads the fields of a CA certificate that are needed to issue certificates. */
 export function issuerOf(pem: string): Issuer {
   const certificate = new X509Certificate(pem);
-  const [toBeSigned] = parseChildren(parseElements(certificate.raw)[0]!, 3);
-  const fields = parseChildren(toBeSigned!, 6);
-  const extensionList = fields.find(({ tag }) => tag === constructedTag(3));
-  const id = findExtension(
-    extensionList && parseElements(extensionList.content)[0],
-    SUBJECT_KEY_IDENTIFIER,
-  );
+  const id = findExtension(extensionListOf(certificate), SUBJECT_KEY_IDENTIFIER);
   return {
     name: subjectField(certificate.raw).fullBytes,
     keyIdentifier: id
