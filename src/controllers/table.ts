@@ -250,6 +250,7 @@ export const controllerDescriptors: Record<string, ControllerDescriptor> = {
             s.loadBalancerCidr,
             s.loadBalancerNodeIp,
             s.externalLoadBalancers,
+            s.loadBalancerSeed,
           )
         : undefined,
   },

@@ -305,6 +305,8 @@ function completeControllers(
   );
   return {
     ...fromFlags,
+    // The machine routes these IPs, and every kind cluster has the same Service CIDR.
+    loadBalancerSeed: Number.parseInt(host.cluster.id, 16),
     ...Object.fromEntries(ofCluster.filter(([setting]) => !given.has(kebabCase(setting)))),
     ...options.controllerOptions,
     // The components have pods, and so ordinary endpoints.

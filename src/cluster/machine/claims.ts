@@ -47,6 +47,9 @@ const MIN_PREFIX_LENGTH = 8;
 
 const CLUSTER_LINK = /^k[bdnfxst]\d*-([0-9a-f]{8})$/;
 
+/** The machine's link to the LoadBalancer IPs of a cluster with isolated nodes. */
+export const loadBalancerLink = (clusterId: string): string => `kl-${clusterId}`;
+
 /** The destinations of all but default routes. */
 export function cidrsUsedByRoutes(routes: readonly Route[]): UsedCidr[] {
   return routes.flatMap(({ dst, dev, type = "unicast" }) => {
@@ -129,8 +132,7 @@ const proxyVariables = [
   "all_proxy",
 ];
 
-/** All ranges in use, except by the cluster `ownId`. */
-export function cidrsUsedOnMachine(ownId: string | undefined): UsedCidr[] {
+export function allUsedCidrs(): UsedCidr[] {
   const address = (text: string, description: string): UsedCidr[] => {
     const found = parseAddress(text);
     return found ? [{ cidr: networkOf(found, 32), link: "", description }] : [];
@@ -144,8 +146,15 @@ export function cidrsUsedOnMachine(ownId: string | undefined): UsedCidr[] {
     ...cidrsUsedByRoutes(readRoutes()),
     ...[...new Set(servers)].flatMap((ip) => address(ip, "a DNS server of this machine")),
     ...[...new Set(proxies)].flatMap((ip) => address(ip, "the proxy of this machine")),
-  ].filter((c) => ownId === undefined || c.cluster !== ownId);
+  ];
 }
+
+/** The ranges that the cluster `ownId` has to avoid. Single LoadBalancer IPs are not in its way. */
+export const cidrsUsedOnMachine = (ownId: string | undefined): UsedCidr[] =>
+  allUsedCidrs().filter(
+    ({ cluster, link }) =>
+      (ownId === undefined || cluster !== ownId) && !link.startsWith(loadBalancerLink("")),
+  );
 
 /** Drops the CIDRs that another one contains. */
 export const withoutNestedCidrs = (cidrs: readonly Network[]): Network[] =>
@@ -160,7 +169,7 @@ export const withoutNestedCidrs = (cidrs: readonly Network[]): Network[] =>
  * Returns a function that lists the machine's networks that overlap `cidr`. Its result is cached
  * until routes or DNS servers change.
  */
-export function usedCidrsWithin(cidr: string, cluster: string): () => readonly string[] {
+export function usedCidrsWithin(cidr: string): () => readonly string[] {
   const all = parseNetwork(cidr);
   const files = ["/proc/net/fib_trie", ...resolvConfs];
   let cacheKey: string | undefined;
@@ -171,9 +180,7 @@ export function usedCidrsWithin(cidr: string, cluster: string): () => readonly s
       .join("\0");
     if (currentKey === cacheKey) return found;
     // Other clusters' CIDRs are skipped, because their own kube-proxy handles them.
-    const used = cidrsUsedOnMachine(cluster).filter(
-      (c) => c.cluster === undefined && overlaps(c.cidr, all),
-    );
+    const used = allUsedCidrs().filter((c) => c.cluster === undefined && overlaps(c.cidr, all));
     found = withoutNestedCidrs(used.map((c) => c.cidr))
       .map(formatNetwork)
       .sort();

@@ -20,12 +20,13 @@ import {
   nodeHostsFile,
   type RelayRequest,
   type ResendRequest,
+  type RouteRequest,
   readJsonLine,
 } from "./port-protocol.ts";
 
 const LOOPBACK = "127.0.0.1";
 
-type ControlRequest = ForwardRequest | RelayRequest | ResendRequest;
+type ControlRequest = ForwardRequest | RelayRequest | ResendRequest | RouteRequest;
 
 const keyOf = ({ from, to }: Forward): string =>
   `${from.host} ${from.port} ${to.host} ${to.port} ${to.protocol} ${to.remote?.host}`;
@@ -90,6 +91,8 @@ export class Forwarder {
   #respond(request: ControlRequest): Promise<unknown> {
     if ("relay" in request) return this.#dnsPorts.handle(request);
     if ("resend" in request) return this.#hostPorts.sync();
+    if ("routes" in request)
+      return import("./machine-routes.ts").then((routes) => routes.syncMachineRoutes(request));
     const applied = this.#applyQueue.then(() => this.#apply(request));
     this.#applyQueue = applied.catch(() => undefined);
     return applied;

@@ -8,9 +8,11 @@ import { hostPortsOf } from "../../gateway/model/host-ports.ts";
 import type { Component } from "../../platform/component.ts";
 import {
   type Forward,
+  type ForwardRequest,
   forwarderSocket,
   jsonLine,
   type ListenErrors,
+  type RouteRequest,
   readJsonLine,
 } from "./port-protocol.ts";
 
@@ -23,6 +25,15 @@ const nodePortsOf = ({ spec }: core.Service): number[] =>
   (spec.ports ?? []).flatMap(({ nodePort, protocol = "TCP" }) =>
     nodePort && protocol === "TCP" ? [nodePort] : [],
   );
+
+export function askForwarder<T>(
+  runDir: string,
+  request: ForwardRequest | RouteRequest,
+): Promise<T> {
+  const socket = connect(forwarderSocket(runDir));
+  socket.write(jsonLine(request));
+  return readJsonLine<T>(socket).finally(() => socket.destroy());
+}
 
 export class HostPorts implements Component {
   readonly name = "port forwarding";
@@ -60,9 +71,7 @@ export class HostPorts implements Component {
    * "workloads".
    */
   async publish(holder: string, forwards: readonly Forward[]): Promise<ListenErrors> {
-    const socket = connect(forwarderSocket(this.#runDir));
-    socket.write(jsonLine({ holder, forwards }));
-    return readJsonLine<ListenErrors>(socket).finally(() => socket.destroy());
+    return askForwarder(this.#runDir, { holder, forwards });
   }
 
   /** A forward whose clients on other machines reach `nodeIp` with their own addresses. */

@@ -67,6 +67,25 @@ export interface RelayRequest {
 /** The response: the IDs whose sockets must be sent to the inbox before the request is repeated. */
 export type MissingSockets = readonly string[];
 
+export interface MachineRoute {
+  ip: string;
+  /** The address of a node. */
+  via: string;
+  /** The machine's address in the nodes' network. */
+  source: string;
+}
+
+/** Replaces the machine's routes to the cluster. Only root's forwarder can do that. */
+export interface RouteRequest {
+  routes: readonly MachineRoute[];
+  clusterId: string;
+  /** A process in the network namespace that has the nodes' bridge. */
+  routerPid: number;
+}
+
+/** The response: why an IP has no route. */
+export type RouteErrors = Record<string, string | undefined>;
+
 /** Asks for a RelayRequest, after a start. The response is `{}`. */
 export interface ResendRequest {
   resend: true;

@@ -99,7 +99,7 @@ export function proxyOptionsOf(
     serviceLoadBalancing: cluster.serviceLoadBalancing,
     portClaims: new PortClaims(host.id),
     clientRecordDir: host.clientRecordDir,
-    hostRoutedCidrs: usedCidrsWithin(cluster.serviceCidr, host.id),
+    hostRoutedCidrs: usedCidrsWithin(cluster.serviceCidr),
     setSysctl: kernel.setSysctl,
     // The health and metrics endpoints use upstream's ports.
     status: {

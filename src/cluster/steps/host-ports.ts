@@ -3,6 +3,7 @@ import { urlPort } from "../../platform/url-port.ts";
 import type { PublishedPorts } from "../addons/addon.ts";
 import type { ControlPlane } from "../control-plane/single.ts";
 import { hostCidrOf } from "../hosts/addresses.ts";
+import { LoadBalancerRoutes } from "../load-balancers/routes.ts";
 import { boundAddress, isWildcard } from "../model/bind-address.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { cidrsOf } from "../model/dual-stack.ts";
@@ -88,5 +89,14 @@ export async function publishMappedPorts(
 ): Promise<PublishedPorts> {
   const hostPorts = await publishApiServer(context, plane);
   await publishMappings(context, hostPorts, addressOf);
+  const { cluster, group } = context;
+  if (cluster.kindAddons && !cluster.rootless) {
+    const routes = new LoadBalancerRoutes(
+      cluster,
+      plane.transport("system:kubun", "system:masters"),
+    );
+    group.adopt(routes);
+    await routes.start();
+  }
   return { hostPorts, ingressAddress: [addressOf(0)] };
 }

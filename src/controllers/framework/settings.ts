@@ -179,6 +179,8 @@ export interface ManagerSettings extends Settings<typeof managerOptions> {
   readonly tokenKeyPem?: string;
   /** Returns a signer's CA, and is called for each certificate. Without it, no CSR is signed. */
   readonly signingCaOf?: (signer: string) => KeyPair | undefined;
+  /** Gives different LoadBalancer IPs to clusters that have the same CIDR. */
+  readonly loadBalancerSeed?: number | undefined;
   readonly externalLoadBalancers?: ExternallyManagedServices;
   /**
    * Deletes the directory of a released hostPath PV on the controller manager's node. Without it,

@@ -52,6 +52,7 @@ export function loadBalancerController(
   ranges: string,
   nodeIp = "",
   externallyManaged?: ExternallyManagedServices,
+  seed?: number,
 ): Controller {
   const networks = ranges.split(",").map((text) => parseNetwork(text.trim()));
   const sink = ctx.events("service-controller");
@@ -95,6 +96,7 @@ export function loadBalancerController(
       isTaken,
       isExternallyManaged,
       networks,
+      seed,
       sharedNodeIp,
     });
     for (const ip of next.toAllocate) await allocate(key, ip);

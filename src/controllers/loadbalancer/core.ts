@@ -28,6 +28,8 @@ export interface AddressInput {
   isExternallyManaged?: boolean | undefined;
   /** The CIDRs to allocate from, at most one per IP family. */
   networks: readonly Network[];
+  /** Moves the first address within the upper half of its CIDR. */
+  seed?: number | undefined;
   /** A node's address, which Services share in addition to their own addresses. */
   sharedNodeIp?:
     | {
@@ -59,10 +61,12 @@ const familiesOf = (spec: coreV1.ServiceSpec | undefined): readonly string[] =>
 /**
  * Searches from the end of the CIDR, where the API server is least likely to allocate cluster IPs.
  */
-function lastFree(network: Network, isTaken: (ip: string) => boolean): string {
+function lastFree(network: Network, isTaken: (ip: string) => boolean, seed = 0): string {
   // Skip the network address and the IPv4 broadcast address.
-  for (let n = addressCount(network) - 2n; n > 0n; n--) {
-    const ip = formatAddress(nthAddress(network, n));
+  const count = addressCount(network) - 2n;
+  const skipped = BigInt(seed) % (count / 2n + 1n);
+  for (let i = 0n; i < count; i++) {
+    const ip = formatAddress(nthAddress(network, count - ((skipped + i) % count)));
     if (!isTaken(ip)) return ip;
   }
   throw new Error(`no addresses are left in ${formatNetwork(network)}`);
@@ -110,6 +114,7 @@ export function planAddresses({
   isTaken,
   isExternallyManaged,
   networks,
+  seed,
   sharedNodeIp,
 }: AddressInput): AddressPlan {
   const ingress = service?.status?.loadBalancer?.ingress ?? [];
@@ -136,7 +141,7 @@ export function planAddresses({
         );
       return ip;
     }
-    return current.find((ip) => networkOf(ip) === network) ?? lastFree(network, isTaken);
+    return current.find((ip) => networkOf(ip) === network) ?? lastFree(network, isTaken, seed);
   };
   const serviceNetworks = familiesOf(service.spec).flatMap(
     (family) => networks.find((n) => n.family === (family as Family)) ?? [],
