@@ -106,7 +106,7 @@ class HostedApiServer implements ApiServerLifecycle {
   #server: ApiServer | undefined;
 
   constructor(etcd: Store, relay: Socket, etcdStarted: Promise<void>) {
-    this.store = new HostedStoreClient(etcd.member);
+    this.store = new HostedStoreClient(etcd);
     this.#etcd = etcd;
     this.#relay = relay;
     void receiveMessages<RelayMessage>(relay, (message) => {

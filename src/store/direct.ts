@@ -52,12 +52,17 @@ export interface DirectHost {
 }
 
 export class DirectClient implements StoreClient {
-  readonly #member: DirectHost;
+  readonly #owner: { readonly member: DirectHost };
   readonly #watches = new Set<DirectWatch>();
   #closed = false;
 
-  constructor(member: DirectHost) {
-    this.#member = member;
+  /** @param owner may replace its member */
+  constructor(owner: { readonly member: DirectHost }) {
+    this.#owner = owner;
+  }
+
+  get #member(): DirectHost {
+    return this.#owner.member;
   }
 
   async range(key: Uint8Array, options: RangeOptions = {}): Promise<RangeResult> {

@@ -127,7 +127,7 @@ export class MemoryStore extends DirectClient {
    */
   constructor(clock: Clock = realClock, state: StateMachine = new StateMachine(), commit?: Commit) {
     const host = new MemoryHost(clock, state, commit);
-    super(host);
+    super({ member: host });
     this.#host = host;
   }
 
@@ -141,7 +141,7 @@ export class MemoryStore extends DirectClient {
 
   /** Returns a client that can be closed independently. */
   client(): StoreClient {
-    return new DirectClient(this.#host);
+    return new DirectClient({ member: this.#host });
   }
 
   /** Ends all watches. */

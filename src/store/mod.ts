@@ -45,7 +45,8 @@ export type StoreNetwork = Required<
  */
 export class Store implements Component {
   readonly name = "etcd";
-  readonly member: Member;
+  /** Replaced by `reopen`. */
+  member: Member;
   readonly #options: StoreOptions & StoreSettings;
   /** The client server's methods, for metrics. */
   methods: RpcServer["methods"] = new Map();
@@ -68,6 +69,10 @@ export class Store implements Component {
     return this.#urls[0];
   }
 
+  get dataDir(): string {
+    return this.#options.dataDir;
+  }
+
   get urls(): readonly string[] {
     return this.#urls;
   }
@@ -88,6 +93,20 @@ export class Store implements Component {
     if (this.#options.autoMaintenance) this.#maintenance = new AutoMaintenance(this.member);
     await this.#maintenance?.start();
     this.#started = true;
+  }
+
+  /** Closes the data directory while `change` runs. Clients stay valid, but their watches end. */
+  async reopen(change: () => void): Promise<void> {
+    const { onRemoved, onFatalError } = this.member;
+    await this.stop();
+    try {
+      change();
+      this.member = Object.assign(new Member(this.#options), { onRemoved, onFatalError });
+      await this.start();
+    } catch (error) {
+      onFatalError(error as Error);
+      throw error;
+    }
   }
 
   /**
@@ -164,7 +183,7 @@ export class Store implements Component {
 
   /** Returns an in-process client, which copies no bytes. */
   client(): StoreClient {
-    return new DirectClient(this.member);
+    return new DirectClient(this);
   }
 
   async stop(): Promise<void> {

@@ -30,6 +30,7 @@ import { type ControlPlaneHost, MANIFESTS_DIR, manifestFile } from "../kubeadm/n
 import { clusterFeatures } from "../model/upgrade.ts";
 import { componentStatuses } from "../processes/status-socket.ts";
 import type { ControlPlaneOptions } from "./control-plane.ts";
+import { EtcdData } from "./etcd-data.ts";
 import { type Manifest, ManifestArguments } from "./manifest-arguments.ts";
 import {
   type ManifestContext,
@@ -38,7 +39,7 @@ import {
   startControllerManager,
   startScheduler,
 } from "./manifest-components.ts";
-import { type EtcdPortsOptions, serveEtcdPorts, usesClusterData } from "./manifest-etcd.ts";
+import { type EtcdPortsOptions, serveEtcdPorts, takeDataDir } from "./manifest-etcd.ts";
 import { type Desired, ManifestUnit } from "./manifest-unit.ts";
 import { EditRecorder } from "./record-edits.ts";
 
@@ -83,6 +84,7 @@ class ManifestPlane {
   readonly #context: ManifestContext;
   readonly #store: StoreClient;
   readonly #etcd: EtcdPortsOptions | undefined;
+  readonly #etcdData: EtcdData | undefined;
   readonly #edits: EditRecorder | undefined;
   readonly #files: StaticPods;
   /** By UID. */
@@ -94,6 +96,7 @@ class ManifestPlane {
   #retryTimer: Timer | undefined;
   #isFollowing = false;
   #hasOpenedEtcd = false;
+  #hasEtcdData = false;
 
   constructor(
     context: ManifestContext,
@@ -105,6 +108,7 @@ class ManifestPlane {
     this.#context = context;
     this.#store = store;
     this.#etcd = etcd;
+    this.#etcdData = etcd && new EtcdData(etcd.store, etcd.servesClients);
     this.#files = new StaticPods({
       path: MANIFESTS_DIR,
       nodeName: context.host.name,
@@ -126,6 +130,8 @@ class ManifestPlane {
     await this.#files.start();
     // The API server starts on this etcd, whose ports open later.
     this.#keys.set("etcd", this.#keyOf("etcd"));
+    // After a failure, etcd's unit tries again, and reports the error.
+    await this.#openEtcdData(this.#manifestOf("etcd")).catch(() => this.#keys.delete("etcd"));
   }
 
   async run(name: ControlPlaneComponent): Promise<void> {
@@ -181,6 +187,7 @@ class ManifestPlane {
     }
     const changed = controlPlaneComponents.filter((name) => this.#mustRestart(name));
     for (const name of changed.toReversed()) await this.units[name].halt();
+    if (changed.includes("etcd")) this.#hasEtcdData = false;
     for (const name of changed) if (this.#isFollowing) await this.run(name);
     if (Object.values(this.units).some(({ failure }) => failure))
       this.#retryTimer ??= realClock.after(RETRY_PERIOD, () => this.#enqueue(() => this.#retry()));
@@ -232,12 +239,17 @@ class ManifestPlane {
     };
   }
 
-  /** The cluster's own store, unless etcd's manifest is gone or means another etcd. */
+  /** The cluster's own store, unless etcd's manifest is gone, means another etcd, or names no data. */
   get #builtInStore(): StoreClient | undefined {
     if (!this.#etcd) return this.#store;
-    const manifest = this.#manifestOf("etcd");
-    const isOwn = manifest && usesClusterData(new ManifestArguments(manifest, this.#context.host));
-    return isOwn ? this.#store : undefined;
+    return this.#hasEtcdData ? this.#store : undefined;
+  }
+
+  /** Once for each start of etcd, before the API server uses the store. */
+  async #openEtcdData(manifest: Manifest | undefined): Promise<void> {
+    if (!manifest || this.#hasEtcdData) return;
+    await this.#etcdData?.open(takeDataDir(new ManifestArguments(manifest, this.#context.host)));
+    this.#hasEtcdData = true;
   }
 
   async #start(manifest: Manifest, group: ComponentGroup): Promise<StartedComponent> {
@@ -246,6 +258,7 @@ class ManifestPlane {
     const args = new ManifestArguments(manifest, context.host);
     if (component === "etcd") {
       if (!this.#etcd) throw new UsageError("the cluster has an external etcd");
+      await this.#openEtcdData(manifest);
       return { component: await serveEtcdPorts(args, this.#etcd, group), warnings: [] };
     }
     const aliases = addHostAliases(manifest.pod.spec.hostAliases ?? []);

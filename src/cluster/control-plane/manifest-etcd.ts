@@ -1,5 +1,4 @@
-// What etcd.yaml configures of the built-in etcd: its ports. The data stays in the cluster's data
-// directory, where backups and other members find it.
+// What etcd.yaml configures of the built-in etcd: its ports, and the directory for etcd-data.ts.
 import { withDefaults } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { backgroundComponent, type Component } from "../../platform/component.ts";
@@ -10,7 +9,6 @@ import { publishMember } from "../../store/member/publish.ts";
 import { storeOptions } from "../../store/member/settings.ts";
 import type { Store } from "../../store/mod.ts";
 import { flagOf } from "../kubeadm/command-line.ts";
-import { ETCD_DATA_DIR } from "../kubeadm/documents.ts";
 import type { ManifestArguments } from "./manifest-arguments.ts";
 
 const log = logger("etcd");
@@ -31,9 +29,12 @@ function takeUrls(args: ManifestArguments, flag: string): ListenUrl[] {
   });
 }
 
-/** Whether the manifest means the cluster's data, and not a snapshot that was restored elsewhere. */
-export const usesClusterData = (args: ManifestArguments): boolean =>
-  args.takePath("data-dir") === ETCD_DATA_DIR;
+/** The node's directory that the manifest gives etcd. */
+export function takeDataDir(args: ManifestArguments): string {
+  const path = args.takePath("data-dir");
+  if (!path) throw new UsageError("--data-dir is required");
+  return path;
+}
 
 function takeTls(args: ManifestArguments): TlsServerOptions | undefined {
   const pair = args.takeKeyPair("cert-file", "key-file");
@@ -55,10 +56,7 @@ export async function serveEtcdPorts(
   { store, servesClients }: EtcdPortsOptions,
   group: ComponentGroup,
 ): Promise<Component> {
-  if (!usesClusterData(args))
-    throw new UsageError(
-      `--data-dir must lead to ${ETCD_DATA_DIR}: restore a snapshot with 'kubun restore'`,
-    );
+  takeDataDir(args);
   const tls = takeTls(args);
   const clientUrls = takeUrls(args, "listen-client-urls");
   const metricsUrls = takeUrls(args, "listen-metrics-urls");
@@ -68,7 +66,7 @@ export async function serveEtcdPorts(
     throw new UsageError("an https URL in --listen-client-urls needs --cert-file and --key-file");
   for (const argument of args.rest.filter((each) => !args.isUsual(each)))
     log.warn(
-      `--${flagOf(argument)} is ignored: only the ports of the built-in etcd can be changed`,
+      `--${flagOf(argument)} is ignored: only the directory and the ports of the built-in etcd can be changed`,
     );
 
   const [{ serveEtcd }, { serveHealth }] = await Promise.all([

@@ -26,6 +26,7 @@ import type { ClusterFile, ResolvedCluster } from "../model/cluster-file.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
+import { finishStoreReplacement } from "../model/members.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { versionOf } from "../model/upgrade.ts";
@@ -76,6 +77,7 @@ type OpenStore = MachineOptions["store"] & { component: Component & { client(): 
 /** An etcd without peers or ports. */
 export async function standaloneStore(dir: DataDir): Promise<Store> {
   const { Store } = await import("../../store/mod.ts");
+  finishStoreReplacement(dir.file("etcd"));
   return new Store({ dataDir: dir.file("etcd"), name: "kubun", autoMaintenance: true });
 }
 

@@ -8,6 +8,7 @@ import { expiryOf, findKeyPair, RENEW_BEFORE } from "../certificates/pki.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { isControlPlaneDir } from "../model/layout.ts";
+import { incomingStoreDir } from "../model/members.ts";
 import { type Problem, problem } from "../model/problems.ts";
 
 const DAY = 86_400_000;
@@ -92,7 +93,9 @@ function storeProblems(dir: DataDir, { etcd, server }: ClusterFile): Problem[] {
   if (etcd || !server) return [];
   const replicas = readdirSync(dir.path).filter((name) => isControlPlaneDir(name));
   const stores = [...replicas.sort().map((name) => dir.file(name, "etcd")), dir.file("etcd")];
-  return stores.some(hasWal) ? [] : [problem("StoreLogMissing", stores[0]!)];
+  return [...stores, incomingStoreDir(dir.file("etcd"))].some(hasWal)
+    ? []
+    : [problem("StoreLogMissing", stores[0]!)];
 }
 
 /** Checks the CAs, the keys and the store. Throws if this user may not read them. */

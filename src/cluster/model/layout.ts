@@ -28,6 +28,7 @@ const layout: Readonly<Record<string, Entry>> = {
   history: {},
   // Backups and clones read etcd's objects, not its files.
   "etcd(\\.recovering|\\.before-recovery|\\.restoring-\\w+)?": {},
+  "etcd\\.(incoming(\\.restoring-\\w+)?|replaced-[\\w-]+)": {},
   [CONTROL_PLANE_DIR]: {},
   pki: { backup: true },
   // etcd's certificates are not backed up, because a restored cluster has different etcd members.

@@ -1,5 +1,5 @@
 // The directories of the etcd members in a cluster's data directory.
-import { existsSync } from "node:fs";
+import { existsSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { lockDirectory } from "../../store/wal/lock.ts";
 import { isControlPlaneDir } from "./layout.ts";
@@ -17,6 +17,15 @@ export const memberDirs = ({ path }: { path: string }): string[] =>
   controlPlaneDirs(path)
     .map((dir) => join(dir, "etcd"))
     .filter((member) => existsSync(member));
+
+/** Where the store that is about to replace another is built. */
+export const incomingStoreDir = (storeDir: string): string => `${storeDir}.incoming`;
+
+/** Moves that store into place if the old one has been moved away, also after a crash in between. */
+export function finishStoreReplacement(storeDir: string): void {
+  const incoming = incomingStoreDir(storeDir);
+  if (!existsSync(storeDir) && existsSync(incoming)) renameSync(incoming, storeDir);
+}
 
 /**
  * Locks the etcd members' directories, so that no member can start. Throws DirectoryLocked if a
