@@ -269,6 +269,16 @@ export const commandGroups: readonly Group[] = [
         load: async () => (await import("./hosts/netem.ts")).default,
       },
       {
+        name: "hosts stop",
+        summary: "Shuts isolated nodes down, as 'docker stop' does with kind's",
+        load: async () => (await import("./hosts/power.ts")).stop,
+      },
+      {
+        name: "hosts start",
+        summary: "Boots isolated nodes that were stopped",
+        load: async () => (await import("./hosts/power.ts")).start,
+      },
+      {
         name: "hosts heal",
         summary: "Removes all partitions and injected network faults",
         load: async () => (await import("./hosts/heal.ts")).default,
@@ -436,6 +446,16 @@ export const commandGroups: readonly Group[] = [
         name: "crictl",
         summary: "Stands in for crictl on a node (used by kind)",
         load: async () => (await import("./crictl.ts")).default,
+      },
+      {
+        name: "journalctl",
+        summary: "Stands in for journalctl on an isolated node",
+        load: async () => (await import("./journalctl.ts")).default,
+      },
+      {
+        name: "etcd-tool",
+        summary: "Stands in for etcdctl and etcdutl on a node",
+        load: async () => (await import("./etcd-tool.ts")).default,
       },
       {
         name: "kubelet-service",

@@ -12,14 +12,14 @@ const HOSTNAME_LABEL = "kubernetes.io/hostname";
 const hostnameOf = ({ metadata }: core.Node): string =>
   metadata.labels?.[HOSTNAME_LABEL] ?? metadata.name!;
 
-/** Whether the PVC is waiting to be provisioned, and the scheduler selected this node for it. */
+/** Whether the PVC is waiting to be provisioned, and the scheduler selected this node if that matters. */
 export const shouldProvision = (
   claim: core.PersistentVolumeClaim,
   node: string,
   type: VolumeType,
 ): boolean =>
   isWaitingForVolume(claim, type.provisioner) &&
-  claim.metadata.annotations?.[volumeAnnotations.selectedNode] === node;
+  (type.isShared || claim.metadata.annotations?.[volumeAnnotations.selectedNode] === node);
 
 /** Returns why a local directory cannot satisfy the PVC, or undefined. */
 export function unsupportedReason(
@@ -28,7 +28,7 @@ export function unsupportedReason(
   type: VolumeType,
 ): string | undefined {
   const modes = spec.accessModes ?? [];
-  if (modes.some((mode) => mode === "ReadWriteMany" || mode === "ReadOnlyMany"))
+  if (!type.isShared && modes.some((mode) => mode === "ReadWriteMany" || mode === "ReadOnlyMany"))
     return `local volumes support only ReadWriteOnce and ReadWriteOncePod, not ${modes.join(", ")}`;
   if (spec.volumeMode === "Block")
     return "block volumes are not supported by the local volume provisioner";
@@ -57,6 +57,7 @@ export function volumeFor(
   type: VolumeType = localVolumes,
 ): core.PersistentVolume {
   const { metadata, spec } = provisionedVolume(claim, storageClass, type.provisioner);
+  if (type.isShared) return { metadata, spec: { ...spec, ...type.source(path) } };
   return {
     metadata,
     spec: {

@@ -36,16 +36,23 @@ import {
   unsupportedReason,
   volumeFor,
 } from "./core.ts";
-import { localPathVolumes, localVolumes, type VolumeType } from "./volume-types.ts";
+import {
+  localPathVolumes,
+  localVolumes,
+  sharedPathVolumes,
+  type VolumeType,
+} from "./volume-types.ts";
 
 export { PROVISIONER } from "./settings.ts";
-export { LOCAL_PATH_ROOT } from "./volume-types.ts";
+export { LOCAL_PATH_ROOT, sharedPathVolumes } from "./volume-types.ts";
 
 export interface ProvisionerOptions {
   transport: ApiTransport;
   nodeName: string;
   /** The parent directory of the volumes. */
   root: string;
+  /** Default: those of the default StorageClass. */
+  type?: VolumeType;
   log?: Logger;
 }
 
@@ -80,7 +87,7 @@ export class Provisioner implements Component {
 
   constructor(options: ProvisionerOptions) {
     this.#options = options;
-    this.#ownPool = { type: localVolumes, root: options.root };
+    this.#ownPool = { type: options.type ?? localVolumes, root: options.root };
     this.#poolsInUse = [this.#ownPool];
     this.#pools = [this.#ownPool];
     this.#log = options.log ?? logger("kubun-provisioner");
@@ -94,7 +101,8 @@ export class Provisioner implements Component {
 
   async start(): Promise<void> {
     // Volumes are world-writable, and earlier versions left their parent accessible.
-    if (existsSync(this.#options.root)) makePrivateDirectory(this.#options.root);
+    if (this.#ownPool.type.ownsRoot && existsSync(this.#options.root))
+      makePrivateDirectory(this.#options.root);
     const claims = this.#informers.for(persistentVolumeClaims);
     const volumes = this.#informers.for(persistentVolumes);
     const enqueueClaim = (claim: core.PersistentVolumeClaim) =>
@@ -115,9 +123,13 @@ export class Provisioner implements Component {
    * Makes this provisioner stand in for kind's local-path-provisioner, or no longer.
    * @param current the parent directory of new volumes
    * @param all the parent directories whose volumes are deleted with their PVCs
+   * @param isShared whether every node has the same files in `current`
    */
-  setLocalPathRoots(current: string | undefined, all: readonly string[]): void {
-    const poolOf = (root: string): Pool => ({ type: localPathVolumes, root });
+  setLocalPathRoots(current: string | undefined, all: readonly string[], isShared = false): void {
+    const poolOf = (root: string): Pool => ({
+      type: isShared ? sharedPathVolumes : localPathVolumes,
+      root,
+    });
     this.#poolsInUse = current ? [this.#ownPool, poolOf(current)] : [this.#ownPool];
     this.#pools = [this.#ownPool, ...all.map(poolOf)];
     for (const claim of this.#informers.for(persistentVolumeClaims).lister.list())
@@ -158,6 +170,11 @@ export class Provisioner implements Component {
       shouldProvision(claim, this.#options.nodeName, type),
     );
     await (pool ? this.#provision(pool, claim) : this.#expand(claim));
+  }
+
+  /** A node may not write the PVs that other nodes mount, so the provisioner's pod does that. */
+  #hasOnlyDirectories(pool: Pool): boolean {
+    return pool.type.isShared === true && pool !== this.#ownPool;
   }
 
   /** Undefined if this provisioner did not create the volume. */
@@ -201,6 +218,7 @@ export class Provisioner implements Component {
     await mkdir(path, { recursive: true, mode: 0o755 });
     // The pod may run as any user.
     await chmod(path, 0o777);
+    if (this.#hasOnlyDirectories(pool)) return;
     const noQuotaReason = this.#setQuota(
       pool,
       volumeName(claim),
@@ -254,6 +272,7 @@ export class Provisioner implements Component {
     await checkMountResponsive(path);
     if (existsSync(path)) this.#setQuota(pool, name, "0");
     await removeTree(path);
+    if (this.#hasOnlyDirectories(pool) && !volume.spec.nodeAffinity) return;
     await transport
       .delete({ ...persistentVolumes, name }, { preconditions: { uid: live.metadata.uid } })
       .catch(ignoreMissing);

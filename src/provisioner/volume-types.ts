@@ -10,6 +10,8 @@ export interface VolumeType {
    * disk quotas.
    */
   readonly ownsRoot: boolean;
+  /** Whether every node has the same files in that directory. */
+  readonly isShared?: boolean;
   /** Whether a StorageClass with this parameter cannot be served. Other parameters are ignored. */
   rejectsParameter(name: string): boolean;
   directoryName(volume: string, claim: { namespace?: string; name?: string } | undefined): string;
@@ -42,3 +44,6 @@ export const localPathVolumes: VolumeType = {
   source: (path) => ({ hostPath: { path, type: "DirectoryOrCreate" } }),
   pathOf: ({ spec }) => spec.hostPath?.path,
 };
+
+/** Those in its `sharedFileSystemPath`. */
+export const sharedPathVolumes: VolumeType = { ...localPathVolumes, isShared: true };

@@ -32,12 +32,18 @@ const loggerNames: Readonly<Record<string, string>> = {
   "local-path-provisioner": "kubun-provisioner",
 };
 
-const programDirs: readonly string[] = ["/usr", "/bin", "/lib", "/lib64"];
+/** kubun's own files are among them, for the node's stand-in for etcdutl. */
+function programDirs(programPaths: readonly string[]): string[] {
+  const own = programPaths.filter((path) => !path.startsWith("/usr/"));
+  return ["/usr", "/bin", "/lib", "/lib64", ...own].filter((path) => existsSync(path));
+}
 
 export interface BuiltInContainersOptions {
   runtimeEndpoint: string;
   /** The node's directory for sockets. */
   runDir: string;
+  /** kubun's files on the node. */
+  programPaths: readonly string[];
   factories: Readonly<Record<AddonComponent, ComponentFactory>>;
   /** Adds the image of the placeholders to the runtime. */
   provideImage(cri: Cri): Promise<unknown>;
@@ -56,7 +62,7 @@ const wordsOf = (pid: number, file: "cmdline" | "environ"): string[] =>
 export class BuiltInContainers implements Component {
   readonly name = "built-in containers";
   readonly #options: BuiltInContainersOptions;
-  readonly #programDirs = programDirs.filter((path) => existsSync(path));
+  readonly #programDirs: readonly string[];
   /** By container ID. */
   readonly #entries = new Map<string, Entry>();
   #cri: Cri | undefined;
@@ -65,6 +71,7 @@ export class BuiltInContainers implements Component {
 
   constructor(options: BuiltInContainersOptions) {
     this.#options = options;
+    this.#programDirs = programDirs(options.programPaths);
   }
 
   /** The components that run, for `status`. */

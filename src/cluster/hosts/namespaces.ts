@@ -178,6 +178,12 @@ export async function ensureHostNamespaces(
   };
 }
 
+/** Plugs a host into the bridge, or unplugs it. The host keeps its addresses and routes. */
+export const setHostLink = (cluster: Cluster, index: number, state: "up" | "down"): Promise<void> =>
+  new IpRoute(enterBridgeHostCommand(cluster)).applyOrThrow("ip", [
+    `link set ${bridgePortName(cluster.id, index)} ${state}`,
+  ]);
+
 const namespaces = (clusterId: string) => {
   const prefix = `kubun-${clusterId}-`;
   return existsSync("/run/netns")

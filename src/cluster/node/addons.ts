@@ -24,6 +24,8 @@ export interface AddonComponents {
   policies: PolicyAgent | undefined;
   /** Reads the kubelet's configuration, and throws if it is invalid. */
   createKubelet(): Promise<KubeletRun>;
+  /** Whether the user may have edited that configuration in the node. */
+  hasUserFiles?: boolean;
   /** They start once the runtime serves. */
   beforeKubelet: Component[];
   withKubelet: Component[];

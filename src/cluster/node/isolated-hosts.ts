@@ -1,12 +1,16 @@
 // Keeps isolated nodes running, and shuts them down.
+import { rmSync } from "node:fs";
 import { logger } from "../../platform/log.ts";
 import { mustRun } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
+import { setHostLink } from "../hosts/namespaces.ts";
 import { type ClusterFile, hasOutdatedNamespaces } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { type NodeHome, nodeName } from "../model/node-layout.ts";
+import { HostStoppedError } from "../processes/process-group.ts";
 import type { EnterOptions, NodeHosts } from "./node-hosts.ts";
-import { bootNode, enterNodeCommand, haltNode, initOf } from "./node-init.ts";
+import { bootNode, enterNodeCommand, haltNode, initOf, stoppedNotice } from "./node-init.ts";
+import { stoppedFile } from "./node-programs.ts";
 import { remountKubunFiles } from "./node-root.ts";
 import { hasPods, type PodStopOptions, stopPods } from "./stop-pods.ts";
 
@@ -21,6 +25,8 @@ export class IsolatedHosts implements NodeHosts {
   readonly #cluster: ClusterFile;
   readonly #addressOf: (index: number) => string;
   readonly #booting = new Map<number, Promise<void>>();
+  readonly #booted = new Set<number>();
+  readonly #unplugged = new Map<number, Promise<void>>();
 
   constructor(dir: DataDir, cluster: ClusterFile, addressOf: (index: number) => string) {
     this.#dir = dir;
@@ -30,23 +36,48 @@ export class IsolatedHosts implements NodeHosts {
 
   boot(index: number): Promise<void> {
     return this.#booting.getOrInsertComputed(index, () =>
-      bootNode(this.#dir, this.#cluster, index, this.#addressOf(index)).finally(() =>
-        this.#booting.delete(index),
-      ),
+      this.#boot(index).finally(() => this.#booting.delete(index)),
     );
+  }
+
+  async #boot(index: number): Promise<void> {
+    const cluster = this.#cluster;
+    await this.#unplugged.get(index);
+    this.#unplugged.delete(index);
+    // Before the first boot, the link may not exist yet.
+    const isReboot = this.#booted.has(index) && !initOf(cluster, index);
+    if (isReboot || stoppedNotice(cluster, index)) await setHostLink(cluster, index, "up");
+    rmSync(stoppedFile(cluster, index), { force: true });
+    await bootNode(this.#dir, cluster, index, this.#addressOf(index));
+    this.#booted.add(index);
   }
 
   /**
    * A node's processes end with its PID 1, as when a pod reboots it. So the attempt to restart one
-   * of them boots the node again.
+   * of them boots the node again, unless it was switched off.
    */
   enterCommand(index: number, options?: EnterOptions): string[] {
-    if (initOf(this.#cluster, index)) remountKubunFiles(index);
+    const cluster = this.#cluster;
+    const node = nodeName(cluster, index);
+    const isUp = initOf(cluster, index) !== undefined;
+    const notice = stoppedNotice(cluster, index);
+    if (notice && !isUp) this.#unplug(index);
+    if (notice) throw new HostStoppedError(notice);
+    if (isUp) remountKubunFiles(index);
     else
       this.boot(index).catch((error: unknown) =>
-        log.error("Failed to boot a node", error, { node: nodeName(this.#cluster, index) }),
+        log.error("Failed to boot a node", error, { node }),
       );
-    return enterNodeCommand(this.#cluster, index, options);
+    return enterNodeCommand(cluster, index, options);
+  }
+
+  /** The node's network namespace outlasts it, and would go on forwarding to Services. */
+  #unplug(index: number): void {
+    this.#unplugged.getOrInsertComputed(index, () =>
+      setHostLink(this.#cluster, index, "down").catch((error: unknown) =>
+        log.error("Failed to disconnect a stopped node", error),
+      ),
+    );
   }
 
   stop(homes: readonly NodeHome[]): Promise<void> {

@@ -24,6 +24,7 @@ import type { NodeDescription } from "./context.ts";
 import { hostDnsAddress } from "./host-dns-relay.ts";
 import { KindnetPolicies } from "./kindnet-policies.ts";
 import { KubeletFiles } from "./kubelet-files.ts";
+import { programPaths } from "./system-files.ts";
 
 interface KindAddonOptions extends NodeParts {
   /** Set if kindnet makes the pod network too. Otherwise it only enforces policies. */
@@ -83,6 +84,7 @@ function builtInContainers(options: KindAddonOptions): BuiltInContainers {
   return new BuiltInContainers({
     runtimeEndpoint: runtime.endpoint,
     runDir: host.runDir,
+    programPaths: host.hasOwnRoot ? programPaths() : [],
     provideImage: async (cri) =>
       runtime.kind === "embedded"
         ? cri.image.pullImage({ image: { image: SYSTEM_IMAGE } })
@@ -110,7 +112,11 @@ function builtInContainers(options: KindAddonOptions): BuiltInContainers {
         }),
       kindnetd: (container) => kindnetComponent(container, options),
       "local-path-provisioner": async (container) =>
-        (await import("../built-in/local-path.ts")).localPathComponent(container),
+        (await import("../built-in/local-path.ts")).localPathComponent(
+          container,
+          asServiceAccount(container),
+          credentials.nodeName,
+        ),
     },
   });
 }
@@ -156,6 +162,7 @@ async function createComponents(
   return {
     policies,
     createKubelet: () => files.createKubelet(),
+    hasUserFiles: files.existedBefore,
     beforeKubelet: [containers],
     withKubelet: felix ? [felix] : [],
     afterKubelet: [],

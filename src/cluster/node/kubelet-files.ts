@@ -15,6 +15,7 @@ import { type HttpServer, serveHttp } from "../../platform/runtime/serve-http.ts
 import { configureKubelet, kubeletFlags } from "../components/kubelet.ts";
 import { expandConfig, withoutFieldInErrors } from "../components/model/arguments.ts";
 import { readFlagFile } from "../components/model/flag-file.ts";
+import { watchCaBundle } from "../components/serving/certificate-files.ts";
 import { Arguments, parseCommandLine } from "../kubeadm/command-line.ts";
 import { pkiNodeFile } from "../kubeadm/credentials.ts";
 import { kubeletConfiguration } from "../kubeadm/documents.ts";
@@ -46,6 +47,14 @@ export function wordsOfVariable(text: string, name: string): string[] {
   return (value ?? "").replace(/["']/g, "").split(/\s+/).filter(Boolean);
 }
 
+/** The file's fields are checked as flags, but the user searches for the field. */
+function withFieldName(problem: string, config: string): string {
+  return problem.replace(/flag --([\w-]+)/, (text, flag: string) => {
+    const field = new RegExp(`^${flag.replaceAll("-", "")}(?=:)`, "im").exec(config)?.[0];
+    return field ? `${text} (${field})` : text;
+  });
+}
+
 export interface KubeletFilesOptions {
   credentials: NodeCredentials;
   settings: NodeSettings;
@@ -56,6 +65,8 @@ export interface KubeletFilesOptions {
 }
 
 export class KubeletFiles {
+  /** False at the first boot of a node, when nobody has edited its files yet. */
+  readonly existedBefore: boolean;
   readonly #options: KubeletFilesOptions;
   readonly #configFile: string;
   readonly #flagsFile: string;
@@ -64,6 +75,7 @@ export class KubeletFiles {
     this.#options = options;
     this.#configFile = join(options.base.rootDir, "config.yaml");
     this.#flagsFile = join(options.base.rootDir, "kubeadm-flags.env");
+    this.existedBefore = options.hasOwnRoot && existsSync(this.#flagsFile);
   }
 
   /** Writes the files, and keeps the client certificate in them current. */
@@ -81,8 +93,11 @@ export class KubeletFiles {
       return await this.#createKubelet();
     } catch (cause) {
       if (!(cause instanceof UsageError)) throw cause;
-      const problem = withoutFieldInErrors(cause);
-      throw new UsageError(`${this.#configFile} or the kubelet's flags: ${problem}`, { cause });
+      const { base, hasOwnRoot } = this.#options;
+      const problem = withFieldName(withoutFieldInErrors(cause), readText(this.#configFile) ?? "");
+      const message = `${this.#configFile} or the kubelet's flags: ${problem}`;
+      const dir = hasOwnRoot ? "/var/lib/kubelet" : base.rootDir;
+      throw new UsageError(message.replaceAll(base.rootDir, dir), { cause });
     }
   }
 
@@ -203,6 +218,7 @@ export class KubeletFiles {
     const isOwnCa = caFile === undefined || (caFile === pkiFile("ca.crt") && !existsSync(caFile));
     const clientCa = isOwnCa ? credentials.ca : readFlagFile("client-ca-file", caFile);
     const client = await this.#editedClient();
+    const stopped = new AbortController();
     const kubelet = new Kubelet({
       ...base,
       evictionHard: undefined,
@@ -216,12 +232,22 @@ export class KubeletFiles {
         port,
         readOnlyPort,
         tls: { ...credentials.serving.current, clientCa },
+        onListening(hosts, listener) {
+          base.serving!.onListening?.(hosts, listener);
+          void watchCaBundle(isOwnCa ? undefined : caFile, {
+            initial: clientCa,
+            onChange: listener.useClientCa,
+            signal: stopped.signal,
+            log,
+          });
+        },
       },
     });
     const healthServer = health.port > 0 ? serveHealth(health, kubelet) : undefined;
     return {
       kubelet,
       async stop() {
+        stopped.abort();
         client?.close();
         await healthServer?.stop();
       },

@@ -4,11 +4,14 @@ import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 /** release/node/etc/systemd/system/kubelet.service has this path too. */
 export const KUBELET_SOCKET = "/run/kubun-kubelet.sock";
 
+/** Names the log file for the node's `journalctl`. */
+export const NODE_LOG_VARIABLE = "KUBUN_NODE_LOG";
+
 export const kubeletVerbs = ["start", "stop", "restart", "status"] as const;
 export type KubeletVerb = (typeof kubeletVerbs)[number];
 
 /** As `systemctl is-active` prints it. */
-export type KubeletState = "active" | "inactive" | "failed";
+export type KubeletState = "active" | "activating" | "inactive" | "failed";
 
 /** Resolves with the state once the verb is done. Rejects with the kubelet's error. */
 export async function callKubeletService(verb: KubeletVerb): Promise<KubeletState> {

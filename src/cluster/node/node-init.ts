@@ -1,6 +1,7 @@
 // Boots, enters and halts an isolated node. The node has its own PID, mount, cgroup, network, IPC
 // and UTS namespaces. Its PID 1 is a shell that reaps orphans, so pods outlive every process
 // of kubun. When it ends, so do the node's processes and mounts.
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { readJson, writeAtomic } from "../../platform/files.ts";
 import { MACHINE_ROOT_VARIABLE } from "../../platform/machine-root.ts";
@@ -12,12 +13,13 @@ import { hostNamespace } from "../hosts/namespaces.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { cgroupRootOf, type NodeHome, nodeHome, nodeName } from "../model/node-layout.ts";
+import { remedy } from "../model/remedy.ts";
 import { groupsOf } from "../namespaces/choose-groups.ts";
 import { execLine } from "../namespaces/delegation.ts";
 import type { Groups } from "../namespaces/groups.ts";
 import { WAITING_SHELL } from "../processes/launch.ts";
 import type { EnterOptions } from "./node-hosts.ts";
-import { REBOOT_FIFO, writeNodePrograms } from "./node-programs.ts";
+import { REBOOT_FIFO, stoppedFile, writeNodePrograms } from "./node-programs.ts";
 import { mountNodeRoot, type NodeRoot, unmountNodeRoot } from "./node-root.ts";
 import { containerdPaths, embeddedPaths } from "./runtime.ts";
 
@@ -31,6 +33,13 @@ const initFile = ({ runDir }: ClusterFile, index: number): string =>
 export function initOf(cluster: ClusterFile, index: number): ProcessId | undefined {
   const init = readJson<ProcessId>(initFile(cluster, index));
   return init && isProcessAlive(init) ? init : undefined;
+}
+
+/** Undefined unless the user has switched the node off. */
+export function stoppedNotice(cluster: ClusterFile, index: number): string | undefined {
+  if (!existsSync(stoppedFile(cluster, index))) return undefined;
+  const name = nodeName(cluster, index);
+  return `node ${name} is stopped: start it with ${remedy(`hosts start ${name}`)}`;
 }
 
 const OLD_ROOT = "/run/.old-root";
@@ -110,7 +119,7 @@ export async function bootNode(
   address: string,
 ): Promise<void> {
   const home = nodeHome(dir, cluster, index);
-  if (initOf(cluster, index)) return writeNodePrograms(cluster, home);
+  if (initOf(cluster, index)) return writeNodePrograms(dir, cluster, home);
   const cgroup = cgroupOf(cluster, index);
   const groups = groupsOf(cluster);
   await haltNode(cluster, home);
@@ -124,7 +133,7 @@ export async function bootNode(
       `node ${nodeName(cluster, index)} did not boot: ${stderr.trim() || "its first process exited"}`,
     );
   groups.passOnControllers(cgroup);
-  writeNodePrograms(cluster, home);
+  writeNodePrograms(dir, cluster, home);
   writeAtomic(initFile(cluster, index), JSON.stringify(init));
 }
 
@@ -141,7 +150,10 @@ export function enterNodeCommand(
   { cgroup = "init", netns, isUsers }: EnterOptions = {},
 ): string[] {
   const init = initOf(cluster, index);
-  if (!init) throw new Error(`node ${nodeName(cluster, index)} is not running`);
+  if (!init)
+    throw new Error(
+      stoppedNotice(cluster, index) ?? `node ${nodeName(cluster, index)} is not running`,
+    );
   const group = join(cgroupOf(cluster, index), cgroup);
   const groups = groupsOf(cluster);
   groups.create(group);

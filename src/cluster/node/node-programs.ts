@@ -1,13 +1,17 @@
 // The programs that scripts and agents expect on a node, and that an isolated node cannot take from
-// the machine: systemctl, crictl and kubeadm.
+// the machine: systemctl, journalctl, crictl, kubeadm and etcd's tools.
 import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { logger } from "../../platform/log.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { systemDirectories } from "../../platform/runtime/which.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
+import { nodeLogFile } from "../logs/files.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
 import type { NodeHome } from "../model/node-layout.ts";
 import { versionOf } from "../model/upgrade.ts";
+import { NODE_LOG_VARIABLE } from "./kubelet-socket.ts";
 import { nodeHasFile, writeNodeFile } from "./node-root.ts";
 import { runtimeSocket } from "./runtime.ts";
 
@@ -17,15 +21,19 @@ import { runtimeSocket } from "./runtime.ts";
  */
 export const REBOOT_FIFO = "/run/kubun-reboot";
 
+/** While this file exists, a node that has halted is not booted again. */
+export const stoppedFile = ({ runDir }: ClusterFile, index: number): string =>
+  join(runDir, `stopped${index + 1}`);
+
 /** On a machine with systemd, `reboot`, `shutdown` and others are links to systemctl. */
-const systemctl = (): string => `#!/bin/sh
+const systemctl = (stopped: string): string => `#!/bin/sh
 kubelet() { ${selfCommand("kubelet-service").map(shellQuote).join(" ")} "$1"; }
 words= print=echo
 for word; do
   case $word in
     -r | --reboot) words="reboot $words" ;;
     -q | --quiet) print=: ;;
-    -f | -i | --force | --no-block | --no-pager | --no-wall) ;;
+    -f | -h | -i | -l | --force | --full | --no-block | --no-pager | --no-wall) ;;
     kubelet.service) words="\${words}kubelet " ;;
     *) words="$words$word " ;;
   esac
@@ -33,15 +41,23 @@ done
 case "\${0##*/} \${words% }" in
   "systemctl reboot" | "systemctl start reboot.target" | "reboot " | "shutdown reboot now")
     [ -p ${REBOOT_FIFO} ] && echo 1<>${REBOOT_FIFO} ;;
-  "systemctl daemon-reload") ;;
+  "systemctl poweroff" | "systemctl halt" | "poweroff " | "halt " | "shutdown now")
+    [ -p ${REBOOT_FIFO} ] && : >${shellQuote(stopped)} && echo 1<>${REBOOT_FIFO} ;;
+  "systemctl daemon-reload" | "systemctl enable kubelet") ;;
   "systemctl start kubelet" | "systemctl stop kubelet" | "systemctl restart kubelet")
     kubelet "\${words%% *}" >/dev/null ;;
   "systemctl is-active kubelet" | "systemctl status kubelet")
     state=$(kubelet status) || exit
-    $print "$state"
+    if [ "\${words%% *}" = is-active ]; then
+      $print "$state"
+    else
+      [ "$state" = active ] && detail=" (running)" || detail=
+      printf '* kubelet.service - kubelet\\n     Active: %s\\n\\n' "$state$detail"
+      journalctl --unit=kubelet --lines=10
+    fi
     [ "$state" = active ] || exit 3 ;;
   *)
-    echo "\${0##*/} $*: this node of kubun has no systemd, and can only reboot, and start and stop the kubelet" >&2
+    echo "\${0##*/} $*: this node of kubun has no systemd, and can only reboot, power off, and start and stop the kubelet" >&2
     exit 1 ;;
 esac
 `;
@@ -54,25 +70,31 @@ const machineHas = (program: string): boolean =>
     existsSync(`${dir}/${program}`),
   );
 
-function programsOf(cluster: ClusterFile, home: NodeHome): Map<string, string> {
+function programsOf(dir: DataDir, cluster: ClusterFile, home: NodeHome): Map<string, string> {
   const programs = new Map<string, string>();
   // The PID 1 of an earlier release has no FIFO, and needs the machine's `reboot -f`.
   if (nodeHasFile(home.index, REBOOT_FIFO))
-    for (const dir of ["/usr/bin", "/bin"]) programs.set(`${dir}/systemctl`, systemctl());
+    for (const bin of ["/usr/bin", "/bin"])
+      programs.set(`${bin}/systemctl`, systemctl(stoppedFile(cluster, home.index)));
+  const log = `${NODE_LOG_VARIABLE}=${dir.file(nodeLogFile(home.index))}`;
+  programs.set("/usr/bin/journalctl", wrapper(["env", log, ...selfCommand("journalctl")]));
   if (!machineHas("crictl")) programs.set("/usr/local/bin/crictl", wrapper(selfCommand("crictl")));
   if (cluster.kindAddons && !machineHas("kubeadm")) {
     const version = `KUBUN_KUBERNETES_VERSION=${versionOf(cluster)}`;
     programs.set("/usr/local/bin/kubeadm", wrapper(["env", version, ...selfCommand("kubeadm")]));
   }
+  for (const name of cluster.kindAddons && home.index === 0 ? ["etcdctl", "etcdutl"] : [])
+    if (!machineHas(name))
+      programs.set(`/usr/local/bin/${name}`, wrapper(selfCommand("etcd-tool")));
   return programs;
 }
 
 /** Writes them on a node that runs. They name kubun's files, which may have moved since its boot. */
-export function writeNodePrograms(cluster: ClusterFile, home: NodeHome): void {
+export function writeNodePrograms(dir: DataDir, cluster: ClusterFile, home: NodeHome): void {
   const endpoint = `runtime-endpoint: unix://${runtimeSocket(cluster, home)}\n`;
   try {
     writeNodeFile(cluster, home.index, "/etc/crictl.yaml", endpoint, 0o644);
-    for (const [path, script] of programsOf(cluster, home))
+    for (const [path, script] of programsOf(dir, cluster, home))
       writeNodeFile(cluster, home.index, path, script, 0o755);
   } catch (err) {
     // /usr is read-only where the kernel has refused an overlay.

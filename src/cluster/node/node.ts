@@ -126,15 +126,15 @@ async function startComponents(
       state.reconciler?.syncNow();
     },
   });
-  const kubelet = new KubeletService(components.createKubelet);
+  const kubelet = new KubeletService(components.createKubelet, components.hasUserFiles);
   state.kubelet = kubelet;
   state.policies = components.policies;
   const links = await startReconcilers(context, networking, state, nodeLabels);
   const startKubelet = async (): Promise<void> => {
     await startRuntime(context, networking, runtime, progress);
     await background.startTogether(components.beforeKubelet);
-    await group.start(kubelet);
     if (host.hasOwnRoot) background.adopt(serveKubeletSocket(kubelet));
+    await group.start(kubelet);
   };
   const others = [...networking.reconcilers, ...components.withKubelet, ...commonAddons];
   await Promise.all([

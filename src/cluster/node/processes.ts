@@ -94,6 +94,12 @@ export class NodeProcesses implements Component {
     return this.#group.notReady();
   }
 
+  /** Whether the node has booted without its kubelet, and so will not become Ready by itself. */
+  hasFailedKubelet(index: number): boolean {
+    const rows = this.#group.lastStatuses(index);
+    return rows.some(({ name, absence }) => name === "kubelet" && absence === "failed");
+  }
+
   components(): Promise<ComponentStatus[]> {
     return this.#group.components();
   }

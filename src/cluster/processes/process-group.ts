@@ -56,6 +56,9 @@ export function readSettings<T>(file: string): T | undefined {
   return existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as T) : undefined;
 }
 
+/** Thrown by `commandPrefix` while the user keeps a host off. That is no crash, and has no back-off. */
+export class HostStoppedError extends Error {}
+
 export interface ProcessGroupOptions {
   dir: DataDir;
   command: GroupCommand;
@@ -111,6 +114,8 @@ export class ProcessGroup {
   /** Readiness promises that carry over to a retried start. */
   readonly #pendingReadiness = new Map<number, PromiseWithResolvers<void>>();
   readonly #restarts = new Map<number, ReturnType<typeof setTimeout>>();
+  /** The messages of HostStoppedErrors. */
+  readonly #stoppedHosts = new Map<number, string>();
   #stopping = false;
 
   constructor(options: ProcessGroupOptions) {
@@ -198,6 +203,7 @@ export class ProcessGroup {
 
   notReady(): string | undefined {
     const { indexes, name } = this.#options;
+    if (this.#stoppedHosts.size > 0) return [...this.#stoppedHosts.values()].join("; ");
     const missing = indexes.filter((index) => !this.#children.has(index)).map(name);
     return missing.length > 0 ? `exited, restarting: ${missing.join(", ")}` : undefined;
   }
@@ -230,7 +236,9 @@ export class ProcessGroup {
       return statuses;
     } catch (e) {
       const child = this.#children.get(index);
-      const message = child?.isReady ? `does not answer: ${(e as Error).message}` : "restarting";
+      const message = child?.isReady
+        ? `does not answer: ${(e as Error).message}`
+        : (this.#stoppedHosts.get(index) ?? "restarting");
       const known = this.#lastStatuses.get(index) ?? [
         { name: command, node: "", version: "", address: "" },
       ];
@@ -276,11 +284,11 @@ export class ProcessGroup {
 
   #spawn(index: number): Child {
     const { dir, command, commandPrefix, runDir, logFile, verbosity, prepare } = this.#options;
+    const prefix = commandPrefix(index);
     mkdirSync(runDir(index), { recursive: true, mode: 0o711 });
     const settings = this.#settings(index);
     writeAtomic(settings.file, settings.text, 0o600);
     prepare(index);
-    const prefix = commandPrefix(index);
     const file = dir.file(logFile(index));
     const process = launch({
       dir,
@@ -358,17 +366,24 @@ export class ProcessGroup {
       why,
       milliseconds: delay,
     });
-    this.#restarts.set(
-      index,
-      setTimeout(() => {
-        try {
-          this.#spawn(index);
-        } catch (error) {
-          // For example, the disk is full or file descriptors ran out.
-          this.#scheduleRestart(index, performance.now(), (error as Error).message);
-        }
-      }, delay),
-    );
+    this.#restartAfter(index, delay);
+  }
+
+  #restartAfter(index: number, delay: number): void {
+    const restart = (): void => {
+      this.#stoppedHosts.delete(index);
+      try {
+        this.#spawn(index);
+      } catch (error) {
+        // For example, the disk is full or file descriptors ran out.
+        if (!(error instanceof HostStoppedError))
+          return this.#scheduleRestart(index, performance.now(), (error as Error).message);
+        this.#stoppedHosts.set(index, error.message);
+        this.#exits.delete(index);
+        this.#restartAfter(index, POLL_INTERVAL);
+      }
+    };
+    this.#restarts.set(index, setTimeout(restart, delay));
   }
 }
 

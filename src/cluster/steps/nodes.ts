@@ -177,7 +177,8 @@ export async function startFirstNode(
   const name = nodeName(cluster, 0);
   const node = early ?? prepareFirstNode(context, machine, plane);
   await progress.interruptible(node.start(progress));
-  await progress.run(`node ${name}`, () => waitForNodeReady(context, plane, name));
+  if (!node.hasFailedKubelet(0))
+    await progress.run(`node ${name}`, () => waitForNodeReady(context, plane, name));
   return node;
 }
 
@@ -201,7 +202,9 @@ export async function startWorkerNodes(
   const workers = nodeProcesses(context, machine, plane, indexes);
   context.statusComponents.push(workers);
   await progress.run("worker nodes", () => workers.start());
-  const names = indexes.map((index) => nodeName(cluster, index));
+  const names = indexes
+    .filter((index) => !workers.hasFailedKubelet(index))
+    .map((index) => nodeName(cluster, index));
   await Promise.all(
     names.map((name) => progress.run(`node ${name}`, () => waitForNodeReady(context, plane, name))),
   );
