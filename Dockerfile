@@ -60,15 +60,15 @@ FROM common AS node
 ARG DEBIAN_FRONTEND=noninteractive
 # A minor version such as 1.36, or "latest".
 ARG KUBERNETES_VERSION=latest
-# Debian 13's containerd is 1.7, and its kubectl 1.32 is within the allowed skew only of 1.33. Both come
-# from the next Debian, which no other package does.
+# Debian 13's containerd 1.7 and runc 1.1 give pods no user namespaces, and its kubectl 1.32 is within the
+# allowed skew only of 1.33. These come from the next Debian, which no other package does.
 # Of the CNI plugins, it keeps those that kind's image has, and `bridge` for Flannel.
 RUN echo "deb http://deb.debian.org/debian forky main" >/etc/apt/sources.list.d/forky.list \
  && printf 'Package: *\nPin: release n=forky\nPin-Priority: -1\n\nPackage: %s\nPin: release n=forky\nPin-Priority: 990\n' \
-      "containerd$([ "${KUBERNETES_VERSION#v}" = 1.33 ] || echo ' kubectl')" >/etc/apt/preferences.d/forky \
+      "containerd runc$([ "${KUBERNETES_VERSION#v}" = 1.33 ] || echo ' kubectl')" >/etc/apt/preferences.d/forky \
  && apt-get update \
  && apt-get install -y --no-install-recommends containerd containernetworking-plugins curl e2fsprogs etcd-client ethtool \
-      fuse-overlayfs iptables jq kmod kubectl nfs-common open-iscsi pigz procps systemd \
+      fuse-overlayfs iptables jq kmod kubectl nfs-common open-iscsi pigz procps runc systemd \
  && rm /etc/apt/sources.list.d/forky.list /etc/apt/preferences.d/forky \
  && mkdir -p /opt/cni/bin /etc/cni/net.d /etc/kubernetes/manifests \
  && for plugin in bridge host-local loopback portmap ptp; do mv "/usr/lib/cni/$plugin" /opt/cni/bin; done \
@@ -87,7 +87,7 @@ RUN --mount=type=bind,from=executable,source=/release,target=/release \
  && mkdir /kind \
  && KUBUN_KUBERNETES_VERSION=$KUBERNETES_VERSION kubeadm version -o short >/kind/version
 COPY release/node/ /
-RUN chmod 755 /usr/local/bin/entrypoint /usr/local/bin/kubelet && systemctl enable kubelet.service
+RUN chmod 755 /usr/local/bin/entrypoint /usr/local/bin/etcdutl /usr/local/bin/kubelet && systemctl enable kubelet.service
 
 LABEL org.opencontainers.image.title=kubun-node
 ENV container=docker KUBUN_CLUSTER=/var/lib/kubun/kind KUBUN_KUBERNETES_VERSION=$KUBERNETES_VERSION
