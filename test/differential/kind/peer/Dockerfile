@@ -11,7 +11,7 @@ RUN --mount=type=bind,from=upstream,target=/upstream --mount=type=bind,from=core
 FROM $NODE_IMAGE
 # kind's nodes have their images in containerd's content store, and unpack them on first use.
 COPY --from=images /var/lib/containerd /var/lib/containerd
-RUN rm /usr/local/bin/kubeadm /usr/local/bin/kubelet /etc/systemd/system/kube*.service
+RUN rm /usr/local/bin/etcdutl /usr/local/bin/kubeadm /usr/local/bin/kubelet /etc/systemd/system/kube*.service
 COPY --from=upstream kubeadm kubelet /usr/bin/
 COPY kubelet.service pod-network.service /etc/systemd/system/
 COPY prepare-kubelet pod-network /kind/bin/
