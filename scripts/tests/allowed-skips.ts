@@ -64,7 +64,7 @@ export const allowedSkips: readonly AllowedSkip[] = [
   { file: "test/e2e/flannel.test.ts", name: "flanneld", reason: FLANNELD },
   { file: "test/differential/images/", reason: "needs Docker and Podman; test:all downloads them" },
   { file: "test/differential/api/api.test.ts", name: "every field", reason: SLOW },
-  { file: "test/differential/kind/kind.test.ts", name: "in test:all", reason: SLOW },
+  { file: "test/differential/kind/", name: "in test:all", reason: SLOW },
   { file: "test/differential/dependencies.test.ts", reason: SLOW },
   { file: "test/e2e/calico.test.ts", name: "on containerd", reason: SLOW },
   {
