@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import type { Absence, Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { copyLog, logger } from "../../platform/log.ts";
+import { isProcessAlive } from "../../platform/process.ts";
 import { type ContainerRecord, endContainer, writeToLog } from "../built-in/container.ts";
 import { withoutFieldInErrors } from "../components/model/arguments.ts";
 import { isNotEnforced } from "../components/model/unused-flags.ts";
@@ -78,7 +79,11 @@ export class ManifestUnit {
 
   /** Never rejects: see `failure`. */
   async run(desired: Desired): Promise<void> {
-    if (desired.podUid !== this.#desired?.podUid) this.#pendingLines = [];
+    if (desired.podUid !== this.#desired?.podUid) {
+      this.#pendingLines = [];
+      // A manifest that was moved away and back has its old UID, but its new container is no restart.
+      if (this.#container && !isProcessAlive(this.#container.process)) this.#container = undefined;
+    }
     this.#desired = desired;
     const group = new ComponentGroup();
     this.#group = group;
