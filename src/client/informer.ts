@@ -442,7 +442,7 @@ export class InformerFactory implements AsyncDisposable {
 
   /** Like `trouble`, for some collections. */
   troubleWith(...collections: GroupVersionResource[]): string | undefined {
-    return this.#errors.entries().find(([key]) => collections.some((of) => isKeyOf(key, of)))?.[1];
+    return [...this.#errors].find(([key]) => collections.some((of) => isKeyOf(key, of)))?.[1];
   }
 
   async stop(): Promise<void> {
