@@ -7,7 +7,8 @@ import { defaultGates } from "../testing/default-version.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { RunningClock } from "../testing/running-clock.ts";
 import { until } from "../testing/until.ts";
-import { MirrorPods, staticPod } from "./config/static-pods.ts";
+import { staticPod } from "./config/static-pod.ts";
+import { MirrorPods } from "./config/static-pods.ts";
 import { MirrorPodReconciler } from "./mirrors.ts";
 import { StatusManager } from "./pod/status-manager.ts";
 

@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { logger } from "../../platform/log.ts";
 import { defaultGates } from "../../testing/default-version.ts";
 import { RunningClock } from "../../testing/running-clock.ts";
-import { StaticPods, staticPod } from "./static-pods.ts";
+import { staticPod } from "./static-pod.ts";
+import { StaticPods } from "./static-pods.ts";
 
 const file = (metadata: object, spec: object = {}) => ({
   apiVersion: "v1",

@@ -1,27 +1,20 @@
 // Static pods (staticPodPath). Each runs while its manifest file exists, and appears in the API as
 // a mirror pod.
 
-import { createHash } from "node:crypto";
 import type { FSWatcher } from "node:fs";
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { decodeJson } from "../../api/codec/json.ts";
-import { parseDocuments } from "../../api/config/documents.ts";
-import { deepFreeze } from "../../api/equal.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { kindNamed } from "../../api/kinds/mod.ts";
-import { apiReferenceOf } from "../../api/rules/pod-references.ts";
 import { MIRROR_ANNOTATION } from "../../api/rules/well-known.ts";
 import { isAlreadyExists, isNotFound } from "../../api/status.ts";
-import { validate } from "../../api/validation/mod.ts";
 import { pods } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
 import { decodeText } from "../../platform/text-file.ts";
 import { type Clock, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { watchDirectory } from "../../platform/watch-directory.ts";
-import { CONFIG_HASH_ANNOTATION, CONFIG_SOURCE_ANNOTATION } from "../../pod/labels.ts";
+import { CONFIG_HASH_ANNOTATION } from "../../pod/labels.ts";
 
 /**
  * Milliseconds between periodic rereads of the manifests, in case the file watcher misses a change.
@@ -29,61 +22,6 @@ import { CONFIG_HASH_ANNOTATION, CONFIG_SOURCE_ANNOTATION } from "../../pod/labe
 const REREAD_PERIOD = 20_000;
 /** Milliseconds to wait after a change, because editors write a file in several steps. */
 const DEBOUNCE_DELAY = 20;
-
-/** Builds a static pod from a manifest. Throws if the manifest is not a valid pod. */
-export function staticPod(
-  object: unknown,
-  nodeName: string,
-  file: string,
-  gates: FeatureGates,
-): coreV1.Pod {
-  const kind = kindNamed("v1/Pod");
-  const manifest = object as Partial<coreV1.Pod> | null;
-  // Decode as strictly as the API server: a field of the wrong type, such as the string "false", is
-  // an error.
-  const pod = (
-    manifest?.kind === "Pod" && manifest.apiVersion === "v1"
-      ? decodeJson(kind.schema, manifest).object
-      : {}
-  ) as Partial<coreV1.Pod>;
-  if (!pod.metadata?.name || !pod.spec?.containers?.length)
-    throw new Error(`${file} does not describe a v1 Pod with a name and containers`);
-  const uid = createHash("md5")
-    .update(`host:${nodeName}file:${file}`)
-    .update(JSON.stringify(manifest))
-    .digest("hex");
-  const result: coreV1.Pod = structuredClone({
-    apiVersion: "v1",
-    kind: "Pod",
-    metadata: {
-      ...pod.metadata,
-      name: `${pod.metadata.name}-${nodeName.toLowerCase()}`,
-      namespace: pod.metadata.namespace ?? "default",
-      uid: pod.metadata.uid ?? uid,
-      annotations: {
-        ...pod.metadata.annotations,
-        [CONFIG_HASH_ANNOTATION]: uid,
-        [CONFIG_SOURCE_ANNOTATION]: "file",
-        "kubernetes.io/config.seen": new Date().toISOString(),
-      },
-    },
-    spec: {
-      ...pod.spec,
-      tolerations: [...(pod.spec.tolerations ?? []), { operator: "Exists", effect: "NoExecute" }],
-      nodeName,
-    },
-  });
-  // The API server has not validated this pod, and its names become directory names.
-  kind.defaults?.(result, gates);
-  const errors = validate(kind, result, undefined, "", gates);
-  if (errors.length > 0)
-    throw new Error(
-      `${file}: invalid pod: ${errors.map((e) => `${e.field}: ${e.message}`).join(", ")}`,
-    );
-  const reference = gates.enabled("PreventStaticPodAPIReferences") && apiReferenceOf(result);
-  if (reference) throw new Error(`${file}: static pods may not reference ${reference}`);
-  return deepFreeze(result);
-}
 
 export interface StaticPodsOptions {
   path: string;
@@ -95,9 +33,16 @@ export interface StaticPodsOptions {
   clock: Clock;
 }
 
+interface ValidFile {
+  text: string;
+  pods: readonly coreV1.Pod[];
+}
+
 export class StaticPods {
   readonly #o: StaticPodsOptions;
   #pods = new Map<string, coreV1.Pod>();
+  /** By path, so that the periodic read parses no file again. */
+  #valid = new Map<string, ValidFile>();
   #errors = new Map<string, Error>();
   #watcher: FSWatcher | undefined;
   #timer: Timer | undefined;
@@ -163,13 +108,27 @@ export class StaticPods {
 
   async #read(): Promise<void> {
     const next = new Map<string, coreV1.Pod>();
+    const valid = new Map<string, ValidFile>();
     const errors = new Map<string, Error>();
     for (const file of await this.#files()) {
       try {
-        for (const document of parseDocuments(decodeText(await readFile(file)))) {
-          const pod = staticPod(document, this.#o.nodeName, file, this.#o.gates);
+        const text = decodeText(await readFile(file));
+        const known = this.#valid.get(file);
+        const found =
+          known?.text === text
+            ? known.pods
+            : (await import("./static-pod.ts")).staticPodsIn(
+                text,
+                this.#o.nodeName,
+                file,
+                this.#o.gates,
+              );
+        const ofFile: coreV1.Pod[] = [];
+        for (const pod of found) {
           next.set(pod.metadata.uid!, this.#pods.get(pod.metadata.uid!) ?? pod);
+          ofFile.push(pod);
         }
+        valid.set(file, { text, pods: ofFile });
       } catch (error) {
         errors.set(file, error as Error);
         this.#o.log.error("Could not process manifest file", error, { file });
@@ -178,6 +137,7 @@ export class StaticPods {
     for (const [uid, pod] of this.#pods) if (!next.has(uid)) this.#o.delete(pod);
     for (const [uid, pod] of next) if (!this.#pods.has(uid)) this.#o.put(pod);
     this.#pods = next;
+    this.#valid = valid;
     this.#errors = errors;
   }
 }

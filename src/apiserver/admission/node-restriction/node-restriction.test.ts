@@ -1,11 +1,13 @@
 // Runs the kubelet's own code, without a container runtime, with the permissions of its node.
+
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { tmpdir } from "node:os";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { DEFAULT_VERSION } from "../../../api/version.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
 import { ObjectCache } from "../../../kubelet/config/objects.ts";
-import { MirrorPods, staticPod } from "../../../kubelet/config/static-pods.ts";
+import { staticPod } from "../../../kubelet/config/static-pod.ts";
+import { MirrorPods } from "../../../kubelet/config/static-pods.ts";
 import { TokenManager } from "../../../kubelet/config/tokens.ts";
 import type { Cri } from "../../../kubelet/cri/client.ts";
 import { NodeAgent } from "../../../kubelet/node/agent.ts";

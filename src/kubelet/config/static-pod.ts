@@ -1,0 +1,77 @@
+// Decodes a static pod's manifest. Import it lazily: it loads the validation of every kind.
+
+import { createHash } from "node:crypto";
+import { decodeJson } from "../../api/codec/json.ts";
+import { parseDocuments } from "../../api/config/documents.ts";
+import { deepFreeze } from "../../api/equal.ts";
+import type { FeatureGates } from "../../api/features/gates.ts";
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { kindNamed } from "../../api/kinds/mod.ts";
+import { apiReferenceOf } from "../../api/rules/pod-references.ts";
+import { validate } from "../../api/validation/mod.ts";
+import { CONFIG_HASH_ANNOTATION, CONFIG_SOURCE_ANNOTATION } from "../../pod/labels.ts";
+
+/** Builds a static pod from a manifest. Throws if the manifest is not a valid pod. */
+export function staticPod(
+  object: unknown,
+  nodeName: string,
+  file: string,
+  gates: FeatureGates,
+): coreV1.Pod {
+  const kind = kindNamed("v1/Pod");
+  const manifest = object as Partial<coreV1.Pod> | null;
+  // Decode as strictly as the API server: a field of the wrong type, such as the string "false", is
+  // an error.
+  const pod = (
+    manifest?.kind === "Pod" && manifest.apiVersion === "v1"
+      ? decodeJson(kind.schema, manifest).object
+      : {}
+  ) as Partial<coreV1.Pod>;
+  if (!pod.metadata?.name || !pod.spec?.containers?.length)
+    throw new Error(`${file} does not describe a v1 Pod with a name and containers`);
+  const uid = createHash("md5")
+    .update(`host:${nodeName}file:${file}`)
+    .update(JSON.stringify(manifest))
+    .digest("hex");
+  const result: coreV1.Pod = structuredClone({
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: {
+      ...pod.metadata,
+      name: `${pod.metadata.name}-${nodeName.toLowerCase()}`,
+      namespace: pod.metadata.namespace ?? "default",
+      uid: pod.metadata.uid ?? uid,
+      annotations: {
+        ...pod.metadata.annotations,
+        [CONFIG_HASH_ANNOTATION]: uid,
+        [CONFIG_SOURCE_ANNOTATION]: "file",
+        "kubernetes.io/config.seen": new Date().toISOString(),
+      },
+    },
+    spec: {
+      ...pod.spec,
+      tolerations: [...(pod.spec.tolerations ?? []), { operator: "Exists", effect: "NoExecute" }],
+      nodeName,
+    },
+  });
+  // The API server has not validated this pod, and its names become directory names.
+  kind.defaults?.(result, gates);
+  const errors = validate(kind, result, undefined, "", gates);
+  if (errors.length > 0)
+    throw new Error(
+      `${file}: invalid pod: ${errors.map((e) => `${e.field}: ${e.message}`).join(", ")}`,
+    );
+  const reference = gates.enabled("PreventStaticPodAPIReferences") && apiReferenceOf(result);
+  if (reference) throw new Error(`${file}: static pods may not reference ${reference}`);
+  return deepFreeze(result);
+}
+
+/** Throws at the first document that is not a valid pod. */
+export function* staticPodsIn(
+  text: string,
+  nodeName: string,
+  file: string,
+  gates: FeatureGates,
+): Generator<coreV1.Pod> {
+  for (const document of parseDocuments(text)) yield staticPod(document, nodeName, file, gates);
+}
