@@ -1,5 +1,6 @@
 // `kubun control-plane`: one control plane of a highly available cluster on this
 // machine. `up --control-planes` runs it inside the plane's network namespace.
+
 import { readFileSync } from "node:fs";
 import {
   type ReplicaSettings,
@@ -8,6 +9,7 @@ import {
 } from "../cluster/control-plane/high-availability.ts";
 import { startReplica } from "../cluster/control-plane/replica.ts";
 import { serveStatusSocket } from "../cluster/processes/status-socket.ts";
+import { deferJitDuringBursts } from "../platform/runtime/jit.ts";
 import { lowerOomScore, oomScores } from "../platform/runtime/oom-score.ts";
 import { subprocessCommand } from "./subprocess.ts";
 
@@ -20,6 +22,7 @@ export default subprocessCommand({
     const plane = JSON.parse(
       readFileSync(replicaSettingsFile(cluster, index), "utf8"),
     ) as ReplicaSettings;
+    if (cluster.kindAddons) deferJitDuringBursts();
     const running = await startReplica(dir, cluster, plane, progress, shutdownRequested);
     const statusServer = serveStatusSocket(
       replicaRunDir(cluster, plane.index),

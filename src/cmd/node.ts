@@ -17,6 +17,7 @@ import { componentStatuses, serveStatusSocket } from "../cluster/processes/statu
 import { providerOf } from "../cluster/providers/choose.ts";
 import { currentSettings } from "../cluster/tokens/published.ts";
 import { skipDefaultCAs } from "../platform/default-cas.ts";
+import { deferJitDuringBursts } from "../platform/runtime/jit.ts";
 import { lowerOomScore, oomScores } from "../platform/runtime/oom-score.ts";
 import { type SubprocessContext, subprocessCommand } from "./subprocess.ts";
 
@@ -90,6 +91,7 @@ export default subprocessCommand({
   async start(context) {
     lowerOomScore(oomScores.node);
     skipDefaultCAs();
+    deferJitDuringBursts();
     const { dir, cluster, index } = context;
     const file = JSON.parse(read(nodeFile(cluster, index))) as NodeProcessFile;
     await using cleanup = new AsyncDisposableStack();

@@ -27,3 +27,10 @@ test("compilation stays deferred during a busy startup", () => {
   policy.isStarting = false;
   expect(policy.factor).toBe(1);
 });
+
+test("a process that ignores bursts compiles after six busy seconds, until it is idle again", () => {
+  const policy = new JitPolicy();
+  policy.ignoresBursts = true;
+  expect(factorsAfter(policy, [2, 2, 0, 1, 1])).toEqual([30, 30, 30, 30, 1]);
+  expect(factorsAfter(policy, [0, 0, 0, 0, 0, 1])).toEqual([1, 1, 1, 1, 30, 30]);
+});

@@ -23,19 +23,29 @@ const BUSY_CPU_SHARE = 0.1;
  * as idle.
  */
 const IDLE_SAMPLES = 5;
+/** The milliseconds of CPU time after which a load is no longer a burst. */
+const BURST_CPU_TIME = 6000;
 
 /** Decides by which factor the JIT's thresholds are multiplied. */
 export class JitPolicy {
   isStarting = false;
+  ignoresBursts = false;
   #idleSamples = 0;
+  /** Milliseconds of CPU time since the process was last idle. */
+  #busyTime = 0;
 
   /** @param share the share of one CPU that the process used since the last sample */
   recordCpuShare(share: number): void {
     this.#idleSamples = share > BUSY_CPU_SHARE ? 0 : this.#idleSamples + 1;
+    if (this.#idleSamples >= IDLE_SAMPLES) this.#busyTime = 0;
+    else if (share > BUSY_CPU_SHARE && !this.isStarting) this.#busyTime += share * SAMPLE_PERIOD;
   }
 
   get factor(): number {
-    return this.isStarting || this.#idleSamples >= IDLE_SAMPLES ? DEFERRED_JIT_FACTOR : 1;
+    const isBurst = this.ignoresBursts && this.#busyTime < BURST_CPU_TIME;
+    return this.isStarting || isBurst || this.#idleSamples >= IDLE_SAMPLES
+      ? DEFERRED_JIT_FACTOR
+      : 1;
   }
 }
 
@@ -68,6 +78,14 @@ export function restoreJitAfter(milliseconds: number = STARTUP_TIME): void {
 export const deferJitUntilReady = (): void => clearTimeout(timer);
 export const markReady = (): void => restoreJitAfter(AFTER_READY);
 export const markChildReady = (): void => restoreJitAfter(AFTER_CHILD_READY);
+
+/**
+ * Keeps the raised thresholds until a load has lasted for a while. The start of a few dozen pods
+ * runs much code a few times each, and compiling that takes more CPU time than it saves.
+ */
+export function deferJitDuringBursts(): void {
+  policy.ignoresBursts = true;
+}
 
 /**
  * Raises the JIT's thresholds whenever the process is idle. Lease renewals and status updates would
