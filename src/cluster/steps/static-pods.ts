@@ -19,9 +19,9 @@ const POLL_INTERVAL = 250;
 const PROBE_TIMEOUT = 10_000;
 /**
  * Milliseconds before the user is told. The kubelet needs the first to start the container that has
- * the log, and the second if a container runs the component itself.
+ * the log, and the second covers an election, or the start of a component in its container.
  */
-const reportDelays = { builtIn: 4000, inContainer: 60_000 };
+const reportDelays = { failed: 4000, other: 60_000 };
 
 /** The rows of etcd and the API server, in this order, that kubun does not run. */
 async function absentRows(plane: ControlPlane): Promise<ComponentStatus[]> {
@@ -54,7 +54,7 @@ async function waitForApi({ group, progress }: StartupContext, plane: ControlPla
     const problem = await apiProblem(plane);
     if (!problem) return true;
     const [row] = await absentRows(plane);
-    const delay = row?.absence === "replaced" ? reportDelays.inContainer : reportDelays.builtIn;
+    const delay = row?.absence === "failed" ? reportDelays.failed : reportDelays.other;
     const took = performance.now() - began;
     const note = row?.message || problem;
     if (took < delay || note === reported) return false;
@@ -72,7 +72,9 @@ export async function waitForStaticPods(
   plane: ControlPlane,
 ): Promise<NodeProcesses | undefined> {
   const { dir, cluster, previous, progress } = context;
-  if (!hasKubeadmFiles(dir, cluster) || !(await apiProblem(plane))) return undefined;
+  // A new cluster has nothing to repair, and registers its Node before the kubelet starts.
+  const isNew = previous.server === undefined && !previous.restoredFrom;
+  if (isNew || !hasKubeadmFiles(dir, cluster) || !(await apiProblem(plane))) return undefined;
   const [row] = await absentRows(plane);
   // A start that fails goes back to the earlier settings.
   if (
