@@ -22,7 +22,7 @@ for (const page of new Set(blocks.flatMap(({ test, page }) => (test === "alone" 
 /** The commands in sentences that are not for the quick start's cluster as it is. */
 const notFollowed: Readonly<Record<string, RegExp>> = {
   "has a placeholder": /\b[A-Z]{2,}\b|\bN\b|…/,
-  "only names a command": /(image (build|load)|remove|restore|--config|--at)$/,
+  "only names a command": /(image (build|load)|exec|remove|restore|--config|--at)$/,
   "is about other machines or another cluster":
     /\b(join|leave|machines|kind|ha)\b|--data-dir|--control-plane/,
   "stops the cluster, or needs an init system": /kubun (down|(un)?install)/,
@@ -31,8 +31,9 @@ const notFollowed: Readonly<Record<string, RegExp>> = {
 };
 
 test("the commands in the manual's sentences work on the quick start's cluster", async () => {
+  // remedies.test.ts follows those of health.md.
   const found = pages
-    .filter((page) => !/internals|reference\/(commands|components\/)/.test(page))
+    .filter((page) => !/internals|reference\/(commands|health|components\/)/.test(page))
     .flatMap(proseCommandsOf)
     .filter((text) => !Object.values(notFollowed).some((pattern) => pattern.test(text)));
   // More nodes would slow down every later restart.
