@@ -5,6 +5,8 @@ import { IMAGE_NAME } from "../job/image.ts";
 import type { Figure } from "../lines.ts";
 import { until } from "../processes.ts";
 
+export type Shell = Pick<DockerHost, "sh" | "run">;
+
 export interface Way {
   title: string;
   /** The kind program. */
@@ -16,6 +18,8 @@ export interface Way {
 
 /** The archive of an image box:1 with /busybox, in the host's home directory. */
 export const BOX_ARCHIVE = "~/box.tar";
+
+export const LOAD_METRIC = "load an image";
 
 const SMALL_PODS = 50;
 /** Milliseconds between a cluster's creation and the reading of its idle memory. */
@@ -60,10 +64,10 @@ const lower = (value: number, metric: string, unit = "s"): Figure => [
 ];
 
 class Cluster implements AsyncDisposable {
-  readonly #host: DockerHost;
+  readonly #host: Shell;
   readonly #way: Way;
 
-  constructor(host: DockerHost, way: Way) {
+  constructor(host: Shell, way: Way) {
     this.#host = host;
     this.#way = way;
   }
@@ -94,6 +98,22 @@ class Cluster implements AsyncDisposable {
       JSON.stringify({ apiVersion: "v1", kind: "List", items }),
     );
     await this.#host.sh(`kubectl wait pods -l group=${group} --timeout 10m --for ${condition}`);
+  }
+
+  /** Counts from a watch, because `kubectl wait` alone takes 0.1 s for each pod. */
+  async startSmallPods(container: object): Promise<void> {
+    const items = Array.from({ length: SMALL_PODS }, (_, i) => pod(`small-${i}`, container));
+    await this.#host.sh(
+      "kubectl create --validate=false -f -",
+      JSON.stringify({ apiVersion: "v1", kind: "List", items }),
+    );
+    await this.#host.sh(`rm -f ~/watch; mkfifo ~/watch
+      timeout 170 kubectl get pods -l group=small --watch >~/watch 2>&1 &
+      seen=; count=0
+      while [ $count -lt ${SMALL_PODS} ] && read name ready rest; do
+        case "$ready$seen " in *" $name "*) ;; 1/1*) seen="$seen $name"; count=$((count + 1)) ;; esac
+      done <~/watch
+      kill $! || true; [ $count = ${SMALL_PODS} ]`);
   }
 
   async callService(): Promise<void> {
@@ -156,4 +176,28 @@ export async function measureIdle(host: DockerHost, way: Way): Promise<Figure[]>
   const create = await secondsOf(() => cluster.create(3));
   await Bun.sleep(IDLE_TIME);
   return [lower(create, "create returns"), lower(await cluster.memory(), "idle memory", "MiB")];
+}
+
+export async function measureCosts(host: Shell, way: Way, archive: string): Promise<Figure[]> {
+  await using cluster = new Cluster(host, way);
+  await cluster.create(3);
+  await Bun.sleep(IDLE_TIME);
+  const memory = await cluster.memory();
+  await host.sh("sync -f ~");
+  const load = await secondsOf(() => cluster.kind(`load image-archive ${shellQuote(archive)}`));
+  // An earlier release leaves the image's writes for later.
+  await host.sh("sync -f ~");
+  const pods = await secondsOf(() => cluster.startSmallPods({ image: IMAGE_NAME }));
+  return [
+    lower(memory, "idle memory", "MiB"),
+    lower(load, LOAD_METRIC),
+    lower(pods, `${SMALL_PODS} small pods Ready`),
+  ];
+}
+
+/** Unpacks and syncs the layers, without checking their digests. */
+export async function measureTar(host: Shell, layers: readonly string[]): Promise<Figure> {
+  await host.sh("rm -rf ~/unpacked; mkdir ~/unpacked; sync -f ~");
+  const unpack = layers.map((layer) => `tar -xf ${shellQuote(layer)} -C ~/unpacked`);
+  return lower(await secondsOf(() => host.sh(`${unpack.join(";")}; sync -f ~`)), LOAD_METRIC);
 }
