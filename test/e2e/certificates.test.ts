@@ -1,6 +1,8 @@
 // Clusters whose clock jumps past the expiry of all their certificates, as after a long suspend.
 //
 // @needs cpu
+// @long
+// @reads src/cluster/certificates/ src/cluster/kubeconfig/
 import { describe, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import { chownSync, existsSync, readdirSync, readFileSync, statSync } from "node:fs";

@@ -3,6 +3,8 @@
 // @peers python-client
 // @slow-peers compiled-clients
 // @slow-variants containerd store-cluster store-etcd
+// @long
+// @reads src/apiserver/http/ src/rpc/
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";

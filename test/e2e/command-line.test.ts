@@ -1,6 +1,8 @@
 // Daily work on the command line: versions, the names that commands print, and shell completion.
 //
 // @slow-variants containerd
+// @long
+// @reads src/cmd/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { containers, lacks } from "../../src/testing/needs.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";

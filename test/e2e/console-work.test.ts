@@ -2,6 +2,8 @@
 // pictures at three widths.
 //
 // @slow-variants containerd
+// @long
+// @reads src/console/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -3,6 +3,8 @@
 // continues on the healed cluster.
 //
 // @needs time
+// @long
+// @reads src/network/ src/cluster/node/
 import { test } from "bun:test";
 import { exhaustive, isExhaustive, lacks } from "../../src/testing/needs.ts";
 import { seed, seeded } from "../../src/testing/seed.ts";

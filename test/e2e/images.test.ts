@@ -2,6 +2,8 @@
 // machine.
 //
 // @slow-variants containerd
+// @long
+// @reads src/cluster/images/ src/registry/ src/cmd/image/
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { runtime, until } from "./support/cluster.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";

@@ -2,6 +2,8 @@
 // numgen and fib, /run mounted noexec, and Docker's resolver.
 //
 // @not-on-deno the image has the executable
+// @long
+// @reads src/cluster/machine/ src/cluster/doctor/
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

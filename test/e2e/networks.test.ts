@@ -1,5 +1,8 @@
 // Clusters of three nodes over each of flannel's backends, on a machine that has
 // another flannel already.
+//
+// @long
+// @reads src/network/ src/cluster/machine/
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { eventually } from "../../src/testing/until.ts";

@@ -1,6 +1,8 @@
 // The usual paths of a node, on two nodes of a machine that has files of its own at some of them.
 //
 // @slow-variants containerd
+// @long
+// @reads src/cluster/node/ src/runtime/cni/
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { eventually } from "../../src/testing/until.ts";
 import { TestCluster, until } from "./support/cluster.ts";

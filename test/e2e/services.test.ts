@@ -1,6 +1,8 @@
 // The parts of a node as services of the machine: installed, at work, and gone without a trace.
 //
 // @peers openrc
+// @long
+// @reads src/cluster/service/ src/cmd/install
 import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { program, until } from "./support/cluster.ts";

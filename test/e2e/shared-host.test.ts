@@ -1,5 +1,8 @@
 // What clusters take from the machine's network: the uplink's MTU, IP forwarding, and ports that
 // only one of them can have.
+//
+// @long
+// @reads src/cluster/machine/ src/network/firewall/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";

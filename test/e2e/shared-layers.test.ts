@@ -2,6 +2,8 @@
 // a login.
 //
 // @slow-variants containerd
+// @long
+// @reads src/runtime/images/ src/cluster/images/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -4,6 +4,8 @@
 // @needs time
 // @peers upstream deno
 // @slow-variants web
+// @long
+// @reads src/api/ proto/
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { lacks, type Need } from "../../../src/testing/needs.ts";

@@ -4,6 +4,8 @@
 //
 // @needs time
 // @peers upstream
+// @long
+// @reads src/rpc/ src/kubelet/server/
 import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,7 @@
 // Runs misbehaving peers next to a healthy one with a short hold time.
+//
+// @long
+// @reads src/calico/bgp/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
