@@ -2,8 +2,10 @@ import type { TomlError } from "smol-toml";
 import { createRequire, lacksRequire } from "./require.ts";
 
 /** Loaded on first use, because most nodes have no TOML file. */
-const library = (): typeof import("smol-toml") =>
-  lacksRequire ? createRequire(import.meta.url)("smol-toml") : require("smol-toml");
+const library = () =>
+  (lacksRequire
+    ? createRequire(import.meta.url)("smol-toml")
+    : require("smol-toml")) as typeof import("smol-toml");
 
 /** Parses TOML, preserving the order of tables. Throws an Error with the line of a syntax error. */
 export function parseToml(text: string): Record<string, unknown> {
