@@ -4,5 +4,5 @@ kubectl -n kube-system get configmap kube-proxy -o yaml |
 kubectl -n kube-system rollout restart daemonset/kube-proxy
 kubectl -n kube-system rollout status daemonset/kube-proxy
 eventually prints kubeproxy_sync_proxy_rules on $PLANE "curl -sS http://$WORKER:10349/metrics"
-report "$(on $PLANE "curl -sS http://$WORKER:10349/healthz")"
-#> ok
+report "$(on $PLANE "curl -sS -o /dev/null -w '%{http_code}' http://$WORKER:10349/healthz")"
+#> 200
