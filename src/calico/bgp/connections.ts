@@ -178,7 +178,10 @@ export class Connections {
     open: (socket) => this.#accepted(socket),
     data: (socket, data) => this.#onData(socket.data, data),
     drain: (socket) => this.#write(socket.data),
-    timeout: (socket) => socket.terminate(),
+    // Bun also reports a timeout 120 s after it has accepted a socket, whatever its traffic.
+    timeout: (socket) => {
+      if (!socket.data?.id) socket.terminate();
+    },
     close: (socket) => {
       // `socket.data` is unset if the incoming connection was rejected.
       if (socket.data) this.#onClosed(socket.data);
