@@ -9,6 +9,8 @@ import { addressIn, ETCD_ENDPOINTS, recipe, startHosts } from "./testing/hosts.t
 const [startStore, startNode, addContainer, protect, addMachine] = recipe("calico-etcd.md");
 const [useReflector] = recipe("reference/calico.md", "### Route reflectors");
 
+const plugin = addContainer!.replace("ip netns add web", "");
+
 const MACHINE = "10.65.200.1";
 /** A veth pair stands for the tap device and its guest. */
 const BOOT_MACHINE = `ip netns add vm; ip link add tap0 up type veth peer name eth0 netns vm
@@ -71,10 +73,22 @@ test.skipIf(lacks("root", "ip", "nft", "busybox", "curl", "unshare", "etcdctl"))
     await one.sh("kubun calicoctl delete gnp web; kubun calicoctl delete wep host--2-qemu-vm-eth0");
     await until("the policy's deletion to take effect", probes["1 to 3"]);
     await eventually(async () => expect(await two.sh("ip route")).not.toContain(MACHINE));
-    expect(addressIn(await two.sh(addContainer!.replace("ip netns add web", "")))).toBe(second!);
-    await two.sh(addContainer!.replace("ip netns add web", "").replace("=ADD", "=DEL"));
+    expect(addressIn(await two.sh(plugin))).toBe(second!);
+    const secondInterface = plugin.replace("eth0", "eth1");
+    expect((await one.run(secondInterface)).stdout).toContain("already has eth0");
+    expect((await one.run(secondInterface.replace("=ADD", "=CHECK"))).stdout).toContain(
+      "no interface eth1",
+    );
+    await one.sh(secondInterface.replace("=ADD", "=DEL"));
+    await two.sh(plugin.replace("=ADD", "=DEL"));
+    expect(addressIn(await two.sh(`export CNI_ARGS=IP=10.65.7.7${plugin}`))).toBe("10.65.7.7");
     expect(await one.sh("kubun calicoctl ipam check")).toMatch(
-      /record 2 allocations.*found 0 problems/s,
+      /record 3 allocations.*found 0 problems/s,
+    );
+
+    await one.sh("kubun calicoctl delete wep host--1-cni-web-eth0");
+    expect((await one.run(plugin.replace("=ADD", "=CHECK"))).stdout).toContain(
+      "no WorkloadEndpoint",
     );
 
     const asUser = await two.run(

@@ -70,6 +70,16 @@ export class ContainerEndpoint {
     }
   }
 
+  /** The name of another interface that Calico has given this container. */
+  async otherInterface(): Promise<string | undefined> {
+    const { node, containerID, endpoint } = this.#ids;
+    const { items } = await resource(this.#api, workloadEndpoints, this.#namespace).list();
+    return items.find(
+      ({ spec }) =>
+        spec.node === node && spec.containerID === containerID && spec.endpoint !== endpoint,
+    )?.spec.endpoint;
+  }
+
   async write(
     link: Pick<Attachment, "interfaceName" | "ipNetworks" | "mac">,
     pod: coreV1.Pod | undefined,

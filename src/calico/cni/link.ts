@@ -71,7 +71,7 @@ export function podSideCommands({ ifName, addresses, mac }: PodLink): string[] {
   ];
 }
 
-const linkExists = (link: string) => existsSync(`/proc/sys/net/ipv4/conf/${link}`);
+export const linkExists = (link: string): boolean => existsSync(`/proc/sys/net/ipv4/conf/${link}`);
 const enterNamespace = (netns: string) => ["nsenter", `--net=${netns}`, "--"];
 
 export async function connect(link: PodLink): Promise<{ mac: string }> {
@@ -124,6 +124,7 @@ export async function check({
   const [listed] = await new IpRoute(enterNamespace(netns)).list<{
     addr_info: { local: string }[];
   }>("ip", [`addr show dev ${ifName}`]);
+  if (listed!.rows.length === 0) throw new Error(`the container has no interface ${ifName}`);
   const present = listed!.rows.flatMap(({ addr_info }) => addr_info.map(({ local }) => local));
   const missing = addresses.map(formatAddress).filter((address) => !present.includes(address));
   if (missing.length > 0)

@@ -13,7 +13,7 @@ import type {
 import { Ipam } from "../ipam/mod.ts";
 import { containerHandle } from "../ipam/model/names.ts";
 import type { ContainerEndpoint } from "./endpoints.ts";
-import { check, connect, disconnect, hostVethName } from "./link.ts";
+import { check, connect, disconnect, hostVethName, linkExists } from "./link.ts";
 import { type PodRequest, podRequest } from "./request.ts";
 
 export interface CalicoCniOptions {
@@ -32,6 +32,13 @@ const MTU = 1500;
 const handleOf = ({ config, containerId }: CniCall) =>
   containerHandle(config.name ?? "", containerId);
 const hostCidr = (address: Address) => `${formatAddress(address)}/${addressBits(address.family)}`;
+
+function requestedAddresses({ args }: CniCall): Address[] {
+  if (!args.IP) return [];
+  const address = parseAddress(args.IP);
+  if (!address) throw new Error(`CNI_ARGS: ${JSON.stringify(args.IP)} is not an IP address`);
+  return [address];
+}
 
 class Plugins {
   readonly #o: CalicoCniOptions;
@@ -110,10 +117,12 @@ class Plugins {
       );
     const host = this.#linkOf(call);
     const endpoint = this.#o.endpointOf?.(call);
+    const otherInterface = async () => linkExists(host) && endpoint?.otherInterface();
     if (command === "DEL") {
       await disconnect({ ifName, netns });
       await endpoint?.remove();
-      await this.#release(call);
+      // A runtime calls DEL after a refused ADD. The handle then belongs to the other interface.
+      if (!(await otherInterface())) await this.#release(call);
       return undefined;
     }
     if (command === "CHECK") {
@@ -121,6 +130,8 @@ class Plugins {
         ({ address }) => parseAddress(address.split("/")[0]!) ?? [],
       );
       await check({ host, ifName, netns, addresses: given });
+      if (endpoint && !(await endpoint.find()))
+        throw new Error(`container ${call.containerId} has no WorkloadEndpoint: call DEL and ADD`);
       return undefined;
     }
     const existing = (await endpoint?.find())?.spec;
@@ -137,11 +148,17 @@ class Plugins {
       );
       return linkResult(call, existing.interfaceName, existing.mac, addresses);
     }
+    const other = await otherInterface();
+    if (other)
+      throw new Error(
+        `container ${call.containerId} already has ${other}: calico supports one interface for each container`,
+      );
     const request = await this.#request(call, endpoint?.usesPod);
+    if (request.addresses.length === 0) request.addresses = requestedAddresses(call);
     // An ADD that was killed before it wrote the endpoint may have left its link and addresses.
     const held = endpoint ? await this.#ipam.addressesOf(handleOf(call), this.#o.nodeName) : [];
     const addresses =
-      held.length === request.families.length && held.length > 0
+      held.length === (request.addresses.length || request.families.length) && held.length > 0
         ? held
         : await this.#assign(call, request);
     let isConnected = false;
@@ -171,15 +188,12 @@ class Plugins {
   };
 
   readonly ipam: InProcessCniPlugin = async (call) => {
-    const { command, args, config } = call;
+    const { command, config } = call;
     if (command === "DEL") await this.#release(call);
     if (command !== "ADD") return undefined;
-    const wanted = args.IP ? parseAddress(args.IP) : undefined;
-    if (args.IP && !wanted)
-      throw new Error(`CNI_ARGS: ${JSON.stringify(args.IP)} is not an IP address`);
     const request = podRequest({}, {}, config.ipam);
     return resultOf(
-      await this.#assign(call, { ...request, addresses: wanted ? [wanted] : [] }),
+      await this.#assign(call, { ...request, addresses: requestedAddresses(call) }),
       config.cniVersion,
     );
   };

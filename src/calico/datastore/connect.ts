@@ -1,10 +1,32 @@
 // Creates the etcd client that the datastore settings describe.
 import { readFileSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { EtcdClient } from "../../client/etcd-grpc.ts";
+import { StoreError } from "../../client/etcd.ts";
+import { EtcdClient, type EtcdClientOptions } from "../../client/etcd-grpc.ts";
 import { etcdTls } from "../../client/external-etcd.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import { type DatastoreSettings, variables } from "./settings.ts";
+
+/** Names etcd in errors such as "context deadline exceeded". */
+class NamedEtcdClient extends EtcdClient {
+  readonly #rethrow: (error: unknown) => never;
+
+  constructor(options: EtcdClientOptions) {
+    super(options);
+    this.#rethrow = (error) => {
+      if (!(error instanceof StoreError)) throw error;
+      throw new StoreError(error.reason, `etcd at ${options.endpoints.join()}: ${error.message}`);
+    };
+  }
+
+  override range(...args: Parameters<EtcdClient["range"]>): ReturnType<EtcdClient["range"]> {
+    return super.range(...args).catch(this.#rethrow);
+  }
+
+  override txn(...args: Parameters<EtcdClient["txn"]>): ReturnType<EtcdClient["txn"]> {
+    return super.txn(...args).catch(this.#rethrow);
+  }
+}
 
 function tlsOf(settings: DatastoreSettings): TlsClientOptions | undefined {
   const { etcdCACert: ca, etcdCert: cert, etcdKey: key } = settings;
@@ -47,7 +69,7 @@ export function etcdClientOf(settings: DatastoreSettings): EtcdClient {
       throw new UsageError(`${variables[first]} and ${variables[second]} must be set together`);
   const { etcdUsername: name, etcdPassword: password } = settings;
   const tls = tlsOf(settings);
-  return new EtcdClient({
+  return new NamedEtcdClient({
     endpoints: endpoints.map((endpoint) =>
       tls && !endpoint.includes("://") ? `https://${endpoint}` : endpoint,
     ),

@@ -18,6 +18,7 @@ import {
 import type { ApiTransport } from "../../client/transport.ts";
 import { openEtcd } from "../../cmd/model/calico-datastore.ts";
 import { run } from "../../platform/process.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { testPki } from "../../testing/certificates.ts";
 import { etcdctlEnv, startEtcd, startEtcdMembers } from "../../testing/etcd.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
@@ -26,7 +27,10 @@ import { freePorts } from "../../testing/ports.ts";
 import { eventually, until } from "../../testing/until.ts";
 import { ContainerEndpoint } from "../cni/endpoints.ts";
 import { Ipam } from "../ipam/mod.ts";
+import { checkAddresses } from "../ipam/report.ts";
 import { Copiers } from "../kube-controllers/copiers.ts";
+import { podEndpoint } from "../kubernetes/workloads.ts";
+import { workloadEndpoints } from "../resources/workloads.ts";
 import type { CalicoDatastore } from "./model/datastore.ts";
 import { datastoreKinds } from "./model/kinds.ts";
 import { datastoreSettings } from "./settings.ts";
@@ -124,6 +128,46 @@ test("objects that would have no effect, or conflict with others, are rejected",
   ).toContain("multiple addresses");
 });
 
+test.each([
+  ["bgppeers", { peerSelector: "a = b" }, "spec.peerSelector"],
+  ["bgppeers", { peerIP: "192.0.2.1/24", asNumber: 1 }, "spec.peerIP"],
+  ["bgpconfigurations", {}, "must be default or node."],
+  ["ippools", { cidr: "10.0.0.0/16", nodeSelector: "has((" }, "spec.nodeSelector"],
+  ["networkpolicies", { selector: "a = b" }, "unexpected characters"],
+])("%s with %j are rejected", async (plural, spec, message) => {
+  expect(await errorOf(create(plural, "a", spec))).toContain(message);
+});
+
+test("ipam check finds an address that a leaked endpoint shares, and kube-controllers deletes that endpoint", async () => {
+  const cluster = new MemoryApi();
+  const namespace = "default";
+  for (const name of ["live", "deleted"]) {
+    const pod = { metadata: { name, namespace }, spec: { containers: [] } };
+    if (name === "live") await cluster.create({ ...pods, namespace }, pod);
+    await api.create(
+      workloadEndpoints,
+      podEndpoint(pod, {
+        node: "n",
+        endpoint: "eth0",
+        interfaceName: name,
+        ipNetworks: ["10.0.0.1"],
+      }),
+    );
+  }
+  expect(
+    checkAddresses({ pools: [], blocks: [], handles: [], pods: await datastore.workloads() })
+      .duplicates,
+  ).toEqual(["10.0.0.1"]);
+  const clock = new SimulatedClock();
+  await stack
+    .adopt(new Copiers(cluster, api, undefined, clock), (running) => running.stop())
+    .start();
+  await eventually(async () => {
+    await clock.advance(60_000);
+    expect((await datastore.workloads()).map(({ metadata }) => metadata.name)).toEqual(["live"]);
+  });
+});
+
 const withSpec = (spec: unknown): string =>
   JSON.stringify({ kind: policies.kind, metadata: {}, spec });
 
@@ -133,6 +177,7 @@ test.each([
   "{",
   "{}",
   withSpec(7),
+  withSpec({ ingress: [{ action: "Allow", sorce: { nets: ["10.0.0.0/8"] } }] }),
   withSpec({ selector: "(all()" }),
   withSpec({ ingress: [{ action: "Allow", destination: { ports: [80] } }] }),
 ])("the invalid value %p leaves the last valid policy in force", async (value) => {

@@ -88,6 +88,8 @@ export interface Findings {
   leaked: string[];
   /** Pod addresses that are within a pool but not allocated. */
   unallocated: string[];
+  /** Addresses that several workloads have. */
+  duplicates: string[];
   /** Handles without an address. */
   emptyHandles: string[];
   /** Handles that blocks refer to, but that do not exist. */
@@ -106,9 +108,8 @@ export function checkAddresses({
     ({ spec, status }) =>
       !spec.hostNetwork && status?.phase !== "Succeeded" && status?.phase !== "Failed",
   );
-  const used = new Set(
-    live.flatMap(({ status }) => (status?.podIPs ?? []).map(({ ip }) => ip ?? "")),
-  );
+  const addresses = live.flatMap(({ status }) => (status?.podIPs ?? []).map(({ ip }) => ip ?? ""));
+  const used = new Set(addresses);
   const allocations = blocks.flatMap(({ spec }) => allocationsOf(spec));
   const allocatedIps = new Set(allocations.map(({ address }) => formatAddress(address)));
   const referencedHandles = new Set(
@@ -131,6 +132,9 @@ export function checkAddresses({
       .map(({ address }) => formatAddress(address))
       .filter((ip) => !used.has(ip)),
     unallocated: [...used].filter((ip) => isPooled(ip) && !allocatedIps.has(ip)),
+    duplicates: [...Map.groupBy(addresses, (ip) => ip)].flatMap(([ip, uses]) =>
+      uses.length > 1 ? [ip] : [],
+    ),
     emptyHandles: [...existing].filter((name) => !referencedHandles.has(name)),
     missingHandles: [...referencedHandles].filter((name) => !existing.has(name)),
   };

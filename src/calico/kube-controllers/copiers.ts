@@ -19,7 +19,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
-import { realClock } from "../../platform/time/clock.ts";
+import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { POLICY_PREFIX, policyCopy } from "../kubernetes/policies.ts";
 import {
   namespaceProfile,
@@ -41,6 +41,8 @@ type WithSpec = KubeObject & { spec?: unknown };
 interface Sides {
   cluster: InformerFactory;
   datastore: InformerFactory;
+  clock: Clock;
+  queueAfter(key: string, milliseconds: number): void;
   /** Returns a handler that queues the keys of each changed object. */
   queueing<T>(keysOf: (object: T) => string[]): Handler<T>;
 }
@@ -90,17 +92,41 @@ function mirror<T extends KubeObject>(
   };
 }
 
-/** The CNI plugin creates and deletes the endpoints. */
-const podLabels: Copier = ({ cluster, datastore, queueing }) => {
+/** Milliseconds for which a deleted pod's endpoint waits for the CNI plugin to remove it. */
+const ORPHAN_GRACE = 120_000;
+
+const unlessNotFound = (error: unknown): Promise<undefined> =>
+  isNotFound(error) ? Promise.resolve(undefined) : Promise.reject(error);
+
+/** Copies labels, and deletes leaked endpoints, whose nodes then release their addresses. */
+const podEndpoints: Copier = ({ cluster, datastore, clock, queueing, queueAfter }) => {
   const podKeys = ({ metadata, spec }: WorkloadEndpoint): string[] =>
     spec?.orchestrator === "k8s" ? [`${metadata.namespace}/${spec.pod}`] : [];
   const allPods = cluster.for(pods);
   const endpoints = datastore.for(workloadEndpoints).addIndex(INDEX, podKeys);
   allPods.on(queueing((pod) => [keyOf(pod)]));
   endpoints.on(queueing(podKeys));
+  const deadlines = new WeakMap<WorkloadEndpoint, number>();
+  async function deleteOrphans(key: string): Promise<void> {
+    const { name, namespace } = splitKey(key);
+    for (const endpoint of endpoints.lister.byIndex(INDEX, key)) {
+      // Other runtimes, such as Podman, also pass pod names to the plugin.
+      if (!endpoint.spec.profiles?.includes(NAMESPACE_PROFILE_PREFIX + namespace)) continue;
+      if (!deadlines.has(endpoint)) deadlines.set(endpoint, clock.elapsed() + ORPHAN_GRACE);
+      const remaining = deadlines.get(endpoint)! - clock.elapsed();
+      if (remaining > 0) return queueAfter(key, remaining);
+      if (await resource(cluster.transport, pods, namespace).get(name).catch(unlessNotFound))
+        return;
+      const preconditions = { resourceVersion: endpoint.metadata.resourceVersion };
+      await resource(datastore.transport, workloadEndpoints, namespace).delete(
+        endpoint.metadata.name!,
+        { preconditions },
+      );
+    }
+  }
   return async (key) => {
     const pod = allPods.lister.get(key);
-    if (!pod) return;
+    if (!pod) return deleteOrphans(key);
     const labels = podEndpointLabels(pod);
     const api = resource(datastore.transport, workloadEndpoints, pod.metadata.namespace);
     for (const endpoint of endpoints.lister.byIndex(INDEX, key))
@@ -135,9 +161,7 @@ const kubernetesNodes: Copier = ({ cluster, datastore, queueing }) => {
     // Deleting a node releases its addresses, so a cache that may be behind must not decide it.
     const original =
       originals.lister.get(name) ??
-      (await resource(cluster.transport, nodes)
-        .get(name)
-        .catch((error: unknown) => (isNotFound(error) ? undefined : Promise.reject(error))));
+      (await resource(cluster.transport, nodes).get(name).catch(unlessNotFound));
     for (const node of copies.lister.byIndex(INDEX, name)) {
       const desired = original && withKubernetesLabels(node, original.metadata.labels);
       if (!desired) await api.delete(node.metadata.name!);
@@ -154,7 +178,7 @@ export const copiers: Readonly<Record<string, Copier>> = {
   namespace: namespaceProfiles,
   profile: namespaceProfiles,
   serviceaccount: mirror(serviceAccounts, profiles, ACCOUNT_PROFILE_PREFIX, serviceAccountProfile),
-  workloadendpoint: podLabels,
+  workloadendpoint: podEndpoints,
   node: kubernetesNodes,
 };
 
@@ -169,23 +193,26 @@ export class Copiers implements Component {
     cluster: ApiTransport,
     datastore: ApiTransport,
     enabled: readonly string[] = Object.keys(copiers),
+    clock: Clock = realClock,
   ) {
     this.#cluster = new InformerFactory(cluster);
     this.#datastore = new InformerFactory(datastore);
     const names = new Map(
       enabled.filter((name) => name in copiers).map((name) => [copiers[name]!, name]),
     );
-    this.#queues = Array.from(names, ([copier, name]) => this.#queueOf(name, copier));
+    this.#queues = Array.from(names, ([copier, name]) => this.#queueOf(name, copier, clock));
   }
 
-  #queueOf(name: string, copier: Copier): WorkQueue {
+  #queueOf(name: string, copier: Copier, clock: Clock): WorkQueue {
     const queue = new WorkQueue(name, (key) => reconcile(key), {
-      clock: realClock,
+      clock,
       log: logger(this.name),
     });
     const reconcile = copier({
       cluster: this.#cluster,
       datastore: this.#datastore,
+      clock,
+      queueAfter: (key, milliseconds) => queue.addAfter(key, milliseconds),
       queueing<T>(keysOf: (object: T) => string[]): Handler<T> {
         const add = (object: T): void => {
           for (const key of keysOf(object)) queue.add(key);

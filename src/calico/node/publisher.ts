@@ -21,6 +21,9 @@ export interface NodeAddressPublisherOptions {
   log: Logger;
 }
 
+const publishedAddress = (node: coreV1.Node): string | undefined =>
+  node.metadata.annotations?.["projectcalico.org/IPv4Address"];
+
 export class NodeAddressPublisher {
   readonly #o: NodeAddressPublisherOptions;
   readonly #informer: Informer<coreV1.Node>;
@@ -30,6 +33,9 @@ export class NodeAddressPublisher {
   #unwatch: (() => Promise<void>) | undefined;
   #uid: string | undefined;
   #problem: string | undefined;
+  #hasPublished = false;
+  /** The Node before the first publication, if it had another address. */
+  #replaced: coreV1.Node | undefined;
 
   constructor(options: NodeAddressPublisherOptions) {
     this.#o = options;
@@ -71,6 +77,16 @@ export class NodeAddressPublisher {
     await Promise.all([this.#informer.stop(), this.#unwatch?.(), this.#resync?.stopped]);
   }
 
+  /** Throws if the address that this process replaced at its start has been put back. */
+  #checkSoleOwner(node: coreV1.Node, own: string | null): void {
+    const published = publishedAddress(node);
+    if (!published || published === own || !this.#replaced || node === this.#replaced) return;
+    if (published === publishedAddress(this.#replaced))
+      throw new Error(
+        `the host at ${published} also uses the node name ${this.#o.nodeName}: choose another with --node-name`,
+      );
+  }
+
   async #sync(): Promise<void> {
     const { transport, nodeName, uplink, address, onNodeRegistered, log } = this.#o;
     const node = this.#informer.lister.get(nodeName);
@@ -80,9 +96,12 @@ export class NodeAddressPublisher {
         addressesOf(uplink, address),
         listInterfaces(),
       ]);
+      this.#checkSoleOwner(node, IPv4);
       if (node.metadata.uid !== this.#uid) await onNodeRegistered();
       this.#uid = node.metadata.uid;
       await annotate(transport, node, { IPv4Address: IPv4, IPv6Address: IPv6 });
+      if (!this.#hasPublished && publishedAddress(node) !== IPv4) this.#replaced = node;
+      this.#hasPublished = true;
       // Resolve first: BGP does not need the interfaces, and must be able to start while the API
       // server is down.
       this.#published.resolve();

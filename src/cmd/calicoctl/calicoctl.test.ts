@@ -54,6 +54,8 @@ test("calicoctl applies, lists and deletes resources, and shows IP allocations",
     expect(await calicoctl("apply", "-f", file)).toBe(
       "Successfully applied 1 'IPPool' resource(s)\n",
     );
+    pool("nodeSelector: a = b");
+    expect(await calicoctl("apply", "-f", file)).toContain("invalid spec.nodeSelector");
     pool("awsSubnetID: subnet-1");
     expect(await calicoctl("apply", "-f", file)).toContain('unknown field "spec.awsSubnetID"');
     const listed = (await calicoctl("get", "pools", "-o", "wide"))
@@ -92,6 +94,17 @@ test("calicoctl applies, lists and deletes resources, and shows IP allocations",
       `Successfully released IP address ${text}\n`,
     );
     expect(await ipam.addressesOf("k8s.one")).toEqual([]);
+    writeFileSync(
+      file,
+      'apiVersion: projectcalico.org/v3\nkind: BGPConfiguration\nmetadata: {name: default}\nspec: {asNumber: "64513"}',
+    );
+    expect(await calicoctl("apply", "-f", file)).toStartWith("Successfully");
+    expect(
+      await calicoctl("delete", "bgpconfig", "absent", "default", "--skip-not-exists"),
+    ).toStartWith("Successfully deleted 1 ");
+    expect(await calicoctl("ipam", "split")).toContain(
+      "does not have upstream's 'calicoctl ipam split'",
+    );
     expect(await calicoctl("get", "widget")).toContain(
       "resource type 'widget' is not supported; supported types are",
     );

@@ -1,12 +1,13 @@
 // Code that calicoctl's commands share: connecting to the cluster, and reading resources from
 // files.
 
-import { existsSync } from "node:fs";
 import type { KubeObject } from "../../api/object.ts";
 import { CALICO_V3_GROUP, CRD_V1, convertToCalicoGroup } from "../../api/rules/calico-groups.ts";
+import { parseAs } from "../../calico/bgp/config/node.ts";
 import { type CalicoKind, calicoKinds } from "../../calico/ctl/kinds.ts";
 import type { CalicoDatastore } from "../../calico/datastore/model/datastore.ts";
 import { InvalidValueError } from "../../calico/datastore/model/invalid-value.ts";
+import { checkSyntax } from "../../calico/datastore/model/syntax.ts";
 import {
   type DatastoreSettings,
   datastoreSettings,
@@ -49,6 +50,23 @@ export const filename = {
 
 type DatastoreSelector = ApiSelector & { config: string };
 
+/** For the Kubernetes datastore, kubectl's context selects the cluster. */
+function defaultFileNamesEtcd(): boolean {
+  try {
+    return /^[^#]*etcd/m.test(readTextFile(CONFIG_FILE));
+  } catch {
+    // The file is optional, and may be for root only.
+    return false;
+  }
+}
+
+/** Does what upstream's calicoctl adds to the CRDs: checks syntax, and reads an AS number as text. */
+export function prepareSpec({ collection }: CalicoKind, objectOrPatch: unknown): void {
+  checkSyntax(collection.kind, objectOrPatch);
+  const spec = (objectOrPatch as { spec?: { asNumber?: unknown } } | null)?.spec;
+  if (typeof spec?.asNumber === "string") spec.asNumber = parseAs(spec.asNumber);
+}
+
 /** A flag that names a cluster takes precedence over the default file and the environment. */
 async function settingsOf(choice: DatastoreSelector): Promise<DatastoreSettings> {
   if (choice.kubeconfig || choice.name || choice["data-dir"]) {
@@ -56,7 +74,7 @@ async function settingsOf(choice: DatastoreSelector): Promise<DatastoreSettings>
       throw new UsageError("--config cannot be used with --kubeconfig, --name or --data-dir");
     return {};
   }
-  if (!choice.config && !existsSync(CONFIG_FILE)) return datastoreSettings(process.env);
+  if (!choice.config && !defaultFileNamesEtcd()) return datastoreSettings(process.env);
   const { readCalicoApiConfig } = await import("../../calico/datastore/config-file.ts");
   return readCalicoApiConfig(choice.config || CONFIG_FILE);
 }
@@ -135,6 +153,7 @@ export async function createResource(
   { kind, object }: CalicoResource,
   namespace: string,
 ): Promise<void> {
+  prepareSpec(kind, object);
   const { name: _, ...collection } = targetOf(
     kind,
     object.metadata.name!,
@@ -148,6 +167,7 @@ export async function replaceResource(
   { kind, object }: CalicoResource,
   namespace: string,
 ): Promise<void> {
+  prepareSpec(kind, object);
   const target = targetOf(kind, object.metadata.name!, object.metadata.namespace ?? namespace);
   const { metadata } = await api.get<KubeObject>(target).catch((error: unknown) => {
     if (error instanceof InvalidValueError) return object;

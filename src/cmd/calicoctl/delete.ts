@@ -1,6 +1,8 @@
 // `kubun calicoctl delete KIND NAME…` or `-f FILE`
+
+import { isNotFound } from "../../api/status.ts";
 import { kindNamed } from "../../calico/ctl/kinds.ts";
-import { command, UsageError } from "../model/flags.ts";
+import { bool, command, UsageError } from "../model/flags.ts";
 import {
   clusterFlags,
   filename,
@@ -19,7 +21,11 @@ export default command({
   ],
   usage: "[KIND NAME...]",
   maxArguments: 100,
-  flags: { ...clusterFlags, filename },
+  flags: {
+    ...clusterFlags,
+    filename,
+    "skip-not-exists": bool(false, "skip resources that do not exist"),
+  },
   async run(o, [kindName, ...names]) {
     if ((kindName === undefined) === (o.filename === ""))
       throw new UsageError("calicoctl delete needs a kind and names, or --filename FILE");
@@ -35,14 +41,15 @@ export default command({
         : names.map((name) => ({ kind: kindNamed(kindName), name, namespace: undefined }));
     await using datastore = await openDatastore(o);
     const { api } = datastore;
+    const deleted = [];
     for (const { kind, name, namespace } of found)
-      await api.delete(targetOf(kind, name, namespace ?? o.namespace));
-    process.stdout.write(
-      successMessage(
-        "deleted",
-        found.map(({ kind }) => kind),
-      ),
-    );
+      try {
+        await api.delete(targetOf(kind, name, namespace ?? o.namespace));
+        deleted.push(kind);
+      } catch (error) {
+        if (!o["skip-not-exists"] || !isNotFound(error)) throw error;
+      }
+    process.stdout.write(successMessage("deleted", deleted));
     return 0;
   },
 });

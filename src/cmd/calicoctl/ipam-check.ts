@@ -40,6 +40,8 @@ export default command({
         "handles mentioned in blocks with no matching handle resource.",
       ],
     ];
+    if (report.duplicates.length > 0)
+      lists.push([report.duplicates, "is used by several workloads", "duplicate IPs."]);
     const problems = lists.reduce((sum, [names]) => sum + names.length, 0);
     const lines = [
       `IPAM blocks record ${report.allocations} allocations.`,

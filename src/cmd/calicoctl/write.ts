@@ -8,6 +8,7 @@ import {
   createResource,
   filename,
   openDatastore,
+  prepareSpec,
   readResources,
   replaceResource,
   strictValidation,
@@ -87,6 +88,7 @@ export const patch = command({
       throw new UsageError(`--patch is not JSON: ${(error as Error).message}`);
     }
     const kind = kindNamed(kindName);
+    prepareSpec(kind, body);
     await using datastore = await openDatastore(o);
     await datastore.api.patch(
       targetOf(kind, name, o.namespace),

@@ -6,6 +6,7 @@ import { notFound } from "../../../api/status.ts";
 import type { StoreClient } from "../../../client/etcd.ts";
 import { nodes } from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
+import { logger } from "../../../platform/log.ts";
 import { endpointAddresses } from "../../felix/convert/workloads.ts";
 import { toKubernetesNode, withAnnotatedFields } from "../../kubernetes/nodes.ts";
 import {
@@ -37,6 +38,18 @@ const constant = (items: KubeObject[]): Verbs => ({
     yield* [];
   },
 });
+
+/** They are listed in all namespaces only for a rule or an advertisement that needs them. */
+const noEndpointSlices: Verbs = {
+  ...constant([]),
+  async list({ namespace }) {
+    if (!namespace)
+      logger("calico").warn(
+        "Services are unknown without --kubeconfig; rules with services match nothing",
+      );
+    return listOf([]);
+  },
+};
 
 const definitions: Verbs = constant(
   Array.from(datastoreKinds.values(), ({ resource, group }) => ({
@@ -91,7 +104,8 @@ export function etcdDatastore(
     if (group === calicoNodes.group) return collections.get(resource) ?? {};
     if (resource === "nodes") return asKubernetesNodes(collections.get(resource)!);
     if (resource === "customresourcedefinitions") return definitions;
-    return kubernetes?.resources.includes(resource) ? kubernetes.api : constant([]);
+    if (kubernetes?.resources.includes(resource)) return kubernetes.api;
+    return resource === "endpointslices" ? noEndpointSlices : constant([]);
   });
   return {
     api,

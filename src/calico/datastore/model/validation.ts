@@ -24,6 +24,7 @@ import { POLICY_PREFIX } from "../../kubernetes/policies.ts";
 import type { Schema } from "../../resources/schema.ts";
 import { endpointName, type WorkloadEndpoint, workloadField } from "../../resources/workloads.ts";
 import { type DatastoreKind, isTieredPolicy } from "./kinds.ts";
+import { checkSyntax } from "./syntax.ts";
 
 /** The API server's handling of a CRD's schema. */
 export interface CompiledSchema {
@@ -65,6 +66,9 @@ function checkEndpoint(endpoint: WorkloadEndpoint): void {
 function conversionErrors(kind: string, object: KubeObject): FieldError[] {
   try {
     if (isTieredPolicy(kind)) calicoPolicy(object as CalicoPolicy);
+    checkSyntax(kind, object);
+    if (kind === "BGPConfiguration" && !/^(default$|node\.)/.test(object.metadata.name ?? ""))
+      return [fieldError("metadata.name", "must be default or node.NODENAME")];
     if (kind === "Profile") profilePolicy(object);
     if (kind === "HostEndpoint") checkHostEndpoint(object as CalicoHostEndpoint);
     if (kind === "WorkloadEndpoint") checkEndpoint(object as WorkloadEndpoint);
@@ -161,6 +165,11 @@ export class Validator {
   checkStored(kind: DatastoreKind, object: KubeObject): void {
     const schema = this.#schemaOf(kind);
     checkMetadataTypes(object);
+    // Without a misspelled field, a rule would match more than its author meant.
+    const [unknown] = /Policy|Profile|NetworkSet/.test(kind.kind)
+      ? schema.prune(object).filter((path) => path.startsWith("spec."))
+      : [];
+    if (unknown) throw badRequest(`unknown field "${unknown}"`);
     schema.setDefaults(object);
     const errors = schema
       .validate(object)
@@ -169,7 +178,12 @@ export class Validator {
   }
 
   #check(kind: DatastoreKind, object: KubeObject, schemaErrors: readonly FieldError[]): void {
-    const errors = schemaErrors.length > 0 ? schemaErrors : conversionErrors(kind.kind, object);
+    // The parser explains a wrong selector better than the schema's pattern does.
+    const isReadable = schemaErrors.every(
+      ({ field, message }) => /selector$/i.test(field) && message.includes("should match"),
+    );
+    const found = isReadable ? conversionErrors(kind.kind, object) : [];
+    const errors = found.length > 0 ? found : schemaErrors;
     if (errors.length > 0) throw invalid(kind, object.metadata.name ?? "", errors);
   }
 
