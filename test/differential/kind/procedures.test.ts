@@ -1,6 +1,6 @@
 // Operates one cluster of each way with the same scripts, in the order of their names. A script's
 // first line is its title. "#> " starts a line that it has to report, and "#! " the pattern of the
-// error with which kubun refuses the step above. `-t 'kubun kind.*restore'` selects some.
+// error with which kubun refuses the step above. `-t restore` selects some, and `--all` adds Docker.
 //
 // @long
 // @reads src/cluster/ src/cmd/kubeadm src/cmd/hosts/ release/node/ test/differential/kind/
@@ -8,10 +8,10 @@
 // @slow-peers docker debian-root upstream coredns
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { release, tmpdir } from "node:os";
 import { join } from "node:path";
 import { shellQuote } from "../../../src/platform/shell-word.ts";
-import { containers, exhaustive, lacks } from "../../../src/testing/needs.ts";
+import { containers, exhaustive, lacks, type Need } from "../../../src/testing/needs.ts";
 import { type Result, run } from "../../e2e/support/cluster.ts";
 import { DockerHost, NODE_IMAGE } from "../../e2e/support/docker-host.ts";
 import { type TestHost, TestNetwork } from "../../e2e/support/hosts.ts";
@@ -25,6 +25,15 @@ const WITH_DOCKER = 'nodes() { docker "$@"; }';
 const WITHOUT_DOCKER = `export KUBECONFIG=$HOME/config
 kind() { kubun kind "$@"; }
 nodes() { kubun hosts "$1" --name kind "$2" -- "\${@:3}"; }`;
+
+const needs: Readonly<Record<string, readonly Need[]>> = {
+  "user-namespace.sh": [
+    [
+      "Linux 6.3, for an ID-mapped tmpfs",
+      release().localeCompare("6.3", "en", { numeric: true }) >= 0,
+    ],
+  ],
+};
 
 interface Procedure {
   name: string;
@@ -65,7 +74,7 @@ function testProcedures(
   afterAll(() => succeed("kind delete cluster"), TIMEOUT);
 
   for (const { name, file, title, reports, refusal } of directories.flatMap(proceduresIn))
-    test(
+    test.skipIf(lacks(...(needs[name] ?? [])))(
       `${name}: ${title}`,
       async () => {
         const script = `. ${shellQuote(file)}`;
