@@ -1,6 +1,6 @@
 // Decides whether a reference that leads nowhere is a mistake, or an object from elsewhere.
 import type { KubeObject } from "../../api/object.ts";
-import { CONTAINERS } from "../../api/rules/references/fields.ts";
+import { argumentsOf, wordsIn } from "../../api/rules/references/arguments.ts";
 import type { Link, ReferenceGraph } from "../../api/rules/references/graph.ts";
 import { dataOf } from "../../api/rules/references/objects.ts";
 import { textsAt } from "../../api/rules/references/references.ts";
@@ -23,13 +23,6 @@ export interface ReleaseGraph extends ReferenceGraph {
   /** The objects of the input. Only they are sources of edges. */
   readonly objects: readonly KubeObject[];
 }
-
-const wordsIn = (value: unknown): string[] => JSON.stringify(value).match(/[\w.-]+/g) ?? [];
-
-export const argumentsOf = (object: KubeObject): string[] =>
-  ["command|args", "env.value"].flatMap((path) =>
-    wordsIn(textsAt(podTemplateOf(object), `spec.${CONTAINERS}.${path}`)),
-  );
 
 /** The names of the Secrets and ConfigMaps that an operator or a Job may create for an object. */
 function namesCreatedBy(object: KubeObject): string[] {

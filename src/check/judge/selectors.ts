@@ -1,23 +1,15 @@
 // Decides whether a selector without pods, or a port that its pods lack, is a mistake.
-import type * as core from "../../api/gen/core/v1.ts";
+
 import type { KubeObject } from "../../api/object.ts";
+import { reachesNoPort } from "../../api/rules/references/arguments.ts";
 import type { Fault, Selection } from "../../api/rules/references/graph.ts";
 import { CRD, idOf, isHelmHook, isKind, podTemplateOf, refOf, titleOf } from "../model/manifest.ts";
 import type { Problem } from "../model/problem.ts";
 import { isBuiltin } from "../plan/kinds.ts";
 import { isMisspelling, isVariant } from "../plan/likeness.ts";
-import { argumentsOf, type ReleaseGraph } from "./references.ts";
+import type { ReleaseGraph } from "./references.ts";
 
 const withoutDigits = (text: string): string => text.replace(/\d/g, "");
-
-/** Whether a Service's pods declare none of its target ports, and have none in their arguments. */
-function reachesNoPort({ source, objects, faults }: Selection): boolean {
-  const { ports = [] } = (source as core.Service).spec;
-  const words = new Set(objects.flatMap(argumentsOf));
-  return (
-    faults.length === ports.length && !ports.some(({ targetPort }) => words.has(String(targetPort)))
-  );
-}
 
 class SelectorJudge {
   readonly #workloads: readonly KubeObject[];
