@@ -4,6 +4,7 @@ import type * as discovery from "../api/gen/discovery/v1.ts";
 import type { KubeObject } from "../api/object.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { SERVICE_NAME_LABEL } from "../api/rules/well-known.ts";
+import { referenceTo } from "../client/events.ts";
 import { Informer, InformerFactory } from "../client/informer.ts";
 import {
   type Collection,
@@ -24,6 +25,7 @@ import { hostPortsOf } from "./model/host-ports.ts";
 import { sourceAddressesOf } from "./model/node-addresses.ts";
 import { ingressClasses, ingresses, SERVICE_LABEL } from "./model/ownership.ts";
 import { passwordCheck } from "./model/passwords.ts";
+import type { RuleSource } from "./model/table.ts";
 
 export interface CacheEvents {
   /** Something that the plan depends on has changed. */
@@ -185,6 +187,20 @@ export class Caches {
 
   ingress(key: string): KubeObject | undefined {
     return this.#ingresses.lister.get(key);
+  }
+
+  /** Undefined if the Ingress or route was deleted. */
+  referenceTo(source: RuleSource): core.ObjectReference | undefined {
+    const key = keyOf({ metadata: source });
+    if (source.kind === ingresses.kind) {
+      const ingress = this.ingress(key);
+      return ingress && referenceTo(ingress, ingresses);
+    }
+    const isGrpc = source.kind === grpcRoutes.kind;
+    const routes: readonly KubeObject[] =
+      this.#gatewayApi[isGrpc ? "grpcRoutes" : "httpRoutes"].list();
+    const route = routes.find((each) => keyOf(each) === key);
+    return route && referenceTo(route, isGrpc ? grpcRoutes : httpRoutes);
   }
 
   slicesOf(service: string): discovery.EndpointSlice[] {

@@ -2,6 +2,7 @@
 // and publishes statuses.
 import { deepEqual } from "../api/equal.ts";
 import { withDefaults } from "../api/options/settings.ts";
+import type { BackendReport } from "../api/rules/backend-events.ts";
 import { familyOf, parseNetwork } from "../api/rules/ip.ts";
 import { isInUserspaceMode } from "../api/rules/proxy-mode.ts";
 import { unknownClient } from "../api/rules/unknown-client.ts";
@@ -19,12 +20,14 @@ import { portName } from "./core/exposure.ts";
 import { withLocalhostService } from "./core/localhost.ts";
 import type { Plan } from "./core/model.ts";
 import { buildPlan } from "./core/plan.ts";
+import { BackendMonitor } from "./data/backend-monitor.ts";
 import { Balancer } from "./data/balancer.ts";
 import type { DataPath } from "./data/port.ts";
 import { HostPorts, ServicePorts } from "./data/ports.ts";
 import { Telemetry } from "./data/telemetry.ts";
 import { Leadership } from "./leadership.ts";
 import { usableAddresses } from "./model/host-ports.ts";
+import type { RuleSource } from "./model/table.ts";
 import { Publisher } from "./publisher.ts";
 import { type GatewaySettings, gatewayOptions } from "./settings.ts";
 
@@ -104,6 +107,7 @@ export class Gateway implements Component {
     this.#dataPath = {
       balancer,
       telemetry: new Telemetry(settings.ingressAccessLog),
+      monitor: new BackendMonitor((source, report) => this.#reportBackend(source, report)),
       trustedProxies: settings.ingressTrustedProxies.map(parseNetwork),
       maxHeaderBytes: settings.ingressMaxHeaderBytes,
       clientTimeout: settings.ingressClientTimeout * 1000,
@@ -177,6 +181,16 @@ export class Gateway implements Component {
       this.#hostPorts?.close(SHUTDOWN_GRACE),
     ]);
     this.#dataPath.balancer.close();
+  }
+
+  #reportBackend(source: RuleSource, report: BackendReport): void {
+    const { service, address, cause } = report;
+    const route = `${source.kind}/${source.namespace}/${source.name}`;
+    const fields = { route, service, ...(address && { endpoint: address }) };
+    if (cause === undefined) log.info("Reached a backend again", fields);
+    else log.warn("Failed to reach a backend", { ...fields, err: cause });
+    const reference = this.#caches.referenceTo(source);
+    if (reference) this.#publisher.reportBackend(reference, report);
   }
 
   async #serve(): Promise<void> {

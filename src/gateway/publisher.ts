@@ -3,6 +3,12 @@ import { deepEqual } from "../api/equal.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import type * as discovery from "../api/gen/discovery/v1.ts";
 import type { KubeObject } from "../api/object.ts";
+import {
+  BACKEND_REACHABLE,
+  BACKEND_UNREACHABLE,
+  type BackendReport,
+  formatBackendReport,
+} from "../api/rules/backend-events.ts";
 import { SERVICE_NAME_LABEL } from "../api/rules/well-known.ts";
 import { isConflict, isNotFound } from "../api/status.ts";
 import { EventRecorder, referenceTo } from "../client/events.ts";
@@ -47,6 +53,9 @@ export class Publisher {
   readonly #options: PublisherOptions;
   readonly #family: "IPv4" | "IPv6";
   readonly #events: EventRecorder;
+  /** A recorder limits the Events of each object, and a long outage must not use up the others'. */
+  readonly #failures: EventRecorder;
+  readonly #recoveries: EventRecorder;
   /**
    * The last apply of each object. It is repeated only if the live object or the desired state has
    * changed.
@@ -58,6 +67,8 @@ export class Publisher {
     this.#options = options;
     this.#family = options.address.includes(":") ? "IPv6" : "IPv4";
     this.#events = new EventRecorder(options.transport, { component: FIELD_MANAGER });
+    this.#failures = new EventRecorder(options.transport, { component: FIELD_MANAGER });
+    this.#recoveries = new EventRecorder(options.transport, { component: FIELD_MANAGER });
   }
 
   /**
@@ -107,8 +118,15 @@ export class Publisher {
     );
   }
 
-  stop(): Promise<void> {
-    return this.#events.stop();
+  async stop(): Promise<void> {
+    await Promise.all([this.#events.stop(), this.#failures.stop(), this.#recoveries.stop()]);
+  }
+
+  reportBackend(route: core.ObjectReference, report: BackendReport): void {
+    const message = formatBackendReport(report);
+    if (report.cause === undefined)
+      this.#recoveries.event(route, "Normal", BACKEND_REACHABLE, message);
+    else this.#failures.event(route, "Warning", BACKEND_UNREACHABLE, message);
   }
 
   reportUnknownClient(ingress: KubeObject): void {

@@ -21,6 +21,7 @@ import type {
 } from "../model/table.ts";
 import { type AccessContext, authorize } from "./access.ts";
 import { goesToCanary, StickySession } from "./affinity.ts";
+import type { BackendMonitor } from "./backend-monitor.ts";
 import type { Balancer, Pool } from "./balancer.ts";
 import { withDate } from "./date.ts";
 import { withCdnLoopHeader } from "./external.ts";
@@ -37,6 +38,7 @@ export interface PortContext {
   readonly router: Router;
   readonly balancer: Balancer;
   readonly telemetry: Telemetry;
+  readonly monitor?: BackendMonitor | undefined;
   /** Milliseconds that a client may pause in a request's body. */
   readonly bodyTimeout: number;
   readonly trustedProxies: readonly Network[];
@@ -90,6 +92,7 @@ export class RequestHandler implements Destination, CompletedRequest {
   readonly #exchange: Exchange;
   readonly #client: Client;
   #attributes: RequestAttributes | undefined;
+  #backend: Backend | undefined;
   #pool: Pool | undefined;
   #origin: Origin | undefined;
   #fields = noFields;
@@ -230,6 +233,7 @@ export class RequestHandler implements Destination, CompletedRequest {
       request.headers = withLoopHeader;
     }
     const isUpgrade = !end && fieldValue(request.headers, "upgrade") !== undefined;
+    this.#backend = backend;
     this.#pool = this.#port.balancer.pool(backend);
     if (backend.affinity) this.#hashKey ??= this.#client.ip;
     if (target.cookie) this.#session = new StickySession(target.cookie, headers, isHttps);
@@ -282,7 +286,13 @@ export class RequestHandler implements Destination, CompletedRequest {
     return [...fields, ...cookies.flatMap((cookie) => (cookie ? ["set-cookie", cookie] : []))];
   }
 
+  onConnectFailed(origin: Origin, error: Error): void {
+    this.#port.monitor?.failed(this.source!, this.#backend!, origin, error);
+  }
+
   fail(status: number, error: Error): void {
+    if (status >= 500)
+      this.#port.monitor?.failed(this.source!, this.#backend!, this.#origin, error);
     // The error contains cluster-internal addresses, so it is logged but not sent to the client.
     this.#respondWithError(
       status,
@@ -292,7 +302,8 @@ export class RequestHandler implements Destination, CompletedRequest {
   }
 
   onComplete(bytes: number, error?: Error): void {
-    const { telemetry } = this.#port;
+    const { telemetry, monitor } = this.#port;
+    if (this.#origin && !error) monitor?.responded(this.source!, this.#backend!, this.#origin);
     telemetry.activeRequests--;
     telemetry.record(this, bytes, error);
   }

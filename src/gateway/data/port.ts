@@ -20,6 +20,7 @@ const log = logger("gateway");
 export interface DataPath {
   readonly balancer: Balancer;
   readonly telemetry: Telemetry;
+  readonly monitor?: PortContext["monitor"];
   readonly trustedProxies: readonly Network[];
   readonly maxHeaderBytes: number;
   /** Milliseconds; 0 is no limit. */
@@ -76,6 +77,7 @@ export class Port implements PortContext {
   readonly tls: boolean;
   readonly balancer: Balancer;
   readonly telemetry: Telemetry;
+  readonly monitor: PortContext["monitor"];
   readonly bodyTimeout: number;
   readonly trustedProxies: readonly Network[];
   readonly fallbackPorts: PortContext["fallbackPorts"];
@@ -94,6 +96,7 @@ export class Port implements PortContext {
     this.tls = tls;
     this.balancer = dataPath.balancer;
     this.telemetry = dataPath.telemetry;
+    this.monitor = dataPath.monitor;
     this.bodyTimeout = dataPath.clientTimeout;
     this.trustedProxies = dataPath.trustedProxies;
     this.fallbackPorts = fallbackPorts;

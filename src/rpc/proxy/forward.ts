@@ -50,6 +50,8 @@ export interface Destination {
   readonly bodyTimeout: number;
   /** Returns the server for an attempt, if any. `failed` is the server of the previous attempt. */
   pickOrigin(failed: Origin | undefined): Origin | undefined;
+  /** Called for each failed connection, even if it is retried or the client has left meanwhile. */
+  onConnectFailed?(origin: Origin, error: Error): void;
   /** Rewrites the server's response headers. */
   rewriteResponseHeaders(fields: readonly string[]): readonly string[];
   /**
@@ -75,8 +77,10 @@ class Attempt implements Borrower, StreamListener {
   readonly origin: Origin;
   server: Exchange | undefined;
   timer: Timer | undefined;
+  readonly #destination: Destination;
 
-  constructor(forward: Forward, origin: Origin) {
+  constructor(forward: Forward, origin: Origin, destination: Destination) {
+    this.#destination = destination;
     this.forward = forward;
     this.origin = origin;
   }
@@ -85,6 +89,7 @@ class Attempt implements Borrower, StreamListener {
     return this.forward?.send(this, connection) ?? false;
   }
   connectFailed(error: Error): void {
+    this.#destination.onConnectFailed?.(this.origin, error);
     this.forward?.attemptFailed(502, error, true);
   }
   headers(fields: readonly string[], end: boolean): void {
@@ -232,7 +237,7 @@ class Forward implements StreamListener {
     const destination = this.#destination;
     const origin = destination.pickOrigin(failed);
     if (!origin) return this.#fail(503, cause ?? new Error("no ready endpoints"));
-    const attempt = new Attempt(this, origin);
+    const attempt = new Attempt(this, origin, destination);
     this.#attempt = attempt;
     const { attemptTimeout } = destination.policy;
     if (attemptTimeout)

@@ -1,0 +1,63 @@
+import { afterEach, expect, test } from "bun:test";
+import {
+  type BackendReport,
+  formatBackendReport,
+  parseBackendReport,
+} from "../../api/rules/backend-events.ts";
+import { freePort } from "../../testing/ports.ts";
+import { BackendMonitor } from "./backend-monitor.ts";
+import { catchAllIngress, cleanUp, echo, OK, open, rawServer } from "./testing.ts";
+
+afterEach(cleanUp);
+
+async function monitored(endpoints: number[]) {
+  const reports: string[] = [];
+  const clock = { now: 0 };
+  const monitor = new BackendMonitor(
+    (_, report) => reports.push(formatBackendReport(report)),
+    () => clock.now,
+  );
+  const { get } = await open(endpoints, catchAllIngress, { path: { monitor } });
+  return { reports, clock, visit: async () => (await get()).text() };
+}
+
+test("a refused address is reported once a minute, and never to the client", async () => {
+  const port = await freePort();
+  const { reports, clock, visit } = await monitored([port]);
+  for (clock.now of [0, 1, 59_999, 60_000]) expect(await visit()).toBe("502 Bad Gateway\n");
+  const report = `Failed to reach Service default/a at 127.0.0.1:${port}: connection refused`;
+  expect(reports).toEqual([report, report]);
+});
+
+test("an endpoint is reported although another one takes the retry", async () => {
+  const port = await freePort();
+  const { reports, visit } = await monitored([port, echo()]);
+  for (let i = 0; i < 2; i++) expect(await visit()).toStartWith("{");
+  expect(reports).toEqual([expect.stringContaining(`:${port}: connection refused`)]);
+});
+
+test("a backend that flaps is reported as failed and as recovered, once each", async () => {
+  let response = "";
+  const { reports, visit } = await monitored([
+    await rawServer((_, socket) => socket.write(response)),
+  ]);
+  for (response of ["SSH-2.0\r\n\r\n", OK, "SSH-2.0\r\n\r\n", OK]) await visit();
+  expect(reports).toEqual([expect.stringMatching(/^Failed/), expect.stringMatching(/^Reached/)]);
+});
+
+test("a Service without endpoints is reported", async () => {
+  const { reports, visit } = await monitored([]);
+  await visit();
+  await visit();
+  expect(reports).toEqual(["Failed to reach Service default/a: no ready endpoints"]);
+});
+
+test.each<BackendReport>([
+  { service: "a/b", address: "[fd00::1]:80", cause: "tls: try again" },
+  { service: "a/b", address: "10.0.0.1:80" },
+  { service: "a/b", cause: "no ready endpoints" },
+])("a report is read back from its Event (%#)", (report) => {
+  expect(
+    parseBackendReport(`(combined from similar events): ${formatBackendReport(report)}`),
+  ).toEqual(report);
+});
