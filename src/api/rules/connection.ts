@@ -13,3 +13,15 @@ export interface Connection {
   /** A port number, or a named port of the pod. */
   port: string;
 }
+
+/** A Service's port that policies close. ListBlockedPortsResponse in proto/ describes the fields. */
+export interface BlockedPort {
+  namespace: string;
+  service: string;
+  portName: string;
+  pod: string;
+  port: number;
+  closedToPods: string;
+  closedToGateway: string;
+  gatewayAddress: string;
+}

@@ -125,6 +125,11 @@ export function clusterService(
     explainReachability: (request, context) =>
       asCaller(context, (api) => requireExplainers().reachability(api, connectionOf(request))),
 
+    listBlockedPorts: ({ namespace }, context) =>
+      asCaller(context, async (api) => ({
+        ports: await requireExplainers().blockedPorts(api, namespace),
+      })),
+
     async health(_, context) {
       await checkMetrics(context);
       return (await explainers?.health?.()) ?? {};

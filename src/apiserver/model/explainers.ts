@@ -1,7 +1,7 @@
 // Explanations of scheduling and network policy decisions. The implementations are injected by
 // src/cluster/model/explainers.ts.
 import type { Pod } from "../../api/gen/core/v1.ts";
-import type { Connection } from "../../api/rules/connection.ts";
+import type { BlockedPort, Connection } from "../../api/rules/connection.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 
 export interface SchedulingExplanation {
@@ -33,6 +33,7 @@ export interface Explainers {
     api: ApiTransport,
     connection: Connection,
   ): Promise<{ allowed: boolean; egress: string; ingress: string }>;
+  blockedPorts(api: ApiTransport, namespace: string): Promise<BlockedPort[]>;
 }
 
 export interface ClusterHealth {

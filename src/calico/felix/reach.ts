@@ -57,7 +57,7 @@ export interface ReachResult {
   ingress: string;
 }
 
-function explainVerdict(verdict: Verdict | undefined): string {
+export function explainVerdict(verdict: Verdict | undefined): string {
   if (!verdict) return "policies do not apply to it";
   const { allowed, matchedRule, endOfTier } = verdict;
   if (matchedRule?.rule.action === "pass")
@@ -71,17 +71,22 @@ function explainVerdict(verdict: Verdict | undefined): string {
     : `no rule of ${names} allows it`;
 }
 
-/** @throws {StatusError} if a pod has no IP address yet */
-export function evaluateReachability(
-  { from, to, protocol, port }: ReachQuery,
-  objects: PolicyObjects,
-): ReachResult {
+export interface PolicyGraph {
+  readonly graph: Graph;
+  /**
+   * Adds or replaces an endpoint, and returns its address.
+   * @throws {StatusError} if the pod has no IP address yet
+   */
+  addPod(pod: coreV1.Pod): string;
+}
+
+export function policyGraph(objects: PolicyObjects): PolicyGraph {
   const graph = new Graph();
+  const namespaces = new Map(objects.namespaces.map((each) => [each.metadata.name, each]));
+  const accounts = new Map(objects.serviceAccounts.map((each) => [keyOf(each), each]));
   const inherited = (namespace: string, account?: string) => {
-    const labels = objects.namespaces.find((n) => n.metadata.name === namespace)?.metadata.labels;
-    const found = objects.serviceAccounts.find(
-      (a) => a.metadata.namespace === namespace && a.metadata.name === account,
-    );
+    const labels = namespaces.get(namespace)?.metadata.labels;
+    const found = accounts.get(`${namespace}/${account}`);
     return [
       namespaceLabels(namespace, labels),
       ...(account ? [serviceAccountLabelsOf(account, found?.metadata.labels)] : []),
@@ -101,8 +106,6 @@ export function evaluateReachability(
     graph.setMember(`pod ${keyOf(pod)}`, member, true);
     return address;
   };
-  const source = addPod(from);
-  const destination = typeof to === "string" ? to : addPod(to);
   for (const tier of objects.tiers ?? []) graph.setTier(tier.metadata.name!, tierOf(tier));
   for (const set of objects.networkSets ?? []) {
     const { namespace } = set.metadata;
@@ -119,7 +122,17 @@ export function evaluateReachability(
     ...(objects.clusterPolicies ?? []).map(clusterNetworkPolicy),
   ])
     graph.setPolicy(policy.name, policy);
+  return { graph, addPod };
+}
 
+/** @throws {StatusError} if a pod has no IP address yet */
+export function evaluateReachability(
+  { from, to, protocol, port }: ReachQuery,
+  objects: PolicyObjects,
+): ReachResult {
+  const { graph, addPod } = policyGraph(objects);
+  const source = addPod(from);
+  const destination = typeof to === "string" ? to : addPod(to);
   const { family } = parseAddress(destination)!;
   // A pod is always reachable from its node and from itself.
   const isFromOwnNode =

@@ -1,7 +1,7 @@
 // Loads a cluster's pods and policies for reach.ts.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
-import type { Connection, PodName } from "../../api/rules/connection.ts";
+import type { BlockedPort, Connection, PodName } from "../../api/rules/connection.ts";
 import { parseAddress } from "../../api/rules/ip.ts";
 import { badRequest, isNotFound, StatusError } from "../../api/status.ts";
 import {
@@ -10,6 +10,7 @@ import {
   endpointSlices,
   namespaces,
   networkPolicies,
+  nodes,
   pods,
   serviceAccounts,
 } from "../../client/resources.ts";
@@ -17,6 +18,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { collectionsOf, withUnpackedMetadata } from "../model/either-group.ts";
 import type { ClusterNetworkPolicy } from "../resources/cluster-policy.ts";
 import { GROUP, VERSION } from "../resources/policies.ts";
+import { findBlockedPorts } from "./blocked-ports.ts";
 import type { CalicoNetworkSet, CalicoPolicy, CalicoTier } from "./convert/calico.ts";
 import { protocols } from "./model/types.ts";
 import { evaluateReachability, type PolicyObjects, type ReachResult } from "./reach.ts";
@@ -111,4 +113,17 @@ export async function reachability(
     { from: source, to: target, protocol: protocols[protocol.toLowerCase()]!, port },
     await policiesOf(api),
   );
+}
+
+/**
+ * @param namespace that of the Services, or "" for all
+ * @throws {StatusError} if the user may not read the cluster's pods, nodes and policies
+ */
+export async function blockedPorts(api: ApiTransport, namespace: string): Promise<BlockedPort[]> {
+  const [policies, podList, nodeList] = await Promise.all([
+    policiesOf(api),
+    api.list<coreV1.Pod>(pods, { resourceVersion: "0" }),
+    api.list<coreV1.Node>(nodes, { resourceVersion: "0" }),
+  ]);
+  return findBlockedPorts(namespace, { ...policies, pods: podList.items, nodes: nodeList.items });
 }

@@ -13,4 +13,8 @@ export const explainersFor = (features: Features): Explainers => ({
     const { reachability } = await import("../../calico/felix/reachability.ts");
     return reachability(transport, connection);
   },
+  async blockedPorts(transport, namespace) {
+    const { blockedPorts } = await import("../../calico/felix/reachability.ts");
+    return blockedPorts(transport, namespace);
+  },
 });

@@ -1,0 +1,121 @@
+// Finds the Service ports that ingress policies close, with the evaluation of reach.ts.
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
+import type { BlockedPort } from "../../api/rules/connection.ts";
+import { type Family, familyOf, formatAddress } from "../../api/rules/ip.ts";
+import { nodesWithoutPolicies } from "../../api/rules/proxy-mode.ts";
+import { GATEWAY_SERVICE_LABEL, SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
+import { keyOf } from "../../client/resources.ts";
+import { podAddresses } from "./convert/kubernetes.ts";
+import { type Verdict, verdicts } from "./graph/verdict.ts";
+import { protocols } from "./model/types.ts";
+import { explainVerdict, type PolicyGraph, type PolicyObjects, policyGraph } from "./reach.ts";
+
+export interface ClusterObjects extends PolicyObjects {
+  pods: readonly coreV1.Pod[];
+  nodes: readonly coreV1.Node[];
+}
+
+/** Documentation addresses, for clients that the cluster does not have. */
+const outsider: Readonly<Record<Family, string>> = { IPv4: "203.0.113.1", IPv6: "2001:db8::1" };
+const replica: Readonly<Record<Family, string>> = { IPv4: "203.0.113.2", IPv6: "2001:db8::2" };
+
+type Blockage = Pick<BlockedPort, "closedToPods" | "closedToGateway" | "gatewayAddress">;
+
+/** Policies cannot tell two pods of the same identity apart, except by their addresses. */
+const identityOf = ({ metadata, spec }: coreV1.Pod): string =>
+  JSON.stringify([metadata.namespace, spec.serviceAccountName, metadata.labels]);
+
+const distinct = <T>(items: readonly T[], key: (item: T) => string): T[] => [
+  ...new Map(items.map((item) => [key(item), item])).values(),
+];
+
+class PortEvaluator {
+  readonly #policies: PolicyGraph;
+  readonly #pods: ReadonlyMap<string, coreV1.Pod>;
+  /** An address of each kind of pod, and of each network set. */
+  readonly #clients: readonly string[];
+  readonly #gateway: string | undefined;
+  readonly #unenforced: ReadonlySet<string | undefined>;
+
+  constructor(objects: ClusterObjects) {
+    const running = objects.pods.filter((pod) => podAddresses(pod).length > 0);
+    const clients = distinct(running, identityOf);
+    const networks = (objects.networkSets ?? []).flatMap(({ spec }) => spec?.nets?.[0] ?? []);
+    this.#policies = policyGraph(objects);
+    for (const pod of clients) this.#policies.addPod(pod);
+    this.#pods = new Map(running.map((pod) => [keyOf(pod), pod]));
+    this.#clients = [
+      ...clients.flatMap(podAddresses),
+      ...networks.map((net) => net.split("/")[0]!),
+    ];
+    this.#gateway = objects.endpointSlices.find(
+      ({ metadata }) => metadata.labels?.[GATEWAY_SERVICE_LABEL],
+    )?.endpoints?.[0]?.addresses[0];
+    this.#unenforced = new Set(nodesWithoutPolicies(objects.nodes));
+  }
+
+  /** The pods of a slice for which the verdicts can differ. */
+  podsOf({ metadata, endpoints }: discoveryV1.EndpointSlice): coreV1.Pod[] {
+    const pods = (endpoints ?? [])
+      .filter(({ conditions }) => conditions?.ready !== false)
+      .flatMap(({ targetRef }) => this.#pods.get(`${metadata.namespace}/${targetRef?.name}`) ?? [])
+      .filter(({ spec }) => !this.#unenforced.has(spec.nodeName));
+    return distinct(pods, (pod) => `${this.#isBesideGateway(pod)} ${identityOf(pod)}`);
+  }
+
+  /** A node always reaches its own pods, and the gateway runs in its node's network. */
+  #isBesideGateway({ status }: coreV1.Pod): boolean {
+    return status?.hostIP === this.#gateway;
+  }
+
+  /** An address of each network that the pod's rules name. */
+  #namedAddresses(destination: string): string[] {
+    return (this.#policies.graph.endpointAt(destination)?.ingress ?? [])
+      .flatMap(({ policies }) => policies)
+      .flatMap(({ ingress = [] }) => ingress)
+      .flatMap(({ source }) => source?.nets ?? [])
+      .map(({ family, base }) => formatAddress({ family, value: base }));
+  }
+
+  evaluate(pod: coreV1.Pod, protocol: number, destinationPort: number): Blockage {
+    const { graph, addPod } = this.#policies;
+    const destination = addPod(pod);
+    const family = familyOf(destination);
+    const from = (source: string): Verdict =>
+      verdicts(graph, { family, protocol, source, destination, destinationPort }).ingress!;
+    const mayConnect = (source: string): boolean =>
+      source !== destination && familyOf(source) === family && from(source).allowed;
+    // A policy that admits the pod's own namespace is sound even while the pod is alone there.
+    addPod({ ...pod, metadata: { ...pod.metadata, name: "" }, status: { podIP: replica[family] } });
+    const isOpen =
+      [outsider[family], replica[family], ...this.#namedAddresses(destination)].some(mayConnect) ||
+      this.#clients.some(mayConnect);
+    const gateway = this.#isBesideGateway(pod) ? undefined : this.#gateway;
+    const ofGateway = gateway && familyOf(gateway) === family ? from(gateway) : undefined;
+    return {
+      closedToPods: isOpen ? "" : explainVerdict(from(replica[family])),
+      closedToGateway: ofGateway?.allowed === false ? explainVerdict(ofGateway) : "",
+      gatewayAddress: this.#gateway ?? "",
+    };
+  }
+}
+
+/** @param inNamespace that of the Services, or "" for all */
+export function findBlockedPorts(inNamespace: string, objects: ClusterObjects): BlockedPort[] {
+  const evaluator = new PortEvaluator(objects);
+  const found: BlockedPort[] = [];
+  for (const slice of objects.endpointSlices) {
+    const { namespace = "", labels } = slice.metadata;
+    const service = labels?.[SERVICE_NAME_LABEL];
+    if (!service || (inNamespace && namespace !== inNamespace)) continue;
+    for (const pod of evaluator.podsOf(slice))
+      for (const { name: portName = "", port, protocol = "TCP" } of slice.ports ?? []) {
+        if (!port) continue;
+        const blockage = evaluator.evaluate(pod, protocols[protocol.toLowerCase()]!, port);
+        if (blockage.closedToPods || blockage.closedToGateway)
+          found.push({ namespace, service, portName, pod: pod.metadata.name!, port, ...blockage });
+      }
+  }
+  return found;
+}
