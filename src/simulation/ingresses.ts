@@ -1,6 +1,7 @@
 // Sets a load balancer IP in the status of Ingresses, as kubun's gateway does on real nodes. No
 // traffic is served at that IP.
 import type * as networking from "../api/gen/networking/v1.ts";
+import { classNameOf } from "../api/rules/ingress-classes.ts";
 import type { InformerFactory } from "../client/informer.ts";
 import { builtin, keyOf } from "../client/resources.ts";
 import { WorkQueue } from "../client/workqueue.ts";
@@ -29,6 +30,8 @@ export interface IngressesOptions {
 export class SimulatedIngresses {
   readonly #options: IngressesOptions;
   readonly #queue: WorkQueue;
+  /** The keys of the Ingresses whose class has changed, which can cost them their address. */
+  readonly #reclassified = new Set<string>();
   #removeHandlers: (() => void) | undefined;
 
   constructor(options: IngressesOptions) {
@@ -38,9 +41,14 @@ export class SimulatedIngresses {
 
   start(): void {
     const enqueue = (ingress: networking.Ingress) => this.#queue.add(keyOf(ingress));
-    this.#removeHandlers = this.#options.informers
-      .for(ingresses)
-      .on({ add: enqueue, update: (_, ingress) => enqueue(ingress) });
+    this.#removeHandlers = this.#options.informers.for(ingresses).on({
+      add: enqueue,
+      delete: (ingress) => void this.#reclassified.delete(keyOf(ingress)),
+      update: (before, ingress) => {
+        if (classNameOf(before) !== classNameOf(ingress)) this.#reclassified.add(keyOf(ingress));
+        enqueue(ingress);
+      },
+    });
     this.#queue.start();
   }
 
@@ -53,15 +61,18 @@ export class SimulatedIngresses {
     const { informers, filter, address } = this.#options;
     const api = informers.transport;
     const ingress = informers.for(ingresses).lister.get(key);
-    if (!ingress || ingress.status?.loadBalancer?.ingress?.length) return;
     const ip = address();
-    if (!ip || !filter((await api.list<networking.IngressClass>(ingressClasses)).items)(ingress))
-      return;
+    if (!ingress || !ip) return;
+    const [published] = ingress.status?.loadBalancer?.ingress ?? [];
+    if (published && !(published.ip === ip && this.#reclassified.has(key))) return;
+    const { items: classes } = await api.list<networking.IngressClass>(ingressClasses);
+    const isServed = filter(classes)({ ...ingress, status: {} });
+    if (isServed === Boolean(published)) return;
     const { namespace, name, resourceVersion } = ingress.metadata;
     // The precondition protects an address that another controller has just written.
     const patch = {
       metadata: { resourceVersion },
-      status: { loadBalancer: { ingress: [{ ip }] } },
+      status: { loadBalancer: { ingress: isServed ? [{ ip }] : null } },
     };
     await api.patch(
       { ...ingresses, namespace, name: name!, subresource: "status" },
