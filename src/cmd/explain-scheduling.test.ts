@@ -124,3 +124,23 @@ test("explains a workload's pod from a file without creating it", async () => {
   );
   expect((await explain("shop")).err).toBe("kubun: pod shop not found in namespace default\n");
 });
+
+test("KIND/NAME explains a workload's pending pod, or else its template", async () => {
+  const labels = { app: "site" };
+  const spec = { containers: [{ name: "c", image: "x" }] };
+  await server.call("POST", "/apis/apps/v1/namespaces/default/deployments", {
+    metadata: { name: "site" },
+    spec: { selector: { matchLabels: labels }, template: { metadata: { labels }, spec } },
+  });
+  expect((await explain("deployment/site")).out).toMatch(/^default\/site-\w+: fits 2 of 2/);
+  for (const [name, nodeName] of [["bound", "small"], ["waiting"]])
+    await server.call("POST", "/api/v1/namespaces/default/pods", {
+      metadata: { name, labels },
+      spec: { ...spec, nodeName },
+    });
+  expect((await explain("deployments.apps/site")).out).toStartWith("default/waiting:");
+  expect((await explain("pod/bound")).out).toStartWith("default/bound:");
+  expect((await explain("sts/site")).err).toBe(
+    "kubun: statefulset site not found in namespace default\n",
+  );
+});

@@ -1,6 +1,5 @@
 // `kubun explain-scheduling POD`: explains which node a pod gets, or why it gets none.
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { isNotFound } from "../api/status.ts";
 import { nearestVersion } from "../api/version.ts";
 import { HttpTransport } from "../client/http.ts";
 import { pods } from "../client/resources.ts";
@@ -13,6 +12,7 @@ import { formatColumns } from "../platform/text-table.ts";
 import type { Explanation } from "../scheduler/explain.ts";
 import { anyClusterConfig } from "./model/api-config.ts";
 import { clusterFlags } from "./model/find-cluster.ts";
+import { findPods } from "./model/find-pod.ts";
 import { command, optionalText, UsageError } from "./model/flags.ts";
 import { clusterKubeconfigFlag, output } from "./model/shared-flags.ts";
 import { tableColumns } from "./model/table-columns.ts";
@@ -45,9 +45,29 @@ async function fromFile(
     throw invalid(
       `it contains no pod${objectName === undefined ? "" : ` or workload ${objectName}`}`,
     );
-  const { metadata, spec } = found.kind === "Pod" ? (found as coreV1.Pod) : found.spec!.template!;
+  const template = found.kind === "Pod" ? (found as coreV1.Pod) : found.spec!.template!;
   const { name = "pod", namespace = defaultNamespace } = found.metadata ?? {};
-  // This is a dry run: the API server only applies defaults and admission.
+  return fromTemplate(api, template, name, namespace);
+}
+
+/** Of a workload's pods, one that waits for a node is the one in question. */
+async function fromCluster(
+  api: ApiTransport,
+  word: string,
+  namespace: string,
+): Promise<coreV1.Pod> {
+  const found = await findPods(api, word, namespace);
+  const pod = found.pods.find(({ spec }) => !spec.nodeName) ?? found.pods[0];
+  return pod ?? fromTemplate(api, found.template!, word.split("/")[1]!, namespace);
+}
+
+/** This is a dry run: the API server only applies defaults and admission. */
+function fromTemplate(
+  api: ApiTransport,
+  { metadata, spec }: coreV1.PodTemplateSpec,
+  name: string,
+  namespace: string,
+): Promise<coreV1.Pod> {
   const { name: _, resourceVersion: __, uid: ___, ...rest } = metadata ?? {};
   const dryRunPod = {
     apiVersion: "v1",
@@ -85,12 +105,13 @@ export default command({
   summary: "Explains how the scheduler filters and scores each node for a pod",
   examples: [
     ["kubun explain-scheduling web -n shop", "Show why a pod is pending, or how each node scores"],
+    ["kubun explain-scheduling deployment/web", "Explain a pod of a workload, a pending one first"],
     [
       "kubun explain-scheduling -f deployment.yaml",
       "Check where a workload's pods would fit before applying it",
     ],
   ],
-  usage: "[[NAMESPACE/]POD]",
+  usage: "[[NAMESPACE/]POD | KIND/NAME]",
   maxArguments: 1,
   flags: {
     ...clusterFlags,
@@ -119,14 +140,10 @@ export default command({
       );
     const config = await anyClusterConfig(o.kubeconfig, o);
     const api = new HttpTransport(config);
-    const namespace = podNamespace ?? o.namespace ?? (config.namespace || "default");
+    const namespace = o.namespace ?? (config.namespace || "default");
     const pod = o.filename
-      ? await fromFile(api, o.filename, name, namespace)
-      : await api.get<coreV1.Pod>({ ...pods, namespace, name: name! }).catch((error: unknown) => {
-          throw isNotFound(error)
-            ? new UsageError(`pod ${name} not found in namespace ${namespace}`)
-            : error;
-        });
+      ? await fromFile(api, o.filename, name, podNamespace ?? namespace)
+      : await fromCluster(api, word!, namespace);
     const { explainPod } = await import("../scheduler/explain-pod.ts");
     const configuration = o.config ? await parseConfig(o.config, schedulerConfig) : {};
     try {

@@ -339,6 +339,18 @@ kubun image build lacking -t lacking:1 --builder buildah || kubun image prune --
     300_000,
   );
 
+  test.skipIf(lacks("buildah"))(
+    "a build that fails for lack of subordinate IDs suggests sudo",
+    async () => {
+      chmodSync(dir, 0o755);
+      const { code, stderr } = await script(`mkdir -p plain/app; cd plain; cp "${executable}" kubun
+printf 'FROM scratch\\nCOPY --chown=7:7 Dockerfile /' >app/Dockerfile; chown -R 65534 .
+setpriv --reuid=65534 --regid=65534 --clear-groups env -i "PATH=$PATH" "HOME=$PWD" "TMPDIR=$PWD" ./kubun image build app -t app:1 -o app.tar --builder buildah`);
+      expect(stderr).toEndWith("has none for this user. Run the command again with sudo.\n");
+      expect(code).toBe(1);
+    },
+  );
+
   test("under sudo, Docker builds and saves as the calling user, with the cluster's base images", async () => {
     mkdirSync(join(dir, "bin"));
     const calls = join(dir, "calls");

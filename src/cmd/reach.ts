@@ -5,17 +5,22 @@ import type { Connection, PodName } from "../api/rules/connection.ts";
 import { parseAddress } from "../api/rules/ip.ts";
 import { StatusError } from "../api/status.ts";
 import { HttpTransport } from "../client/http.ts";
+import type { ApiTransport } from "../client/transport.ts";
 import { anyClusterConfig } from "./model/api-config.ts";
 import { clusterFlags } from "./model/find-cluster.ts";
+import { findPods } from "./model/find-pod.ts";
 import { choice, command, UsageError } from "./model/flags.ts";
 import { clusterKubeconfigFlag } from "./model/shared-flags.ts";
 
-/** Parses "[NAMESPACE/]NAME". */
-function parsePodName(word: string, namespace: string): PodName {
+/** Resolves "[NAMESPACE/]POD" or "KIND/NAME". */
+async function podNamed(api: ApiTransport, word: string, namespace: string): Promise<PodName> {
   const [first = "", second, more] = word.split("/");
   if (first === "" || second === "" || more !== undefined)
     throw new UsageError(`${JSON.stringify(word)} is not a pod: use NAME or NAMESPACE/NAME`);
-  return second === undefined ? { namespace, name: first } : { namespace: first, name: second };
+  const { pods } = await findPods(api, word, namespace);
+  const pod = pods.find(({ status }) => status?.podIP) ?? pods[0];
+  if (!pod) throw new UsageError(`found no pod of ${word}`);
+  return { namespace: pod.metadata.namespace!, name: pod.metadata.name! };
 }
 
 export default command({
@@ -28,6 +33,7 @@ export default command({
       "Check whether the pod client can connect to port 80 of the pod web",
     ],
     ["kubun reach shop/client db/postgres-0:5432", "Check across namespaces"],
+    ["kubun reach deployment/web statefulset/db:5432", "Check a pod of each workload"],
   ],
   usage: "[NAMESPACE/]POD [NAMESPACE/]POD:PORT",
   maxArguments: 2,
@@ -53,13 +59,13 @@ export default command({
     const address = destination.replace(/^\[(.*)\]$/, "$1");
     const config = await anyClusterConfig(o.kubeconfig, o);
     const namespace = o.namespace ?? (config.namespace || "default");
+    const api = new HttpTransport(config);
     const connection: Connection = {
-      from: parsePodName(source!, namespace),
-      to: parseAddress(address) ? address : parsePodName(destination, namespace),
+      from: await podNamed(api, source!, namespace),
+      to: parseAddress(address) ? address : await podNamed(api, destination, namespace),
       protocol: o.protocol as Connection["protocol"],
       port,
     };
-    const api = new HttpTransport(config);
     const { reachability } = await import("../calico/felix/reachability.ts");
     const verdict = await reachability(api, connection).catch((error: unknown) => {
       const isUsageError =

@@ -9,6 +9,7 @@ import { stageContext } from "../../../runtime/build/stage.ts";
 import { digestHex, historyOf, parseConfig } from "../../../runtime/images/oci.ts";
 import { isLoopback } from "../../../runtime/images/registry-hosts.ts";
 import { invokingHome, isRoot, sudoUser } from "../../model/owner.ts";
+import { subordinateIds } from "../../namespaces/id-map.ts";
 import {
   BASE_REPOSITORY,
   type BaseImage,
@@ -37,6 +38,20 @@ function callersAuthFile(): string | undefined {
     join(invokingHome(), file),
   );
   return [`/run/user/${user.uid}/containers/auth.json`, ...inHome].find((file) => existsSync(file));
+}
+
+/**
+ * What this user lacks for a build without root, and what to do. Some builds work all the same, so
+ * this only explains a failure.
+ */
+export function rootlessRemedy(): string | undefined {
+  if (isRoot()) return undefined;
+  const retry = "Run the command again with sudo";
+  if (subordinateIds("uid").length === 0 || subordinateIds("gid").length === 0)
+    return `A build without root needs subordinate IDs, and /etc/subuid or /etc/subgid has none for this user. ${retry}.`;
+  return which("newuidmap")
+    ? undefined
+    : `A build without root needs newuidmap. ${retry}, or install the package uidmap.`;
 }
 
 function runtimeFlags(): string[] {

@@ -10,6 +10,7 @@ import {
 } from "../../../runtime/build/base-images.ts";
 import { BuildContext } from "../../../runtime/build/context.ts";
 import {
+  type Dockerfile,
   type Instruction,
   nameAndValue,
   parseDockerfile,
@@ -18,8 +19,9 @@ import {
 } from "../../../runtime/build/dockerfile.ts";
 import { stageContext } from "../../../runtime/build/stage.ts";
 import { type BaseSources, findBase } from "./bases.ts";
+import { rootlessRemedy } from "./buildah.ts";
 import { type Builder, type BuildFlag, type BuildRequest, inputsDir } from "./builder.ts";
-import { type BuilderName, chooseBuilder } from "./choose.ts";
+import { type BuilderChoice, type BuilderName, chooseBuilder } from "./choose.ts";
 
 export interface ExternalBuild extends BuildRequest {
   buildArgs: BuildArgs;
@@ -84,6 +86,21 @@ export async function buildWith(name: BuilderName, build: ExternalBuild): Promis
     process.stderr.write(
       `Building with ${await builder.title()}. Its images can differ from Docker's: see docs/reference/images.md.\n`,
     );
+  try {
+    return await runBuild({ builder, stripLinkFlag }, dockerfile, images, build);
+  } catch (error) {
+    const remedy = builder.kind === "buildah" && rootlessRemedy();
+    throw remedy ? new Error(`${(error as Error).message}\n${remedy}`, { cause: error }) : error;
+  }
+}
+
+async function runBuild(
+  { builder, stripLinkFlag }: BuilderChoice,
+  dockerfile: Dockerfile,
+  images: readonly ImageUse[],
+  build: ExternalBuild,
+): Promise<string> {
+  const { flags, scratch } = build;
   const changed = new Map<Instruction, Instruction>();
   const provided = new Map<string, string>();
   for (const use of usesCustomFrontend(dockerfile) ? [] : images) {
