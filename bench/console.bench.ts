@@ -1,9 +1,11 @@
 // The frame rate of scrolling a table of pods, and each frame's cost on the browser's main thread.
+// `--only applications` measures the diagram of applications and the first load.
 
 import { startApiServer } from "../src/testing/api-server.ts";
 import { openPage } from "../src/testing/chromium.ts";
 import { unmet } from "../src/testing/needs.ts";
-import { type Benchmark, type Row, spread } from "./report.ts";
+import { applications } from "./console/applications.ts";
+import { type Benchmark, type Row, runGroups, spread } from "./report.ts";
 
 const FRAMES = 100;
 /** The scroll speeds, in pixels per frame. */
@@ -12,12 +14,7 @@ const speeds: readonly [pixels: number, name: string][] = [
   [4000, "dragging the scroll bar: all rows change"],
 ];
 
-const benchmark: Benchmark = async ({ quick }) => {
-  const missing = unmet("chromium");
-  if (missing) {
-    console.error(`skipped: ${missing}`);
-    return [];
-  }
+const scrolling: Benchmark = async ({ quick }) => {
   const count = quick ? 2000 : 10_000;
   await using server = await startApiServer({
     tokens: [{ token: "bench", user: "bench", groups: ["system:masters"] }],
@@ -86,6 +83,15 @@ const benchmark: Benchmark = async ({ quick }) => {
     );
   }
   return rows;
+};
+
+const benchmark: Benchmark = async (options) => {
+  const missing = unmet("chromium");
+  if (missing) {
+    console.error(`skipped: ${missing}`);
+    return [];
+  }
+  return runGroups({ scrolling, applications }, options);
 };
 
 export default benchmark;

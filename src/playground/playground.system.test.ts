@@ -189,6 +189,33 @@ describe.skipIf(lacks("chromium"))("the playground", () => {
     await page.waitForText("Pool workers.");
   });
 
+  test("offline, draws the applications, and marks a policy and a changed class", async () => {
+    const ingress = (className: string): string => `apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {name: web}
+spec: {ingressClassName: ${className}, defaultBackend: {service: {name: web, port: {number: 80}}}}`;
+    const policy = `apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: web}
+spec: {podSelector: {}}`;
+    for (const [yaml, marks] of [
+      [ingress("kubun"), ""],
+      [ingress("nginx"), "Ingress web to IngressClass nginx"],
+      [ingress("kubun"), ""],
+      [policy, "Service web to Deployment web"],
+    ] as const) {
+      await openEditor("Create from YAML");
+      await createFromYaml(yaml, "Apply");
+      await page.until("location.hash.endsWith('/web')");
+      await user.click("Applications");
+      await page.waitForText("6 Running");
+      await page.until(
+        `[...document.querySelectorAll(".mark")].map((mark) => mark.ariaLabel).join() === "${marks}"`,
+      );
+    }
+    await saveScreenshots(page, "applications");
+  });
+
   test("offline, moves the pods of a stopped node when the clock advances, and explains why", async () => {
     await user.navigate("#/playground");
     await waitForPods(page, 1, /hello.*Running/, "simulated-0");

@@ -23,6 +23,7 @@ const pictures = process.env.KUBUN_PICTURES;
  */
 const views: readonly [name: string, hash: string, shows: string][] = [
   ["overview", "#/", "Recent warnings"],
+  ["applications", "#/applications", "80→http"],
   ["table", "#/pods", "too-large"],
   ["events", "#/events", "Scheduled"],
   ["new", "#/configmaps?new=", "apiVersion: v1"],

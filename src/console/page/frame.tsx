@@ -12,10 +12,9 @@ import { NamespaceField } from "./namespace-field.tsx";
 import { networkViews, Sidebar } from "./sidebar.tsx";
 import { Icon } from "./ui/icons.tsx";
 import { useKeys } from "./ui/keys.ts";
+import { lazy } from "./ui/lazy.tsx";
 import { linkTo, listLink, NamespaceContext, type Route, setQuery, useRoute } from "./ui/route.ts";
-import { Flows } from "./views/flows.tsx";
 import { HistoryView } from "./views/history.tsx";
-import { Network } from "./views/network.tsx";
 import { CreateView } from "./views/new-view.tsx";
 import { ObjectView, parentLink } from "./views/object-view.tsx";
 import { Overview } from "./views/overview.tsx";
@@ -32,6 +31,10 @@ export interface ExtraView {
   Body: FunctionComponent;
 }
 
+const Applications = lazy(async () => (await import("./views/applications/view.tsx")).Applications);
+const Flows = lazy(async () => (await import("./views/flows.tsx")).Flows);
+const Network = lazy(async () => (await import("./views/network.tsx")).Network);
+
 const NAMESPACE_KEY = "kubun-namespace";
 
 /** Where the console opens without a route: the overview of the namespace that was chosen last. */
@@ -42,18 +45,20 @@ const pageTitle = (kind: Kind | undefined, { name, kind: at }: Route): string =>
     ? name
       ? `${name} · ${kind.kind}`
       : titleOf(kind)
-    : ({ ...networkViews, history: "History" }[at ?? ""] ?? "Overview");
+    : ({ ...networkViews, applications: "Applications", history: "History" }[at ?? ""] ??
+      "Overview");
 
 /**
- * The overview and namespaced lists have the namespace in their URL. Other views keep the one that
- * was chosen last.
+ * The overview, the applications and namespaced lists have the namespace in their URL. Other views
+ * keep the one that was chosen last.
  */
 function useChosenNamespace(
   route: Route,
   kind: Kind | undefined,
 ): [string, (namespace: string) => void] {
   const [saved, setSaved] = useState(() => localStorage.getItem(NAMESPACE_KEY) ?? "");
-  const isInUrl = !route.kind || (kind?.namespaced === true && !route.name);
+  const isInUrl =
+    !route.kind || route.kind === "applications" || (kind?.namespaced === true && !route.name);
   const namespace = isInUrl ? (route.query.get("namespace") ?? "") : saved;
   useLayoutEffect(() => {
     setSaved(namespace);
@@ -83,6 +88,7 @@ function View({ route, kind }: { route: Route; kind: Kind | undefined }) {
   if (!route.kind) return <Overview />;
   if (backend.unsupported.has(route.kind))
     return <p class="notice">{backend.unsupported.get(route.kind)}</p>;
+  if (route.kind === "applications") return <Applications query={route.query} />;
   if (route.kind === "history") return <HistoryView />;
   if (route.kind === "flows") return <Flows query={route.query} />;
   if (route.kind === "network") return <Network />;

@@ -88,6 +88,10 @@ export function Sidebar({
       {extraView &&
         link(extraView.id, linkTo(extraView.id), [<Icon name="logo" />, extraView.title])}
       {link("", linkTo("", namespace), [<Icon name="Overview" />, "Overview"])}
+      {link("applications", linkTo("applications", namespace), [
+        <Icon name="Applications" />,
+        "Applications",
+      ])}
       {link("history", "#/history", [<Icon name="History" />, "History"])}
       {categories.map(({ title, kinds: categoryKinds, groups }) => {
         const views = title === "Networking" ? Object.entries(networkViews) : [];

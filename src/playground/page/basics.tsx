@@ -119,7 +119,7 @@ export function Basics() {
             {step.title}
           </OperationButton>
           <small>
-            <code>{step.command}</code>
+            <code>{step.command.split(" ").map((word) => [<span>{word}</span>, " "])}</code>
           </small>
         </li>
       ))}

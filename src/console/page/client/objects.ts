@@ -88,6 +88,14 @@ export function useLoaded<T>(
   return state;
 }
 
+/** Resolves once the tab is visible. */
+export async function untilVisible(signal: AbortSignal): Promise<void> {
+  if (document.hidden)
+    await new Promise((resolve) =>
+      document.addEventListener("visibilitychange", resolve, { once: true, signal }),
+    );
+}
+
 /** Like useLoaded, but reloads `period` milliseconds after each result while the tab is visible. */
 export function usePolled<T>(
   load: (signal: AbortSignal) => Promise<T>,
@@ -105,10 +113,7 @@ export function usePolled<T>(
           (problem) => signal.aborted || setState((before) => ({ ...before, problem })),
         );
         await pause(period);
-        if (document.hidden)
-          await new Promise((resolve) =>
-            document.addEventListener("visibilitychange", resolve, { once: true, signal }),
-          );
+        await untilVisible(signal);
       }
     };
     void poll();

@@ -4,6 +4,7 @@ import type {
   ExplainSchedulingResponse,
   HealthResponse,
   HistoryResponse,
+  ListBlockedPortsResponse,
   StoreResponse,
   TopologyResponse,
 } from "../../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
@@ -20,6 +21,7 @@ interface Responses {
   Topology: TopologyResponse;
   ExplainScheduling: ExplainSchedulingResponse;
   ExplainReachability: ExplainReachabilityResponse;
+  ListBlockedPorts: ListBlockedPortsResponse;
   Health: HealthResponse;
   Store: StoreResponse;
   History: HistoryResponse;

@@ -8,9 +8,9 @@ import { podRequests } from "../../../api/rules/resources.ts";
 import { formatBytes } from "../../../platform/byte-size.ts";
 import { usageKey, useUsage } from "../client/metrics.ts";
 import { usePods } from "../client/workloads.ts";
+import { lastSeen } from "../model/events.ts";
 import { isFinished } from "../model/health.ts";
 import { millicores } from "../model/text.ts";
-import { lastSeen } from "../ui/events.tsx";
 import {
   chips,
   Meter,

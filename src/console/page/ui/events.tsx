@@ -3,14 +3,9 @@
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { type LoadResult, useList } from "../client/objects.ts";
+import { lastSeen, newestFirst } from "../model/events.ts";
 import { formatAge } from "../model/text.ts";
 import { ObjectLink, Table } from "./parts.tsx";
-
-export const lastSeen = ({ series, lastTimestamp, eventTime, metadata }: core.Event): string =>
-  series?.lastObservedTime ?? lastTimestamp ?? eventTime ?? metadata.creationTimestamp ?? "";
-
-export const newestFirst = (events: readonly core.Event[]): core.Event[] =>
-  events.toSorted((a, b) => Date.parse(lastSeen(b)) - Date.parse(lastSeen(a)));
 
 /** Newest first. */
 export function useEvents({ kind, metadata }: KubeObject): LoadResult<core.Event[]> {

@@ -6,6 +6,7 @@ const paths = {
   menu: "M2 4h12M2 8h12M2 12h12",
   search: "M7 2.5a4.5 4.5 0 1 0 0 9 4.5 4.5 0 0 0 0-9ZM10.3 10.3 14 14",
   Overview: "M2 2.5h5v6H2ZM9.5 2.5H14v3H9.5ZM9.5 8H14v5.5H9.5ZM2 11h5v2.5H2Z",
+  Applications: "M1.5 6h4v4h-4ZM10.5 2h4v4h-4ZM10.5 10h4v4h-4ZM5.5 8H8M10.5 4H8v8h2.5",
   History: "M8 2a6 6 0 1 0 0 12A6 6 0 0 0 8 2ZM8 4.8V8l2.2 1.6",
   Cluster: "M2 2.5h12v4.5H2ZM2 9h12v4.5H2ZM4.5 4.75h.1M4.5 11.25h.1",
   Workloads: "M8 2l6 3-6 3-6-3ZM2 8l6 3 6-3M2 11l6 3 6-3",

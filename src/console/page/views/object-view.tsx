@@ -10,7 +10,6 @@ import { type Permission, usePermissions } from "../client/permissions.ts";
 import { backend } from "../model/backend.ts";
 import { healthOf } from "../model/health.ts";
 import { type Kind, titleOf } from "../model/kind.ts";
-import { SummaryTab } from "../summaries/summary.tsx";
 import { EventsTab } from "../tabs/events-tab.tsx";
 import { PodLogsTab, WorkloadLogsTab } from "../tabs/logs.tsx";
 import { SchedulingTab } from "../tabs/placement.tsx";
@@ -36,7 +35,11 @@ interface Tab {
 }
 
 const tabs: readonly Tab[] = [
-  { id: "summary", title: "Summary", Body: SummaryTab },
+  {
+    id: "summary",
+    title: "Summary",
+    Body: lazy<TabProps>(async () => (await import("../summaries/summary.tsx")).SummaryTab),
+  },
   {
     id: "logs",
     title: "Logs",

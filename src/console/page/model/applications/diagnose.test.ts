@@ -1,0 +1,210 @@
+// test/e2e/console-applications.test.ts has the usual faults, on a real cluster.
+import { expect, test } from "bun:test";
+import type * as core from "../../../../api/gen/core/v1.ts";
+import type { KubeObject } from "../../../../api/object.ts";
+import { groupKindOf } from "../../../../api/rules/references/objects.ts";
+import { diagnose } from "./diagnose.ts";
+import { causesOf } from "./diagram.ts";
+import type { Snapshot } from "./snapshot.ts";
+import { applicationsOf } from "./split.ts";
+
+const at = (seconds: number): string => new Date(seconds * 1000).toISOString();
+
+const object = (
+  apiVersion: string,
+  kind: string,
+  name: string,
+  fields: object,
+  metadata = {},
+): KubeObject => ({
+  apiVersion,
+  kind,
+  metadata: {
+    name,
+    namespace: "shop",
+    uid: `${kind} ${name}`,
+    creationTimestamp: at(0),
+    ...metadata,
+  },
+  ...fields,
+});
+const ownedBy = (apiVersion: string, kind: string, name: string) => ({
+  ownerReferences: [{ apiVersion, kind, name, uid: `${kind} ${name}`, controller: true }],
+});
+const podSpec = (container = {}, more = {}) => ({
+  containers: [{ name: "c", ...container }],
+  ...more,
+});
+
+const running = { phase: "Running", conditions: [{ type: "Ready", status: "True" }] };
+const waiting = (reason: string) => ({
+  phase: "Pending",
+  containerStatuses: [{ name: "c", state: { waiting: { reason } } }],
+});
+const needsSecret = podSpec({ envFrom: [{ secretRef: { name: "db" } }] });
+
+function app(name: string, spec = podSpec(), status: object = running, replicas = 2): KubeObject[] {
+  const labels = { app: name, "pod-template-hash": "1" };
+  return [
+    object("apps/v1", "Deployment", name, {
+      spec: { replicas, template: { metadata: { labels }, spec } },
+      status: { readyReplicas: status === running ? replicas : 0 },
+    }),
+    object("v1", "Service", name, {
+      spec: { selector: { app: name }, ports: [{ port: 80, targetPort: 80 }] },
+    }),
+    ...Array.from({ length: replicas }, (_, i) =>
+      object(
+        "v1",
+        "Pod",
+        `${name}-${i}`,
+        { spec, status },
+        { labels, ...ownedBy("apps/v1", "ReplicaSet", `${name}-1`) },
+      ),
+    ),
+  ];
+}
+
+function snapshotOf(all: KubeObject[], forbidden = ""): Snapshot {
+  const objects = new Map<string, KubeObject[]>([
+    ["/Secret", []],
+    ["/Pod", []],
+    ...Map.groupBy(all, groupKindOf),
+  ]);
+  objects.delete(forbidden);
+  return { namespace: "shop", objects, events: [], blockedPorts: [], now: 1_000_000 };
+}
+
+const messagesOf = (snapshot: Snapshot): string[] =>
+  causesOf(diagnose(snapshot)).map(({ message }) => message);
+
+test("a Secret that two workloads lack is one cause, and does not join their applications", () => {
+  const stuck = waiting("CreateContainerConfigError");
+  const snapshot = snapshotOf([...app("a", needsSecret, stuck), ...app("b", needsSecret, stuck)]);
+  expect(messagesOf(snapshot)).toEqual(["Secret db does not exist"]);
+  expect(
+    applicationsOf(diagnose(snapshot)).map(({ boxes }) =>
+      boxes.map(({ ref, pods }) => pods?.length ?? ref.kind),
+    ),
+  ).toEqual(Array(2).fill(["Service", "Deployment", 2, "Secret"]));
+});
+
+test("a missing Secret does not hide a second cause", () => {
+  expect(messagesOf(snapshotOf(app("a", needsSecret, waiting("ImagePullBackOff"))))).toEqual([
+    "Container c cannot start (ImagePullBackOff)",
+    "Secret db does not exist",
+  ]);
+});
+
+test.each(["/Secret", "/Pod", "apps/Deployment"])(
+  "%s is unknown if it cannot be listed",
+  (kind) => {
+    const snapshot = snapshotOf([...app("a", needsSecret), object("v1", "Secret", "db", {})], kind);
+    expect(messagesOf(snapshot)).toEqual([]);
+    expect([...diagnose(snapshot).boxes.values()].flatMap(({ absence }) => absence ?? [])).toEqual([
+      "unknown",
+    ]);
+  },
+);
+
+test.each<[string, KubeObject[]]>([
+  [
+    "an optional Secret",
+    app("a", podSpec({ envFrom: [{ secretRef: { name: "db", optional: true } }] })),
+  ],
+  ["an unneeded image pull Secret", app("a", podSpec({}, { imagePullSecrets: [{ name: "db" }] }))],
+  [
+    "a port that only the arguments have",
+    app("a", podSpec({ args: ["--port=80"], ports: [{ containerPort: 9 }] })),
+  ],
+  [
+    "the deleted Secret of a completed Job",
+    [
+      object("batch/v1", "Job", "j", {
+        spec: { template: { spec: needsSecret } },
+        status: { conditions: [{ type: "Complete", status: "True" }] },
+      }),
+      object(
+        "v1",
+        "Pod",
+        "j-0",
+        { spec: needsSecret, status: { phase: "Failed" } },
+        ownedBy("batch/v1", "Job", "j"),
+      ),
+    ],
+  ],
+  [
+    "a pod that has just been created",
+    [
+      object(
+        "v1",
+        "Pod",
+        "p",
+        { spec: podSpec(), status: waiting("ContainerCreating") },
+        { creationTimestamp: at(999) },
+      ),
+    ],
+  ],
+])("%s gets no mark", (_, objects) => {
+  expect(messagesOf(snapshotOf(objects))).toEqual([]);
+});
+
+test("a Service of a workload that is scaled to zero has no endpoints", () => {
+  expect(messagesOf(snapshotOf(app("a", podSpec(), running, 0)))).toEqual([
+    "Service a has no ready endpoints: Deployment a has no replicas",
+  ]);
+});
+
+test("a PVC that waits for an unschedulable pod is not the cause", () => {
+  const spec = podSpec(
+    {},
+    { volumes: [{ name: "v", persistentVolumeClaim: { claimName: "data" } }] },
+  );
+  const status = {
+    phase: "Pending",
+    conditions: [{ type: "PodScheduled", status: "False", message: "Insufficient cpu" }],
+  };
+  const claim = object("v1", "PersistentVolumeClaim", "data", {
+    spec: {},
+    status: { phase: "Pending" },
+  });
+  expect(messagesOf(snapshotOf([...app("a", spec, status), claim]))).toEqual([
+    "The pod cannot be scheduled: Insufficient cpu",
+  ]);
+});
+
+test("the proxy's failure counts until it recovers, expires or loses its endpoint", () => {
+  const snapshot = snapshotOf([
+    ...app("a"),
+    object("networking.k8s.io/v1", "Ingress", "a", {
+      spec: { defaultBackend: { service: { name: "a", port: { number: 80 } } } },
+      status: { loadBalancer: { ingress: [{}] } },
+    }),
+    object(
+      "discovery.k8s.io/v1",
+      "EndpointSlice",
+      "a",
+      { ports: [{ port: 80 }], endpoints: [{ addresses: ["10.0.0.1"] }] },
+      { labels: { "kubernetes.io/service-name": "a" } },
+    ),
+  ]);
+  const event = (reason: string, message: string, seconds: number) =>
+    ({
+      involvedObject: { uid: "Ingress a" },
+      reason,
+      message,
+      lastTimestamp: at(seconds),
+    }) as core.Event;
+  const failure = (port: number, seconds: number) =>
+    event(
+      "BackendUnreachable",
+      `Failed to reach Service shop/a at 10.0.0.1:${port}: refused`,
+      seconds,
+    );
+  const recovery = event("BackendReachable", "Reached Service shop/a at 10.0.0.1:80 again", 950);
+  const count = (...events: core.Event[]): number => messagesOf({ ...snapshot, events }).length;
+  expect(count(failure(80, 990), recovery)).toBe(1);
+  expect(count(recovery, failure(80, 900))).toBe(0);
+  expect(count(failure(80, 100))).toBe(0);
+  expect(count(failure(81, 990))).toBe(0);
+});

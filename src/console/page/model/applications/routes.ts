@@ -1,0 +1,138 @@
+// Adds Ingresses, Gateways and their routes to the diagram.
+import type * as networking from "../../../../api/gen/networking/v1.ts";
+import type { KubeObject } from "../../../../api/object.ts";
+import {
+  classNameOf,
+  ingressFilter,
+  unservedReason,
+} from "../../../../api/rules/ingress-classes.ts";
+import { idOfRef, refOf, titleOf } from "../../../../api/rules/references/objects.ts";
+import { textsAt, valuesAt } from "../../../../api/rules/references/references.ts";
+import { type Condition, conditionOf } from "../health.ts";
+import { type Context, markFault } from "./context.ts";
+import { type Box, connect, type Finding, mark, problemsAt } from "./diagram.ts";
+import { INGRESS_CLASS, objectsOf } from "./snapshot.ts";
+
+const MAX_HOSTS = 3;
+
+interface ParentStatus {
+  parentRef: { name: string; namespace?: string };
+  conditions?: Condition[];
+}
+
+/** The controller's messages go on with a remedy, which the object's Events show. */
+const firstSentence = (text: string): string => text.split(". ")[0]!;
+
+function describeHosts(object: KubeObject): string {
+  const hosts = [
+    ...new Set(["spec.rules.host", "spec.hostnames"].flatMap((path) => textsAt(object, path))),
+  ];
+  const more = hosts.length > MAX_HOSTS ? ` and ${hosts.length - MAX_HOSTS} more` : "";
+  return hosts.slice(0, MAX_HOSTS).join(", ") + more;
+}
+
+/** An Event outlives its cause, so it counts only while the annotation that it names is there. */
+function markRestriction(context: Context, object: KubeObject, box: Box): void {
+  const annotations = Object.keys(object.metadata.annotations ?? {});
+  const event = context
+    .eventsOf(object)
+    .find(
+      ({ reason, message }) =>
+        reason === "UnenforcedRestriction" && annotations.some((key) => message?.includes(key)),
+    );
+  if (event) mark(box, { tone: "bad", label: "Refused", message: firstSentence(event.message!) });
+}
+
+function addWithReferences(context: Context, object: KubeObject): Box {
+  const box = context.diagram.box(refOf(object), { detail: describeHosts(object) });
+  for (const link of context.linksFrom(object)) {
+    const { target, need, faults } = link;
+    if (target.kind === "IngressClass" || (target.kind === "GatewayClass" && faults.length === 0))
+      continue;
+    const arrow = connect(box, context.targetBox(link), {
+      carriesTraffic: target.kind === "Service",
+    });
+    for (const fault of faults) markFault(arrow, fault, need === "extra" ? "busy" : "bad");
+  }
+  markRestriction(context, object, box);
+  const { deletionTimestamp, finalizers = [] } = object.metadata;
+  if (deletionTimestamp) {
+    const message = `It is being deleted, and waits for ${finalizers.join(", ")}`;
+    mark(box, { tone: "busy", label: "Terminating", message });
+  }
+  return box;
+}
+
+function whyUnserved({ snapshot }: Context, ingress: networking.Ingress): Finding {
+  const classes = objectsOf<networking.IngressClass>(snapshot, INGRESS_CLASS);
+  if (!snapshot.objects.has(INGRESS_CLASS) || ingressFilter(classes)(ingress))
+    return { tone: "busy", label: "No address", message: "No controller has published an address" };
+  const { message, isCertain } = unservedReason(ingress, classes);
+  return {
+    tone: isCertain ? "bad" : "busy",
+    label: "Not served",
+    message: firstSentence(message),
+    cause: message,
+  };
+}
+
+export function addIngress(context: Context, ingress: networking.Ingress): void {
+  const box = addWithReferences(context, ingress);
+  // A controller can serve a class that has no IngressClass, so the address decides.
+  if (ingress.status?.loadBalancer?.ingress?.length) return;
+  const name = classNameOf(ingress);
+  const target = name && { group: "networking.k8s.io", kind: "IngressClass", name };
+  const place = target ? connect(box, context.targetBox({ target, need: "function" })) : box;
+  mark(place, whyUnserved(context, ingress));
+}
+
+const conditionProblem = (what: string, { type, reason = type, message }: Condition): Finding => ({
+  tone: "bad",
+  label: reason,
+  message: `${what}: ${message || reason}`,
+});
+
+export function addGateway(context: Context, gateway: KubeObject): void {
+  const box = addWithReferences(context, gateway);
+  const failed =
+    conditionOf(gateway, "Programmed", "False") ?? conditionOf(gateway, "Programmed", "Unknown");
+  if (failed && problemsAt(box).length === 0)
+    mark(box, conditionProblem(`${titleOf(box.ref)} is not programmed`, failed));
+}
+
+/** The Gateways must have been added. */
+export function addRoute(context: Context, route: KubeObject): void {
+  const box = addWithReferences(context, route);
+  const links = context.linksFrom(route);
+  const statuses = valuesAt(route, "status.parents").map(({ value }) => value as ParentStatus);
+  const parents = links.filter(({ field }) => field.startsWith("spec.parentRefs"));
+  if (parents.length === 0)
+    mark(box, { tone: "bad", label: "Not served", message: "The route has no parentRefs" });
+  for (const { target } of parents) {
+    const arrow = box.arrows.get(idOfRef(target));
+    if (
+      !arrow ||
+      arrow.problems.length > 0 ||
+      problemsAt(arrow.to).some(({ tone }) => tone === "bad")
+    )
+      continue;
+    const accepted = statuses
+      .filter(
+        ({ parentRef: { name, namespace = box.ref.namespace } }) =>
+          name === target.name && namespace === target.namespace,
+      )
+      .flatMap(({ conditions = [] }) => conditions.filter(({ type }) => type === "Accepted"));
+    const refusal = accepted.find(({ status }) => status === "False");
+    const message = `${titleOf(target)} has not accepted the route`;
+    if (refusal) mark(arrow, conditionProblem(message, refusal));
+    else if (accepted.length === 0) mark(arrow, { tone: "busy", label: "Not served", message });
+  }
+  const backends = [...box.arrows.values()].filter(({ carriesTraffic }) => carriesTraffic);
+  const unresolved = statuses
+    .flatMap(({ conditions = [] }) => conditions)
+    .find(({ type, status }) => type === "ResolvedRefs" && status === "False");
+  if (!unresolved || backends.some(({ problems }) => problems.length > 0)) return;
+  const words = unresolved.message?.split(/[^\w-]/) ?? [];
+  const named = backends.find(({ to }) => words.includes(to.ref.name));
+  mark(named ?? box, conditionProblem("A backend is refused", unresolved));
+}

@@ -1,0 +1,112 @@
+// Adds a Service to the diagram, with arrows to the workloads that it selects.
+import type * as core from "../../../../api/gen/core/v1.ts";
+import { isActive } from "../../../../api/rules/pods.ts";
+import { argumentsOf, reachesNoPort } from "../../../../api/rules/references/arguments.ts";
+import type { Selection } from "../../../../api/rules/references/graph.ts";
+import { refOf, titleOf } from "../../../../api/rules/references/objects.ts";
+import { labelSelectorAsSelector } from "../../../../api/rules/selectors.ts";
+import { GATEWAY_SERVICE_LABEL } from "../../../../api/rules/well-known.ts";
+import { readyEndpoints } from "../endpoints.ts";
+import { type Context, keyOf } from "./context.ts";
+import { type Arrow, type Box, connect, type Finding, mark, problemsAt } from "./diagram.ts";
+import type { Workload } from "./owners.ts";
+import { ENDPOINT_SLICE } from "./snapshot.ts";
+import { policyProblems, proxyProblem, routesTo, type TrafficProblem } from "./traffic.ts";
+import { hasEnded } from "./workloads.ts";
+
+const describe = ({ spec: { externalName, ports = [] } }: core.Service): string =>
+  externalName ??
+  ports
+    .map(({ port, targetPort = port }) => (port === targetPort ? port : `${port}→${targetPort}`))
+    .join(", ");
+
+const isBuiltIn = (service: core.Service): boolean =>
+  keyOf(service) === "default/kubernetes" ||
+  service.metadata.labels?.[GATEWAY_SERVICE_LABEL] !== undefined;
+
+/** Without a route, a Service may be idle on purpose, like that of a standby. */
+const noEndpoints = (context: Context, service: core.Service, why: string): Finding => ({
+  tone: routesTo(context, service).length > 0 ? "bad" : "busy",
+  label: "No endpoints",
+  message: `Service ${service.metadata.name} has no ready endpoints: ${why}`,
+  cause: `endpoints of ${keyOf(service)}`,
+});
+
+/** @param failure proves that an undeclared port is wrong */
+function portProblems(
+  context: Context,
+  selection: Selection,
+  failure: TrafficProblem | undefined,
+): TrafficProblem[] {
+  const service = selection.source as core.Service;
+  return (service.spec.ports ?? []).flatMap((port, index): TrafficProblem[] => {
+    const fault = selection.faults.find(({ field }) => field.startsWith(`spec.ports[${index}]`));
+    if (!fault) return [];
+    const portName = port.name ?? "";
+    const isCertain =
+      fault.type === "port" ||
+      (failure?.portName === portName && failure.message.endsWith("refused"));
+    const isLikely =
+      routesTo(context, service, port).length > 0
+        ? !selection.objects.flatMap(argumentsOf).includes(String(port.targetPort))
+        : reachesNoPort(selection);
+    if (!isCertain && !isLikely) return [];
+    const message = `Service ${service.metadata.name}'s ${fault.message}`;
+    const cause = `${keyOf(service)} ${fault.field}`;
+    return [{ tone: isCertain ? "bad" : "busy", label: "Wrong port", message, cause, portName }];
+  });
+}
+
+function addAbsentPods(context: Context, box: Box, { source, selector }: Selection): void {
+  const labels = labelSelectorAsSelector(selector).toString().replaceAll(",", ", ");
+  const absence = context.snapshot.objects.has("/Pod") ? "missing" : "unknown";
+  const arrow = connect(box, context.diagram.podsBox(box, { absence }), { carriesTraffic: true });
+  if (absence === "missing")
+    mark(arrow, noEndpoints(context, source as core.Service, `no pod has the labels ${labels}`));
+}
+
+function addSelection(context: Context, box: Box, selection: Selection): void {
+  const { diagram, snapshot } = context;
+  const service = selection.source as core.Service;
+  const arrows = new Map<Workload, Arrow>();
+  for (const workload of selection.objects.flatMap((object) => context.workloadOf(object) ?? []))
+    if (!hasEnded(workload))
+      arrows.set(workload, connect(box, diagram.box(workload.ref), { carriesTraffic: true }));
+  if (arrows.size === 0) return addAbsentPods(context, box, selection);
+
+  const failure = proxyProblem(context, service);
+  const ofPorts = portProblems(context, selection, failure);
+  const isExplained = ofPorts.some(
+    ({ portName, tone }) => tone === "bad" && portName === failure?.portName,
+  );
+  const problems = [
+    ...ofPorts,
+    ...(failure && !isExplained ? [failure] : []),
+    ...policyProblems(context, service),
+  ];
+  const isIdle =
+    snapshot.objects.has("/Pod") &&
+    [...arrows].every(([{ pods }, { to }]) => !pods.some(isActive) && problemsAt(to).length === 0);
+  for (const [workload, arrow] of arrows) {
+    if (isIdle)
+      mark(arrow, noEndpoints(context, service, `${titleOf(workload.ref)} has no replicas`));
+    for (const problem of problems)
+      if (!problem.pod || context.workloadOf(problem.pod) === workload) mark(arrow, problem);
+  }
+}
+
+/** The workloads must have been added. */
+export function addService(context: Context, service: core.Service): void {
+  if (isBuiltIn(service)) return;
+  const box = context.diagram.box(refOf(service), { detail: describe(service) });
+  const selection = context.selectionOf(service);
+  if (selection) return addSelection(context, box, selection);
+  const isEmpty =
+    service.spec.type !== "ExternalName" &&
+    context.snapshot.objects.has(ENDPOINT_SLICE) &&
+    context.slicesOf(service).flatMap(readyEndpoints).length === 0;
+  const problem = isEmpty
+    ? noEndpoints(context, service, "it has no selector")
+    : proxyProblem(context, service);
+  if (problem) mark(box, problem);
+}

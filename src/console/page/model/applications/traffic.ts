@@ -1,0 +1,112 @@
+// What keeps connections from a Service's ready pods: a policy, or a failure that the proxy has met.
+import type * as core from "../../../../api/gen/core/v1.ts";
+import type { KubeObject } from "../../../../api/object.ts";
+import {
+  BACKEND_REACHABLE,
+  BACKEND_UNREACHABLE,
+  parseBackendReport,
+} from "../../../../api/rules/backend-events.ts";
+import { isManagedByGateway } from "../../../../api/rules/ingress-classes.ts";
+import { groupKindOf } from "../../../../api/rules/references/objects.ts";
+import { readyEndpoints } from "../endpoints.ts";
+import { type Context, keyOf } from "./context.ts";
+import type { Finding } from "./diagram.ts";
+import { INGRESS, routeKinds } from "./snapshot.ts";
+
+/** Milliseconds. While a failure lasts, its Event is renewed at least every five minutes. */
+const FAILURE_LIFETIME = 400_000;
+
+export interface TrafficProblem extends Finding {
+  readonly pod?: KubeObject | undefined;
+  /** Of the Service. */
+  readonly portName?: string | undefined;
+}
+
+/** The Ingresses and routes that lead to a Service, or to one of its ports. */
+export const routesTo = (
+  context: Context,
+  service: core.Service,
+  port?: core.ServicePort,
+): KubeObject[] =>
+  context
+    .linksTo(service)
+    .filter((link) => !port || link.port === port.port || link.port === port.name)
+    .map(({ source }) => source)
+    .filter((source) => [INGRESS, ...routeKinds].includes(groupKindOf(source)));
+
+const podNamed = (
+  context: Context,
+  { metadata }: core.Service,
+  name = "",
+): KubeObject | undefined =>
+  context.find({ group: "", kind: "Pod", namespace: metadata.namespace, name });
+
+export function policyProblems(context: Context, service: core.Service): TrafficProblem[] {
+  const { ports = [] } = service.spec;
+  const blocked = context.blockedPortsOf(service);
+  const closed = new Set(blocked.filter((each) => each.closedToPods).map((each) => each.portName));
+  const problems = blocked.flatMap((each): TrafficProblem[] => {
+    const { portName = "", port, closedToPods, closedToGateway, gatewayAddress } = each;
+    const servicePort = ports.find(({ name = "" }) => name === portName);
+    const routes = servicePort ? routesTo(context, service, servicePort) : [];
+    const usesProxy = routes.some((route) => isManagedByGateway(route, "status"));
+    const common = { label: "Blocked", pod: podNamed(context, service, each.pod) };
+    if (usesProxy && closedToGateway) {
+      const message = `The Ingress proxy at ${gatewayAddress} may not reach port ${port}: ${closedToGateway}`;
+      return [{ ...common, tone: "bad", message, cause: closedToGateway }];
+    }
+    // A policy often closes one port on purpose, such as that for metrics.
+    if (!closedToPods || (routes.length === 0 && closed.size < ports.length)) return [];
+    const who = usesProxy
+      ? "Only the pod's own node, which has the Ingress proxy,"
+      : "No running pod";
+    const message = `${who} may reach port ${port}: ${closedToPods}`;
+    return [{ ...common, tone: "busy", message, cause: closedToPods }];
+  });
+  return problems.sort((a, b) => Number(b.tone === "bad") - Number(a.tone === "bad"));
+}
+
+/** Undefined if the address is no longer one of the Service's. */
+function endpointAt(
+  context: Context,
+  service: core.Service,
+  address: string,
+): Pick<TrafficProblem, "pod" | "portName"> | undefined {
+  const [, host = "", number] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
+  if (service.spec.externalName === host) return {};
+  for (const slice of context.slicesOf(service)) {
+    const port = slice.ports?.find((each) => each.port === Number(number));
+    const endpoint = readyEndpoints(slice).find(({ addresses }) => addresses.includes(host));
+    if (port && endpoint)
+      return {
+        pod: podNamed(context, service, endpoint.targetRef?.name),
+        portName: port.name ?? "",
+      };
+  }
+  return undefined;
+}
+
+/** The proxy's latest failure at a current endpoint, unless it has reached the Service since. */
+export function proxyProblem(context: Context, service: core.Service): TrafficProblem | undefined {
+  const reports = [...new Set(routesTo(context, service))]
+    .flatMap((route) => context.eventsOf(route))
+    .filter(({ reason }) => reason === BACKEND_UNREACHABLE || reason === BACKEND_REACHABLE)
+    .map(({ message = "", lastTimestamp }) => ({
+      ...parseBackendReport(message),
+      at: Date.parse(lastTimestamp ?? ""),
+    }))
+    .filter((report) => report.service === keyOf(service));
+  const recoveries = reports.filter(({ cause }) => cause === undefined).map(({ at }) => at);
+  const since = Math.max(context.snapshot.now - FAILURE_LIFETIME, ...recoveries);
+  for (const { address, cause, at } of reports) {
+    const endpoint = address && cause && at > since && endpointAt(context, service, address);
+    if (!endpoint) continue;
+    // A new pod can get the address of the one that failed.
+    if (Date.parse(endpoint.pod?.metadata.creationTimestamp ?? "") > at) continue;
+    // A policy drops packets. Its own mark goes when it is repaired, and this one would stay.
+    if (endpoint.pod && cause.includes("connection within")) continue;
+    const message = `The Ingress proxy's last request to ${address} failed: ${cause}`;
+    return { ...endpoint, tone: "bad", label: "Unreachable", message };
+  }
+  return undefined;
+}

@@ -1,0 +1,63 @@
+// Keeps the diagnosis of a namespace up to date.
+import { useLayoutEffect, useState } from "preact/hooks";
+import { maxStreams, pause } from "../../client/api.ts";
+import {
+  type Diagnosis,
+  diagnoseListings,
+  type KeyCache,
+  sourcesOf,
+} from "../../client/applications.ts";
+import { useKinds } from "../../client/discover.ts";
+import { followListing, listSource, type Source } from "../../client/listing.ts";
+import { untilVisible } from "../../client/objects.ts";
+
+/** Milliseconds in which changes are gathered. */
+const BATCH_DELAY = 200;
+/** Milliseconds. Marks also depend on the time, and on the pods of other namespaces. */
+const REFRESH_PERIOD = 5000;
+
+async function follow(
+  sources: readonly Source[],
+  namespace: string,
+  signal: AbortSignal,
+  show: (diagnosis: Diagnosis) => void,
+): Promise<void> {
+  const listings = await Promise.all(sources.map((source) => listSource(source, signal)));
+  const keys: KeyCache = new Map();
+  const update = async (): Promise<void> => {
+    const diagnosis = await diagnoseListings([...listings], namespace, keys, signal);
+    if (!signal.aborted) show(diagnosis);
+  };
+  await update();
+
+  let changed = Promise.withResolvers<void>();
+  const mayWatch = sources.length <= maxStreams();
+  for (const [index, first] of listings.entries())
+    void followListing(first, { signal, mayWatch }, (listing) => {
+      listings[index] = listing;
+      changed.resolve();
+    });
+  for (let took = 0; ; ) {
+    await Promise.race([changed.promise, pause(REFRESH_PERIOD)]);
+    // A large cluster that never rests must leave the page time for the user.
+    await pause(Math.max(BATCH_DELAY, 3 * took));
+    await untilVisible(signal);
+    if (signal.aborted) return;
+    changed = Promise.withResolvers<void>();
+    const startedAt = performance.now();
+    await update();
+    took = Math.min(performance.now() - startedAt, REFRESH_PERIOD);
+  }
+}
+
+export function useLiveDiagnosis(namespace: string): Diagnosis | undefined {
+  const sources = sourcesOf(useKinds(), namespace);
+  const [state, setState] = useState<Diagnosis | Error>();
+  useLayoutEffect(() => {
+    const controller = new AbortController();
+    follow(sources, namespace, controller.signal, setState).catch(setState);
+    return () => controller.abort();
+  }, [namespace, sources.map(({ kind }) => kind.id).join()]);
+  if (state instanceof Error) throw state;
+  return state?.snapshot.namespace === namespace ? state : undefined;
+}

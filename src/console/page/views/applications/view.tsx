@@ -1,0 +1,72 @@
+/** @jsxImportSource preact */
+// The applications of a namespace, from the Ingress to the pods, with their broken links.
+import { useMemo } from "preact/hooks";
+import { causesOf, problemsAt } from "../../model/applications/diagram.ts";
+import { type Application, applicationsOf } from "../../model/applications/split.ts";
+import { pluralize } from "../../model/text.ts";
+import { FilterField } from "../../ui/parts.tsx";
+import { setQuery, useNamespace } from "../../ui/route.ts";
+import { Attention, Unread } from "../attention.tsx";
+import { Drawing } from "./drawing.tsx";
+import { useLiveDiagnosis } from "./live.ts";
+
+const MAX_APPLICATIONS = 200;
+
+const isBroken = ({ boxes }: Application): boolean => boxes.flatMap(problemsAt).length > 0;
+
+function matches({ boxes }: Application, filter: string): boolean {
+  const text = boxes
+    .map(({ ref, detail = "" }) => `${ref.kind} ${ref.name} ${detail}`)
+    .join(" ")
+    .toLowerCase();
+  return filter
+    .toLowerCase()
+    .split(/\s+/)
+    .every((word) => text.includes(word));
+}
+
+export function Applications({ query }: { query: URLSearchParams }) {
+  const namespace = useNamespace();
+  const diagnosis = useLiveDiagnosis(namespace);
+  const all = useMemo(() => (diagnosis ? applicationsOf(diagnosis.diagram) : []), [diagnosis]);
+  const filter = query.get("filter") ?? "";
+  const found = all.filter((application) => matches(application, filter));
+  const shown = [...found.filter(isBroken), ...found.filter((each) => !isBroken(each))].slice(
+    0,
+    MAX_APPLICATIONS,
+  );
+  const show = query.get("show") ?? undefined;
+  const requested = shown.find(({ boxes }) => boxes.some(({ id }) => id === show));
+  const count = pluralize(all.length, "application");
+  return (
+    <section class="view" aria-labelledby="title">
+      <div class="bar">
+        <h1 id="title">Applications</h1>
+        <span role="status">
+          {!diagnosis
+            ? "Loading …"
+            : shown.length < all.length
+              ? `${shown.length} of ${count}`
+              : count}
+        </span>
+        <div class="actions">
+          <FilterField value={filter} placeholder="Filter by name or host" />
+        </div>
+      </div>
+      {diagnosis && <Unread of={diagnosis} />}
+      {diagnosis && <Attention causes={causesOf(diagnosis.diagram)} />}
+      {diagnosis && all.length === 0 && <p class="empty">Found no workload, Service or Ingress.</p>}
+      <ul class="applications">
+        {shown.map((application) => (
+          <Drawing
+            key={application.boxes[0]!.id}
+            application={application}
+            namespace={namespace}
+            show={application === requested ? show : undefined}
+            onShown={() => setQuery({ show: "" })}
+          />
+        ))}
+      </ul>
+    </section>
+  );
+}
