@@ -209,6 +209,7 @@ spec: {podSelector: {}}`;
       await page.until("location.hash.endsWith('/web')");
       await user.click("Applications");
       await page.waitForText("6 Running");
+      await user.fill("input[type=search]", "web");
       await page.until(
         `[...document.querySelectorAll(".mark")].map((mark) => mark.ariaLabel).join() === "${marks}"`,
       );

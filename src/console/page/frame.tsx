@@ -18,7 +18,6 @@ import { HistoryView } from "./views/history.tsx";
 import { CreateView } from "./views/new-view.tsx";
 import { ObjectView, parentLink } from "./views/object-view.tsx";
 import { Overview } from "./views/overview.tsx";
-import { Reachability } from "./views/reachability.tsx";
 import { TableView } from "./views/table-view.tsx";
 
 /**
@@ -34,6 +33,7 @@ export interface ExtraView {
 const Applications = lazy(async () => (await import("./views/applications/view.tsx")).Applications);
 const Flows = lazy(async () => (await import("./views/flows.tsx")).Flows);
 const Network = lazy(async () => (await import("./views/network.tsx")).Network);
+const Reachability = lazy(async () => (await import("./views/reachability.tsx")).Reachability);
 
 const NAMESPACE_KEY = "kubun-namespace";
 

@@ -12,7 +12,6 @@ import { healthOf } from "../model/health.ts";
 import { type Kind, titleOf } from "../model/kind.ts";
 import { EventsTab } from "../tabs/events-tab.tsx";
 import { PodLogsTab, WorkloadLogsTab } from "../tabs/logs.tsx";
-import { SchedulingTab } from "../tabs/placement.tsx";
 import { YamlTab } from "../tabs/yaml-view.tsx";
 import { useKeys } from "../ui/keys.ts";
 import { lazy } from "../ui/lazy.tsx";
@@ -63,7 +62,14 @@ const tabs: readonly Tab[] = [
   },
   { id: "events", title: "Events", Body: EventsTab },
   { id: "history", title: "History" },
-  { id: "placement", title: "Scheduling", Body: SchedulingTab, kinds: ["pods"] },
+  {
+    id: "placement",
+    title: "Scheduling",
+    Body: lazy<TabProps<core.Pod>>(
+      async () => (await import("../tabs/placement.tsx")).SchedulingTab,
+    ),
+    kinds: ["pods"],
+  },
   { id: "yaml", title: "YAML", Body: YamlTab },
 ];
 
