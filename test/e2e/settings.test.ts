@@ -162,6 +162,26 @@ describe("a cluster with a pod", () => {
     expect((await kubun("status")).code).toBe(0);
   });
 
+  test("goes back from a setting that leaves a component unhealthy", async () => {
+    await cluster.kubectl(["create", "ingress", "web", "--rule=/=web:80"]);
+    const { code, stdout } = await kubun("up", "--ingress-address=198.51.100.77");
+    await cluster.kubectl(["delete", "ingress", "web"]);
+    expect([code, saved().ingressAddress]).toEqual([1, undefined]);
+    expect(stdout).toContain("going back to the earlier settings");
+  });
+
+  test("finishes a restart after Ctrl-C", async () => {
+    const script = `"$@" >${file("out")} 2>&1 & until grep -qs restarting ${file("out")}; do sleep 0.01; done; kill -INT $!; wait $!`;
+    const up = [...program, "up", `--data-dir=${cluster.dataDir}`, "--node-label=c=d"];
+    await machine.ok(["sh", "-c", script, "sh", "env", "--default-signal=INT", ...up], { env });
+    expect(readFileSync(file("out"), "utf8")).toContain("Finishing the restart");
+    expect(saved().nodeLabels).toEqual(["c=d"]);
+  });
+
+  test("leaves no rules of a disabled kube-proxy in force", async () => {
+    expect((await kubun("up", "--disable=kube-proxy")).stderr).toContain("restart all pods");
+  });
+
   testRows(
     "applied",
     `kubernetesVersion featureGates loadBalancerAddress loadBalancers storageMediaType port bindAddress

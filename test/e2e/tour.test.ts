@@ -44,5 +44,8 @@ test("the components start in reverse, with Calico", async () => {
       refused 'pod network is calico' sudo bin/kubun flannel
       refused 'runs already' bun run scheduler`),
     tour.at(-2)!,
+    // The clean-up also works after a `git clean`.
+    step(`sudo rm -rf --one-file-system .kubun-local || true
+      refused 'deleted while its pods ran' bun run scheduler`),
   ]);
 }, 300_000);

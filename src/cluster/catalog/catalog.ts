@@ -122,6 +122,10 @@ function fromRunDirectories(): KnownCluster[] {
   );
 }
 
+/** A cluster of separate components whose directory was deleted. No index has it. */
+export const orphanOfComponents = (path: string): KnownCluster | undefined =>
+  fromRunDirectories().find((found) => found.path === path && found.cluster?.hasSeparateComponents);
+
 /** Lists the clusters of this machine. If KUBUN_HOME is set, lists only those of that directory. */
 export function knownClusters(): KnownCluster[] {
   const unindexed = process.env.KUBUN_HOME

@@ -31,7 +31,11 @@ export async function judge(cluster: ClusterFile): Promise<Verdict & { hasFailed
   return { errors, isIncomplete, hasFailed };
 }
 
-export async function waitUntilHealthy(cluster: ClusterFile): Promise<Verdict> {
+/** @param timeout milliseconds to wait for errors other than a missing component */
+export async function waitUntilHealthy(
+  cluster: ClusterFile,
+  timeout: number = timeouts.other,
+): Promise<Verdict> {
   // Its user installs the pod network after `up`, which says so.
   if (cluster.network?.name === "none") return { errors: [], isIncomplete: false };
   const began = performance.now();
@@ -40,7 +44,7 @@ export async function waitUntilHealthy(cluster: ClusterFile): Promise<Verdict> {
     const verdict = await judge(cluster);
     const now = performance.now();
     settledSince = verdict.isIncomplete && !verdict.hasFailed ? undefined : (settledSince ?? now);
-    const deadline = settledSince ? settledSince + timeouts.other : began + timeouts.missing;
+    const deadline = settledSince ? settledSince + timeout : began + timeouts.missing;
     if (verdict.errors.length === 0 || now > deadline) return verdict;
     await delay(MIN_INTERVAL + (now - began) / 20);
   }

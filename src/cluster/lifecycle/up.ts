@@ -42,7 +42,14 @@ import {
 import { lastKubeconfig, launch, resolveLocalSpec } from "./launch.ts";
 import { type LaunchOptions, upCommand } from "./launch-options.ts";
 import { recordProxyMode } from "./proxy-mode.ts";
-import { describeRestart, pendingChanges, runningVerbosity } from "./reconfigure.ts";
+import {
+  describeRestart,
+  failuresAfterChange,
+  finishDespiteInterrupt,
+  hasBrokenComponent,
+  pendingChanges,
+  runningVerbosity,
+} from "./reconfigure.ts";
 import {
   fetchPeerVersions,
   isRunningAndResponsive,
@@ -190,7 +197,8 @@ async function tryUp(
   if (facts) await recordProxyMode(dir, spec, facts);
   if (upgrade)
     process.stdout.write(`upgrading from Kubernetes ${versionOf(stored)} to ${upgrade}\n`);
-  const wasComplete = isUp && !(await judge(stored)).isIncomplete;
+  const wasWorking = isUp && !hasBrokenComponent(await judge(stored));
+  using _ = restarts ? finishDespiteInterrupt() : undefined;
   if (isUp) process.stdout.write(`${describeRestart(stored, pending)}\n`);
   const takenPort =
     stored?.server && spec.port !== 0 && spec.port !== desired.port ? desired.port : undefined;
@@ -201,16 +209,20 @@ async function tryUp(
     takenPort,
   };
   let healthCode = 0;
+  let failures: Problem[] = [];
   const onReady = async (): Promise<void> => {
+    if (wasWorking) failures = await failuresAfterChange(dir.read()!);
+    if (failures.length > 0) return report.notReady(dir, failures);
     // In the foreground, waiting would keep the main process from handling signals.
     if (detaches) healthCode = await reportHealth(dir, plan.kubeconfig, report);
     else await report.ready(dir, plan.kubeconfig);
   };
   const code = await launch({ dir, command: "up", plan, onReady }, stored, detaches, preloaded);
-  if (healthCode !== 0 && wasComplete) {
+  if (wasWorking && failures.length > 0) {
     process.stdout.write("a component did not start; going back to the earlier settings\n");
     const earlier = pickValues(specToValues(stored), changedKeys(stored, spec));
     await up(dir, await mapSpecPaths(earlier, (path) => resolve(dir.path, path)), options, report);
+    return 1;
   }
   return code || healthCode;
 }

@@ -12,7 +12,7 @@ import { cidrsUsedByClusters, cidrsUsedOnMachine } from "../machine/claims.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir, newIdentity, rootRunDirOf } from "../model/data-dir.ts";
 import { API_URL, LOCAL_DIR } from "../model/local-cluster.ts";
-import { setTargetCluster } from "../model/remedy.ts";
+import { commandLine, setTargetCluster } from "../model/remedy.ts";
 import { specFromValues } from "../model/spec-values.ts";
 import { isRoot, sudoUser } from "../model/user.ts";
 import { hasForeignStoreData } from "./store-data.ts";
@@ -63,6 +63,10 @@ function makeDirectory(path: string): void {
 }
 
 function create(dir: DataDir): void {
+  if (existsSync(dir.file("node")))
+    throw new UsageError(
+      `${dir.path} was deleted while its pods ran: remove them with '${commandLine(["down", "--purge", "--data-dir", dir.path], true)}'`,
+    );
   const used = [
     ...cidrsUsedOnMachine(undefined),
     ...cidrsUsedByClusters(clustersToAvoid(undefined)),

@@ -1,5 +1,5 @@
 // Which components of a local cluster run. Each records its process in a file.
-import { mkdirSync } from "node:fs";
+import { mkdirSync, openSync, readlinkSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { writeAtomic } from "../../platform/files.ts";
@@ -8,8 +8,9 @@ import { knownClusters } from "../catalog/catalog.ts";
 import { conflictingListener, listeners, processOf } from "../machine/listeners.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { remedy } from "../model/remedy.ts";
-import { tryReadJson } from "../model/state-dir.ts";
+import { ignoreSystemError, tryReadDir, tryReadJson } from "../model/state-dir.ts";
 import { otherClusterTitle } from "../model/title.ts";
+import { findProcesses } from "../processes/find.ts";
 import { giveToOwner, lockDirectory } from "./directory.ts";
 import { commandFor, fileNameOf, type PartName, parts, say } from "./parts.ts";
 
@@ -22,6 +23,23 @@ const recordOf = (dir: DataDir, part: PartName): string => dir.file(PROCESS_DIR,
 export function runningProcess(dir: DataDir, part: PartName): ProcessId | undefined {
   const found = tryReadJson<ProcessId>(recordOf(dir, part));
   return found && isProcessAlive(found) ? found : undefined;
+}
+
+/** Finds a part whose record was deleted, as by `git clean`. It still has the file open. */
+export function processesWithoutRecord(dir: DataDir, part: PartName): ProcessId[] {
+  const isRecord = (link: string): boolean => {
+    try {
+      return readlinkSync(link) === `${recordOf(dir, part)} (deleted)`;
+    } catch (error) {
+      ignoreSystemError(error);
+      return false;
+    }
+  };
+  return findProcesses((args) => (args.join(" ").includes(` ${part}`) ? {} : undefined))
+    .map((found) => found.process)
+    .filter(({ pid }) =>
+      tryReadDir(`/proc/${pid}/fd`).some((fd) => isRecord(`/proc/${pid}/fd/${fd}`)),
+    );
 }
 
 function checkPort(part: PartName, port: number): void {
@@ -55,6 +73,8 @@ export async function register(
   mkdirSync(dir.file(PROCESS_DIR), { recursive: true, mode: 0o700 });
   writeAtomic(recordOf(dir, part), JSON.stringify(identifyProcess(process.pid)));
   giveToOwner(dir, [dir.file(PROCESS_DIR), recordOf(dir, part)]);
+  // See `processesWithoutRecord`.
+  openSync(recordOf(dir, part), "r");
 }
 
 /** Resolves once a part runs and `answers` succeeds, and says which command is missing. */

@@ -1,7 +1,7 @@
 // What a changed setting costs a cluster that runs. It does no I/O.
 import { kebabCase } from "../../api/options/settings.ts";
 import type { ClusterSpec, SettingKey, SpecValues } from "../model/spec.ts";
-import { settingRows, specSettings } from "../model/spec.ts";
+import { isAddonEnabled, settingRows, specSettings } from "../model/spec.ts";
 import { SpecError } from "../model/spec-error.ts";
 import { isSameValue, specToValues } from "../model/spec-values.ts";
 
@@ -22,6 +22,9 @@ export class RefusedChange extends SpecError {
 export function needsPodsStopped(key: SettingKey, from: SpecValues, to: SpecValues): boolean {
   if (from.controlPlaneOnly) return false;
   if (key === "nodes") return (to.nodes ?? 1) < (from.nodes ?? 1);
+  // Its rules outlive kube-proxy, and the pods' connections depend on them.
+  if (key === "disable")
+    return isAddonEnabled(from, "kube-proxy") && !isAddonEnabled(to, "kube-proxy");
   // WireGuard changes the MTU too. Pods on the host network have the node's address.
   return ["controlPlaneOnly", "mtu", "wireguard", "nodeIp", "nodeMounts"].includes(key);
 }

@@ -115,9 +115,10 @@ function refusalOf(
       ? `${fieldPlaceholder(key)} ${requestedText}`
       : fieldPlaceholder(key);
   const location = current.name ? `the data directory of ${current.name}` : path;
+  const alternative = key === "nodeTaints" ? "taint its nodes with 'kubectl taint'; or " : "";
   if (change === "never")
     return new RefusedChange(
-      `${subject}: ${location} holds a cluster made with ${currentText}, which can't change: ${recreateRemedy()}`,
+      `${subject}: ${location} holds a cluster made with ${currentText}, which can't change: ${alternative}${recreateRemedy()}`,
       "delete",
     );
   if (
@@ -230,7 +231,9 @@ export function droppedItemWarnings(stored: ClusterSpec, request: SpecValues): s
       : [];
   const current = specToValues(stored);
   return (Object.keys(request) as SettingKey[]).flatMap((key) => {
-    const dropped = namesOf(current[key]).filter((name) => !namesOf(request[key]).includes(name));
+    const dropped = namesOf(current[key]).filter(
+      (name) => !namesOf(request[key] ?? specSettings[key].fallback).includes(name),
+    );
     return dropped.length > 0
       ? [`${fieldPlaceholder(key)} no longer includes ${[...new Set(dropped)].join(", ")}`]
       : [];

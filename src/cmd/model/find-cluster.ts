@@ -1,9 +1,11 @@
 // How every command finds its cluster.
 import { existsSync } from "node:fs";
+import { basename } from "node:path";
 import {
   INSTALLED_CLUSTER,
   type KnownCluster,
   knownClusters,
+  orphanOfComponents,
 } from "../../cluster/catalog/catalog.ts";
 import {
   checkNotMissing,
@@ -112,7 +114,10 @@ function atPath(path: string): LocatedCluster {
   const dir = new DataDir(path);
   if (existsSync(dir.file("cluster.json"))) return { dir };
   const known = knownClusters().filter((c) => c.path === dir.path);
-  const lost = known.find((c) => c.state === "orphaned") ?? known.find((c) => c.missing);
+  const lost =
+    known.find((c) => c.state === "orphaned") ??
+    known.find((c) => c.missing) ??
+    (basename(dir.path) === LOCAL_DIR ? orphanOfComponents(dir.path) : undefined);
   return lost ? locatedAt(lost) : { dir };
 }
 

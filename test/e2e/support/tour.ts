@@ -21,7 +21,7 @@ export async function followTour(blocks: readonly Block[]): Promise<void> {
   const all = [
     step(". test/e2e/support/tour.sh; add_neighbor; machine_state >/tmp/before"),
     ...blocks,
-    step(`ID=$(bun -p 'require("./.kubun-local/cluster.json").id')`),
+    step("ID=$(ls /run/kubun | grep -xE '[0-9a-f]{8}' || echo no-node)"),
     tour.at(-1)!,
     // The launchers exit a moment after their components.
     step(`for _ in $(seq 50); do machine_state | cmp -s /tmp/before && break; sleep 0.1; done
