@@ -82,6 +82,8 @@ test("a command line that names another cluster keeps its meaning", async () => 
       [ "$(etcdctl get --prefix /registry --print-value-only)" = kept ]
       bin/kubun down --data-dir .kubun-local --purge | grep 'keeping .*default.etcd'
       rm -r default.etcd
-      start store`),
+      start store; start apiserver
+      stop store INT; rm -r default.etcd
+      refused 'still have its objects' bin/kubun store`),
   ]);
 }, 300_000);

@@ -305,6 +305,12 @@ describe("isolated nodes", () => {
   testRows("refused", "kubeadm kindAddons");
   testRows("applied", "nodeLabels");
 
+  test("keep their API port, for which kind's file has 0", async () => {
+    const { server } = cluster.state;
+    expect((await kubun("up", "--port=0", "--tls-san=b.test")).code).toBe(0);
+    expect(cluster.state.server).toBe(server);
+  });
+
   test("of kind refuse a setting that would not reach its component", async () => {
     const refusalOf = async (flag: string) => (await kubun("up", flag)).stderr;
     expect(await refusalOf("--proxy-arg=v=2")).toContain("edit configmap kube-proxy");

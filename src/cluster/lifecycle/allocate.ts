@@ -57,13 +57,13 @@ function allocatePort(
   reserved: readonly ClusterAllocation[],
 ): { port: number; notes: string[] } {
   if (stored && spec.port === apiServerPortOf(stored)) {
+    if (stored.pid !== undefined && (isSupervised(stored) || isRunning(stored)))
+      return { port: spec.port, notes: [] };
     // A load balancer, or a control plane in a process of its own, outlives the main process, and
     // keeps its port.
     const mayStillServe = providerOf(stored).hasControlPlaneProcess && stored.pid !== undefined;
     if ((stored.controlPlanes ?? 1) > 1 || mayStillServe)
       return { port: request.port ?? spec.port, notes: [] };
-    if (stored.pid !== undefined && (isSupervised(stored) || isRunning(stored)))
-      return { port: spec.port, notes: [] };
   }
   // All API servers of a cluster have the same port.
   const isFixed =

@@ -24,7 +24,7 @@ import { sudoUser } from "../model/user.ts";
 import { isSupervised } from "../processes/supervisor.ts";
 import { providerForStart, providerOf } from "../providers/choose.ts";
 import type { PendingUp } from "../providers/provider.ts";
-import { changedKeys, RefusedChange } from "../spec/changes.ts";
+import { changedKeys, RefusedChange, unreadChangeWarnings } from "../spec/changes.ts";
 import { checkWritable } from "../spec/check.ts";
 import { mapSpecPaths } from "../spec/files.ts";
 import { resolveSpec } from "../spec/resolve.ts";
@@ -175,6 +175,7 @@ async function tryUp(
   const provider = providerForStart(stored, desired);
   const exitCode = await provider.access.delegateUp(pendingUp(dir, desired, request, options));
   if (exitCode !== undefined) return exitCode;
+  if (stored?.server) warnings.push(...unreadChangeWarnings(stored, desired));
   warnings.forEach(report.warn);
   const restarts = (isUp || upgrade !== undefined) && isRunning(stored);
   const verbosity = options.verbosity ?? (restarts ? runningVerbosity(stored) : undefined) ?? 0;
@@ -222,6 +223,7 @@ async function tryUp(
     process.stdout.write("a component did not start; going back to the earlier settings\n");
     const earlier = pickValues(specToValues(stored), changedKeys(stored, spec));
     await up(dir, await mapSpecPaths(earlier, (path) => resolve(dir.path, path)), options, report);
+    process.stderr.write(`The change was undone: ${clusterTitle(dir)} has its earlier settings.\n`);
     return 1;
   }
   return code || healthCode;

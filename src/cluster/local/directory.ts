@@ -11,11 +11,10 @@ import { chooseNetworks } from "../machine/choose-networks.ts";
 import { cidrsUsedByClusters, cidrsUsedOnMachine } from "../machine/claims.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir, newIdentity, rootRunDirOf } from "../model/data-dir.ts";
-import { API_URL, LOCAL_DIR } from "../model/local-cluster.ts";
+import { API_URL, LOCAL_DIR, storeDirOf } from "../model/local-cluster.ts";
 import { commandLine, setTargetCluster } from "../model/remedy.ts";
 import { specFromValues } from "../model/spec-values.ts";
 import { isRoot, sudoUser } from "../model/user.ts";
-import { hasForeignStoreData } from "./store-data.ts";
 
 export interface LocalCluster {
   readonly dir: DataDir;
@@ -79,7 +78,7 @@ function create(dir: DataDir): void {
       serviceCidr,
       nodeName: nodeNameOf(),
       // The usual prefix may hold another cluster.
-      etcdPrefix: hasForeignStoreData(dir) ? `/kubun-${id}` : undefined,
+      etcdPrefix: existsSync(storeDirOf(dir)) ? `/kubun-${id}` : undefined,
     }),
     id,
     runDir: rootRunDirOf(id),

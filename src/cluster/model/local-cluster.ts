@@ -18,3 +18,6 @@ export const API_URL = `https://127.0.0.1:${API_PORT}`;
 /** Whether $KUBECONFIG is the one that this cluster's API server prints. */
 export const isLocalKubeconfig = (): boolean =>
   isSamePath(process.env.KUBECONFIG ?? "", join(LOCAL_DIR, "admin.kubeconfig"));
+
+/** Where a store without flags has its data, beside the cluster's directory. */
+export const storeDirOf = (dir: { path: string }): string => join(dir.path, "../default.etcd");

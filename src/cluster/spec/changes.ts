@@ -56,3 +56,26 @@ export const flagsOfValues = (values: SpecValues): string[] =>
     if (value === true) return [`--${flagOf(key)}`];
     return flagTexts(key, value).map((text) => `--${flagOf(key)}=${text}`);
   });
+
+/** The add-on that reads each group of fields. */
+const addonsByField: Readonly<Record<string, string>> = {
+  "gateway.": "gateway",
+  "registry.": "registry",
+  "backup.": "backups",
+  "addons.manifests": "manifests",
+  "addons.systemPods": "system-pods",
+};
+
+/** Warnings, as templates of a SpecError, for new values that no running add-on reads. */
+export const unreadChangeWarnings = (before: ClusterSpec, after: ClusterSpec): string[] =>
+  changedKeys(before, after).flatMap((key) => {
+    const { field } = specSettings[key];
+    const [, addon] =
+      Object.entries(addonsByField).find(([start]) => field.startsWith(start)) ?? [];
+    if (!addon || isSameValue(key, specToValues(after)[key], undefined)) return [];
+    if (after.runtime === "none" && addon === "registry")
+      return `{${field}} has no effect without a node`;
+    if (isAddonEnabled(after, addon)) return [];
+    const others = after.disable?.filter((name) => name !== addon).join();
+    return `{${field}} has no effect, because the add-on ${addon} is disabled: add {addons.disable}="${others}"`;
+  });

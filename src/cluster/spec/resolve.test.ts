@@ -12,6 +12,7 @@ import { defaultCidrs, defaultCidrsV6 } from "../model/network-settings.ts";
 import type { ClusterSpec, ResolvedSpec } from "../model/spec.ts";
 import { settingRows, storageOptions } from "../model/spec.ts";
 import { withSpec } from "../model/spec-values.ts";
+import { unreadChangeWarnings } from "./changes.ts";
 import type { ResolveContext } from "./resolve.ts";
 import { droppedItemWarnings, resolveSpec } from "./resolve.ts";
 
@@ -259,4 +260,11 @@ test("a setting that a format 1 release would ignore raises the format", async (
     expect(await formatWith(flags), flags).toBe(2);
   expect(formatOf({ ...released, joinedControlPlane: { address: "192.0.2.1" } })).toBe(2);
   expect(formatOf({ ...released, worker: {} as ClusterFile["worker"] })).toBe(2);
+});
+
+test("a new value for a disabled add-on gets a warning", async () => {
+  const before = await up("--disable gateway,console");
+  expect(unreadChangeWarnings(before, await up("--gateway-api --registry", before))).toEqual([
+    '{gateway.installCRDs} has no effect, because the add-on gateway is disabled: add {addons.disable}="console"',
+  ]);
 });

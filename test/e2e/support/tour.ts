@@ -28,13 +28,11 @@ export async function followTour(blocks: readonly Block[]): Promise<void> {
       machine_state | diff /tmp/before -
       [ -z "$(find /sys/fs/cgroup -maxdepth 2 -name "*$ID*" 2>/dev/null)" ]`),
   ];
-  const inTerminal = (_: string, command: string, name: string): string =>
-    `terminal ${command.startsWith("kubectl") ? "KUBECONFIG=$KUBECONFIG " : ""}${command}; started ${name}`;
   await followAlone(
     all.map((block) => ({
       ...block,
       test: "alone",
-      text: block.text.replace(IN_TERMINAL, inTerminal),
+      text: block.text.replace(IN_TERMINAL, "terminal $1; started $2"),
     })),
   );
 }
