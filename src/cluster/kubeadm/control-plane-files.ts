@@ -33,13 +33,12 @@ async function manifestFiles(host: ControlPlaneHost, root: string): Promise<Node
     // As with kubeadm, an external etcd has no pod.
     if (component === "etcd" && cluster.etcd) continue;
     const pod = await patches.apply(component, staticPodManifest(component, host, hasDirectory));
-    // A node cannot start without the API.
-    const isRequired = component === "etcd" || component === "kube-apiserver";
     files.push({
       path: manifestFile(component),
       text: encodeYaml(pod),
       mode: 0o600,
-      kind: isRequired ? "setting" : "removable",
+      // A default in place of a manifest that was moved away could name other data, or no encryption.
+      kind: "removable",
       variables: [host.address, releaseOf(versionOf(cluster))],
     });
   }
