@@ -16,6 +16,7 @@ export class Summary {
   #hasVolumes = false;
   /** Names of all PersistentVolumes, and of those with a directory in the data directory. */
   readonly #volumes: string[] = [];
+  #hasIsolatedNodes = false;
   readonly #local = new Set<string>();
 
   /** Counts the parts while passing them on. */
@@ -27,6 +28,7 @@ export class Summary {
           part.hasVolumes,
           `${storePrefixOf(part.cluster)}persistentvolumes/`,
         ];
+      if (part.type === "header") this.#hasIsolatedNodes = part.cluster.isolateNodes === true;
       if (part.type === "entry" && part.kind === "directory") {
         const [, name] = volumeDir.exec(Buffer.from(part.path).toString()) ?? [];
         if (name) this.#local.add(volumeNameOf(name));
@@ -46,8 +48,9 @@ export class Summary {
 
   #externalVolumes(): string[] {
     const names = this.#volumes.filter((name) => !this.#local.has(name));
-    const where =
-      "it is outside this data directory, such as on a joined machine or with a CSI driver";
+    const where = this.#hasIsolatedNodes
+      ? "it is outside the provisioner's default directory. Unless it is in a mount of the machine, 'down --purge' deletes it, and a restored volume is empty"
+      : "it is outside this data directory, such as on a joined machine or with a CSI driver";
     return names.length > 0
       ? [
           `The data of ${plural(names.length, "volume")} is not in the backup, because ${where}: ${abbreviateList(names)}.`,

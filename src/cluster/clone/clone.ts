@@ -47,10 +47,11 @@ function noteOutsideVolumes(
     nodeHomes(clone, cluster).flatMap((home) => tryReadDir(volumesDirOf(home)).map(volumeNameOf)),
   );
   const outside = names.filter((name) => !copied.has(name));
+  const outcome = cluster.isolateNodes
+    ? "is outside the provisioner's default directory and was not copied; a volume on a node starts empty, and one on a server is shared by both clusters"
+    : "is not in the source's directory and was not copied; pods of both clusters may write to it";
   if (outside.length > 0)
-    note(
-      `The data of ${plural(outside.length, "volume")} is not in the source's directory and was not copied; pods of both clusters may write to it: ${outside.join(", ")}.`,
-    );
+    note(`The data of ${plural(outside.length, "volume")} ${outcome}: ${outside.join(", ")}.`);
 }
 
 /** Returns a description of what was copied. */
