@@ -19,16 +19,23 @@ export interface Manifest {
   container: core.Container;
 }
 
-/** A path that no hostPath volume has is the node's. */
-export function nodePathOf({ pod, container }: Manifest, path: string): string {
-  const absolute = resolve("/", container.workingDir ?? "", path);
+const absolutePathOf = ({ workingDir = "" }: core.Container, path: string): string =>
+  resolve("/", workingDir, path);
+
+/** Undefined if no hostPath volume has the container's path. */
+function hostPathOf({ pod, container }: Manifest, path: string): string | undefined {
+  const absolute = absolutePathOf(container, path);
   const [mount] = (container.volumeMounts ?? [])
     .filter(({ mountPath }) => isWithin(absolute, resolve(mountPath)))
     .sort((a, b) => b.mountPath.length - a.mountPath.length);
   const source = pod.spec.volumes?.find(({ name }) => name === mount?.name)?.hostPath?.path;
-  if (!mount || source === undefined) return absolute;
+  if (!mount || source === undefined) return undefined;
   return join(source, mount.subPath ?? "", relative(mount.mountPath, absolute));
 }
+
+/** A path that no hostPath volume has is the node's. */
+export const nodePathOf = (manifest: Manifest, path: string): string =>
+  hostPathOf(manifest, path) ?? absolutePathOf(manifest.container, path);
 
 /** Expands $(NAME) as the kubelet does. A static pod has no variables from API objects. */
 function commandLineOf(container: core.Container, host: ControlPlaneHost): string[] {
@@ -67,6 +74,10 @@ export class ManifestArguments extends Arguments {
   /** Where this process finds a path of the container. */
   pathOf(path: string): string {
     return nodePathOf(this.#manifest, path);
+  }
+
+  isInHostPath(path: string): boolean {
+    return hostPathOf(this.#manifest, path) !== undefined;
   }
 
   takePath(flag: string): string | undefined {

@@ -9,6 +9,7 @@ import { publishMember } from "../../store/member/publish.ts";
 import { storeOptions } from "../../store/member/settings.ts";
 import type { Store } from "../../store/mod.ts";
 import { flagOf } from "../kubeadm/command-line.ts";
+import { ETCD_DATA_DIR } from "../kubeadm/documents.ts";
 import type { ManifestArguments } from "./manifest-arguments.ts";
 
 const log = logger("etcd");
@@ -31,9 +32,12 @@ function takeUrls(args: ManifestArguments, flag: string): ListenUrl[] {
 
 /** The node's directory that the manifest gives etcd. */
 export function takeDataDir(args: ManifestArguments): string {
-  const path = args.takePath("data-dir");
+  const path = args.take("data-dir");
   if (!path) throw new UsageError("--data-dir is required");
-  return path;
+  // Upstream's etcd would start without data, in its container's own file system.
+  if (path !== ETCD_DATA_DIR && !args.isInHostPath(path))
+    throw new UsageError(`--data-dir ${path} is in no hostPath volume of the pod: mount it`);
+  return args.pathOf(path);
 }
 
 function takeTls(args: ManifestArguments): TlsServerOptions | undefined {

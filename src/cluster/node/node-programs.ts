@@ -43,6 +43,9 @@ case "\${0##*/} \${words% }" in
     [ -p ${REBOOT_FIFO} ] && echo 1<>${REBOOT_FIFO} ;;
   "systemctl poweroff" | "systemctl halt" | "poweroff " | "halt " | "shutdown now")
     [ -p ${REBOOT_FIFO} ] && : >${shellQuote(stopped)} && echo 1<>${REBOOT_FIFO} ;;
+  "systemctl cat kubelet")
+    echo "# This node has no unit files. In a kind cluster, the kubelet reads:"
+    printf '# %s\\n' /var/lib/kubelet/config.yaml /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/kubernetes/kubelet.conf ;;
   "systemctl daemon-reload" | "systemctl enable kubelet") ;;
   "systemctl start kubelet" | "systemctl stop kubelet" | "systemctl restart kubelet")
     kubelet "\${words%% *}" >/dev/null ;;
@@ -86,6 +89,8 @@ function programsOf(dir: DataDir, cluster: ClusterFile, home: NodeHome): Map<str
   for (const name of cluster.kindAddons && home.index === 0 ? ["etcdctl", "etcdutl"] : [])
     if (!machineHas(name))
       programs.set(`/usr/local/bin/${name}`, wrapper(selfCommand("etcd-tool")));
+  // `service kubelet VERB` runs this where there is no systemd.
+  programs.set("/etc/init.d/kubelet", '#!/bin/sh\nexec systemctl "$1" kubelet\n');
   return programs;
 }
 

@@ -5,7 +5,9 @@ kubectl delete service early
 kubectl create deployment late --image=box:1 -- /busybox sh -c 'trap exit TERM; /busybox sleep 9999 & wait'
 kubectl rollout status deployment/late
 on $PLANE "etcdutl snapshot restore /root/running.db --data-dir /var/lib/other
-  sed -i 's|path: /var/lib/etcd$|path: /var/lib/other|' $MANIFESTS/etcd.yaml"
+  sed -i 's|dir=/var/lib/etcd|dir=/var/lib/other|' $MANIFESTS/etcd.yaml"
+eventually prints 'is in no hostPath volume' on $PLANE journalctl
+on $PLANE "sed -i 's|dir=/var/lib/other|dir=/var/lib/etcd|; s|path: /var/lib/etcd$|path: /var/lib/other|' $MANIFESTS/etcd.yaml"
 eventually prints NotFound kubectl get deployment late
 eventually fails prints late- on $WORKER 'crictl pods --state ready'
 eventually in_web timeout 2 /busybox wget -qO- http://early/hostname
