@@ -35,9 +35,9 @@ export async function openClusterEncryption(
   if (!path) return undefined;
   const { Encryption } = await import("../../apiserver/encryption/mod.ts");
   return Encryption.open({ path, reload: false }).catch((error: Error) => {
-    throw new UsageError(
-      `the cluster's encryption configuration ${path} can't be used: ${error.message}`,
-    );
+    const message = `the cluster's encryption configuration ${path} can't be used: ${error.message}`;
+    const original = readManifestEdits(dataDir, "kube-apiserver")?.encryptionConfig;
+    throw new UsageError(original ? message.replaceAll(path, `${original} of the control plane node`) : message);
   });
 }
 

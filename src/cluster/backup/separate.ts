@@ -8,7 +8,7 @@ import { MACHINE_ADDRESS_ANNOTATION, MACHINE_LABEL } from "../../api/rules/node-
 import { volumeAnnotations } from "../../api/rules/volumes.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
-import { localPathVolumes } from "../../provisioner/volume-types.ts";
+import { LOCAL_PATH_ROOT, localPathVolumes } from "../../provisioner/volume-types.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { jsonOf } from "./renumber.ts";
 import { relativeKeyOf, type StoredObject } from "./state.ts";
@@ -43,11 +43,13 @@ export const ownProvisioners = ({ isolateNodes, kindAddons }: ClusterFile): stri
     : [LOCAL_PROVISIONER];
 
 /** Sets the Retain policy, except on the volumes of `provisioners`. */
-function retainedVolume(
+export function retainedVolume(
   volume: core.PersistentVolume,
   provisioners: readonly string[],
 ): core.PersistentVolume | undefined {
-  const isOwn = provisioners.includes(
+  // local-path-config may name a directory that is not copied, such as a mount of the machine.
+  const isElsewhere = volume.spec.hostPath?.path.startsWith(`${LOCAL_PATH_ROOT}/`) === false;
+  const isOwn = !isElsewhere && provisioners.includes(
     volume.metadata.annotations?.[volumeAnnotations.provisionedBy] ?? "",
   );
   if (isOwn || volume.spec.persistentVolumeReclaimPolicy === "Retain") return undefined;
