@@ -37,7 +37,9 @@ export async function openClusterEncryption(
   return Encryption.open({ path, reload: false }).catch((error: Error) => {
     const message = `the cluster's encryption configuration ${path} can't be used: ${error.message}`;
     const original = readManifestEdits(dataDir, "kube-apiserver")?.encryptionConfig;
-    throw new UsageError(original ? message.replaceAll(path, `${original} of the control plane node`) : message);
+    throw new UsageError(
+      original ? message.replaceAll(path, `${original} of the control plane node`) : message,
+    );
   });
 }
 

@@ -49,9 +49,9 @@ export function retainedVolume(
 ): core.PersistentVolume | undefined {
   // local-path-config may name a directory that is not copied, such as a mount of the machine.
   const isElsewhere = volume.spec.hostPath?.path.startsWith(`${LOCAL_PATH_ROOT}/`) === false;
-  const isOwn = !isElsewhere && provisioners.includes(
-    volume.metadata.annotations?.[volumeAnnotations.provisionedBy] ?? "",
-  );
+  const isOwn =
+    !isElsewhere &&
+    provisioners.includes(volume.metadata.annotations?.[volumeAnnotations.provisionedBy] ?? "");
   if (isOwn || volume.spec.persistentVolumeReclaimPolicy === "Retain") return undefined;
   return { ...volume, spec: { ...volume.spec, persistentVolumeReclaimPolicy: "Retain" } };
 }

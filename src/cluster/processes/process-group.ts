@@ -284,11 +284,11 @@ export class ProcessGroup {
 
   #spawn(index: number): Child {
     const { dir, command, commandPrefix, runDir, logFile, verbosity, prepare } = this.#options;
-    const prefix = commandPrefix(index);
     mkdirSync(runDir(index), { recursive: true, mode: 0o711 });
     const settings = this.#settings(index);
     writeAtomic(settings.file, settings.text, 0o600);
     prepare(index);
+    const prefix = commandPrefix(index);
     const file = dir.file(logFile(index));
     const process = launch({
       dir,
@@ -371,8 +371,9 @@ export class ProcessGroup {
 
   #restartAfter(index: number, delay: number): void {
     const restart = (): void => {
-      this.#stoppedHosts.delete(index);
       try {
+        // While the host is off, this throws before any file is written.
+        if (this.#stoppedHosts.delete(index)) this.#options.commandPrefix(index);
         this.#spawn(index);
       } catch (error) {
         // For example, the disk is full or file descriptors ran out.

@@ -54,7 +54,8 @@ async function waitForApi({ group, progress }: StartupContext, plane: ControlPla
     const problem = await apiProblem(plane);
     if (!problem) return true;
     const [row] = await absentRows(plane);
-    const delay = row?.absence === "failed" ? reportDelays.failed : reportDelays.other;
+    const needsRepair = row?.absence === "failed" || row?.absence === "removed";
+    const delay = needsRepair ? reportDelays.failed : reportDelays.other;
     const took = performance.now() - began;
     const note = row?.message || problem;
     if (took < delay || note === reported) return false;

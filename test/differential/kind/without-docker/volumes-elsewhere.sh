@@ -6,6 +6,6 @@ metadata: { name: elsewhere }
 spec: { accessModes: [ReadWriteOnce], capacity: { storage: 1Mi }, hostPath: { path: /opt/data } }
 END
 prints "'down --purge' deletes it.*elsewhere" kubun backup saved --name kind --volumes
-prints 'starts empty.*elsewhere' kubun clone kind copy
+KUBECONFIG=$HOME/copy prints 'starts empty.*elsewhere' kubun clone kind copy
 kubun down --purge --name copy
 kubectl delete persistentvolume elsewhere
