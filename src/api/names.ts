@@ -1,7 +1,6 @@
 // Validates names and label values (k8s.io/apimachinery/pkg/util/validation). Each function returns
 // upstream's error messages, or none for a valid value.
 
-import { Buffer } from "../platform/buffer.ts";
 import { memo } from "./memo.ts";
 
 const regexError = (message: string, regex: string, ...examples: string[]) =>
@@ -20,7 +19,9 @@ const labelValuePattern = anchored(LABEL_VALUE_REGEX);
 const rfc1035Pattern = anchored("[a-z]([-a-z0-9]*[a-z0-9])?");
 
 const tooLong = (limit: number, unit = "characters") => `must be no more than ${limit} ${unit}`;
-const bytes = (text: string) => (text.length < 22 ? text.length : Buffer.byteLength(text));
+/** Without Buffer, which the console's page lacks. */
+const bytes = (text: string): number =>
+  text.length < 22 || /^[ -~]*$/.test(text) ? text.length : new TextEncoder().encode(text).length;
 
 /** A DNS label: at most 63 characters (RFC 1123). */
 export function dns1123Label(text: string): string[] {

@@ -8,6 +8,7 @@ import {
   BACKEND_UNREACHABLE,
   type BackendReport,
   formatBackendReport,
+  WARNING_RESOLVED,
 } from "../api/rules/backend-events.ts";
 import { SERVICE_NAME_LABEL } from "../api/rules/well-known.ts";
 import { isConflict, isNotFound } from "../api/status.ts";
@@ -61,7 +62,7 @@ export class Publisher {
    * changed.
    */
   readonly #applied = new Map<string, { desired: object; result: KubeObject; at: number }>();
-  #warned = new Set<string>();
+  #warned = new Map<string, Plan["warnings"][number]>();
 
   constructor(options: PublisherOptions) {
     this.#options = options;
@@ -139,13 +140,22 @@ export class Publisher {
   }
 
   #warn({ warnings }: Plan): void {
-    const warned = new Set<string>();
-    for (const { collection, object, reason, message } of warnings) {
+    const warned = new Map<string, Plan["warnings"][number]>();
+    for (const warning of warnings) {
+      const { collection, object, reason, message } = warning;
       const id = `${object.metadata.uid} ${message}`;
       if (!this.#warned.has(id) && !warned.has(id))
         this.#events.event(referenceTo(object, collection), "Warning", reason, message);
-      warned.add(id);
+      warned.set(id, warning);
     }
+    for (const [id, { collection, object, message }] of this.#warned)
+      if (!warned.has(id))
+        this.#recoveries.event(
+          referenceTo(object, collection),
+          "Normal",
+          WARNING_RESOLVED,
+          `No longer applies: ${message}`,
+        );
     this.#warned = warned;
   }
 

@@ -57,7 +57,7 @@ const faults: Readonly<Record<string, Fault>> = {
     sentence: /Service site has no port 81/,
   },
   "a wrong selector": {
-    edit: ["selector: { app: site }", "selector: { app: sight }"],
+    edit: ["selector: { app: site }", "selector: { app: sight-with-a-very-long-label-value }"],
     status: 503,
     link: "Service site to Pods",
     sentence: /no pod has the labels app=sight/,
@@ -73,6 +73,12 @@ const faults: Readonly<Record<string, Fault>> = {
     status: 503,
     link: "Service site to Deployment site",
     sentence: /no selected pod has a port named "web"/,
+  },
+  "a UDP port": {
+    edit: ["targetPort: http", "targetPort: 8080, protocol: UDP"],
+    status: 503,
+    link: "Ingress site to Service site",
+    sentence: /port 80/,
   },
   "a wrong Secret key": {
     edit: secretKey("pasword"),
@@ -222,6 +228,15 @@ describe.skipIf(lacks("chromium"))("the diagram of examples/site", () => {
     expect(await causesOn(page)).toEqual([]);
     expect(await kubectl("logs deployment/site")).toContain("serving on port 8080");
     await keepPicture("sound");
+    await userOf(page).navigate("#/applications");
+    await page.waitForText("Ingress in default");
+    await marksAre();
+    await userOf(page).navigate(VIEW);
+  });
+
+  test("reach takes a workload in place of a pod", async () => {
+    const args = ["reach", "deployment/site", "deploy/site:http", `--data-dir=${cluster.dataDir}`];
+    expect((await cluster.kubun(args)).stdout).toStartWith("deployment/site may reach");
   });
 
   test("the arrow keys follow the links, and Enter opens an object", async () => {

@@ -2,6 +2,8 @@
 
 export const BACKEND_UNREACHABLE = "BackendUnreachable";
 export const BACKEND_REACHABLE = "BackendReachable";
+/** Repeats the message of a warning about an Ingress or route that no longer applies. */
+export const WARNING_RESOLVED = "Resolved";
 
 export interface BackendReport {
   /** "namespace/name" */

@@ -36,13 +36,17 @@ test("an endpoint is reported although another one takes the retry", async () =>
   expect(reports).toEqual([expect.stringContaining(`:${port}: connection refused`)]);
 });
 
-test("a backend that flaps is reported as failed and as recovered, once each", async () => {
+test("a backend that flaps counts as failing until the minute is over", async () => {
   let response = "";
-  const { reports, visit } = await monitored([
+  const { reports, clock, visit } = await monitored([
     await rawServer((_, socket) => socket.write(response)),
   ]);
-  for (response of ["SSH-2.0\r\n\r\n", OK, "SSH-2.0\r\n\r\n", OK]) await visit();
-  expect(reports).toEqual([expect.stringMatching(/^Failed/), expect.stringMatching(/^Reached/)]);
+  const verbs = (): string => reports.map((report) => report.split(" ")[0]).join(" ");
+  for (let i = 0; i < 5; i++) for (response of ["SSH-2.0\r\n\r\n", OK]) await visit();
+  expect(verbs()).toBe("Failed Reached Failed Reached Failed");
+  clock.now = 60_000;
+  await visit();
+  expect(verbs()).toEndWith("Reached");
 });
 
 test("a Service without endpoints is reported", async () => {

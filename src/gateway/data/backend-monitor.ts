@@ -1,25 +1,30 @@
 // Reports the backends that fail, and those that respond again, at a limited rate.
 import type { BackendReport } from "../../api/rules/backend-events.ts";
+import { LruCache } from "../../platform/lru-cache.ts";
 import type { Origin } from "../../rpc/proxy/origin.ts";
 import type { Backend, RuleSource } from "../model/table.ts";
 
-/** Milliseconds between two reports of failures, for one route and address. */
+/** Milliseconds between two reports of a lasting failure, for one route and address. */
 const REPORT_INTERVAL = 60_000;
+/** A backend that fails more often in that time counts as failing until the time is over. */
+const MAX_RECOVERIES = 2;
+const MAX_BACKENDS = 4096;
 /** An error can quote the backend's response. */
 const MAX_CAUSE_LENGTH = 200;
 
 interface Failure {
   readonly reportedAt: number;
+  recoveries: number;
   hasRecovered: boolean;
 }
 
 type Reporter = (source: RuleSource, report: BackendReport) => void;
 
-const routeKey = ({ kind, namespace, name }: RuleSource): string => `${kind}/${namespace}/${name}`;
+const keyOf = ({ kind, namespace, name }: RuleSource, service: string, address = ""): string =>
+  `${kind}/${namespace}/${name} ${service} ${address}`;
 
 export class BackendMonitor {
-  /** By route. They are forgotten together with their endpoint. */
-  readonly #failures = new WeakMap<Origin | Backend, Map<string, Failure>>();
+  readonly #failures = new LruCache<Failure>(MAX_BACKENDS);
   readonly #report: Reporter;
   readonly #now: () => number;
 
@@ -31,20 +36,32 @@ export class BackendMonitor {
 
   /** @param origin undefined if the backend has no endpoint */
   failed(source: RuleSource, backend: Backend, origin: Origin | undefined, error: Error): void {
-    const byRoute = this.#failures.get(origin ?? backend) ?? new Map<string, Failure>();
-    const last = byRoute.get(routeKey(source));
-    if (last && this.#now() - last.reportedAt < REPORT_INTERVAL) return;
-    byRoute.set(routeKey(source), { reportedAt: this.#now(), hasRecovered: false });
-    this.#failures.set(origin ?? backend, byRoute);
+    const key = keyOf(source, backend.service, origin?.address);
+    const last = this.#failures.get(key);
+    if (!last || !this.#isRecent(last))
+      this.#failures.set(key, { reportedAt: this.#now(), recoveries: 0, hasRecovered: false });
+    else if (last.hasRecovered) last.hasRecovered = false;
+    else return;
     const address = origin?.address;
     const cause = error.message.replace(`dial tcp ${address}: `, "").slice(0, MAX_CAUSE_LENGTH);
-    this.#report(source, { service: backend.service, address, cause });
+    const overTls = origin?.scheme === "https" ? " (with TLS)" : "";
+    this.#report(source, { service: backend.service, address, cause: cause + overTls });
   }
 
   responded(source: RuleSource, { service }: Backend, origin: Origin): void {
-    const last = this.#failures.get(origin)?.get(routeKey(source));
-    if (!last || last.hasRecovered) return;
+    if (this.#failures.size === 0) return;
+    const key = keyOf(source, service, origin.address);
+    const last = this.#failures.get(key);
+    if (!last) return;
+    if (!this.#isRecent(last)) this.#failures.delete(key);
+    else if (last.recoveries >= MAX_RECOVERIES) return;
+    if (last.hasRecovered) return;
     last.hasRecovered = true;
+    last.recoveries++;
     this.#report(source, { service, address: origin.address });
+  }
+
+  #isRecent({ reportedAt }: Failure): boolean {
+    return this.#now() - reportedAt < REPORT_INTERVAL;
   }
 }

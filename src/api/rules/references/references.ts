@@ -51,6 +51,7 @@ export function valuesAt(root: unknown, path: string): Found[] {
         else
           next.push(...value.map((item, i) => ({ field: `${field}[${i}]`, value: item, parent })));
       }
+    if (next.length === 0) return next;
     level = next;
   }
   return level;

@@ -1,7 +1,7 @@
 // Reads what the diagram of applications is made of.
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
-import { BACKEND_REACHABLE } from "../../../api/rules/backend-events.ts";
+import { FIELD_MANAGER } from "../../../api/rules/ingress-classes.ts";
 import { isNetworkPolicyKind } from "../../../api/rules/proxy-mode.ts";
 import { dataOf, idOf, idOfRef } from "../../../api/rules/references/objects.ts";
 import { referencesOf } from "../../../api/rules/references/references.ts";
@@ -58,7 +58,7 @@ const groupKind = ({ group, kind }: Kind): string => `${group}/${kind}`;
 export const sourcesOf = (kinds: readonly Kind[], namespace: string): Source[] =>
   kinds.flatMap((kind): Source[] => {
     if (kind.id === "events")
-      return ["type=Warning", `reason=${BACKEND_REACHABLE}`].map((fieldSelector) => ({
+      return ["type=Warning", `type=Normal,source=${FIELD_MANAGER}`].map((fieldSelector) => ({
         kind,
         namespace,
         fieldSelector,

@@ -1,5 +1,6 @@
 /** @jsxImportSource preact */
 // The causes of a diagnosis, and what it could not read.
+import { hasLocalSession } from "../client/api.ts";
 import type { Diagnosis } from "../client/applications.ts";
 import type { Cause } from "../model/applications/diagram.ts";
 import { titleOf } from "../model/kind.ts";
@@ -55,7 +56,13 @@ export function Unread({ of: { listings, policyProblem, snapshot } }: { of: Diag
       <p>
         Problems with these are not shown.{" "}
         {snapshot.namespace ? "Choose another namespace" : "Choose a namespace that you can access"}
-        , or run <code>kubun console</code> to sign in with your kubeconfig.
+        {hasLocalSession() ? (
+          "."
+        ) : (
+          <>
+            , or run <code>kubun console</code> to sign in with your kubeconfig.
+          </>
+        )}
       </p>
       <small>{example.message}</small>
     </div>

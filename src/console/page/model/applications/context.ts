@@ -107,13 +107,9 @@ export class Context {
   }
 }
 
-const faultLabels: Partial<Record<Fault["type"], string>> = {
-  object: "Not found",
-  port: "Wrong port",
-};
-
 /** Marks a fault of a reference. All references that have the same fault share one cause. */
 export function markFault(arrow: Arrow, { type, message }: Fault, tone: Problem["tone"]): void {
-  const label = faultLabels[type] ?? "Missing key";
+  const label =
+    type === "port" ? "Wrong port" : `Missing ${type === "object" ? arrow.to.ref.kind : "key"}`;
   mark(arrow, { tone, label, message, cause: `${arrow.to.id} ${message}` });
 }

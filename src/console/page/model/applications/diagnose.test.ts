@@ -208,3 +208,20 @@ test("the proxy's failure counts until it recovers, expires or loses its endpoin
   expect(count(failure(80, 100))).toBe(0);
   expect(count(failure(81, 990))).toBe(0);
 });
+
+test("a backend without weight is only a warning, unless its rule has no other", () => {
+  const failuresWith = (weight: number): string[] => {
+    const backendRefs = [
+      { name: "a", port: 80, weight },
+      { name: "idle", port: 80, weight: 0 },
+    ];
+    const spec = { parentRefs: [{ name: "g" }], rules: [{ backendRefs }] };
+    const route = object("gateway.networking.k8s.io/v1", "HTTPRoute", "r", { spec });
+    const diagram = diagnose(
+      snapshotOf([route, ...app("a"), ...app("idle", podSpec(), running, 0)]),
+    );
+    return causesOf(diagram).flatMap(({ tone, label }) => (tone === "bad" ? label : []));
+  };
+  expect(failuresWith(1)).toEqual([]);
+  expect(failuresWith(0)).toEqual(["No backend"]);
+});

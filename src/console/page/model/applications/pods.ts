@@ -52,6 +52,13 @@ export function podProblem(context: Context, pod: core.Pod): Finding | undefined
   const hasFailed = health.tone === "bad" || warnings.length > 0;
   if (isRecent && !hasFailed && !health.detail) return undefined;
   const [failure] = containerFailures(pod, now);
+  const init = pod.status?.initContainerStatuses?.findLast(({ state }) => state?.running);
+  if (!failure && init && label.startsWith("Init:"))
+    return {
+      tone: "busy",
+      label: "Initializing",
+      message: `Init container ${init.name} has not finished`,
+    };
   return {
     tone: hasFailed && label !== "Restarted" ? "bad" : "busy",
     label,

@@ -1,6 +1,7 @@
 // Adds Ingresses, Gateways and their routes to the diagram.
 import type * as networking from "../../../../api/gen/networking/v1.ts";
 import type { KubeObject } from "../../../../api/object.ts";
+import { WARNING_RESOLVED } from "../../../../api/rules/backend-events.ts";
 import {
   classNameOf,
   ingressFilter,
@@ -10,8 +11,9 @@ import { idOfRef, refOf, titleOf } from "../../../../api/rules/references/object
 import { textsAt, valuesAt } from "../../../../api/rules/references/references.ts";
 import { type Condition, conditionOf } from "../health.ts";
 import { type Context, markFault } from "./context.ts";
-import { type Box, connect, type Finding, mark, problemsAt } from "./diagram.ts";
+import { type Arrow, type Box, connect, type Finding, mark, problemsAt } from "./diagram.ts";
 import { INGRESS_CLASS, objectsOf } from "./snapshot.ts";
+import { hasNoWeight } from "./traffic.ts";
 
 const MAX_HOSTS = 3;
 
@@ -31,16 +33,59 @@ function describeHosts(object: KubeObject): string {
   return hosts.slice(0, MAX_HOSTS).join(", ") + more;
 }
 
-/** An Event outlives its cause, so it counts only while the annotation that it names is there. */
-function markRestriction(context: Context, object: KubeObject, box: Box): void {
-  const annotations = Object.keys(object.metadata.annotations ?? {});
-  const event = context
-    .eventsOf(object)
-    .find(
-      ({ reason, message }) =>
-        reason === "UnenforcedRestriction" && annotations.some((key) => message?.includes(key)),
+/** The warnings of kubun's controller that keep requests from their backend, or may do so. */
+const warningTones: Readonly<Record<string, Finding["tone"]>> = {
+  InvalidBackend: "bad",
+  InvalidPath: "bad",
+  UnenforcedRestriction: "bad",
+  InvalidAnnotation: "busy",
+  InvalidCertificate: "busy",
+  LiteralPath: "busy",
+  PathConflict: "busy",
+};
+
+/** The kind of object that a warning is about. The graph of references may have marked it. */
+const warningTargets: Readonly<Record<string, string>> = {
+  InvalidBackend: "Service",
+  InvalidCertificate: "Secret",
+};
+
+const arrowNamedIn = (message: string, arrows: readonly Arrow[]): Arrow | undefined =>
+  arrows.find(({ to }) => message.split(/[^\w.-]/).includes(to.ref.name));
+
+function markWarnings(context: Context, object: KubeObject, box: Box): void {
+  const events = context.eventsOf(object);
+  const resolutions = events.filter(({ reason }) => reason === WARNING_RESOLVED);
+  for (const { reason = "", message: text = "", lastTimestamp = "" } of events) {
+    const message = text.replace("(combined from similar events): ", "");
+    const tone = message.startsWith("Responding with 503") ? "bad" : warningTones[reason];
+    const isResolved = resolutions.some(
+      (each) => each.message?.endsWith(message) && (each.lastTimestamp ?? "") >= lastTimestamp,
     );
-  if (event) mark(box, { tone: "bad", label: "Refused", message: firstSentence(event.message!) });
+    if (!tone || isResolved) continue;
+    const arrows = [...box.arrows.values()].filter(
+      ({ to }) => to.ref.kind === warningTargets[reason],
+    );
+    const arrow = arrowNamedIn(message, arrows);
+    if (!arrow?.problems.length)
+      mark(arrow ?? box, { tone, label: reason, message: firstSentence(message) });
+  }
+}
+
+/** A rule of a route responds with 500 unless it has a backend with a weight, or a redirect. */
+function markEmptyRules(route: KubeObject, box: Box): void {
+  for (const { field, value: rule } of valuesAt(route, "spec.rules")) {
+    const responds =
+      valuesAt(rule, "backendRefs").some(
+        ({ value }) => (value as { weight?: number }).weight !== 0,
+      ) || valuesAt(rule, "filters.requestRedirect|extensionRef").length > 0;
+    if (!responds)
+      mark(box, {
+        tone: "bad",
+        label: "No backend",
+        message: `${field} has no backend with a weight above 0`,
+      });
+  }
 }
 
 function addWithReferences(context: Context, object: KubeObject): Box {
@@ -52,9 +97,11 @@ function addWithReferences(context: Context, object: KubeObject): Box {
     const arrow = connect(box, context.targetBox(link), {
       carriesTraffic: target.kind === "Service",
     });
-    for (const fault of faults) markFault(arrow, fault, need === "extra" ? "busy" : "bad");
+    const mayWork =
+      need === "extra" ? !conditionOf(object, "Programmed", "False") : hasNoWeight(link);
+    for (const fault of faults) markFault(arrow, fault, mayWork ? "busy" : "bad");
   }
-  markRestriction(context, object, box);
+  markWarnings(context, object, box);
   const { deletionTimestamp, finalizers = [] } = object.metadata;
   if (deletionTimestamp) {
     const message = `It is being deleted, and waits for ${finalizers.join(", ")}`;
@@ -96,13 +143,19 @@ export function addGateway(context: Context, gateway: KubeObject): void {
   const box = addWithReferences(context, gateway);
   const failed =
     conditionOf(gateway, "Programmed", "False") ?? conditionOf(gateway, "Programmed", "Unknown");
+  const ofListener = valuesAt(gateway, "status.listeners.conditions")
+    .map(({ value }) => value as Condition)
+    .find(
+      ({ type, status }) => status === "False" && (type === "ResolvedRefs" || type === "Accepted"),
+    );
   if (failed && problemsAt(box).length === 0)
-    mark(box, conditionProblem(`${titleOf(box.ref)} is not programmed`, failed));
+    mark(box, conditionProblem(`${titleOf(box.ref)} is not programmed`, ofListener ?? failed));
 }
 
 /** The Gateways must have been added. */
 export function addRoute(context: Context, route: KubeObject): void {
   const box = addWithReferences(context, route);
+  markEmptyRules(route, box);
   const links = context.linksFrom(route);
   const statuses = valuesAt(route, "status.parents").map(({ value }) => value as ParentStatus);
   const parents = links.filter(({ field }) => field.startsWith("spec.parentRefs"));
@@ -132,7 +185,6 @@ export function addRoute(context: Context, route: KubeObject): void {
     .flatMap(({ conditions = [] }) => conditions)
     .find(({ type, status }) => type === "ResolvedRefs" && status === "False");
   if (!unresolved || backends.some(({ problems }) => problems.length > 0)) return;
-  const words = unresolved.message?.split(/[^\w-]/) ?? [];
-  const named = backends.find(({ to }) => words.includes(to.ref.name));
+  const named = arrowNamedIn(unresolved.message ?? "", backends);
   mark(named ?? box, conditionProblem("A backend is refused", unresolved));
 }

@@ -20,8 +20,15 @@ const describe = ({ spec: { externalName, ports = [] } }: core.Service): string 
     .map(({ port, targetPort = port }) => (port === targetPort ? port : `${port}→${targetPort}`))
     .join(", ");
 
+/** They lead to components, which need not be pods. */
+const componentServices: readonly string[] = [
+  "default/kubernetes",
+  "kube-system/kube-controller-manager",
+  "kube-system/kube-scheduler",
+];
+
 const isBuiltIn = (service: core.Service): boolean =>
-  keyOf(service) === "default/kubernetes" ||
+  componentServices.includes(keyOf(service)) ||
   service.metadata.labels?.[GATEWAY_SERVICE_LABEL] !== undefined;
 
 /** Without a route, a Service may be idle on purpose, like that of a standby. */
@@ -45,7 +52,7 @@ function portProblems(
     const portName = port.name ?? "";
     const isCertain =
       fault.type === "port" ||
-      (failure?.portName === portName && failure.message.endsWith("refused"));
+      (failure?.portName === portName && failure.message.includes("connection refused"));
     const isLikely =
       routesTo(context, service, port).length > 0
         ? !selection.objects.flatMap(argumentsOf).includes(String(port.targetPort))

@@ -11,7 +11,7 @@ export interface Snapshot {
    * ConfigMap or a Secret has `data` only if its keys were read.
    */
   readonly objects: ReadonlyMap<string, readonly KubeObject[]>;
-  /** Warnings, and the Ingress proxy's reports of recovered backends. The newest is first. */
+  /** Warnings, and the Ingress proxy's reports of what works again. The newest is first. */
   readonly events: readonly core.Event[];
   readonly blockedPorts: readonly Partial<BlockedPort>[];
   /** Milliseconds since the epoch. */

@@ -8,6 +8,7 @@ import {
 } from "../../../../api/rules/backend-events.ts";
 import { isManagedByGateway } from "../../../../api/rules/ingress-classes.ts";
 import { groupKindOf } from "../../../../api/rules/references/objects.ts";
+import { type Reference, valuesAt } from "../../../../api/rules/references/references.ts";
 import { readyEndpoints } from "../endpoints.ts";
 import { type Context, keyOf } from "./context.ts";
 import type { Finding } from "./diagram.ts";
@@ -22,6 +23,12 @@ export interface TrafficProblem extends Finding {
   readonly portName?: string | undefined;
 }
 
+/** Such a backend of a route gets no requests, like the idle half of a blue-green deployment. */
+export const hasNoWeight = ({ source, field }: Reference): boolean =>
+  valuesAt(source, "spec.rules.backendRefs.weight").some(
+    (weight) => weight.value === 0 && weight.field === `${field}.weight`,
+  );
+
 /** The Ingresses and routes that lead to a Service, or to one of its ports. */
 export const routesTo = (
   context: Context,
@@ -31,6 +38,7 @@ export const routesTo = (
   context
     .linksTo(service)
     .filter((link) => !port || link.port === port.port || link.port === port.name)
+    .filter((link) => !hasNoWeight(link))
     .map(({ source }) => source)
     .filter((source) => [INGRESS, ...routeKinds].includes(groupKindOf(source)));
 
@@ -53,7 +61,7 @@ export function policyProblems(context: Context, service: core.Service): Traffic
     const common = { label: "Blocked", pod: podNamed(context, service, each.pod) };
     if (usesProxy && closedToGateway) {
       const message = `The Ingress proxy at ${gatewayAddress} may not reach port ${port}: ${closedToGateway}`;
-      return [{ ...common, tone: "bad", message, cause: closedToGateway }];
+      return [{ ...common, tone: "bad", message, cause: `${port} ${closedToGateway}` }];
     }
     // A policy often closes one port on purpose, such as that for metrics.
     if (!closedToPods || (routes.length === 0 && closed.size < ports.length)) return [];
@@ -61,7 +69,7 @@ export function policyProblems(context: Context, service: core.Service): Traffic
       ? "Only the pod's own node, which has the Ingress proxy,"
       : "No running pod";
     const message = `${who} may reach port ${port}: ${closedToPods}`;
-    return [{ ...common, tone: "busy", message, cause: closedToPods }];
+    return [{ ...common, tone: "busy", message, cause: `${port} ${closedToPods}` }];
   });
   return problems.sort((a, b) => Number(b.tone === "bad") - Number(a.tone === "bad"));
 }

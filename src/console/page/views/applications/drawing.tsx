@@ -1,6 +1,6 @@
 /** @jsxImportSource preact */
 // One application. The browser wraps its text first, and the measured boxes are then laid out.
-import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { LruCache } from "../../../../platform/lru-cache.ts";
 import type { Arrow, Box } from "../../model/applications/diagram.ts";
 import type { Application } from "../../model/applications/split.ts";
@@ -104,6 +104,14 @@ export function Drawing({ application, namespace, show, onShown }: DrawingProps)
     event.preventDefault();
     focusBox(neighborOf(current, event.key, application));
   };
+  // Placing the boxes does not render their contents again.
+  const contents = useMemo(
+    () =>
+      boxes.map((box, index) => (
+        <BoxContents box={box} namespace={index === 0 ? namespace : boxes[0]!.ref.namespace} />
+      )),
+    [boxes],
+  );
   const marks = Map.groupBy(
     [...arrows.entries()].filter(([, { problems }]) => problems.length > 0),
     ([, { from }]) => from,
@@ -134,7 +142,7 @@ export function Drawing({ application, namespace, show, onShown }: DrawingProps)
             aria-label={boxTitle(box)}
             style={positionAt(layout?.boxes[index])}
           >
-            <BoxContents box={box} namespace={index === 0 ? namespace : boxes[0]!.ref.namespace} />
+            {contents[index]}
           </div>,
           ...(marks.get(box) ?? []).map(([at, arrow]) => (
             <div

@@ -78,9 +78,17 @@ export function layOut(shape: Shape): Layout {
   layout(graph, { disableOptimalOrderHeuristic: isTree });
 
   const columns = new Map([...nodes, ...edges].map(({ x = 0, width = 0 }) => [x, width]));
+  // dagre's size leaves out the arrows that pass above or below all boxes.
+  const points = edges.flatMap((edge) => edge.points!);
+  const shift = points.reduce((most, { y }) => Math.max(most, spacing.marginy! - y), 0);
+  const bottom = points.reduce(
+    (most, { y }) => Math.max(most, y + spacing.marginy!),
+    whole.height!,
+  );
+  for (const each of new Set([...nodes, ...edges, ...points])) each.y = (each.y ?? 0) + shift;
   return {
     width: whole.width!,
-    height: whole.height!,
+    height: bottom + shift,
     boxes: nodes.map(cornerOf),
     arrows: shape.arrows.map(({ from, to }, index) => ({
       ...cornerOf(edges[index]!),

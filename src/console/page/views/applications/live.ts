@@ -29,6 +29,8 @@ async function follow(
     if (!signal.aborted) show(diagnosis);
   };
   await update();
+  // Opening the watches must not delay the first picture.
+  await pause(BATCH_DELAY);
 
   let changed = Promise.withResolvers<void>();
   const mayWatch = sources.length <= maxStreams();

@@ -37,7 +37,7 @@ export function Applications({ query }: { query: URLSearchParams }) {
   );
   const show = query.get("show") ?? undefined;
   const requested = shown.find(({ boxes }) => boxes.some(({ id }) => id === show));
-  const count = pluralize(all.length, "application");
+  const count = all.length > 0 ? pluralize(all.length, "application") : "";
   return (
     <section class="view" aria-labelledby="title">
       <div class="bar">
@@ -55,7 +55,9 @@ export function Applications({ query }: { query: URLSearchParams }) {
       </div>
       {diagnosis && <Unread of={diagnosis} />}
       {diagnosis && <Attention causes={causesOf(diagnosis.diagram)} />}
-      {diagnosis && all.length === 0 && <p class="empty">Found no workload, Service or Ingress.</p>}
+      {diagnosis?.snapshot.objects.has("/Pod") && all.length === 0 && (
+        <p class="empty">Found no workload, Service or Ingress.</p>
+      )}
       <ul class="applications">
         {shown.map((application) => (
           <Drawing
