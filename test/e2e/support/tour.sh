@@ -7,7 +7,7 @@ for directory in ${PATH//:/ }; do cp -sn "$directory"/* ~/system 2>/dev/null || 
 rm -f ~/system/{node,nodejs,npm,npx,bun,kubun}
 echo "Defaults secure_path=$HOME/system" | sudo tee /etc/sudoers.d/zz-path >/dev/null
 PATH=~/.bun/bin:~/system
-trap '[ $? = 0 ] || { tail -n 15 ~/terminals/*; sudo bin/kubun down --data-dir .kubun-local --purge; }' EXIT
+trap '[ $? = 0 ] || sudo bin/kubun down --data-dir .kubun-local --purge' EXIT
 
 # `says NAME PATTERN` waits for a line in the terminal of the command whose last word is NAME.
 says() {
@@ -16,6 +16,7 @@ says() {
     sleep 0.1
   done
   echo "$1 never said: $2"
+  tail -n 20 ~/terminals/"$1"
   return 1
 }
 
