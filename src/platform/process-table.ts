@@ -1,7 +1,6 @@
 // Reads the process table on Linux and on macOS.
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import * as darwin from "./darwin/processes.ts";
-import { logger } from "./log.ts";
 import { isLinux } from "./system.ts";
 
 /** A file of /proc/PID; undefined for a process that is gone. */
@@ -34,14 +33,8 @@ function statFile(pid: number | "self"): string | undefined {
   try {
     return procFile(pid, "stat");
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (code === "EPERM") return undefined;
-    if (code !== "EACCES") throw error;
-    // A passing EACCES has no known cause, so keep what could explain it.
-    const modes = ["/", "/proc"].map((dir) => ifReadable(() => statSync(dir).mode.toString(8)));
-    const text = procFile(pid, "stat");
-    logger("kubun").warn("Reading a process's status was refused once", { err: error, modes });
-    return text;
+    if ((error as NodeJS.ErrnoException).code === "EPERM") return undefined;
+    throw error;
   }
 }
 

@@ -12,7 +12,8 @@ mkdir -p /run/openrc /run/bin /etc/init.d
 mount -t tmpfs tmpfs /etc/init.d
 # Without rc-cgroup.sh, which would move services out of the test's cgroups.
 [ -L /sbin ] && [ -L /lib ] && [ -L /bin ] || { echo "OpenRC's files would land outside the overlay of /usr" >&2; exit 1; }
-tar -C "$1" -c --exclude rc-cgroup.sh --exclude init.d --exclude share . | tar -C / -x --keep-directory-symlink --no-overwrite-dir
+# With an entry for ".", tar would set the mode of the real root directory to 700 while it works.
+tar -C "$1" -c --exclude rc-cgroup.sh --exclude init.d --exclude share bin etc lib sbin usr | tar -C / -x --keep-directory-symlink --no-overwrite-dir
 # What a boot creates.
 (cd /run/openrc; mkdir starting started stopping inactive wasinactive failed hotplugged daemons options exclusive scheduled tmp)
 echo default >/run/openrc/softlevel`;
