@@ -50,7 +50,7 @@ test("the executable's components keep the pods through restarts, each as its ow
 }, 600_000);
 
 test("the components run on Deno", async () => {
-  const program = `env DENO_NO_UPDATE_CHECK=1 ${deno()} run -A /run/checkout/src/main.ts`;
+  const program = `env DENO_NO_UPDATE_CHECK=1 DENO_DIR=/tmp/deno-$1 ${deno()} run -A /run/checkout/dist/deno/main.js`;
   await followTour([step(`${start(program)}\n${RUN_EXAMPLE}`)]);
 }, 600_000);
 

@@ -110,6 +110,7 @@ const sockets = {
     assert.throws(() => listen({ host: "localhost", port: server.port }, idle), {
       code: "EADDRINUSE",
     });
+    assert.throws(() => listen({ host: "203.0.113.77", port: 0 }, idle), { code: "EADDRNOTAVAIL" });
     await assert.rejects(ping({ host, port: 1 }), { code: "ECONNREFUSED" });
   },
 

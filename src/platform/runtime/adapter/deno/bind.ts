@@ -23,6 +23,7 @@ declare module "net" {
 }
 
 const BACKLOG = 512;
+const EINVAL = 22;
 const UV_TCP_IPV6ONLY = 1;
 
 /** Resolves a name synchronously, for which Deno has no function but `listen`. */
@@ -56,11 +57,16 @@ export function listenNow(
   const ip = ipOf(address.host);
   const flags = ipv6Only ? UV_TCP_IPV6ONLY : 0;
   const handle = net()._createServerHandle(ip, address.port, net().isIP(ip), undefined, flags);
-  if (typeof handle === "number") throw systemError("listen", -handle);
+  const failure = (status: number): Error => {
+    // node:net has EINVAL for an address of no interface. Deno's own function throws the reason.
+    if (status === -EINVAL) Deno.listen({ hostname: ip, port: address.port }).close();
+    return systemError("listen", -status);
+  };
+  if (typeof handle === "number") throw failure(handle);
   const status = handle.listen(BACKLOG);
   if (status < 0) {
     handle.close();
-    throw systemError("listen", -status);
+    throw failure(status);
   }
   server.listen(handle, BACKLOG);
   return { port: (server.address() as { port: number }).port, handle };
