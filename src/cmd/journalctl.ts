@@ -1,6 +1,7 @@
 // Stands in for journalctl on an isolated node, whose components write to a file.
 import { loggersOf } from "../cluster/logs/components.ts";
 import { readLogs } from "../cluster/logs/read.ts";
+import { remedy } from "../cluster/model/remedy.ts";
 import { NODE_LOG_VARIABLE } from "../cluster/node/kubelet-socket.ts";
 import { parseJournalQuery } from "./journalctl/query.ts";
 import { command, UsageError } from "./model/flags.ts";
@@ -17,7 +18,7 @@ export default command({
   flags: {},
   async run(_, args) {
     const file = process.env[NODE_LOG_VARIABLE];
-    if (!file) throw new UsageError("this command runs only in a node: use 'kubun logs'");
+    if (!file) throw new UsageError(`this command runs only in a node: use ${remedy("logs")}`);
     const { units, follows, isReversed, ...range } = parseJournalQuery(args, Date.now());
     const lines = readLogs([`${file}.1`, file], {
       ...range,

@@ -1,6 +1,7 @@
 // `kubun hosts stop` and `kubun hosts start`: switch isolated nodes off and on.
 import { findHost } from "../../cluster/hosts/hosts.ts";
 import { FIRST_CONTROL_PLANE_INDEX } from "../../cluster/hosts/namespaces.ts";
+import { remedy } from "../../cluster/model/remedy.ts";
 import { powerOff, powerOn } from "../../cluster/node/power.ts";
 import { type ClusterSelector, clusterFlags, findCluster } from "../model/find-cluster.ts";
 import { command, UsageError } from "../model/flags.ts";
@@ -21,7 +22,7 @@ async function switchNodes(
   );
   if (other)
     throw new UsageError(
-      `${other.name} is not an isolated node: cut it off with 'kubun hosts partition' instead`,
+      `${other.name} is not an isolated node: cut it off with ${remedy(["hosts", "partition", other.name])} instead`,
     );
   await Promise.all(nodes.map(({ index }) => switchNode(dir, cluster, index)));
   for (const { name } of nodes) printLine(name);
