@@ -4,19 +4,20 @@ import { lacks } from "../testing/needs.ts";
 import { procStat } from "./process-table.ts";
 import { isLinux } from "./system.ts";
 
-function refuse(): never {
-  throw Object.assign(new Error("permission denied"), { code: "EACCES" });
-}
+const refuseWith = (code: string) => (): never => {
+  throw Object.assign(new Error("permission denied"), { code });
+};
 
 test.skipIf(lacks(["Linux", isLinux]))(
-  "only a second refusal of /proc/PID/stat is an error",
+  "a process that hidepid=1 protects is absent, and any other refusal is an error",
   () => {
-    using read = spyOn(fs, "readFileSync");
-    read.mockImplementationOnce(refuse);
     expect(procStat(process.pid)?.[1]).toBe(String(process.ppid));
-    expect(read).toHaveBeenCalledTimes(2);
 
-    read.mockImplementation(refuse);
+    using read = spyOn(fs, "readFileSync");
+    read.mockImplementationOnce(refuseWith("EPERM"));
+    expect(procStat(process.pid)).toBeUndefined();
+
+    read.mockImplementationOnce(refuseWith("EACCES"));
     expect(() => procStat(process.pid)).toThrow("permission denied");
   },
 );
