@@ -82,7 +82,7 @@ describe.skipIf(lacks(...containers, "sudo", "setpriv"))("a user with sudo", () 
   });
 
   test("printed commands act on the cluster of their message, and not on ./.kubun", async () => {
-    expect(await user(await remedyOf("sudo kubun up --name a --simulated-nodes 3"))).toStartWith(
+    expect(await user(await remedyOf("sudo kubun etcd repair --name a"))).toStartWith(
       "stopping the cluster a\n",
     );
     expect(await clusters()).toEqual({ a: "stopped", unnamed: "running" });
