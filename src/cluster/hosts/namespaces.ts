@@ -58,7 +58,7 @@ const macAddress = (clusterId: string, index: number) =>
  * Lists the links of the current network namespace. /sys would show those of the namespace that
  * mounted it.
  */
-const links = () =>
+export const links = (): string[] =>
   [...readFileSync("/proc/thread-self/net/dev", "utf8").matchAll(/^ *([^\s:]+):/gm)].map(
     ([, name]) => name!,
   );

@@ -1,17 +1,13 @@
 // Routes single addresses from the machine to isolated nodes. The link exists only while there are
 // such routes, and the kernel removes both with the cluster's namespaces.
-import { readFileSync } from "node:fs";
 import { contains, familyOf, formatNetwork, parseAddress } from "../../api/rules/ip.ts";
 import { IpRoute } from "../../network/iproute.ts";
-import { hostBridge } from "../hosts/namespaces.ts";
+import { hostBridge, links } from "../hosts/namespaces.ts";
 import { allUsedCidrs, loadBalancerLink, type UsedCidr } from "../machine/claims.ts";
 import type { MachineRoute, RouteErrors, RouteRequest } from "./port-protocol.ts";
 
 /** The link's other end, at the nodes' bridge. */
 const PEER = "machine";
-
-const hasLink = (name: string): boolean =>
-  readFileSync("/proc/self/net/dev", "utf8").includes(`${name}:`);
 
 /** The nodes' addresses may lie in a wider route, such as a VPN's for all of 100.64.0.0/10. */
 function conflictOf(
@@ -33,8 +29,8 @@ async function setRoutes({ clusterId, routerPid, routes }: RouteRequest): Promis
   const link = loadBalancerLink(clusterId);
   const machine = new IpRoute();
   if (routes.length === 0)
-    return machine.applyOrThrow("ip", hasLink(link) ? [`link del ${link}`] : []);
-  if (!hasLink(link))
+    return machine.applyOrThrow("ip", links().includes(link) ? [`link del ${link}`] : []);
+  if (!links().includes(link))
     await machine.applyOrThrow("ip", [
       `link add ${link} type veth peer name ${PEER} netns ${routerPid}`,
     ]);
