@@ -17,7 +17,7 @@ import { BOX_ARCHIVE, measureIdle, measureJob, measureOneNode, type Way } from "
 import { rowsBesidePeers, type Samples } from "./lines.ts";
 import type { BenchOptions, Row } from "./report.ts";
 
-const BASELINE_ROUNDS = 3;
+const ROUNDS = 3;
 
 /** A process may exit before its file is read. */
 const ROLLUPS = "cat /proc/[0-9]*/smaps_rollup 2>/dev/null || true";
@@ -41,19 +41,24 @@ const withoutDocker = (title: string, program: string): Way => ({
 
 async function compareWithKubeadm(host: DockerHost, { quick }: BenchOptions): Promise<Row[]> {
   const { archive } = await jobImage(quick ? 20 : 500);
-  const measure = async (way: Way): Promise<Samples> => {
-    // Keeps one measurement's writes out of the next.
-    await ok(["sync"]);
-    const job = await measureJob(host, way, archive);
-    return {
-      title: way.title,
-      figures: quick ? job : [...job, ...(await measureOneNode(host, way))],
-    };
+  const ways = [
+    withoutDocker("kubun kind", executable),
+    inDocker("node image", NODE_IMAGE),
+    ...(quick ? [] : [inDocker("kind with kubeadm", KUBEADM_IMAGE)]),
+  ];
+  const samples = ways.map(({ title }): Samples => ({ title, figures: [] }));
+  const measureEach = async (measure: (way: Way) => Promise<Samples["figures"]>): Promise<void> => {
+    for (const [index, way] of ways.entries()) {
+      // Keeps one measurement's writes out of the next.
+      await ok(["sync"]);
+      samples[index]!.figures.push(...(await measure(way)));
+    }
   };
-  const own = await measure(withoutDocker("kubun kind", executable));
-  const image = await measure(inDocker("node image", NODE_IMAGE));
-  const peers = quick ? [] : [await measure(inDocker("kind with kubeadm", KUBEADM_IMAGE))];
-  return [own, image].flatMap((samples) => rowsBesidePeers(samples.title, samples, peers));
+  for (let round = 0; round < (quick ? 1 : ROUNDS); round++)
+    await measureEach((way) => measureJob(host, way, archive));
+  if (!quick) await measureEach((way) => measureOneNode(host, way));
+  const peers = samples.slice(2);
+  return samples.slice(0, 2).flatMap((own) => rowsBesidePeers(own.title, own, peers));
 }
 
 async function compareWithBaseline(host: DockerHost, commit: string): Promise<Row[]> {
@@ -62,7 +67,7 @@ async function compareWithBaseline(host: DockerHost, commit: string): Promise<Ro
     withoutDocker(`kubun kind at ${commit}`, await baselineExecutable(commit)),
   ];
   const [own, peer] = ways.map(({ title }): Samples => ({ title, figures: [] }));
-  for (let round = 0; round < BASELINE_ROUNDS; round++) {
+  for (let round = 0; round < ROUNDS; round++) {
     own!.figures.push(...(await measureIdle(host, ways[0]!)));
     peer!.figures.push(...(await measureIdle(host, ways[1]!)));
   }
