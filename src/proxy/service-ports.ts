@@ -137,12 +137,10 @@ function sourceRangesOf(
   loadBalancerIPs: string[],
   localNode: LocalNode,
 ): string[] {
-  const all = loadBalancerSourceRanges(service).map(parseNetwork);
-  const networks = all.filter((n) => n.family === family);
-  const allowsAll = (networks.length > 0 ? networks : all).some((n) => n.prefix === 0);
-  if (all.length === 0 || allowsAll) return [];
-  // Upstream leaves a family without ranges to the cloud's load balancer. Here there is none.
-  if (networks.length === 0) return loadBalancerIPs;
+  const networks = loadBalancerSourceRanges(service)
+    .map(parseNetwork)
+    .filter((n) => n.family === family);
+  if (networks.length === 0 || networks.some((n) => n.prefix === 0)) return [];
   const isNodeAllowed = (localNode.addresses ?? [])
     .flatMap((text) => parseAddress(text) ?? [])
     .some((a) => networks.some((n) => contains(n, a)));

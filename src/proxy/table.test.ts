@@ -322,9 +322,9 @@ describe("load balancers", () => {
     ]);
   });
 
-  test("allow no client of a family that their source ranges leave out", () => {
+  test("do not filter a family that their source ranges leave out, as upstream", () => {
     const ip = [{ ip: "198.51.100.1" }];
-    expect(portOf(balanced(["fd00::/8"], ip)).loadBalancerSourceRanges).toEqual(["198.51.100.1"]);
+    expect(portOf(balanced(["fd00::/8"], ip)).loadBalancerSourceRanges).toEqual([]);
     expect(portOf(balanced(["::/0"], ip)).loadBalancerSourceRanges).toEqual([]);
   });
 
