@@ -32,6 +32,10 @@ export const corrections: readonly Correction[] = [
   ...[
     { file: "test/e2e/configuration.test.ts", test: "gets audit, OIDC, encryption" },
     { file: "test/e2e/control-planes.test.ts", test: "keeps its data with three members" },
+    // The last two go on with the cluster that the first would have stopped and deleted.
+    { file: "test/e2e/sudo.test.ts", test: "printed commands act on the cluster" },
+    { file: "test/e2e/sudo.test.ts", test: "they work from any directory" },
+    { file: "test/e2e/sudo.test.ts", test: "the sudo line of kubun run" },
   ].map((row) => ({
     ...row,
     releases: ["9f1a91162", "e3175e433"],

@@ -77,6 +77,12 @@ function linkPeers(dir: string): void {
   if (isDeclared("grpc-web")) link(dirname(tools.grpcWeb()));
 }
 
+/** Until 0.4.0, this helper closed the real root directory to other users while it unpacked. */
+function useTodaysOpenRc(dir: string): void {
+  const file = "test/e2e/support/openrc.ts";
+  cpSync(join(tools.root, file), join(dir, file));
+}
+
 export async function checkOutPrograms(commit: string): Promise<Release> {
   const release = await checkOutRelease(commit);
   try {
@@ -86,6 +92,7 @@ export async function checkOutPrograms(commit: string): Promise<Release> {
     useTodaysPackage(release.dir);
     expectTodaysVersion(release.dir);
     linkPeers(release.dir);
+    useTodaysOpenRc(release.dir);
     return release;
   } catch (error) {
     await release[Symbol.asyncDispose]();
