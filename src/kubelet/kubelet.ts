@@ -21,7 +21,7 @@ import { makePrivateDirectory } from "../platform/linux/private-directory.ts";
 import { logger } from "../platform/log.ts";
 import type { Histogram } from "../platform/metrics.ts";
 import { realPath } from "../platform/real-path.ts";
-import { type Clock, realClock, UNREF } from "../platform/time/clock.ts";
+import { type Clock, realClock } from "../platform/time/clock.ts";
 import { retry } from "../platform/time/wait.ts";
 import { SysctlAllowlist } from "../pod/sysctls.ts";
 import type { RpcListener } from "../rpc/server.ts";
@@ -56,6 +56,7 @@ import type { ProbeManager } from "./probes/manager.ts";
 import { type KubeletSettings, kubeletOptions } from "./settings.ts";
 import { type ShutdownGroup, shutdownGroups } from "./shutdown/groups.ts";
 import { NodeShutdown } from "./shutdown/manager.ts";
+import type { StaticPodSource } from "./static-pod-source.ts";
 import type { TopologyManager } from "./topology/manager.ts";
 import { needsTopologyManager } from "./topology/settings.ts";
 import { listStagedVolumes } from "./volumes/csi-data.ts";
@@ -65,8 +66,6 @@ import { VolumeReconciler } from "./volumes/reconciler.ts";
 /** Milliseconds between attempts to connect to a runtime that is starting. */
 const DIAL_PERIOD = 20;
 const DIAL_TIMEOUT = 60_000;
-/** Milliseconds that static pods wait for the API server, whose failure their logs may explain. */
-const MAX_HOLD = 2000;
 
 export class Kubelet implements Component {
   readonly name = "kubelet";
@@ -98,8 +97,6 @@ export class Kubelet implements Component {
   #shutdown: NodeShutdown | undefined;
   #runtimeError: string | undefined = "the container runtime has not responded yet";
   readonly #background: { stop(): void }[] = [];
-  /** By UID: the static pods that `adaptPod` has changed, until the Node is registered. */
-  #heldPods: Map<string, coreV1.Pod> | undefined = new Map();
   #stopped = false;
 
   constructor(options: KubeletOptions) {
@@ -344,7 +341,8 @@ export class Kubelet implements Component {
     serviceInformer.start();
     await Promise.all([pleg.start(), this.#serve(context, manager)]);
     this.#devices.restore([...pleg.pods.values()].filter(({ owner }) => owner === o.rootDir));
-    const mirrors = await this.#staticPods(manager, context, node);
+    const staticPods = await this.#staticPods(manager, context, node);
+    const mirrors = staticPods?.mirrors;
     const put = (pod: coreV1.Pod): void =>
       isMirrorPod(pod) ? mirrors?.putMirror(pod) : manager.put(o.adaptPod?.(pod) ?? pod);
     informer.on({
@@ -354,13 +352,10 @@ export class Kubelet implements Component {
     });
     informer.start();
     const registered = node.start();
-    const holdTimer = this.#clock.after(MAX_HOLD, () => this.#releaseHeldPods(manager), UNREF);
     // Admission needs the registered Node.
     void Promise.all([informer.synced, registered]).then(() => {
       if (this.#stopped) return;
-      holdTimer.cancel();
-      this.#releaseHeldPods(manager);
-      mirrors?.markSynced();
+      staticPods?.markSynced();
       manager.markSynced();
     });
     const rotation = new LogRotation({
@@ -504,47 +499,19 @@ export class Kubelet implements Component {
   }
 
   /** Runs the pods of --pod-manifest-path, if there is one. */
-  async #staticPods(manager: PodManager, context: PodContext, node: NodeAgent) {
-    const { staticPodPath: path, transport, nodeName } = this.#options;
+  async #staticPods(
+    manager: PodManager,
+    context: PodContext,
+    node: NodeAgent,
+  ): Promise<StaticPodSource | undefined> {
+    const path = this.#options.staticPodPath;
     if (!path) return undefined;
-    const [{ MirrorPods, StaticPods }, { MirrorPodReconciler }] = await Promise.all([
-      import("./config/static-pods.ts"),
-      import("./mirrors.ts"),
-    ]);
-    const reconciler = new MirrorPodReconciler(
-      new MirrorPods(transport, () => node.node?.metadata.uid, this.#log),
-      context.statuses,
-      nodeName,
-      this.#clock,
-    );
-    const files = new StaticPods({
-      path,
-      nodeName,
-      gates: gatesOf(this.#options),
-      log: this.#log,
-      clock: this.#clock,
-      put: (pod) => {
-        const adapted = this.#options.adaptPod?.(pod) ?? pod;
-        // Nothing waits for such a pod, so it leaves the CPU to the node's registration.
-        if (adapted !== pod && this.#heldPods) this.#heldPods.set(pod.metadata.uid!, adapted);
-        else manager.put(adapted);
-        reconciler.putStatic(pod);
-      },
-      delete: (pod) => {
-        this.#heldPods?.delete(pod.metadata.uid!);
-        manager.delete(pod);
-        reconciler.deleteStatic(pod);
-      },
-    });
-    await files.start();
-    this.#background.push(files, reconciler);
-    return reconciler;
-  }
-
-  #releaseHeldPods(manager: PodManager): void {
-    if (this.#stopped) return;
-    for (const pod of this.#heldPods?.values() ?? []) manager.put(pod);
-    this.#heldPods = undefined;
+    const { StaticPodSource } = await import("./static-pod-source.ts");
+    const source = new StaticPodSource({ path, kubelet: this.#options, context, manager, node });
+    await source.start();
+    if (this.#stopped) source.stop();
+    else this.#background.push(source);
+    return source;
   }
 
   /** Connects to the runtime, with retries, because it may still be starting. */

@@ -65,7 +65,7 @@ export interface KubeletFilesOptions {
 }
 
 export class KubeletFiles {
-  /** False at the first boot of a node, when nobody has edited its files yet. */
+  /** False at the first boot of a node, when its files cannot have been edited. */
   readonly existedBefore: boolean;
   readonly #options: KubeletFilesOptions;
   readonly #configFile: string;

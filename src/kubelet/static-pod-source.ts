@@ -1,0 +1,85 @@
+// Runs the pods of --pod-manifest-path, and keeps their mirror pods.
+import { gatesOf } from "../api/features/gates.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
+import { UNREF } from "../platform/time/clock.ts";
+import { MirrorPods, StaticPods } from "./config/static-pods.ts";
+import { MirrorPodReconciler } from "./mirrors.ts";
+import type { NodeAgent } from "./node/agent.ts";
+import type { KubeletOptions } from "./options.ts";
+import type { PodContext } from "./pod/context.ts";
+import type { PodManager } from "./pod/manager.ts";
+import type { KubeletSettings } from "./settings.ts";
+
+/** Milliseconds that static pods wait for the API server, whose failure their logs may explain. */
+const MAX_HOLD = 2000;
+
+export interface StaticPodSourceOptions {
+  path: string;
+  kubelet: KubeletOptions & KubeletSettings;
+  context: PodContext;
+  manager: PodManager;
+  node: NodeAgent;
+}
+
+export class StaticPodSource {
+  readonly mirrors: MirrorPodReconciler;
+  readonly #options: StaticPodSourceOptions;
+  readonly #files: StaticPods;
+  /** By UID: the pods that `adaptPod` has changed, until the Node is registered. */
+  #held: Map<string, coreV1.Pod> | undefined = new Map();
+  #holdTimer: { cancel(): void } | undefined;
+
+  constructor(options: StaticPodSourceOptions) {
+    const { path, kubelet, context, node } = options;
+    const { log, clock, statuses } = context;
+    this.#options = options;
+    const mirrorPods = new MirrorPods(kubelet.transport, () => node.node?.metadata.uid, log);
+    this.mirrors = new MirrorPodReconciler(mirrorPods, statuses, kubelet.nodeName, clock);
+    this.#files = new StaticPods({
+      path,
+      nodeName: kubelet.nodeName,
+      gates: gatesOf(kubelet),
+      log,
+      clock,
+      put: (pod) => this.#put(pod),
+      delete: (pod) => this.#delete(pod),
+    });
+  }
+
+  async start(): Promise<void> {
+    await this.#files.start();
+    this.#holdTimer = this.#options.context.clock.after(MAX_HOLD, () => this.#release(), UNREF);
+  }
+
+  /** Call it once the Node is registered, and its pods are listed. */
+  markSynced(): void {
+    this.#release();
+    this.mirrors.markSynced();
+  }
+
+  stop(): void {
+    this.#holdTimer?.cancel();
+    this.#files.stop();
+    this.mirrors.stop();
+  }
+
+  #put(pod: coreV1.Pod): void {
+    const adapted = this.#options.kubelet.adaptPod?.(pod) ?? pod;
+    // Nothing waits for such a pod, so it leaves the CPU to the node's registration.
+    if (adapted !== pod && this.#held) this.#held.set(pod.metadata.uid!, adapted);
+    else this.#options.manager.put(adapted);
+    this.mirrors.putStatic(pod);
+  }
+
+  #delete(pod: coreV1.Pod): void {
+    this.#held?.delete(pod.metadata.uid!);
+    this.#options.manager.delete(pod);
+    this.mirrors.deleteStatic(pod);
+  }
+
+  #release(): void {
+    this.#holdTimer?.cancel();
+    for (const pod of this.#held?.values() ?? []) this.#options.manager.put(pod);
+    this.#held = undefined;
+  }
+}
