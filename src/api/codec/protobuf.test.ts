@@ -42,6 +42,20 @@ test("a namespace encodes to exactly the bytes that upstream stores in etcd", ()
   expect(Buffer.from(encodeProtobuf(namespace, object)).toString("latin1")).toBe(want);
 });
 
+test.each([
+  ["v1", [6, 7, 8]],
+  ["v1beta1", [7, 8, 9]],
+])("a device subrequest of %s has upstream's field numbers", (version, numbers) => {
+  const request = messageSchema(`k8s.io.api.resource.${version}.DeviceRequest`);
+  const emptyMessage = (number: number): number[] => [(number << 3) | 2, 0];
+  const fields = numbers.flatMap(emptyMessage);
+  const firstAvailable = version === "v1" ? 3 : 7;
+  const bytes = Uint8Array.of((firstAvailable << 3) | 2, fields.length, ...fields);
+  expect(decodeMessage(request, bytes)).toMatchObject({
+    firstAvailable: [{ tolerations: [{}], capacity: {}, derivedAttributes: [{}] }],
+  });
+});
+
 /** Any value of a field, a few levels deep. */
 function anyValue(f: FieldSchema, depth: number): fc.Arbitrary<unknown> {
   if (f.any) return fc.jsonValue().filter((v) => v !== null);

@@ -146,6 +146,7 @@ const enums: Readonly<Record<string, readonly string[]>> = {
   "networking.v1.HTTPIngressPath.pathType": ["Exact", "ImplementationSpecific", "Prefix"],
   "resource.v1.DeviceSubRequest.allocationMode": ["All", "ExactCount"],
   "resource.v1.ExactDeviceRequest.allocationMode": ["All", "ExactCount"],
+  "resource.v1beta1.DeviceSubRequest.allocationMode": ["All", "ExactCount"],
 };
 
 /** The versions in which a field is published without the values that it allows. */
@@ -155,6 +156,7 @@ const withoutEnum: Readonly<Record<string, VersionRange>> = {
   "resource.v1.DeviceAllocationConfiguration.source": until135,
   "resource.v1.DeviceSubRequest.allocationMode": until135,
   "resource.v1.ExactDeviceRequest.allocationMode": until135,
+  "resource.v1beta1.DeviceSubRequest.allocationMode": until135,
 };
 
 /** The versions in which a field is marked as an atomic list, although it is no list. */

@@ -116,7 +116,19 @@ export interface DeviceRequest {
   allocationMode?: string;
   count?: number;
   adminAccess?: boolean;
-  firstAvailable?: resourceV1.DeviceSubRequest[];
+  firstAvailable?: DeviceSubRequest[];
   tolerations?: resourceV1.DeviceToleration[];
   capacity?: resourceV1.CapacityRequirements;
+  derivedAttributes?: resourceV1.DeviceDerivedAttribute[];
+}
+
+export interface DeviceSubRequest {
+  name: string;
+  deviceClassName: string;
+  selectors?: resourceV1.DeviceSelector[];
+  allocationMode?: string;
+  count?: number;
+  tolerations?: resourceV1.DeviceToleration[];
+  capacity?: resourceV1.CapacityRequirements;
+  derivedAttributes?: resourceV1.DeviceDerivedAttribute[];
 }
