@@ -377,3 +377,13 @@ describe.skipIf(lacks("etcd"))("on etcd", () => {
   });
   suite();
 });
+
+test("a controller with its own ServiceAccount has upstream's field manager", async () => {
+  onEtcd = false;
+  const { api } = await server();
+  const name = "system:serviceaccount:kube-system:horizontal-pod-autoscaler";
+  const created = await api
+    .transport({ name, groups: ["system:masters"] })
+    .create<core.ConfigMap>(configMaps, { metadata: { name: "a" }, data: { a: "a" } });
+  expect(created.metadata.managedFields).toMatchObject([{ manager: "kube-controller-manager" }]);
+});

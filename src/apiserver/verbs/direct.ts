@@ -38,7 +38,11 @@ export class DirectTransport implements ApiTransport {
     this.#aggregatedTransport = aggregatedTransport;
     this.#api = api;
     this.#user = user;
-    this.#manager = user.name.replace(/^system:/, "").replace(/^node:.*/, "kubelet");
+    // Over a socket, the field manager is the program that the User-Agent names.
+    this.#manager = user.name
+      .replace(/^system:/, "")
+      .replace(/^node:.*/, "kubelet")
+      .replace(/^serviceaccount:kube-system:.*/, "kube-controller-manager");
     this.#raw = raw;
   }
 
