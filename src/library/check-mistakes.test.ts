@@ -17,6 +17,7 @@ import {
   secret,
   service,
   statefulSet,
+  template,
 } from "../check/testing.ts";
 import { linesOf, useCheck } from "../testing/check.ts";
 
@@ -150,7 +151,54 @@ describe("a reference that leads nowhere", () => {
   });
 });
 
+test("what is accepted and has no effect gets a warning", async () => {
+  const probing = (port: string) => ({
+    container: {
+      ports: [{ name: "http", containerPort: 80 }],
+      livenessProbe: { httpGet: { port } },
+    },
+  });
+  const report = await checkOf([
+    ...[secret("same"), secret("same"), secret("db", "1"), secret("db", "2")],
+    deployment("sound", probing("http")),
+    deployment("typo", probing("htp")),
+    object("v1/ServiceAccount", "runner", {}, { namespace: "kube-public" }),
+    binding("view", "view", "runner", "ClusterRole"),
+  ]);
+  expect(linesOf(report)).toEqual([
+    "warning install RoleBinding view: needs ServiceAccount runner in the namespace default, and the input has it in kube-public",
+    "warning install Secret db: has several different definitions, of which only one takes effect",
+    'warning install Deployment typo: a liveness probe never runs, because its container has no port named "htp"',
+  ]);
+});
+
 describe("an upgrade", () => {
+  test.each([
+    [
+      { name: "scratch" },
+      [
+        "error upgrade StatefulSet db: the upgrade leaves the data in the PVC data-db-0 for an empty volume",
+      ],
+    ],
+    [
+      { subPath: "v2" },
+      [
+        "warning upgrade StatefulSet db: the upgrade mounts /v2 of its PVC at /data, and the data is in /",
+      ],
+    ],
+    [{ subPath: "./" }, []],
+  ])("that keeps a claim template is judged by its mount: %j", async (change, lines) => {
+    const release = (mount: object): object[] => [
+      statefulSet("db", "1Gi", undefined, {
+        template: template("db", {
+          pod: { volumes: [{ name: "scratch", emptyDir: {} }] },
+          container: { volumeMounts: [{ name: "data", mountPath: "/data", ...mount }] },
+        }),
+      }),
+    ];
+    expect(linesOf(await checkOf(release(change), { base: release({}) }))).toEqual(lines);
+  });
+
   test("fails if it deletes a CRD or a Namespace, or leaves a PVC for an empty one", async () => {
     const report = await checkOf([statefulSet("db2", "1Gi"), statefulSet("queue", "1Gi")], {
       base: [

@@ -429,3 +429,48 @@ test("an empty base, a local dependency of another version and an install that h
     printing(1, "the install stops at an accepted error"),
   );
 });
+
+test("a renamed chart is also upgraded under its former name", async () => {
+  using project = new Project({});
+  const script = "helm create web-app; helm create web; check web --base=web-app";
+  expect(await project.bash(script)).toMatchObject(printing(1, 'with the release name "web-app"'));
+});
+
+test("a hook that is unknown, or too late for a workload, gets a warning", async () => {
+  using project = new Project(
+    chart("web", [
+      job("migrate", { metadata: hook("preinstall") }),
+      object("v1/Secret", "db", { stringData: { password: "p" } }, hook("post-install")),
+      deployment("web", { container: reading("db", "password") }),
+    ]),
+  );
+  const { stdout } = await project.check(["web", ONE_NAME, "-o=json"]);
+  expect(JSON.parse(stdout)).toMatchObject({
+    ok: true,
+    findings: [
+      { message: 'Helm never creates the objects with the unknown hook "preinstall"' },
+      { message: "needs the post-install hook Secret db, so `helm install --wait` times out" },
+    ],
+  });
+});
+
+test("a stand-in does not hide that an upgrade lacks, or takes over, an object of the chart", async () => {
+  const api = deployment("api", { container: reading("token", "password") });
+  using project = new Project({
+    ...chart("old/web", [api, deployment("web")]),
+    ...chart("web", [
+      api,
+      secret("token"),
+      object("v1/Secret", "db", { stringData: { password: "p" } }, hook("pre-install")),
+      deployment("web", { container: reading("db", "password") }),
+    ]),
+  });
+  const { stdout } = await project.check(["web", "--base=old/web", ONE_NAME, "-o=json"]);
+  expect(JSON.parse(stdout)).toMatchObject({
+    findings: [
+      { severity: "error", step: "upgrade", object: { name: "db" } },
+      { severity: "warning", step: "upgrade", object: { name: "token" } },
+    ],
+    notChecked: [],
+  });
+});

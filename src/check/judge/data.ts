@@ -39,7 +39,12 @@ export function deletedDataProblems(before: ClusterState, after: ClusterState): 
 interface Mount {
   readonly workload: KubeObject;
   readonly volume: string;
+  /** The first of its mount paths. */
   readonly path: string | undefined;
+  /** Those of the pod's main containers. */
+  readonly volumeMounts: readonly core.VolumeMount[];
+  /** If so, the pod may copy or move the data before it starts. */
+  readonly isInInitContainer: boolean;
   /** Absent if the volume ends with its pod. */
   readonly claim: core.PersistentVolumeClaim | undefined;
 }
@@ -50,12 +55,15 @@ function mountsOf(state: ClusterState): Mount[] {
   );
   const inPod = (workload: KubeObject, { metadata, spec }: core.Pod): Mount[] => {
     const mounts = spec.containers.flatMap(({ volumeMounts }) => volumeMounts ?? []);
+    const ofInit = (spec.initContainers ?? []).flatMap(({ volumeMounts }) => volumeMounts ?? []);
     return (spec.volumes ?? [])
       .filter((volume) => volume.persistentVolumeClaim || volume.emptyDir || volume.ephemeral)
       .map(({ name, persistentVolumeClaim }) => ({
         workload,
         volume: name,
         path: mounts.find((mount) => mount.name === name)?.mountPath,
+        volumeMounts: mounts.filter((mount) => mount.name === name),
+        isInInitContainer: ofInit.some((mount) => mount.name === name),
         claim: claims.get(`${metadata.namespace}/${persistentVolumeClaim?.claimName}`),
       }));
   };
@@ -71,7 +79,10 @@ export function abandonedClaimProblems(
   standIns: ReadonlySet<string>,
 ): Problem[] {
   const mounts = mountsOf(after);
-  const inUse = uidsOf(mounts.flatMap(({ claim }) => claim ?? []));
+  const claimsOf = (some: readonly Mount[]) => uidsOf(some.flatMap(({ claim }) => claim ?? []));
+  const attached = claimsOf(mounts);
+  // A StatefulSet's pods keep the volumes of its claim templates, mounted or not.
+  const mounted = claimsOf(mounts.filter((each) => each.path || each.isInInitContainer));
   const existed = uidsOf([...before.objects, ...before.claims]);
   const exists = uidsOf([...after.objects, ...after.claims]);
   const isEmpty = ({ claim }: Mount): boolean =>
@@ -89,7 +100,10 @@ export function abandonedClaimProblems(
   };
   const empty = mounts.filter(isEmpty);
   const left = mountsOf(before).filter(
-    ({ claim }) => claim && exists.has(claim.metadata.uid) && !inUse.has(claim.metadata.uid),
+    ({ claim, path }) =>
+      claim &&
+      exists.has(claim.metadata.uid) &&
+      !(path ? mounted : attached).has(claim.metadata.uid),
   );
   const byVolume = Map.groupBy(left, ({ workload, volume }) => `${idOf(workload)} ${volume}`);
   return [...byVolume.values()].flatMap((replicas): Problem[] => {
@@ -134,4 +148,38 @@ export function unmountedClaimProblems(before: ClusterState, after: ClusterState
       object: refOf(workload),
       message: `the upgrade no longer mounts its PVC at ${path}`,
     }));
+}
+
+function directoryOf(subPath = ""): string {
+  const names = subPath.split("/").filter((name) => name !== "" && name !== ".");
+  return `/${names.join("/")}`;
+}
+
+/** Finds the mount paths that show another directory of their PVC. */
+export function movedSubPathProblems(before: ClusterState, after: ClusterState): Problem[] {
+  const directoriesOf = (state: ClusterState) =>
+    mountsOf(state)
+      .filter(({ claim }) => claim)
+      .flatMap((mount) =>
+        mount.volumeMounts.map(({ mountPath, subPath, subPathExpr }) => ({
+          ...mount,
+          mountPath,
+          place: `${idOf(mount.workload)} ${mount.claim!.metadata.uid} ${mountPath}`,
+          directory: directoryOf(subPath || subPathExpr),
+        })),
+      );
+  const byPlace = Map.groupBy(directoriesOf(after), ({ place }) => place);
+  return directoriesOf(before).flatMap((old): Problem[] => {
+    const now = byPlace.get(old.place);
+    if (!now || now.some(({ directory }) => directory === old.directory)) return [];
+    const { workload, mountPath, directory } = now[0]!;
+    // A program or a hook may move the files, so this is not certain to lose them.
+    return [
+      {
+        severity: "warning",
+        object: refOf(workload),
+        message: `the upgrade mounts ${directory} of its PVC at ${mountPath}, and the data is in ${old.directory}`,
+      },
+    ];
+  });
 }

@@ -5,6 +5,7 @@ import type { Link, ReferenceGraph } from "../../api/rules/references/graph.ts";
 import { dataOf } from "../../api/rules/references/objects.ts";
 import { textsAt } from "../../api/rules/references/references.ts";
 import {
+  groupOf,
   idOf,
   idOfRef,
   isHelmHook,
@@ -81,6 +82,17 @@ class Candidates {
     return ofKind.filter(isNear).find(isUnused) ?? this.#ofOtherKind(link).find(isUnused);
   }
 
+  /** The object that a reference with a fixed namespace would find in another one. */
+  inOtherNamespace(link: Link): KubeObject | undefined {
+    return this.#byName
+      .get(link.target.name)
+      ?.find(
+        (object) =>
+          idOfRef({ ...refOf(object), namespace: link.target.namespace }) ===
+            idOfRef(link.target) && !this.#uses.has(useOf(link, refOf(object))),
+      );
+  }
+
   /** Where a reference names its kind, that can be the mistake. */
   #ofOtherKind({ source, field, target }: Link): KubeObject[] {
     const kinds = {
@@ -148,6 +160,14 @@ export function missingObjectProblems(graph: ReleaseGraph, before?: ReleaseGraph
         "warning",
         `needs ${titleOf(target)}, which neither the base nor the input has`,
       );
+    const elsewhere = isCreated ? undefined : candidates.inOtherNamespace(links[0]!);
+    // Only a warning, because many manifests are meant for one particular --namespace.
+    if (elsewhere)
+      return problemOf(
+        links,
+        "warning",
+        `needs ${titleOf(target)} in the namespace ${target.namespace}, and the input has it in ${elsewhere.metadata.namespace}`,
+      );
     const note = assumedNote(
       target,
       links.flatMap(({ keys }) => keys),
@@ -173,4 +193,26 @@ export function missingPartProblems({ links }: ReleaseGraph, havePodsFailed: boo
     .filter(({ type, object }) => type !== "subPath" || Object.keys(dataOf(object!)).length > 0);
   const byCause = Map.groupBy(broken, ({ target, message }) => `${target.namespace} ${message}`);
   return [...byCause.values()].map((same) => problemOf(same, "error", same[0]!.message));
+}
+
+/** Finds the workloads that cannot start before a hook which runs once they are ready. */
+export function lateHookProblems({ links }: ReleaseGraph): Problem[] {
+  const isLate = ({ metadata }: KubeObject): boolean => {
+    const events = metadata.annotations?.["helm.sh/hook"] ?? "";
+    return events.includes("post-install") && !events.includes("pre-install");
+  };
+  const isAwaited = (source: KubeObject): boolean =>
+    !isHelmHook(source) && groupOf(source) !== "batch";
+  return links
+    .filter(
+      ({ source, object, need }) =>
+        need === "start" && object && isLate(object) && isAwaited(source),
+    )
+    .map((link) =>
+      problemOf(
+        [link],
+        "warning",
+        `needs the post-install hook ${titleOf(link.target)}, so \`helm install --wait\` times out`,
+      ),
+    );
 }

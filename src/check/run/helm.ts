@@ -2,6 +2,7 @@
 import type { KubeObject } from "../../api/object.ts";
 import { deletionProblems, isTerminating } from "../judge/deletions.ts";
 import { helmProblems } from "../judge/helm.ts";
+import { unknownHookProblems } from "../judge/ignored.ts";
 import { shortfallOf } from "../judge/readiness.ts";
 import { workloadProblems } from "../judge/workloads.ts";
 import { CRD, InputError, isHelmHook, isKind, type Manifest } from "../model/manifest.ts";
@@ -116,7 +117,10 @@ export class HelmDeployer implements Deployer {
       if (code === 0)
         return {
           isComplete: true,
-          problems: problems.filter(({ severity }) => severity !== "error"),
+          problems: [
+            ...problems.filter(({ severity }) => severity !== "error"),
+            ...unknownHookProblems(stderr, this.#chart.name),
+          ],
         };
       if (!/^Error: /m.test(stderr))
         throw new InputError(`helm ${args[0]} exited with ${code}, and gave no error`);

@@ -2,8 +2,9 @@
 // does not hide what a drain or an uninstall would find.
 import { readFileSync } from "node:fs";
 import type { KubernetesVersion } from "../../api/version.ts";
-import { unmountedClaimProblems } from "../judge/data.ts";
+import { movedSubPathProblems, unmountedClaimProblems } from "../judge/data.ts";
 import { helmProblems, placeInHelmError } from "../judge/helm.ts";
+import { standInProblems } from "../judge/stand-ins.ts";
 import {
   driftProblems,
   effectsOf,
@@ -26,7 +27,13 @@ import type { StepName } from "../model/report.ts";
 import type { ClusterState } from "../model/state.ts";
 import { unservedApiNotes } from "../plan/assumptions.ts";
 import type { VersionResult } from "../report/merge.ts";
-import { apiConditionsOf, type Chart, IncompatibleChart, withNextVersion } from "./chart.ts";
+import {
+  apiConditionsOf,
+  type Chart,
+  IncompatibleChart,
+  releaseNameOf,
+  withNextVersion,
+} from "./chart.ts";
 import type { Deployer } from "./deployer.ts";
 import { drainNodes } from "./drain.ts";
 import type { HelmDeployer } from "./helm.ts";
@@ -103,12 +110,15 @@ class Scenario implements AsyncDisposable {
     let upgraded: (Upgrade & Start) | undefined;
     try {
       [installed, upgraded] = await allEnded([this.#checkLifecycle(), this.#checkUpgrade()]);
-      if (upgraded) this.#compareStates(installed, upgraded);
+      if (upgraded) {
+        this.#compareStates(installed, upgraded);
+        this.#add("upgrade", notesOf(upgraded.site));
+      }
       if (this.#chart && this.#hasPassed("install"))
         await allEnded([
-          this.#checkOtherName(this.#chart),
+          this.#checkOtherNames(this.#chart),
           upgraded &&
-            !hasErrors(upgraded.problems) &&
+            !hasErrors(this.#outcomes.get("upgrade")!.problems) &&
             this.#checkOtherUpgrades(this.#chart, upgraded),
         ]);
     } catch (error) {
@@ -255,8 +265,10 @@ class Scenario implements AsyncDisposable {
         },
       ]);
     const upgraded = await this.#step("upgrade", () => upgrade(site.trial, base, head));
-    this.#add("upgrade", [...upgraded.outages, ...notesOf(site)]);
-    return upgraded.isComplete ? { ...upgraded, ...start } : undefined;
+    this.#add("upgrade", upgraded.outages);
+    if (upgraded.isComplete) return { ...upgraded, ...start };
+    this.#add("upgrade", notesOf(site));
+    return undefined;
   }
 
   #compareStates(
@@ -264,11 +276,19 @@ class Scenario implements AsyncDisposable {
     { before, after, problems, site }: Upgrade & Start,
   ): void {
     if (!state || hasErrors(problems)) return;
+    const { standIns } = site.trial;
+    const ofStandIns =
+      "chart" in this.#context.inputs.head
+        ? standInProblems({ installed: state, before, after }, standIns.created)
+        : [];
+    for (const { missing } of ofStandIns) standIns.unlist(missing!);
     this.#add("upgrade", [
+      ...ofStandIns,
       ...staleEnvironmentProblems(before, after),
       ...unmountedClaimProblems(before, after),
+      ...movedSubPathProblems(before, after),
       ...placementProblems(before, after),
-      ...driftProblems(state, after, manifests, site.trial.standIns.created),
+      ...driftProblems(state, after, manifests, standIns.created),
     ]);
   }
 
@@ -310,14 +330,26 @@ class Scenario implements AsyncDisposable {
       await fromBase("base-values", withOldValues, (helm) => helm.upgrade());
   }
 
-  /** A release that has its chart's name hides every mix-up of the two. */
-  async #checkOtherName(chart: Chart): Promise<void> {
-    const { inputs, request } = this.#context;
+  /**
+   * A release that has its chart's name hides every mix-up of the two. The existing releases of a
+   * renamed chart often have its former name.
+   */
+  async #checkOtherNames(chart: Chart): Promise<void> {
+    const {
+      inputs: { base },
+      request,
+    } = this.#context;
     if (request.releaseName) return;
-    const release =
-      ["demo", "trial"].find(
-        (name) => !name.includes(chart.release) && !chart.release.includes(name),
-      ) ?? "x";
+    const former = base && "chart" in base ? releaseNameOf(base.chart) : chart.release;
+    if (former !== chart.release) await this.#checkName(chart, former);
+    const unrelated = ["demo", "trial"].find(
+      (name) => !name.includes(chart.release) && !chart.release.includes(name),
+    );
+    await this.#checkName(chart, unrelated ?? "x");
+  }
+
+  async #checkName(chart: Chart, release: string): Promise<void> {
+    const { inputs } = this.#context;
     const renamed = (input: { chart: Chart }): Input => ({ chart: { ...input.chart, release } });
     const known = [...this.#outcomes.values()].flatMap(({ problems }) => problems);
     const head = renamed({ chart });

@@ -3,7 +3,9 @@ import { endpointSlices } from "../../client/resources.ts";
 import { withChanges } from "../judge/changes.ts";
 import { abandonedClaimProblems, deletedDataProblems } from "../judge/data.ts";
 import { deletionProblems, isTerminating } from "../judge/deletions.ts";
+import { duplicateProblems, livenessPortProblems } from "../judge/ignored.ts";
 import {
+  lateHookProblems,
   missingObjectProblems,
   missingPartProblems,
   type ReleaseGraph,
@@ -17,7 +19,7 @@ import type { ClusterState } from "../model/state.ts";
 import { assumeCrds, assumeNamespace, assumeObjects, notesOn } from "../plan/assumptions.ts";
 import type { Deployer } from "./deployer.ts";
 import { readGraph } from "./graph.ts";
-import type { HelmDeployer } from "./helm.ts";
+import { HelmDeployer } from "./helm.ts";
 import { expireJobs, runCronJobs } from "./jobs.ts";
 import { PlainDeployer } from "./plain.ts";
 import type { Trial } from "./trial.ts";
@@ -87,7 +89,21 @@ async function judgeRollout(
 
 export async function install(trial: Trial, deployer: Deployer): Promise<Outcome> {
   await prepare(trial, deployer);
-  return judgeRollout(trial, deployer, await deployer.install());
+  const { isComplete, problems, graph } = await judgeRollout(
+    trial,
+    deployer,
+    await deployer.install(),
+  );
+  if (!graph || hasErrors(problems)) return { isComplete, problems };
+  return {
+    isComplete,
+    problems: [
+      ...problems,
+      ...duplicateProblems(deployer.manifests),
+      ...graph.objects.flatMap(livenessPortProblems),
+      ...(deployer instanceof HelmDeployer ? lateHookProblems(graph) : []),
+    ],
+  };
 }
 
 /** Creates a chart's test hooks, waits for their pods, and deletes them. */
