@@ -14,6 +14,9 @@ import { type BenchOptions, type Row, runGroups, spread } from "./report.ts";
 import { Upstream } from "./tasks/upstream.ts";
 
 const ONE_VERSION = "--kubernetes-version=1.35";
+/** The default checks of kube-linter that the sound chart fails too. */
+const STYLE_CHECKS =
+  "no-read-only-root-fs,run-as-non-root,unset-cpu-requirements,unset-memory-requirements";
 
 const row = (metric: string, seconds: number[], aim = ""): Row => ({
   name: "check",
@@ -43,7 +46,8 @@ function writeChart(path: string, templates: readonly object[]): string {
 async function runTools(
   { templates, base, surroundings = [] }: Case,
   cwd: string,
-  kubeconform: string,
+  kubeconform: string | undefined,
+  kubeLinter: string | undefined,
 ): Promise<Record<string, [RunResult, number]>> {
   writeChart(join(cwd, "new"), templates);
   writeFileSync(join(cwd, "with.yaml"), fileOf(surroundings));
@@ -61,9 +65,11 @@ async function runTools(
   const schemas = writeSchemas(api, join(cwd, "schemas"));
   const check = [executable, "check", "new", ONE_VERSION, "-n", NAMESPACE, "--with=with.yaml"];
   const validate = 'helm template web new | "$0" -strict -schema-location "$1"';
+  const lint = `helm template web new | "$0" lint - --exclude=${STYLE_CHECKS}`;
   const commands = {
     "kubun check": base ? [...check, "--base=old"] : check,
-    kubeconform: ["sh", "-c", validate, kubeconform, schemas],
+    ...(kubeconform && { kubeconform: ["sh", "-c", validate, kubeconform, schemas] }),
+    ...(kubeLinter && { "kube-linter": ["sh", "-c", lint, kubeLinter] }),
     "helm lint": ["helm", "lint", "new", "--kube-version=1.35.0"],
     "helm --dry-run=server": ["helm", "upgrade", "--install", "web", "new", "--dry-run=server"],
   };
@@ -75,10 +81,15 @@ async function runTools(
 
 async function peers(directory: string, { quick }: BenchOptions): Promise<Row[]> {
   const kubeconform = findPeer("kubeconform", "-v");
-  if (!kubeconform) return [];
+  const kubeLinter = findPeer("kube-linter", "version");
   const seconds: Record<string, number[]> = {};
   for (const each of quick ? cases.slice(0, 3) : cases) {
-    const results = await runTools(each, mkdtempSync(join(directory, "case-")), kubeconform.path);
+    const results = await runTools(
+      each,
+      mkdtempSync(join(directory, "case-")),
+      kubeconform?.path,
+      kubeLinter?.path,
+    );
     const [ours] = results["kubun check"]!;
     if (ours.code !== (each.error ? 1 : 0) || !ours.stdout.includes(each.error ?? ""))
       throw new Error(`${each.title}: ${ours.stdout}${ours.stderr}`);
