@@ -37,6 +37,7 @@ export class MirrorPodReconciler {
 
   deleteStatic(pod: coreV1.Pod): void {
     this.#static.delete(nameOf(pod));
+    this.#statuses.setMirrorPod(pod, undefined);
     this.#reconcile(nameOf(pod));
   }
 

@@ -45,6 +45,11 @@ export class PodManager {
   readonly #allocations = new Allocations();
   /** Pods with a pending resize, with their desired resources. */
   readonly #pendingResizes = new Map<string, coreV1.Pod>();
+  /**
+   * Pods that came back with the same UID while they were being removed, as when a manifest is moved
+   * away and back. Each starts again once the removal is complete.
+   */
+  readonly #returned = new Map<string, coreV1.Pod>();
   #synced = false;
   #isCleaningUp = false;
   /** Pods that await admission. */
@@ -114,6 +119,10 @@ export class PodManager {
   put(pod: coreV1.Pod): void {
     const uid = pod.metadata.uid!;
     const worker = this.#workers.get(uid);
+    if (worker?.isRemoved) {
+      this.#returned.set(uid, pod);
+      return;
+    }
     this.#changed();
     if (worker) {
       this.#o.context.statuses.observeApiStatus(pod);
@@ -197,6 +206,9 @@ export class PodManager {
     this.#allocations.removePod(uid);
     this.#changed();
     this.#retryResizes();
+    const returned = this.#returned.get(uid);
+    this.#returned.delete(uid);
+    if (returned) this.put(returned);
   }
 
   /** Returns the other active pods. */
@@ -299,6 +311,7 @@ export class PodManager {
   }
 
   delete(pod: coreV1.Pod): void {
+    this.#returned.delete(pod.metadata.uid!);
     this.#workers.get(pod.metadata.uid!)?.remove();
   }
 
@@ -348,6 +361,7 @@ export class PodManager {
   }
 
   async stop(): Promise<void> {
+    this.#returned.clear();
     this.#timer?.cancel();
     this.#synced = false;
     await Promise.all([...this.#workers.values()].map((w) => w.stop()));

@@ -38,6 +38,8 @@ export class StatusManager {
   readonly #transport: ApiTransport;
   readonly #log: Logger;
   readonly #entries = new Map<string, Entry>();
+  /** By the static pod's UID. A mirror pod can outlive the entry of a pod that starts again. */
+  readonly #mirrors = new Map<string, coreV1.Pod>();
   readonly #stop = new AbortController();
 
   constructor(transport: ApiTransport, log: Logger, clock: Clock = realClock, adapt?: AdaptStatus) {
@@ -52,7 +54,7 @@ export class StatusManager {
     const uid = pod.metadata.uid!;
     let entry = this.#entries.get(uid);
     if (!entry) {
-      entry = this.#entry(pod, isStaticPod(pod) ? undefined : uid);
+      entry = this.#entry(pod, isStaticPod(pod) ? this.#mirrors.get(uid) : pod);
       this.#entries.set(uid, entry);
     }
     entry.pendingStatus = this.#adapt?.(pod, status) ?? status;
@@ -62,22 +64,24 @@ export class StatusManager {
 
   /** Called when a mirror pod is created or deleted. */
   setMirrorPod(pod: coreV1.Pod, mirror: coreV1.Pod | undefined): void {
-    const entry = this.#entries.get(pod.metadata.uid!) ?? this.#entry(pod, undefined);
-    this.#entries.set(pod.metadata.uid!, entry);
-    if (entry.uid === mirror?.metadata.uid) return;
+    const uid = pod.metadata.uid!;
+    if (mirror) this.#mirrors.set(uid, mirror);
+    else this.#mirrors.delete(uid);
+    const entry = this.#entries.get(uid);
+    if (!entry || entry.uid === mirror?.metadata.uid) return;
     entry.uid = mirror?.metadata.uid;
     entry.pendingStatus ??= entry.apiStatus;
     entry.apiStatus = mirror?.status ?? {};
     if (entry.uid) entry.writing ??= this.#write(entry);
   }
 
-  #entry(pod: coreV1.Pod, uid: string | undefined): Entry {
+  #entry(pod: coreV1.Pod, inApi: coreV1.Pod | undefined): Entry {
     return {
-      uid,
+      uid: inApi?.metadata.uid,
       namespace: pod.metadata.namespace!,
       name: pod.metadata.name!,
       spec: pod.spec,
-      apiStatus: pod.status ?? {},
+      apiStatus: inApi?.status ?? {},
       isRemoved: false,
     };
   }
@@ -134,7 +138,7 @@ export class StatusManager {
     const backoff = new Backoff({ initial: 50, max: 10_000, factor: 2, jitter: 0.5 });
     try {
       while (entry.pendingStatus && entry.uid && !entry.isRemoved && !this.#stop.signal.aborted) {
-        const pendingStatus = entry.pendingStatus;
+        const { uid, pendingStatus } = entry;
         const allowed = preserveTerminatedStates(entry.spec, entry.apiStatus, pendingStatus);
         const { clearResizeEvaluation } = entry;
         entry.clearResizeEvaluation = false;
@@ -150,6 +154,7 @@ export class StatusManager {
               },
             );
           } catch (error) {
+            if (entry.uid !== uid) continue;
             // The pod was deleted, or replaced by another of the same name.
             if (
               isNotFound(error) ||
@@ -166,6 +171,8 @@ export class StatusManager {
           }
           backoff.reset();
         }
+        // A mirror pod that was replaced meanwhile needs the whole status.
+        if (entry.uid !== uid) continue;
         entry.apiStatus = allowed;
         if (entry.pendingStatus === pendingStatus) entry.pendingStatus = undefined;
       }

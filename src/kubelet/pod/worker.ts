@@ -195,6 +195,10 @@ export class PodWorker {
     this.#abort.abort();
   }
 
+  get isRemoved(): boolean {
+    return this.#removed;
+  }
+
   /** Whether the pod holds node resources. */
   get active(): boolean {
     return (

@@ -207,6 +207,31 @@ export function recoveryTests(subject: () => KubeletFixture): void {
     await node.waitForDeletion("static-n1");
   });
 
+  test("starts a static pod again whose file came back while the pod was stopping", async () => {
+    const { node } = subject();
+    const file = join(node.manifests, "back.yaml");
+    const spec = {
+      terminationGracePeriodSeconds: 5,
+      containers: [{ name: "c", image: IMAGE, command: ["sh", "-c", "trap '' TERM; sleep 9999"] }],
+    };
+    const manifest = JSON.stringify({
+      apiVersion: "v1",
+      kind: "Pod",
+      metadata: { name: "back" },
+      spec,
+    });
+    writeFileSync(file, manifest);
+    const first = container(await node.waitForReady("back-n1")).containerID;
+    rmSync(file);
+    await node.waitForDeletion("back-n1");
+    writeFileSync(file, manifest);
+    await eventually(async () =>
+      expect(container(await node.waitForReady("back-n1")).containerID).not.toBe(first),
+    );
+    rmSync(file);
+    await node.waitForDeletion("back-n1");
+  });
+
   test("leaves no sandbox, mount or directory behind", async () => {
     const { node, runtime } = subject();
     await node.run(
