@@ -277,3 +277,14 @@ test("the API server's command lists all missing flags at once", async () => {
     "[--etcd-servers must be specified, --service-account-issuer is a required flag, --service-account-signing-key-file is a required flag, --etcd-certfile and --etcd-keyfile must be set together]",
   );
 });
+
+test("the API server does not start with an empty signing key", async () => {
+  const { values, given } = parseFlags(apiServer, [
+    "--etcd-servers=http://127.0.0.1:1",
+    "--service-account-issuer=https://test",
+    "--service-account-signing-key-file=/dev/null",
+  ]);
+  await expect(apiServer.run(values, [], given)).rejects.toThrow(
+    "--service-account-signing-key-file: the file is empty",
+  );
+});

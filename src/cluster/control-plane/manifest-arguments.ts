@@ -6,7 +6,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { isWithin } from "../../kubelet/model/node-paths.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { expand } from "../../pod/expand.ts";
-import { readFlagFile } from "../components/model/flag-file.ts";
+import { readPemFile } from "../components/model/flag-file.ts";
 import { Arguments, parseCommandLine } from "../kubeadm/command-line.ts";
 import { kindFields } from "../kubeadm/documents.ts";
 import { kubeadmArguments } from "../kubeadm/flags.ts";
@@ -88,7 +88,7 @@ export class ManifestArguments extends Arguments {
   /** Returns the content of the flag's file. */
   takeFile(flag: string): string | undefined {
     const path = this.takePath(flag);
-    return path && readFlagFile(flag, path);
+    return path && readPemFile(flag, path);
   }
 
   takeKeyPair(certFlag: string, keyFlag: string): KeyPair | undefined {

@@ -118,7 +118,9 @@ function recordEdits(dataDir: string, name: OpenedName, edits: ManifestEdits | u
   mkdirSync(dir, { recursive: true, mode: 0o700 });
   const copyOf = (path: string): string => nodeFileCopyOf(dataDir, name, path);
   const contents = withReferencedFiles(edits.files);
-  for (const [path, content] of contents) writeIfChanged(copyOf(path), content);
+  // A file that is written in place is empty for a moment.
+  for (const [path, content] of contents)
+    if (content.length > 0 || !existsSync(copyOf(path))) writeIfChanged(copyOf(path), content);
   // The component still has what it read from a file that is gone.
   const files = [...new Set([...edits.files, ...contents.keys()])].filter((path) =>
     existsSync(copyOf(path)),

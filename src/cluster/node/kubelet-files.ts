@@ -14,7 +14,7 @@ import { logger, setLoggerVerbosity } from "../../platform/log.ts";
 import { type HttpServer, serveHttp } from "../../platform/runtime/serve-http.ts";
 import { configureKubelet, kubeletFlags } from "../components/kubelet.ts";
 import { expandConfig, withoutFieldInErrors } from "../components/model/arguments.ts";
-import { readFlagFile } from "../components/model/flag-file.ts";
+import { readPemFile } from "../components/model/flag-file.ts";
 import { watchCaBundle } from "../components/serving/certificate-files.ts";
 import { Arguments, parseCommandLine } from "../kubeadm/command-line.ts";
 import { pkiNodeFile } from "../kubeadm/credentials.ts";
@@ -216,7 +216,7 @@ export class KubeletFiles {
       log.warn(warning),
     );
     const isOwnCa = caFile === undefined || (caFile === pkiFile("ca.crt") && !existsSync(caFile));
-    const clientCa = isOwnCa ? credentials.ca : readFlagFile("client-ca-file", caFile);
+    const clientCa = isOwnCa ? credentials.ca : readPemFile("client-ca-file", caFile);
     const client = await this.#editedClient();
     const stopped = new AbortController();
     const kubelet = new Kubelet({

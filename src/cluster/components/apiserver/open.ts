@@ -15,7 +15,7 @@ import { logger } from "../../../platform/log.ts";
 import { urlPort } from "../../../platform/url-port.ts";
 import { explainersFor } from "../../model/explainers.ts";
 import { checkFlags, type ResolvedFlags, unpaired } from "../model/definition.ts";
-import { readFlagFile } from "../model/flag-file.ts";
+import { readFlagFile, readPemFile } from "../model/flag-file.ts";
 import { servingCertificate } from "../serving/certificate.ts";
 import {
   watchCaBundle,
@@ -131,7 +131,7 @@ async function optionsOf(
 ): Promise<ApiServerOptions> {
   const file = (flag: keyof typeof o & string): string | undefined => {
     const path = o[flag] as string | undefined;
-    return path ? readFlagFile(flag, path) : undefined;
+    return path ? readPemFile(flag, path) : undefined;
   };
   const signingKeyPem = file("service-account-signing-key-file");
   const bind = o["bind-address"];

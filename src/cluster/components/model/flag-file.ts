@@ -15,3 +15,11 @@ export function readFlagFile(
     );
   }
 }
+
+/** For keys and certificates. An empty file, as during a copy, must not count as an unset flag. */
+export const readPemFile = (flag: string, path: string): string =>
+  readFlagFile(flag, path, (file) => {
+    const text = readFileSync(file, "utf8");
+    if (text.trim() === "") throw new Error("the file is empty");
+    return text;
+  });
