@@ -65,6 +65,8 @@ export interface ClusterNamespaces {
   holder?: ProcessId | undefined;
   /** NAMESPACE_LAYOUT of the release that created them. */
   layout?: number;
+  /** The kubun version of their port forwarder. Absent before 0.5.0. */
+  kubunVersion?: string;
 }
 
 /** Changes when a release needs other namespaces or helper processes than the one before. */

@@ -16,6 +16,7 @@ import { realPath } from "../../platform/real-path.ts";
 import { canConnect } from "../../platform/runtime/can-connect.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
+import { VERSION } from "../../platform/version.ts";
 import { hostNamespace, hostNamespaceFile, ROUTER_INDEX } from "../hosts/namespaces.ts";
 import { finishStop } from "../machine/finish-stop.ts";
 import {
@@ -276,6 +277,7 @@ export async function createNamespaces(dir: DataDir, userPaths: readonly string[
         ...group,
         holder: identifyProcess(holder.pid),
         layout: NAMESPACE_LAYOUT,
+        kubunVersion: VERSION,
       }),
     };
     dir.write(recorded);
