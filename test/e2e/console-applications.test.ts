@@ -240,6 +240,8 @@ describe.skipIf(lacks("chromium"))("the diagram of examples/site", () => {
   });
 
   test("the arrow keys follow the links, and Enter opens an object", async () => {
+    await page.until(`document.querySelector('[aria-label="Ingress site"]') !== null`);
+    await isSound();
     await page.evaluate("document.querySelector('input[type=search]').focus()");
     for (const [key, box] of [
       ["Tab", "Ingress site"],

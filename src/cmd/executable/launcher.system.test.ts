@@ -57,7 +57,7 @@ async function kubun(uid: number = OWNER, script = "bin/kubun"): Promise<string>
 describe.skipIf(lacks("root", "setpriv", "git", "busybox"))("bin/kubun", () => {
   beforeEach(async () => {
     root = mkdtempSync(join(tmpdir(), "kubun launcher-"));
-    for (const path of ["bin", "src/platform", "src/cmd/executable"])
+    for (const path of ["bin", "src/platform", "src/cmd/executable", "node_modules/aws4fetch"])
       cpSync(sourceFile(`../${path}`), join(root, path), { recursive: true });
     const empty = Object.fromEntries(
       ["wasm/layout.ts", ...threadFiles.map((file) => `src/${file}`)].map((file) => [file, ""]),
