@@ -71,7 +71,12 @@ describe("on two nodes", () => {
   });
 
   test("deleted pods come back, and do not block a drain", async () => {
-    await cluster.kubectl(["delete", "pods", "--all", SYSTEM]);
+    const deleted = new Set((await podsOf(cluster)).map(({ metadata }) => metadata.uid));
+    // kubectl waits forever if a pod of the same name appears between its list and its watch.
+    await cluster.kubectl(["delete", "pods", "--all", "--wait=false", SYSTEM]);
+    await until("the deleted pods to be gone", async () =>
+      (await podsOf(cluster)).every(({ metadata }) => !deleted.has(metadata.uid)),
+    );
     await readyPods(cluster, 9);
     expect(await cluster.kubectl(["drain", "a-2"])).toContain("drained");
   });
