@@ -101,6 +101,9 @@ async function firstMachine(): Promise<Machine> {
   return machine;
 }
 
+/** `rejects` waits in a nested event loop, which here can begin inside a member's socket callback. */
+const errorOf = (work: Promise<unknown>): Promise<string> => work.then(() => "no error", String);
+
 const roles = async ({ api }: Machine): Promise<string[]> =>
   (await api.list()).map(({ name, isLearner }) => (isLearner ? `${name} (learner)` : name)).sort();
 
@@ -146,18 +149,18 @@ test("a dead member blocks joins and the leave of a live one until it is removed
   const a = await firstMachine();
   const b = await new Machine("b", a).join();
   const c = await new Machine("c", a).join();
-  await expect(new Machine("b", a).start()).rejects.toThrow("run 'kubun machines remove b'");
+  expect(await errorOf(new Machine("b", a).start())).toMatch("run 'kubun machines remove b'");
   await c.member.stop();
   await a.put("elected");
-  await expect(new Machine("d", a).start()).rejects.toThrow(
+  expect(await errorOf(new Machine("d", a).start())).toMatch(
     "the etcd member on c does not respond",
   );
-  await expect(removeMember(a.api, "b")).rejects.toThrow("without b, etcd would have no quorum");
+  expect(await errorOf(removeMember(a.api, "b"))).toMatch("without b, etcd would have no quorum");
   expect([await removeMember(a.api, "c"), await removeMember(a.api, "c")]).toEqual([true, false]);
-  await expect(c.start()).rejects.toThrow("this machine was removed from the cluster");
+  expect(await errorOf(c.start())).toMatch("this machine was removed from the cluster");
   await removeMember(b.api, "a");
   await until("b to lead", () => b.member.store.member.consensus.isLeader);
-  await expect(removeMember(b.api, "b")).rejects.toThrow("b is the only control plane machine");
+  expect(await errorOf(removeMember(b.api, "b"))).toMatch("b is the only control plane machine");
 });
 
 test("a lost quorum is recovered from one member, above every earlier revision, and grows again", async () => {
@@ -165,7 +168,7 @@ test("a lost quorum is recovered from one member, above every earlier revision, 
   const b = await new Machine("b", a).join();
   const { revision } = await b.put("acknowledged");
   await a.member.stop();
-  await expect(recoverStore(b.dir)).rejects.toThrow(/in use|locked/);
+  expect(await errorOf(recoverStore(b.dir))).toMatch(/in use|locked/);
   await b.member.stop();
   await recoverStore(b.dir);
   expect(existsSync(b.dir.file(PRE_RECOVERY_DIR, "wal"))).toBe(true);
