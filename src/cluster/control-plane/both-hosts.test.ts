@@ -278,13 +278,19 @@ test("the API server's command lists all missing flags at once", async () => {
   );
 });
 
-test("the API server does not start with an empty signing key", async () => {
-  const { values, given } = parseFlags(apiServer, [
-    "--etcd-servers=http://127.0.0.1:1",
-    "--service-account-issuer=https://test",
-    "--service-account-signing-key-file=/dev/null",
-  ]);
-  await expect(apiServer.run(values, [], given)).rejects.toThrow(
-    "--service-account-signing-key-file: the file is empty",
-  );
+test.each([
+  ["service-account-signing-key-file", "the file is empty"],
+  ["client-ca-file", "the file is empty"],
+  ["requestheader-client-ca-file", "the file is empty"],
+  ["proxy-client-cert-file", "the file is empty"],
+  ["proxy-client-key-file", "the file is empty"],
+  ["kubelet-certificate-authority", OPENED],
+  ["kubelet-client-certificate", OPENED],
+  ["kubelet-client-key", OPENED],
+  ["peer-ca-file", OPENED],
+])("the API server with an empty --%s: %s", async (flag, outcome) => {
+  const { name, asCommand } = cases[0]!;
+  const words = [...kubeadmArguments(name, host), "kubernetes-version=1.37", `${flag}=/dev/null`];
+  const commandLine = words.map((word) => onMachine(`--${word}`));
+  expect(await outcomeOf((resources) => asCommand(commandLine, resources))).toEndWith(outcome);
 });

@@ -124,6 +124,14 @@ function addressOf(bind: string): string | undefined {
   return undefined;
 }
 
+/** Upstream starts with these files empty: they only configure its clients. */
+const mayBeEmpty: ReadonlySet<keyof Values> = new Set([
+  "kubelet-certificate-authority",
+  "kubelet-client-certificate",
+  "kubelet-client-key",
+  "peer-ca-file",
+]);
+
 async function optionsOf(
   { values: o, given, texts }: Flags,
   gates: FeatureGates,
@@ -131,7 +139,8 @@ async function optionsOf(
 ): Promise<ApiServerOptions> {
   const file = (flag: keyof typeof o & string): string | undefined => {
     const path = o[flag] as string | undefined;
-    return path ? readPemFile(flag, path) : undefined;
+    if (!path) return undefined;
+    return mayBeEmpty.has(flag) ? readFlagFile(flag, path) : readPemFile(flag, path);
   };
   const signingKeyPem = file("service-account-signing-key-file");
   const bind = o["bind-address"];
