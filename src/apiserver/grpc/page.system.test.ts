@@ -1,12 +1,21 @@
 // examples/pods-page as its users run it: in Chromium, by way of kubectl proxy.
 import { expect, test } from "bun:test";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startApiServer } from "../../testing/api-server.ts";
 import { openPage } from "../../testing/chromium.ts";
 import { lacks } from "../../testing/needs.ts";
 import { startKubelet } from "./testing/kubelet.ts";
+
+/** Bundles the README's snippet into readme.js, which exports its result. */
+function buildReadmeSnippet(outdir: string): Promise<unknown> {
+  const root = join(import.meta.dirname, "../../..");
+  const [, snippet] = /```ts\n(.+?)```/s.exec(readFileSync(join(root, "README.md"), "utf8"))!;
+  const entrypoint = join(root, "readme.ts");
+  const files = { [entrypoint]: `${snippet}export { pods };` };
+  return Bun.build({ entrypoints: [entrypoint], files, outdir });
+}
 
 test.skipIf(lacks("kubectl", "chromium"))(
   "a page lists pods over gRPC-Web and follows them, and can apply, delete and run commands",
@@ -18,6 +27,7 @@ test.skipIf(lacks("kubectl", "chromium"))(
     const calls = join(import.meta.dirname, "testing/page-calls.ts");
     for (const entrypoint of [example, calls])
       expect((await Bun.build({ entrypoints: [entrypoint], outdir: dir })).success).toBe(true);
+    await buildReadmeSnippet(dir);
     const proxy = Bun.spawn(
       ["kubectl", "proxy", "--port=0", `--www=${dir}`, "--www-prefix=/page/"],
       {
@@ -37,6 +47,11 @@ test.skipIf(lacks("kubectl", "chromium"))(
       await s.call("POST", pods, pod("first"));
       await using page = await openPage(`http://${address}/page/`);
       await page.until(`document.body.innerText.includes("first: Pending")`);
+      expect(
+        await page.evaluate(
+          `import("/page/readme.js").then(({ pods }) => pods.map((p) => p.metadata.name))`,
+        ),
+      ).toContain("first");
       await s.call("POST", pods, pod("second"));
       await page.until(`document.body.innerText.includes("second: Pending")`);
       await s.call("DELETE", `${pods}/first`);
