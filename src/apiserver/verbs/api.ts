@@ -46,7 +46,8 @@ import type { Entry } from "../storage/entry.ts";
 import { objectKey } from "../storage/keys.ts";
 import { scale } from "../subresources/scale.ts";
 import { readWholeObject } from "../subresources/subresource.ts";
-import { type FailedWrite, lastAppliedManifest, replaceDefaultObject } from "./default-objects.ts";
+import { lastAppliedManifest, replaceDefaultObject, type UserWrite } from "./default-objects.ts";
+import { mayBePlaceholder, replacePlaceholder } from "./placeholders.ts";
 import type { VirtualResource } from "./virtual.ts";
 
 export interface Authorizer {
@@ -327,6 +328,12 @@ export class Api {
     if (target.name) throw methodNotAllowed();
     const object = await decode(this.#scope(resource.info, context), body);
     context.audit?.logRequestObject(resource.info, object);
+    if (mayBePlaceholder(target)) {
+      const named = { ...target, name: object.metadata.name ?? "" };
+      const write = this.#userWrite(context, resource, named, body);
+      const entry = await replacePlaceholder(this.registry, write);
+      if (entry) return { entry, created: true };
+    }
     try {
       return {
         entry: await create(this.registry, resource, context, target.namespace, object, {
@@ -440,6 +447,11 @@ export class Api {
     }
     if (sub && !subresourceOf(resource.info, target.subresource!).verbs.includes("patch"))
       throw methodNotAllowed();
+    if (mayBePlaceholder(target)) {
+      const write = this.#userWrite(context, resource, target, body, type);
+      const entry = await replacePlaceholder(this.registry, write);
+      if (entry) return { entry, created: true };
+    }
     const values = type === "json" ? valuesAddedByPatch(body.value) : body.value;
     const options = {
       subresource: target.subresource,
@@ -481,13 +493,25 @@ export class Api {
     type?: PatchType,
   ): Promise<WriteResult> {
     if (target.subresource) throw error;
+    const write = this.#userWrite(context, resource, target, body, type);
+    return { entry: await replaceDefaultObject(this.registry, write, error), created: true };
+  }
+
+  #userWrite(
+    context: RequestContext,
+    resource: Resource,
+    target: NamedTarget,
+    body: Body,
+    type?: PatchType,
+  ): UserWrite {
     const scope = this.#scope(resource.info, context);
-    const write: FailedWrite = {
+    return {
       resource,
       context,
       namespace: target.namespace,
       name: target.name,
       isApply: type === "apply",
+      isPatch: type !== undefined,
       authorize: (verb) => this.authorize({ user: context.user }, verb, target),
       manifest: () => {
         if (type === "apply")
@@ -501,7 +525,6 @@ export class Api {
         return whole && decode(scope, whole);
       },
     };
-    return { entry: await replaceDefaultObject(this.registry, write, error), created: true };
   }
 
   async delete(

@@ -25,7 +25,7 @@ const references: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "/Service": {},
 };
 
-export interface FailedWrite {
+export interface UserWrite {
   resource: Resource;
   context: RequestContext;
   namespace: string | undefined;
@@ -36,6 +36,7 @@ export interface FailedWrite {
   manifest(): Promise<MutableObject | undefined> | MutableObject | undefined;
   /** Whether the manifest has its managedFields already. */
   isApply: boolean;
+  isPatch: boolean;
   /** Throws unless the user may do this to the object. */
   authorize(verb: "create" | "delete"): Promise<void> | void;
 }
@@ -77,20 +78,14 @@ async function findUse(
   return undefined;
 }
 
-/**
- * Deletes `old` and creates the user's object, with the authorization and admission of both.
- * Returns undefined without a manifest.
- */
-async function replace(
+/** Creates the user's object under a name that `freeName` frees. */
+export async function createInstead(
   registry: Registry,
-  write: FailedWrite,
-  old: KubeObject,
+  { resource, context, namespace, name, isApply }: UserWrite,
+  object: MutableObject,
+  freeName: () => Promise<unknown>,
 ): Promise<Entry | undefined> {
-  const { resource, context, namespace, name, isApply } = write;
-  await write.authorize("delete");
-  await write.authorize("create");
-  const object = await write.manifest();
-  if (object?.metadata.name !== name) return undefined;
+  if (object.metadata.name !== name) return undefined;
   delete object.metadata.resourceVersion;
   if (!isApply) delete object.metadata.managedFields;
   const options = { skipManagedFields: isApply, ignoresExisting: true };
@@ -103,10 +98,28 @@ async function replace(
     copy(object) as MutableObject,
     options,
   );
-  await remove(registry, resource, context, namespace, name, {
-    preconditions: { resourceVersion: old.metadata.resourceVersion },
-  });
+  await freeName();
   return context.dryRun ? preview : create(registry, resource, context, namespace, object, options);
+}
+
+/**
+ * Deletes `old` and creates the user's object, with the authorization and admission of both.
+ * Returns undefined without a manifest.
+ */
+async function replace(
+  registry: Registry,
+  write: UserWrite,
+  old: KubeObject,
+): Promise<Entry | undefined> {
+  const { resource, context, namespace, name } = write;
+  await write.authorize("delete");
+  await write.authorize("create");
+  const object = await write.manifest();
+  if (!object) return undefined;
+  const preconditions = { resourceVersion: old.metadata.resourceVersion };
+  return createInstead(registry, write, object, () =>
+    remove(registry, resource, context, namespace, name, { preconditions }),
+  );
 }
 
 /**
@@ -115,7 +128,7 @@ async function replace(
  */
 export async function replaceDefaultObject(
   registry: Registry,
-  write: FailedWrite,
+  write: UserWrite,
   error: unknown,
 ): Promise<Entry> {
   const { resource, context, namespace, name } = write;

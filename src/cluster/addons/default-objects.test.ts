@@ -125,3 +125,9 @@ test("the RuntimeClass bun and the metrics Services give way too", async () => {
   const service = { metadata: { name: "kube-scheduler" }, spec: { ports: [{ port: 80 }] } };
   expect(await resource(api, services, "kube-system").create(service)).toMatchObject(service);
 });
+
+test("a Service that arrives over HTTP replaces the default one", async () => {
+  const service = { metadata: { name: "kube-scheduler" }, spec: { ports: [{ port: 80 }] } };
+  const { body } = await server.call("POST", "/api/v1/namespaces/kube-system/services", service);
+  expect(body).toMatchObject(service);
+});

@@ -2,6 +2,7 @@
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { PLACEHOLDER_LABEL } from "../../api/rules/default-objects.ts";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import { Informer } from "../../client/informer.ts";
 import { configMaps, nodes, services } from "../../client/resources.ts";
@@ -122,8 +123,8 @@ export function removeCorefile(api: ApiTransport): Promise<void> {
 }
 
 /** The Services that kube-prometheus' ServiceMonitors select. Its manifests do not include them. */
-const metricsServices = (["kube-controller-manager", "kube-scheduler"] as const).map(
-  (name): AddonObject => ({
+const metricsServices = (arePlaceholders: boolean): AddonObject[] =>
+  (["kube-controller-manager", "kube-scheduler"] as const).map((name) => ({
     target: { ...services, namespace: NAMESPACE, name },
     object: {
       apiVersion: "v1",
@@ -131,7 +132,11 @@ const metricsServices = (["kube-controller-manager", "kube-scheduler"] as const)
       metadata: {
         namespace: NAMESPACE,
         name,
-        labels: { "app.kubernetes.io/name": name, ...ownLabels },
+        labels: {
+          "app.kubernetes.io/name": name,
+          ...ownLabels,
+          ...(arePlaceholders && { [PLACEHOLDER_LABEL]: "true" }),
+        },
       },
       spec: {
         clusterIP: "None",
@@ -139,17 +144,16 @@ const metricsServices = (["kube-controller-manager", "kube-scheduler"] as const)
         ports: [{ name: "https-metrics", port: metricsPorts[name] }],
       },
     },
-  }),
-);
+  }));
 
-export const createMetricsServices = (api: ApiTransport): Promise<void> =>
+export const createMetricsServices = (api: ApiTransport, arePlaceholders = false): Promise<void> =>
   runOnce(api, kubeSystem, SERVICES_CREATED, () =>
-    Promise.all(metricsServices.map((service) => createDefault(api, service))),
+    Promise.all(metricsServices(arePlaceholders).map((service) => createDefault(api, service))),
   );
 
 export function removeMetricsServices(api: ApiTransport): Promise<void> {
   return undoOnce(api, kubeSystem, SERVICES_CREATED, async () => {
-    for (const { target, object } of metricsServices)
+    for (const { target, object } of [false, true].flatMap(metricsServices))
       if (deepEqual((await getIfExists(api, target))?.metadata.labels, object.metadata.labels))
         await api.delete(target);
   });

@@ -63,10 +63,10 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
   // This add-on only creates the Services. The control plane and each node's kube-proxy open the
   // metrics ports themselves.
   "metrics-endpoints": {
-    onApiServerReady: async ({ api, nodeIp, runSetupTask }) =>
+    onApiServerReady: async ({ api, cluster, nodeIp, runSetupTask }) =>
       nodeIp &&
       runSetupTask("metrics-services", async () =>
-        (await loadStandardObjects()).createMetricsServices(api),
+        (await loadStandardObjects()).createMetricsServices(api, cluster.kindAddons),
       ),
     uninstall: async (api) => (await loadStandardObjects()).removeMetricsServices(api),
   },
