@@ -98,6 +98,7 @@ const problemPlaceholders: Readonly<Record<keyof typeof problemKinds, readonly s
   DnsFailing: ["NAME"],
   Restarting: ["PID"],
   NamespacesLost: ["PID"],
+  OtherKubunVersion: ["the cluster or its port forwarder", "VERSION"],
   CrashLoop: ["PROCESS"],
   QuorumLost: ["N"],
   ControlPlaneDown: ["NAME"],

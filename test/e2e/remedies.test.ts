@@ -73,6 +73,7 @@ const cases: Record<ProblemCode, Case> = {
   ControlPlaneDown: CONTROL_PLANES,
   Superseded: { testedIn: "generations.test.ts" },
   UpgradeIncomplete: { hasNoCommand: true },
+  OtherKubunVersion: { testedIn: "releases/half-upgraded.test.ts" },
   TwoEtcdMembers: CONTROL_PLANES,
   JoinIncomplete: CONTROL_PLANES,
   KubeconfigUnusable: {

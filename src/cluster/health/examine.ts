@@ -19,6 +19,7 @@ import { isError, type Problem, problem } from "../model/problems.ts";
 import { type ClusterStatus, fetchStatus } from "../processes/status-socket.ts";
 import { certificateProblems, diskProblems, stateProblems } from "./data-dir.ts";
 import { namespaceProblems } from "./namespaces.ts";
+import { versionProblems } from "./version.ts";
 
 /**
  * The timeout in milliseconds for the API server, and for the main process, which waits for
@@ -82,6 +83,7 @@ export async function checkRunningCluster(
   const problems = [
     ...namespaceProblems(cluster),
     ...(status.problems ?? []),
+    ...versionProblems(cluster, status.components),
     ...(status.starting || cluster.worker ? [] : await clientProblems(dir, cluster)),
   ];
   return { ...status, ready: status.ready && !problems.some(isError), problems };

@@ -3,6 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { isError, type Problem } from "../model/problems.ts";
 import { fetchHealth } from "../processes/status-socket.ts";
+import { versionProblems } from "./version.ts";
 
 /** Milliseconds. Only system pods start after the steps of `up`; other problems rarely pass. */
 const timeouts = { missing: 60_000, other: 2000 };
@@ -11,6 +12,8 @@ const MIN_INTERVAL = 50;
 export interface Verdict {
   /** Empty if the cluster is ready. */
   errors: Problem[];
+  /** What `up` has left running from another kubun version. */
+  warnings: Problem[];
   /**
    * Whether a part of the cluster itself has not started. Other errors, such as a machine that is
    * off, can be a normal stage of bringing a cluster up.
@@ -28,7 +31,7 @@ export async function judge(cluster: ClusterFile): Promise<Verdict & { hasFailed
     errors.some(
       ({ code }) => code === "NotResponding" || (code === "DnsFailing" && cluster.kindAddons),
     );
-  return { errors, isIncomplete, hasFailed };
+  return { errors, warnings: versionProblems(cluster, components), isIncomplete, hasFailed };
 }
 
 /** @param timeout milliseconds to wait for errors other than a missing component */
@@ -37,7 +40,8 @@ export async function waitUntilHealthy(
   timeout: number = timeouts.other,
 ): Promise<Verdict> {
   // Its user installs the pod network after `up`, which says so.
-  if (cluster.network?.name === "none") return { errors: [], isIncomplete: false };
+  if (cluster.network?.name === "none")
+    return { ...(await judge(cluster)), errors: [], isIncomplete: false };
   const began = performance.now();
   let settledSince: number | undefined;
   for (;;) {

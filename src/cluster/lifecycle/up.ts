@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
+import { versionProblems } from "../health/version.ts";
 import { judge, waitUntilHealthy } from "../health/wait.ts";
 import { addKubeconfig, checkKubeconfig } from "../kubeconfig/kubeconfig.ts";
 import { enableRuntimeFs } from "../machine/runtime-fs.ts";
@@ -67,15 +68,17 @@ export interface Reporter {
   /** @param template a message with field paths in braces, as in a SpecError */
   warn(template: string): void;
   ready(dir: DataDir, kubeconfig: string): Promise<void>;
+  problems(problems: readonly Problem[]): void;
   notReady(dir: DataDir, errors: readonly Problem[]): void;
 }
 
 /** Returns the exit code. A cluster that is not ready keeps running, so that it can be repaired. */
 async function reportHealth(dir: DataDir, kubeconfig: string, report: Reporter): Promise<number> {
-  const [{ errors, isIncomplete }] = await Promise.all([
+  const [{ errors, warnings, isIncomplete }] = await Promise.all([
     waitUntilHealthy(dir.read()!),
     report.ready(dir, kubeconfig),
   ]);
+  report.problems(warnings);
   if (errors.length > 0) report.notReady(dir, errors);
   return isIncomplete ? 1 : 0;
 }
@@ -216,7 +219,10 @@ async function tryUp(
     if (failures.length > 0) return report.notReady(dir, failures);
     // In the foreground, waiting would keep the main process from handling signals.
     if (detaches) healthCode = await reportHealth(dir, plan.kubeconfig, report);
-    else await report.ready(dir, plan.kubeconfig);
+    else {
+      report.problems(versionProblems(dir.read()!, []));
+      await report.ready(dir, plan.kubeconfig);
+    }
   };
   const code = await launch({ dir, command: "up", plan, onReady }, stored, detaches, preloaded);
   if (wasWorking && failures.length > 0) {

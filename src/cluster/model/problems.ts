@@ -89,6 +89,12 @@ export const problemKinds = {
       `the API server on ${names} is not yet upgraded to Kubernetes ${version}`,
     remedy: (names) => `upgrade ${names} with --kubernetes-version, one machine at a time`,
   },
+  OtherKubunVersion: {
+    severity: "warning",
+    message: (what, version) => `${what} runs kubun ${version}, not this version`,
+    remedy: () =>
+      `to use this version, run ${remedy("down")} and ${startRemedy()}; for a system service, repeat its install command`,
+  },
   TwoEtcdMembers: {
     severity: "warning",
     message: (names) => `etcd has two members (${names}), so the failure of either stops the API`,

@@ -3,7 +3,6 @@
 import { existsSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { tryLockDirectory } from "../../platform/file-lock.ts";
-import { VERSION } from "../../platform/version.ts";
 import { renderChecks } from "../doctor/finding.ts";
 import { checkNamespaces, checkSudoHelps, installNodePackages } from "../doctor/no-containers.ts";
 import { isolationPackages, packagesByRuntime } from "../doctor/packages.ts";
@@ -15,11 +14,10 @@ import { freePort } from "../machine/free-port.ts";
 import { ensureSysctl } from "../machine/sysctls.ts";
 import { stopAtShutdown } from "../machine/systemd.ts";
 import { BIND_LOCAL, boundAddress } from "../model/bind-address.ts";
-import { type ClusterFile, hasOutdatedNamespaces, namespacesOf } from "../model/cluster-file.ts";
+import { type ClusterFile, hasOutdatedNamespaces } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { alreadyStartingError } from "../model/data-dir.ts";
 import { nodeHomes } from "../model/node-layout.ts";
-import { remedy } from "../model/remedy.ts";
 import type { ResolvedSpec } from "../model/spec.ts";
 import { needsRoot } from "../model/sudo.ts";
 import { isRoot } from "../model/user.ts";
@@ -159,10 +157,6 @@ export async function upInNamespaces(up: PendingUp): Promise<number> {
   // Inside the namespaces, a busy port of the machine would show only after the control plane has
   // started, and perhaps upgraded.
   if (!needsNewNamespaces) up.checkPortChange(stored);
-  if (!needsNewNamespaces && namespacesOf(stored).kubunVersion !== VERSION)
-    process.stderr.write(
-      `kubun: another version of kubun still forwards this cluster's ports; to finish the upgrade, run ${remedy("down", dir)}, and start it again\n`,
-    );
   using locks = new DisposableStack();
   if (needsNewNamespaces && stored) locks.use(lockCreation(dir));
   const innerRequest = needsNewNamespaces

@@ -1,5 +1,7 @@
 // The text of `kubun status`. Its length does not grow with the cluster: the JSON output has every
 // row.
+
+import { runningKubunVersion } from "../../cluster/health/version.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { rowTitle } from "../../cluster/model/component-names.ts";
 import { isError, type Problem } from "../../cluster/model/problems.ts";
@@ -132,7 +134,7 @@ function nodeTable(nodes: readonly NodeStatus[]): string {
 
 export function renderStatus(s: ClusterStatus, cluster: ClusterFile): string {
   const memory = memoryByRow(s.components);
-  const kubunVersion = s.components.find(({ pid }) => pid > 0)?.version;
+  const kubunVersion = runningKubunVersion(s.components);
   const title = `cluster ${cluster.name ? `${cluster.name} (${s.id})` : s.id}${s.server ? ` at ${s.server}` : ""}`;
   const state = s.starting ? "starting" : s.ready ? "ready" : "not ready";
   const usage = `${sum([...memory.values()])} MiB in ${memory.size} process${memory.size === 1 ? "" : "es"}`;

@@ -28,6 +28,7 @@ function versionLine(cluster: ClusterFile): string {
 export const reporter: Reporter = {
   warn: (template) =>
     void process.stderr.write(`${renderWithFlagNames(new SpecError(template))}\n`),
+  problems: (problems) => void process.stderr.write(renderProblems(problems)),
   notReady: (dir, errors) =>
     void process.stderr.write(
       `${clusterTitle(dir)} has started, but is not ready\n${renderProblems(errors)}`,
