@@ -145,7 +145,13 @@ export function missingObjectProblems(graph: ReleaseGraph, before?: ReleaseGraph
         meant.kind === target.kind && meant.metadata.name === target.name
           ? ` in ${meant.apiVersion}`
           : "";
-      return problemOf(links, "error", fault, `did you mean ${titleOf(refOf(meant))}${version}?`);
+      return problemOf(
+        links,
+        "error",
+        fault,
+        `did you mean ${titleOf(refOf(meant))}${version}?`,
+        `if ${titleOf(target)} is created elsewhere, pass it in --with`,
+      );
     }
     if (existed.has(idOfRef(target)))
       return {
