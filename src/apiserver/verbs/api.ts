@@ -371,6 +371,11 @@ export class Api {
     // A name mismatch is reported before NotFound.
     if (object.metadata.name !== target.name) throw nameMismatch(object.metadata.name, target.name);
     checkNamespace(resource, object, target.namespace);
+    if (mayBePlaceholder(target)) {
+      const write = this.#userWrite(context, resource, target, body);
+      const entry = await replacePlaceholder(this.registry, write);
+      if (entry) return { entry, created: true };
+    }
     const { uid } = object.metadata;
     // 1.33 checks the UID before it notices that the object is missing.
     const uidFirst = (error: unknown): never => {

@@ -1,8 +1,12 @@
 // A placeholder is a default Service that readers find, and whose name is nevertheless free for a
 // user's Service and Endpoints. Other default objects give way only to a write that has failed.
 import type { KubeObject } from "../../api/object.ts";
-import { isUnchangedDefault, PLACEHOLDER_LABEL } from "../../api/rules/default-objects.ts";
-import { isNotFound, StatusError } from "../../api/status.ts";
+import {
+  DEFAULTS_MANAGER,
+  isUnchangedDefault,
+  PLACEHOLDER_LABEL,
+} from "../../api/rules/default-objects.ts";
+import { isConflict, isNotFound, StatusError } from "../../api/status.ts";
 import type { Target } from "../../client/transport.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { loopbackUser } from "../model/request.ts";
@@ -39,21 +43,28 @@ async function findLabeled(
   return hasLabel(object) ? object : undefined;
 }
 
-async function findPlaceholder(registry: Registry, name: string): Promise<KubeObject | undefined> {
-  const service = await findLabeled(registry, "services", name);
-  return service && isUnchangedDefault(service) ? service : undefined;
-}
+/** A Service that the user has changed is the user's, and so are its Endpoints. */
+const isEdited = (service: KubeObject | undefined): boolean =>
+  service !== undefined && !isUnchangedDefault(service);
 
-/** Helm reads each object of a chart first, and sends no write if one exists without its labels. */
-export const isHiddenFrom = async (
-  userAgent: string | undefined,
+/**
+ * Whether a client reads an object to decide how to write it. Helm refuses one that exists without
+ * its labels, and `kubectl apply --prune` deletes one whose UID is not the one that it read.
+ */
+export const readsBeforeWrite = (header: (name: string) => string | undefined): boolean =>
+  /^Helm\//.test(header("user-agent") ?? "") ||
+  /^kubectl (apply|diff|replace)$/.test(header("kubectl-command") ?? "");
+
+/** @param object a Service or Endpoints */
+export const isPlaceholder = async (registry: Registry, object: KubeObject): Promise<boolean> =>
+  hasLabel(object) && !isEdited(await findLabeled(registry, "services", object.metadata.name!));
+
+/** @param service undefined if a concurrent request has deleted it */
+async function removeWithEndpoints(
   registry: Registry,
   name: string,
-): Promise<boolean> =>
-  userAgent?.startsWith("Helm/") === true && (await findPlaceholder(registry, name)) !== undefined;
-
-async function removeWithEndpoints(registry: Registry, service: KubeObject): Promise<void> {
-  const name = service.metadata.name!;
+  service: KubeObject | undefined,
+): Promise<void> {
   const removeUnchanged = (plural: Plural, { metadata }: KubeObject): Promise<unknown> =>
     remove(
       registry,
@@ -63,9 +74,10 @@ async function removeWithEndpoints(registry: Registry, service: KubeObject): Pro
       name,
       { preconditions: { resourceVersion: metadata.resourceVersion } },
     ).catch((error: unknown) => {
-      if (!isNotFound(error)) throw error;
+      // A concurrent request may have deleted or replaced it.
+      if (!isNotFound(error) && !isConflict(error)) throw error;
     });
-  await removeUnchanged("services", service);
+  if (service) await removeUnchanged("services", service);
   // The controller deletes any Endpoints of this name, so it has to act before the user's exist.
   await pollUntil(async () => !(await findLabeled(registry, "endpoints", name)), {
     interval: 10,
@@ -83,15 +95,21 @@ export async function replacePlaceholder(
   registry: Registry,
   write: UserWrite,
 ): Promise<Entry | undefined> {
-  const service = write.name ? await findPlaceholder(registry, write.name) : undefined;
-  if (!service) return undefined;
+  const { name, resource } = write;
+  if (!name) return undefined;
+  const service = await findLabeled(registry, "services", name);
+  const isEndpoints = resource.info.kind === "Endpoints";
+  const isInTheWay = service ?? (isEndpoints && (await findLabeled(registry, "endpoints", name)));
+  if (!isInTheWay || isEdited(service)) return undefined;
   try {
     const object = await write.manifest();
-    // An edited copy of the placeholder is no new object, nor are the controller's Endpoints.
-    if (!object || object.metadata.resourceVersion || hasLabel(object)) return undefined;
+    if (!object || object.metadata.resourceVersion) return undefined;
+    // These come from the controller, or from another API server that starts.
+    if (isEndpoints ? hasLabel(object) : write.context.fieldManager === DEFAULTS_MANAGER)
+      return undefined;
     await write.authorize("create");
     return await createInstead(registry, write, object, async () => {
-      if (!write.context.dryRun) await removeWithEndpoints(registry, service);
+      if (!write.context.dryRun) await removeWithEndpoints(registry, name, service);
     });
   } catch (error) {
     if (write.isPatch && error instanceof StatusError && error.code < 500) return undefined;

@@ -13,7 +13,7 @@ import type { ApiTransport, WriteOptions } from "../../client/transport.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { eventually } from "../../testing/until.ts";
 import { createClassOnce } from "./classes.ts";
-import { createMetricsServices } from "./standard-objects.ts";
+import { createMetricsServices } from "./metrics-services.ts";
 
 const storageClasses = builtin("storage.k8s.io/v1/StorageClass");
 const standard = { ...storageClasses, name: "standard" };

@@ -1,9 +1,10 @@
 // @integration
 import { afterEach, beforeEach, expect, test } from "bun:test";
-import { endpoints, services } from "../../client/resources.ts";
+import { builtin, endpoints, services } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
-import { createMetricsServices, removeMetricsServices } from "./standard-objects.ts";
+import { eventually } from "../../testing/until.ts";
+import { createPlaceholderServices, removeMetricsServices } from "./metrics-services.ts";
 
 const namespace = "kube-system";
 const name = "kube-scheduler";
@@ -18,7 +19,7 @@ let api: ApiTransport;
 beforeEach(async () => {
   server = await startApiServer();
   api = server.api.transport({ name: "admin", groups: ["system:masters"] });
-  await createMetricsServices(api, true);
+  await createPlaceholderServices(api);
 });
 afterEach(() => server[Symbol.asyncDispose]());
 
@@ -28,7 +29,7 @@ async function statusFor(userAgent: string): Promise<number> {
   return (await fetch(url, { headers: { "user-agent": userAgent }, tls })).status;
 }
 
-test("only Helm misses a placeholder, and only until it is edited", async () => {
+test("Helm misses a placeholder until it is edited", async () => {
   expect([await statusFor("Helm/3.19.0"), await statusFor("kubectl/v1.35.0")]).toEqual([404, 200]);
   const { uid } = (await api.get(target)).metadata;
   const label = { ...header, metadata: { name, labels: { team: "a" } } };
@@ -64,4 +65,38 @@ test("the user's Endpoints replace a placeholder's, even if no controller runs",
 test("disabling the add-on removes placeholders", async () => {
   await removeMetricsServices(api);
   expect((await api.list(collection)).items).toEqual([]);
+});
+
+test("a used cluster gets no placeholder beside the user's Endpoints or metrics Service", async () => {
+  await removeMetricsServices(api);
+  await api.create({ ...endpoints, namespace }, { metadata: { name } });
+  const metadata = { name: "own", labels: { "app.kubernetes.io/name": "kube-controller-manager" } };
+  await api.create(collection, { ...own, metadata });
+  await createPlaceholderServices(api);
+  expect((await api.list(collection)).items).toMatchObject([{ metadata }]);
+});
+
+test("placeholders that admission refuses fail no start, and come with a later one", async () => {
+  await removeMetricsServices(api);
+  const hooks = builtin("admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration");
+  const hook = {
+    name: "down.example.com",
+    admissionReviewVersions: ["v1"],
+    sideEffects: "None",
+    clientConfig: { service: { namespace, name: "absent" } },
+    rules: [
+      { apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: ["services"] },
+    ],
+  };
+  await api.create(hooks, { metadata: { name: "down" }, webhooks: [hook] });
+  await eventually(async () =>
+    expect(await api.create(collection, own, { dryRun: true }).catch(String)).toContain(hook.name),
+  );
+  await createPlaceholderServices(api);
+  expect((await api.list(collection)).items).toEqual([]);
+  await api.delete({ ...hooks, name: "down" });
+  await eventually(async () => {
+    await createPlaceholderServices(api);
+    expect((await api.list(collection)).items).toHaveLength(2);
+  });
 });

@@ -4,14 +4,9 @@ import { configMaps, namespaces, nodes, services } from "../../client/resources.
 import { defaultConfiguration, loadFromConfigMap } from "../../dns/configuration.ts";
 import { defaultCorefile } from "../../dns/corefile/default.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
+import { createMetricsServices, removeMetricsServices } from "./metrics-services.ts";
 import { getIfExists } from "./objects.ts";
-import {
-  createDnsObjects,
-  createMetricsServices,
-  labelControlPlane,
-  removeCorefile,
-  removeMetricsServices,
-} from "./standard-objects.ts";
+import { createDnsObjects, labelControlPlane, removeCorefile } from "./standard-objects.ts";
 
 const NAMESPACE = "kube-system";
 const corefile = { ...configMaps, namespace: NAMESPACE, name: "coredns" };

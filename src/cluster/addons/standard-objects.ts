@@ -2,7 +2,6 @@
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { PLACEHOLDER_LABEL } from "../../api/rules/default-objects.ts";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import { Informer } from "../../client/informer.ts";
 import { configMaps, nodes, services } from "../../client/resources.ts";
@@ -12,7 +11,6 @@ import { backgroundComponent, type Component } from "../../platform/component.ts
 import { logger } from "../../platform/log.ts";
 import {
   type AddonObject,
-  createDefault,
   createIfMissing,
   getIfExists,
   kubeSystem,
@@ -24,7 +22,6 @@ const NAMESPACE = "kube-system";
 const ROLE = "node-role.kubernetes.io/control-plane";
 const ROLE_LABELED = "kubun.dev/role-labeled";
 const DNS_CREATED = "kubun.dev/dns-objects-created";
-const SERVICES_CREATED = "kubun.dev/metrics-services-created";
 
 /**
  * Adds the control plane role label to a Node, because NodeRestriction does not let the kubelet set
@@ -71,7 +68,7 @@ export function unlabelControlPlane(api: ApiTransport): Promise<unknown> {
 
 const corefileTarget = { ...configMaps, namespace: NAMESPACE, name: "coredns" };
 /** Distinguishes these objects from ones that a user created. */
-const ownLabels = { "app.kubernetes.io/managed-by": "kubun" };
+export const ownLabels = { "app.kubernetes.io/managed-by": "kubun" };
 
 /**
  * Adds the metrics port, which earlier versions left out of the Service. A Service with a selector
@@ -119,42 +116,5 @@ export function removeCorefile(api: ApiTransport): Promise<void> {
       deepEqual(data, { Corefile: defaultCorefile(domain) })
     )
       await api.delete(corefileTarget);
-  });
-}
-
-/** The Services that kube-prometheus' ServiceMonitors select. Its manifests do not include them. */
-const metricsServices = (arePlaceholders: boolean): AddonObject[] =>
-  (["kube-controller-manager", "kube-scheduler"] as const).map((name) => ({
-    target: { ...services, namespace: NAMESPACE, name },
-    object: {
-      apiVersion: "v1",
-      kind: "Service",
-      metadata: {
-        namespace: NAMESPACE,
-        name,
-        labels: {
-          "app.kubernetes.io/name": name,
-          ...ownLabels,
-          ...(arePlaceholders && { [PLACEHOLDER_LABEL]: "true" }),
-        },
-      },
-      spec: {
-        clusterIP: "None",
-        selector: { component: name },
-        ports: [{ name: "https-metrics", port: metricsPorts[name] }],
-      },
-    },
-  }));
-
-export const createMetricsServices = (api: ApiTransport, arePlaceholders = false): Promise<void> =>
-  runOnce(api, kubeSystem, SERVICES_CREATED, () =>
-    Promise.all(metricsServices(arePlaceholders).map((service) => createDefault(api, service))),
-  );
-
-export function removeMetricsServices(api: ApiTransport): Promise<void> {
-  return undoOnce(api, kubeSystem, SERVICES_CREATED, async () => {
-    for (const { target, object } of [false, true].flatMap(metricsServices))
-      if (deepEqual((await getIfExists(api, target))?.metadata.labels, object.metadata.labels))
-        await api.delete(target);
   });
 }

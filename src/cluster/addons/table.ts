@@ -9,6 +9,7 @@ import type { Addon, NodeContext } from "./addon.ts";
 
 const loadClasses = () => import("./classes.ts");
 const loadStandardObjects = () => import("./standard-objects.ts");
+const loadMetricsServices = () => import("./metrics-services.ts");
 const loadImages = () => import("./images.ts");
 const uninstallRegistry: NonNullable<Addon["uninstall"]> = async (api) =>
   (await import("./registry-hosting.ts")).removeRegistryHosting(api);
@@ -65,10 +66,11 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
   "metrics-endpoints": {
     onApiServerReady: async ({ api, cluster, nodeIp, runSetupTask }) =>
       nodeIp &&
-      runSetupTask("metrics-services", async () =>
-        (await loadStandardObjects()).createMetricsServices(api, cluster.kindAddons),
-      ),
-    uninstall: async (api) => (await loadStandardObjects()).removeMetricsServices(api),
+      runSetupTask("metrics-services", async () => {
+        const { createMetricsServices, createPlaceholderServices } = await loadMetricsServices();
+        return cluster.kindAddons ? createPlaceholderServices(api) : createMetricsServices(api);
+      }),
+    uninstall: async (api) => (await loadMetricsServices()).removeMetricsServices(api),
   },
   "role-label": {
     onNodesReady: async ({ api, cluster, nodeIp, runSetupTask, addHiddenComponent }) => {

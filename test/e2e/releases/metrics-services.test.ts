@@ -1,15 +1,15 @@
 // A kind cluster has the two metrics Services of 0.3.0, and their names are as free as in 0.4.0.
 //
 // @long
-// @peers helm releases
-// @reads src/apiserver/verbs/placeholders.ts src/cluster/addons/standard-objects.ts
+// @peers helm kubectl-1.35 releases
+// @reads src/apiserver/verbs/placeholders.ts src/cluster/addons/metrics-services.ts
 import { expect, test } from "bun:test";
 import { containers, lacks } from "../../../src/testing/needs.ts";
 import { eventually } from "../../../src/testing/until.ts";
 import { program } from "../support/cluster.ts";
 import { TestNetwork } from "../support/hosts.ts";
 import { releaseExecutable, releaseInHistory } from "../support/release.ts";
-import { helm } from "../support/tools.ts";
+import { helm, kubectl135 } from "../support/tools.ts";
 
 const WITHOUT_SERVICES = "9f1a91162";
 const names = ["kube-scheduler", "kube-controller-manager"] as const;
@@ -18,7 +18,10 @@ const ADDRESS = "192.0.2.7";
 /** The first Service follows its Endpoints, and the second comes before them. */
 const manifests = names
   .flatMap((name, index) => {
-    const common = { apiVersion: "v1", metadata: { name, namespace: "kube-system" } };
+    const common = {
+      apiVersion: "v1",
+      metadata: { name, namespace: "kube-system", labels: { own: "yes" } },
+    };
     const subsets = [{ addresses: [{ ip: ADDRESS }], ports: [{ port: 8080 }] }];
     const pair = [
       { ...common, kind: "Endpoints", subsets },
@@ -32,7 +35,13 @@ const manifests = names
 const installs: Readonly<Record<string, () => string>> = {
   "helm install and upgrade": () => `${helm()} install own chart; ${helm()} upgrade own chart`,
   "kubectl create": () => "kubectl create -f chart/templates",
-  "kubectl apply": () => "kubectl apply -f chart/templates",
+  "kubectl apply --prune": () => "kubectl apply --prune -l own -f chart/templates",
+  "kubectl 1.35 apply --prune": () => `${kubectl135()} apply --prune -l own -f chart/templates`,
+  "kubectl replace": () => "kubectl replace -f chart/templates",
+  "a parallel kubectl apply": () =>
+    "split -l 2 chart/templates/all.yaml part; ls part* | xargs -P 4 -n 1 kubectl apply -f",
+  "an apply by another client": () =>
+    "KUBECTL_COMMAND_HEADERS=false kubectl apply -f chart/templates",
   "server-side apply": () => "kubectl apply --server-side -f chart/templates",
 };
 
