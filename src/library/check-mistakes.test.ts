@@ -56,12 +56,12 @@ describe("a reference that leads nowhere", () => {
         [severity, message, ...details].join("; "),
       ),
     ).toEqual([
-      "error; ClusterRole reader does not exist; did you mean Role reader?",
-      "error; Service web-svc does not exist; did you mean Service web?",
-      "error; Deployment wroker does not exist; did you mean Deployment worker?",
-      "error; Secret app-auht does not exist; did you mean Secret app-auth?; also used by Deployment worker",
-      "error; PersistentVolumeClaim file does not exist; did you mean PersistentVolumeClaim files?",
-      "error; ServiceAccount runner does not exist; did you mean ServiceAccount shop-runner?",
+      "error; ClusterRole reader does not exist; did you mean Role reader?; if ClusterRole reader is created elsewhere, pass it in --with",
+      "error; Service web-svc does not exist; did you mean Service web?; if Service web-svc is created elsewhere, pass it in --with",
+      "error; Deployment wroker does not exist; did you mean Deployment worker?; if Deployment wroker is created elsewhere, pass it in --with",
+      "error; Secret app-auht does not exist; did you mean Secret app-auth?; if Secret app-auht is created elsewhere, pass it in --with; also used by Deployment worker",
+      "error; PersistentVolumeClaim file does not exist; did you mean PersistentVolumeClaim files?; if PersistentVolumeClaim file is created elsewhere, pass it in --with",
+      "error; ServiceAccount runner does not exist; did you mean ServiceAccount shop-runner?; if ServiceAccount runner is created elsewhere, pass it in --with",
     ]);
     expect(report.notChecked).toEqual([]);
   });
