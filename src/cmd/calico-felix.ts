@@ -73,6 +73,7 @@ export default command({
       podNetworks,
       setSysctl: (key, value) => setSysctlFor(tableName, key, value),
       ...(bridge ? { bridge } : {}),
+      dispatchesByInterface: datastore.storesEndpoints,
       ...settingsOf(felixOptions, o),
     });
     const health = serveHealth({

@@ -188,6 +188,7 @@ export const calicoNodeCommand = (local?: {
         tableName: POLICY_TABLE,
         podNetworks: [],
         bridge: `${linkPrefix}*`,
+        dispatchesByInterface: true,
         overrides,
         ...failsafePortsForEtcd(datastoreSettings(env).etcdEndpoints ?? "", ownAddresses()),
         setSysctl: (key, value) => writeFileSync(`/proc/sys/${key}`, value),

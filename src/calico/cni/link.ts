@@ -1,6 +1,5 @@
 // Connects a pod with a routed veth pair. There is no bridge, so every packet passes the host's
 // policies.
-import { createHash } from "node:crypto";
 import { existsSync, writeFileSync } from "node:fs";
 import { type Address, addressBits, formatAddress } from "../../api/rules/ip.ts";
 import { IpRoute } from "../../network/iproute.ts";
@@ -17,15 +16,6 @@ const HOST_MAC = "ee:ee:ee:ee:ee:ee";
  */
 const GATEWAY = "169.254.1.1";
 const GATEWAY_V6 = "fe80::ecee:eeff:feee:eeee";
-const MAX_NAME_LENGTH = 15;
-const UPSTREAM_PREFIX = "cali";
-
-/** Returns the host-side interface name. With the prefix "cali", it matches upstream's. */
-export function hostVethName(prefix: string, namespace: string, pod: string): string {
-  const hash = createHash("sha1").update(`${namespace}.${pod}`).digest("hex");
-  const text = prefix === UPSTREAM_PREFIX ? hash : BigInt(`0x${hash}`).toString(36);
-  return prefix + text.slice(0, MAX_NAME_LENGTH - prefix.length);
-}
 
 export interface PodLink {
   host: string;

@@ -6,7 +6,7 @@ import { run } from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { lacks } from "../../testing/needs.ts";
 import { DEADLINE } from "../../testing/until.ts";
-import { hostVethName } from "./link.ts";
+import { hostVethName } from "../model/veth-name.ts";
 import { podRequest } from "./request.ts";
 
 test.skipIf(lacks("root", "ip", "unshare", "busybox"))(

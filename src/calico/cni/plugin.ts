@@ -12,8 +12,9 @@ import type {
 } from "../../network/cni.ts";
 import { Ipam } from "../ipam/mod.ts";
 import { containerHandle } from "../ipam/model/names.ts";
+import { hostVethName } from "../model/veth-name.ts";
 import type { ContainerEndpoint } from "./endpoints.ts";
-import { check, connect, disconnect, hostVethName, linkExists } from "./link.ts";
+import { check, connect, disconnect, linkExists } from "./link.ts";
 import { type PodRequest, podRequest } from "./request.ts";
 
 export interface CalicoCniOptions {

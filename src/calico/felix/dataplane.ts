@@ -49,6 +49,7 @@ export class Dataplane {
     tableName: name,
     podNetworks,
     bridge,
+    dispatchesByInterface,
     ipv4Only,
     failsafe,
     commandPrefix,
@@ -60,7 +61,7 @@ export class Dataplane {
     this.copiesRoutes = findMissingExpressions(this.#nft).then((missing) =>
       missing.includes("fib"),
     );
-    const options = { name, podNetworks, bridge, ipv4Only, failsafe };
+    const options = { name, podNetworks, bridge, dispatchesByInterface, ipv4Only, failsafe };
     // A kernel without IPv6 would reject the whole transaction.
     const supportedFamilies = existsSync("/proc/net/if_inet6")
       ? (["IPv4", "IPv6"] as const)

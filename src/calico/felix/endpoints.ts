@@ -1,9 +1,11 @@
 // Feeds pods (upstream's WorkloadEndpoints) and network sets into the graph, with their inherited
 // labels.
+
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { InformerFactory } from "../../client/informer.ts";
 import { keyOf, namespaces, pods, serviceAccounts } from "../../client/resources.ts";
+import { hostVethName } from "../model/veth-name.ts";
 import { type CalicoNetworkSet, networkSetMember } from "./convert/calico.ts";
 import {
   memberOfPod,
@@ -19,6 +21,7 @@ export class Endpoints {
   readonly #informers: InformerFactory;
   readonly #graph: Graph;
   readonly #nodeName: string | undefined;
+  readonly #linkPrefix: string | undefined;
   readonly #onChange: () => void;
   readonly #unsubscribers: (() => void)[] = [];
   readonly #namespaces = new Map<string, Readonly<Record<string, string>>>();
@@ -28,17 +31,22 @@ export class Endpoints {
   /** Addresses from the runtime that are not in the pod's status yet. */
   readonly #runtimeAddresses = new Map<string, readonly string[]>();
 
-  /** @param nodeName the node whose pods are the graph's endpoints; undefined for all nodes */
+  /**
+   * @param nodeName the node whose pods are the graph's endpoints; undefined for all nodes
+   * @param linkPrefix that of the pods' interfaces, if Calico's CNI plugin names them
+   */
   constructor(
     informers: InformerFactory,
     graph: Graph,
     nodeName: string | undefined,
     changed: () => void,
+    linkPrefix?: string,
   ) {
     this.#informers = informers;
     this.#graph = graph;
     this.#nodeName = nodeName;
     this.#onChange = changed;
+    this.#linkPrefix = linkPrefix;
   }
 
   /** Resolves after the initial sync. */
@@ -144,11 +152,12 @@ export class Endpoints {
       this.#runtimeAddresses.delete(key);
     const addresses = this.#runtimeAddresses.get(key) ?? statusAddresses;
     const isLocal = this.#nodeName === undefined || pod.spec.nodeName === this.#nodeName;
-    this.#graph.setMember(
-      memberKey(pod),
-      memberOfPod(pod, this.#inheritedLabels(pod), addresses),
-      isLocal,
-    );
+    let member = memberOfPod(pod, this.#inheritedLabels(pod), addresses);
+    if (member && isLocal && this.#linkPrefix) {
+      const { namespace = "", name = "" } = pod.metadata;
+      member = { ...member, interfaceName: hostVethName(this.#linkPrefix, namespace, name) };
+    }
+    this.#graph.setMember(memberKey(pod), member, isLocal);
   }
 
   #remove(pod: coreV1.Pod): void {

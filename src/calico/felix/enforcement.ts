@@ -93,8 +93,12 @@ export class Enforcement {
   constructor(options: EnforcementOptions) {
     this.#o = options;
     this.#dataplane = new Dataplane(options);
-    this.#endpoints = new Endpoints(options.informers, this.#graph, options.nodeName, () =>
-      this.#requestSync(),
+    this.#endpoints = new Endpoints(
+      options.informers,
+      this.#graph,
+      options.nodeName,
+      () => this.#requestSync(),
+      options.dispatchesByInterface ? options.bridge?.slice(0, -1) : undefined,
     );
     if (options.hasStoredEndpoints)
       this.#stored = new StoredEndpoints({

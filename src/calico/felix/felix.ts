@@ -38,6 +38,8 @@ export interface FelixOptions extends Partial<FelixSettings> {
   podNetworks: readonly string[];
   /** The pods' bridge, or the pattern of their interfaces ("cali*"). */
   bridge?: string;
+  /** True if the workloads' interfaces are Calico's, whose names Felix can know. */
+  dispatchesByInterface?: boolean;
   /**
    * True if the cluster gives pods no IPv6 addresses. Their IPv6 packets are then dropped, which
    * requires fewer nftables kernel modules.

@@ -188,3 +188,31 @@ howTo(
     await expectTraffic({ open: [[client, web]] });
   },
 );
+
+howTo("reuse an address while the node is down", async ({ lab, web, host, outside }) => {
+  await lab.apply(
+    policy("web", { selector, ingress: [allowPort(80)] }),
+    policy("next", { selector: "app == 'next'", ingress: [allowPort(81)] }),
+  );
+  await expectTraffic({ open: [[outside, web]], closed: [[outside, web, 81]] });
+  await lab.killNode(lab.one);
+  // On Kubernetes, the old pod still has the address in its status.
+  await lab.cni(lab.one, "DEL", "web");
+  const next = await lab.addWorkload(lab.one, "next", { ip: web.address });
+  expect(next.address).toBe(web.address);
+  await expectTraffic({
+    closed: [
+      [outside, next],
+      [next, outside],
+      [next, host],
+    ],
+  });
+  await lab.startNode(lab.one);
+  await expectTraffic({
+    open: [
+      [outside, next, 81],
+      [next, outside],
+    ],
+    closed: [[outside, next]],
+  });
+});

@@ -249,6 +249,7 @@ const node = {
   tableName: "calico",
   podNetworks: [],
   bridge: "cali*",
+  dispatchesByInterface: true,
   ipv4Only: true,
 };
 const components = [

@@ -137,6 +137,7 @@ export async function setUpNetworking(
         tableName: policyTable(host.id),
         podNetworks: routedLinks ? [] : podCidrs,
         bridge: podLinks,
+        dispatchesByInterface: cluster.network?.name === "calico",
         ipv4Only,
         setSysctl: kernel.setSysctl,
         ...(agent.host ? failsafePortsFor(agent.host, ownAddresses()) : {}),

@@ -67,7 +67,7 @@ async function newPoolErrors(api: ApiTransport, pool: IpPool): Promise<FieldErro
   return [];
 }
 
-/** Felix finds an endpoint's policies by its address, so two endpoints of a node cannot share one. */
+/** An address has one route, so a second endpoint would take the traffic of the first. */
 async function sharedAddressErrors(
   api: ApiTransport,
   endpoint: WorkloadEndpoint,

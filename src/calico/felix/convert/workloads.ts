@@ -75,6 +75,7 @@ export function workloadMember(endpoint: WorkloadEndpoint): Member {
   return {
     labels: [labels],
     addresses: endpointAddresses(endpoint),
+    interfaceName: spec.interfaceName,
     ports: (spec.ports ?? []).flatMap(({ name, protocol, port }) =>
       name ? [{ name, protocol: protocolOf(protocol), port }] : [],
     ),

@@ -93,6 +93,8 @@ export interface Member {
   readonly addresses: readonly string[];
   readonly nets?: readonly Network[];
   readonly ports?: readonly NamedPort[];
+  /** The host's end of a workload's link, if Calico has connected the workload. */
+  readonly interfaceName?: string;
   readonly host?: HostInterface;
   /**
    * The policies of the endpoint's profiles, in order. They decide what no tier has, and deny by

@@ -15,6 +15,8 @@ export const families = {
 /** Neighbour discovery and MLD are always allowed, as in Calico. */
 const NDP_AND_MLD_MATCH = "icmpv6 type { 130, 131, 132, 133, 135, 136 }";
 
+const interfaceFields = { saddr: "iifname", daddr: "oifname" } as const;
+
 export interface BaseOptions {
   /**
    * This node's pod CIDRs. An unknown address in them belongs to a new pod whose policies are not
@@ -23,6 +25,11 @@ export interface BaseOptions {
   podNetworks: readonly string[];
   /** The pods' bridge, or the pattern of their interfaces ("cali*"). */
   bridge?: string | undefined;
+  /**
+   * Finds a workload by its interface as well as its address. A new workload that reuses an address
+   * is then unknown, and does not get the policies of the previous owner.
+   */
+  dispatchesByInterface?: boolean | undefined;
   /** True if the cluster gives pods no IPv6 addresses. */
   ipv4Only?: boolean | undefined;
   /** The traffic that host endpoints always allow. */
@@ -79,6 +86,7 @@ export function policyBase(
   {
     podNetworks,
     bridge,
+    dispatchesByInterface,
     failsafe = { inbound: [], outbound: [] },
     guards = {},
     lacksFib = false,
@@ -87,13 +95,19 @@ export function policyBase(
 ): NftBase {
   const { ip, address } = families[family];
   const dropUnknownPods = (addressField: "saddr" | "daddr") => {
-    if (bridge?.endsWith("*"))
-      return [`${addressField === "saddr" ? "iifname" : "oifname"} "${bridge}" drop`];
+    if (bridge?.endsWith("*")) return [`${interfaceFields[addressField]} "${bridge}" drop`];
     return podNetworks.length > 0 ? [`${ip} ${addressField} ${oneOf(podNetworks)} drop`] : [];
   };
+  const dropUnknownInterfaces = (field: string): string[] =>
+    dispatchesByInterface ? [`${field} "${bridge}" ${field} != @workload-interfaces drop`] : [];
+  const endpointKey = (addressField: "saddr" | "daddr"): string =>
+    `${dispatchesByInterface ? `${interfaceFields[addressField]} . ` : ""}${ip} ${addressField}`;
+  const endpointMap = `{ type ${dispatchesByInterface ? "ifname . " : ""}${address} : verdict; }`;
   const link = bridge ? linkRules(family, bridge) : [];
   const dispatch = (addressField: "saddr" | "daddr", map: string, ndp = forwardedNdp(bridge)) => [
     ...(family === "IPv6" ? [...ndp, ...link] : []),
+    // The connections of an address outlive its owner.
+    ...dropUnknownInterfaces(interfaceFields[addressField]),
     "ct state established,related accept",
     ...(family === "IPv4" ? link : []),
     // A pod may always reach itself, for example through a Service.
@@ -103,7 +117,7 @@ export function policyBase(
     // Untracked packets have no entry to begin with, and the policies decide on each of them.
     `${ip} ${addressField} @policed ct state invalid,new tcp flags & (fin | syn | rst | ack) != syn reject with tcp reset`,
     `${ip} ${addressField} @policed ct state invalid drop`,
-    `${ip} ${addressField} vmap @${map}`,
+    `${endpointKey(addressField)} vmap @${map}`,
     ...dropUnknownPods(addressField),
   ];
   // Before nft 1.0.3, a set cannot hold patterns of interface names.
@@ -119,12 +133,13 @@ export function policyBase(
     sets: {
       policed: `{ type ${address}; }`,
       itself: `{ type ${address} . ${address}; }`,
+      ...(dispatchesByInterface ? { "workload-interfaces": "{ type ifname; }" } : {}),
       ...check?.sets,
     },
     // "to" alone is a keyword for nft 1.0.2.
     maps: {
-      "from-endpoint": `{ type ${address} : verdict; }`,
-      "to-endpoint": `{ type ${address} : verdict; }`,
+      "from-endpoint": endpointMap,
+      "to-endpoint": endpointMap,
       ...host.maps,
     },
     chains: [

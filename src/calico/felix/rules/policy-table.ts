@@ -198,9 +198,13 @@ export class PolicyTable {
     if (!rendered) return undefined;
     const hasPolicies = Object.values(rendered).some((f) => f.chains.size > 0);
     const elements = new Map<string, string>();
-    for (const address of this.#addresses(endpointPolicies.member.addresses)) {
+    const { addresses, interfaceName } = endpointPolicies.member;
+    const { dispatchesByInterface } = this.#base;
+    if (dispatchesByInterface) elements.set(`workload-interfaces "${interfaceName}"`, "");
+    for (const address of this.#addresses(addresses)) {
+      const endpointKey = dispatchesByInterface ? `"${interfaceName}" . ${address}` : address;
       for (const [map, { verdict }] of Object.entries(rendered))
-        elements.set(`${map}-endpoint ${address}`, verdict);
+        elements.set(`${map}-endpoint ${endpointKey}`, verdict);
       if (!hasPolicies) continue;
       elements.set(`policed ${address}`, "");
       elements.set(`itself ${address} . ${address}`, "");
