@@ -86,6 +86,8 @@ export function endpointChains(
         : [`jump ${policyChain(direction, policy.name)}`];
     });
     rules.push(tier.defaultAction === "deny" ? "drop" : next);
+    // The name must stand for all chains, and it covers only those that the rules lead to.
+    if (!rules.some((rule) => rule.endsWith(next))) chains.clear();
     const name = `${direction}-${hashOf(rules.join("\n"))}`;
     chains.set(name, rules);
     next = `goto ${name}`;
