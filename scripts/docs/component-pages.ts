@@ -107,7 +107,10 @@ const problemPlaceholders: Readonly<Record<keyof typeof problemKinds, readonly s
   NotTested: ["the pod network of a node"],
   AdmissionFailing: ["a webhook or an invalid admission policy"],
   ApiServiceUnavailable: ["NAME"],
-  EditIgnored: ["", "an edit of the Corefile or of a kind node's manifest has no effect"],
+  EditIgnored: [
+    "",
+    "an edit of the Corefile, of a Calico policy or of a kind node's manifest has no effect",
+  ],
   UplinkStopped: ["PID", "slirp4netns or pasta"],
   PodStartFailing: ["NAME", "a container or a volume"],
   Restarting: ["PID"],

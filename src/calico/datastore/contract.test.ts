@@ -119,7 +119,7 @@ function contract(start: (stack: AsyncDisposableStack) => Promise<CalicoDatastor
       "felixconfigurations",
       "node.n",
       { failsafeInboundHostPorts: [{ port: 80, net: "203.0.113/24" }] },
-      "not an IP address",
+      "invalid CIDR address",
     ],
     ["ipamconfigurations", "other", {}, "must be default"],
     [

@@ -1,6 +1,7 @@
 // Finds the Service ports that ingress policies close, with the evaluation of reach.ts.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
+import { protocols } from "../../api/rules/calico-values.ts";
 import type { BlockedPort } from "../../api/rules/connection.ts";
 import { type Family, familyOf, formatAddress } from "../../api/rules/ip.ts";
 import { nodesWithoutPolicies } from "../../api/rules/proxy-mode.ts";
@@ -8,7 +9,6 @@ import { GATEWAY_SERVICE_LABEL, SERVICE_NAME_LABEL } from "../../api/rules/well-
 import { keyOf } from "../../client/resources.ts";
 import { podAddresses } from "./convert/kubernetes.ts";
 import { type Verdict, verdicts } from "./graph/verdict.ts";
-import { protocols } from "./model/types.ts";
 import { explainVerdict, type PolicyGraph, type PolicyObjects, policyGraph } from "./reach.ts";
 
 export interface ClusterObjects extends PolicyObjects {

@@ -1,24 +1,22 @@
 // Enforces network policies on one node. Without policies, it only watches for them and creates no
 // tables.
+
 import { networkInterfaces } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { type Settings, withDefaults } from "../../api/options/settings.ts";
+import { network } from "../../api/rules/calico-values.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import type { Component } from "../../platform/component.ts";
+import type { Component, ComponentFinding } from "../../platform/component.ts";
 import { type Logger, logger } from "../../platform/log.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { watchServedKinds } from "../model/served-kinds.ts";
 import { type FelixConfiguration, type FelixSpec, felixSpecFor } from "../resources/felix.ts";
 import { workloadEndpoints } from "../resources/workloads.ts";
-import {
-  type CalicoHostEndpoint,
-  type CalicoNetworkSet,
-  type Interfaces,
-  network,
-} from "./convert/calico.ts";
+import type { CalicoHostEndpoint, CalicoNetworkSet, Interfaces } from "./convert/calico.ts";
 import { cleanup } from "./dataplane.ts";
 import { Enforcement } from "./enforcement.ts";
+import { builtinTiers } from "./graph/graph.ts";
 import { Metrics } from "./metrics.ts";
 import type { Policy, Tier } from "./model/types.ts";
 import { hasGuards, type PodGuards } from "./rules/guards.ts";
@@ -96,6 +94,7 @@ export class Felix implements Component {
   readonly #configurations = new Map<string, FelixConfiguration>();
   /** Resolves when all policies are known. */
   readonly #policiesSynced = Promise.withResolvers<void>();
+  #sources: PolicySources | undefined;
   #enforcement: Enforcement | undefined;
   /**
    * Watches for the tunnels that failsafe rules must allow. It starts when this node gets its first
@@ -147,6 +146,7 @@ export class Felix implements Component {
       },
       this.#log,
     );
+    this.#sources = sources;
     const kindsKnown = watchServedKinds(this.#informers, [workloadEndpoints], {
       onServed: () => {
         this.#hasStoredEndpoints = true;
@@ -168,6 +168,19 @@ export class Felix implements Component {
     return this.#stopped
       ? "stopped"
       : (this.#informers.trouble ?? this.#notReadyReason ?? this.#enforcement?.syncError);
+  }
+
+  /** The stored objects that are not in force as they are written. */
+  get findings(): ComponentFinding[] {
+    if (!this.#started) return [];
+    const details = Array.from(
+      this.#sources?.invalidObjects ?? [],
+      ([name, reason]) => `${name} is invalid, and is not enforced as written: ${reason}`,
+    );
+    for (const tier of new Set(this.#policies.values().map((policy) => policy.tier)))
+      if (!this.#tiers.has(tier) && !builtinTiers.has(tier))
+        details.push(`the tier ${tier} does not exist, so its policies apply after all others`);
+    return details.map((detail) => ({ code: "EditIgnored", detail }));
   }
 
   /** Whether policies apply to the traffic of hosts, too. */

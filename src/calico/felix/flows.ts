@@ -1,10 +1,11 @@
 // Deletes the conntrack entries of connections that policies now deny, because established
 // connections bypass the rules.
+
+import { protocols } from "../../api/rules/calico-values.ts";
 import type { Family } from "../../api/rules/ip.ts";
 import type { Conntrack, TrackedFlow } from "../../network/conntrack.ts";
 import type { Graph } from "./graph/graph.ts";
 import { isAllowed } from "./graph/verdict.ts";
-import { protocols } from "./model/types.ts";
 
 /** Whether the connection would be denied if it were new. */
 export function isDenied(graph: Graph, family: Family, flow: TrackedFlow): boolean {

@@ -1,6 +1,7 @@
 // Loads a cluster's pods and policies for reach.ts.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { protocols } from "../../api/rules/calico-values.ts";
 import type { BlockedPort, Connection, PodName } from "../../api/rules/connection.ts";
 import { parseAddress } from "../../api/rules/ip.ts";
 import { badRequest, isNotFound, StatusError } from "../../api/status.ts";
@@ -20,7 +21,6 @@ import type { ClusterNetworkPolicy } from "../resources/cluster-policy.ts";
 import { GROUP, VERSION } from "../resources/policies.ts";
 import { findBlockedPorts } from "./blocked-ports.ts";
 import type { CalicoNetworkSet, CalicoPolicy, CalicoTier } from "./convert/calico.ts";
-import { protocols } from "./model/types.ts";
 import { evaluateReachability, type PolicyObjects, type ReachResult } from "./reach.ts";
 
 function portOf({ port, protocol }: Connection, pod: coreV1.Pod | undefined): number {

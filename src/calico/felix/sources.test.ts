@@ -19,9 +19,15 @@ test("an edit with an invalid selector leaves the last valid policy in force", a
     setPolicy: (name, policy) => orders.set(name, policy?.order),
   };
   await using informers = new InformerFactory(api);
-  await new PolicySources(informers, sink as PolicySink, logger("felix")).start();
+  const sources = new PolicySources(informers, sink as PolicySink, logger("felix"));
+  await sources.start();
   await api.patch({ ...policies, name: "deny" }, "merge", { spec: { selector: "(all()" } });
   await api.create(policies, { metadata: { name: "later" }, spec: { order: 2 } });
   await until("the later policy", () => orders.size === 2);
   expect([...orders.values()]).toEqual([1, 2]);
+  expect([...sources.invalidObjects]).toEqual([
+    ["GlobalNetworkPolicy deny", "expected ), found the end"],
+  ]);
+  await api.delete({ ...policies, name: "deny" });
+  await until("the deletion", () => sources.invalidObjects.size === 0);
 });

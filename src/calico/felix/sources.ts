@@ -1,5 +1,7 @@
 // Watches Kubernetes NetworkPolicies, and Calico's policy resources while their CRDs exist.
+
 import type { KubeObject } from "../../api/object.ts";
+import { calicoValueErrors } from "../../api/rules/calico-validation.ts";
 import type { InformerFactory } from "../../client/informer.ts";
 import { type Collection, collection, keyOf, networkPolicies } from "../../client/resources.ts";
 import type { Logger } from "../../platform/log.ts";
@@ -43,6 +45,8 @@ const kinds: readonly Collection[] = [...policyKinds, felixConfigurations];
 
 export class PolicySources {
   followsInterfacePrefix = false;
+  /** Why a stored object is not in force as it is written, by its kind and name. */
+  readonly invalidObjects = new Map<string, string>();
   readonly #informers: InformerFactory;
   readonly #sink: PolicySink;
   readonly #log: Logger;
@@ -63,7 +67,7 @@ export class PolicySources {
     kubernetesPolicies.on({
       add: put,
       update: (_, p) => put(p),
-      delete: (p) => this.#sink.setPolicy(networkPolicyName(p), undefined),
+      delete: (p) => this.#remove(networkPolicyName(p)),
     });
     const calico = watchCalicoObjects(this.#informers, kinds, (resource) =>
       this.#handlerWithWarnings(resource),
@@ -76,9 +80,26 @@ export class PolicySources {
   #put(name: string, read: () => Policy): void {
     try {
       this.#sink.setPolicy(name, read());
+      this.invalidObjects.delete(name);
     } catch (error) {
       this.#log.error("Ignoring invalid network policy", error, { policy: name });
+      this.invalidObjects.set(name, (error as Error).message);
     }
+  }
+
+  #remove(name: string): void {
+    this.invalidObjects.delete(name);
+    this.#sink.setPolicy(name, undefined);
+  }
+
+  /** Reports a value that Felix skips, while it applies the rest of the object. */
+  #checkValues(key: string, kind: string, object: KubeObject): void {
+    this.invalidObjects.delete(key);
+    const [error] = calicoValueErrors(kind, object);
+    if (!error) return;
+    const err = `${error.field}: ${error.message}`;
+    this.#log.warn("Ignoring invalid field", { object: key, err });
+    this.invalidObjects.set(key, err);
   }
 
   /** Logs an object's unsupported fields once. */
@@ -99,6 +120,7 @@ export class PolicySources {
 
   #handlerOf(resource: Collection): ObjectHandler {
     const sink = this.#sink;
+    const key = (o: KubeObject): string => `${resource.kind} ${keyOf(o)}`;
     if (resource.kind === "Tier")
       return {
         put: (o) => sink.setTier(o.metadata.name!, tierOf(o as CalicoTier)),
@@ -106,24 +128,34 @@ export class PolicySources {
       };
     if (resource.kind === "FelixConfiguration")
       return {
-        put: (o) => sink.setConfiguration(o.metadata.name!, o),
-        remove: (o) => sink.setConfiguration(o.metadata.name!, undefined),
+        put: (o) => {
+          this.#checkValues(key(o), resource.kind, o);
+          sink.setConfiguration(o.metadata.name!, o);
+        },
+        remove: (o) => {
+          this.invalidObjects.delete(key(o));
+          sink.setConfiguration(o.metadata.name!, undefined);
+        },
       };
     if (resource.kind === "HostEndpoint") {
-      const key = (o: KubeObject) => `HostEndpoint ${o.metadata.name}`;
       const put = (o: KubeObject) => {
         try {
           checkHostEndpoint(o as CalicoHostEndpoint);
         } catch (error) {
           this.#log.error("Ignoring invalid host endpoint", error, { name: o.metadata.name });
+          this.invalidObjects.set(key(o), (error as Error).message);
           return sink.setHostEndpoint(key(o), undefined);
         }
+        this.#checkValues(key(o), resource.kind, o);
         sink.setHostEndpoint(key(o), o as CalicoHostEndpoint);
       };
-      return { put, remove: (o) => sink.setHostEndpoint(key(o), undefined) };
+      const remove = (o: KubeObject) => {
+        this.invalidObjects.delete(key(o));
+        sink.setHostEndpoint(key(o), undefined);
+      };
+      return { put, remove };
     }
     if (resource.kind.endsWith("NetworkSet")) {
-      const key = (o: KubeObject) => `${resource.kind} ${keyOf(o)}`;
       return {
         put: (o) => sink.setNetworkSet(key(o), o as CalicoNetworkSet),
         remove: (o) => sink.setNetworkSet(key(o), undefined),
@@ -133,11 +165,11 @@ export class PolicySources {
       return {
         put: (o) =>
           this.#put(clusterPolicyName(o), () => clusterNetworkPolicy(o as ClusterNetworkPolicy)),
-        remove: (o) => sink.setPolicy(clusterPolicyName(o), undefined),
+        remove: (o) => this.#remove(clusterPolicyName(o)),
       };
     return {
       put: (o) => this.#put(calicoPolicyName(o), () => calicoPolicy(o as CalicoPolicy)),
-      remove: (o) => sink.setPolicy(calicoPolicyName(o), undefined),
+      remove: (o) => this.#remove(calicoPolicyName(o)),
     };
   }
 

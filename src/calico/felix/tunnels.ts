@@ -2,6 +2,7 @@
 // The pod traffic inside is subject to the pods' own policies.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { network } from "../../api/rules/calico-values.ts";
 import { formatAddress, type Network } from "../../api/rules/ip.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import { keyOf, nodes } from "../../client/resources.ts";
@@ -12,7 +13,6 @@ import { type IpPool, ipPools } from "../ipam/model/resources.ts";
 import { addressAnnotation } from "../model/annotations.ts";
 import { watchCalicoObjects } from "../model/either-group.ts";
 import type { FelixSpec } from "../resources/felix.ts";
-import { network } from "./convert/calico.ts";
 import type { Tunnels } from "./rules/hosts.ts";
 
 export const VXLAN_PORT = 4789;

@@ -3,6 +3,7 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { protocols } from "../../api/rules/calico-values.ts";
 import type { InformerFactory } from "../../client/informer.ts";
 import { type Collection, endpointSlices, keyOf, nodes, pods } from "../../client/resources.ts";
 import type { Logger } from "../../platform/log.ts";
@@ -21,7 +22,7 @@ import { memberOfSlice } from "../felix/convert/services.ts";
 import { Endpoints } from "../felix/endpoints.ts";
 import { Graph } from "../felix/graph/graph.ts";
 import { type Flow as Connection, type Verdict, verdicts } from "../felix/graph/verdict.ts";
-import { type Member, type Policy, protocols } from "../felix/model/types.ts";
+import type { Member, Policy } from "../felix/model/types.ts";
 import { PolicySources } from "../felix/sources.ts";
 import { watchCalicoObjects } from "../model/either-group.ts";
 import { enforcedPolicyName, stagedKinds, stagedPolicy } from "./staged.ts";

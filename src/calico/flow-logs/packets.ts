@@ -1,8 +1,10 @@
 // Defines the nftables rules that log new connections, and parses the logged packets.
+
+import { protocols } from "../../api/rules/calico-values.ts";
 import { type Family, formatAddress } from "../../api/rules/ip.ts";
 import type { NftBase } from "../../network/table.ts";
 import type { Flow } from "../felix/graph/verdict.ts";
-import { protocols, protocolsWithPorts } from "../felix/model/types.ts";
+import { protocolsWithPorts } from "../felix/model/types.ts";
 
 /**
  * A table that logs the first packet of each connection from or to a pod, and never drops a packet.

@@ -1,6 +1,7 @@
 // The flow log collector, which records the connections of a node's pods. It never drops or changes
 // a packet, and works with or without policies.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { protocols } from "../../api/rules/calico-values.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { Conntrack } from "../../network/conntrack.ts";
@@ -17,7 +18,6 @@ import {
 import { create, fromBinary, toBinary } from "../../rpc/model/protobuf.ts";
 import { ownAddresses } from "../felix/felix.ts";
 import type { Flow as Connection } from "../felix/graph/verdict.ts";
-import { protocols } from "../felix/model/types.ts";
 import { families } from "../felix/rules/base.ts";
 import { ClusterView } from "./cluster-view.ts";
 import { FlowLog } from "./log.ts";

@@ -1,5 +1,8 @@
 // Selects the pools for a request, and finds free blocks in them.
 
+import { matches } from "../../api/rules/calico-selector.ts";
+import { parseSelector } from "../../api/rules/calico-selector-text.ts";
+import { network as parseAddressOrCidr } from "../../api/rules/calico-values.ts";
 import {
   addressBits,
   addressCount,
@@ -12,9 +15,6 @@ import {
   parseNetwork,
 } from "../../api/rules/ip.ts";
 import { Buffer } from "../../platform/buffer.ts";
-import { network as parseAddressOrCidr } from "../felix/convert/calico.ts";
-import { matches } from "../felix/model/selector.ts";
-import { parseSelector } from "../felix/model/selector-text.ts";
 import type { AllowedUse, IpPool, IpReservation } from "./model/resources.ts";
 
 const defaultSize = { IPv4: 26, IPv6: 122 } as const;

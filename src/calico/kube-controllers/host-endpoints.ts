@@ -3,6 +3,8 @@
 import { RE2JS } from "re2js";
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { matches } from "../../api/rules/calico-selector.ts";
+import { parseSelector } from "../../api/rules/calico-selector-text.ts";
 import {
   type Address,
   contains,
@@ -11,8 +13,6 @@ import {
   parseNetwork,
 } from "../../api/rules/ip.ts";
 import { type CalicoHostEndpoint, DEFAULT_ALLOW_PROFILE } from "../felix/convert/calico.ts";
-import { matches } from "../felix/model/selector.ts";
-import { parseSelector } from "../felix/model/selector-text.ts";
 import type { AutoHostEndpoints, HostEndpointTemplate } from "../resources/kube-controllers.ts";
 import { digestOf } from "./digest.ts";
 

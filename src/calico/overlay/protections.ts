@@ -1,10 +1,10 @@
 // Renders the rules that apply whatever the policies say. They are not in Felix's table, which
 // exists only while there are policies.
 
+import { network } from "../../api/rules/calico-values.ts";
 import type { Family, Network } from "../../api/rules/ip.ts";
 import type { NftBase } from "../../network/table.ts";
 import type { BgpConfiguration } from "../bgp/config/resources.ts";
-import { network } from "../felix/convert/calico.ts";
 import { families } from "../felix/rules/base.ts";
 import { networkText, oneOf, withoutNestedNetworks } from "../felix/rules/networks.ts";
 import { type FelixSpec, isNetwork } from "../resources/felix.ts";

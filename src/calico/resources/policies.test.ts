@@ -75,6 +75,18 @@ test("the API server accepts the CRDs and supported policies, and rejects unsupp
       rule({ source: { nets: ["here"] } }),
       "spec.ingress[0].source.nets[0]",
     ],
+    ["globalnetworkpolicies", { selector: "(app == 'a'" }, "expected ), found the end"],
+    ["globalnetworkpolicies", rule({ source: { notSelector: "global()" } }), "source.notSelector"],
+    ["globalnetworkpolicies", rule({ source: { nets: ["fd00:::1/64"] } }), "source.nets[0]"],
+    ["globalnetworkpolicies", rule({ protocol: 6, source: { ports: ["90:81"] } }), "port range"],
+    ["globalnetworkpolicies", rule({ protocol: 6, source: { ports: [70_000] } }), "port range"],
+    ["globalnetworkpolicies", rule({ protocol: 256 }), "invalid protocol"],
+    [
+      "globalnetworkpolicies",
+      rule({ ipVersion: 6, source: { nets: ["192.0.2.0/24"] } }),
+      "IP version",
+    ],
+    ["hostendpoints", { node: "n1", expectedIPs: ["192.0.2.1000"] }, "must be an IP address"],
     ["globalnetworksets", { nets: ["10.0.0.300/8"] }, "spec.nets[0]"],
     ["globalnetworksets", { nets: ["10.0.0.0/33"] }, "spec.nets[0]"],
     [

@@ -1,5 +1,6 @@
 // Serves each Calico kind in both projectcalico.org and crd.projectcalico.org, backed by the same
 // stored objects.
+
 import { copy, deepEqual, deepFreeze } from "../../../api/equal.ts";
 import type {
   CustomResourceDefinition,
@@ -17,6 +18,8 @@ import {
   STORAGE_GROUP_ANNOTATION,
   unpackMetadata,
 } from "../../../api/rules/calico-groups.ts";
+import { calicoValueErrors } from "../../../api/rules/calico-validation.ts";
+import type { FieldError } from "../../../api/status.ts";
 import type { MutableObject } from "../../model/object.ts";
 import type { Strategy } from "../../registry/registry.ts";
 import { dropNulls, fillDefaults, type Json, prune, prunedForStorage } from "../schema/fields.ts";
@@ -123,4 +126,17 @@ export function ignoredFieldWarnings(
   return Object.entries(schema.properties ?? {}).flatMap(([name, inner]) =>
     ignoredFieldWarnings(inner, at(value, name), at(old, name), path ? `${path}.${name}` : name),
   );
+}
+
+/** Adds the checks of Calico's API server for kubun's CRDs. They explain more than a pattern does. */
+export function withCalicoValueErrors(
+  schemaErrors: readonly FieldError[],
+  { metadata, spec }: CustomResourceDefinition,
+  object: KubeObject,
+  old: KubeObject | undefined,
+): FieldError[] {
+  const isOwn = metadata.annotations?.[ALSO_SERVED_AS_ANNOTATION] !== undefined;
+  const errors = isOwn ? calicoValueErrors(spec.names.kind, object, old) : [];
+  const fields = new Set(errors.map(({ field }) => field));
+  return [...errors, ...schemaErrors.filter(({ field }) => !fields.has(field))];
 }

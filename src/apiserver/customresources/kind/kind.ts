@@ -23,6 +23,7 @@ import {
   sharedStorageStrategy,
   sharesCalicoStorage,
   storageGroupOf,
+  withCalicoValueErrors,
 } from "./calico.ts";
 import { tableOf } from "./columns.ts";
 import type { SendReview } from "./conversion.ts";
@@ -153,9 +154,9 @@ function kindOf(
     validate(object, old, subresource, context, gates) {
       const { errors, warnings } = validateCustomResource(checks, object, old, subresource, gates);
       for (const text of warnings) context.warn?.(text);
-      if (shared && !subresource)
-        for (const text of ignoredFieldWarnings(schema, object, old)) context.warn?.(text);
-      return errors;
+      if (!shared || subresource) return errors;
+      for (const text of ignoredFieldWarnings(schema, object, old)) context.warn?.(text);
+      return withCalicoValueErrors(errors, definition, object, old);
     },
     authorizeWrite({ object, old }) {
       if (old || !host.isTerminating()) return;

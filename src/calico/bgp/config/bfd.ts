@@ -1,8 +1,8 @@
 // Converts BFDConfigurations to per-interface timers.
 import { parseDuration } from "../../../api/codec/time.ts";
+import { matches } from "../../../api/rules/calico-selector.ts";
+import { parseSelector } from "../../../api/rules/calico-selector-text.ts";
 import { type BfdInterface, defaultTimers } from "../../bfd/interfaces.ts";
-import { matches } from "../../felix/model/selector.ts";
-import { parseSelector } from "../../felix/model/selector-text.ts";
 import type { BgpNode } from "./node.ts";
 import type { ConfigWarnings } from "./problems.ts";
 import type { BfdConfiguration } from "./resources.ts";

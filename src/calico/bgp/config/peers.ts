@@ -1,8 +1,9 @@
 // Computes a node's peers: the full mesh, the peers that a BGPPeer names or selects, and the nodes
 // whose BGPPeer selects this one.
+
+import { matches } from "../../../api/rules/calico-selector.ts";
+import { parseSelector } from "../../../api/rules/calico-selector-text.ts";
 import { type Address, bytesOf, parseAddress } from "../../../api/rules/ip.ts";
-import { matches } from "../../felix/model/selector.ts";
-import { parseSelector } from "../../felix/model/selector-text.ts";
 import { type Family, families, familyNames, IPV4, IPV6 } from "../model/family.ts";
 import { type BgpNode, parseAs, textOf } from "./node.ts";
 import type { ConfigWarnings } from "./problems.ts";

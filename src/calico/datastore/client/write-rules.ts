@@ -2,6 +2,7 @@
 // Stored objects are not held to these rules.
 
 import type { KubeObject } from "../../../api/object.ts";
+import { calicoValueErrors } from "../../../api/rules/calico-validation.ts";
 import { overlaps, parseNetwork } from "../../../api/rules/ip.ts";
 import type { FieldError } from "../../../api/status.ts";
 import type { BgpConfiguration } from "../../bgp/config/resources.ts";
@@ -9,7 +10,6 @@ import { type CalicoTier, tierOf } from "../../felix/convert/calico.ts";
 import { builtinTiers } from "../../felix/graph/graph.ts";
 import type { IpPool } from "../../ipam/model/resources.ts";
 import { isForLoadBalancers, poolOf } from "../../ipam/pools.ts";
-import { type FelixConfiguration, isNetwork } from "../../resources/felix.ts";
 import type { KubeControllersConfiguration } from "../../resources/kube-controllers.ts";
 import { fieldError } from "../model/validation.ts";
 
@@ -72,21 +72,13 @@ function* templateErrors({ spec }: KubeControllersConfiguration): Iterable<Field
   }
 }
 
-/** Felix would ignore the whole list, and so open the default ports. */
-function* failsafeErrors({ spec }: FelixConfiguration): Iterable<FieldError> {
-  for (const field of ["failsafeInboundHostPorts", "failsafeOutboundHostPorts"] as const)
-    for (const [i, { net }] of (spec?.[field] ?? []).entries())
-      if (net && !isNetwork(net))
-        yield fieldError(`spec.${field}[${i}].net`, `${net} is not an IP address or a CIDR`);
-}
-
 /** @param old undefined for a new object */
 export function* writeErrors(object: KubeObject, old?: KubeObject): Iterable<FieldError> {
   const { kind = "", metadata } = object;
   const isDefault = metadata.name === "default";
   if (singletons.includes(kind) && !isDefault) yield fieldError("metadata.name", "must be default");
   if (kind === "IPPool") yield* poolErrors(object as IpPool, old as IpPool | undefined);
-  if (kind === "FelixConfiguration") yield* failsafeErrors(object);
+  yield* calicoValueErrors(kind, object, old);
   if (kind === "Tier") yield* tierErrors(object);
   if (kind === "BGPConfiguration" && !isDefault) yield* nodeBgpErrors(object);
   if (kind === "KubeControllersConfiguration") yield* templateErrors(object);

@@ -1,9 +1,9 @@
 // Checks the text fields that the CRDs leave open, and that BGP and IPAM would fail to parse.
 import { parseDuration } from "../../../api/codec/time.ts";
+import { parseSelector } from "../../../api/rules/calico-selector-text.ts";
+import { network } from "../../../api/rules/calico-values.ts";
 import { parseCommunity } from "../../bgp/config/filters.ts";
 import { parseEndpoint } from "../../bgp/config/peers.ts";
-import { network } from "../../felix/convert/calico.ts";
-import { parseSelector } from "../../felix/model/selector-text.ts";
 
 /** By the end of a field's path. */
 const parsers: readonly [path: RegExp, parse: (text: string) => unknown][] = [

@@ -4,6 +4,7 @@ import { shapeMismatches } from "../../../api/config/shape.ts";
 import { copy } from "../../../api/equal.ts";
 import { dns1123Subdomain } from "../../../api/names.ts";
 import type { KubeObject } from "../../../api/object.ts";
+import { network } from "../../../api/rules/calico-values.ts";
 import { addressBits } from "../../../api/rules/ip.ts";
 import { badRequest, type FieldError, invalid } from "../../../api/status.ts";
 import type { WriteOptions } from "../../../client/transport.ts";
@@ -14,7 +15,6 @@ import {
   type CalicoPolicy,
   calicoPolicy,
   checkHostEndpoint,
-  network,
 } from "../../felix/convert/calico.ts";
 import { profilePolicy, workloadMember } from "../../felix/convert/workloads.ts";
 import { NAMESPACE, ORCHESTRATOR } from "../../felix/model/types.ts";
@@ -178,9 +178,10 @@ export class Validator {
   }
 
   #check(kind: DatastoreKind, object: KubeObject, schemaErrors: readonly FieldError[]): void {
-    // The parser explains a wrong selector better than the schema's pattern does.
+    // The parser explains a wrong selector or CIDR better than the schema's pattern does.
     const isReadable = schemaErrors.every(
-      ({ field, message }) => /selector$/i.test(field) && message.includes("should match"),
+      ({ field, message }) =>
+        /(selector|nets\[\d+\])$/i.test(field) && message.includes("should match"),
     );
     const found = isReadable ? conversionErrors(kind.kind, object) : [];
     const errors = found.length > 0 ? found : schemaErrors;

@@ -1,16 +1,11 @@
 // Converts Calico's resources (projectcalico.org/v3) to the calculation graph's model.
+
 import type { KubeObject } from "../../../api/object.ts";
-import {
-  addressBits,
-  formatAddress,
-  type Network,
-  networkOf,
-  parseAddress,
-  parseNetwork,
-} from "../../../api/rules/ip.ts";
+import { and, type Labels, type Selector } from "../../../api/rules/calico-selector.ts";
+import { parseSelector } from "../../../api/rules/calico-selector-text.ts";
+import { MAX_PORT, network, portMatch, protocolOf } from "../../../api/rules/calico-values.ts";
+import { formatAddress, parseAddress } from "../../../api/rules/ip.ts";
 import { Buffer } from "../../../platform/buffer.ts";
-import { and, type Labels, type Selector } from "../model/selector.ts";
-import { parseSelector } from "../model/selector-text.ts";
 import {
   type Action,
   DEFAULT_TIER,
@@ -20,8 +15,6 @@ import {
   NAMESPACE,
   NAMESPACE_PREFIX,
   type Policy,
-  type PortMatch,
-  protocols,
   type Rule,
   SERVICE,
   SERVICE_ACCOUNT,
@@ -108,34 +101,6 @@ const parseNamespaceSelector = (text: string): Selector =>
 
 const parseAccountSelector = (text: string): Selector =>
   parseSelector(text, { prefix: SERVICE_ACCOUNT_PREFIX });
-
-/** Parses a CIDR such as "10.0.0.0/8", or a single IP address. */
-export function network(text: string): Network {
-  const address = parseAddress(text);
-  return address ? networkOf(address, addressBits(address.family)) : parseNetwork(text);
-}
-
-const MAX_PORT = 65_535;
-
-/** Parses a port number (80 or "80"), a range ("80:90") or a named port. */
-function portMatch(port: number | string): PortMatch {
-  const range = /^(\d+)(?::(\d+))?$/.exec(String(port));
-  // Restrict the characters of a named port, because it becomes part of an nftables set name.
-  if (!range && /^[-\w.]{1,128}$/.test(String(port))) return String(port);
-  if (!range) throw new RangeError(`invalid port ${JSON.stringify(port)}`);
-  const [first, last] = [Number(range[1]), Number(range[2] ?? range[1])];
-  if (first > last || last > MAX_PORT)
-    throw new RangeError(`invalid port range ${JSON.stringify(port)}`);
-  return { first, last };
-}
-
-export function protocolOf(name: number | string): number {
-  const key = String(name).toLowerCase();
-  if (Object.hasOwn(protocols, key)) return protocols[key]!;
-  if (!/^\d{1,3}$/.test(key) || Number(key) > 255)
-    throw new RangeError(`invalid protocol ${JSON.stringify(name)}`);
-  return Number(key);
-}
 
 /**
  * A namespaced policy's selectors are limited to its namespace, unless the rule has a

@@ -1,6 +1,8 @@
 // Converts ClusterNetworkPolicies. The Admin tier comes before all other policies, and Baseline
 // after them.
 import type { KubeObject } from "../../../api/object.ts";
+import { and, fromLabelSelector } from "../../../api/rules/calico-selector.ts";
+import { type PortMatch, protocols } from "../../../api/rules/calico-values.ts";
 import { parseNetwork } from "../../../api/rules/ip.ts";
 import type {
   ClusterNetworkPolicy,
@@ -9,7 +11,6 @@ import type {
   ClusterPolicyRule,
   DestinationPort,
 } from "../../resources/cluster-policy.ts";
-import { and, fromLabelSelector } from "../model/selector.ts";
 import {
   type Action,
   ADMIN_TIER,
@@ -18,8 +19,6 @@ import {
   type EntityMatch,
   NAMESPACE_PREFIX,
   type Policy,
-  type PortMatch,
-  protocols,
   type Rule,
 } from "../model/types.ts";
 import { allPods } from "./kubernetes.ts";

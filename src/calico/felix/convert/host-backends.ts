@@ -3,17 +3,11 @@
 // on.
 import type * as coreV1 from "../../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../../api/gen/discovery/v1.ts";
+import type { Labels } from "../../../api/rules/calico-selector.ts";
+import { protocols } from "../../../api/rules/calico-values.ts";
 import { formatAddress, parseAddress, parseNetwork } from "../../../api/rules/ip.ts";
 import { entityMatches } from "../graph/verdict.ts";
-import type { Labels } from "../model/selector.ts";
-import {
-  KUBERNETES,
-  type Member,
-  ORCHESTRATOR,
-  type Policy,
-  protocols,
-  type Rule,
-} from "../model/types.ts";
+import { KUBERNETES, type Member, ORCHESTRATOR, type Policy, type Rule } from "../model/types.ts";
 
 export interface HostBackend {
   readonly address: string;

@@ -3,6 +3,13 @@ import type * as coreV1 from "../../../api/gen/core/v1.ts";
 import type * as metaV1 from "../../../api/gen/meta/v1.ts";
 import type * as networkingV1 from "../../../api/gen/networking/v1.ts";
 import {
+  and,
+  fromLabelSelector,
+  type Labels,
+  type Selector,
+} from "../../../api/rules/calico-selector.ts";
+import { type PortMatch, protocols } from "../../../api/rules/calico-values.ts";
+import {
   addressBits,
   contains,
   formatAddress,
@@ -14,7 +21,6 @@ import {
 import { isTerminal, longRunningContainers } from "../../../api/rules/pods.ts";
 import { SelectorError } from "../../../api/rules/selectors.ts";
 import { unknownClient } from "../../../api/rules/unknown-client.ts";
-import { and, fromLabelSelector, type Labels, type Selector } from "../model/selector.ts";
 import {
   DEFAULT_TIER,
   type EntityMatch,
@@ -24,8 +30,6 @@ import {
   NAMESPACE_PREFIX,
   ORCHESTRATOR,
   type Policy,
-  type PortMatch,
-  protocols,
   type Rule,
   SERVICE_ACCOUNT,
   SERVICE_ACCOUNT_PREFIX,

@@ -1,8 +1,9 @@
 // Endpoints of Services, for rules that name a Service.
 import type * as discoveryV1 from "../../../api/gen/discovery/v1.ts";
+import { protocols } from "../../../api/rules/calico-values.ts";
 import { serviceKeyOf } from "../../../api/rules/endpoint-slices.ts";
 import { formatAddress, parseAddress } from "../../../api/rules/ip.ts";
-import { type Member, type Policy, protocols, SERVICE, servicePort } from "../model/types.ts";
+import { type Member, type Policy, SERVICE, servicePort } from "../model/types.ts";
 
 /** Returns undefined for a slice without a Service. */
 export function memberOfSlice(slice: discoveryV1.EndpointSlice): Member | undefined {

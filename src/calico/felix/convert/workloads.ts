@@ -1,4 +1,6 @@
 // Converts WorkloadEndpoints and Profiles to the calculation graph's model.
+
+import { protocolOf } from "../../../api/rules/calico-values.ts";
 import { formatAddress, parseAddress } from "../../../api/rules/ip.ts";
 import type { Profile, WorkloadEndpoint } from "../../resources/workloads.ts";
 import {
@@ -12,7 +14,7 @@ import {
   SERVICE_ACCOUNT,
   SERVICE_ACCOUNT_PREFIX,
 } from "../model/types.ts";
-import { type CalicoPolicy, calicoPolicy, protocolOf } from "./calico.ts";
+import { type CalicoPolicy, calicoPolicy } from "./calico.ts";
 
 /** Also the label by which the policy selects its endpoints. No real label has a space. */
 export const profilePolicyName = (profile: string): string => `Profile ${profile}`;

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
+import { parseSelector } from "../../../api/rules/calico-selector-text.ts";
 import { FakeNft } from "../../../network/testing.ts";
 import { namespaceLabels, networkPolicy } from "../convert/kubernetes.ts";
-import { parseSelector } from "../model/selector-text.ts";
 import type { Member, Policy } from "../model/types.ts";
 import { PolicyTable } from "../rules/policy-table.ts";
 import { arbitraryPolicy } from "../testing/random.ts";

@@ -1,8 +1,9 @@
 // Felix's calculation graph. From endpoints, policies and tiers, it incrementally computes each
 // local endpoint's ordered policies, and the members of the IP sets that their rules use. It does
 // no I/O.
+
+import type { Selector } from "../../../api/rules/calico-selector.ts";
 import { contains, type Network, parseAddress } from "../../../api/rules/ip.ts";
-import type { Selector } from "../model/selector.ts";
 import {
   ADMIN_TIER,
   BASELINE_TIER,

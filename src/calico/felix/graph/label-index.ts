@@ -7,7 +7,7 @@ import {
   labelIndexKey,
   matches,
   type Selector,
-} from "../model/selector.ts";
+} from "../../../api/rules/calico-selector.ts";
 
 export interface Selection {
   readonly id: string;

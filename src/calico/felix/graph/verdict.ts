@@ -1,14 +1,15 @@
 // Evaluates policies for one connection directly on the graph. Reachability queries, flow logs and
 // conntrack cleanup use it.
+
+import { matches } from "../../../api/rules/calico-selector.ts";
+import type { PortMatch } from "../../../api/rules/calico-values.ts";
 import { type Address, contains, type Family, parseAddress } from "../../../api/rules/ip.ts";
-import { matches } from "../model/selector.ts";
 import type {
   Direction,
   EntityMatch,
   IcmpMatch,
   Member,
   Policy,
-  PortMatch,
   Rule,
   Tier,
 } from "../model/types.ts";

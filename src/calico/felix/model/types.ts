@@ -1,14 +1,13 @@
 // The calculation graph's model, which is common to Kubernetes and Calico policies.
+
+import type { Labels, Selector } from "../../../api/rules/calico-selector.ts";
+import type { PortMatch } from "../../../api/rules/calico-values.ts";
 import type { Family, Network } from "../../../api/rules/ip.ts";
-import type { Labels, Selector } from "./selector.ts";
 
 export type Direction = "ingress" | "egress";
 
 /** "log" continues with the next rule, "pass" with the next tier. */
 export type Action = "allow" | "deny" | "log" | "pass";
-
-/** A port range, or a named port. */
-export type PortMatch = { readonly first: number; readonly last: number } | string;
 
 /** Matches the source or the destination. All given fields must match. */
 export interface EntityMatch {
@@ -102,15 +101,6 @@ export interface Member {
    */
   readonly profiles?: readonly string[];
 }
-
-export const protocols: Readonly<Record<string, number>> = {
-  icmp: 1,
-  tcp: 6,
-  udp: 17,
-  icmpv6: 58,
-  sctp: 132,
-  udplite: 136,
-};
 
 /** Protocols whose packets have ports. */
 export const protocolsWithPorts: readonly number[] = [6, 17, 132, 136];

@@ -1,8 +1,8 @@
 // Compares the nftables rules for Calico's policies with a reference model of their documentation.
 import { expect, test } from "bun:test";
 import fc from "fast-check";
+import { protocols } from "../../../api/rules/calico-values.ts";
 import { isAllowed } from "../graph/verdict.ts";
-import { protocols } from "../model/types.ts";
 import { buildCalico } from "../testing/build-calico.ts";
 import { arbitraryCalicoPolicy } from "../testing/random-calico.ts";
 import {

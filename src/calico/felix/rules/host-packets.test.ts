@@ -2,7 +2,7 @@
 // applyOnForward and failsafe ports.
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { protocols } from "../model/types.ts";
+import { protocols } from "../../../api/rules/calico-values.ts";
 import { failsafePortsFor } from "../settings.ts";
 import { buildCalico } from "../testing/build-calico.ts";
 import { arbitraryCalicoPolicy } from "../testing/random-calico.ts";

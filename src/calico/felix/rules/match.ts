@@ -1,12 +1,13 @@
 // Renders a policy rule's match criteria as nftables rules.
+
+import type { Selector } from "../../../api/rules/calico-selector.ts";
+import { protocols } from "../../../api/rules/calico-values.ts";
 import type { Family } from "../../../api/rules/ip.ts";
-import type { Selector } from "../model/selector.ts";
 import {
   type EntityMatch,
   type IcmpMatch,
   KUBERNETES,
   ORCHESTRATOR,
-  protocols,
   protocolsWithPorts,
   type Rule,
   SERVICE,

@@ -1,6 +1,6 @@
 // The names of sets and chains. nftables allows up to 255 letters, digits and "/\_.-".
 import { createHash } from "node:crypto";
-import { format, type Selector } from "../model/selector.ts";
+import { format, type Selector } from "../../../api/rules/calico-selector.ts";
 import type { Direction } from "../model/types.ts";
 
 export const hashOf = (text: string): string =>

@@ -2,11 +2,11 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import type * as coreV1 from "../../../api/gen/core/v1.ts";
+import { protocols } from "../../../api/rules/calico-values.ts";
 import { FakeNft } from "../../../network/testing.ts";
 import { memberOfPod, namespaceLabels, networkPolicy } from "../convert/kubernetes.ts";
 import { Graph } from "../graph/graph.ts";
 import { isAllowed } from "../graph/verdict.ts";
-import { protocols } from "../model/types.ts";
 import { PacketFilter } from "../testing/packets.ts";
 import { arbitraryPolicy } from "../testing/random.ts";
 import {

@@ -1,9 +1,10 @@
 // Builds the graph and rules for a test world, with all endpoints on one node.
+
+import { protocols } from "../../../api/rules/calico-values.ts";
 import { FakeNft } from "../../../network/testing.ts";
 import { calicoPolicy, hostEndpointMember, networkSetMember, tierOf } from "../convert/calico.ts";
 import { namespaceLabels, serviceAccountLabelsOf } from "../convert/kubernetes.ts";
 import { Graph } from "../graph/graph.ts";
-import { protocols } from "../model/types.ts";
 import type { Failsafe } from "../rules/hosts.ts";
 import { PolicyTable } from "../rules/policy-table.ts";
 import { PacketFilter } from "./packets.ts";

@@ -1,5 +1,5 @@
 // Parses Calico's selector expressions. "||" has the lowest precedence, then "&&", then "!".
-import { all, and, type Selector } from "./selector.ts";
+import { all, and, type Selector } from "./calico-selector.ts";
 
 export class SelectorSyntaxError extends Error {
   override name = "SelectorSyntaxError";

@@ -1,7 +1,7 @@
 // Calico's selectors: expressions over labels such as "role == 'db' && has(zone)".
 // Kubernetes LabelSelectors are converted to them, so that all policies share one index.
-import type * as metaV1 from "../../../api/gen/meta/v1.ts";
-import { labelSelectorAsSelector } from "../../../api/rules/selectors.ts";
+import type * as metaV1 from "../gen/meta/v1.ts";
+import { labelSelectorAsSelector } from "./selectors.ts";
 
 export type Selector =
   | { readonly op: "all" }

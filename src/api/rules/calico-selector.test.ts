@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { format, indexKeysOf, type Labels, labelIndexKey, matches } from "./selector.ts";
-import { parseSelector, SelectorSyntaxError } from "./selector-text.ts";
+import { format, indexKeysOf, type Labels, labelIndexKey, matches } from "./calico-selector.ts";
+import { parseSelector, SelectorSyntaxError } from "./calico-selector-text.ts";
 
 const labels: Labels = [
   { "pcns.team": "red" },

@@ -1,0 +1,103 @@
+// Finds the values in Calico's policy resources that Felix cannot use. A CRD's schema cannot, and
+// upstream leaves this to its own API server and client (libcalico-go's validator).
+import type { KubeObject } from "../object.ts";
+import type { FieldError } from "../status.ts";
+import { all } from "./calico-selector.ts";
+import { parseSelector } from "./calico-selector-text.ts";
+import { network, portMatch, protocolOf } from "./calico-values.ts";
+import { parseAddress } from "./ip.ts";
+
+/** Throws if the text is invalid. */
+type Parser = (text: string) => unknown;
+
+function address(text: string): void {
+  if (!parseAddress(text)) throw new RangeError("must be an IP address");
+}
+
+/** By the name of a field, at any depth. */
+const parsers: ReadonlyMap<string, Parser> = new Map(
+  Object.entries<Parser>({
+    selector: parseSelector,
+    notSelector: parseSelector,
+    serviceAccountSelector: parseSelector,
+    namespaceSelector: (text) => parseSelector(text, { global: all }),
+    net: network,
+    nets: network,
+    notNets: network,
+    externalNodesList: network,
+    expectedIPs: address,
+    ports: portMatch,
+    notPorts: portMatch,
+    protocol: protocolOf,
+    notProtocol: protocolOf,
+  }),
+);
+
+const CHECKED_KINDS =
+  /^((Staged)?(Global)?Network(Policy|Set)|Profile|HostEndpoint|FelixConfiguration)$/;
+/** Maps whose keys the user chooses. */
+const freeFormFields = ["metadata", "labelsToApply"];
+
+const invalidValue = (field: string, value: unknown, detail: string): FieldError => ({
+  reason: "FieldValueInvalid",
+  field,
+  message: `Invalid value: ${JSON.stringify(value)}: ${detail}`,
+});
+
+interface Rule {
+  ipVersion?: unknown;
+  source?: { nets?: unknown };
+  destination?: { nets?: unknown };
+}
+
+/** Unlike upstream, a rule may list networks of both families, as long as one can match. */
+function* ipVersionErrors(rule: Rule, path: string): Iterable<FieldError> {
+  const isOtherFamily = (net: unknown): boolean =>
+    String(net).includes(":") !== (rule.ipVersion === 6);
+  for (const side of ["source", "destination"] as const) {
+    const nets = rule[side]?.nets;
+    if (Array.isArray(nets) && nets.length > 0 && nets.every(isOtherFamily))
+      yield invalidValue(
+        `${path}.${side}.nets`,
+        nets,
+        "rule IP version doesn't match CIDR version",
+      );
+  }
+}
+
+function* errorsIn(value: unknown, path: string, parse?: Parser): Iterable<FieldError> {
+  if (value === undefined || value === null || value === "") return;
+  if (Array.isArray(value)) {
+    for (const [i, item] of value.entries()) yield* errorsIn(item, `${path}[${i}]`, parse);
+    return;
+  }
+  if (typeof value === "object") {
+    if ((value as Rule).ipVersion) yield* ipVersionErrors(value, path);
+    for (const [name, inner] of Object.entries(value))
+      if (!freeFormFields.includes(name))
+        yield* errorsIn(inner, `${path}.${name}`, parsers.get(name));
+    return;
+  }
+  try {
+    parse?.(String(value));
+  } catch (error) {
+    yield invalidValue(path, value, (error as Error).message);
+  }
+}
+
+/**
+ * The object need not match its schema.
+ * @param old the stored object. Its errors are left out, so that it can still be labeled or repaired
+ *   step by step.
+ */
+export function calicoValueErrors(
+  kind: string,
+  object: KubeObject,
+  old?: KubeObject,
+): FieldError[] {
+  if (!CHECKED_KINDS.test(kind)) return [];
+  const errors = [...errorsIn((object as { spec?: unknown }).spec, "spec")];
+  if (!old || errors.length === 0) return errors;
+  const known = new Set(calicoValueErrors(kind, old).map(({ message }) => message));
+  return errors.filter(({ message }) => !known.has(message));
+}
