@@ -44,3 +44,36 @@ test("default pools are created once, and users' changes to pools and CRDs are k
   expect(await columns("ippools.projectcalico.org")).toBe(2);
   expect(await columns("tiers.projectcalico.org")).not.toBe(1);
 });
+
+test.each(["projectcalico.org/v3", "crd.projectcalico.org/v1"])(
+  "a user can create each default object once, as %s",
+  async (apiVersion) => {
+    await using cluster = await startApiServer();
+    const api = cluster.api.transport({ name: "admin", groups: ["system:masters"] });
+    const options = { podNetworks: [], reserved: [] };
+    await install(api, options);
+    const pathOf = (kind: string) => `/apis/${apiVersion}/${kind.toLowerCase()}s`;
+    const create = async (kind: string, spec: object) =>
+      (
+        await cluster.call("POST", pathOf(kind), {
+          apiVersion,
+          kind,
+          metadata: { name: "default" },
+          spec,
+        })
+      ).code;
+    const failsafeInboundHostPorts = [{ port: 80, net: "203.0.113/24" }];
+    expect(await create("FelixConfiguration", { failsafeInboundHostPorts })).toBe(422);
+    const objects = Object.entries({
+      FelixConfiguration: { vxlanPort: 4790 },
+      BGPConfiguration: { asNumber: 65_001 },
+      Tier: { order: 1_000_000 },
+    });
+    for (const [kind, spec] of objects) expect(await create(kind, spec)).toBe(201);
+    await install(api, options);
+    for (const [kind, spec] of objects) {
+      expect(await create(kind, spec)).toBe(409);
+      expect((await cluster.call("GET", `${pathOf(kind)}/default`)).body.spec).toMatchObject(spec);
+    }
+  },
+);

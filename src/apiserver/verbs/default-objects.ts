@@ -25,6 +25,12 @@ const references: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   },
   "node.k8s.io/RuntimeClass": { pods: "spec.runtimeClassName" },
   "/Service": {},
+  "projectcalico.org/FelixConfiguration": {},
+  "projectcalico.org/BGPConfiguration": {},
+  "projectcalico.org/Tier": {},
+  "crd.projectcalico.org/FelixConfiguration": {},
+  "crd.projectcalico.org/BGPConfiguration": {},
+  "crd.projectcalico.org/Tier": {},
 };
 
 export interface UserWrite {

@@ -83,7 +83,9 @@ howTo(
       policy("web", { selector, ingress: [allowPort(80, { selector: "has(partner)" })] }),
     );
     await expectTraffic({ open: [[outside, web]], closed: [[client, web]] });
+    await lab.apply(calico("GlobalNetworkSet", "partners", { nets: ["192.0.2.3/32"] }));
     const set = JSON.parse(await lab.calicoctl("get globalnetworkset partners -o json"));
+    expect(set.metadata.labels).toEqual({ partner: "a" });
     delete set.metadata.labels;
     await lab.apply(set);
     await expectTraffic({ closed: [[outside, web]] });

@@ -140,7 +140,8 @@ const modes: Readonly<Record<string, string>> = {
 
 /**
  * Creates the pools of CALICO_IPV4POOL_CIDR and CALICO_IPV6POOL_CIDR, for each IP family that has
- * no IPPool yet. Without these variables, it chooses the CIDRs if there is no pool at all.
+ * no IPPool yet. If there is no pool at all, and only other variables describe one, as in
+ * upstream's manifests, it chooses the CIDRs.
  */
 export async function createDefaultPools(
   api: ApiTransport,
@@ -149,6 +150,17 @@ export async function createDefaultPools(
 ): Promise<void> {
   if (env.NO_DEFAULT_POOLS?.toLowerCase() === "true") return;
   const { items } = await resource(api, ipPools).list();
+  // Scripts for 0.5.0 start a node without any of these variables, and create their pools later.
+  const isDescribed = Object.keys(env).some(
+    (name) => /^CALICO_IPV[46]POOL_/.test(name) && env[name],
+  );
+  if (!isDescribed) {
+    if (items.length === 0)
+      logger("calico").warn(
+        "There is no IPPool for workloads: create one, or set CALICO_IPV4POOL_CIDR",
+      );
+    return;
+  }
   for (const version of [4, 6]) {
     const get = (name: string) => env[`CALICO_IPV${version}POOL_${name}`] || undefined;
     const flag = (name: string, otherwise: boolean) =>

@@ -195,11 +195,10 @@ export async function replaceResource(
     if (error instanceof InvalidValueError) return object;
     throw error;
   });
-  // A Node's labels may be those of Kubernetes, which a file that was written by hand lacks.
-  const keepsLabels = object.kind === "Node" && !object.metadata.resourceVersion;
-  const { labels = keepsLabels ? metadata.labels : undefined } = object.metadata;
-  const { annotations = object.metadata.resourceVersion ? undefined : metadata.annotations } =
-    object.metadata;
+  // As in 0.5.0, a file without labels keeps the stored ones, unless it is an edited copy of them.
+  const { labels, annotations } = object.metadata.resourceVersion
+    ? object.metadata
+    : { ...metadata, ...object.metadata };
   const { labels: _, annotations: __, ...stored } = metadata;
   const resourceVersion = object.metadata.resourceVersion ?? metadata.resourceVersion;
   const next = {

@@ -1,5 +1,7 @@
 // The objects that exist in every Calico installation.
+
 import { randomUUID } from "node:crypto";
+import { DEFAULTS_MANAGER } from "../../../api/rules/default-objects.ts";
 import { isAlreadyExists, isForbidden, isNotFound } from "../../../api/status.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
 import { builtinTiers } from "../../felix/graph/graph.ts";
@@ -15,7 +17,8 @@ export async function ensureExists(
 ): Promise<void> {
   const { schema: _, ...target } = datastoreKinds.get(plural)!;
   const object = { apiVersion: API_VERSION, kind: target.kind, metadata: { name }, spec };
-  await api.create(target, object).catch((error: unknown) => {
+  // kubun's API server then lets a user create the objects that did not exist up to 0.5.0.
+  await api.create(target, object, { fieldManager: DEFAULTS_MANAGER }).catch((error: unknown) => {
     if (!isAlreadyExists(error)) throw error;
   });
 }
