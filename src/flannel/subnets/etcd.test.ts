@@ -269,9 +269,10 @@ test("the last leases stay in effect while etcd is down, and an expired own leas
   await put(store, `${PREFIX}/subnets/10.5.3.0-24`, leaseOfHost(3));
   await advance(HOUR, 60_000);
   expect(a.updates.length).toBe(2);
-  expect(a.manager.notReady()).toBeUndefined();
+  expect(a.manager.notReady()).toContain("failed to read the subnet leases");
   isDown = false;
   await advance(60_000, 1000);
+  expect(a.manager.notReady()).toBeUndefined();
   expect(a.updates.at(-1)).toEqual(["10.5.2.0/24", "10.5.3.0/24"]);
   expect(Object.keys(await subnets(store))).toEqual(["10.5.1.0-24", "10.5.2.0-24", "10.5.3.0-24"]);
 });
@@ -311,6 +312,8 @@ test("after etcd was replaced, a host keeps its subnet, and is not ready without
   const a = await run(1, { store: client });
   current = new MemoryStore(clock);
   disconnect();
+  await advance(100, 100);
+  expect(a.manager.notReady()).toContain("connection lost");
   await advance(3000, 1000);
   expect(await subnets(current)).toEqual({ "10.5.1.0-24": leaseOfHost(1) });
   expect(a.manager.notReady()).toContain("no network configuration");

@@ -45,6 +45,8 @@ export class EtcdSubnetManager implements SubnetManager {
   #config: NetworkConfig | undefined;
   /** Set while the host knows that etcd does not hold the network that it runs. */
   #mismatch: string | undefined;
+  /** Set from a lost watch or a failed list until the next list, since leases may have changed. */
+  #behind: string | undefined;
   readonly #renewMargin: number;
   readonly #clock: Clock;
   readonly #random: () => number;
@@ -65,7 +67,7 @@ export class EtcdSubnetManager implements SubnetManager {
   }
 
   notReady(): string | undefined {
-    return this.#retrier.waitingFor ?? this.#mismatch;
+    return this.#retrier.waitingFor ?? this.#behind ?? this.#mismatch;
   }
 
   networkConfig(signal: AbortSignal): Promise<NetworkConfig> {
@@ -151,13 +153,11 @@ export class EtcdSubnetManager implements SubnetManager {
       const peerLeases = table.takeChanges();
       if (peerLeases) onChange(peerLeases);
     };
-    // After the first list, an etcd outage does not affect readiness, because the routes keep
-    // working.
-    const background = new Retrier(
-      this.#clock,
-      log,
-      (error) => !(error instanceof LeaseLostError || error instanceof NetworkConfigError),
-    );
+    // After the first list, more errors are retried, because the routes keep working.
+    const background = new Retrier(this.#clock, log, (error) => {
+      this.#behind = `failed to read the subnet leases: ${(error as Error).message}`;
+      return !(error instanceof LeaseLostError || error instanceof NetworkConfigError);
+    });
     let retrier = this.#retrier;
     let mayBeRestored = false;
     try {
@@ -176,6 +176,7 @@ export class EtcdSubnetManager implements SubnetManager {
             return listed.revision;
           }
         });
+        this.#behind = undefined;
         retrier = background;
         const period = this.#mismatch ? CONFIG_POLL : RELIST_PERIOD;
         const wasInterrupted = await this.#watch(
@@ -283,6 +284,7 @@ export class EtcdSubnetManager implements SubnetManager {
     signal.removeEventListener("abort", end);
     watch.cancel();
     if (!error) return false;
+    this.#behind = `the watch on subnet leases closed: ${error.message}`;
     log.warn("Watch on subnet leases closed; relisting", { err: error });
     await wait(this.#clock, 1000, signal);
     return true;

@@ -207,7 +207,7 @@ test("the last leases stay in effect while the API server is down", async () => 
   line.break();
   await until("it notices", () => logged.some((line) => line.includes("connection refused")));
   expect(a.updates).toEqual([["10.244.1.0/24 via 192.0.2.2"]]);
-  expect(a.manager.notReady()).toBeUndefined();
+  expect(a.manager.notReady()).toContain("connection refused");
 });
 
 test("a node with incomplete annotations is skipped, and logged once", async () => {

@@ -44,6 +44,8 @@ export class NodeSubnetManager implements SubnetManager {
   readonly #names: AnnotationNames;
   readonly #clock: Clock;
   readonly #retrier: Retrier;
+  /** Watches the peers, once the host has its lease. */
+  #nodes: Informer<coreV1.Node> | undefined;
   #config: NetworkConfig | undefined;
 
   /** Throws a RangeError if `annotationPrefix` is not a valid prefix for annotation keys. */
@@ -56,7 +58,7 @@ export class NodeSubnetManager implements SubnetManager {
   }
 
   notReady(): string | undefined {
-    return this.#retrier.waitingFor;
+    return this.#retrier.waitingFor ?? this.#nodes?.trouble;
   }
 
   async networkConfig(): Promise<NetworkConfig> {
@@ -184,6 +186,7 @@ export class NodeSubnetManager implements SubnetManager {
     const config = this.#config ?? (await this.networkConfig());
     if (signal.aborted) return;
     await using informer = new Informer(transport, nodes, { clock: this.#clock });
+    this.#nodes = informer;
     const table = new NodeTable(nodeName, this.#names, config);
     const ended = Promise.withResolvers<void>();
     const end = () => ended.resolve();
