@@ -1,9 +1,11 @@
 // Removes the daemon's devices, routes and rules. Stopping it leaves them in place, because running
 // pods need them.
+
 import { rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { formatNetwork } from "../api/rules/ip.ts";
 import { Firewall } from "../network/firewall/firewall.ts";
+import { logger } from "../platform/log.ts";
 import { removeDirIfEmpty } from "../platform/remove-tree.ts";
 import { Host } from "./host.ts";
 import { defaultTableNames } from "./masquerade.ts";
@@ -17,6 +19,12 @@ export async function cleanup(subnetFile: string): Promise<void> {
   const host = new Host();
   const { network, ipv6Network } = readSubnetFile(subnetFile);
   const networks = [network, ipv6Network].filter((n) => n !== undefined);
+  // Without the network, these cannot be told from those of another Flannel on this host.
+  if (networks.length === 0)
+    logger("flannel").warn(
+      "Found no network in the subnet file, so any host-gw routes and firewall rules stay; pass the --subnet-file that Flannel ran with",
+      { path: subnetFile },
+    );
   await host.deleteRoutes(networks);
   const [links] = await host.ip.list<{ ifname: string }>("ip", ["link show"]);
   const devices = links!.rows.filter(({ ifname }) => DEFAULT_DEVICE_PATTERN.test(ifname));

@@ -1,6 +1,6 @@
 // Connects a pod with a routed veth pair. There is no bridge, so every packet passes the host's
 // policies.
-import { existsSync, writeFileSync } from "node:fs";
+import { existsSync, statfsSync, writeFileSync } from "node:fs";
 import { type Address, addressBits, formatAddress } from "../../api/rules/ip.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import { inNamespace } from "../../platform/linux/netns.ts";
@@ -91,6 +91,13 @@ export async function connect(link: PodLink): Promise<{ mac: string }> {
   return { mac: listing!.rows[0]!.address };
 }
 
+/** NSFS_MAGIC and PROC_SUPER_MAGIC of statfs(2). */
+const namespaceFileSystems = [0x6e73_6673, 0x9fa0];
+
+/** A namespace that was unmounted leaves an ordinary file. */
+const isNamespace = (path: string): boolean =>
+  existsSync(path) && namespaceFileSystems.includes(statfsSync(path).type);
+
 /**
  * Deletes the veth from inside the pod, because the host-side name may already belong to its next
  * sandbox. Idempotent.
@@ -99,7 +106,7 @@ export async function disconnect({
   ifName,
   netns,
 }: Pick<PodLink, "ifName" | "netns">): Promise<void> {
-  if (netns !== "" && existsSync(netns))
+  if (isNamespace(netns))
     await new IpRoute(enterNamespace(netns)).apply("ip", [`link del ${ifName}`]);
 }
 

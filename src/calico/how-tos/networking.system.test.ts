@@ -184,3 +184,13 @@ howTo("advertise Service IPs, without a loop for unused ones", async ({ lab, web
   await lab.patch("felixconfiguration default", { serviceLoopPrevention: "Disabled" });
   await expectOutput(lab.outside, returned, /-c [1-9]/);
 });
+
+howTo(
+  "delete a container whose namespace is no longer mounted",
+  async ({ lab, web }) => {
+    await lab.one.sh("umount /run/netns/web");
+    await lab.cni(lab.one, "DEL", "web");
+    expect(await lab.calicoctl("get workloadendpoints -o yaml")).not.toContain(`${web.address}/32`);
+  },
+  ["etcdv3"],
+);
