@@ -128,15 +128,14 @@ export function ignoredFieldWarnings(
   );
 }
 
-/** Adds the checks of Calico's API server for kubun's CRDs. They explain more than a pattern does. */
+/** Adds the checks of Calico's API server, which explain more than a pattern does. */
 export function withCalicoValueErrors(
   schemaErrors: readonly FieldError[],
-  { metadata, spec }: CustomResourceDefinition,
+  kind: string,
   object: KubeObject,
   old: KubeObject | undefined,
 ): FieldError[] {
-  const isOwn = metadata.annotations?.[ALSO_SERVED_AS_ANNOTATION] !== undefined;
-  const errors = isOwn ? calicoValueErrors(spec.names.kind, object, old) : [];
+  const errors = calicoValueErrors(kind, object, old);
   const fields = new Set(errors.map(({ field }) => field));
   return [...errors, ...schemaErrors.filter(({ field }) => !fields.has(field))];
 }

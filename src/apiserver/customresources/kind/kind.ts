@@ -156,7 +156,7 @@ function kindOf(
       for (const text of warnings) context.warn?.(text);
       if (!shared || subresource) return errors;
       for (const text of ignoredFieldWarnings(schema, object, old)) context.warn?.(text);
-      return withCalicoValueErrors(errors, definition, object, old);
+      return withCalicoValueErrors(errors, kind, object, old);
     },
     authorizeWrite({ object, old }) {
       if (old || !host.isTerminating()) return;
