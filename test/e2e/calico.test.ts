@@ -236,6 +236,19 @@ test("pods of three nodes reach each other and services over BGP, by a mesh and 
     await cluster.kubectl(["delete", "globalnetworkpolicy", "hosts"]);
     await until("the end of that policy", () => answers(`http://${node}:10256/healthz`));
 
+    // kubectl cannot store a typing error, and status reports a missing tier.
+    const applyTypo = (spec: object) =>
+      cluster.tryKubectl(["apply", "-f", "-"], {
+        stdin: JSON.stringify(calico("GlobalNetworkPolicy", "typo", spec)),
+      });
+    expect((await applyTypo({ selector: "(has(none)" })).stderr).toContain("expected )");
+    await applyTypo({ selector: "has(none)", tier: "typo" });
+    await until("the warning", async () =>
+      (await cluster.kubun(["status", `--data-dir=${cluster.dataDir}`])).stdout.includes(
+        "the tier typo does not exist",
+      ),
+    );
+
     // Policies hold on pods' own links.
     const [closed, other] = items as [Pods["items"][0], Pods["items"][0]];
     const policy = {
