@@ -8,7 +8,7 @@ import { type ChartValues, PORT } from "./values.ts";
 
 /** How the API server, the kubelet and Go's templates speak of something that is empty. */
 const EMPTY =
-  /Required value|value: (""|0|null)|must (specify|have|provide|be specified)|is missing|nil|got interface \{\}|invalid value; expected|out of range|zero Value|invalid reference format/;
+  /Required value|value: (""|0|null)|must (specify|have|provide|be specified)|is missing|nil|got interface \{\}|invalid value; expected|out of range|zero Value|invalid reference format|could not find expected ':'/;
 
 /** A rule about two fields, of which the case has set one. */
 const TWO_FIELDS =
@@ -23,7 +23,7 @@ export const isNeverAFault = ({ message, missing = "" }: Problem): boolean =>
   TWO_FIELDS.test(message) ||
   POLICY.test(message) ||
   SAMPLE_NAME.test(missing) ||
-  (SAMPLE_NAME.test(message) && /Not found|has no (key|port)/.test(message));
+  (SAMPLE_NAME.test(message) && /Not found|already bound|has no (key|port)/.test(message));
 
 function readsEmptyValue(
   chart: ChartValues,
@@ -75,6 +75,12 @@ function isTurnedOff(setting: Setting, { missing }: Problem): boolean {
   );
 }
 
+/** The user's cluster would have the object that the sample names. */
+function isLookedUp(chart: ChartValues, setting: Setting, { object }: Problem): boolean {
+  const call = new RegExp(`\\blookup [^}]*\\.${nameOf(setting)}\\b`);
+  return !object && [...chart.source.templates.values()].some((text) => call.test(text));
+}
+
 /**
  * @param settings the fewest that cause the problem
  * @param file the template that has it, by its path in the chart
@@ -89,6 +95,7 @@ export function lacksSecondValue(
   if (settings.some((each) => hasTwinPort(chart, each, problem) || isTurnedOff(each, problem)))
     return true;
   if (!EMPTY.test(problem.message)) return false;
+  if (settings.some((each) => isLookedUp(chart, each, problem))) return true;
   // The values of a dependency are not known.
   return file.startsWith("charts/") || readsEmptyValue(chart, settings, problem.message, file);
 }

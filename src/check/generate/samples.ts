@@ -36,9 +36,7 @@ const samples: readonly (readonly [name: RegExp, forms: Forms])[] = [
   [/^nodeAffinity$/, (name) => [preferring(name)]],
   [
     /topologySpreadConstraints$/i,
-    (topologyKey) => [
-      [{ maxSkew: 1, topologyKey, whenUnsatisfiable: "ScheduleAnyway", labelSelector: {} }],
-    ],
+    (topologyKey) => [[{ maxSkew: 1, topologyKey, whenUnsatisfiable: "ScheduleAnyway" }]],
   ],
   [/^resources$/, () => [{ requests: { cpu: "11m", memory: "37Mi" } }]],
   [/securityContext$/i, () => [{ runAsUser: 12_345, runAsGroup: 12_345 }]],
@@ -64,6 +62,7 @@ const samples: readonly (readonly [name: RegExp, forms: Forms])[] = [
   [/^(update|deployment)?strategy$/i, () => [{ type: "RollingUpdate" }, "RollingUpdate"]],
   [/^(terminationGracePeriod|minReady)Seconds$|^revisionHistoryLimit$/, () => [7]],
   [/^(minAvailable|maxUnavailable)$/, () => [1]],
+  [/^(podDisruptionBudget|pdb)$/, () => [{ maxUnavailable: 1 }]],
   [/^loadBalancerIP$/, () => ["192.0.2.2"]],
   [/^externalIPs$/, () => [["192.0.2.3", "192.0.2.4"]]],
   [/sourceRanges$/i, () => [["192.0.2.0/25", "192.0.2.128/25"]]],

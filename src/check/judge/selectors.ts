@@ -3,6 +3,7 @@
 import type { KubeObject } from "../../api/object.ts";
 import { reachesNoPort } from "../../api/rules/references/arguments.ts";
 import type { Fault, Selection } from "../../api/rules/references/graph.ts";
+import { textsAt, valuesAt } from "../../api/rules/references/references.ts";
 import { CRD, idOf, isHelmHook, isKind, podTemplateOf, refOf, titleOf } from "../model/manifest.ts";
 import type { Problem } from "../model/problem.ts";
 import { isBuiltin, mayCreatePods } from "../plan/kinds.ts";
@@ -11,10 +12,18 @@ import type { ReleaseGraph } from "./references.ts";
 
 const withoutDigits = (text: string): string => text.replace(/\d/g, "");
 
+const grantsPodUpdates = (role: KubeObject): boolean =>
+  valuesAt(role, "rules").some(
+    ({ value: rule }) =>
+      textsAt(rule, "resources").includes("pods") &&
+      textsAt(rule, "verbs").some((verb) => ["patch", "update", "*"].includes(verb)),
+  );
+
 class SelectorJudge {
   readonly #workloads: readonly KubeObject[];
   readonly #hasOperator: boolean;
   readonly #mayLackPods: boolean;
+  readonly #mayLabelPods: boolean;
   /** "KIND ID" for each workload that an object of that kind selects. */
   readonly #uses: Set<string>;
   readonly #before: Map<string, Selection>;
@@ -25,6 +34,7 @@ class SelectorJudge {
     this.#workloads = objects.filter((object) => podTemplateOf(object) && !isHelmHook(object));
     this.#hasOperator = objects.some((object) => !isBuiltin(object) || isKind(object, CRD));
     this.#mayLackPods = objects.some(mayCreatePods);
+    this.#mayLabelPods = objects.some(grantsPodUpdates);
     this.#uses = new Set(
       selections.flatMap((each) =>
         each.objects.map((object) => `${each.source.kind} ${idOf(object)}`),
@@ -72,6 +82,17 @@ class SelectorJudge {
     };
   }
 
+  /** A program that may update pods often marks its leader with one more label. */
+  #awaitsLabel({ selector }: Selection): boolean {
+    const wanted = Object.entries(selector.matchLabels ?? {});
+    const lacksOne = (workload: KubeObject): boolean => {
+      const { labels = {} } = podTemplateOf(workload)!.metadata;
+      const wrong = wanted.filter(([key, value]) => labels[key] !== value);
+      return wrong.length === 1 && !(wrong[0]![0] in labels);
+    };
+    return this.#mayLabelPods && wanted.length > 1 && this.#workloads.some(lacksOne);
+  }
+
   judge(selection: Selection, { type, field, message }: Fault): Problem {
     const { source } = selection;
     const object = refOf(source);
@@ -88,6 +109,8 @@ class SelectorJudge {
         : assume("listen on ports that they do not declare");
     const contradiction = this.#contradiction(selection);
     if (contradiction) return { ...problem, ...contradiction };
+    if (this.#awaitsLabel(selection))
+      return { ...assume("get one of their labels at run time"), fault: message };
     const needsPods =
       object.kind === "Service" ||
       (object.kind === "PodDisruptionBudget" && this.#workloads.length > 0);
