@@ -82,11 +82,6 @@ describe("generated cases", () => {
     expect(casesOf(chartOf("{a: false, b: false}", template))).toEqual(["a=true", "b=true"]);
   });
 
-  test("keep a branch that generates keys out of the others' case", () => {
-    const template = '{{ if .Values.a }}{{ $ca := genCA "a" 1 }}{{ end }}{{ .Values.b }}';
-    expect(casesOf(chartOf("{a: false, b: false}", template))).toEqual(["a=true", "b=true"]);
-  });
-
   test("have the APIs that templates wait for", () => {
     const template = '{{ if .Capabilities.APIVersions.Has "example.com/v1" }}{{ end }}';
     expect(casesOf(chartOf("", template))).toEqual(["--api-versions=example.com/v1"]);

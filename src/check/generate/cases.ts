@@ -88,14 +88,9 @@ function goalOf(chart: ChartValues, guards: readonly Term[], given: Goal): Goal[
 const beginsToHold = (condition: Term, chart: ChartValues, goal: Goal): boolean =>
   holds(condition, chart.with(goal)) === true && !holds(condition, chart.with([]));
 
-/**
- * Only goals of one kind share a case. A switch that is turned off can hide more than the scan
- * knows of, and a slow rendering would delay the reduction of every other failure.
- */
-function kindOf(chart: ChartValues, goal: Goal): "on" | "off" | "slow" {
-  if (goal.some((setting) => setting.value === false && chart.isChange(setting))) return "off";
-  return chart.scan.keyGenerations.some((each) => beginsToHold(each, chart, goal)) ? "slow" : "on";
-}
+/** Only goals of one kind share a case: a switch that is off can hide more than the scan knows. */
+const kindOf = (chart: ChartValues, goal: Goal): "on" | "off" =>
+  goal.some((setting) => setting.value === false && chart.isChange(setting)) ? "off" : "on";
 
 /** Those in the templates and values that differ from the base's come first. */
 function goalsOf(chart: ChartValues, base: ChartValues | undefined): Goal[] {

@@ -41,8 +41,6 @@ export interface Scan {
   readonly branches: Branch[];
   /** The conditions under which the chart calls `fail`, or lacks a `required` value. */
   readonly refusals: Term[];
-  /** The conditions under which it generates a key, which takes longer than all the rest. */
-  readonly keyGenerations: Term[];
 }
 
 interface Action {
@@ -95,10 +93,29 @@ export function bodiesOf(source: string, text: string): Body[] {
   return bodies;
 }
 
+/** Each takes the same arguments. Nothing in a check uses the key or verifies the hash. */
+const fastFunctions = new Map([
+  ["genCA", 'genPrivateKey "ecdsa" | genCAWithKey'],
+  ["genSignedCert", 'genPrivateKey "ecdsa" | genSignedCertWithKey'],
+  ["genSelfSignedCert", 'genPrivateKey "ecdsa" | genSelfSignedCertWithKey'],
+  ["htpasswd", "trimPrefix"],
+]);
+
+/** A quoted text, or the function with which a pipeline starts. */
+const FIRST_CALL = /"(?:\\.|[^"\\])*"|`[^`]*`|((?:^\{\{-?|[=(])\s*)(\w+)/g;
+
+/** One RSA key or bcrypt hash takes Helm longer than all the rest of a chart. */
+export const withFastKeys = (text: string): string =>
+  text.replace(ACTION, (action) =>
+    action.replace(FIRST_CALL, (whole, start: string, call: string) =>
+      fastFunctions.has(call) ? `${start}${fastFunctions.get(call)}` : whole,
+    ),
+  );
+
 export const isPartial = (file: string): boolean => /(^|\/)_[^/]*$/.test(file);
 
 class Scanner {
-  readonly scan: Scan = { reads: [], branches: [], refusals: [], keyGenerations: [] };
+  readonly scan: Scan = { reads: [], branches: [], refusals: [] };
   readonly #helpers: ReadonlyMap<string, Body>;
   readonly #visits = new Map<string, number>();
   #depth = 0;
@@ -170,7 +187,6 @@ class Scanner {
     }
     if (call === "fail") this.scan.refusals.push(allOf(guards));
     if (call === "required" && args[1]) this.scan.refusals.push(allOf([...guards, not(args[1])]));
-    if (/^gen(CA|PrivateKey|\w*Cert)$/.test(call)) this.scan.keyGenerations.push(allOf(guards));
     // Such a file may be a template too.
     if (call === "readFile") this.#use(allValues, at, "pass");
     const isIndirect = /^(index|get|dig|pluck|set)$|merge/i.test(call);

@@ -13,6 +13,11 @@ export const mayBeOld = ({ severity, accepted, isOld, losesData }: Problem): boo
 const keyOf = ({ object, message }: Problem): string =>
   `${object && idOfRef(object)} ${message.replace(/\[\d+\]|\d+\.\d+\.\d+/g, "")}`;
 
+export function areAllIn(problems: readonly Problem[], ofBase: readonly Problem[]): boolean {
+  const old = new Set(ofBase.map(keyOf));
+  return problems.every((problem) => old.has(keyOf(problem)));
+}
+
 /** @param base the steps of a check of the base alone */
 export function againstBase(
   steps: readonly StepResult[],

@@ -11,7 +11,10 @@ const isMap = (value: unknown): value is Fields =>
 
 function splitDocuments(text: string): SourceDocument[] {
   let line = 1;
-  return text.split(/(?<=\n)(?=---(?:\s|$))/).map((part) => {
+  // A split with a lookbehind is much slower.
+  const starts = [0, ...Array.from(text.matchAll(/\n---(?!\S)/g), ({ index }) => index + 1)];
+  return starts.map((start, index) => {
+    const part = text.slice(start, starts[index + 1]);
     const document = { text: part, line, path: [] };
     line += part.split("\n").length - 1;
     return document;

@@ -30,12 +30,13 @@ const hasBase = ({ base }: Inputs): boolean => base !== undefined && !("fault" i
 async function runBase(
   version: KubernetesVersion,
   context: ScenarioContext,
+  sought: readonly Problem[],
 ): Promise<VersionResult | undefined> {
   const { base, surroundings } = context.inputs;
   if (!base || "fault" in base) return undefined;
   const inputs = { head: base, base: undefined, surroundings, notes: [] };
   try {
-    return await runScenario(version, { ...context, inputs });
+    return await runScenario(version, { ...context, inputs, sought });
   } catch (error) {
     if (error instanceof BrokenInput) return undefined;
     throw error;
@@ -49,7 +50,7 @@ async function judgeUnrendered(
   isOptional: boolean,
 ): Promise<VersionResult[]> {
   const { request, inputs, acceptances } = context;
-  if (!hasPassed(await runBase(request.versions.at(-1)!, context), "install")) {
+  if (!hasPassed(await runBase(request.versions.at(-1)!, context, []), "install")) {
     if (isOptional && (error instanceof ValuesRejected || hasBase(inputs)))
       throw new UnusableDefaults("do not render without values");
     throw error;
@@ -78,11 +79,10 @@ async function runVersions(
   }
   if (!hasBase(inputs)) return results;
   const ofBase = await allEnded(
-    request.versions.map((version, index) =>
-      results[index]!.steps.some(({ problems }) => problems.some(mayBeOld))
-        ? runBase(version, context)
-        : undefined,
-    ),
+    request.versions.map((version, index) => {
+      const sought = results[index]!.steps.flatMap(({ problems }) => problems.filter(mayBeOld));
+      return sought.length > 0 ? runBase(version, context, sought) : undefined;
+    }),
   );
   const hasFailed = ({ steps }: VersionResult): boolean =>
     steps.some(({ name, status }) => name === "install" && status === "failed");

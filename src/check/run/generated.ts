@@ -9,9 +9,11 @@ import {
   unseenSamples,
 } from "../generate/effects.ts";
 import { isNeverAFault, lacksSecondValue } from "../generate/excuses.ts";
+import { traitsOf } from "../generate/novelty.ts";
 import { reduce } from "../generate/reduce.ts";
+import { markOf } from "../generate/samples.ts";
 import { argumentOf, includesAll, nameOf, type Setting } from "../generate/settings.ts";
-import { isPartial } from "../generate/templates.ts";
+import { isPartial, type Read } from "../generate/templates.ts";
 import { pathsIn } from "../generate/terms.ts";
 import { ChartValues } from "../generate/values.ts";
 import type { Manifest } from "../model/manifest.ts";
@@ -20,11 +22,11 @@ import type { GeneratedResult } from "../report/generated.ts";
 import { type Chart, withNextVersion } from "./chart.ts";
 import { type Fault, type Probe, Probes } from "./probes.ts";
 import { Site, type SiteContext } from "./site.ts";
-import { readSource } from "./source.ts";
+import { readSource, withFastTemplates } from "./source.ts";
 
 /** The limits are counts and not times, so that the result is the same on every machine. */
 const MAX_RENDERINGS = 200;
-const MAX_DEPLOYED_CASES = 3;
+const MAX_DEPLOYED_CASES = 6;
 const MAX_CLUSTERS = 24;
 
 interface Version {
@@ -86,13 +88,36 @@ class Search {
     return this.#finished.length;
   }
 
+  /** Those that have a workload, or a difference from the base, which no earlier one has. */
+  async #casesToDeploy(): Promise<(readonly Setting[])[]> {
+    const seen = new Set<string>();
+    const cases: (readonly Setting[])[] = [];
+    for (const { settings } of this.#finished) {
+      const releaseOf = async ({ chart }: Version) => ({
+        chart,
+        ...(await this.#probes.render(chart, settings)),
+      });
+      const traits = traitsOf(
+        await releaseOf(this.#head),
+        this.#base && (await releaseOf(this.#base)),
+      );
+      if (traits.some((trait) => !seen.has(trait))) cases.push(settings);
+      for (const trait of traits) seen.add(trait);
+    }
+    if (cases.length > MAX_DEPLOYED_CASES)
+      this.problems.install.push(
+        unchecked(`the pods and upgrades of more than ${MAX_DEPLOYED_CASES} generated cases`),
+      );
+    return cases.slice(0, MAX_DEPLOYED_CASES);
+  }
+
   /** @param nextOfBase the base with a higher version, whose upgrade shows what is old */
   async deploy(nextOfBase: Chart | undefined): Promise<void> {
     const probes = this.#probes;
     const { chart } = this.#head;
     const base = this.#base;
     const hasBudget = (): boolean => probes.clusters < MAX_CLUSTERS;
-    for (const { settings: all } of this.#finished.slice(0, MAX_DEPLOYED_CASES)) {
+    for (const all of await this.#casesToDeploy()) {
       // The pods of another scheduler would not start.
       const settings = all.filter((each) => !/schedulerName$/i.test(nameOf(each)));
       if (settings.length === 0) continue;
@@ -178,30 +203,47 @@ class Search {
         );
         return undefined;
       }
-      await this.#judge(fault.key, await this.#reduce(settings, fault, method.ofHead), method);
+      // No finding needs its exact cause, so the value that it names is only left out.
+      const named = isNeverAFault(fault.problem) ? this.#namedBy(fault, settings) : [];
+      if (named.length === 1) settings = settings.filter((each) => each !== named[0]);
+      else await this.#judge(fault.key, await this.#reduce(settings, fault, method.ofHead), method);
     }
   }
 
-  async #reduce(
-    settings: readonly Setting[],
-    { key, file }: Fault,
-    probe: Probe,
-  ): Promise<Setting[]> {
-    const { values } = this.#head;
-    const readsInFile = ({ path }: Setting) =>
-      values.readsOf(path).filter((read) => read.file === file || read.source === file);
+  #readsIn(file: string, { path }: Setting): Read[] {
+    return this.#head.values
+      .readsOf(path)
+      .filter((read) => read.file === file || read.source === file);
+  }
+
+  /** The settings of a fault's template whose name or sample is in its message. */
+  #namedBy({ file, problem }: Fault, settings: readonly Setting[]): Setting[] {
+    const words = new Set<string | undefined>(problem.message.match(/[\w-]+/g));
+    return settings.filter(
+      (each) =>
+        (words.has(each.path.at(-1)) || words.has(markOf(each.value))) &&
+        this.#readsIn(file, each).length > 0,
+    );
+  }
+
+  async #reduce(settings: readonly Setting[], fault: Fault, probe: Probe): Promise<Setting[]> {
+    const fails = async (some: readonly Setting[]): Promise<boolean> =>
+      (await probe(some)).some(({ key }) => key === fault.key);
     const encloses = (outer: Setting, inner: Setting): boolean =>
-      readsInFile(inner).some(({ guards }) =>
+      this.#readsIn(fault.file, inner).some(({ guards }) =>
         guards.flatMap(pathsIn).some((path) => deepEqual(path, outer.path)),
       );
-    const steps = reduce(settings, (setting, needed) =>
+    const named = this.#namedBy(fault, settings);
+    const likely = settings.filter((each) =>
+      named.some((one) => each === one || encloses(each, one)),
+    );
+    const steps = reduce((await fails(likely)) ? likely : settings, (setting, needed) =>
       needed.length === 0
-        ? readsInFile(setting).length > 0
+        ? this.#readsIn(fault.file, setting).length > 0
         : needed.some((each) => encloses(setting, each)),
     );
     let step = steps.next();
-    while (!step.done)
-      step = steps.next((await probe(step.value)).some((each) => each.key === key));
+    while (!step.done) step = steps.next(await fails(step.value));
     return step.value;
   }
 
@@ -307,7 +349,7 @@ export async function runGeneratedCases(
 ): Promise<GeneratedResult> {
   const { inputs, request, workspace } = context;
   const read = async (each: Chart): Promise<Version> => ({
-    chart: each,
+    chart: withFastTemplates(each, workspace),
     values: new ChartValues(await readSource(each, workspace)),
   });
   const head = await read(chart);

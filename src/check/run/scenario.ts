@@ -3,6 +3,7 @@
 
 import { readFileSync } from "node:fs";
 import type { KubernetesVersion } from "../../api/version.ts";
+import { areAllIn } from "../judge/base.ts";
 import { movedSubPathProblems, unmountedClaimProblems } from "../judge/data.ts";
 import { duplicateSourceProblems } from "../judge/duplicates.ts";
 import { helmProblems, placeInHelmError } from "../judge/helm.ts";
@@ -55,6 +56,8 @@ import {
 
 export interface ScenarioContext extends SiteContext {
   readonly acceptances: readonly Acceptance[];
+  /** For a check of the base: once it has all of these, the steps after its install are left out. */
+  readonly sought?: readonly Problem[];
   onStep(name: StepName, version: KubernetesVersion): void;
 }
 
@@ -132,7 +135,7 @@ class Scenario implements AsyncDisposable {
         this.#compareStates(installed, upgraded);
         this.#add("upgrade", notesOf(upgraded.site));
       }
-      if (this.#chart && this.#hasPassed("install"))
+      if (this.#chart && this.#goesOn())
         await allEnded([
           this.#checkOtherNames(this.#chart),
           upgraded &&
@@ -201,6 +204,11 @@ class Scenario implements AsyncDisposable {
     return resultOf(name, outcome, this.#context.acceptances).status === "passed";
   }
 
+  #goesOn(): boolean {
+    const { sought } = this.#context;
+    return this.#hasPassed("install") && !(sought && areAllIn(sought, this.#problems()));
+  }
+
   async #checkLifecycle(): Promise<Installed> {
     const { head } = this.#context.inputs;
     const site = await this.#openSite();
@@ -222,7 +230,7 @@ class Scenario implements AsyncDisposable {
     if ("chart" in head && this.#hasPassed("install"))
       this.#add("install", await runTestHooks(trial, rendered));
     this.#add("install", notesOf(site));
-    if (!this.#hasPassed("install")) return { site, manifests, pods };
+    if (!this.#goesOn()) return { site, manifests, pods };
     const state = await trial.state();
     await this.#step("drain", async () => ({
       isComplete: true,

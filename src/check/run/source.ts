@@ -1,9 +1,9 @@
 // Reads the files of a chart from which its cases are generated.
-import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
-import { join } from "node:path";
-import { isPartial, type Templates } from "../generate/templates.ts";
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { isPartial, type Templates, withFastKeys } from "../generate/templates.ts";
 import type { ChartSource } from "../generate/values.ts";
-import { type Chart, readMetadata, unpacked } from "./chart.ts";
+import { type Chart, copyWithout, readMetadata, unpacked } from "./chart.ts";
 import { dependenciesOf, subchartLocationsOf } from "./dependencies.ts";
 import { below, isDirectory, type Location, readText } from "./files.ts";
 import { mergedValuesOf, orNothing } from "./values.ts";
@@ -20,6 +20,18 @@ export function templatesOf({ path }: Location): Templates {
   return new Map(
     names.map((name) => [`templates/${name}`, readFileSync(join(directory, name), "utf8")]),
   );
+}
+
+/** A chart that is rendered many times needs a faster copy, if it generates certificates. */
+export function withFastTemplates(chart: Chart, workspace: Workspace): Chart {
+  const templates = [...templatesOf(chart)];
+  if (templates.every(([, text]) => withFastKeys(text) === text)) return chart;
+  const path = copyWithout("templates", chart, workspace);
+  for (const [file, text] of templates) {
+    mkdirSync(dirname(join(path, file)), { recursive: true });
+    writeFileSync(join(path, file), withFastKeys(text));
+  }
+  return { ...chart, path };
 }
 
 /** The text of a chart's file, which is empty if there is none. */
