@@ -118,6 +118,12 @@ export class Cache {
     return this.#pods.get(key)?.isAssumed === true;
   }
 
+  /** Returns an assumed pod as it was when it was placed, with its node. */
+  assumedPod(key: string): { pod: coreV1.Pod; node: string } | undefined {
+    const state = this.#pods.get(key);
+    return state?.isAssumed ? { pod: state.info.pod, node: state.nodeInfo.name } : undefined;
+  }
+
   /** Starts the assumed pod's TTL. `expires` must not be earlier than in previous calls. */
   finishBinding(key: string, expires: number): void {
     if (!this.isAssumed(key)) return;

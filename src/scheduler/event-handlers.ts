@@ -12,7 +12,7 @@ import { type ClusterEvent, nodeEvents, podEvents } from "./hints.ts";
 import type { SchedulerInformers } from "./informers.ts";
 import type { Namespaces } from "./namespaces.ts";
 import type { Nominator } from "./nominator.ts";
-import { podInfo, podKey } from "./pod-info.ts";
+import { haveSameLabels, podInfo, podKey } from "./pod-info.ts";
 import type { Preemptions } from "./preemption.ts";
 import type { SchedulingQueue } from "./queue.ts";
 
@@ -125,6 +125,9 @@ export class EventHandlers {
       if (!this.#evaluatesResizes || !this.#queueResize(pod)) queue.remove(key);
       if (nominator.remove(key, pod.spec.nodeName))
         emitClusterEvent({ resource: "pod", change: "removed", pod });
+      const assumed = cache.assumedPod(key);
+      if (assumed && (assumed.node !== pod.spec.nodeName || !haveSameLabels(assumed.pod, pod)))
+        this.#forgetAssumedPod(key);
       cache.setPod(pod);
       for (const change of podEvents(before, pod)) emitClusterEvent(change);
       return;
@@ -132,16 +135,27 @@ export class EventHandlers {
     const profile = profiles.get(pod.spec.schedulerName || "default-scheduler");
     if (!profile || pod.metadata.deletionTimestamp) {
       queue.remove(key);
+      this.#forgetAssumedPod(key);
       if (nominator.remove(key)) emitClusterEvent({ resource: "pod", change: "removed", pod });
       return;
     }
-    // The pod is being bound.
-    if (cache.isAssumed(key)) return;
+    // The pod is bound, which the informer has yet to show.
+    if (cache.isAssumed(key) && !queue.get(key)) return;
     const info = podInfo(pod, cache.columns, devices.profileFor(pod, profile));
-    const freed = nominator.syncFromPodStatus(before?.status?.nominatedNodeName, info);
+    // While a pod is being bound, its update matters only if the binding fails.
+    const freed = !cache.isAssumed(key) && nominator.syncFromPodStatus(before?.status?.nominatedNodeName, info);
     queue.update(info, clock.elapsed());
-    if (freed) emitClusterEvent({ resource: "pod", change: "removed", pod });
+    if (freed) emitClusterEvent({ resource: "pod", change: "removed", pod: before ?? pod });
     wake();
+  }
+
+  /** Gives other pods the place that a pod held while it was being bound. */
+  #forgetAssumedPod(key: string): void {
+    const { cache, emitClusterEvent } = this.#options;
+    const assumed = cache.assumedPod(key);
+    if (!assumed) return;
+    cache.forgetPod(key);
+    emitClusterEvent({ resource: "pod", change: "removed", pod: assumed.pod });
   }
 
   /** Returns whether the pod is in the queue for a deferred resize. */
@@ -165,6 +179,7 @@ export class EventHandlers {
     queue.remove(key);
     const nominated = nominator.remove(key);
     preemptions.end(key);
+    this.#forgetAssumedPod(key);
     cache.removePod(key);
     if ((pod.spec.nodeName && !isTerminal(pod)) || nominated)
       emitClusterEvent({ resource: "pod", change: "removed", pod });

@@ -111,13 +111,9 @@ function topologySpreadHint(pod: coreV1.Pod, event: ClusterEvent): boolean {
  */
 function interPodAffinityHint(pod: coreV1.Pod, event: ClusterEvent): boolean {
   const { requiredAffinity = [], requiredAntiAffinity = [] } = affinityTerms(pod) ?? {};
-  if (event.resource === "namespace")
-    return [...requiredAffinity, ...requiredAntiAffinity].some((t) => t.matchesNamespaceLabels);
-  if (event.resource === "node") {
-    if (event.change === "added") return true;
-    // Any label may matter, because the terms of existing pods apply too.
-    return event.change === "labels";
-  }
+  // Any label may matter, because the terms of existing pods apply too.
+  if (event.resource === "namespace") return true;
+  if (event.resource === "node") return ["added", "removed", "labels"].includes(event.change);
   if (event.resource !== "pod") return false;
   const matchesAffinity = (other: coreV1.Pod) =>
     requiredAffinity.length > 0 && requiredAffinity.every((t) => termMayMatch(t, other));
@@ -125,11 +121,13 @@ function interPodAffinityHint(pod: coreV1.Pod, event: ClusterEvent): boolean {
     requiredAntiAffinity.some((t) => termMayMatch(t, other)) ||
     (affinityTerms(other)?.requiredAntiAffinity.some((t) => termMayMatch(t, pod)) ?? false);
   if (event.change === "added") return matchesAffinity(event.pod);
-  if (event.change === "removed") return matchesAntiAffinity(event.pod);
+  // A pod that matches its own affinity can go anywhere once no other pod does.
+  if (event.change === "removed")
+    return matchesAntiAffinity(event.pod) || (matchesAffinity(event.pod) && matchesAffinity(pod));
   return (
     event.change === "labels" &&
-    ((matchesAffinity(event.pod) && !matchesAffinity(event.before)) ||
-      (matchesAntiAffinity(event.before) && !matchesAntiAffinity(event.pod)))
+    (matchesAffinity(event.pod) !== matchesAffinity(event.before) ||
+      requiredAntiAffinity.some((t) => termMayMatch(t, event.before) && !termMayMatch(t, event.pod)))
   );
 }
 
@@ -163,7 +161,9 @@ const queueingHints: Record<Plugin, QueueingHint> = {
   VolumeBinding: (pod, event) =>
     onNode(["added", "labels"], anyNode)(pod, event) ||
     event.resource === "volume" ||
-    (event.resource === "claim" && usesClaim(pod, event.claim)),
+    (event.resource === "claim" && usesClaim(pod, event.claim)) ||
+    // A pod whose binding failed has released the PVs that it reserved.
+    (event.resource === "pod" && event.change === "removed" && !event.pod.spec.nodeName && pvcNamesOf(event.pod).size > 0),
   NodeVolumeLimits: (pod, event) =>
     onNode(["added"], anyNode)(pod, event) ||
     event.resource === "volume" ||
@@ -198,9 +198,9 @@ export function isPodWorthRequeuing(
   plugins: ReadonlySet<string>,
   event: ClusterEvent,
 ): boolean {
-  // Ignore the event caused by releasing this pod's own reservation. Otherwise the pod would retry
+  // Ignore the events that this pod's own reservation causes. Otherwise the pod would retry
   // in a loop and starve other pods.
-  if (event.resource === "pod" && event.change === "removed" && podKey(event.pod) === key)
+  if (event.resource === "pod" && (event.change === "added" || event.change === "removed") && podKey(event.pod) === key)
     return false;
   // Only a change on the pod's own node can make room for a resize.
   if (pod.spec.nodeName && isOnOtherNode(event, pod.spec.nodeName)) return false;

@@ -1,6 +1,6 @@
 // Tracks the nominated nodes of pods that have preempted others, until those pods are bound.
 import type { Cache } from "./cache.ts";
-import type { PodInfo } from "./pod-info.ts";
+import { haveSameLabels, type PodInfo } from "./pod-info.ts";
 
 interface Nominated {
   info: PodInfo;
@@ -14,21 +14,23 @@ export class Nominator {
     return this.#pods.size;
   }
 
-  add(info: PodInfo, node: string): void {
+  /** Returns whether it replaced a nomination to another node, or one with other labels. */
+  add(info: PodInfo, node: string): boolean {
+    const before = this.#pods.get(info.key);
     this.#pods.set(info.key, { info, node });
+    return before !== undefined && (before.node !== node || !haveSameLabels(before.info.pod, info.pod));
   }
 
   /**
    * Syncs with `status.nominatedNodeName`, for example after a restart. An empty field may come
    * from a stale pod, so it clears the nomination only if the field's previous value, `before`, was
-   * set. Returns whether a nomination was removed.
+   * set. Returns whether a nomination was removed or replaced.
    */
   syncFromPodStatus(before: string | undefined, info: PodInfo): boolean {
     const node = info.pod.status?.nominatedNodeName;
     if (!node && before) return this.remove(info.key);
     const nomination = node ?? this.#pods.get(info.key)?.node;
-    if (nomination) this.add(info, nomination);
-    return false;
+    return !!nomination && this.add(info, nomination);
   }
 
   /**

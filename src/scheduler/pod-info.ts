@@ -1,5 +1,6 @@
 // The scheduling data of a pod, computed once per pod update.
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import { deepEqual } from "../api/equal.ts";
 import { type HostPort, hostPorts } from "../api/rules/host-ports.ts";
 import { pvcNamesOf } from "../api/rules/pod-references.ts";
 import { effectiveRequests } from "../api/rules/resources.ts";
@@ -75,3 +76,6 @@ export function podInfo(pod: coreV1.Pod, columns: Columns, profile: Profile): Po
   const ignoredVerdictBits = ignoredVerdicts(profile, columns.resources);
   return { ...footprint, profile, ignoredVerdictBits };
 }
+
+export const haveSameLabels = (a: coreV1.Pod, b: coreV1.Pod): boolean =>
+  deepEqual(a.metadata.labels, b.metadata.labels);

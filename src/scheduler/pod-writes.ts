@@ -29,13 +29,16 @@ export class PodWrites {
     this.#options = options;
   }
 
-  /** Sets PodScheduled to False. `nominated` sets the nominated node, and null clears it. */
+  /**
+   * Sets PodScheduled to False. `nominated` sets the nominated node, and null clears it. Returns
+   * false if the write failed.
+   */
   async markUnscheduled(
     info: PodInfo,
     reason: string,
     message: string,
     nominated?: string | null,
-  ): Promise<void> {
+  ): Promise<boolean> {
     const { pod } = info;
     const before = pod.status?.conditions?.find((c) => c.type === "PodScheduled");
     const same =
@@ -44,7 +47,7 @@ export class PodWrites {
       same &&
       (nominated === undefined || (nominated ?? undefined) === pod.status?.nominatedNodeName)
     )
-      return;
+      return true;
     const condition: coreV1.PodCondition = {
       type: "PodScheduled",
       status: "False",
@@ -55,7 +58,7 @@ export class PodWrites {
         ? {}
         : { lastTransitionTime: timestamp(this.#options.clock.now()) }),
     };
-    await this.#patchStatus("update the status of a pod", info, {
+    return this.#patchStatus("update the status of a pod", info, {
       conditions: [condition],
       ...(nominated === undefined ? {} : { nominatedNodeName: nominated }),
     });

@@ -23,6 +23,8 @@ export interface QueuedPodInfo {
   queueName: "active" | "backoff" | "unschedulable" | "gated" | "in flight";
   /** The index of the first cluster event that arrived after the pod was popped. */
   firstInFlightEvent: number;
+  /** Whether the pod changed, or a write for it failed, after it was popped. */
+  isAttemptOutdated: boolean;
 }
 
 /** The bounds of a pod's backoff, in milliseconds. The defaults are 1 s and 10 s. */
@@ -118,6 +120,7 @@ export class SchedulingQueue {
       backoffUntil: 0,
       queueName: "active",
       firstInFlightEvent: 0,
+      isAttemptOutdated: false,
     };
     this.#pods.set(info.key, queued);
     if (isResize(info)) this.#resizes.add(queued);
@@ -137,6 +140,8 @@ export class SchedulingQueue {
       if (!isGated(info)) this.#move(queued, "active", now, GATES_REMOVED);
     } else if (queueName === "unschedulable" && specOrLabelsChanged(before.pod, info.pod))
       this.#retry(queued, now, POD_UPDATE);
+    else if (queueName === "in flight" && specOrLabelsChanged(before.pod, info.pod))
+      queued.isAttemptOutdated = true;
   }
 
   remove(key: string): void {
@@ -164,6 +169,7 @@ export class SchedulingQueue {
     queued.queueName = "in flight";
     this.#inFlight.add(queued);
     queued.firstInFlightEvent = this.#firstEvent + this.#inFlightEvents.length;
+    queued.isAttemptOutdated = false;
     queued.attempts++;
     return queued;
   }
@@ -181,10 +187,10 @@ export class SchedulingQueue {
     const queued = this.#pods.get(key);
     if (queued?.queueName !== "in flight") return;
     queued.unschedulablePlugins = plugins;
-    queued.lastAttemptErrored = false;
+    queued.lastAttemptErrored = queued.isAttemptOutdated;
     queued.backoffUntil = now + this.#backoffOf(queued);
     const missed = this.#inFlightEvents.slice(queued.firstInFlightEvent - this.#firstEvent);
-    if (missed.some((event) => isPodWorthRequeuing(queued.info, plugins, event)))
+    if (queued.isAttemptOutdated || missed.some((event) => isPodWorthRequeuing(queued.info, plugins, event)))
       this.#move(queued, "backoff", now, ATTEMPT_FAILURE);
     else this.#move(queued, "unschedulable", now, ATTEMPT_FAILURE);
   }
@@ -200,6 +206,15 @@ export class SchedulingQueue {
     queued.lastAttemptErrored = true;
     queued.backoffUntil = now + this.#backoffOf(queued);
     this.#move(queued, "backoff", now, ATTEMPT_FAILURE);
+  }
+
+  /** Retries an unschedulable pod once its backoff is over, without waiting for a cluster event. */
+  retryAfterBackoff(key: string, now: number): void {
+    const queued = this.#pods.get(key);
+    if (queued?.queueName === "in flight") queued.isAttemptOutdated = true;
+    if (queued?.queueName !== "unschedulable") return;
+    queued.lastAttemptErrored = true;
+    this.#retry(queued, now, ATTEMPT_FAILURE);
   }
 
   /** Requeues the pods that the event may help, and returns whether there were any. */

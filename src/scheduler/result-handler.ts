@@ -47,6 +47,8 @@ export interface ResultHandlerOptions {
 export class ResultHandler {
   readonly #options: ResultHandlerOptions;
   readonly #writes = new Set<Promise<void>>();
+  /** The writes of PodScheduled=False in progress, by pod. */
+  readonly #reports = new Map<string, Promise<void>>();
   #bindings = 0;
 
   constructor(options: ResultHandlerOptions) {
@@ -129,7 +131,8 @@ export class ResultHandler {
   }
 
   #preempt(info: PodInfo, candidate: Candidate): void {
-    this.#options.nominator.add(info, candidate.nodeInfo.name);
+    if (this.#options.nominator.add(info, candidate.nodeInfo.name))
+      this.#options.emitClusterEvent({ resource: "pod", change: "removed", pod: info.pod });
     this.#options.metrics.observePreemption(candidate.victims.length);
     this.#evict(info, candidate);
   }
@@ -179,15 +182,22 @@ export class ResultHandler {
     for (const victim of candidate.victims)
       this.trackWrite(
         this.#options.podWrites.evict(victim, info, name).then((gone) => {
-          if (!gone) this.#options.preemptions.end(info.key);
+          if (gone) return;
+          this.#options.preemptions.end(info.key);
+          this.#retry(info);
         }),
       );
     // Nominated pods of lower priority may no longer fit.
     for (const other of this.#options.nominator.lowerPriorityNominatedPods(info, name)) {
       this.#options.nominator.remove(other.key);
-      this.trackWrite(this.#options.podWrites.clearNomination(other));
+      this.trackWrite(this.#options.podWrites.clearNomination(other).then(() => this.#retry(other)));
       this.#options.emitClusterEvent({ resource: "pod", change: "removed", pod: other.pod });
     }
+  }
+
+  #retry({ key }: PodInfo): void {
+    this.#options.queue.retryAfterBackoff(key, this.#options.clock.elapsed());
+    this.#options.wake();
   }
 
   /** Tracks a background write, so that `waitForWrites` waits for it. */
@@ -211,10 +221,13 @@ export class ResultHandler {
       // may take minutes.
       const { binder, podWrites } = this.#options;
       const nodeObject = this.#options.cache.node(node)?.node;
+      const mayWait = binder.mayWait(info, nodeObject);
+      // An assumed pod already counts for the affinity and the spreading of others.
+      if (mayWait) this.#options.emitClusterEvent({ resource: "pod", change: "added", pod: info.pod });
       // Not awaited: `prepare` must reserve the pod's volumes before the next pod is placed.
       const nominating =
         info.profile.gates.enabled("NominatedNodeNameForExpectation") &&
-        binder.mayWait(info, nodeObject) &&
+        mayWait &&
         podWrites.nominate(info, node);
       try {
         await binder
@@ -234,6 +247,8 @@ export class ResultHandler {
     this.#options.log.info("Attempting to bind pod to node", { pod: info.key, node }, 3);
     this.#bindings++;
     try {
+      // A report that arrived after the binding would mark a running pod as unschedulable.
+      if (this.#reports.has(info.key)) await this.#reports.get(info.key);
       const extender = this.#options.pluginRunner.extendersFor(info.pod).find((e) => e.isBinder);
       await this.#options.binder.bind(info, node, attempt, extender);
       if (!this.#isReplaced(queued)) this.#onBound(queued, node, startedAt);
@@ -343,7 +358,13 @@ export class ResultHandler {
     nominated?: string | null,
   ): void {
     this.#warn(info, message);
-    this.trackWrite(this.#options.podWrites.markUnscheduled(info, reason, message, nominated));
+    const write = this.#options.podWrites.markUnscheduled(info, reason, message, nominated);
+    const report = Promise.all([write, this.#reports.get(info.key)]).then(([isWritten]) => {
+      if (this.#reports.get(info.key) === report) this.#reports.delete(info.key);
+      if (!isWritten) this.#retry(info);
+    });
+    this.#reports.set(info.key, report);
+    this.trackWrite(report);
   }
 
   #warn(info: PodInfo, message: string): void {

@@ -102,12 +102,12 @@ export class Devices {
       deviceClasses.on({
         add: onClassUpdate,
         update: onClassUpdate,
-        delete: () => this.#inventory.classesChanged(),
+        delete: onClassUpdate,
       }),
       resourceSlices.on({
         add: onSliceUpdate,
         update: onSliceUpdate,
-        delete: () => this.#inventory.slicesChanged(),
+        delete: onSliceUpdate,
       }),
       ...(taintRules
         ? [taintRules.on({ add: onSliceUpdate, update: onSliceUpdate, delete: onSliceUpdate })]

@@ -508,12 +508,15 @@ export class DynamicResources implements SchedulerPlugin {
     event:
       | DeviceEvent
       | { resource: "node"; change: string }
-      | { resource: Exclude<Change["resource"], "node" | DeviceEvent["resource"]> },
+      | { resource: "pod"; change: string; pod: core.Pod }
+      | { resource: Exclude<Change["resource"], "node" | "pod" | DeviceEvent["resource"]> },
   ): boolean {
     switch (event.resource) {
       case "node":
         return event.change !== "taints";
       case "pod":
+        // A pod whose binding failed has released devices that no claim showed as allocated.
+        if (event.change === "removed" && !event.pod.spec.nodeName) return true;
         // A removed pod may free resources of a device plugin.
         return this.#inventory.draExtendedResources(pod).size > 0;
       case "deviceclass":
