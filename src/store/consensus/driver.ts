@@ -321,7 +321,8 @@ export class RaftConsensus implements Consensus {
       !this.#proposalsPaused &&
       !(this.#isSingleMember && this.#disk.busy)
     ) {
-      const batch = this.#proposals.dequeueBatch();
+      const batch = this.#proposals.dequeueBatch(this.isLeader ? this.term : undefined);
+      if (batch.length === 0) continue;
       const proposed = this.#raft.propose(batch.map((p) => p.data));
       // Raft has no leader or cannot accept more entries now, so requeue the batch.
       if ("refused" in proposed) return this.#proposals.requeue(batch);

@@ -1,7 +1,7 @@
 // Tracks this member's proposals until they are applied.
 import type { Command } from "../model/command.ts";
 import type { ProposalCallbacks } from "../model/consensus.ts";
-import type { Refused } from "../mvcc/errors.ts";
+import { Refused } from "../mvcc/errors.ts";
 import { proposalNumberOf, writeEnvelope } from "./envelope.ts";
 
 /** The limits of one batch. */
@@ -59,8 +59,20 @@ export class Proposals {
     this.#waiting.push({ command, data, number, context: undefined, submittedAt, callbacks });
   }
 
-  /** Dequeues the next batch. */
-  dequeueBatch(): Proposal[] {
+  /**
+   * Dequeues the next batch, and rejects the decisions of an earlier leadership in it.
+   *
+   * @param leaderTerm the current term, if this member leads
+   */
+  dequeueBatch(leaderTerm: number | undefined): Proposal[] {
+    return this.#dequeue().filter((proposal) => {
+      if ((proposal.callbacks.leaderTerm ?? leaderTerm) === leaderTerm) return true;
+      this.fail(proposal, new Refused("not-leader"));
+      return false;
+    });
+  }
+
+  #dequeue(): Proposal[] {
     let n = 0;
     for (let sum = 0; n < this.#waiting.length && n < BATCH_ENTRIES && sum < BATCH_BYTES; n++)
       sum += this.#waiting[n]!.data.length;

@@ -60,6 +60,9 @@ export class MembershipChanger {
     const { consensus, state, identity, transport } = this.#member;
     const { initialClusterToken, maxLearners, strictReconfigCheck } = this.#options;
     if (!consensus.isLeader) throw new Refused("not-leader");
+    // A former leader would deny a member that its successor has added.
+    if ((change.kind === "remove" || change.kind === "promote") && !state.membership.get(change.id))
+      await consensus.readBarrier();
     let id = 0n;
     const { index } = await consensus.proposeConfChange(() => {
       const confChange = confChangeOf(change, {

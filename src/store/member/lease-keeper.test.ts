@@ -52,7 +52,7 @@ test("a former leader rejects a forwarded renewal, so that the sender retries wi
   await expect(paused(false).keeper.renewAsLeader(7n)).rejects.toThrow("etcdserver: not leader");
 });
 
-test("a current leader reports an expired lease as gone, and renews others without a read barrier", async () => {
+test("a current leader reports an expired lease as gone, and renews others", async () => {
   const { keeper, requested } = paused(true);
   expect(await keeper.renew(7n)).toBe(0);
   expect(await keeper.renew(8n)).toBe(TTL);

@@ -2,7 +2,8 @@
 // alone tracks expiry.
 
 import type { LeaseExpirer } from "../lease/clock.ts";
-import type { Consensus } from "../model/consensus.ts";
+import type { Command } from "../model/command.ts";
+import type { Consensus, ProposalCallbacks } from "../model/consensus.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { type ForwardingHost, runOnLeader } from "../peer/forward.ts";
 import type { StateMachine } from "../state/machine.ts";
@@ -22,6 +23,17 @@ export interface TimeToLive {
 
 /** Milliseconds that the leader has to answer. */
 const TIMEOUT = 5000;
+
+interface Proposer {
+  readonly consensus: Consensus;
+  submit(command: Command, callbacks: ProposalCallbacks<unknown>): void;
+}
+
+/** Revokes a lease that has expired on this leader. A successor may have renewed it meanwhile. */
+export const revokeExpired = (member: Proposer, id: bigint): Promise<unknown> =>
+  new Promise((resolve, reject) =>
+    member.submit({ type: "leaseRevoke", id }, { resolve, reject, leaderTerm: member.consensus.term }),
+  );
 
 export class LeaseKeeper {
   readonly #host: LeaseHost;
@@ -67,18 +79,22 @@ export class LeaseKeeper {
   async renewAsLeader(id: bigint): Promise<number> {
     this.#requireLeader();
     const lease = this.#clock.renew(id);
-    if (lease) return lease.ttl;
-    // A paused leader may see the lease as expired while a new leader keeps it alive.
-    await this.#host.consensus.readBarrier();
-    this.#requireLeader();
+    await this.#confirmLeadership();
+    if (lease && this.#host.state.lessor.get(id) === lease) return lease.ttl;
     return this.#clock.renew(id)?.ttl ?? 0;
   }
 
-  /** Throws Refused "not-leader". */
-  remainingAsLeader(id: bigint): number {
-    this.#requireLeader();
+  /** Rejects with Refused, which is "not-leader" on a follower. */
+  async remainingAsLeader(id: bigint): Promise<number> {
+    await this.#confirmLeadership();
     const lease = this.#host.state.lessor.get(id);
     return lease ? this.#clock.remainingTtl(lease) : -1;
+  }
+
+  /** A leader that was paused or cut off does not know what its successor renewed or revoked. */
+  async #confirmLeadership(): Promise<void> {
+    await this.#host.consensus.readBarrier();
+    this.#requireLeader();
   }
 
   #requireLeader(): void {

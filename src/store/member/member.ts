@@ -29,7 +29,7 @@ import { MembershipChanger } from "./changer.ts";
 import { newZstdCompressor } from "./compression.ts";
 import { DiskFault } from "./disk-fault.ts";
 import { IdleGc } from "./idle-gc.ts";
-import { LeaseKeeper } from "./lease-keeper.ts";
+import { LeaseKeeper, revokeExpired } from "./lease-keeper.ts";
 import { type OpenedMember, openMember } from "./open.ts";
 import type { MemberOptions, ResolvedMemberOptions } from "./options.ts";
 import { Quota } from "./quota.ts";
@@ -103,7 +103,7 @@ export class Member implements ConsensusHost {
     this.watches = new Watches(this.state.mvcc, REVISIONS_PER_YIELD);
     this.leaseExpirer = new LeaseExpirer(
       this.state.lessor,
-      (id) => this.propose({ type: "leaseRevoke", id }),
+      (id) => revokeExpired(this, id),
       this.clock,
     );
     this.leaseKeeper = new LeaseKeeper(this, this.leaseExpirer);
@@ -310,7 +310,7 @@ export class Member implements ConsensusHost {
     return this.leaseKeeper.renewAsLeader(id);
   }
 
-  remainingAsLeader(id: bigint): number {
+  remainingAsLeader(id: bigint): Promise<number> {
     return this.leaseKeeper.remainingAsLeader(id);
   }
 

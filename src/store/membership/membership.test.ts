@@ -182,6 +182,15 @@ describe("a change that could cost the majority is refused", () => {
       return (error as Refused).reason;
     }
   };
+  test("a quorum is enough to add or promote a member (etcd#21667)", () => {
+    for (let size = 2; size <= 7; size++)
+      for (let up = Math.floor(size / 2) + 1; up <= size; up++) {
+        const members = Array.from({ length: size }, (_, i) => (i < up ? running : down));
+        expect(attempt(view(members), "add")).toBe(2 * up > size + 1 ? "addVoter" : "unhealthy");
+        expect(attempt(view(members, { match: 100 }), "promote", 9n)).toBe("addVoter");
+        expect(attempt(view(members), "remove", BigInt(size))).toBe("remove");
+      }
+  });
   const cases: [what: string, found: () => string, expected: string][] = [
     ["adding a second member", () => attempt(view([running]), "add"), "addVoter"],
     [

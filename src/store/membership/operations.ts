@@ -128,18 +128,19 @@ function voters({ membership }: LeaderView) {
 }
 
 /**
- * The started members must still be a quorum with one more voter. `newlyStarted` is 1 if that voter
- * is already running.
+ * The reachable members must still be a quorum with one more voter. `newlyStarted` is 1 if that
+ * voter is already running.
  */
 function checkCanAdd(view: LeaderView, newlyStarted = 0): void {
   if (!view.strictReconfigCheck) return;
   const { ids, started } = voters(view);
   // Skip the quorum check when growing from one member to two, because the second member cannot
   // start until it has been added.
-  const isSecondMember = started.length === 1 && ids.length === 1;
-  if (!isSecondMember && started.length + newlyStarted < quorum(ids.length + 1))
+  if (started.length === 1 && ids.length === 1) return;
+  if (started.length + newlyStarted < quorum(ids.length + 1))
     throw new Refused("not-enough-started");
-  if (ids.some((id) => !reachable(view, id))) throw new Refused("unhealthy");
+  const active = ids.filter((id) => reachable(view, id)).length;
+  if (active + newlyStarted < quorum(ids.length + 1)) throw new Refused("unhealthy");
 }
 
 function checkCanRemove(view: LeaderView, id: bigint): void {

@@ -15,6 +15,11 @@ import type { Command, ResultOf } from "./command.ts";
 export interface ProposalCallbacks<A> {
   resolve(answer: A): void;
   reject(error: Refused): void;
+  /**
+   * Set for a decision that this member made as the leader of that term. The proposal is never
+   * forwarded, and fails with "not-leader" if the member has stopped leading since.
+   */
+  readonly leaderTerm?: number;
 }
 
 export interface Consensus {

@@ -40,7 +40,7 @@ export interface PeerHost {
    * Returns a lease's remaining TTL in seconds, or -1 if it does not exist. Throws Refused on a
    * follower.
    */
-  remainingAsLeader(id: bigint): number;
+  remainingAsLeader(id: bigint): Promise<number>;
   /** Raises NOSPACE for a member whose disk is full. Rejects with Refused on a follower. */
   raiseNoSpaceFor(id: bigint): Promise<void>;
   /** Another member is about to stop. */
@@ -165,7 +165,7 @@ export async function servePeers(
         return {};
       }),
     leaseTimeToLive: ({ id }, context) =>
-      authenticated(context, () => ({ ttl: BigInt(host.remainingAsLeader(id)) })),
+      authenticated(context, async () => ({ ttl: BigInt(await host.remainingAsLeader(id)) })),
     hashKV: ({ revision }, context) =>
       authenticated(context, async () => {
         const { hashKv } = await import("../backend/hash.ts");

@@ -41,6 +41,7 @@ export interface CoreOptions {
   timing?: Partial<Timing>;
   /** Ticks without a leader until it campaigns. */
   electionTicks?: number;
+  random?: () => number;
   /** Receives each outgoing message. */
   send?: (message: Message) => void;
 }
@@ -53,13 +54,13 @@ export interface Core {
 export function core(
   id: bigint,
   stored: StoredState,
-  { host, append, timing, electionTicks = ELECTION, send }: CoreOptions = {},
+  { host, append, timing, electionTicks = ELECTION, random = Math.random, send }: CoreOptions = {},
 ): Core {
   const clock = timing?.clock ?? new SimulatedClock();
   const raft = new Raft(
     {
       id,
-      random: Math.random,
+      random,
       clock: () => clock.elapsed(),
       electionTicks,
       tickMillis: defaultTiming.tickMillis,
