@@ -205,6 +205,8 @@ export class NodeAgent {
             }
           : {}),
       }));
+      // containerd lists them in random order.
+      this.#handlers.sort((a, b) => (a.name! < b.name! ? -1 : 1));
       if (response.features)
         this.#features = { supplementalGroupsPolicy: response.features.supplementalGroupsPolicy };
     } catch (error) {

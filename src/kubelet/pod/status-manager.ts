@@ -28,6 +28,8 @@ interface Entry {
    */
   clearResizeEvaluation?: boolean;
   writing?: Promise<void>;
+  /** The latest version of the pod that the watch showed during a write. */
+  seenWhileWriting?: coreV1.Pod;
   isRemoved: boolean;
 }
 
@@ -63,13 +65,17 @@ export class StatusManager {
     if (entry.uid) entry.writing ??= this.#write(entry);
   }
 
-  /** Called when a mirror pod is created or deleted. */
+  /** Called when a mirror pod is created, updated or deleted. */
   setMirrorPod(pod: coreV1.Pod, mirror: coreV1.Pod | undefined): void {
     const uid = pod.metadata.uid!;
     if (mirror) this.#mirrors.set(uid, mirror);
     else this.#mirrors.delete(uid);
     const entry = this.#entries.get(uid);
-    if (!entry || entry.uid === mirror?.metadata.uid) return;
+    if (!entry) return;
+    if (entry.uid === mirror?.metadata.uid) {
+      if (mirror) this.#restore(entry, mirror);
+      return;
+    }
     entry.uid = mirror?.metadata.uid;
     entry.pendingStatus ??= entry.apiStatus;
     entry.apiStatus = mirror?.status ?? {};
@@ -93,10 +99,20 @@ export class StatusManager {
    */
   observeApiStatus(pod: coreV1.Pod): void {
     const entry = this.#entries.get(pod.metadata.uid!);
-    if (!entry || entry.writing) return;
+    if (entry) this.#restore(entry, pod);
+  }
+
+  #restore(entry: Entry, pod: coreV1.Pod): void {
+    if (pod.metadata.uid !== entry.uid) return;
+    if (entry.writing) {
+      entry.seenWhileWriting = pod;
+      return;
+    }
     const last = entry.pendingStatus ?? entry.apiStatus;
     entry.apiStatus = pod.status ?? {};
-    if (statusPatch(entry.apiStatus, last)) this.set(pod, last);
+    if (!statusPatch(entry.apiStatus, last)) return;
+    entry.pendingStatus = last;
+    entry.writing = this.#write(entry);
   }
 
   /** Resolves when the newest status is written, or the pod is gone. */
@@ -143,6 +159,7 @@ export class StatusManager {
       recovery: "Updated status for pod",
       fields: { pod: `${entry.namespace}/${entry.name}` },
     });
+    let writtenVersion = 0;
     try {
       while (entry.pendingStatus && entry.uid && !entry.isRemoved && !this.#stop.signal.aborted) {
         const { uid, pendingStatus } = entry;
@@ -152,7 +169,7 @@ export class StatusManager {
         const patch = statusPatch(entry.apiStatus, allowed, clearResizeEvaluation);
         if (patch) {
           try {
-            await this.#transport.patch(
+            const written = await this.#transport.patch<coreV1.Pod>(
               { ...pods, namespace: entry.namespace, name: entry.name, subresource: "status" },
               "strategic",
               {
@@ -160,6 +177,7 @@ export class StatusManager {
                 status: patch,
               },
             );
+            writtenVersion = Number(written.metadata.resourceVersion);
           } catch (error) {
             if (entry.uid !== uid) continue;
             // The pod was deleted, or replaced by another of the same name.
@@ -184,5 +202,9 @@ export class StatusManager {
     } finally {
       entry.writing = undefined;
     }
+    const seen = entry.seenWhileWriting;
+    entry.seenWhileWriting = undefined;
+    // After an older version, the watch is yet to show the result of the write.
+    if (seen && Number(seen.metadata.resourceVersion) >= writtenVersion) this.#restore(entry, seen);
   }
 }
