@@ -7,9 +7,9 @@ import { readdirOrEmpty } from "../platform/files.ts";
 import type { Logger } from "../platform/log.ts";
 import type { RuntimeContainer, RuntimePod } from "../pod/runtime-pod.ts";
 import { isWithin, NodePaths } from "./model/node-paths.ts";
+import { NAME_MAX } from "./pod/log-directories.ts";
 
 const SUFFIX = ".log";
-const NAME_MAX = 255;
 
 export const linkName = (
   pod: Pick<RuntimePod, "name" | "namespace">,

@@ -387,8 +387,13 @@ export class KubeProxy implements Component, ProxyStatus {
     for (const key of this.#dirty) {
       const service = this.#service(key);
       const slices = sliceLister.byIndex("service", key);
-      this.#proxier.set(key, service, slices, this.#localNode);
-      this.#healthChecks.set(key, service, healthCheckOf(service, slices, this.#localNode.node));
+      try {
+        this.#proxier.set(key, service, slices, this.#localNode);
+        this.#healthChecks.set(key, service, healthCheckOf(service, slices, this.#localNode.node));
+      } catch (error) {
+        // A retry would fail alike, and keep the other Services from being synced.
+        this.#warn(key, "FailedToSyncService", `Failed to update the Service's rules: ${(error as Error).message}`);
+      }
     }
     this.#dirty.clear();
   }

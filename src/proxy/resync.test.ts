@@ -1,6 +1,4 @@
 // Races between syncs and drift checks, with a fake nft that can be paused.
-//
-// @integration
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -14,7 +12,10 @@ import { until } from "../testing/until.ts";
 import { Proxy as KubeProxy } from "./mod.ts";
 import { service, slice } from "./testing.ts";
 
-/** Lists what was last applied. The files hold-list and hold-apply pause those commands. */
+/**
+ * Lists what was last applied. The files hold-list and hold-apply pause those
+ * commands, and hold-success makes an apply fail.
+ */
 const program = (dir: string) => `#!/bin/sh
 cd ${dir}
 case "$*" in
@@ -25,6 +26,7 @@ case "$*" in
   *"nft -f"*)
     echo "apply begins" >> log; cat > next-$$
     while [ -e hold-apply ]; do sleep 0.01; done
+    [ -e hold-success ] && exit 1
     mv next-$$ table; echo "apply ends" >> log;;
 esac
 `;
@@ -64,8 +66,8 @@ afterEach(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-const hold = (what: "list" | "apply") => writeFileSync(join(dir, `hold-${what}`), "");
-const release = (what: "list" | "apply") => rmSync(join(dir, `hold-${what}`), { force: true });
+const hold = (what: "list" | "apply" | "success") => writeFileSync(join(dir, `hold-${what}`), "");
+const release = (what: "list" | "apply" | "success") => rmSync(join(dir, `hold-${what}`), { force: true });
 const table = () => readFileSync(join(dir, "table"), "utf8");
 const log = () => readFileSync(join(dir, "log"), "utf8").trim().split("\n");
 const metric = (name: string) =>
@@ -174,4 +176,26 @@ test.each([
   });
   await proxy.start();
   expect([table().includes("10.96.0.7"), table().includes("192.0.2.7")]).toEqual([true, hasRules]);
+});
+
+test("a failed sync is retried without a further change", async () => {
+  hold("success");
+  await make("a", "10.96.0.1");
+  clock.advance(1000);
+  await until("the sync has failed", () => proxy.notReady());
+  release("success");
+  clock.advance(5000);
+  await until("the retry", () => table().includes("10.96.0.1"));
+});
+
+test("a Service whose rules cannot be built does not stop the others", async () => {
+  const spec = { clusterIP: "10.96.0.9", ports: [{ port: 80 }], loadBalancerSourceRanges: ["none"] };
+  const status = { loadBalancer: { ingress: [{ ip: "192.0.2.7" }] } };
+  await api.create({ ...services, ...inDefault }, { ...service("bad", spec), status });
+  await make("a", "10.96.0.1");
+  await api.idle();
+  const before = syncs();
+  clock.advance(1000);
+  await until("the sync has ended", () => syncs() > before || proxy.notReady());
+  expect(table()).toContain("10.96.0.1");
 });

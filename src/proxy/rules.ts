@@ -32,6 +32,9 @@ export interface RuleContext {
   maglev: Maglev;
 }
 
+/** What the kernel's limit of 255 bytes for a name leaves after the prefix and the hash. */
+const MAX_ENDPOINT_NAME = 255 - "endpoint-12345678-".length;
+
 const BASE32 = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 
 /** An eight-character hash that makes chain names unique. */
@@ -107,8 +110,8 @@ function addPort(
   const clusterChain = `service-${id}`;
   const localChain = `local-${id}`;
   const externalChain = `external-${id}`;
-  // nftables names cannot contain colons.
-  const nameOf = (e: Endpoint) => `${name}__${e.ip.replaceAll(":", ".")}/${e.port}`;
+  // nftables names cannot contain colons. The hash in front keeps a truncated name unique.
+  const nameOf = (e: Endpoint) => `${name}__${e.ip.replaceAll(":", ".")}/${e.port}`.slice(0, MAX_ENDPOINT_NAME);
   const endpointChain = (e: Endpoint) =>
     `endpoint-${hashOf(`${name}__${e.ip}/${e.port}`)}-${nameOf(e)}`;
   // A set's timeout cannot be changed, so the timeout is part of its name.

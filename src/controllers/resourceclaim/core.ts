@@ -40,9 +40,9 @@ export function newClaim(
 ): resource.ResourceClaim {
   const { name: podName = "", namespace, uid = "" } = pod.metadata;
   const generateName = `${podName}-${name}-`;
-  // Truncate both names in proportion, so that each stays recognizable.
+  // Truncate both names in proportion, so that each stays recognizable. No hyphen may follow a dot.
   const truncate = (text: string) =>
-    text.slice(0, Math.floor((text.length * MAX_BASE_LENGTH) / generateName.length));
+    text.slice(0, Math.floor((text.length * MAX_BASE_LENGTH) / generateName.length) || 1).replace(/\.$/, "");
   return {
     apiVersion: apiVersion(resourceClaims),
     kind: "ResourceClaim",

@@ -1,6 +1,7 @@
 // Converts a pod to the CRI's PodSandboxConfig, and a container to its ContainerConfig.
 
 import type { FeatureGates } from "../../api/features/gates.ts";
+import { NAME_MAX } from "./log-directories.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { longRunningContainers } from "../../api/rules/pods.ts";
 import { type Amounts, podRequests } from "../../api/rules/resources.ts";
@@ -57,8 +58,11 @@ const protocols: Record<string, Protocol> = {
   SCTP: Protocol.SCTP,
 };
 
-export const podLogDirectory = (podLogsDir: string, pod: coreV1.Pod) =>
-  `${podLogsDir}/${pod.metadata.namespace}_${pod.metadata.name}_${pod.metadata.uid}`;
+export function podLogDirectory(podLogsDir: string, { metadata }: coreV1.Pod): string {
+  const suffix = `_${metadata.uid}`;
+  const name = `${metadata.namespace}_${metadata.name}`.slice(0, NAME_MAX - suffix.length);
+  return `${podLogsDir}/${name}${suffix}`;
+}
 
 export const containerLogPath = (name: string, restartCount: number) =>
   `${name}/${restartCount}.log`;
