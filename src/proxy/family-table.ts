@@ -61,6 +61,8 @@ export class FamilyTable {
   #needed: boolean;
   /** The UDP Services that have changed since the last `takeUdpChanges`. */
   #udpChanged = new Set<string>();
+  /** Their earlier ports, without endpoints, because a frontend that is gone has only stale flows. */
+  readonly #formerUdpPorts: ServicePort[] = [];
   /** The table as nft listed it after the last sync: the baseline for detecting drift. */
   #baseline: string | undefined;
   #localNetworks: readonly string[] = [];
@@ -96,7 +98,8 @@ export class FamilyTable {
   takeUdpChanges(): (readonly ServicePort[])[] {
     const changed = Array.from(this.#udpChanged, (key) => this.#ports.get(key) ?? []);
     this.#udpChanged = new Set();
-    return changed.filter((ports) => ports.length > 0);
+    // A current port overrides a former one with the same frontend.
+    return [this.#formerUdpPorts.splice(0), ...changed].filter((ports) => ports.length > 0);
   }
 
   /** Adapts the table to an old nft or a small kernel. Call it before the first Service is set. */
@@ -158,6 +161,8 @@ export class FamilyTable {
     const before = this.#ports.get(key) ?? [];
     if (JSON.stringify(before) === JSON.stringify(ports)) return;
     if ([...before, ...ports].some((p) => p.protocol === "udp")) this.#udpChanged.add(key);
+    for (const port of before)
+      if (port.protocol === "udp") this.#formerUdpPorts.push({ ...port, cluster: [], local: [] });
     if (ports.length > 0) {
       this.#ports.set(key, ports);
       this.#needed = true;

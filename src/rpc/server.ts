@@ -192,7 +192,8 @@ export function createRpcHandler(options: RpcOptions): RpcHandler {
         grpc,
       );
     }
-    if (isWebContentType(head.contentType)) {
+    // Some HTTP clients send a JSON content type with every request, also to /health.
+    if (isWebContentType(head.contentType) && (head.method === "POST" || methods.has(head.path))) {
       if (head.method !== "POST") return respondWithStatus(exchange, "405");
       const bound = methodAt(head.path);
       if (!bound) return respondWithStatus(exchange, "404");

@@ -1,6 +1,7 @@
 // The queue retries an unschedulable pod only after an event that may help it. So after any changes
 // and failed writes, its periodic retry of all such pods must have nothing left to do.
 import { expect, test } from "bun:test";
+import { podDisruptionBudgets } from "../client/resources.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import { nodes, persistentVolumeClaims, pods, storageClasses } from "../client/resources.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
@@ -220,6 +221,27 @@ test("a pod is retried when another's nomination moves away (kubernetes#135392)"
   await c.create(pod("p", { requests }));
   await c.refused("p");
   await c.api.patch({ ...target("urgent"), subresource: "status" }, "merge", { status: { nominatedNodeName: "n2" } });
+  await c.settle();
+  expect((await c.get("p")).spec.nodeName).toBe("n1");
+});
+
+test("preemption honors a budget with an empty selector (kubernetes#141785)", async () => {
+  await using c = await start(node("n1"), node("n2"));
+  await c.api.create({ ...podDisruptionBudgets, namespace: "kept" }, { metadata: { name: "all" }, spec: { selector: {} } });
+  await c.api.create({ ...pods, namespace: "kept" }, pod("low", { requests, spec: { nodeName: "n1" } }));
+  await c.create(pod("higher", { requests, spec: { nodeName: "n2", priority: 1 } }));
+  await c.create(pod("urgent", { requests, spec: { priority: 2 } }));
+  await c.settle();
+  expect((await c.get("urgent")).status?.nominatedNodeName).toBe("n2");
+});
+
+test("a resize that moves CPU between containers takes no further room (kubernetes#140047)", async () => {
+  await using c = await start(node("n1"));
+  const sized = (...cpus: string[]) => cpus.map((cpu, i) => ({ name: `c${i}`, resources: { requests: { cpu } } }));
+  await c.create(pod("resized", { spec: { nodeName: "n1", containers: sized("2", "1") } }));
+  await c.api.patch({ ...target("resized"), subresource: "status" }, "merge", { status: { containerStatuses: sized("2", "1") } });
+  await c.api.patch(target("resized"), "merge", { spec: { containers: sized("1", "2") } });
+  await c.create(pod("p", { requests: { cpu: "1" } }));
   await c.settle();
   expect((await c.get("p")).spec.nodeName).toBe("n1");
 });

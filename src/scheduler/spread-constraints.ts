@@ -65,11 +65,14 @@ function constraint(
   };
 }
 
-/** The pod's own constraints. */
-export const spreadConstraints = (pod: coreV1.Pod, when: WhenUnsatisfiable): SpreadConstraint[] =>
+/** The pod's own constraints. Without `emptySelectsAll`, an empty selector counts no pod. */
+export const spreadConstraints = (pod: coreV1.Pod, when: WhenUnsatisfiable, emptySelectsAll = true): SpreadConstraint[] =>
   (pod.spec.topologySpreadConstraints ?? [])
     .filter((c) => c.whenUnsatisfiable === when)
-    .map((c) => constraint(c, withMatchLabelKeys(c.labelSelector, c.matchLabelKeys ?? [], pod)));
+    .map((c) => {
+      const selector = withMatchLabelKeys(c.labelSelector, c.matchLabelKeys ?? [], pod);
+      return constraint(c, selectsAll(selector) && !emptySelectsAll ? undefined : selector);
+    });
 
 /** The objects from which the default constraints' selector is derived. */
 export interface DefaultSelectorListers {
@@ -123,18 +126,14 @@ export function defaultConstraints(
   return selector ? applicable.map((c) => constraint(c, selector)) : [];
 }
 
-/**
- * Matches the pods that count for a constraint. Terminating pods do not count, and an empty
- * selector counts none.
- */
+/** Matches the pods that count for a constraint. Terminating pods do not count. */
 export function spreadMatcher(namespace: string, selector: metaV1.LabelSelector | undefined) {
   const selects = labelMatcher(selector);
-  const none = selectsAll(selector);
   return {
     key: JSON.stringify(["spread", namespace, selector]),
     namespace,
     selector,
     matches: ({ metadata }: coreV1.Pod) =>
-      !none && !metadata.deletionTimestamp && selects(metadata.labels),
+      !metadata.deletionTimestamp && selects(metadata.labels),
   };
 }

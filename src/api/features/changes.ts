@@ -175,6 +175,7 @@ export const versionChanges = {
     DeviceTolerationAnyEffect: "A device toleration without an effect prevents eviction.",
     MaxUnavailableAbovePartition:
       "A StatefulSet's maxUnavailable ignores pods below the partition.",
+    EmptySpreadSelector: "An empty selector of a topology spread constraint counts all pods.",
     CompletePodLimits: "A pod has no summed limit if one of its containers has none.",
     ResizeEventVolumes: "Resize events list memory-backed volumes.",
     PodStatusTotals: "A pod's status has its totals for resources that a cgroup does not record.",

@@ -135,8 +135,8 @@ export const podLimits = (spec: coreV1.PodSpec): Amounts =>
   amounts(limitsOfPod(containerLimits(spec), spec));
 
 /**
- * A pod's usage during a resize: the maximum of each container's desired, allocated and actual
- * resources (KEP-1287).
+ * A pod's usage during a resize: the largest of its containers' desired, allocated and actual
+ * totals (KEP-1287).
  */
 export function usageDuringResize(
   { spec, status }: coreV1.Pod,
@@ -153,20 +153,23 @@ export function usageDuringResize(
       c,
     ]),
   );
-  const max = (what: "requests" | "limits") => (container: coreV1.Container) => {
-    const desired = container.resources?.[what];
-    const containerStatus = statuses.get(container.name);
-    if (!containerStatus?.resources || !longRunning.has(container.name)) return desired;
-    return maxResourceList(
-      isInfeasible ? undefined : desired,
-      containerStatus.resources[what],
-      what === "requests" ? containerStatus.allocatedResources : undefined,
-    );
+  const largestTotal = (what: "requests" | "limits", defaults?: ResourceList): Quantities => {
+    const largest: Quantities = new Map();
+    for (const stage of ["desired", "allocated", "actual"] as const) {
+      const total = aggregate(spec, ({ name, resources }) => {
+        const desired = resources?.[what];
+        const reported = longRunning.has(name) ? statuses.get(name) : undefined;
+        if (!reported?.resources) return { ...defaults, ...desired };
+        const actual = reported.resources[what];
+        const allocated = (what === "requests" && reported.allocatedResources) || actual;
+        const stages = { desired: isInfeasible ? allocated : desired, allocated, actual };
+        // A stage that lacks a resource, as a status may, has the amount of another stage.
+        return { ...defaults, ...actual, ...allocated, ...stages.desired, ...stages[stage] };
+      });
+      raiseToMax(largest, total);
+    }
+    return largest;
   };
-  const requests = aggregate(spec, (container) => ({
-    ...defaultRequests,
-    ...max("requests")(container),
-  }));
   const podLevel = (what: "requests" | "limits") => {
     const desired = spec.resources?.[what];
     if (!desired || !status?.resources) return desired;
@@ -182,8 +185,8 @@ export function usageDuringResize(
     resources: { requests: podLevel("requests"), limits: podLevel("limits") },
   };
   return {
-    requests: requestsOfPod(requests, resized),
-    limits: limitsOfPod(aggregate(spec, max("limits")), resized),
+    requests: requestsOfPod(largestTotal("requests", defaultRequests), resized),
+    limits: limitsOfPod(largestTotal("limits"), resized),
   };
 }
 

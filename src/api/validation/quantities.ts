@@ -1,6 +1,6 @@
 // Validates resource names, requests and limits.
 import type * as core from "../gen/core/v1.ts";
-import { compareQuantity, toMilli, toValue } from "../quantity.ts";
+import { compareQuantity, isWholeQuantity, toValue } from "../quantity.ts";
 import type { Errors } from "./errors.ts";
 import {
   isHugePages,
@@ -18,7 +18,7 @@ export function validateResourceQuantity(
 ): void {
   if (compareQuantity(quantity, "0") < 0)
     errors.invalid(field, quantity, "must be greater than or equal to 0");
-  if (isIntegerResource(name) && toMilli(quantity) % 1000 !== 0)
+  if (isIntegerResource(name) && !isWholeQuantity(quantity))
     errors.invalid(field, quantity, "must be an integer");
 }
 

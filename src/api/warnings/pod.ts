@@ -3,7 +3,7 @@
 import { duplicateIndexes } from "../equal.ts";
 import type * as core from "../gen/core/v1.ts";
 import type * as metaV1 from "../gen/meta/v1.ts";
-import { toMilli } from "../quantity.ts";
+import { isWholeQuantity } from "../quantity.ts";
 import {
   APP_ARMOR_ANNOTATION,
   APP_ARMOR_DEPRECATION,
@@ -60,7 +60,7 @@ function addFractionalByteWarning(
   name: string,
 ): void {
   const amount = amounts?.[name];
-  if (amount !== undefined && toMilli(amount) % 1000 !== 0)
+  if (amount !== undefined && !isWholeQuantity(amount))
     warnings.push(
       `${field}[${name}]: fractional byte value ${JSON.stringify(amount)} is invalid, must be an integer`,
     );

@@ -37,13 +37,13 @@ export const limitRanger: AdmissionPluginFactory = (source) => {
     },
     validate(request) {
       if (!isLimited(request)) return;
-      const { kind, object } = request;
+      const { kind, object, old } = request;
       for (const { spec } of rangesOf(request)) {
         const limits = spec?.limits ?? [];
         const violations =
           kind.kind === "Pod"
-            ? podViolations(object as core.Pod, limits)
-            : claimViolations(object as core.PersistentVolumeClaim, limits);
+            ? podViolations(object as core.Pod, old as core.Pod | undefined, limits)
+            : claimViolations(object as core.PersistentVolumeClaim, old as core.PersistentVolumeClaim | undefined, limits);
         const messages = [...new Set(violations)];
         if (messages.length === 0) continue;
         const why = aggregateMessages(messages);
@@ -87,21 +87,40 @@ function applyDefaults({ metadata, spec }: core.Pod, range: core.LimitRange): vo
 
 type Violations = Iterable<string>;
 
-function* podViolations({ spec }: core.Pod, limits: readonly core.LimitRangeItem[]): Violations {
+interface Usage {
+  requests: Quantities;
+  limits: Quantities;
+}
+
+/** A usage, and which of its values the write sets. A LimitRange applies only to those. */
+interface Change extends Usage {
+  setsRequest(name: string): boolean;
+  setsLimit(name: string): boolean;
+}
+
+const changeOf = (usage: Usage, old: Usage | undefined): Change => ({
+  ...usage,
+  setsRequest: (name) => !old || old.requests.get(name)?.nano !== usage.requests.get(name)?.nano,
+  setsLimit: (name) => !old || old.limits.get(name)?.nano !== usage.limits.get(name)?.nano,
+});
+
+/** The usages in a pod that a LimitRange item of this type constrains. */
+function usagesOf({ spec }: core.Pod, type: string): Usage[] {
+  if (type === "Container")
+    return [...spec.containers, ...(spec.initContainers ?? [])].map(({ resources }) => ({
+      requests: quantities(resources?.requests),
+      limits: quantities(resources?.limits),
+    }));
+  if (type !== "Pod") return [];
+  const requests = withPodLevel(containerRequests(spec), spec.resources?.requests);
+  return [{ requests, limits: withPodLevel(containerLimits(spec), spec.resources?.limits) }];
+}
+
+function* podViolations(pod: core.Pod, old: core.Pod | undefined, limits: readonly core.LimitRangeItem[]): Violations {
   for (const item of limits) {
-    if (item.type === "Container")
-      for (const { resources } of [...spec.containers, ...(spec.initContainers ?? [])])
-        yield* limitViolations(
-          item,
-          quantities(resources?.requests),
-          quantities(resources?.limits),
-        );
-    if (item.type === "Pod")
-      yield* limitViolations(
-        item,
-        withPodLevel(containerRequests(spec), spec.resources?.requests),
-        withPodLevel(containerLimits(spec), spec.resources?.limits),
-      );
+    const before = old && usagesOf(old, item.type);
+    for (const [i, usage] of usagesOf(pod, item.type).entries())
+      yield* limitViolations(item, changeOf(usage, before?.[i]));
   }
 }
 
@@ -120,16 +139,19 @@ function withPodLevel(
 
 /** Only a PVC's requests are checked. */
 function* claimViolations(
-  { spec }: core.PersistentVolumeClaim,
+  claim: core.PersistentVolumeClaim,
+  old: core.PersistentVolumeClaim | undefined,
   limits: readonly core.LimitRangeItem[],
 ): Violations {
-  const requests = quantities(spec?.resources?.requests);
+  const usageOf = ({ spec }: core.PersistentVolumeClaim): Usage => ({ requests: quantities(spec?.resources?.requests), limits: new Map() });
+  const change = changeOf(usageOf(claim), old && usageOf(old));
   for (const { type, min, max } of limits) {
     if (type !== "PersistentVolumeClaim") continue;
-    yield* minViolations({ type, min }, requests, new Map());
+    yield* minViolations({ type, min }, change);
     for (const [name, maximum] of byName(max)) {
       const bound = `maximum ${name} usage per ${type} is ${maximum}`;
-      const request = requests.get(name);
+      if (!change.setsRequest(name)) continue;
+      const request = change.requests.get(name);
       if (!request) yield `${bound}.  No request is specified`;
       else if (exactMilliValue(request) > exactMilliValue(parseQuantity(maximum)))
         yield `${bound}, but request is ${formatQuantity(request)}`;
@@ -139,11 +161,11 @@ function* claimViolations(
 
 function* limitViolations(
   item: core.LimitRangeItem,
-  requests: Quantities,
-  limits: Quantities,
+  change: Change,
 ): Violations {
+  const { requests, limits, setsRequest, setsLimit } = change;
   const { type, max, maxLimitRequestRatio } = item;
-  yield* minViolations(item, requests, limits);
+  yield* minViolations(item, change);
   for (const [name, maximum] of byName(max)) {
     const bound = `maximum ${name} usage per ${type} is ${maximum}`;
     const [request, limit, enforced] = [
@@ -151,13 +173,14 @@ function* limitViolations(
       limits.get(name),
       exactMilliValue(parseQuantity(maximum)),
     ];
-    if (!limit) yield `${bound}.  No limit is specified`;
-    else if (exactMilliValue(limit) > enforced)
+    if (!limit && setsLimit(name)) yield `${bound}.  No limit is specified`;
+    else if (limit && setsLimit(name) && exactMilliValue(limit) > enforced)
       yield `${bound}, but limit is ${formatQuantity(limit)}`;
-    else if (request && exactMilliValue(request) > enforced)
+    else if (request && setsRequest(name) && exactMilliValue(request) > enforced)
       yield `${bound}, but request is ${formatQuantity(request)}`;
   }
   for (const [name, maximum] of byName(maxLimitRequestRatio)) {
+    if (!setsRequest(name) && !setsLimit(name)) continue;
     const bound = `${name} max limit to request ratio per ${type} is ${maximum}`;
     const [request, limit] = [requests.get(name), limits.get(name)];
     if (!request?.nano) yield `${bound}, but no request is specified or request is 0`;
@@ -172,8 +195,7 @@ function* limitViolations(
 
 function* minViolations(
   { type, min }: core.LimitRangeItem,
-  requests: Quantities,
-  limits: Quantities,
+  { requests, limits, setsRequest, setsLimit }: Change,
 ): Violations {
   for (const [name, minimum] of byName(min)) {
     const bound = `minimum ${name} usage per ${type} is ${minimum}`;
@@ -182,10 +204,10 @@ function* minViolations(
       limits.get(name),
       exactMilliValue(parseQuantity(minimum)),
     ];
-    if (!request) yield `${bound}.  No request is specified`;
-    else if (exactMilliValue(request) < enforced)
+    if (!request && setsRequest(name)) yield `${bound}.  No request is specified`;
+    else if (request && setsRequest(name) && exactMilliValue(request) < enforced)
       yield `${bound}, but request is ${formatQuantity(request)}`;
-    else if (limit && exactMilliValue(limit) < enforced)
+    else if (limit && setsLimit(name) && exactMilliValue(limit) < enforced)
       yield `${bound}, but limit is ${formatQuantity(limit)}`;
   }
 }

@@ -92,6 +92,9 @@ class AttachDetachController implements Controller {
         before.spec.volumeName !== after.spec.volumeName && enqueueClaim(keyOf(after)),
     });
     this.#volumes.on({ add: enqueueVolume });
+    // A CSIDriver decides whether its volumes need attachments.
+    const onDriver = () => this.#pods.lister.list().forEach(enqueuePod);
+    this.#drivers.on({ add: onDriver, delete: onDriver });
     this.#nodes.on({
       add: ({ metadata }) => this.#queue.add(metadata.name!),
       update: (before, after) => {

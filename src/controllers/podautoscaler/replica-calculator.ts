@@ -144,7 +144,7 @@ export const resourceUtilizationRatio =
     const requested = sum(known.map(([name]) => requests.get(name)!));
     if (requested === 0) throw new Error("no metrics returned matched known pods");
     const used = sum(known.map(([, value]) => value));
-    const utilization = Math.trunc((used * 100) / requested);
+    const utilization = Math.min(2 ** 31 - 1, Math.trunc((used * 100) / requested));
     return { ratio: utilization / target, utilization, average: Math.trunc(used / known.length) };
   };
 
@@ -166,7 +166,7 @@ function requestOf({ metadata, spec }: core.Pod, resource: string, container?: s
     spec.resources?.requests &&
     Object.keys(spec.resources.requests).length > 0
   ) {
-    const podLevel = podRequests(spec).get(resource);
+    const podLevel = podRequests({ ...spec, overhead: undefined }).get(resource);
     if (podLevel === undefined)
       throw new Error(`missing pod-level request for ${resource} in Pod ${metadata.name}`);
     return resource === "cpu" ? podLevel : podLevel * 1000;

@@ -46,3 +46,15 @@ test("from 1.38 on, no pod is evicted for a memory-backed volume, which may hold
   expect(exceededStorageLimit(pod, stored, defaultGates)?.signal).toBe("emptydirfs.limit");
   expect(exceededStorageLimit(pod, stored, new FeatureGates({}, "1.38"))).toBeUndefined();
 });
+
+test("a sidecar's limit is enforced (kubernetes#138462)", () => {
+  const withSidecar = makePod({
+    initContainers: [{ ...pod.spec.containers[0]!, restartPolicy: "Always" }],
+    containers: [{ name: "b", image: "i", resources: { limits: { "ephemeral-storage": "1Gi" } } }],
+  });
+  expect(exceededStorageLimit(withSidecar, stored(0, 21, 21), defaultGates)?.signal).toBe("ephemeralcontainerfs.limit");
+});
+
+test("a container without a limit never exceeds it", () => {
+  expect(exceededStorageLimit(makePod(), stored(0, 21, 21), defaultGates)).toBeUndefined();
+});

@@ -1,6 +1,7 @@
 // Checks pods against their ephemeral storage limits, regardless of disk pressure (upstream's
 // localStorageEviction). Pure.
 import type { FeatureGates } from "../../api/features/gates.ts";
+import { longRunningContainers } from "../../api/rules/pods.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { canonicalQuantity, formatQuantity, toBytes, valueOfQuantity } from "../../api/quantity.ts";
 import { containerLimits } from "../../api/rules/resources.ts";
@@ -62,7 +63,7 @@ export function exceededStorageLimit(
       signal: "ephemeralpodfs.limit",
       message: `Pod ephemeral local storage usage exceeds the total limit of containers ${formatQuantity(podLimit)}. `,
     };
-  for (const container of spec.containers) {
+  for (const container of longRunningContainers(spec)) {
     const limit = containerLimit(container);
     if (toBytes(limit) > 0 && (usage.containers.get(container.name) ?? 0) > toBytes(limit))
       return {

@@ -81,7 +81,9 @@ const unique = (items: string[]) => [...new Set(items)];
 function hostServers(pod: coreV1.Pod, { host, relay }: DnsSettings): string[] {
   const needsRelay =
     relay && hasOnlyLoopbackServers(host) && (relay.hasOwnLoopback || !pod.spec.hostNetwork);
-  return needsRelay ? [relay.address] : [...host.servers];
+  if (needsRelay) return [relay.address];
+  // The zone of a link-local address names an interface of the node.
+  return host.servers.filter((server) => pod.spec.hostNetwork || !server.includes("%"));
 }
 
 export function podDns(pod: coreV1.Pod, settings: DnsSettings): DnsConfig {

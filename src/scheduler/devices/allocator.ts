@@ -75,7 +75,7 @@ export function* allocate(
     yield;
   }
   if ((yield* allocator.allocateRequest(states, 0, 0)) !== "done") {
-    if (pools.some((p) => p.unusableReason === "invalid")) throw new InvalidPools();
+    if (pools.some((p) => p.unusableReason === "invalid")) throw new InvalidPools("invalid resource pools were encountered");
     return undefined;
   }
   return states.map(({ claim, deviceResults, selectedRequests }) =>
@@ -84,14 +84,11 @@ export function* allocate(
 }
 
 /**
- * Allocation failed on a node that has an invalid pool. Unlike an AllocationError, this rejects
- * only that node.
+ * Allocation failed on a node that has an invalid or incomplete pool. Unlike an AllocationError,
+ * this rejects only that node.
  */
 export class InvalidPools extends Error {
   override name = "InvalidPools";
-  constructor() {
-    super("invalid resource pools were encountered");
-  }
 }
 
 class Allocator {
@@ -176,14 +173,15 @@ class Allocator {
     for (const pool of this.#pools) {
       if (pool.unusableReason) {
         const state = pool.unusableReason === "incomplete" ? "being updated" : "invalid";
-        throw new AllocationError(
+        throw new InvalidPools(
           `${prefix}: asks for all devices, but resource pool ${pool.id} is currently ${state}`,
         );
       }
       for (const candidate of pool.candidates)
         if (
           this.#isSelectable(claim, requestData, candidate) &&
-          this.#consumedCapacity(requestData, candidate)
+          // A device that others have used up still belongs to "all".
+          this.#consumedCapacity(requestData, candidate, new Map())
         )
           allDevices.push(candidate);
     }
@@ -214,17 +212,22 @@ class Allocator {
   #consumedCapacity(
     { request }: RequestData,
     candidate: Candidate,
+    used?: ReadonlyMap<string, bigint>,
   ): Record<string, Quantity> | undefined {
     if (!this.#context.features.consumableCapacity) return {};
-    const used = new Map(this.#context.allocatedState.consumedCapacity(candidate.id));
-    for (const [name, amount] of this.#allocatingCapacity.get(candidate.id) ?? [])
-      used.set(name, (used.get(name) ?? 0n) + amount);
     return capacityConsumedBy(
       request.capacity,
       candidate.device,
-      used,
+      used ?? this.#usedCapacity(candidate),
       this.#context.features.fractionalCapacityRange,
     );
+  }
+
+  #usedCapacity({ id }: Candidate): Map<string, bigint> {
+    const used = new Map(this.#context.allocatedState.consumedCapacity(id));
+    for (const [name, amount] of this.#allocatingCapacity.get(id) ?? [])
+      used.set(name, (used.get(name) ?? 0n) + amount);
+    return used;
   }
 
   *allocateRequest(
@@ -336,6 +339,8 @@ class Allocator {
     const consumed = this.#consumedCapacity(requestData, candidate);
     if (!consumed) return undefined;
     const isShared = features.consumableCapacity && device.allowMultipleAllocations === true;
+    // The driver may have stopped sharing a device that claims still share.
+    if (!isShared && !requestData.adminAccess && this.#context.allocatedState.consumedCapacity(candidate.id)) return undefined;
     // A shared device consumes its counters only for its first allocation.
     const consumesCounters =
       !!device.consumesCounters?.length &&

@@ -66,6 +66,7 @@ export function capacityConsumedBy(
   for (const [name, deviceCapacity] of Object.entries(capacity)) {
     const part = calculateConsumedCapacity(requested[name], deviceCapacity, unit);
     if (
+      part.nano < 0n ||
       !allows(deviceCapacity.requestPolicy, part, unit) ||
       (used?.get(name) ?? 0n) + part.nano > nano(deviceCapacity.value)
     )

@@ -103,11 +103,12 @@ export class TestServer implements AsyncDisposable {
     key: string,
     end: string | undefined,
     options: CallOptions,
+    startRevision = 0n,
   ): Promise<{ id: bigint; reason: string }> {
     const requests = new RequestQueue<MessageInitShape<typeof WatchRequestSchema>>();
     const rangeEnd = end === undefined ? undefined : bytes(end);
     requests.push({
-      requestUnion: { case: "createRequest", value: { key: bytes(key), rangeEnd } },
+      requestUnion: { case: "createRequest", value: { key: bytes(key), rangeEnd, startRevision } },
     });
     try {
       for await (const r of createClient(Watch, this.channel).watch(requests, options))

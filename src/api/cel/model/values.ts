@@ -270,8 +270,7 @@ function equalLists(a: List, b: List): boolean {
   const { keyOf } = a;
   if (!keyOf) return a.items.every((v, i) => equal(v, b.items[i]!));
   const others = new Map(a.items.map((v) => [keyOf(v), v]));
-  // As upstream, look up the right operand's elements in the left one. The direction matters if a
-  // list has duplicates.
+  if (new Set(b.items.map(keyOf)).size !== others.size) return false;
   return b.items.every((v) => {
     const other = others.get(keyOf(v));
     return other !== undefined && equal(other, v);

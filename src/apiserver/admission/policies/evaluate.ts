@@ -60,19 +60,24 @@ export async function evaluate(
   source: AdmissionSource,
 ): Promise<void> {
   const denied: StatusError[] = [];
+  const audited: object[] = [];
   for (const [policy, bindings] of withBindings<ValidatingAdmissionPolicyBinding>(
     sets,
     source.gates.version,
   ))
-    denied.push(...(await denialsOf(policy, bindings, request, source)));
+    denied.push(...(await denialsOf(policy, bindings, request, source, audited)));
+  if (audited.length > 0)
+    request.context.audit?.annotate("validation.policy.admission.k8s.io/validation_failure", JSON.stringify(audited));
   if (denied[0]) throw denied[0];
 }
 
+/** Adds the failures of bindings with the action Audit to `audited`. */
 async function denialsOf(
   policy: Policy,
   bindings: readonly ValidatingAdmissionPolicyBinding[],
   request: AdmissionRequest,
   source: AdmissionSource,
+  audited: object[],
 ): Promise<StatusError[]> {
   const denied: StatusError[] = [];
   const { name } = policy;
@@ -109,19 +114,14 @@ async function denialsOf(
         });
       if (isIgnored) continue;
       if (actions.includes("Deny")) deny(message, binding, reason);
-      if (actions.includes("Audit")) {
-        const failure = {
+      if (actions.includes("Audit"))
+        audited.push({
           message,
           policy: name,
           binding: bindingName,
           expressionIndex: index,
           validationActions: actions,
-        };
-        request.context.audit?.annotate(
-          "validation.policy.admission.k8s.io/validation_failure",
-          JSON.stringify([failure]),
-        );
-      }
+        });
       if (actions.includes("Warn"))
         request.context.warn?.(
           `Validation failed for ValidatingAdmissionPolicy '${name}' with binding '${bindingName}': ${message}`,

@@ -95,7 +95,8 @@ export function specToV2({
     object: object && {
       describedObject: object.target,
       metric: omitUndefined({ name: object.metricName, selector: object.selector }),
-      target: target(undefined, object.averageValue, object.targetValue),
+      // v1 requires a targetValue, so zero stands for none.
+      target: target(undefined, object.averageValue, object.averageValue !== undefined && object.targetValue === ZERO_QUANTITY ? undefined : object.targetValue),
     },
     pods: pods && {
       metric: omitUndefined({ name: pods.metricName, selector: pods.selector }),

@@ -1,0 +1,153 @@
+// Bugs that Kubernetes has fixed in its API server since the version of the differential tests.
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { claimSpec, workload } from "../library/testing/workloads.ts";
+import { type ApiResponse, startApiServer, type TestApiServer } from "../testing/api-server.ts";
+
+let s: TestApiServer;
+beforeAll(async () => {
+  s = await startApiServer({ kubernetesVersion: "1.38", disabledAdmission: ["ServiceAccount"] });
+});
+afterAll(() => s[Symbol.asyncDispose]());
+
+const CORE = "/api/v1/namespaces/default";
+const APPLY = "application/apply-patch+yaml";
+const group = (version: string): string => `/apis/${version}/namespaces/default`;
+const post = (path: string, body: object) => s.call("POST", path, { ...body, metadata: { generateName: "a" } });
+const patch = (path: string, body: object) => s.call("PATCH", path, body, "application/strategic-merge-patch+json");
+const errorOf = ({ code, body }: ApiResponse): string | undefined => (code < 300 ? undefined : body.message);
+const withResources = (resources: object) => ({ spec: { containers: [{ name: "c", image: "i", resources }] } });
+
+/** Returns the path of the new object. */
+async function create(path: string, body: object = {}): Promise<string> {
+  const response = await post(path, body);
+  expect(errorOf(response)).toBeUndefined();
+  return `${path}/${response.body.metadata.name}`;
+}
+
+const sliceOf = (device: object, nodes: object = { allNodes: true }) => ({
+  spec: { driver: "example.com", pool: { name: "p", resourceSliceCount: 1 }, ...nodes, devices: [{ name: "d", ...device }] },
+});
+const ranged = (validRange: object) => sliceOf({ allowMultipleAllocations: true, capacity: { a: { value: "9", requestPolicy: { default: "1", validRange } } } });
+const SLICES = "/apis/resource.k8s.io/v1/resourceslices";
+const term = { matchExpressions: [{ key: "a", operator: "Exists" }] };
+
+test.each<[what: string, path: string, body: object, error: string]>([
+  ["a step of zero (kubernetes#139698)", SLICES, ranged({ min: "1", step: "0" }), "step"],
+  ["a negative step (kubernetes#140666)", SLICES, ranged({ min: "1", step: "-1" }), "step"],
+  ["an attribute with two slashes (kubernetes#141644)", SLICES, sliceOf({ attributes: { "a/b/c": { int: 1 } } }), "attributes"],
+  ["a device with two node terms (kubernetes#141213)", SLICES, sliceOf({ nodeSelector: { nodeSelectorTerms: [term, term] } }, { perDeviceNodeSelection: true }), "nodeSelectorTerms"],
+  ["a template's image volume without a reference (kubernetes#135989)", `${group("apps/v1")}/deployments`, workload("Deployment", "", {}, { volumes: [{ name: "v", image: {} }] }), "reference"],
+  ["an exponent beyond int32 (kubernetes#141203)", `${CORE}/pods`, withResources({ limits: { cpu: "1e4294967297" } }), "exponent"],
+])("%s is rejected", async (_, path, body, error) => {
+  expect(errorOf(await post(path, body))).toContain(error);
+});
+
+test.each<[what: string, resource: string, body: object]>([
+  ["a huge whole number of devices (kubernetes#141349)", "pods", withResources({ limits: { "example.com/a": "9223372036854775807" } })],
+  ["a huge whole number of bytes (kubernetes#142131)", "pods", withResources({ limits: { memory: "9223372036854775809" } })],
+  ["a headless Service (kubernetes#134054)", "services", { spec: { clusterIP: "None" } }],
+])("%s is accepted without a warning", async (_, resource, body) => {
+  const response = await post(`${CORE}/${resource}`, body);
+  expect([errorOf(response), response.headers.get("warning")]).toEqual([undefined, null]);
+});
+
+test("a quantity beyond the suffixes keeps its magnitude (kubernetes#140459)", async () => {
+  const { body } = await post(`${CORE}/pods`, withResources({ limits: { memory: "1000E" } }));
+  expect(body.spec.containers[0].resources.limits.memory).toBe("1e21");
+});
+
+test("an Object metric's averageValue survives autoscaling/v1 (kubernetes#137856, #138228)", async () => {
+  const scaleTargetRef = { apiVersion: "apps/v1", kind: "Deployment", name: "a" };
+  const target = { type: "AverageValue", averageValue: "5" };
+  const metrics = [{ type: "Object", object: { describedObject: scaleTargetRef, metric: { name: "m" }, target } }];
+  const path = await create(`${group("autoscaling/v2")}/horizontalpodautoscalers`, { spec: { scaleTargetRef, maxReplicas: 2, metrics } });
+  expect(errorOf(await patch(path.replace("v2", "v1"), { spec: { maxReplicas: 3 } }))).toBeUndefined();
+  const { body } = await s.call("GET", path);
+  expect([body.spec.metrics, body.metadata.generation]).toEqual([metrics, 2]);
+});
+
+test("a LimitRange checks only the values that a resize changes (kubernetes#142171)", async () => {
+  const namespace = await create("/api/v1/namespaces");
+  const pod = await create(`${namespace}/pods`, withResources({ requests: { cpu: "1" }, limits: { cpu: "4" } }));
+  await create(`${namespace}/limitranges`, { spec: { limits: [{ type: "Container", max: { cpu: "2" } }] } });
+  const resize = async (resources: object) => errorOf(await patch(`${pod}/resize`, withResources(resources)));
+  expect(await resize({ requests: { cpu: "2" } })).toBeUndefined();
+  expect(await resize({ requests: { cpu: "3" } })).toContain("but request is 3");
+  expect(await resize({ limits: { cpu: "5" } })).toContain("but limit is 5");
+});
+
+test("a PVC outside a later LimitRange can be updated (kubernetes#142170)", async () => {
+  const namespace = await create("/api/v1/namespaces");
+  const claim = await create(`${namespace}/persistentvolumeclaims`, { spec: claimSpec });
+  for (const bound of [{ max: { storage: "1Mi" } }, { min: { storage: "1Ti" } }])
+    await create(`${namespace}/limitranges`, { spec: { limits: [{ type: "PersistentVolumeClaim", ...bound }] } });
+  expect(errorOf(await patch(claim, { spec: { volumeName: "v" } }))).toBeUndefined();
+  expect((await post(`${namespace}/persistentvolumeclaims`, { spec: claimSpec })).code).toBe(403);
+});
+
+test("a PVC's capacity is judged by its sign (kubernetes#141169)", async () => {
+  const claim = await create(`${CORE}/persistentvolumeclaims`, { spec: claimSpec });
+  const codeOf = async (storage: string) => (await patch(`${claim}/status`, { status: { capacity: { storage } } })).code;
+  expect([await codeOf("-1e30"), await codeOf("9223372036854775808")]).toEqual([422, 200]);
+});
+
+test("an object that outlived its namespace can be updated (kubernetes#140661)", async () => {
+  const namespace = await create("/api/v1/namespaces");
+  const map = await create(`${namespace}/configmaps`);
+  const { body } = await s.call("DELETE", namespace);
+  await s.call("PUT", `${namespace}/finalize`, { ...body, spec: {} });
+  expect((await s.call("GET", namespace)).code).toBe(404);
+  expect(errorOf(await patch(map, { data: { a: "b" } }))).toBeUndefined();
+  expect((await post(`${namespace}/configmaps`, {})).code).toBe(404);
+});
+
+test("a GET with an invalid resourceVersion is a bad request (kubernetes#142591)", async () => {
+  expect((await s.call("GET", `${CORE}?resourceVersion=x`)).code).toBe(400);
+});
+
+test("an update warns about the new template (kubernetes#142443)", async () => {
+  const path = await create(`${CORE}/replicationcontrollers`, workload("ReplicationController", ""));
+  const { headers } = await patch(path, { spec: { template: withResources({ limits: { memory: "1m" } }) } });
+  expect(headers.get("warning")).toContain("fractional byte");
+});
+
+test("a suspended Job's nodeSelector can change before it has a condition (kubernetes#139287)", async () => {
+  const job = await create(`${group("batch/v1")}/jobs`, workload("Job", "", { suspend: true }));
+  expect(errorOf(await patch(job, { spec: { template: { spec: { nodeSelector: { a: "b" } } } } }))).toBeUndefined();
+});
+
+test("an object that an update or an apply creates gets new metadata (kubernetes#138908)", async () => {
+  const time = "2000-01-01T00:00:00Z";
+  for (const [method, type] of [["PUT", undefined], ["PATCH", APPLY]] as const) {
+    const metadata = { name: method.toLowerCase(), creationTimestamp: time, deletionTimestamp: time };
+    const { code, body } = await s.call(method, `${CORE}/endpoints/${metadata.name}?fieldManager=a`, { apiVersion: "v1", kind: "Endpoints", metadata }, type);
+    expect(code).toBe(201);
+    expect(JSON.stringify(body)).not.toContain(time);
+  }
+});
+
+test("a write to a ServiceCIDR ignores its status (kubernetes#137715)", async () => {
+  const path = await create("/apis/networking.k8s.io/v1/servicecidrs", { spec: { cidrs: ["10.9.0.0/24"] } });
+  const { code, body } = await patch(path, { status: { conditions: [{ type: "Mine", status: "True" }] } });
+  expect([code, body.status?.conditions]).toEqual([200, undefined]);
+});
+
+test("a cluster IP of a /64 is within it (kubernetes#134193)", async () => {
+  await using ipv6 = await startApiServer({ serviceCidr: "fd00:1:2:3::/64", advertiseAddress: "2001:db8::1" });
+  for (let i = 0; i < 10; i++) {
+    const { body } = await ipv6.call("POST", `${CORE}/services`, { metadata: { name: `s${i}` }, spec: { ports: [{ port: 80 }] } });
+    expect(body.spec.clusterIP).toStartWith("fd00:1:2:3:");
+  }
+});
+
+test("a mutating policy applies to a pod with duplicate variables, in a new namespace (kubernetes#135560, #135359)", async () => {
+  const policies = "/apis/admissionregistration.k8s.io/v1/mutatingadmissionpolic";
+  const resourceRules = [{ apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: ["pods"] }];
+  const expression = "Object{spec: Object.spec{hostname: namespaceObject.metadata.name}}";
+  const policy = await create(`${policies}ies`, { spec: { matchConstraints: { resourceRules }, reinvocationPolicy: "Never", mutations: [{ patchType: "ApplyConfiguration", applyConfiguration: { expression } }] } });
+  await create(`${policies}ybindings`, { spec: { policyName: policy.split("/").at(-1) } });
+  const env = [{ name: "A", value: "1" }, { name: "A", value: "2" }];
+  const { body } = await post(`${await create("/api/v1/namespaces")}/pods`, { spec: { containers: [{ name: "c", image: "i", env }] } });
+  await s.call("DELETE", policy);
+  expect(body).toMatchObject({ spec: { hostname: body.metadata.namespace, containers: [{ env }] } });
+});
