@@ -1,0 +1,20 @@
+# Reports the planted bugs that the quick tests miss, with a new sample each night.
+name: Mutation
+on:
+  schedule:
+    - cron: "47 3 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  sample:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+        with: { persist-credentials: false }
+      - uses: ./.github/actions/test-machine
+      - run: sudo apt-get update && sudo apt-get install -y bubblewrap
+      - run: sudo env "PATH=$PATH" sh scripts/run exec scripts/mutate.ts | sed 's/^/    /' | tee "$GITHUB_STEP_SUMMARY"
+        shell: bash
+        working-directory: /srv/kubun
