@@ -1,6 +1,4 @@
 // Every request passes through the same middleware, and is routed by what it was authorized for.
-//
-// @integration
 import { afterAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";

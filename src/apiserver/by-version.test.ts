@@ -1,7 +1,5 @@
 // What the API server does differently from one Kubernetes version to the next. Each test lists
 // 1.35, 1.36 and 1.37.
-//
-// @integration
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { constants, gunzipSync } from "node:zlib";

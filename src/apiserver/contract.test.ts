@@ -1,4 +1,3 @@
-// @integration
 import { afterAll, beforeAll } from "bun:test";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
 import { apiContract } from "./testing/contract.ts";

@@ -1,4 +1,3 @@
-// @integration
 import { expect, test } from "bun:test";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
 import { freePorts } from "../testing/ports.ts";

@@ -1,7 +1,5 @@
 // Each workload controller converges despite faults, and never exceeds its allowed number of pods.
 // To test another controller, add a row to `scenarios`.
-//
-// @integration
 import { expect, test } from "bun:test";
 import type * as apps from "../api/gen/apps/v1.ts";
 import type * as batch from "../api/gen/batch/v1.ts";

@@ -1,6 +1,4 @@
 // Tests StatefulSets, DaemonSets and Jobs against the in-memory API. The test acts as the kubelet.
-//
-// @integration
 import { afterEach, describe, expect, test } from "bun:test";
 import type * as appsV1 from "../api/gen/apps/v1.ts";
 import type * as batchV1 from "../api/gen/batch/v1.ts";

@@ -1,6 +1,4 @@
 // The DNS server, configured by a Corefile.
-//
-// @integration
 import { afterEach, beforeEach, expect, setSystemTime, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,7 +1,5 @@
 // Pods on simulated nodes. test/differential/kubelet/simulated.test.ts compares generated ones with
 // the real kubelet.
-//
-// @integration
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type * as core from "../api/gen/core/v1.ts";
 import { condition, isReady } from "../api/rules/conditions.ts";

@@ -1,7 +1,5 @@
 // What the controllers and the scheduler do in each Kubernetes version, through a whole control
 // plane.
-//
-// @integration
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type { KubeObject } from "../api/object.ts";
 import { condition } from "../api/rules/conditions.ts";

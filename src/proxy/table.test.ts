@@ -1,4 +1,3 @@
-// @integration
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import type * as coreV1 from "../api/gen/core/v1.ts";

@@ -1,6 +1,4 @@
 // Grows and shrinks a cluster that started with one member.
-//
-// @integration
 import { expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";

@@ -1,6 +1,4 @@
 // Tests leadership transfer at shutdown.
-//
-// @integration
 import { expect, test } from "bun:test";
 import { until } from "../testing/until.ts";
 import { Members } from "./testing/members.ts";

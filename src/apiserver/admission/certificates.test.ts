@@ -1,6 +1,4 @@
 // Authorization for approving and signing CSRs.
-//
-// @integration
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { CertificateSigningRequest } from "../../api/gen/certificates/v1.ts";
 import type { ApiTransport } from "../../client/transport.ts";

@@ -1,6 +1,4 @@
 // Compatibility with kube-apiserver's encryption, and key rotation.
-//
-// @integration
 import { afterEach, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

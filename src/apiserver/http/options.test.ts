@@ -1,6 +1,4 @@
 // Every request option is honored, or rejected with upstream's message.
-//
-// @integration
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 

@@ -1,6 +1,4 @@
 // Which resources allow PUT and DELETE follows upstream, and a rejected request changes nothing.
-//
-// @integration
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";

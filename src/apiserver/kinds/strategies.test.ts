@@ -1,6 +1,4 @@
 // The strategies of individual kinds.
-//
-// @integration
 import { afterAll, expect, test } from "bun:test";
 import { startApiServer } from "../../testing/api-server.ts";
 

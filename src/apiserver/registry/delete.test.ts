@@ -1,4 +1,3 @@
-// @integration
 import { expect, test } from "bun:test";
 import type { KubeObject } from "../../api/object.ts";
 import { startApiServer } from "../../testing/api-server.ts";
@@ -105,3 +104,20 @@ test.each<[what: string, nodeName: string | undefined, queries: string[], events
     expect(events.every(({ object }) => object.metadata.deletionTimestamp)).toBe(true);
   },
 );
+
+test("a dry run deletes nothing, and a deletion that waits raises the generation", async () => {
+  await using s = await startApiServer({ disabledAdmission: ["ServiceAccount"] });
+  const path = "/api/v1/namespaces/default/pods";
+  const containers = [{ name: "c", image: "i" }];
+  for (const pod of [
+    { metadata: { name: "plain" }, spec: { containers } },
+    { metadata: { name: "bound" }, spec: { containers, nodeName: "n" } },
+    { metadata: { name: "held", finalizers: ["example.com/a"] }, spec: { containers } },
+  ]) {
+    const created = await s.call("POST", path, pod);
+    const own = `${path}/${pod.metadata.name}`;
+    for (const target of [own, path]) expect((await s.call("DELETE", `${target}?dryRun=All`)).code).toBe(200);
+    expect((await s.call("GET", own)).body).toEqual(created.body);
+    expect((await s.call("DELETE", own)).body.metadata.generation).toBe(2);
+  }
+});

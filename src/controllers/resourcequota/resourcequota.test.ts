@@ -1,6 +1,4 @@
 // Runs the controller together with quota admission. The usage must match the existing objects.
-//
-// @integration
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
 import { fromMilli, toMilli } from "../../api/quantity.ts";

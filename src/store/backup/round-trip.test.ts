@@ -1,6 +1,4 @@
 // Exports a state machine to an etcd backend file, and loads it again.
-//
-// @integration
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { collectVersions } from "../backend/collect.ts";

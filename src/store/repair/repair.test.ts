@@ -1,4 +1,3 @@
-// @integration
 import { afterEach, expect, test } from "bun:test";
 import {
   mkdtempSync,

@@ -1,6 +1,4 @@
 // Checks reads, watches, log replay and snapshots against the model, over random histories.
-//
-// @integration
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { hashKv } from "../backend/hash.ts";

@@ -1,6 +1,4 @@
 // Checks the hand-written codecs against protobuf-es.
-//
-// @integration
 import { expect, test } from "bun:test";
 import {
   create,

@@ -1,4 +1,3 @@
-// @integration
 import { expect, test } from "bun:test";
 import { HttpTransport } from "../../../client/http.ts";
 import { defaultConfig } from "../../../client/kubeconfig.ts";

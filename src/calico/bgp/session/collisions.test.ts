@@ -1,7 +1,5 @@
 // Two peers connect to each other almost simultaneously, over a network with random delays that
 // preserves each connection's order.
-//
-// @integration
 import { expect, test } from "bun:test";
 import { seed, seeded } from "../../../testing/seed.ts";
 import type { Capabilities } from "../wire/open.ts";
