@@ -101,7 +101,7 @@ export class Topology {
     const hasConstraints = (pod.spec.topologySpreadConstraints?.length ?? 0) > 0;
     const constraintsFor = (when: WhenUnsatisfiable) =>
       hasConstraints || !this.#defaultSelectorListers
-        ? spreadConstraints(pod, when)
+        ? spreadConstraints(pod, when, profile.gates.has("EmptySpreadSelector"))
         : defaultConstraints(pod, when, this.#defaultSelectorListers, profile.defaultConstraints);
     const hard = filter.has("PodTopologySpread") ? constraintsFor("DoNotSchedule") : [];
     const soft = weights.spread > 0 ? constraintsFor("ScheduleAnyway") : [];

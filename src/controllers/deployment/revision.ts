@@ -1,6 +1,7 @@
 // Finds or builds a Deployment's new ReplicaSet, and maintains the revision annotations that
 // `kubectl rollout history` and `undo` read.
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
+import { nameWithSuffix } from "../../api/rules/generated-names.ts";
 import { deployments } from "../../client/resources.ts";
 import { byCreation } from "../framework/by-creation.ts";
 import { controllerReference } from "../framework/controller-ref-manager.ts";
@@ -104,7 +105,7 @@ export function buildNewReplicaSet(
     apiVersion: "apps/v1",
     kind: "ReplicaSet",
     metadata: {
-      name: `${d.metadata.name}-${hash}`,
+      name: nameWithSuffix(d.metadata.name, `-${hash}`),
       namespace: d.metadata.namespace,
       labels,
       ownerReferences: [controllerReference(deployments, d)],

@@ -2,6 +2,7 @@
 // (k8s.io/kubernetes/pkg/controller/history).
 
 import { withEarlierNulls } from "../../api/codec/earlier-nulls.ts";
+import { nameWithSuffix } from "../../api/rules/generated-names.ts";
 import { deepEqual } from "../../api/equal.ts";
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -119,7 +120,7 @@ export function syncHistory<T extends KubeObject>(input: HistoryInput<T>): Histo
     apiVersion: "apps/v1",
     kind: "ControllerRevision",
     metadata: {
-      name: `${input.owner.metadata.name}-${hash}`,
+      name: nameWithSuffix(input.owner.metadata.name, `-${hash}`),
       namespace: input.owner.metadata.namespace,
       labels: { ...input.labels, [input.hashLabel]: hash },
       ...(input.owner.metadata.annotations

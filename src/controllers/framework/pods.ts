@@ -1,5 +1,6 @@
 // Pod helpers for controllers (k8s.io/kubernetes/pkg/api/v1/pod).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { nameWithSuffix } from "../../api/rules/generated-names.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
 import { condition, isReady } from "../../api/rules/conditions.ts";
 import type { Collection } from "../../client/resources.ts";
@@ -61,7 +62,7 @@ export function podFromTemplate<T extends KubeObject>(
     apiVersion: apiVersion({ group: "", version: "v1" }),
     kind: "Pod",
     metadata: {
-      generateName: `${owner.metadata.name}-`,
+      generateName: nameWithSuffix(owner.metadata.name, "-"),
       namespace: owner.metadata.namespace,
       ...(m?.labels ? { labels: m.labels } : {}),
       ...(m?.annotations ? { annotations: m.annotations } : {}),

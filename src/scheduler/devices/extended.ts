@@ -1,6 +1,7 @@
 // The ResourceClaim that stands for a pod's extended resources, on a node where no device plugin
 // provides them.
 import type * as core from "../../api/gen/core/v1.ts";
+import { nameWithSuffix } from "../../api/rules/generated-names.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
 import { toValue } from "../../api/quantity.ts";
 import {
@@ -152,7 +153,7 @@ export function extendedClaim(
     namespace,
     name: "<extended-resources>",
     uid: `${uid} extended`,
-    generateName: `${name}-extended-resources-`,
+    generateName: nameWithSuffix(name, "-extended-resources-"),
     annotations: { [EXTENDED_RESOURCE_CLAIM_ANNOTATION]: "true" },
     ownerReferences: [{ apiVersion: "v1", kind: "Pod", name, uid, controller: true }],
   };
