@@ -11,7 +11,7 @@ const systems = ["{api,apiserver}", "store", "controllers", "scheduler", "{kubel
 
 const NOT_PRODUCT = /\/(gen|sim|testdata|testing)\/|(\.test|\.cases|\.web|-twin|\/testing)\.ts$/;
 /** A file with such an import drives the machine, which is the subject of the system tests. */
-const MACHINE_IMPORT = /from "(node:(fs|net|worker_threads)|[./]+platform\/(linux\/|process\.ts))/;
+const MACHINE_IMPORT = /from "(node:(fs|net|worker_threads)|[./]+platform\/(linux\/|(ffi|process)\.ts))/;
 
 /** Stryker's mutators that change a decision, as opposed to a text or a table. */
 const mutators = new Set(["ConditionalExpression", "EqualityOperator", "LogicalOperator"]);

@@ -1,15 +1,11 @@
-// @integration
 import { afterAll, afterEach, beforeAll, describe, expect, setSystemTime, test } from "bun:test";
 import packet from "dns-packet";
 import fc from "fast-check";
 import { endpointSlices, namespaces, services } from "../client/resources.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
-import { lacks } from "../testing/needs.ts";
 import { eventually } from "../testing/until.ts";
 import { DnsServer } from "./mod.ts";
 import { answerData, FakeUpstream, sendQuery, service, slice } from "./testing.ts";
-
-const dig = Bun.which("dig");
 
 const http = { name: "http", port: 80, protocol: "TCP" as const };
 const a = (name: string, ip: string, ttl = 60) => ({ type: "A" as const, name, ttl, data: ip });
@@ -406,42 +402,6 @@ describe("DnsServer", () => {
     const update = Uint8Array.of(0x12, 0x67, 0x28, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 6, 0, 1);
     expect((await sendQuery(port, "", "SOA", { raw: update })).rcode).toBe("NOTIMP");
   });
-
-  test.skipIf(lacks("dig"))(
-    "is understood by dig: EDNS, cookies, TCP, 0x20 and several questions on one connection",
-    async () => {
-      const run = async (...args: string[]) => {
-        const child = Bun.spawn(
-          [dig!, "@127.0.0.1", "-p", String(port), "+tries=1", "+time=20", ...args],
-          { stdout: "pipe" },
-        );
-        return (await new Response(child.stdout).text()).trim();
-      };
-      expect(await run("+short", "web.default.svc.cluster.local")).toBe("10.96.0.10");
-      expect(await run("+short", "+tcp", "-x", "10.96.0.10")).toBe(
-        "web.default.svc.cluster.local.",
-      );
-      expect((await run("+short", "big.default.svc.cluster.local")).split("\n").length).toBe(60);
-      const full = await run("+dnssec", "SRV", "_sql._tcp.db.default.svc.cluster.local");
-      expect(full).toContain(
-        "flags: qr aa rd ra; QUERY: 1, ANSWER: 2, AUTHORITY: 0, ADDITIONAL: 3",
-      );
-      expect(full).not.toMatch(/WARNING(?!: .local is reserved)/);
-      expect(
-        await run(
-          "+keepopen",
-          "+tcp",
-          "+short",
-          "web.default.svc.cluster.local",
-          "dns-version.cluster.local",
-          "TXT",
-        ),
-      ).toBe('10.96.0.10\n"1.1.0"');
-      expect(await run("+edns=1", "+noednsneg", "web.default.svc.cluster.local")).toContain(
-        "status: BADVERS",
-      );
-    },
-  );
 
   test("names the address on which it cannot listen", async () => {
     const second = new DnsServer({

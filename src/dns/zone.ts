@@ -173,6 +173,8 @@ export class Zone {
     const labels = name === this.domain ? [] : name.slice(0, -this.domain.length - 1).split(".");
     const service = this.#externalService(labels);
     if (service?.externalName) {
+      // The API allows a label of any length, but a DNS message does not.
+      if (/[^.]{64}/.test(service.externalName)) return { rcode: Rcode.SERVFAIL, authoritative: false, answers: [] };
       const cname: ResourceRecord = {
         name,
         ttl: this.ttl,

@@ -2,7 +2,7 @@
 // exceeds its own limit, or is cut where that makes it invalid.
 import { expect, test } from "bun:test";
 import { basename } from "node:path";
-import { RecordType } from "../dns/wire.ts";
+import { Rcode, RecordType } from "../dns/wire.ts";
 import { Zone } from "../dns/zone.ts";
 import { podLogDirectory } from "../kubelet/pod/config.ts";
 import { Cluster } from "../library/mod.ts";
@@ -43,6 +43,12 @@ test.each([0, 1])("the kubelet gives a pod a valid log directory and hostname (%
   expect(directory.length).toBeLessThanOrEqual(255);
   expect(directory).toEndWith(`_${uid}`);
   expect(podHostname(pod, "cluster.local").hostname).toMatch(/^.{0,62}[a-z]$/);
+});
+
+test.each([[63, Rcode.NOERROR], [253, Rcode.SERVFAIL]])("an ExternalName with a label of %d characters gets the response code %d", (length, rcode) => {
+  const zone = new Zone({ domain: "cluster.local", ttl: 5, pods: "disabled" });
+  zone.setService("default/far", service("far", { type: "ExternalName", externalName: label(length) }), []);
+  expect(zone.lookup("far.default.svc.cluster.local", RecordType.A).rcode).toBe(rcode);
 });
 
 test("DNS has the SRV record of a Service", () => {

@@ -47,7 +47,7 @@ const NANO = 1_000_000_000n;
  */
 type Representation = "whole" | "fractional" | "big";
 
-const MAX_INT64_DIGITS = 18;
+const MAX_INT64 = 2n ** 63n - 1n;
 
 /** @param text a valid quantity */
 function representationOf(text: string): Representation {
@@ -61,7 +61,7 @@ function representationOf(text: string): Representation {
       ? Number(suffix.slice(1))
       : 3 * ["n", "u", "m", "", "k", "M", "G", "T", "P", "E"].indexOf(suffix) - 9;
   const scale = exponent - fraction.length;
-  if (digits > MAX_INT64_DIGITS || scale < -9) return "big";
+  if (BigInt(whole + fraction) > MAX_INT64 || scale < -9) return "big";
   return scale < 0 ? "fractional" : "whole";
 }
 
