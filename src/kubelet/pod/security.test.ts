@@ -71,3 +71,7 @@ test("a debug container joins its target's PID namespace only where containers h
     NamespaceMode.NODE,
   ]);
 });
+
+test("an unknown type of seccomp profile does not run unconfined (kubernetes#141958)", () => {
+  expect(() => security({ seccompProfile: { type: "Newer" as never } })).toThrow('unsupported seccomp profile type "Newer"');
+});

@@ -1,6 +1,7 @@
 // Converts the security contexts of pods and containers to the CRI's.
 
 import { existsSync, readdirSync } from "node:fs";
+import { ConfigError } from "../../pod/config-error.ts";
 import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -44,8 +45,8 @@ const readonlyPaths = ["/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc
 
 const int = (n: number) => ({ value: BigInt(n) });
 
-function seccomp(profile: coreV1.SeccompProfile | undefined, root: string) {
-  switch (profile?.type) {
+function seccomp(profile: coreV1.SeccompProfile, root: string) {
+  switch (profile.type) {
     case "RuntimeDefault":
       return { profileType: SecurityProfile_ProfileType.RuntimeDefault };
     case "Localhost":
@@ -53,8 +54,10 @@ function seccomp(profile: coreV1.SeccompProfile | undefined, root: string) {
         profileType: SecurityProfile_ProfileType.Localhost,
         localhostRef: join(root, profile.localhostProfile ?? ""),
       };
-    default:
+    case "Unconfined":
       return { profileType: SecurityProfile_ProfileType.Unconfined };
+    default:
+      throw new ConfigError(`unsupported seccomp profile type ${JSON.stringify(profile.type)}`);
   }
 }
 
