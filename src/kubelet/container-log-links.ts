@@ -3,11 +3,10 @@
 import { existsSync, lstatSync, mkdirSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
 import { readlink, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { readdirOrEmpty } from "../platform/files.ts";
+import { NAME_MAX, readdirOrEmpty } from "../platform/files.ts";
 import type { Logger } from "../platform/log.ts";
 import type { RuntimeContainer, RuntimePod } from "../pod/runtime-pod.ts";
 import { isWithin, NodePaths } from "./model/node-paths.ts";
-import { NAME_MAX } from "./pod/log-directories.ts";
 
 const SUFFIX = ".log";
 

@@ -1,6 +1,7 @@
 // Objects with the longest valid names work in every component: no name that is derived from them
 // exceeds its own limit, or is cut where that makes it invalid.
 import { expect, test } from "bun:test";
+import { localPathVolumes } from "../provisioner/volume-types.ts";
 import { basename } from "node:path";
 import { Rcode, RecordType } from "../dns/wire.ts";
 import { Zone } from "../dns/zone.ts";
@@ -49,6 +50,11 @@ test.each([[63, Rcode.NOERROR], [253, Rcode.SERVFAIL]])("an ExternalName with a 
   const zone = new Zone({ domain: "cluster.local", ttl: 5, pods: "disabled" });
   zone.setService("default/far", service("far", { type: "ExternalName", externalName: label(length) }), []);
   expect(zone.lookup("far.default.svc.cluster.local", RecordType.A).rcode).toBe(rcode);
+});
+
+test("the provisioner gives a PVC a valid directory", () => {
+  const claim = { namespace: label(), name: subdomain(0) };
+  expect(localPathVolumes.directoryName("pvc-1", claim)).toMatch(/^pvc-1_.{249}$/);
 });
 
 test("DNS has the SRV record of a Service", () => {

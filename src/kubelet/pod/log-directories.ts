@@ -3,9 +3,6 @@ import { join } from "node:path";
 import { readdirOrEmpty } from "../../platform/files.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 
-/** The longest file name, in bytes. */
-export const NAME_MAX = 255;
-
 export async function removeLogs(podLogsDir: string, uids: readonly string[]): Promise<void> {
   const own = new Set(uids);
   const names = (await readdirOrEmpty(podLogsDir)).filter((name) =>
