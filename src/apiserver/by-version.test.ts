@@ -169,7 +169,7 @@ test("numbers in custom resources have to fit their format from 1.36", async () 
   ]);
 });
 
-test("from 1.37 the cost of a rule on metadata.name is that of a valid name, and sets of objects get a warning", async () => {
+test("from 1.37 the cost of a rule on metadata.name is that of a valid name, and sets of objects get a warning (kubernetes#139573)", async () => {
   const rule = "self.metadata.name.matches('^" + "[a-z]".repeat(40) + "$')";
   expect(
     await each(
@@ -205,7 +205,7 @@ test("the baseline Pod Security Standard allows two more sysctls from 1.37, if t
   expect(await codes("v1.36")).toEqual([403, 403, 403]);
 });
 
-test("a binding has to name a valid node from 1.37", async () => {
+test("a binding has to name a valid node from 1.37 (kubernetes#136776)", async () => {
   const codes = await each(async (s) => {
     await s.call("POST", `${CORE}/pods`, pod("bound"));
     const { code, body } = await s.call("POST", `${CORE}/pods/bound/binding`, {
@@ -325,7 +325,7 @@ test("names for admission manifests are reserved, and rules for reviews get a wa
   ]);
 });
 
-test("an object that cannot be decoded can be deleted from 1.37, and no other in that way", async () => {
+test("an object that cannot be decoded can be deleted from 1.37, and no other in that way (kubernetes#137582)", async () => {
   const options = { ignoreStoreReadErrorWithClusterBreakingPotential: true };
   const path = `${CORE}/secrets/lost`;
   await each((_, i) => write(i, "secrets/default/lost", "k8s:enc:aesgcm:v1:gone:data"));

@@ -1,5 +1,8 @@
 // Bugs that Kubernetes has fixed in its API server since the version of the differential tests.
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { once } from "node:events";
+import { connect } from "node:tls";
+import { until } from "../testing/until.ts";
 import { claimSpec, workload } from "../library/testing/workloads.ts";
 import { type ApiResponse, startApiServer, type TestApiServer } from "../testing/api-server.ts";
 
@@ -150,4 +153,65 @@ test("a mutating policy applies to a pod with duplicate variables, in a new name
   const { body } = await post(`${await create("/api/v1/namespaces")}/pods`, { spec: { containers: [{ name: "c", image: "i", env }] } });
   await s.call("DELETE", policy);
   expect(body).toMatchObject({ spec: { hostname: body.metadata.namespace, containers: [{ env }] } });
+});
+
+const PODS = `${CORE}/pods`;
+const plainPod = withResources({});
+
+test.each<[what: string, path: string, created: object, subresource: string, change: object, error: string | undefined]>([
+  ["a large UID in a status (kubernetes#138574)", PODS, plainPod, "/status", { status: { containerStatuses: [{ name: "c", user: { linux: { uid: 2 ** 32 - 1, gid: 0 } } }] } }, undefined],
+  ["a claim's name in a status (kubernetes#137321)", PODS, { spec: { ...plainPod.spec, resourceClaims: [{ name: "a", resourceClaimTemplateName: "a" }] } }, "/status", { status: { resourceClaimStatuses: [{ name: "a", resourceClaimName: "_" }] } }, "[0].resourceClaimName"],
+  ["a changed attachRequired (kubernetes#141597)", "/apis/storage.k8s.io/v1/csidrivers", { spec: {} }, "", { spec: { attachRequired: false } }, "spec.attachRequired"],
+  ["a long attach error (kubernetes#136436)", "/apis/storage.k8s.io/v1/volumeattachments", { spec: { attacher: "a", nodeName: "n", source: { persistentVolumeName: "v" } } }, "/status", { status: { attachError: { message: "x".repeat(2000) } } }, "1024"],
+])("%s is validated", async (_, path, created, subresource, change, error) => {
+  const response = await patch((await create(path, created)) + subresource, change);
+  expect(errorOf(response)).toEqual(error && expect.stringContaining(error));
+});
+
+test("a Binding's labels are validated (kubernetes#143312)", async () => {
+  const pod = await create(PODS, plainPod);
+  const metadata = { name: pod.split("/").at(-1), labels: { "a b": "c" } };
+  const binding = { apiVersion: "v1", kind: "Binding", metadata, target: { name: "n" } };
+  expect(errorOf(await s.call("POST", `${pod}/binding`, binding))).toContain("metadata.labels");
+});
+
+test("too many exit codes are counted in items (kubernetes#137136)", async () => {
+  const exitCodes = { operator: "In", values: Array.from({ length: 256 }, (_, i) => i) };
+  const container = { name: "c", image: "i", restartPolicy: "Never", restartPolicyRules: [{ action: "Restart", exitCodes }] };
+  expect(errorOf(await post(PODS, { spec: { containers: [container] } }))).toContain("255 items");
+});
+
+test("a user with 600 groups can be impersonated (kubernetes#142607)", async () => {
+  const groups = ["system:masters", ...Array.from({ length: 600 }, (_, i) => `g${i}`)];
+  const { hostname, port } = new URL(s.server);
+  const socket = connect({ host: hostname, port: Number(port), ca: s.ca, cert: s.admin.cert, key: s.admin.key });
+  const headers = groups.map((name) => `Impersonate-Group: ${name}\r\n`).join("");
+  socket.write(`GET ${CORE} HTTP/1.1\r\nHost: a\r\nImpersonate-User: u\r\n${headers}\r\n`);
+  const [response] = await once(socket, "data");
+  socket.destroy();
+  expect(String(response)).toStartWith("HTTP/1.1 200");
+});
+
+test("the last line of YAML needs no newline (kubernetes#142527)", async () => {
+  const value = "x".repeat(4096 - "  a: ".length);
+  const response = await fetch(`${s.server}${CORE}/configmaps`, { method: "POST", headers: { "content-type": "application/yaml" }, body: `metadata: {name: yaml}\ndata:\n  a: ${value}`, tls: { ca: s.ca, cert: s.admin.cert, key: s.admin.key } });
+  expect(await response.json()).toMatchObject({ data: { a: value } });
+});
+
+test("a custom resource has map lists with three keys, empty lists, and a status that owns no metadata (kubernetes#140386, #135391, #137689)", async () => {
+  const keys = ["a", "b", "c"];
+  const items = { type: "object", required: keys, properties: Object.fromEntries(keys.map((key) => [key, { type: "integer" }])) };
+  const list = { type: "array", maxItems: 9, items, "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": keys, "x-kubernetes-validations": [{ rule: "self + self == self" }] };
+  const openAPIV3Schema = { type: "object", required: ["list"], properties: { list, status: items } };
+  await s.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
+    metadata: { name: "things.example.com" },
+    spec: { group: "example.com", scope: "Cluster", names: { kind: "Thing", plural: "things" }, versions: [{ name: "v1", served: true, storage: true, subresources: { status: {} }, schema: { openAPIV3Schema } }] },
+  });
+  const apply = (suffix: string, fields: object) => s.call("PATCH", `/apis/example.com/v1/things/t${suffix}`, { apiVersion: "example.com/v1", kind: "Thing", metadata: { name: "t" }, ...fields }, APPLY);
+  const item = { a: 1, b: 2, c: 3 };
+  await until("the CRD is served", async () => (await s.call("GET", "/apis/example.com/v1/things")).code === 200);
+  expect(errorOf(await apply("?fieldManager=a", { list: [item, { ...item, c: 4 }] }))).toBeUndefined();
+  const { body } = await apply("/status?fieldManager=b", { metadata: { name: "t", labels: { a: "b" } }, status: item });
+  expect(JSON.stringify(body.metadata.managedFields)).not.toContain("f:labels");
+  expect((await apply("?fieldManager=a", { list: [] })).body).toMatchObject({ list: [] });
 });

@@ -118,3 +118,19 @@ test("pods that share a claim each get their own devices too (kubernetes#139017,
   expect(items[0]!.status?.reservedFor).toHaveLength(3);
   for (const { status } of await c.pods()) expect(status?.resourceClaimStatuses).toHaveLength(2);
 });
+
+test("an OnDelete StatefulSet's revision becomes current (kubernetes#136833)", async () => {
+  const set = (pod: object) => workload("StatefulSet", "w", { updateStrategy: { type: "OnDelete" } }, pod);
+  await using c = await start([set(unschedulable)]);
+  await c.apply(set({}));
+  await c.cluster.in("v1/Pod", "default").delete("w-0");
+  await c.settle();
+  const { status } = await c.cluster.in("apps/v1/StatefulSet", "default").get("w");
+  expect(status).toMatchObject({ readyReplicas: 1, currentRevision: status!.updateRevision });
+});
+
+test("a new autoscaler is reconciled at once (kubernetes#138294)", async () => {
+  const scaleTargetRef = { apiVersion: "apps/v1", kind: "Deployment", name: "w" };
+  await using c = await start([workload("Deployment", "w"), manifest("autoscaling/v2/HorizontalPodAutoscaler", "w", { scaleTargetRef, minReplicas: 2, maxReplicas: 2 })]);
+  expect(await c.pods()).toHaveLength(2);
+});

@@ -130,7 +130,7 @@ describe("devices", () => {
     );
   });
 
-  test("an extended resource comes from a DeviceClass, and counts once against a quota", async () => {
+  test("an extended resource comes from a DeviceClass, and counts once against a quota (kubernetes#135434)", async () => {
     const gpus = (count: string) => ({ resources: { limits: { "example.com/gpu": count } } });
     await create("v1", "ResourceQuota", "gpus", {
       spec: { hard: { "requests.example.com/gpu": "4" } },

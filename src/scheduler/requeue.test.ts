@@ -245,3 +245,12 @@ test("a resize that moves CPU between containers takes no further room (kubernet
   await c.settle();
   expect((await c.get("p")).spec.nodeName).toBe("n1");
 });
+
+test("a pod that is recreated during its binding is bound (kubernetes#144204)", async () => {
+  await using c = await start(node("n1"));
+  await c.create(pod("p", { requests, spec: await c.pendingVolume("data") }));
+  await c.settle();
+  await c.remove("p");
+  await c.create(pod("p", { requests }));
+  expect(await c.bound("p")).toBe("n1");
+});

@@ -52,7 +52,7 @@ async function isEvicted(
   }
 }
 
-test("a taint evicts the users of an extended resource from 1.37 on", async () => {
+test("a taint evicts the users of an extended resource from 1.37 on (kubernetes#142289)", async () => {
   expect([await isEvicted("1.36"), await isEvicted("1.37")]).toEqual([false, true]);
 });
 
