@@ -27,19 +27,35 @@ function fail(message: string): never {
 
 function runTests(title: string, plan: Plan, files: readonly string[]): Promise<ProcessResult> {
   const flags = ["--bail", `--timeout=${TEST_TIMEOUT}`, "--preload=./scripts/mutation/preload.ts"];
-  return runProcess(title, [...sandbox, process.execPath, "test", ...flags, ...files.map((file) => `./${file}`)], {
-    env: { ...shortLivedProcesses, ...process.env, TMPDIR: "/tmp", KUBUN_HOME: "", [PLAN_VARIABLE]: JSON.stringify(plan) },
-    isVerbose: false,
-    signal: AbortSignal.timeout(PROCESS_TIMEOUT),
-  });
+  return runProcess(
+    title,
+    [...sandbox, process.execPath, "test", ...flags, ...files.map((file) => `./${file}`)],
+    {
+      env: {
+        ...shortLivedProcesses,
+        ...process.env,
+        TMPDIR: "/tmp",
+        KUBUN_HOME: "",
+        [PLAN_VARIABLE]: JSON.stringify(plan),
+      },
+      isVerbose: false,
+      signal: AbortSignal.timeout(PROCESS_TIMEOUT),
+    },
+  );
 }
 
 /** Runs the quick tests without a mutant, and returns the files that reach the place of each. */
 async function trace(mutants: readonly Mutant[]): Promise<string[][]> {
-  const quick = [...testFileGlob.scanSync(root)].sort().filter((file) => file.startsWith("src/") && costOf(file, sourceOf(file)) === "quick");
+  const quick = [...testFileGlob.scanSync(root)]
+    .sort()
+    .filter((file) => file.startsWith("src/") && costOf(file, sourceOf(file)) === "quick");
   const reaching = mutants.map((): string[] => []);
   for (const [directory, files] of Map.groupBy(quick, (file) => file.split("/")[1])) {
-    const { exitCode, log, logFile } = await runTests(`trace ${directory}`, { trace: mutants }, files);
+    const { exitCode, log, logFile } = await runTests(
+      `trace ${directory}`,
+      { trace: mutants },
+      files,
+    );
     if (exitCode !== 0) fail(`The quick tests fail without a mutant: see ${logFile}`);
     for (const [, index, file] of log.matchAll(new RegExp(`^${TRACER} (\\d+) (.+)$`, "gm")))
       reaching[Number(index)]!.push(file!);
@@ -69,11 +85,14 @@ const { values } = parseArgs({
   },
 });
 const count = Number(values.count);
-if (!Number.isInteger(count) || count < 1 || count > MAX_COUNT) fail(`--count must be from 1 to ${MAX_COUNT}, not ${values.count}`);
+if (!Number.isInteger(count) || count < 1 || count > MAX_COUNT)
+  fail(`--count must be from 1 to ${MAX_COUNT}, not ${values.count}`);
 if (!/^\d+$/.test(values.seed)) fail(`--seed must be a whole number, not ${values.seed}`);
 if (!Bun.which("bwrap")) fail("bwrap is not on PATH: install the package bubblewrap");
 
-console.log(`Drawing ${count} mutants with --seed ${values.seed}, and finding the tests that reach them`);
+console.log(
+  `Drawing ${count} mutants with --seed ${values.seed}, and finding the tests that reach them`,
+);
 const mutants = await sample(count, Number(values.seed));
 const reaching = await trace(mutants);
 let noticed = 0;

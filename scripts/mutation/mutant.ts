@@ -22,7 +22,12 @@ export const planted = (source: string, { start, end, replacement }: Mutant): st
 /** Makes the place of each mutant in this file call the tracer. Places can be nested. */
 export function traced(source: string, file: string, mutants: readonly Mutant[]): string {
   const insertions = mutants.flatMap((mutant, index) =>
-    mutant.file === file ? [{ at: mutant.start, text: `(${TRACER}(${index}), ` }, { at: mutant.end, text: ")" }] : [],
+    mutant.file === file
+      ? [
+          { at: mutant.start, text: `(${TRACER}(${index}), ` },
+          { at: mutant.end, text: ")" },
+        ]
+      : [],
   );
   return insertions
     .sort((a, b) => b.at - a.at)

@@ -21,7 +21,10 @@ Bun.plugin({
     const filter = new RegExp(`/(${mutants.map(({ file }) => file).join("|")})$`);
     build.onLoad({ filter }, ({ path }) => {
       const source = readFileSync(path, "utf8");
-      const contents = "plant" in plan ? planted(source, plan.plant) : traced(source, relative(root, path), mutants);
+      const contents =
+        "plant" in plan
+          ? planted(source, plan.plant)
+          : traced(source, relative(root, path), mutants);
       return { contents, loader: "ts" };
     });
   },

@@ -7,11 +7,22 @@ import { root, strykerInstrumenter } from "../../test/e2e/support/tools.ts";
 import type { Mutant } from "./mutant.ts";
 
 /** The nine systems, by their directories in src/. Each gets the same share of a sample. */
-const systems = ["{api,apiserver}", "store", "controllers", "scheduler", "{kubelet,pod}", "proxy", "dns", "flannel", "calico"];
+const systems = [
+  "{api,apiserver}",
+  "store",
+  "controllers",
+  "scheduler",
+  "{kubelet,pod}",
+  "proxy",
+  "dns",
+  "flannel",
+  "calico",
+];
 
 const NOT_PRODUCT = /\/(gen|sim|testdata|testing)\/|(\.test|\.cases|\.web|-twin|\/testing)\.ts$/;
 /** A file with such an import drives the machine, which is the subject of the system tests. */
-const MACHINE_IMPORT = /from "(node:(fs|net|worker_threads)|[./]+platform\/(linux\/|(ffi|process)\.ts))/;
+const MACHINE_IMPORT =
+  /from "(node:(fs|net|worker_threads)|[./]+platform\/(linux\/|(ffi|process)\.ts))/;
 
 /** Stryker's mutators that change a decision, as opposed to a text or a table. */
 const mutators = new Set(["ConditionalExpression", "EqualityOperator", "LogicalOperator"]);
@@ -39,11 +50,18 @@ async function mutantsOf(file: string): Promise<Mutant[]> {
   );
   const lineStarts = [0, ...content.matchAll(/\n/g).map(({ index }) => index + 1)];
   const offsetOf = ({ line, column }: Position): number => lineStarts[line]! + column;
-  return mutants
-    .filter(({ mutatorName }) => mutators.has(mutatorName))
-    .map(({ location, replacement }) => ({ file, start: offsetOf(location.start), end: offsetOf(location.end), replacement }))
-    // Only an expression can be traced.
-    .filter(({ start }) => !/^(case |default:|for \()/.test(content.slice(start)));
+  return (
+    mutants
+      .filter(({ mutatorName }) => mutators.has(mutatorName))
+      .map(({ location, replacement }) => ({
+        file,
+        start: offsetOf(location.start),
+        end: offsetOf(location.end),
+        replacement,
+      }))
+      // Only an expression can be traced.
+      .filter(({ start }) => !/^(case |default:|for \()/.test(content.slice(start)))
+  );
 }
 
 /** Lists a system's files, each once for every condition in it. Parsing them all takes minutes. */

@@ -173,7 +173,8 @@ export const exactMilliValue = (q: Quantity): bigint => divideAwayFromZero(q.nan
 export const milliOfQuantity = (q: Quantity): number => Number(exactMilliValue(q));
 export const toMilli = memo((text) => milliOfQuantity(parseText(text)));
 /** Whether a quantity is a whole number, once it is rounded to thousandths. */
-export const isWholeQuantity = (text: string | number): boolean => exactMilliValue(parseQuantity(text)) % 1000n === 0n;
+export const isWholeQuantity = (text: string | number): boolean =>
+  exactMilliValue(parseQuantity(text)) % 1000n === 0n;
 /** Bytes; the same as toValue. */
 export const toBytes = toValue;
 /** The nearest double. */

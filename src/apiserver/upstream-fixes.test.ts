@@ -2,9 +2,9 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect } from "node:tls";
-import { until } from "../testing/until.ts";
 import { claimSpec, workload } from "../library/testing/workloads.ts";
 import { type ApiResponse, startApiServer, type TestApiServer } from "../testing/api-server.ts";
+import { until } from "../testing/until.ts";
 
 let s: TestApiServer;
 beforeAll(async () => {
@@ -15,10 +15,15 @@ afterAll(() => s[Symbol.asyncDispose]());
 const CORE = "/api/v1/namespaces/default";
 const APPLY = "application/apply-patch+yaml";
 const group = (version: string): string => `/apis/${version}/namespaces/default`;
-const post = (path: string, body: object) => s.call("POST", path, { ...body, metadata: { generateName: "a" } });
-const patch = (path: string, body: object) => s.call("PATCH", path, body, "application/strategic-merge-patch+json");
-const errorOf = ({ code, body }: ApiResponse): string | undefined => (code < 300 ? undefined : body.message);
-const withResources = (resources: object) => ({ spec: { containers: [{ name: "c", image: "i", resources }] } });
+const post = (path: string, body: object) =>
+  s.call("POST", path, { ...body, metadata: { generateName: "a" } });
+const patch = (path: string, body: object) =>
+  s.call("PATCH", path, body, "application/strategic-merge-patch+json");
+const errorOf = ({ code, body }: ApiResponse): string | undefined =>
+  code < 300 ? undefined : body.message;
+const withResources = (resources: object) => ({
+  spec: { containers: [{ name: "c", image: "i", resources }] },
+});
 
 /** Returns the path of the new object. */
 async function create(path: string, body: object = {}): Promise<string> {
@@ -28,26 +33,66 @@ async function create(path: string, body: object = {}): Promise<string> {
 }
 
 const sliceOf = (device: object, nodes: object = { allNodes: true }) => ({
-  spec: { driver: "example.com", pool: { name: "p", resourceSliceCount: 1 }, ...nodes, devices: [{ name: "d", ...device }] },
+  spec: {
+    driver: "example.com",
+    pool: { name: "p", resourceSliceCount: 1 },
+    ...nodes,
+    devices: [{ name: "d", ...device }],
+  },
 });
-const ranged = (validRange: object) => sliceOf({ allowMultipleAllocations: true, capacity: { a: { value: "9", requestPolicy: { default: "1", validRange } } } });
+const ranged = (validRange: object) =>
+  sliceOf({
+    allowMultipleAllocations: true,
+    capacity: { a: { value: "9", requestPolicy: { default: "1", validRange } } },
+  });
 const SLICES = "/apis/resource.k8s.io/v1/resourceslices";
 const term = { matchExpressions: [{ key: "a", operator: "Exists" }] };
 
 test.each<[what: string, path: string, body: object, error: string]>([
   ["a step of zero (kubernetes#139698)", SLICES, ranged({ min: "1", step: "0" }), "step"],
   ["a negative step (kubernetes#140666)", SLICES, ranged({ min: "1", step: "-1" }), "step"],
-  ["an attribute with two slashes (kubernetes#141644)", SLICES, sliceOf({ attributes: { "a/b/c": { int: 1 } } }), "attributes"],
-  ["a device with two node terms (kubernetes#141213)", SLICES, sliceOf({ nodeSelector: { nodeSelectorTerms: [term, term] } }, { perDeviceNodeSelection: true }), "nodeSelectorTerms"],
-  ["a template's image volume without a reference (kubernetes#135989)", `${group("apps/v1")}/deployments`, workload("Deployment", "", {}, { volumes: [{ name: "v", image: {} }] }), "reference"],
-  ["an exponent beyond int32 (kubernetes#141203)", `${CORE}/pods`, withResources({ limits: { cpu: "1e4294967297" } }), "exponent"],
+  [
+    "an attribute with two slashes (kubernetes#141644)",
+    SLICES,
+    sliceOf({ attributes: { "a/b/c": { int: 1 } } }),
+    "attributes",
+  ],
+  [
+    "a device with two node terms (kubernetes#141213)",
+    SLICES,
+    sliceOf(
+      { nodeSelector: { nodeSelectorTerms: [term, term] } },
+      { perDeviceNodeSelection: true },
+    ),
+    "nodeSelectorTerms",
+  ],
+  [
+    "a template's image volume without a reference (kubernetes#135989)",
+    `${group("apps/v1")}/deployments`,
+    workload("Deployment", "", {}, { volumes: [{ name: "v", image: {} }] }),
+    "reference",
+  ],
+  [
+    "an exponent beyond int32 (kubernetes#141203)",
+    `${CORE}/pods`,
+    withResources({ limits: { cpu: "1e4294967297" } }),
+    "exponent",
+  ],
 ])("%s is rejected", async (_, path, body, error) => {
   expect(errorOf(await post(path, body))).toContain(error);
 });
 
 test.each<[what: string, resource: string, body: object]>([
-  ["a huge whole number of devices (kubernetes#141349)", "pods", withResources({ limits: { "example.com/a": "9223372036854775807" } })],
-  ["a huge whole number of bytes (kubernetes#142131)", "pods", withResources({ limits: { memory: "9223372036854775809" } })],
+  [
+    "a huge whole number of devices (kubernetes#141349)",
+    "pods",
+    withResources({ limits: { "example.com/a": "9223372036854775807" } }),
+  ],
+  [
+    "a huge whole number of bytes (kubernetes#142131)",
+    "pods",
+    withResources({ limits: { memory: "9223372036854775809" } }),
+  ],
   ["a headless Service (kubernetes#134054)", "services", { spec: { clusterIP: "None" } }],
 ])("%s is accepted without a warning", async (_, resource, body) => {
   const response = await post(`${CORE}/${resource}`, body);
@@ -62,18 +107,30 @@ test("a quantity beyond the suffixes keeps its magnitude (kubernetes#140459)", a
 test("an Object metric's averageValue survives autoscaling/v1 (kubernetes#137856, #138228)", async () => {
   const scaleTargetRef = { apiVersion: "apps/v1", kind: "Deployment", name: "a" };
   const target = { type: "AverageValue", averageValue: "5" };
-  const metrics = [{ type: "Object", object: { describedObject: scaleTargetRef, metric: { name: "m" }, target } }];
-  const path = await create(`${group("autoscaling/v2")}/horizontalpodautoscalers`, { spec: { scaleTargetRef, maxReplicas: 2, metrics } });
-  expect(errorOf(await patch(path.replace("v2", "v1"), { spec: { maxReplicas: 3 } }))).toBeUndefined();
+  const metrics = [
+    { type: "Object", object: { describedObject: scaleTargetRef, metric: { name: "m" }, target } },
+  ];
+  const path = await create(`${group("autoscaling/v2")}/horizontalpodautoscalers`, {
+    spec: { scaleTargetRef, maxReplicas: 2, metrics },
+  });
+  expect(
+    errorOf(await patch(path.replace("v2", "v1"), { spec: { maxReplicas: 3 } })),
+  ).toBeUndefined();
   const { body } = await s.call("GET", path);
   expect([body.spec.metrics, body.metadata.generation]).toEqual([metrics, 2]);
 });
 
 test("a LimitRange checks only the values that a resize changes (kubernetes#142171)", async () => {
   const namespace = await create("/api/v1/namespaces");
-  const pod = await create(`${namespace}/pods`, withResources({ requests: { cpu: "1" }, limits: { cpu: "4" } }));
-  await create(`${namespace}/limitranges`, { spec: { limits: [{ type: "Container", max: { cpu: "2" } }] } });
-  const resize = async (resources: object) => errorOf(await patch(`${pod}/resize`, withResources(resources)));
+  const pod = await create(
+    `${namespace}/pods`,
+    withResources({ requests: { cpu: "1" }, limits: { cpu: "4" } }),
+  );
+  await create(`${namespace}/limitranges`, {
+    spec: { limits: [{ type: "Container", max: { cpu: "2" } }] },
+  });
+  const resize = async (resources: object) =>
+    errorOf(await patch(`${pod}/resize`, withResources(resources)));
   expect(await resize({ requests: { cpu: "2" } })).toBeUndefined();
   expect(await resize({ requests: { cpu: "3" } })).toContain("but request is 3");
   expect(await resize({ limits: { cpu: "5" } })).toContain("but limit is 5");
@@ -83,14 +140,17 @@ test("a PVC outside a later LimitRange can be updated (kubernetes#142170)", asyn
   const namespace = await create("/api/v1/namespaces");
   const claim = await create(`${namespace}/persistentvolumeclaims`, { spec: claimSpec });
   for (const bound of [{ max: { storage: "1Mi" } }, { min: { storage: "1Ti" } }])
-    await create(`${namespace}/limitranges`, { spec: { limits: [{ type: "PersistentVolumeClaim", ...bound }] } });
+    await create(`${namespace}/limitranges`, {
+      spec: { limits: [{ type: "PersistentVolumeClaim", ...bound }] },
+    });
   expect(errorOf(await patch(claim, { spec: { volumeName: "v" } }))).toBeUndefined();
   expect((await post(`${namespace}/persistentvolumeclaims`, { spec: claimSpec })).code).toBe(403);
 });
 
 test("a PVC's capacity is judged by its sign (kubernetes#141169)", async () => {
   const claim = await create(`${CORE}/persistentvolumeclaims`, { spec: claimSpec });
-  const codeOf = async (storage: string) => (await patch(`${claim}/status`, { status: { capacity: { storage } } })).code;
+  const codeOf = async (storage: string) =>
+    (await patch(`${claim}/status`, { status: { capacity: { storage } } })).code;
   expect([await codeOf("-1e30"), await codeOf("9223372036854775808")]).toEqual([422, 200]);
 });
 
@@ -109,60 +169,143 @@ test("a GET with an invalid resourceVersion is a bad request (kubernetes#142591)
 });
 
 test("an update warns about the new template (kubernetes#142443)", async () => {
-  const path = await create(`${CORE}/replicationcontrollers`, workload("ReplicationController", ""));
-  const { headers } = await patch(path, { spec: { template: withResources({ limits: { memory: "1m" } }) } });
+  const path = await create(
+    `${CORE}/replicationcontrollers`,
+    workload("ReplicationController", ""),
+  );
+  const { headers } = await patch(path, {
+    spec: { template: withResources({ limits: { memory: "1m" } }) },
+  });
   expect(headers.get("warning")).toContain("fractional byte");
 });
 
 test("a suspended Job's nodeSelector can change before it has a condition (kubernetes#139287)", async () => {
   const job = await create(`${group("batch/v1")}/jobs`, workload("Job", "", { suspend: true }));
-  expect(errorOf(await patch(job, { spec: { template: { spec: { nodeSelector: { a: "b" } } } } }))).toBeUndefined();
+  expect(
+    errorOf(await patch(job, { spec: { template: { spec: { nodeSelector: { a: "b" } } } } })),
+  ).toBeUndefined();
 });
 
 test("an object that an update or an apply creates gets new metadata (kubernetes#138908)", async () => {
   const time = "2000-01-01T00:00:00Z";
-  for (const [method, type] of [["PUT", undefined], ["PATCH", APPLY]] as const) {
-    const metadata = { name: method.toLowerCase(), creationTimestamp: time, deletionTimestamp: time };
-    const { code, body } = await s.call(method, `${CORE}/endpoints/${metadata.name}?fieldManager=a`, { apiVersion: "v1", kind: "Endpoints", metadata }, type);
+  for (const [method, type] of [
+    ["PUT", undefined],
+    ["PATCH", APPLY],
+  ] as const) {
+    const metadata = {
+      name: method.toLowerCase(),
+      creationTimestamp: time,
+      deletionTimestamp: time,
+    };
+    const { code, body } = await s.call(
+      method,
+      `${CORE}/endpoints/${metadata.name}?fieldManager=a`,
+      { apiVersion: "v1", kind: "Endpoints", metadata },
+      type,
+    );
     expect(code).toBe(201);
     expect(JSON.stringify(body)).not.toContain(time);
   }
 });
 
 test("a write to a ServiceCIDR ignores its status (kubernetes#137715)", async () => {
-  const path = await create("/apis/networking.k8s.io/v1/servicecidrs", { spec: { cidrs: ["10.9.0.0/24"] } });
-  const { code, body } = await patch(path, { status: { conditions: [{ type: "Mine", status: "True" }] } });
+  const path = await create("/apis/networking.k8s.io/v1/servicecidrs", {
+    spec: { cidrs: ["10.9.0.0/24"] },
+  });
+  const { code, body } = await patch(path, {
+    status: { conditions: [{ type: "Mine", status: "True" }] },
+  });
   expect([code, body.status?.conditions]).toEqual([200, undefined]);
 });
 
 test("a cluster IP of a /64 is within it (kubernetes#134193)", async () => {
-  await using ipv6 = await startApiServer({ serviceCidr: "fd00:1:2:3::/64", advertiseAddress: "2001:db8::1" });
+  await using ipv6 = await startApiServer({
+    serviceCidr: "fd00:1:2:3::/64",
+    advertiseAddress: "2001:db8::1",
+  });
   for (let i = 0; i < 10; i++) {
-    const { body } = await ipv6.call("POST", `${CORE}/services`, { metadata: { name: `s${i}` }, spec: { ports: [{ port: 80 }] } });
+    const { body } = await ipv6.call("POST", `${CORE}/services`, {
+      metadata: { name: `s${i}` },
+      spec: { ports: [{ port: 80 }] },
+    });
     expect(body.spec.clusterIP).toStartWith("fd00:1:2:3:");
   }
 });
 
 test("a mutating policy applies to a pod with duplicate variables, in a new namespace (kubernetes#135560, #135359)", async () => {
   const policies = "/apis/admissionregistration.k8s.io/v1/mutatingadmissionpolic";
-  const resourceRules = [{ apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: ["pods"] }];
+  const resourceRules = [
+    { apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: ["pods"] },
+  ];
   const expression = "Object{spec: Object.spec{hostname: namespaceObject.metadata.name}}";
-  const policy = await create(`${policies}ies`, { spec: { matchConstraints: { resourceRules }, reinvocationPolicy: "Never", mutations: [{ patchType: "ApplyConfiguration", applyConfiguration: { expression } }] } });
+  const policy = await create(`${policies}ies`, {
+    spec: {
+      matchConstraints: { resourceRules },
+      reinvocationPolicy: "Never",
+      mutations: [{ patchType: "ApplyConfiguration", applyConfiguration: { expression } }],
+    },
+  });
   await create(`${policies}ybindings`, { spec: { policyName: policy.split("/").at(-1) } });
-  const env = [{ name: "A", value: "1" }, { name: "A", value: "2" }];
-  const { body } = await post(`${await create("/api/v1/namespaces")}/pods`, { spec: { containers: [{ name: "c", image: "i", env }] } });
+  const env = [
+    { name: "A", value: "1" },
+    { name: "A", value: "2" },
+  ];
+  const { body } = await post(`${await create("/api/v1/namespaces")}/pods`, {
+    spec: { containers: [{ name: "c", image: "i", env }] },
+  });
   await s.call("DELETE", policy);
-  expect(body).toMatchObject({ spec: { hostname: body.metadata.namespace, containers: [{ env }] } });
+  expect(body).toMatchObject({
+    spec: { hostname: body.metadata.namespace, containers: [{ env }] },
+  });
 });
 
 const PODS = `${CORE}/pods`;
 const plainPod = withResources({});
 
-test.each<[what: string, path: string, created: object, subresource: string, change: object, error: string | undefined]>([
-  ["a large UID in a status (kubernetes#138574)", PODS, plainPod, "/status", { status: { containerStatuses: [{ name: "c", user: { linux: { uid: 2 ** 32 - 1, gid: 0 } } }] } }, undefined],
-  ["a claim's name in a status (kubernetes#137321)", PODS, { spec: { ...plainPod.spec, resourceClaims: [{ name: "a", resourceClaimTemplateName: "a" }] } }, "/status", { status: { resourceClaimStatuses: [{ name: "a", resourceClaimName: "_" }] } }, "[0].resourceClaimName"],
-  ["a changed attachRequired (kubernetes#141597)", "/apis/storage.k8s.io/v1/csidrivers", { spec: {} }, "", { spec: { attachRequired: false } }, "spec.attachRequired"],
-  ["a long attach error (kubernetes#136436)", "/apis/storage.k8s.io/v1/volumeattachments", { spec: { attacher: "a", nodeName: "n", source: { persistentVolumeName: "v" } } }, "/status", { status: { attachError: { message: "x".repeat(2000) } } }, "1024"],
+test.each<
+  [
+    what: string,
+    path: string,
+    created: object,
+    subresource: string,
+    change: object,
+    error: string | undefined,
+  ]
+>([
+  [
+    "a large UID in a status (kubernetes#138574)",
+    PODS,
+    plainPod,
+    "/status",
+    {
+      status: { containerStatuses: [{ name: "c", user: { linux: { uid: 2 ** 32 - 1, gid: 0 } } }] },
+    },
+    undefined,
+  ],
+  [
+    "a claim's name in a status (kubernetes#137321)",
+    PODS,
+    { spec: { ...plainPod.spec, resourceClaims: [{ name: "a", resourceClaimTemplateName: "a" }] } },
+    "/status",
+    { status: { resourceClaimStatuses: [{ name: "a", resourceClaimName: "_" }] } },
+    "[0].resourceClaimName",
+  ],
+  [
+    "a changed attachRequired (kubernetes#141597)",
+    "/apis/storage.k8s.io/v1/csidrivers",
+    { spec: {} },
+    "",
+    { spec: { attachRequired: false } },
+    "spec.attachRequired",
+  ],
+  [
+    "a long attach error (kubernetes#136436)",
+    "/apis/storage.k8s.io/v1/volumeattachments",
+    { spec: { attacher: "a", nodeName: "n", source: { persistentVolumeName: "v" } } },
+    "/status",
+    { status: { attachError: { message: "x".repeat(2000) } } },
+    "1024",
+  ],
 ])("%s is validated", async (_, path, created, subresource, change, error) => {
   const response = await patch((await create(path, created)) + subresource, change);
   expect(errorOf(response)).toEqual(error && expect.stringContaining(error));
@@ -177,14 +320,25 @@ test("a Binding's labels are validated (kubernetes#143312)", async () => {
 
 test("too many exit codes are counted in items (kubernetes#137136)", async () => {
   const exitCodes = { operator: "In", values: Array.from({ length: 256 }, (_, i) => i) };
-  const container = { name: "c", image: "i", restartPolicy: "Never", restartPolicyRules: [{ action: "Restart", exitCodes }] };
+  const container = {
+    name: "c",
+    image: "i",
+    restartPolicy: "Never",
+    restartPolicyRules: [{ action: "Restart", exitCodes }],
+  };
   expect(errorOf(await post(PODS, { spec: { containers: [container] } }))).toContain("255 items");
 });
 
 test("a user with 600 groups can be impersonated (kubernetes#142607)", async () => {
   const groups = ["system:masters", ...Array.from({ length: 600 }, (_, i) => `g${i}`)];
   const { hostname, port } = new URL(s.server);
-  const socket = connect({ host: hostname, port: Number(port), ca: s.ca, cert: s.admin.cert, key: s.admin.key });
+  const socket = connect({
+    host: hostname,
+    port: Number(port),
+    ca: s.ca,
+    cert: s.admin.cert,
+    key: s.admin.key,
+  });
   const headers = groups.map((name) => `Impersonate-Group: ${name}\r\n`).join("");
   socket.write(`GET ${CORE} HTTP/1.1\r\nHost: a\r\nImpersonate-User: u\r\n${headers}\r\n`);
   const [response] = await once(socket, "data");
@@ -194,24 +348,71 @@ test("a user with 600 groups can be impersonated (kubernetes#142607)", async () 
 
 test("the last line of YAML needs no newline (kubernetes#142527)", async () => {
   const value = "x".repeat(4096 - "  a: ".length);
-  const response = await fetch(`${s.server}${CORE}/configmaps`, { method: "POST", headers: { "content-type": "application/yaml" }, body: `metadata: {name: yaml}\ndata:\n  a: ${value}`, tls: { ca: s.ca, cert: s.admin.cert, key: s.admin.key } });
+  const response = await fetch(`${s.server}${CORE}/configmaps`, {
+    method: "POST",
+    headers: { "content-type": "application/yaml" },
+    body: `metadata: {name: yaml}\ndata:\n  a: ${value}`,
+    tls: { ca: s.ca, cert: s.admin.cert, key: s.admin.key },
+  });
   expect(await response.json()).toMatchObject({ data: { a: value } });
 });
 
 test("a custom resource has map lists with three keys, empty lists, and a status that owns no metadata (kubernetes#140386, #135391, #137689)", async () => {
   const keys = ["a", "b", "c"];
-  const items = { type: "object", required: keys, properties: Object.fromEntries(keys.map((key) => [key, { type: "integer" }])) };
-  const list = { type: "array", maxItems: 9, items, "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": keys, "x-kubernetes-validations": [{ rule: "self + self == self" }] };
-  const openAPIV3Schema = { type: "object", required: ["list"], properties: { list, status: items } };
+  const items = {
+    type: "object",
+    required: keys,
+    properties: Object.fromEntries(keys.map((key) => [key, { type: "integer" }])),
+  };
+  const list = {
+    type: "array",
+    maxItems: 9,
+    items,
+    "x-kubernetes-list-type": "map",
+    "x-kubernetes-list-map-keys": keys,
+    "x-kubernetes-validations": [{ rule: "self + self == self" }],
+  };
+  const openAPIV3Schema = {
+    type: "object",
+    required: ["list"],
+    properties: { list, status: items },
+  };
   await s.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
     metadata: { name: "things.example.com" },
-    spec: { group: "example.com", scope: "Cluster", names: { kind: "Thing", plural: "things" }, versions: [{ name: "v1", served: true, storage: true, subresources: { status: {} }, schema: { openAPIV3Schema } }] },
+    spec: {
+      group: "example.com",
+      scope: "Cluster",
+      names: { kind: "Thing", plural: "things" },
+      versions: [
+        {
+          name: "v1",
+          served: true,
+          storage: true,
+          subresources: { status: {} },
+          schema: { openAPIV3Schema },
+        },
+      ],
+    },
   });
-  const apply = (suffix: string, fields: object) => s.call("PATCH", `/apis/example.com/v1/things/t${suffix}`, { apiVersion: "example.com/v1", kind: "Thing", metadata: { name: "t" }, ...fields }, APPLY);
+  const apply = (suffix: string, fields: object) =>
+    s.call(
+      "PATCH",
+      `/apis/example.com/v1/things/t${suffix}`,
+      { apiVersion: "example.com/v1", kind: "Thing", metadata: { name: "t" }, ...fields },
+      APPLY,
+    );
   const item = { a: 1, b: 2, c: 3 };
-  await until("the CRD is served", async () => (await s.call("GET", "/apis/example.com/v1/things")).code === 200);
-  expect(errorOf(await apply("?fieldManager=a", { list: [item, { ...item, c: 4 }] }))).toBeUndefined();
-  const { body } = await apply("/status?fieldManager=b", { metadata: { name: "t", labels: { a: "b" } }, status: item });
+  await until(
+    "the CRD is served",
+    async () => (await s.call("GET", "/apis/example.com/v1/things")).code === 200,
+  );
+  expect(
+    errorOf(await apply("?fieldManager=a", { list: [item, { ...item, c: 4 }] })),
+  ).toBeUndefined();
+  const { body } = await apply("/status?fieldManager=b", {
+    metadata: { name: "t", labels: { a: "b" } },
+    status: item,
+  });
   expect(JSON.stringify(body.metadata.managedFields)).not.toContain("f:labels");
   expect((await apply("?fieldManager=a", { list: [] })).body).toMatchObject({ list: [] });
 });

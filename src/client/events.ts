@@ -3,10 +3,10 @@
 // (client-go/tools/events). For a repeated event, both increment the count of the existing Event
 // instead of creating a new Event.
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { nameWithSuffix } from "../api/rules/generated-names.ts";
 import type * as eventsV1 from "../api/gen/events/v1.ts";
 import type { GroupVersionKind, KubeObject } from "../api/object.ts";
 import { apiVersion } from "../api/object.ts";
+import { nameWithSuffix } from "../api/rules/generated-names.ts";
 import { microTimestamp, timestamp } from "../api/rules/time.ts";
 import { isNamespaceTerminating, isNotFound, StatusError } from "../api/status.ts";
 import { FailureLog } from "../platform/failure-log.ts";
@@ -183,7 +183,10 @@ abstract class Writer {
 let sequence = 0n;
 
 function eventName({ name }: coreV1.ObjectReference, now: number): string {
-  return nameWithSuffix(name, `.${(BigInt(now) * 1_000_000n + (sequence++ % 1_000_000n)).toString(16)}`);
+  return nameWithSuffix(
+    name,
+    `.${(BigInt(now) * 1_000_000n + (sequence++ % 1_000_000n)).toString(16)}`,
+  );
 }
 
 function writeQueueIndex(id: string): number {

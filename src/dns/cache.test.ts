@@ -5,10 +5,19 @@ import { Rcode } from "./wire.ts";
 
 const name = "a.test";
 const config = defaultCacheConfig(30);
-const address = (ttl: number): packet.Packet => ({ answers: [{ type: "A", name, ttl, data: "192.0.2.1" }] });
-const soa = (ttl: number, minimum: number): packet.Answer[] => [{ type: "SOA", name, ttl, data: { mname: name, rname: name, minimum } }];
+const address = (ttl: number): packet.Packet => ({
+  answers: [{ type: "A", name, ttl, data: "192.0.2.1" }],
+});
+const soa = (ttl: number, minimum: number): packet.Answer[] => [
+  { type: "SOA", name, ttl, data: { mname: name, rname: name, minimum } },
+];
 const put = (cache: AnswerCache, response: packet.Packet, now = 0) =>
-  cache.put("key", name, packet.encode({ type: "response", questions: [{ type: "A", name }], ...response }), now);
+  cache.put(
+    "key",
+    name,
+    packet.encode({ type: "response", questions: [{ type: "A", name }], ...response }),
+    now,
+  );
 
 test.each<[what: string, seconds: number, packet.Packet]>([
   ["an answer", 10, address(10)],
@@ -16,8 +25,16 @@ test.each<[what: string, seconds: number, packet.Packet]>([
   ["an answer with a TTL of 0", 0, address(0)],
   ["a truncated answer", 0, { ...address(10), flags: packet.TRUNCATED_RESPONSE }],
   ["NODATA", 7, { authorities: soa(20, 7) }],
-  ["NXDOMAIN after an answer", 7, { ...address(10), flags: Rcode.NXDOMAIN, authorities: soa(20, 7) }],
-  ["NXDOMAIN without an SOA as its authority", 0, { flags: Rcode.NXDOMAIN, authorities: address(9).answers, additionals: soa(9, 9) }],
+  [
+    "NXDOMAIN after an answer",
+    7,
+    { ...address(10), flags: Rcode.NXDOMAIN, authorities: soa(20, 7) },
+  ],
+  [
+    "NXDOMAIN without an SOA as its authority",
+    0,
+    { flags: Rcode.NXDOMAIN, authorities: address(9).answers, additionals: soa(9, 9) },
+  ],
   ["SERVFAIL", 5, { flags: Rcode.SERVFAIL }],
 ])("%s is cached for %d s", (_, seconds, response) => {
   const cache = new AnswerCache(config);
@@ -45,7 +62,10 @@ test.each([
   [[8000, 8500], [8500]],
   [[8000, 9000], []],
 ])("hits at %j ms prefetch at %j", (hits, expected) => {
-  const cache = new AnswerCache({ ...config, prefetch: { minHits: 2, window: 1000, remainingFraction: 0.2 } });
+  const cache = new AnswerCache({
+    ...config,
+    prefetch: { minHits: 2, window: 1000, remainingFraction: 0.2 },
+  });
   const entry = put(cache, address(10));
   expect<number[]>(hits.filter((now) => cache.shouldPrefetch(entry, now))).toEqual([...expected]);
 });

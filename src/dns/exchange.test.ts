@@ -19,7 +19,11 @@ test.each<[what: string, change: (response: Uint8Array) => Uint8Array]>([
     },
   });
   using _closed = { [Symbol.dispose]: () => upstream.close() };
-  const question = { section: encodeQuestion("a.test", RecordType.A), dnssecOk: false, checkingDisabled: false };
+  const question = {
+    section: encodeQuestion("a.test", RecordType.A),
+    dnssecOk: false,
+    checkingDisabled: false,
+  };
   const response = await exchange({ host: "127.0.0.1", port: upstream.port }, question, 100_000);
   expect(response[3]).toBe(Rcode.NOERROR);
 });

@@ -174,7 +174,8 @@ export class Zone {
     const service = this.#externalService(labels);
     if (service?.externalName) {
       // The API allows a label of any length, but a DNS message does not.
-      if (/[^.]{64}/.test(service.externalName)) return { rcode: Rcode.SERVFAIL, authoritative: false, answers: [] };
+      if (/[^.]{64}/.test(service.externalName))
+        return { rcode: Rcode.SERVFAIL, authoritative: false, answers: [] };
       const cname: ResourceRecord = {
         name,
         ttl: this.ttl,

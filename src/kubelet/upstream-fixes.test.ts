@@ -9,7 +9,12 @@ import { ProbeManager } from "./probes/manager.ts";
 
 test("only a host-network pod inherits a link-local DNS server (kubernetes#140880)", () => {
   const host = parseResolvConf("nameserver fe80::1%3\nnameserver 192.0.2.1");
-  const servers = (hostNetwork: boolean) => podDns(makePod({ dnsPolicy: "Default", hostNetwork }), { clusterDns: [], clusterDomain: "", host }).servers;
+  const servers = (hostNetwork: boolean) =>
+    podDns(makePod({ dnsPolicy: "Default", hostNetwork }), {
+      clusterDns: [],
+      clusterDomain: "",
+      host,
+    }).servers;
   expect(servers(false)).toEqual(["192.0.2.1"]);
   expect(servers(true)).toEqual(host.servers);
 });
@@ -32,8 +37,30 @@ async function probe(id: string, isTerminating: boolean) {
     warn() {},
   });
   const running = (name: string) => ({ exec: { command: [name] } });
-  const pod = makePod({ containers: [{ name: "a", image: "i", startupProbe: running("startup"), readinessProbe: running("readiness"), livenessProbe: running("liveness") }] });
-  pod.status = { containerStatuses: [{ name: "a", ready: true, started: true, restartCount: 0, image: "", imageID: "", containerID: "cri://old" }] };
+  const pod = makePod({
+    containers: [
+      {
+        name: "a",
+        image: "i",
+        startupProbe: running("startup"),
+        readinessProbe: running("readiness"),
+        livenessProbe: running("liveness"),
+      },
+    ],
+  });
+  pod.status = {
+    containerStatuses: [
+      {
+        name: "a",
+        ready: true,
+        started: true,
+        restartCount: 0,
+        image: "",
+        imageID: "",
+        containerID: "cri://old",
+      },
+    ],
+  };
   manager.sync(pod, runtimePod([sandbox()], [container("a", { id })]), isTerminating);
   clock.advance(1000);
   await nextTurn();

@@ -6,7 +6,12 @@ import { Cluster } from "./mod.ts";
 import { claimSpec, manifest, podSpec, workload } from "./testing/workloads.ts";
 
 async function start(manifests: object[], kubernetesVersion: KubernetesVersion = "1.38") {
-  const cluster = await Cluster.start({ nodes: 2, simulated: true, strict: true, kubernetesVersion });
+  const cluster = await Cluster.start({
+    nodes: 2,
+    simulated: true,
+    strict: true,
+    kubernetesVersion,
+  });
   const settle = () => cluster.clock.advance(3000);
   const apply = (...objects: object[]) => cluster.apply(objects).then(settle);
   await apply(...manifests);
@@ -16,27 +21,50 @@ async function start(manifests: object[], kubernetesVersion: KubernetesVersion =
 
 const unschedulable = { nodeSelector: { never: "scheduled" } };
 
-test.each([["1.37", 2], ["1.38", 1]] as const)("in %s, an empty spread selector lets %d pods onto a node (kubernetes#141340)", async (version, count) => {
-  const constraint = { maxSkew: 1, topologyKey: "kubernetes.io/hostname", whenUnsatisfiable: "DoNotSchedule", labelSelector: {}, nodeAffinityPolicy: "Ignore" };
-  const pod = { topologySpreadConstraints: [constraint], nodeSelector: { "kubernetes.io/hostname": "simulated-0" } };
-  await using c = await start([workload("ReplicaSet", "w", { replicas: 2 }, pod)], version);
-  expect((await c.pods()).filter(({ spec }) => spec.nodeName)).toHaveLength(count);
-});
+test.each([
+  ["1.37", 2],
+  ["1.38", 1],
+] as const)(
+  "in %s, an empty spread selector lets %d pods onto a node (kubernetes#141340)",
+  async (version, count) => {
+    const constraint = {
+      maxSkew: 1,
+      topologyKey: "kubernetes.io/hostname",
+      whenUnsatisfiable: "DoNotSchedule",
+      labelSelector: {},
+      nodeAffinityPolicy: "Ignore",
+    };
+    const pod = {
+      topologySpreadConstraints: [constraint],
+      nodeSelector: { "kubernetes.io/hostname": "simulated-0" },
+    };
+    await using c = await start([workload("ReplicaSet", "w", { replicas: 2 }, pod)], version);
+    expect((await c.pods()).filter(({ spec }) => spec.nodeName)).toHaveLength(count);
+  },
+);
 
 test("a Job resumes after it was started and suspended (kubernetes#134769)", async () => {
   const job = (suspend: boolean) => workload("Job", "w", { suspend }, unschedulable);
   await using c = await start([job(false)]);
   await c.apply(job(true));
   await c.apply(job(false));
-  expect((await c.cluster.in("batch/v1/Job", "default").get("w")).status).toMatchObject({ active: 1, conditions: [{ type: "Suspended", status: "False" }] });
+  expect((await c.cluster.in("batch/v1/Job", "default").get("w")).status).toMatchObject({
+    active: 1,
+    conditions: [{ type: "Suspended", status: "False" }],
+  });
 });
 
 test("a Job counts its active pods during a backoff (kubernetes#139457)", async () => {
   await using c = await start([workload("Job", "w", { parallelism: 2 }, unschedulable)]);
   const [pod] = await c.pods();
-  await c.cluster.in("v1/Pod", "default").updateStatus({ ...pod!, status: { ...pod!.status, phase: "Failed" } });
+  await c.cluster
+    .in("v1/Pod", "default")
+    .updateStatus({ ...pod!, status: { ...pod!.status, phase: "Failed" } });
   await c.settle();
-  expect((await c.cluster.in("batch/v1/Job", "default").get("w")).status).toMatchObject({ active: 1, failed: 1 });
+  expect((await c.cluster.in("batch/v1/Job", "default").get("w")).status).toMatchObject({
+    active: 1,
+    failed: 1,
+  });
 });
 
 test("a Job that is recreated at once gets its pod (kubernetes#142247)", async () => {
@@ -48,7 +76,8 @@ test("a Job that is recreated at once gets its pod (kubernetes#142247)", async (
 });
 
 test("a Parallel StatefulSet scales down while a quota refuses its pods (kubernetes#141057)", async () => {
-  const set = (replicas: number) => workload("StatefulSet", "w", { replicas, podManagementPolicy: "Parallel" });
+  const set = (replicas: number) =>
+    workload("StatefulSet", "w", { replicas, podManagementPolicy: "Parallel" });
   await using c = await start([set(3)]);
   await c.apply(manifest("v1/ResourceQuota", "q", { hard: { pods: "0" } }));
   await c.cluster.in("v1/Pod", "default").delete("w-0");
@@ -57,18 +86,34 @@ test("a Parallel StatefulSet scales down while a quota refuses its pods (kuberne
 });
 
 test("a Parallel StatefulSet replaces broken pods, and counts them on time (kubernetes#137666, #137904, #135428)", async () => {
-  const set = (pod: object) => workload("StatefulSet", "w", { replicas: 2, minReadySeconds: 1, podManagementPolicy: "Parallel" }, pod);
+  const set = (pod: object) =>
+    workload(
+      "StatefulSet",
+      "w",
+      { replicas: 2, minReadySeconds: 1, podManagementPolicy: "Parallel" },
+      pod,
+    );
   await using c = await start([set(unschedulable)]);
   await c.apply(set({}));
   await c.settle();
-  expect((await c.cluster.in("apps/v1/StatefulSet", "default").get("w")).status?.availableReplicas).toBe(2);
+  expect(
+    (await c.cluster.in("apps/v1/StatefulSet", "default").get("w")).status?.availableReplicas,
+  ).toBe(2);
 });
 
 test("a headless Service without ports keeps its slice, and gets one when recreated (kubernetes#136502, #141593)", async () => {
-  const service = manifest("v1/Service", "w", { clusterIP: "None", selector: { app: "replicaset" } });
+  const service = manifest("v1/Service", "w", {
+    clusterIP: "None",
+    selector: { app: "replicaset" },
+  });
   await using c = await start([workload("ReplicaSet", "w"), service]);
   const services = c.cluster.in("v1/Service", "default");
-  const slices = async () => (await c.cluster.in("discovery.k8s.io/v1/EndpointSlice", "default").list({ labelSelector: "kubernetes.io/service-name=w" })).items;
+  const slices = async () =>
+    (
+      await c.cluster
+        .in("discovery.k8s.io/v1/EndpointSlice", "default")
+        .list({ labelSelector: "kubernetes.io/service-name=w" })
+    ).items;
   const before = await slices();
   await services.patch("w", { metadata: { annotations: { a: "b" } } });
   await c.settle();
@@ -78,8 +123,19 @@ test("a headless Service without ports keeps its slice, and gets one when recrea
   expect(await slices()).toMatchObject([{ endpoints: before[0]!.endpoints }]);
 });
 
-const volume = (storage: string) => manifest("v1/PersistentVolume", "v", { accessModes: ["ReadWriteOnce"], capacity: { storage }, csi: { driver: "example.com", volumeHandle: "v" } });
-const claim = (storage: string) => manifest("v1/PersistentVolumeClaim", "c", { ...claimSpec, resources: { requests: { storage } }, storageClassName: "", volumeName: "v" });
+const volume = (storage: string) =>
+  manifest("v1/PersistentVolume", "v", {
+    accessModes: ["ReadWriteOnce"],
+    capacity: { storage },
+    csi: { driver: "example.com", volumeHandle: "v" },
+  });
+const claim = (storage: string) =>
+  manifest("v1/PersistentVolumeClaim", "c", {
+    ...claimSpec,
+    resources: { requests: { storage } },
+    storageClassName: "",
+    volumeName: "v",
+  });
 
 test("an attachment is deleted when its driver stops needing it (kubernetes#129664)", async () => {
   const volumes = [{ name: "a", persistentVolumeClaim: { claimName: "c" } }];
@@ -95,15 +151,26 @@ test("an attachment is deleted when its driver stops needing it (kubernetes#1296
 
 test("a PVC is not bound to a smaller PV beyond int64 (kubernetes#141618, #140833)", async () => {
   await using c = await start([volume("18446744073709551616"), claim("18446744073709551617")]);
-  expect((await c.cluster.in("v1/PersistentVolumeClaim", "default").get("c")).status).toEqual({ phase: "Pending" });
+  expect((await c.cluster.in("v1/PersistentVolumeClaim", "default").get("c")).status).toEqual({
+    phase: "Pending",
+  });
 });
 
 test("pods that share a claim each get their own devices too (kubernetes#139017, #136269, #138408, #141276)", async () => {
   const spec = { devices: { requests: [{ name: "r", exactly: { deviceClassName: "any" } }] } };
-  const resourceClaims = [{ name: "shared", resourceClaimName: "shared" }, { name: "a", resourceClaimTemplateName: "own" }, { name: "b", resourceClaimTemplateName: "own" }];
+  const resourceClaims = [
+    { name: "shared", resourceClaimName: "shared" },
+    { name: "a", resourceClaimTemplateName: "own" },
+    { name: "b", resourceClaimTemplateName: "own" },
+  ];
   await using c = await start([
     manifest("resource.k8s.io/v1/DeviceClass", "any", {}),
-    manifest("resource.k8s.io/v1/ResourceSlice", "s", { driver: "example.com", allNodes: true, pool: { name: "p", generation: 1, resourceSliceCount: 1 }, devices: [..."abcdefghi"].map((name) => ({ name })) }),
+    manifest("resource.k8s.io/v1/ResourceSlice", "s", {
+      driver: "example.com",
+      allNodes: true,
+      pool: { name: "p", generation: 1, resourceSliceCount: 1 },
+      devices: [..."abcdefghi"].map((name) => ({ name })),
+    }),
     manifest("resource.k8s.io/v1/ResourceClaim", "shared", spec),
     manifest("resource.k8s.io/v1/ResourceClaimTemplate", "own", { spec }),
     workload("Deployment", "w", { replicas: 3 }, { resourceClaims }),
@@ -120,7 +187,8 @@ test("pods that share a claim each get their own devices too (kubernetes#139017,
 });
 
 test("an OnDelete StatefulSet's revision becomes current (kubernetes#136833)", async () => {
-  const set = (pod: object) => workload("StatefulSet", "w", { updateStrategy: { type: "OnDelete" } }, pod);
+  const set = (pod: object) =>
+    workload("StatefulSet", "w", { updateStrategy: { type: "OnDelete" } }, pod);
   await using c = await start([set(unschedulable)]);
   await c.apply(set({}));
   await c.cluster.in("v1/Pod", "default").delete("w-0");
@@ -131,6 +199,13 @@ test("an OnDelete StatefulSet's revision becomes current (kubernetes#136833)", a
 
 test("a new autoscaler is reconciled at once (kubernetes#138294)", async () => {
   const scaleTargetRef = { apiVersion: "apps/v1", kind: "Deployment", name: "w" };
-  await using c = await start([workload("Deployment", "w"), manifest("autoscaling/v2/HorizontalPodAutoscaler", "w", { scaleTargetRef, minReplicas: 2, maxReplicas: 2 })]);
+  await using c = await start([
+    workload("Deployment", "w"),
+    manifest("autoscaling/v2/HorizontalPodAutoscaler", "w", {
+      scaleTargetRef,
+      minReplicas: 2,
+      maxReplicas: 2,
+    }),
+  ]);
   expect(await c.pods()).toHaveLength(2);
 });

@@ -46,9 +46,28 @@ const cases: [
   expected: string,
   verdicts?: Partial<ProbeResults>,
 ][] = [
-  ["init containers run in a new sandbox although an old container is known (kubernetes#138514)", inits, runtimePod([sandbox({ id: "s1", attempt: 1, createdAt: 5000 }), sandbox({ ready: false })], [exited("a", 137)]), "init i1"],
-  ["a container restarts while a sidecar's startup probe has no result (kubernetes#137146)", { initContainers: [{ ...sidecar.initContainers![0]!, startupProbe: { exec: {} } }] }, runtimePod(up, [exited("a", 1), container("side")]), "start a", { started: () => false }],
-  ["a pod that never restarts goes on once its sidecar has restarted (kubernetes#133072)", { ...sidecar, restartPolicy: "Never" }, runtimePod(up, [container("side", { id: "side-1", restartCount: 1 }), exited("side", 137)]), "init i2"],
+  [
+    "init containers run in a new sandbox although an old container is known (kubernetes#138514)",
+    inits,
+    runtimePod(
+      [sandbox({ id: "s1", attempt: 1, createdAt: 5000 }), sandbox({ ready: false })],
+      [exited("a", 137)],
+    ),
+    "init i1",
+  ],
+  [
+    "a container restarts while a sidecar's startup probe has no result (kubernetes#137146)",
+    { initContainers: [{ ...sidecar.initContainers![0]!, startupProbe: { exec: {} } }] },
+    runtimePod(up, [exited("a", 1), container("side")]),
+    "start a",
+    { started: () => false },
+  ],
+  [
+    "a pod that never restarts goes on once its sidecar has restarted (kubernetes#133072)",
+    { ...sidecar, restartPolicy: "Never" },
+    runtimePod(up, [container("side", { id: "side-1", restartCount: 1 }), exited("side", 137)]),
+    "init i2",
+  ],
   [
     "a new pod gets its sandbox and containers",
     two,

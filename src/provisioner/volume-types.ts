@@ -1,7 +1,7 @@
 // The two kinds of directory that the provisioner can hand out.
 import type * as core from "../api/gen/core/v1.ts";
-import { NAME_MAX } from "../platform/files.ts";
 import { LOCAL_PROVISIONER, localPathOf } from "../api/rules/local-volumes.ts";
+import { NAME_MAX } from "../platform/files.ts";
 
 export interface VolumeType {
   /** The `provisioner` of its StorageClasses. */
@@ -41,7 +41,8 @@ export const localPathVolumes: VolumeType = {
   ownsRoot: false,
   // The original reads only these, which move the directory.
   rejectsParameter: (name) => name === "nodePath" || name === "pathPattern",
-  directoryName: (volume, claim) => `${volume}_${claim?.namespace}_${claim?.name}`.slice(0, NAME_MAX),
+  directoryName: (volume, claim) =>
+    `${volume}_${claim?.namespace}_${claim?.name}`.slice(0, NAME_MAX),
   source: (path) => ({ hostPath: { path, type: "DirectoryOrCreate" } }),
   pathOf: ({ spec }) => spec.hostPath?.path,
 };

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { Maglev } from "../network/maglev/maglev.ts";
+import { isStale, udpFrontends } from "./conntrack.ts";
 import { FamilyTable } from "./family-table.ts";
 import { service, slice } from "./testing.ts";
-import { isStale, udpFrontends } from "./conntrack.ts";
 
 test("a conntrack entry is stale if its endpoint was removed, or if the Service had no endpoint when it was created", () => {
   const now = {
@@ -44,12 +44,30 @@ test.each([
   ["is deleted (kubernetes#141371)", true, undefined, [backend]],
   ["loses its last endpoint (kubernetes#139629)", true, dns, []],
   ["gains an endpoint", false, dns, [backend, { ip: "10.244.0.8" }]],
-  ["has a finished pod with the same IP (kubernetes#135593)", false, dns, [backend, { ...backend, ready: false }]],
+  [
+    "has a finished pod with the same IP (kubernetes#135593)",
+    false,
+    dns,
+    [backend, { ...backend, ready: false }],
+  ],
 ])("when a UDP Service %s, its flow is stale: %p", (_, expected, next, backends) => {
-  const table = new FamilyTable("IPv4", { name: "t", podCidrs: [], maglev: new Maglev(), loadBalancing: "auto" });
+  const table = new FamilyTable("IPv4", {
+    name: "t",
+    podCidrs: [],
+    maglev: new Maglev(),
+    loadBalancing: "auto",
+  });
   table.set("dns", dns, [slice("dns", [backend], ports)], { node: "n1" });
   table.takeUdpChanges();
   table.set("dns", next, [slice("dns", [...backends], ports)], { node: "n1" });
-  const flow = { protocol: "udp", source: "10.244.0.5", sourcePort: 1, destination: "10.96.0.10", destinationPort: 53, backend: backend.ip, backendPort: 53 } as const;
+  const flow = {
+    protocol: "udp",
+    source: "10.244.0.5",
+    sourcePort: 1,
+    destination: "10.96.0.10",
+    destinationPort: 53,
+    backend: backend.ip,
+    backendPort: 53,
+  } as const;
   expect(isStale(flow, udpFrontends(table.takeUdpChanges()), () => false)).toBe(expected);
 });

@@ -392,7 +392,11 @@ export class KubeProxy implements Component, ProxyStatus {
         this.#healthChecks.set(key, service, healthCheckOf(service, slices, this.#localNode.node));
       } catch (error) {
         // A retry would fail alike, and keep the other Services from being synced.
-        this.#warn(key, "FailedToSyncService", `Failed to update the Service's rules: ${(error as Error).message}`);
+        this.#warn(
+          key,
+          "FailedToSyncService",
+          `Failed to update the Service's rules: ${(error as Error).message}`,
+        );
       }
     }
     this.#dirty.clear();

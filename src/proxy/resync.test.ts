@@ -67,7 +67,8 @@ afterEach(async () => {
 });
 
 const hold = (what: "list" | "apply" | "success") => writeFileSync(join(dir, `hold-${what}`), "");
-const release = (what: "list" | "apply" | "success") => rmSync(join(dir, `hold-${what}`), { force: true });
+const release = (what: "list" | "apply" | "success") =>
+  rmSync(join(dir, `hold-${what}`), { force: true });
 const table = () => readFileSync(join(dir, "table"), "utf8");
 const log = () => readFileSync(join(dir, "log"), "utf8").trim().split("\n");
 const metric = (name: string) =>
@@ -189,7 +190,11 @@ test("a failed sync is retried without a further change", async () => {
 });
 
 test("a Service whose rules cannot be built does not stop the others", async () => {
-  const spec = { clusterIP: "10.96.0.9", ports: [{ port: 80 }], loadBalancerSourceRanges: ["none"] };
+  const spec = {
+    clusterIP: "10.96.0.9",
+    ports: [{ port: 80 }],
+    loadBalancerSourceRanges: ["none"],
+  };
   const status = { loadBalancer: { ingress: [{ ip: "192.0.2.7" }] } };
   await api.create({ ...services, ...inDefault }, { ...service("bad", spec), status });
   await make("a", "10.96.0.1");

@@ -19,7 +19,8 @@ const maglev = new Maglev();
 function follow({ chains, elements }: NftFragment, key: string, client: Client): string[] {
   const isNodePort = key === NODE_PORT;
   const applies = (rule: string): boolean =>
-    !rule.includes("@affinity") && !rule.includes("jump") &&
+    !rule.includes("@affinity") &&
+    !rule.includes("jump") &&
     (client === "pod" || !rule.includes("@pod-networks")) &&
     (client === "node" || !rule.includes("type local"));
   const run = (rule = ""): string[] =>
@@ -29,7 +30,10 @@ function follow({ chains, elements }: NftFragment, key: string, client: Client):
       // A shared chain picks one of as many slots as its name says.
       const map = isNodePort ? "nodeport-endpoints" : "endpoints";
       const length = Number(target.split("-").at(-1));
-      return Array.from({ length }, (_, slot) => elements!.get(`${map} ${key} . ${slot}`)!.split(" ")[0]!);
+      return Array.from(
+        { length },
+        (_, slot) => elements!.get(`${map} ${key} . ${slot}`)!.split(" ")[0]!,
+      );
     });
   const reached = run(elements!.get(`${isNodePort ? "service-nodeports" : "service-ips"} ${key}`));
   if (reached.length > 0) return [...new Set(reached)].sort();
@@ -38,44 +42,87 @@ function follow({ chains, elements }: NftFragment, key: string, client: Client):
 
 function usable(backends: readonly Backend[]): string[] {
   const ready = backends.filter((b) => b.ready);
-  return (ready.length > 0 ? ready : backends.filter((b) => b.serving && b.terminating)).map((b) => b.ip);
+  return (ready.length > 0 ? ready : backends.filter((b) => b.serving && b.terminating)).map(
+    (b) => b.ip,
+  );
 }
 
 const policy = fc.constantFrom("Cluster", "Local");
 const cases = fc.record({
-  spec: fc.record({ internalTrafficPolicy: policy, externalTrafficPolicy: policy, sessionAffinity: fc.constantFrom("None", "ClientIP") }),
+  spec: fc.record({
+    internalTrafficPolicy: policy,
+    externalTrafficPolicy: policy,
+    sessionAffinity: fc.constantFrom("None", "ClientIP"),
+  }),
   hasNodePort: fc.boolean(),
   hasExternalIP: fc.boolean(),
   chainPerService: fc.boolean(),
   canHash: fc.boolean(),
-  states: fc.array(fc.record({ node: fc.constantFrom("n1", "n2"), ready: fc.boolean(), serving: fc.boolean(), terminating: fc.boolean() }), { maxLength: 4 }),
+  states: fc.array(
+    fc.record({
+      node: fc.constantFrom("n1", "n2"),
+      ready: fc.boolean(),
+      serving: fc.boolean(),
+      terminating: fc.boolean(),
+    }),
+    { maxLength: 4 },
+  ),
 });
 
 test("each client reaches exactly the endpoints that the traffic policies allow", () => {
-  const property = fc.property(cases, ({ spec, hasNodePort, hasExternalIP, chainPerService, canHash, states }) => {
-    const backends = states.map((state, i) => ({ ...state, ip: `10.244.0.${i}` }));
-    const web = service("web", { ...spec, clusterIP: "10.96.0.1", externalIPs: hasExternalIP ? ["192.0.2.1"] : [], ports: [{ port: 80, ...(hasNodePort && { nodePort: 30080 }) }] });
-    const ports = servicePorts(web, [slice("web", backends, [{ port: 8080 }])], { node: "n1" }, "IPv4");
-    const rules = serviceFragment(ports, { family: "IPv4", hasPodCidrs: true, chainPerService, missingExpressions: canHash ? [] : ["jhash"], maglev });
-    const expected = (trafficPolicy: string): string[] => {
-      const allowed = usable(backends.filter(({ node }) => trafficPolicy === "Cluster" || node === "n1"));
-      if (allowed.length > 0) return allowed;
-      return [usable(backends).length > 0 ? "drop" : "goto reject-chain"];
-    };
-    for (const client of ["pod", "node", "outside"] as const) {
-      const external = expected(client === "outside" ? spec.externalTrafficPolicy : "Cluster");
-      const reached = [CLUSTER_IP, EXTERNAL_IP, NODE_PORT].map((key) => follow(rules, key, client));
-      expect(reached).toEqual([expected(spec.internalTrafficPolicy), hasExternalIP ? external : ["pass"], hasNodePort ? external : ["pass"]]);
-      for (const ip of reached.flat().filter((end) => end.startsWith("10.")))
-        expect(rules.elements!.has(`hairpins ${ip} . ${ip}`)).toBe(true);
-    }
-    // The kernel refuses a jump to a missing chain, and every further chain slows each sync.
-    const text = [...rules.elements!.values(), ...rules.chains!.values()].flat().join(" ");
-    expect(new Set(text.match(/(?<=goto )[^ ,]+\/[^ ,]*/g))).toEqual(new Set(rules.chains!.keys()));
-    expect(new Set(text.match(/(?<=saddr @)affinity\S+/g))).toEqual(new Set(rules.sets!.keys()));
-    expect(text).not.toMatch(/ : ,|undefined|\{ +\}/);
-    expect([...rules.elements!.keys()].filter((key) => / tcp \. 0\b/.test(key))).toEqual([]);
-    if (!canHash) expect(text).not.toContain("jhash");
-  });
+  const property = fc.property(
+    cases,
+    ({ spec, hasNodePort, hasExternalIP, chainPerService, canHash, states }) => {
+      const backends = states.map((state, i) => ({ ...state, ip: `10.244.0.${i}` }));
+      const web = service("web", {
+        ...spec,
+        clusterIP: "10.96.0.1",
+        externalIPs: hasExternalIP ? ["192.0.2.1"] : [],
+        ports: [{ port: 80, ...(hasNodePort && { nodePort: 30080 }) }],
+      });
+      const ports = servicePorts(
+        web,
+        [slice("web", backends, [{ port: 8080 }])],
+        { node: "n1" },
+        "IPv4",
+      );
+      const rules = serviceFragment(ports, {
+        family: "IPv4",
+        hasPodCidrs: true,
+        chainPerService,
+        missingExpressions: canHash ? [] : ["jhash"],
+        maglev,
+      });
+      const expected = (trafficPolicy: string): string[] => {
+        const allowed = usable(
+          backends.filter(({ node }) => trafficPolicy === "Cluster" || node === "n1"),
+        );
+        if (allowed.length > 0) return allowed;
+        return [usable(backends).length > 0 ? "drop" : "goto reject-chain"];
+      };
+      for (const client of ["pod", "node", "outside"] as const) {
+        const external = expected(client === "outside" ? spec.externalTrafficPolicy : "Cluster");
+        const reached = [CLUSTER_IP, EXTERNAL_IP, NODE_PORT].map((key) =>
+          follow(rules, key, client),
+        );
+        expect(reached).toEqual([
+          expected(spec.internalTrafficPolicy),
+          hasExternalIP ? external : ["pass"],
+          hasNodePort ? external : ["pass"],
+        ]);
+        for (const ip of reached.flat().filter((end) => end.startsWith("10.")))
+          expect(rules.elements!.has(`hairpins ${ip} . ${ip}`)).toBe(true);
+      }
+      // The kernel refuses a jump to a missing chain, and every further chain slows each sync.
+      const text = [...rules.elements!.values(), ...rules.chains!.values()].flat().join(" ");
+      expect(new Set(text.match(/(?<=goto )[^ ,]+\/[^ ,]*/g))).toEqual(
+        new Set(rules.chains!.keys()),
+      );
+      expect(new Set(text.match(/(?<=saddr @)affinity\S+/g))).toEqual(new Set(rules.sets!.keys()));
+      expect(text).not.toMatch(/ : ,|undefined|\{ +\}/);
+      expect([...rules.elements!.keys()].filter((key) => / tcp \. 0\b/.test(key))).toEqual([]);
+      if (!canHash) expect(text).not.toContain("jhash");
+    },
+  );
   fc.assert(property, { numRuns: rounds(300) });
 });

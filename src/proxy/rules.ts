@@ -111,7 +111,8 @@ function addPort(
   const localChain = `local-${id}`;
   const externalChain = `external-${id}`;
   // nftables names cannot contain colons. The hash in front keeps a truncated name unique.
-  const nameOf = (e: Endpoint) => `${name}__${e.ip.replaceAll(":", ".")}/${e.port}`.slice(0, MAX_ENDPOINT_NAME);
+  const nameOf = (e: Endpoint) =>
+    `${name}__${e.ip.replaceAll(":", ".")}/${e.port}`.slice(0, MAX_ENDPOINT_NAME);
   const endpointChain = (e: Endpoint) =>
     `endpoint-${hashOf(`${name}__${e.ip}/${e.port}`)}-${nameOf(e)}`;
   // A set's timeout cannot be changed, so the timeout is part of its name.

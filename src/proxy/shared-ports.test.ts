@@ -10,17 +10,26 @@ test("a Service does without a port that another cluster holds, until that is re
   const warnings: string[] = [];
   const claim = (_: string, claims: readonly PortClaim[]) => {
     claimed = claims;
-    return new Map(claims.filter((c) => isHeld && c.address !== "192.0.2.2").map((c) => [c, "other"]));
+    return new Map(
+      claims.filter((c) => isHeld && c.address !== "192.0.2.2").map((c) => [c, "other"]),
+    );
   };
   const shared = new SharedPorts({ claim }, (key) => warnings.push(key));
-  const web = service("web", { clusterIP: "10.96.0.1", externalIPs: ["192.0.2.1", "192.0.2.2"], ports: [{ port: 80, nodePort: 30080 }] });
+  const web = service("web", {
+    clusterIP: "10.96.0.1",
+    externalIPs: ["192.0.2.1", "192.0.2.2"],
+    ports: [{ port: 80, nodePort: 30080 }],
+  });
   const port = servicePorts(web, [], { node: "n1" }, "IPv4")[0]!;
   shared.set("web", web);
   shared.set("headless", service("headless", { ...web.spec, clusterIP: "None" }));
   shared.syncClaims();
   shared.syncClaims();
   expect(warnings).toEqual(["web", "web"]);
-  expect(shared.withoutConflicts("web", port)).toMatchObject({ nodePort: 0, externalIPs: ["192.0.2.2"] });
+  expect(shared.withoutConflicts("web", port)).toMatchObject({
+    nodePort: 0,
+    externalIPs: ["192.0.2.2"],
+  });
   isHeld = false;
   expect(shared.syncClaims()).toEqual(["web"]);
   expect(shared.withoutConflicts("web", port)).toEqual(port);

@@ -143,7 +143,8 @@ export class EventHandlers {
     if (cache.isAssumed(key) && !queue.get(key)) return;
     const info = podInfo(pod, cache.columns, devices.profileFor(pod, profile));
     // While a pod is being bound, its update matters only if the binding fails.
-    const freed = !cache.isAssumed(key) && nominator.syncFromPodStatus(before?.status?.nominatedNodeName, info);
+    const freed =
+      !cache.isAssumed(key) && nominator.syncFromPodStatus(before?.status?.nominatedNodeName, info);
     queue.update(info, clock.elapsed());
     if (freed) emitClusterEvent({ resource: "pod", change: "removed", pod: before ?? pod });
     wake();

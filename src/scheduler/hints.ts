@@ -127,7 +127,9 @@ function interPodAffinityHint(pod: coreV1.Pod, event: ClusterEvent): boolean {
   return (
     event.change === "labels" &&
     (matchesAffinity(event.pod) !== matchesAffinity(event.before) ||
-      requiredAntiAffinity.some((t) => termMayMatch(t, event.before) && !termMayMatch(t, event.pod)))
+      requiredAntiAffinity.some(
+        (t) => termMayMatch(t, event.before) && !termMayMatch(t, event.pod),
+      ))
   );
 }
 
@@ -163,7 +165,10 @@ const queueingHints: Record<Plugin, QueueingHint> = {
     event.resource === "volume" ||
     (event.resource === "claim" && usesClaim(pod, event.claim)) ||
     // A pod whose binding failed has released the PVs that it reserved.
-    (event.resource === "pod" && event.change === "removed" && !event.pod.spec.nodeName && pvcNamesOf(event.pod).size > 0),
+    (event.resource === "pod" &&
+      event.change === "removed" &&
+      !event.pod.spec.nodeName &&
+      pvcNamesOf(event.pod).size > 0),
   NodeVolumeLimits: (pod, event) =>
     onNode(["added"], anyNode)(pod, event) ||
     event.resource === "volume" ||
@@ -200,7 +205,11 @@ export function isPodWorthRequeuing(
 ): boolean {
   // Ignore the events that this pod's own reservation causes. Otherwise the pod would retry
   // in a loop and starve other pods.
-  if (event.resource === "pod" && (event.change === "added" || event.change === "removed") && podKey(event.pod) === key)
+  if (
+    event.resource === "pod" &&
+    (event.change === "added" || event.change === "removed") &&
+    podKey(event.pod) === key
+  )
     return false;
   // Only a change on the pod's own node can make room for a resize.
   if (pod.spec.nodeName && isOnOtherNode(event, pod.spec.nodeName)) return false;

@@ -18,7 +18,9 @@ export class Nominator {
   add(info: PodInfo, node: string): boolean {
     const before = this.#pods.get(info.key);
     this.#pods.set(info.key, { info, node });
-    return before !== undefined && (before.node !== node || !haveSameLabels(before.info.pod, info.pod));
+    return (
+      before !== undefined && (before.node !== node || !haveSameLabels(before.info.pod, info.pod))
+    );
   }
 
   /**

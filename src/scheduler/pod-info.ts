@@ -1,6 +1,7 @@
 // The scheduling data of a pod, computed once per pod update.
-import type * as coreV1 from "../api/gen/core/v1.ts";
+
 import { deepEqual } from "../api/equal.ts";
+import type * as coreV1 from "../api/gen/core/v1.ts";
 import { type HostPort, hostPorts } from "../api/rules/host-ports.ts";
 import { pvcNamesOf } from "../api/rules/pod-references.ts";
 import { effectiveRequests } from "../api/rules/resources.ts";

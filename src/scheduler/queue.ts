@@ -190,7 +190,10 @@ export class SchedulingQueue {
     queued.lastAttemptErrored = queued.isAttemptOutdated;
     queued.backoffUntil = now + this.#backoffOf(queued);
     const missed = this.#inFlightEvents.slice(queued.firstInFlightEvent - this.#firstEvent);
-    if (queued.isAttemptOutdated || missed.some((event) => isPodWorthRequeuing(queued.info, plugins, event)))
+    if (
+      queued.isAttemptOutdated ||
+      missed.some((event) => isPodWorthRequeuing(queued.info, plugins, event))
+    )
       this.#move(queued, "backoff", now, ATTEMPT_FAILURE);
     else this.#move(queued, "unschedulable", now, ATTEMPT_FAILURE);
   }

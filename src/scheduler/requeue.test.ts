@@ -1,9 +1,14 @@
 // The queue retries an unschedulable pod only after an event that may help it. So after any changes
 // and failed writes, its periodic retry of all such pods must have nothing left to do.
 import { expect, test } from "bun:test";
-import { podDisruptionBudgets } from "../client/resources.ts";
 import type * as core from "../api/gen/core/v1.ts";
-import { nodes, persistentVolumeClaims, pods, storageClasses } from "../client/resources.ts";
+import {
+  nodes,
+  persistentVolumeClaims,
+  podDisruptionBudgets,
+  pods,
+  storageClasses,
+} from "../client/resources.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
 import { nextTurn } from "../platform/time/timers.ts";
 import { rounds, seed, seeded } from "../testing/seed.ts";
@@ -54,13 +59,18 @@ function refuse(): never {
   throw new Error("admission webhook denied the request");
 }
 
-function randomChanges(c: Awaited<ReturnType<typeof start>>, random: () => number): () => Promise<unknown> {
+function randomChanges(
+  c: Awaited<ReturnType<typeof start>>,
+  random: () => number,
+): () => Promise<unknown> {
   const pick = <T>(list: readonly T[]): T => list[Math.floor(random() * list.length)]!;
   const term = () => ({
     topologyKey: pick(["zone", "kubernetes.io/hostname"]),
     labelSelector: { matchLabels: { app: pick(apps) } },
   });
-  const required = (...terms: core.PodAffinityTerm[]) => ({ requiredDuringSchedulingIgnoredDuringExecution: terms });
+  const required = (...terms: core.PodAffinityTerm[]) => ({
+    requiredDuringSchedulingIgnoredDuringExecution: terms,
+  });
   const constraints = (): Partial<core.PodSpec>[] => [
     {},
     { nodeSelector: { zone: "x" } },
@@ -99,39 +109,56 @@ function randomChanges(c: Awaited<ReturnType<typeof start>>, random: () => numbe
   const patch = (name: string, body: object, subresource?: string) =>
     c.api.patch({ ...target(name), subresource }, "merge", body);
   const finishDeletions = async () => {
-    for (const { metadata } of c.api.all(pods)) if (metadata.deletionTimestamp) await c.remove(metadata.name!);
+    for (const { metadata } of c.api.all(pods))
+      if (metadata.deletionTimestamp) await c.remove(metadata.name!);
   };
   const changes = [
-    createPod, createPod, createPod, createPod, changeNode, changeNode, finishDeletions,
+    createPod,
+    createPod,
+    createPod,
+    createPod,
+    changeNode,
+    changeNode,
+    finishDeletions,
     onPod(c.remove),
     onPod((name) => c.api.delete(target(name))),
     onPod((name) => patch(name, { metadata: { labels: { app: pick(apps) } } })),
     onPod((name) => patch(name, { spec: { tolerations: [{ operator: "Exists" }] } })),
     onPod((name, { spec }) => spec.nodeName || patch(name, { spec: { nodeName: "n1" } })),
-    onPod((name, { spec }) => spec.nodeName && patch(name, { status: { phase: "Failed" } }, "status")),
+    onPod(
+      (name, { spec }) => spec.nodeName && patch(name, { status: { phase: "Failed" } }, "status"),
+    ),
   ];
   return () => pick(changes)();
 }
 
 const seeds = Array.from({ length: rounds(25) }, (_, i) => seed + i);
 
-test.each(seeds)("retrying all unschedulable pods binds and preempts none (seed %d)", async (from) => {
-  const random = seeded(from);
-  await using c = await start(node("n1", { labels: { zone: "x" } }));
-  const change = randomChanges(c, random);
-  const placements = () =>
-    c.api.all<core.Pod>(pods).map(({ metadata, spec }) => `${metadata.name} on ${spec.nodeName}${metadata.deletionTimestamp ? ", terminating" : ""}`);
-  for (let step = 0; step < 30; step++) {
-    await change();
-    if (random() < 0.3) c.api.beforeWrite = () => random() < 0.5 && refuse();
-    await c.settle();
-    c.api.beforeWrite = undefined;
-    await c.settle();
-    const before = placements();
-    await c.settle(RETRY_PERIOD);
-    expect(placements()).toEqual(before);
-  }
-});
+test.each(seeds)(
+  "retrying all unschedulable pods binds and preempts none (seed %d)",
+  async (from) => {
+    const random = seeded(from);
+    await using c = await start(node("n1", { labels: { zone: "x" } }));
+    const change = randomChanges(c, random);
+    const placements = () =>
+      c.api
+        .all<core.Pod>(pods)
+        .map(
+          ({ metadata, spec }) =>
+            `${metadata.name} on ${spec.nodeName}${metadata.deletionTimestamp ? ", terminating" : ""}`,
+        );
+    for (let step = 0; step < 30; step++) {
+      await change();
+      if (random() < 0.3) c.api.beforeWrite = () => random() < 0.5 && refuse();
+      await c.settle();
+      c.api.beforeWrite = undefined;
+      await c.settle();
+      const before = placements();
+      await c.settle(RETRY_PERIOD);
+      expect(placements()).toEqual(before);
+    }
+  },
+);
 
 const requests = { cpu: "3" };
 
@@ -159,7 +186,8 @@ test("a preemption is repeated after the victim's deletion failed (kubernetes#13
 
 test("a preemptor waits for a slow victim, and takes no other (kubernetes#134294, #134730, #134245)", async () => {
   await using c = await start(node("n1"), node("n2"));
-  for (const nodeName of ["n1", "n2"]) await c.create(pod(nodeName, { requests, spec: { nodeName } }));
+  for (const nodeName of ["n1", "n2"])
+    await c.create(pod(nodeName, { requests, spec: { nodeName } }));
   await c.create(pod("urgent", { requests, spec: { priority: 1 } }));
   await c.settle();
   await c.settle(RETRY_PERIOD);
@@ -177,12 +205,18 @@ test("a slow report of a failure does not arrive after the binding (kubernetes#1
   await c.settle();
   slow.resolve();
   await c.settle();
-  expect(c.api.writes.at(-1)).toMatchObject({ verb: "update", object: { spec: { nodeName: "n1" } } });
+  expect(c.api.writes.at(-1)).toMatchObject({
+    verb: "update",
+    object: { spec: { nodeName: "n1" } },
+  });
 });
 
 const avoiding = (...terms: [app: string, topologyKey: string][]): core.Affinity => ({
   podAntiAffinity: {
-    requiredDuringSchedulingIgnoredDuringExecution: terms.map(([app, topologyKey]) => ({ topologyKey, labelSelector: { matchLabels: { app } } })),
+    requiredDuringSchedulingIgnoredDuringExecution: terms.map(([app, topologyKey]) => ({
+      topologyKey,
+      labelSelector: { matchLabels: { app } },
+    })),
   },
 });
 
@@ -220,15 +254,23 @@ test("a pod is retried when another's nomination moves away (kubernetes#135392)"
   await c.create({ ...pod("urgent", { requests, spec }), status: { nominatedNodeName: "n1" } });
   await c.create(pod("p", { requests }));
   await c.refused("p");
-  await c.api.patch({ ...target("urgent"), subresource: "status" }, "merge", { status: { nominatedNodeName: "n2" } });
+  await c.api.patch({ ...target("urgent"), subresource: "status" }, "merge", {
+    status: { nominatedNodeName: "n2" },
+  });
   await c.settle();
   expect((await c.get("p")).spec.nodeName).toBe("n1");
 });
 
 test("preemption honors a budget with an empty selector (kubernetes#141785)", async () => {
   await using c = await start(node("n1"), node("n2"));
-  await c.api.create({ ...podDisruptionBudgets, namespace: "kept" }, { metadata: { name: "all" }, spec: { selector: {} } });
-  await c.api.create({ ...pods, namespace: "kept" }, pod("low", { requests, spec: { nodeName: "n1" } }));
+  await c.api.create(
+    { ...podDisruptionBudgets, namespace: "kept" },
+    { metadata: { name: "all" }, spec: { selector: {} } },
+  );
+  await c.api.create(
+    { ...pods, namespace: "kept" },
+    pod("low", { requests, spec: { nodeName: "n1" } }),
+  );
   await c.create(pod("higher", { requests, spec: { nodeName: "n2", priority: 1 } }));
   await c.create(pod("urgent", { requests, spec: { priority: 2 } }));
   await c.settle();
@@ -237,9 +279,12 @@ test("preemption honors a budget with an empty selector (kubernetes#141785)", as
 
 test("a resize that moves CPU between containers takes no further room (kubernetes#140047)", async () => {
   await using c = await start(node("n1"));
-  const sized = (...cpus: string[]) => cpus.map((cpu, i) => ({ name: `c${i}`, resources: { requests: { cpu } } }));
+  const sized = (...cpus: string[]) =>
+    cpus.map((cpu, i) => ({ name: `c${i}`, resources: { requests: { cpu } } }));
   await c.create(pod("resized", { spec: { nodeName: "n1", containers: sized("2", "1") } }));
-  await c.api.patch({ ...target("resized"), subresource: "status" }, "merge", { status: { containerStatuses: sized("2", "1") } });
+  await c.api.patch({ ...target("resized"), subresource: "status" }, "merge", {
+    status: { containerStatuses: sized("2", "1") },
+  });
   await c.api.patch(target("resized"), "merge", { spec: { containers: sized("1", "2") } });
   await c.create(pod("p", { requests: { cpu: "1" } }));
   await c.settle();

@@ -190,7 +190,9 @@ export class ResultHandler {
     // Nominated pods of lower priority may no longer fit.
     for (const other of this.#options.nominator.lowerPriorityNominatedPods(info, name)) {
       this.#options.nominator.remove(other.key);
-      this.trackWrite(this.#options.podWrites.clearNomination(other).then(() => this.#retry(other)));
+      this.trackWrite(
+        this.#options.podWrites.clearNomination(other).then(() => this.#retry(other)),
+      );
       this.#options.emitClusterEvent({ resource: "pod", change: "removed", pod: other.pod });
     }
   }
@@ -223,7 +225,8 @@ export class ResultHandler {
       const nodeObject = this.#options.cache.node(node)?.node;
       const mayWait = binder.mayWait(info, nodeObject);
       // An assumed pod already counts for the affinity and the spreading of others.
-      if (mayWait) this.#options.emitClusterEvent({ resource: "pod", change: "added", pod: info.pod });
+      if (mayWait)
+        this.#options.emitClusterEvent({ resource: "pod", change: "added", pod: info.pod });
       // Not awaited: `prepare` must reserve the pod's volumes before the next pod is placed.
       const nominating =
         info.profile.gates.enabled("NominatedNodeNameForExpectation") &&

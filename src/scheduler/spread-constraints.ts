@@ -66,7 +66,11 @@ function constraint(
 }
 
 /** The pod's own constraints. Without `emptySelectsAll`, an empty selector counts no pod. */
-export const spreadConstraints = (pod: coreV1.Pod, when: WhenUnsatisfiable, emptySelectsAll = true): SpreadConstraint[] =>
+export const spreadConstraints = (
+  pod: coreV1.Pod,
+  when: WhenUnsatisfiable,
+  emptySelectsAll = true,
+): SpreadConstraint[] =>
   (pod.spec.topologySpreadConstraints ?? [])
     .filter((c) => c.whenUnsatisfiable === when)
     .map((c) => {
@@ -133,7 +137,6 @@ export function spreadMatcher(namespace: string, selector: metaV1.LabelSelector 
     key: JSON.stringify(["spread", namespace, selector]),
     namespace,
     selector,
-    matches: ({ metadata }: coreV1.Pod) =>
-      !metadata.deletionTimestamp && selects(metadata.labels),
+    matches: ({ metadata }: coreV1.Pod) => !metadata.deletionTimestamp && selects(metadata.labels),
   };
 }

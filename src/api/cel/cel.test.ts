@@ -226,14 +226,31 @@ test("a stored expression keeps the functions that only kubun had", () => {
 });
 
 test.each([
-  ["a map list differs from one with duplicates (kubernetes#140293)", "self.hosts != [self.hosts[0], self.hosts[0]] && (self.hosts + self.hosts).size() == 2"],
-  ["adding to a quantity does not change it (kubernetes#140556)", "[quantity('1e30')].all(q, q.add(q) != q && q == quantity('1e30'))"],
-  ["a zero with a large exponent is a number (kubernetes#141937)", "quantity('0e400').asApproximateFloat() == 0.0"],
-  ["a quantity of 19 digits is an integer (kubernetes#141938)", "quantity('9223372036854775807').isInteger()"],
+  [
+    "a map list differs from one with duplicates (kubernetes#140293)",
+    "self.hosts != [self.hosts[0], self.hosts[0]] && (self.hosts + self.hosts).size() == 2",
+  ],
+  [
+    "adding to a quantity does not change it (kubernetes#140556)",
+    "[quantity('1e30')].all(q, q.add(q) != q && q == quantity('1e30'))",
+  ],
+  [
+    "a zero with a large exponent is a number (kubernetes#141937)",
+    "quantity('0e400').asApproximateFloat() == 0.0",
+  ],
+  [
+    "a quantity of 19 digits is an integer (kubernetes#141938)",
+    "quantity('9223372036854775807').isInteger()",
+  ],
 ])("%s", (_, rule) => {
   expect(evaluate(rule).value).toBe(true);
 });
 
-test.each(["getScheme", "getHost", "getHostname", "getPort", "getEscapedPath"])("the cost of a URL's %s is bounded by the URL's length (kubernetes#141984)", (part) => {
-  expect(evaluate(`url('https://a/' + self.name).${part}().matches('^a')`).most).toBeLessThan(100);
-});
+test.each(["getScheme", "getHost", "getHostname", "getPort", "getEscapedPath"])(
+  "the cost of a URL's %s is bounded by the URL's length (kubernetes#141984)",
+  (part) => {
+    expect(evaluate(`url('https://a/' + self.name).${part}().matches('^a')`).most).toBeLessThan(
+      100,
+    );
+  },
+);

@@ -43,7 +43,11 @@ export const limitRanger: AdmissionPluginFactory = (source) => {
         const violations =
           kind.kind === "Pod"
             ? podViolations(object as core.Pod, old as core.Pod | undefined, limits)
-            : claimViolations(object as core.PersistentVolumeClaim, old as core.PersistentVolumeClaim | undefined, limits);
+            : claimViolations(
+                object as core.PersistentVolumeClaim,
+                old as core.PersistentVolumeClaim | undefined,
+                limits,
+              );
         const messages = [...new Set(violations)];
         if (messages.length === 0) continue;
         const why = aggregateMessages(messages);
@@ -116,7 +120,11 @@ function usagesOf({ spec }: core.Pod, type: string): Usage[] {
   return [{ requests, limits: withPodLevel(containerLimits(spec), spec.resources?.limits) }];
 }
 
-function* podViolations(pod: core.Pod, old: core.Pod | undefined, limits: readonly core.LimitRangeItem[]): Violations {
+function* podViolations(
+  pod: core.Pod,
+  old: core.Pod | undefined,
+  limits: readonly core.LimitRangeItem[],
+): Violations {
   for (const item of limits) {
     const before = old && usagesOf(old, item.type);
     for (const [i, usage] of usagesOf(pod, item.type).entries())
@@ -143,7 +151,10 @@ function* claimViolations(
   old: core.PersistentVolumeClaim | undefined,
   limits: readonly core.LimitRangeItem[],
 ): Violations {
-  const usageOf = ({ spec }: core.PersistentVolumeClaim): Usage => ({ requests: quantities(spec?.resources?.requests), limits: new Map() });
+  const usageOf = ({ spec }: core.PersistentVolumeClaim): Usage => ({
+    requests: quantities(spec?.resources?.requests),
+    limits: new Map(),
+  });
   const change = changeOf(usageOf(claim), old && usageOf(old));
   for (const { type, min, max } of limits) {
     if (type !== "PersistentVolumeClaim") continue;
@@ -159,10 +170,7 @@ function* claimViolations(
   }
 }
 
-function* limitViolations(
-  item: core.LimitRangeItem,
-  change: Change,
-): Violations {
+function* limitViolations(item: core.LimitRangeItem, change: Change): Violations {
   const { requests, limits, setsRequest, setsLimit } = change;
   const { type, max, maxLimitRequestRatio } = item;
   yield* minViolations(item, change);

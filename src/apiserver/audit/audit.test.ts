@@ -258,10 +258,18 @@ test("policies and Pod Security add audit annotations", async () => {
 
 test("the failures of all policies with the action Audit are logged (kubernetes#140001)", async () => {
   const group = "/apis/admissionregistration.k8s.io/v1";
-  const resourceRules = [{ apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: ["limitranges"] }];
+  const resourceRules = [
+    { apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: ["limitranges"] },
+  ];
   for (const name of ["first", "second"]) {
-    await s.call("POST", `${group}/validatingadmissionpolicies`, { metadata: { name }, spec: { matchConstraints: { resourceRules }, validations: [{ expression: "false" }] } });
-    await s.call("POST", `${group}/validatingadmissionpolicybindings`, { metadata: { name }, spec: { policyName: name, validationActions: ["Audit"] } });
+    await s.call("POST", `${group}/validatingadmissionpolicies`, {
+      metadata: { name },
+      spec: { matchConstraints: { resourceRules }, validations: [{ expression: "false" }] },
+    });
+    await s.call("POST", `${group}/validatingadmissionpolicybindings`, {
+      metadata: { name },
+      spec: { policyName: name, validationActions: ["Audit"] },
+    });
   }
   const uri = "/api/v1/namespaces/team/limitranges";
   await s.call("POST", uri, { metadata: { name: "a" }, spec: { limits: [] } });
@@ -271,6 +279,11 @@ test("the failures of all policies with the action Audit are logged (kubernetes#
 
 test("a malformed patch is logged (kubernetes#139419)", async () => {
   const uri = "/api/v1/namespaces/team/serviceaccounts/default?fieldManager=malformed";
-  await fetch(s.server + uri, { method: "PATCH", headers: { "content-type": "application/merge-patch+json" }, body: "{", tls: { ca: s.ca, cert: s.admin.cert, key: s.admin.key } });
+  await fetch(s.server + uri, {
+    method: "PATCH",
+    headers: { "content-type": "application/merge-patch+json" },
+    body: "{",
+    tls: { ca: s.ca, cert: s.admin.cert, key: s.admin.key },
+  });
   expect(of(uri)).toMatchObject([{ responseStatus: { code: 400 } }]);
 });

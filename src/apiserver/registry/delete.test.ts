@@ -116,7 +116,8 @@ test("a dry run deletes nothing, and a deletion that waits raises the generation
   ]) {
     const created = await s.call("POST", path, pod);
     const own = `${path}/${pod.metadata.name}`;
-    for (const target of [own, path]) expect((await s.call("DELETE", `${target}?dryRun=All`)).code).toBe(200);
+    for (const target of [own, path])
+      expect((await s.call("DELETE", `${target}?dryRun=All`)).code).toBe(200);
     expect((await s.call("GET", own)).body).toEqual(created.body);
     expect((await s.call("DELETE", own)).body.metadata.generation).toBe(2);
   }

@@ -2,11 +2,11 @@
 // (k8s.io/kubernetes/pkg/controller/history).
 
 import { withEarlierNulls } from "../../api/codec/earlier-nulls.ts";
-import { nameWithSuffix } from "../../api/rules/generated-names.ts";
 import { deepEqual } from "../../api/equal.ts";
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { nameWithSuffix } from "../../api/rules/generated-names.ts";
 import { messageSchema } from "../../api/schema.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
 import { type Collection, controllerRevisions } from "../../client/resources.ts";

@@ -1,8 +1,8 @@
 // Pod helpers for controllers (k8s.io/kubernetes/pkg/api/v1/pod).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { nameWithSuffix } from "../../api/rules/generated-names.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
 import { condition, isReady } from "../../api/rules/conditions.ts";
+import { nameWithSuffix } from "../../api/rules/generated-names.ts";
 import type { Collection } from "../../client/resources.ts";
 import { controllerReference } from "./controller-ref-manager.ts";
 

@@ -1,6 +1,10 @@
 import { expect, test } from "bun:test";
 import { makePod } from "../../pod/testing.ts";
-import { perPodMetricReplicas, requestsOf, resourceUtilizationRatio } from "./replica-calculator.ts";
+import {
+  perPodMetricReplicas,
+  requestsOf,
+  resourceUtilizationRatio,
+} from "./replica-calculator.ts";
 
 const tolerances = { down: 0.1, up: 0.1 };
 

@@ -42,7 +42,9 @@ export function newClaim(
   const generateName = `${podName}-${name}-`;
   // Truncate both names in proportion, so that each stays recognizable. No hyphen may follow a dot.
   const truncate = (text: string) =>
-    text.slice(0, Math.floor((text.length * MAX_BASE_LENGTH) / generateName.length) || 1).replace(/\.$/, "");
+    text
+      .slice(0, Math.floor((text.length * MAX_BASE_LENGTH) / generateName.length) || 1)
+      .replace(/\.$/, "");
   return {
     apiVersion: apiVersion(resourceClaims),
     kind: "ResourceClaim",

@@ -52,7 +52,9 @@ test("a sidecar's limit is enforced (kubernetes#138462)", () => {
     initContainers: [{ ...pod.spec.containers[0]!, restartPolicy: "Always" }],
     containers: [{ name: "b", image: "i", resources: { limits: { "ephemeral-storage": "1Gi" } } }],
   });
-  expect(exceededStorageLimit(withSidecar, stored(0, 21, 21), defaultGates)?.signal).toBe("ephemeralcontainerfs.limit");
+  expect(exceededStorageLimit(withSidecar, stored(0, 21, 21), defaultGates)?.signal).toBe(
+    "ephemeralcontainerfs.limit",
+  );
 });
 
 test("a container without a limit never exceeds it", () => {

@@ -1,9 +1,9 @@
 // Checks pods against their ephemeral storage limits, regardless of disk pressure (upstream's
 // localStorageEviction). Pure.
 import type { FeatureGates } from "../../api/features/gates.ts";
-import { longRunningContainers } from "../../api/rules/pods.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { canonicalQuantity, formatQuantity, toBytes, valueOfQuantity } from "../../api/quantity.ts";
+import { longRunningContainers } from "../../api/rules/pods.ts";
 import { containerLimits } from "../../api/rules/resources.ts";
 
 const RESOURCE = "ephemeral-storage";

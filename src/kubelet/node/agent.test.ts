@@ -136,16 +136,24 @@ test("retries of the Lease do not multiply while its namespace is missing", asyn
   expect(create).toHaveBeenCalledTimes(1);
 });
 
-test.each(["capacity", "addresses", "daemonEndpoints", "nodeInfo", "conditions"])("a node's status.%s is restored after another client removed it", async (field) => {
-  const node = await api.get<coreV1.Node>(target);
-  await api.update({ ...target, subresource: "status" }, { ...node, status: { ...node.status, [field]: undefined } });
-  await agent.update();
-  expect((await api.get<coreV1.Node>(target)).status).toEqual(node.status);
-});
+test.each(["capacity", "addresses", "daemonEndpoints", "nodeInfo", "conditions"])(
+  "a node's status.%s is restored after another client removed it",
+  async (field) => {
+    const node = await api.get<coreV1.Node>(target);
+    await api.update(
+      { ...target, subresource: "status" },
+      { ...node, status: { ...node.status, [field]: undefined } },
+    );
+    await agent.update();
+    expect((await api.get<coreV1.Node>(target)).status).toEqual(node.status);
+  },
+);
 
 test("the order of the runtime's handlers causes no update (kubernetes#135358)", async () => {
   const runtimeHandlers = [{ name: "a" }, { name: "b" }];
-  using _ = spyOn(cri.runtime, "status").mockImplementation(async () => create(StatusResponseSchema, { runtimeHandlers: runtimeHandlers.reverse() }));
+  using _ = spyOn(cri.runtime, "status").mockImplementation(async () =>
+    create(StatusResponseSchema, { runtimeHandlers: runtimeHandlers.reverse() }),
+  );
   await agent.update();
   const { length } = api.writes;
   await agent.update();

@@ -73,5 +73,7 @@ test("a debug container joins its target's PID namespace only where containers h
 });
 
 test("an unknown type of seccomp profile does not run unconfined (kubernetes#141958)", () => {
-  expect(() => security({ seccompProfile: { type: "Newer" as never } })).toThrow('unsupported seccomp profile type "Newer"');
+  expect(() => security({ seccompProfile: { type: "Newer" as never } })).toThrow(
+    'unsupported seccomp profile type "Newer"',
+  );
 });

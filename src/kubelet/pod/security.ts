@@ -1,11 +1,11 @@
 // Converts the security contexts of pods and containers to the CRI's.
 
 import { existsSync, readdirSync } from "node:fs";
-import { ConfigError } from "../../pod/config-error.ts";
 import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { allContainers } from "../../api/rules/pods.ts";
+import { ConfigError } from "../../pod/config-error.ts";
 import { type ImageUser, verifyNonRoot } from "../../pod/non-root.ts";
 import { verifyProcMount } from "../../pod/proc-mount.ts";
 import {

@@ -7,11 +7,18 @@ export const podSpec = (more: object = {}): object => ({
 
 export function workload(kind: string, name: string, spec: object = {}, pod: object = {}): object {
   const labels = { app: kind.toLowerCase() };
-  const template = { metadata: { labels }, spec: podSpec({ ...(kind === "Job" && { restartPolicy: "Never" }), ...pod }) };
+  const template = {
+    metadata: { labels },
+    spec: podSpec({ ...(kind === "Job" && { restartPolicy: "Never" }), ...pod }),
+  };
   const common = { kind, metadata: { name }, spec: { template, ...spec } };
   if (kind === "Job") return { apiVersion: "batch/v1", ...common };
   if (kind === "ReplicationController") return { apiVersion: "v1", ...common };
-  return { apiVersion: "apps/v1", ...common, spec: { selector: { matchLabels: labels }, ...common.spec } };
+  return {
+    apiVersion: "apps/v1",
+    ...common,
+    spec: { selector: { matchLabels: labels }, ...common.spec },
+  };
 }
 
 export const manifest = (type: string, name: string, spec: object): object => ({
@@ -21,4 +28,7 @@ export const manifest = (type: string, name: string, spec: object): object => ({
   spec,
 });
 
-export const claimSpec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
+export const claimSpec = {
+  accessModes: ["ReadWriteOnce"],
+  resources: { requests: { storage: "1Gi" } },
+};

@@ -1,9 +1,9 @@
 // Compares the allocator with a brute-force search, and with results from upstream's allocator.
 import { expect, test } from "bun:test";
-import { withRuleTaints } from "../../api/rules/device-taints.ts";
 import fc from "fast-check";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as dra from "../../api/gen/resource/v1.ts";
+import { withRuleTaints } from "../../api/rules/device-taints.ts";
 import { seed } from "../../testing/seed.ts";
 import { type AllocatorContext, allocate, InvalidPools } from "./allocator.ts";
 import { attributeOf } from "./constraints.ts";
@@ -365,45 +365,177 @@ test("a device that skips node operations needs the gate and a node that declare
   ]);
 });
 
-const nic = (name: string, more: Partial<dra.Device> = {}): dra.Device => ({ name, allowMultipleAllocations: true, capacity: { bandwidth: { value: "10" } }, ...more });
-const wanting = (bandwidth: string, more: Partial<dra.ExactDeviceRequest> = {}): dra.DeviceClaim => ({ requests: [exactly("r", { capacity: { requests: { bandwidth } }, ...more })] });
+const nic = (name: string, more: Partial<dra.Device> = {}): dra.Device => ({
+  name,
+  allowMultipleAllocations: true,
+  capacity: { bandwidth: { value: "10" } },
+  ...more,
+});
+const wanting = (
+  bandwidth: string,
+  more: Partial<dra.ExactDeviceRequest> = {},
+): dra.DeviceClaim => ({
+  requests: [exactly("r", { capacity: { requests: { bandwidth } }, ...more })],
+});
 const allDevices = { allocationMode: "All", count: 0 } as const;
 const twoSlices = { name: "p", generation: 1, resourceSliceCount: 2 };
 const twoNics = [slice([nic("a"), nic("b")])];
-const onNuma = (name: string, numa: dra.DeviceAttribute): dra.Device => nic(name, { attributes: { numa } });
+const onNuma = (name: string, numa: dra.DeviceAttribute): dra.Device =>
+  nic(name, { attributes: { numa } });
 
 /** A pool whose devices each take one of a card's slots. */
 function card(slots: string, devices: dra.Device[], driver = DRIVER): dra.ResourceSlice[] {
   const consumesCounters = [{ counterSet: "card", counters: { slots: { value: "1" } } }];
   const sharedCounters = [{ name: "card", counters: { slots: { value: slots } } }];
   return [
-    slice(devices.map((device) => ({ ...device, consumesCounters })), { driver, pool: twoSlices }),
+    slice(
+      devices.map((device) => ({ ...device, consumesCounters })),
+      { driver, pool: twoSlices },
+    ),
     slice([], { driver, pool: twoSlices, sharedCounters }),
   ];
 }
 
 const orOne = (first: Partial<dra.DeviceSubRequest>): dra.DeviceClaim => ({
-  requests: [{ name: "r", firstAvailable: [{ name: "first", deviceClassName: "any", ...first }, { name: "one", deviceClassName: "any" }] }],
+  requests: [
+    {
+      name: "r",
+      firstAvailable: [
+        { name: "first", deviceClassName: "any", ...first },
+        { name: "one", deviceClassName: "any" },
+      ],
+    },
+  ],
 });
 
 test.each<[title: string, Cluster, dra.DeviceClaim, devices: string | undefined]>([
-  ["All waits for a shared device that is used up (kubernetes#140769)", { slices: twoNics, shared: { a: 8 } }, wanting("5", allDevices), undefined],
-  ["a shared device has room for a further claim (kubernetes#133706)", { slices: twoNics, shared: { a: 5 } }, wanting("5"), "a"],
-  ["a device with shares is not allocated exclusively (kubernetes#140798)", { slices: [slice([{ name: "a" }, { name: "b" }])], shared: { a: 1 } }, { requests: [exactly("r")] }, "b"],
-  ["a negative capacity is not allocated (kubernetes#140442)", { slices: twoNics }, wanting("-5"), undefined],
-  ["a shared partition is counted once (kubernetes#134103, #140437)", { slices: card("1", [nic("a")]), shared: { a: 0 } }, wanting("5"), "a"],
-  ["a shared partition excludes the others (kubernetes#139040)", { slices: card("1", [nic("a"), nic("b")]), shared: { a: 10 } }, wanting("5"), undefined],
-  ["All takes partitions, with a counter beyond int64 (kubernetes#138885, #140518)", { slices: card("1e30", [nic("a"), nic("b")]) }, wanting("1", allDevices), "a,b"],
-  ["two drivers' pools of one name have their own counters (kubernetes#140435)", { slices: [...card("0", [nic("a")]), ...card("1", [nic("b")], "other")] }, wanting("1"), "b"],
-  ["backtracking releases counters and list attributes (kubernetes#140431, #140325)", { slices: card("2", [onNuma("a", { ints: [0] }), onNuma("b", { ints: [1, 2] }), onNuma("c", { ints: [2] })]) }, { ...wanting("1", { count: 2 }), constraints: [{ matchAttribute: `${DRIVER}/numa` }] }, "b,c"],
-  ["distinctAttribute holds within a request (kubernetes#140600)", { slices: [slice([0, 1, 0, 2].map((int, i) => onNuma(`d${i}`, { int })))] }, { ...wanting("1", { count: 3 }), constraints: [{ distinctAttribute: `${DRIVER}/numa` }] }, "d0,d1,d3"],
-  ["All ignores the pool's slices for other nodes (kubernetes#134466)", { slices: [slice([nic("a")], { pool: twoSlices }), slice([nic("b")], { pool: twoSlices, nodeName: "other" })] }, wanting("1", allDevices), "a"],
-  ["a failed subrequest for All falls back (kubernetes#137347)", { slices: [slice(four)], taken: ["d2"] }, orOne(allDevices), "d1"],
-  ["an oversized subrequest falls back (kubernetes#141307)", { slices: [slice(four)] }, orOne({ count: 2 ** 63 }), "d1"],
-  ["a range can have fractional steps (kubernetes#140161)", { slices: [slice([nic("a", { capacity: { bandwidth: { value: "500m", requestPolicy: { validRange: { min: "100m", step: "100m" } } } } })])], features: { ...allFeatures, fractionalCapacityRange: true } }, wanting("250m"), "a"],
-  ["a DeviceTaintRule without a selector taints nothing (kubernetes#141648)", { slices: [withRuleTaints(twoNics[0]!, [{ metadata: {}, spec: { taint: { key: "k", effect: "NoSchedule" } } }])] }, wanting("1"), "a"],
+  [
+    "All waits for a shared device that is used up (kubernetes#140769)",
+    { slices: twoNics, shared: { a: 8 } },
+    wanting("5", allDevices),
+    undefined,
+  ],
+  [
+    "a shared device has room for a further claim (kubernetes#133706)",
+    { slices: twoNics, shared: { a: 5 } },
+    wanting("5"),
+    "a",
+  ],
+  [
+    "a device with shares is not allocated exclusively (kubernetes#140798)",
+    { slices: [slice([{ name: "a" }, { name: "b" }])], shared: { a: 1 } },
+    { requests: [exactly("r")] },
+    "b",
+  ],
+  [
+    "a negative capacity is not allocated (kubernetes#140442)",
+    { slices: twoNics },
+    wanting("-5"),
+    undefined,
+  ],
+  [
+    "a shared partition is counted once (kubernetes#134103, #140437)",
+    { slices: card("1", [nic("a")]), shared: { a: 0 } },
+    wanting("5"),
+    "a",
+  ],
+  [
+    "a shared partition excludes the others (kubernetes#139040)",
+    { slices: card("1", [nic("a"), nic("b")]), shared: { a: 10 } },
+    wanting("5"),
+    undefined,
+  ],
+  [
+    "All takes partitions, with a counter beyond int64 (kubernetes#138885, #140518)",
+    { slices: card("1e30", [nic("a"), nic("b")]) },
+    wanting("1", allDevices),
+    "a,b",
+  ],
+  [
+    "two drivers' pools of one name have their own counters (kubernetes#140435)",
+    { slices: [...card("0", [nic("a")]), ...card("1", [nic("b")], "other")] },
+    wanting("1"),
+    "b",
+  ],
+  [
+    "backtracking releases counters and list attributes (kubernetes#140431, #140325)",
+    {
+      slices: card("2", [
+        onNuma("a", { ints: [0] }),
+        onNuma("b", { ints: [1, 2] }),
+        onNuma("c", { ints: [2] }),
+      ]),
+    },
+    { ...wanting("1", { count: 2 }), constraints: [{ matchAttribute: `${DRIVER}/numa` }] },
+    "b,c",
+  ],
+  [
+    "distinctAttribute holds within a request (kubernetes#140600)",
+    { slices: [slice([0, 1, 0, 2].map((int, i) => onNuma(`d${i}`, { int })))] },
+    { ...wanting("1", { count: 3 }), constraints: [{ distinctAttribute: `${DRIVER}/numa` }] },
+    "d0,d1,d3",
+  ],
+  [
+    "All ignores the pool's slices for other nodes (kubernetes#134466)",
+    {
+      slices: [
+        slice([nic("a")], { pool: twoSlices }),
+        slice([nic("b")], { pool: twoSlices, nodeName: "other" }),
+      ],
+    },
+    wanting("1", allDevices),
+    "a",
+  ],
+  [
+    "a failed subrequest for All falls back (kubernetes#137347)",
+    { slices: [slice(four)], taken: ["d2"] },
+    orOne(allDevices),
+    "d1",
+  ],
+  [
+    "an oversized subrequest falls back (kubernetes#141307)",
+    { slices: [slice(four)] },
+    orOne({ count: 2 ** 63 }),
+    "d1",
+  ],
+  [
+    "a range can have fractional steps (kubernetes#140161)",
+    {
+      slices: [
+        slice([
+          nic("a", {
+            capacity: {
+              bandwidth: {
+                value: "500m",
+                requestPolicy: { validRange: { min: "100m", step: "100m" } },
+              },
+            },
+          }),
+        ]),
+      ],
+      features: { ...allFeatures, fractionalCapacityRange: true },
+    },
+    wanting("250m"),
+    "a",
+  ],
+  [
+    "a DeviceTaintRule without a selector taints nothing (kubernetes#141648)",
+    {
+      slices: [
+        withRuleTaints(twoNics[0]!, [
+          { metadata: {}, spec: { taint: { key: "k", effect: "NoSchedule" } } },
+        ]),
+      ],
+    },
+    wanting("1"),
+    "a",
+  ],
 ])("%s", (_, cluster, claim, devices) => {
-  expect(run(cluster, claim)?.[0]!.devices!.results!.map((r) => r.device).join()).toBe(devices);
+  expect(
+    run(cluster, claim)?.[0]!
+      .devices!.results!.map((r) => r.device)
+      .join(),
+  ).toBe(devices);
 });
 
 test("an incomplete pool rejects only its node for All (kubernetes#141898)", () => {

@@ -75,7 +75,8 @@ export function* allocate(
     yield;
   }
   if ((yield* allocator.allocateRequest(states, 0, 0)) !== "done") {
-    if (pools.some((p) => p.unusableReason === "invalid")) throw new InvalidPools("invalid resource pools were encountered");
+    if (pools.some((p) => p.unusableReason === "invalid"))
+      throw new InvalidPools("invalid resource pools were encountered");
     return undefined;
   }
   return states.map(({ claim, deviceResults, selectedRequests }) =>
@@ -340,7 +341,12 @@ class Allocator {
     if (!consumed) return undefined;
     const isShared = features.consumableCapacity && device.allowMultipleAllocations === true;
     // The driver may have stopped sharing a device that claims still share.
-    if (!isShared && !requestData.adminAccess && this.#context.allocatedState.consumedCapacity(candidate.id)) return undefined;
+    if (
+      !isShared &&
+      !requestData.adminAccess &&
+      this.#context.allocatedState.consumedCapacity(candidate.id)
+    )
+      return undefined;
     // A shared device consumes its counters only for its first allocation.
     const consumesCounters =
       !!device.consumesCounters?.length &&

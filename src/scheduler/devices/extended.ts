@@ -1,7 +1,6 @@
 // The ResourceClaim that stands for a pod's extended resources, on a node where no device plugin
 // provides them.
 import type * as core from "../../api/gen/core/v1.ts";
-import { nameWithSuffix } from "../../api/rules/generated-names.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
 import { toValue } from "../../api/quantity.ts";
 import {
@@ -9,6 +8,7 @@ import {
   EXTENDED_RESOURCE_CLAIM_ANNOTATION,
   isDraExtendedResourceName,
 } from "../../api/rules/extended-resources.ts";
+import { nameWithSuffix } from "../../api/rules/generated-names.ts";
 import { initAndRegularContainers, isSidecar } from "../../api/rules/pods.ts";
 import { podRequests } from "../../api/rules/resources.ts";
 import type { NodeState, Refused } from "../framework/plugin.ts";

@@ -68,9 +68,10 @@ export class LeaseExpirer {
       this.expiredCount++;
       this.#revoke(lease.id).catch((error: unknown) => {
         if (error instanceof Refused && error.reason === "lease-not-found") return;
-        if (this.#running) logger("etcd").error("Failed to revoke expired lease; will retry", error, {
-          lease: lease.id.toString(16),
-        });
+        if (this.#running)
+          logger("etcd").error("Failed to revoke expired lease; will retry", error, {
+            lease: lease.id.toString(16),
+          });
         this.#lessor.requeue(lease, this.#time.elapsed() + REVOKE_RETRY_MS);
         this.reschedule();
       });

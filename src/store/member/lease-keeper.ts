@@ -32,7 +32,10 @@ interface Proposer {
 /** Revokes a lease that has expired on this leader. A successor may have renewed it meanwhile. */
 export const revokeExpired = (member: Proposer, id: bigint): Promise<unknown> =>
   new Promise((resolve, reject) =>
-    member.submit({ type: "leaseRevoke", id }, { resolve, reject, leaderTerm: member.consensus.term }),
+    member.submit(
+      { type: "leaseRevoke", id },
+      { resolve, reject, leaderTerm: member.consensus.term },
+    ),
   );
 
 export class LeaseKeeper {

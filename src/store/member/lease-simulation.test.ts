@@ -35,7 +35,11 @@ class SimulatedMember {
   readonly keeper: LeaseKeeper;
   fault: "paused" | "cut off" | undefined;
   /** What waits for a paused process. */
-  readonly backlog = { timers: new Set<() => void>(), messages: new Set<() => void>(), requests: new Set<() => void>() };
+  readonly backlog = {
+    timers: new Set<() => void>(),
+    messages: new Set<() => void>(),
+    requests: new Set<() => void>(),
+  };
 
   constructor(id: bigint, world: World) {
     const clock: Clock = {
@@ -51,7 +55,11 @@ class SimulatedMember {
         };
       },
     };
-    const expirer = new LeaseExpirer(this.state.lessor, (lease) => revokeExpired(this, lease), clock);
+    const expirer = new LeaseExpirer(
+      this.state.lessor,
+      (lease) => revokeExpired(this, lease),
+      clock,
+    );
     this.keeper = new LeaseKeeper(this, expirer);
     this.consensus = core(id, bootstrap(ids), {
       timing: { clock, tickMillis: TICK },
@@ -79,7 +87,10 @@ class SimulatedMember {
     else work();
   }
 
-  submit(command: Command, callbacks: ProposalCallbacks<unknown> = { resolve() {}, reject() {} }): void {
+  submit(
+    command: Command,
+    callbacks: ProposalCallbacks<unknown> = { resolve() {}, reject() {} },
+  ): void {
     this.consensus.submit(command, encodeCommand(command, ENVELOPE_SIZE), callbacks);
   }
 }
@@ -104,7 +115,9 @@ test.each(Array.from({ length: rounds(6) }, (_, i) => seed + i))(
       send(message) {
         const to = memberOf(message.to);
         if (to.fault === "cut off" || memberOf(message.from).fault === "cut off") return;
-        clock.after(random.between(1, 5), () => to.run("messages", () => to.consensus.step([message])));
+        clock.after(random.between(1, 5), () =>
+          to.run("messages", () => to.consensus.step([message])),
+        );
       },
       onRevoked(id) {
         if (!released.has(id) && clock.elapsed() < (promisedUntil.get(id) ?? 0))
@@ -122,7 +135,8 @@ test.each(Array.from({ length: rounds(6) }, (_, i) => seed + i))(
         promisedUntil.set(id, Math.max(promisedUntil.get(id) ?? 0, sentAt + 1000 * TTL));
       };
       const query = async () => {
-        if ((await member.keeper.remainingAsLeader(id)) >= 0 && wasRevoked) violations.add("a revoked lease had a TTL");
+        if ((await member.keeper.remainingAsLeader(id)) >= 0 && wasRevoked)
+          violations.add("a revoked lease had a TTL");
       };
       member.run("requests", () => void random.pick([renew, renew, query])().catch(ignoreRefusal));
     };

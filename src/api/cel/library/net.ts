@@ -140,7 +140,8 @@ const isGlobal = (ip: Ip) =>
 const urlCost = cost((s) => ({ cost: scale(s.sizeOf(0), STRING_COST_FACTOR), size: s.sizeOf(0) }));
 
 /** A part of a URL is no longer than the URL, unless escaping makes it grow by this factor. */
-const urlPartCost = (growth = 1) => cost((s) => ({ cost: exactRange(1), size: { min: 0, max: s.sizeOf(0).max * growth } }));
+const urlPartCost = (growth = 1) =>
+  cost((s) => ({ cost: exactRange(1), size: { min: 0, max: s.sizeOf(0).max * growth } }));
 
 /** The size range of an IP address in bytes. */
 const addressLength: Range = { min: 4, max: 16 };
@@ -270,14 +271,46 @@ export const net: Functions = {
   ],
   url: [globalOverload("string_to_url", [stringType], urlType, toUrl, urlCost)],
   isURL: [globalOverload("is_url_string", [stringType], boolType, isRequestUri)],
-  getScheme: [memberOverload("url_get_scheme", [urlType], stringType, (u: Url) => u.parts.scheme, urlPartCost())],
-  getHost: [memberOverload("url_get_host", [urlType], stringType, (u: Url) => u.parts.host, urlPartCost())],
-  getHostname: [memberOverload("url_get_hostname", [urlType], stringType, (u: Url) => u.hostname, urlPartCost())],
-  getPort: [memberOverload("url_get_port", [urlType], stringType, (u: Url) => u.port, urlPartCost())],
+  getScheme: [
+    memberOverload(
+      "url_get_scheme",
+      [urlType],
+      stringType,
+      (u: Url) => u.parts.scheme,
+      urlPartCost(),
+    ),
+  ],
+  getHost: [
+    memberOverload("url_get_host", [urlType], stringType, (u: Url) => u.parts.host, urlPartCost()),
+  ],
+  getHostname: [
+    memberOverload(
+      "url_get_hostname",
+      [urlType],
+      stringType,
+      (u: Url) => u.hostname,
+      urlPartCost(),
+    ),
+  ],
+  getPort: [
+    memberOverload("url_get_port", [urlType], stringType, (u: Url) => u.port, urlPartCost()),
+  ],
   getEscapedPath: [
-    memberOverload("url_get_escaped_path", [urlType], stringType, (u: Url) => escapedPath(u.parts), urlPartCost("%XX".length)),
+    memberOverload(
+      "url_get_escaped_path",
+      [urlType],
+      stringType,
+      (u: Url) => escapedPath(u.parts),
+      urlPartCost("%XX".length),
+    ),
   ],
   getQuery: [
-    memberOverload("url_get_query", [urlType], map(stringType, list(stringType)), queryOf, urlPartCost()),
+    memberOverload(
+      "url_get_query",
+      [urlType],
+      map(stringType, list(stringType)),
+      queryOf,
+      urlPartCost(),
+    ),
   ],
 };

@@ -67,7 +67,10 @@ export async function evaluate(
   ))
     denied.push(...(await denialsOf(policy, bindings, request, source, audited)));
   if (audited.length > 0)
-    request.context.audit?.annotate("validation.policy.admission.k8s.io/validation_failure", JSON.stringify(audited));
+    request.context.audit?.annotate(
+      "validation.policy.admission.k8s.io/validation_failure",
+      JSON.stringify(audited),
+    );
   if (denied[0]) throw denied[0];
 }
 

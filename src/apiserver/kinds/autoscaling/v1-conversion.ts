@@ -96,7 +96,13 @@ export function specToV2({
       describedObject: object.target,
       metric: omitUndefined({ name: object.metricName, selector: object.selector }),
       // v1 requires a targetValue, so zero stands for none.
-      target: target(undefined, object.averageValue, object.averageValue !== undefined && object.targetValue === ZERO_QUANTITY ? undefined : object.targetValue),
+      target: target(
+        undefined,
+        object.averageValue,
+        object.averageValue !== undefined && object.targetValue === ZERO_QUANTITY
+          ? undefined
+          : object.targetValue,
+      ),
     },
     pods: pods && {
       metric: omitUndefined({ name: pods.metricName, selector: pods.selector }),
