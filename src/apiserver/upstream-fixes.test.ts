@@ -357,7 +357,7 @@ test("the last line of YAML needs no newline (kubernetes#142527)", async () => {
   expect(await response.json()).toMatchObject({ data: { a: value } });
 });
 
-test("a custom resource has map lists with three keys, empty lists, and a status that owns no metadata (kubernetes#140386, #135391, #137689)", async () => {
+test("a custom resource has map lists with three keys, empty lists, and a status that owns no metadata (kubernetes#140386, #135391, #140294, #137689)", async () => {
   const keys = ["a", "b", "c"];
   const items = {
     type: "object",
@@ -375,7 +375,7 @@ test("a custom resource has map lists with three keys, empty lists, and a status
   const openAPIV3Schema = {
     type: "object",
     required: ["list"],
-    properties: { list, status: items },
+    properties: { list, spec: items, status: items },
   };
   await s.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
     metadata: { name: "things.example.com" },
@@ -406,6 +406,7 @@ test("a custom resource has map lists with three keys, empty lists, and a status
     "the CRD is served",
     async () => (await s.call("GET", "/apis/example.com/v1/things")).code === 200,
   );
+  expect((await apply("?fieldManager=a", { list: [], spec: item })).body.list).toEqual([]);
   expect(
     errorOf(await apply("?fieldManager=a", { list: [item, { ...item, c: 4 }] })),
   ).toBeUndefined();
@@ -414,5 +415,4 @@ test("a custom resource has map lists with three keys, empty lists, and a status
     status: item,
   });
   expect(JSON.stringify(body.metadata.managedFields)).not.toContain("f:labels");
-  expect((await apply("?fieldManager=a", { list: [] })).body).toMatchObject({ list: [] });
 });

@@ -69,7 +69,7 @@ test("controllers and simulated nodes restore a status that was overwritten", as
         /Node|Volume$/.test(kind) ? undefined : "default",
       );
       const before = (await objects.list()).items[0]!;
-      await objects.subresource("status").patch(before.metadata.name, "strategic", { status });
+      await objects.patch(before.metadata.name, "strategic", { status }, { subresource: "status" });
       // Admission raises a quota's usage before the object exists, so only a resync may lower it.
       await cluster.clock.advance("used" in status ? 330_000 : 2000);
       const after = (await objects.get(before.metadata.name)).status;

@@ -55,6 +55,7 @@ test.each([
     name: "t",
     podCidrs: [],
     maglev: new Maglev(),
+    localhostNodePorts: false,
     loadBalancing: "auto",
   });
   table.set("dns", dns, [slice("dns", [backend], ports)], { node: "n1" });

@@ -30,7 +30,8 @@ export type Plugin =
   | "NodeVolumeLimits"
   | "VolumeRestrictions"
   | "PodTopologySpread"
-  | "InterPodAffinity";
+  | "InterPodAffinity"
+  | typeof PREEMPTION;
 
 export type ClusterEvent =
   | {
@@ -186,7 +187,26 @@ const queueingHints: Record<Plugin, QueueingHint> = {
     !pvcNamesOf(pod).isDisjointFrom(pvcNamesOf(event.pod)),
   PodTopologySpread: topologySpreadHint,
   InterPodAffinity: interPodAffinityHint,
+  DefaultPreemption: preemptionHint,
 };
+
+/** Stands among a pod's unschedulable plugins if there are pods that it could preempt. */
+export const PREEMPTION = "DefaultPreemption";
+
+/**
+ * A preemption depends on all filters, not only on the first that rejected each node. A change to a
+ * node can also make a nomination useless, which then holds back the pod and others.
+ */
+function preemptionHint(pod: coreV1.Pod, event: ClusterEvent): boolean {
+  if (event.resource !== "pod" || event.change === "removed" || event.change === "resized")
+    return true;
+  const nominated = pod.status?.nominatedNodeName;
+  return (
+    (event.change === "added" && !!nominated && event.pod.spec.nodeName === nominated) ||
+    interPodAffinityHint(pod, event) ||
+    (!!pod.spec.topologySpreadConstraints && topologySpreadHint(pod, event))
+  );
+}
 
 function isOnOtherNode(event: ClusterEvent, node: string): boolean {
   if (event.resource === "node") return event.node.metadata.name !== node;

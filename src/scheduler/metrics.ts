@@ -12,6 +12,7 @@ import {
   type Sample,
   type Series,
 } from "../platform/metrics.ts";
+import { PREEMPTION } from "./hints.ts";
 import type { SchedulingQueue } from "./queue.ts";
 import { podResourceMetrics } from "./resource-metrics.ts";
 
@@ -49,7 +50,8 @@ function queueMetrics(queue: SchedulingQueue): string {
   );
   for (const { queueName, unschedulablePlugins, info } of queue.pods())
     for (const plugin of queueName === "unschedulable" ? unschedulablePlugins : [])
-      unschedulable.inc(1, { plugin, profile: info.profile.schedulerName });
+      if (plugin !== PREEMPTION)
+        unschedulable.inc(1, { plugin, profile: info.profile.schedulerName });
   return (
     metricFamily(
       "scheduler_queue_incoming_pods_total",

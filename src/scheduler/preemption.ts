@@ -152,6 +152,10 @@ const isTerminatingByPreemption = ({ metadata, status }: coreV1.Pod) =>
       c.type === "DisruptionTarget" && c.status === "True" && c.reason === "PreemptionByScheduler",
   );
 
+export const hasPotentialVictims = (info: PodInfo, nodes: readonly NodeInfo[]): boolean =>
+  info.pod.spec.preemptionPolicy !== "Never" &&
+  nodes.some(({ pods }) => pods.values().some(({ priority }) => priority < info.priority));
+
 /** Returns upstream's reason if the pod may not preempt now. It then keeps its nomination. */
 export function ineligibleToPreempt(
   info: PodInfo,

@@ -5,7 +5,7 @@
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { Heap } from "../platform/heap.ts";
 import { eventLabel } from "./event-labels.ts";
-import { type ClusterEvent, isPodWorthRequeuing } from "./hints.ts";
+import { type ClusterEvent, isPodWorthRequeuing, PREEMPTION } from "./hints.ts";
 import { isResize, type PodInfo } from "./pod-info.ts";
 
 export interface QueuedPodInfo {
@@ -138,9 +138,9 @@ export class SchedulingQueue {
     if (queueName === "active") this.#activeQ.push(queued);
     else if (queueName === "gated") {
       if (!isGated(info)) this.#move(queued, "active", now, GATES_REMOVED);
-    } else if (queueName === "unschedulable" && specOrLabelsChanged(before.pod, info.pod))
+    } else if (queueName === "unschedulable" && isUpdateWorthRetrying(queued, before))
       this.#retry(queued, now, POD_UPDATE);
-    else if (queueName === "in flight" && specOrLabelsChanged(before.pod, info.pod))
+    else if (queueName === "in flight" && isUpdateWorthRetrying(queued, before))
       queued.isAttemptOutdated = true;
   }
 
@@ -317,4 +317,17 @@ export class SchedulingQueue {
 function specOrLabelsChanged(before: coreV1.Pod, after: coreV1.Pod): boolean {
   const relevant = (p: coreV1.Pod) => JSON.stringify([p.spec, p.metadata.labels]);
   return relevant(before) !== relevant(after);
+}
+
+function isUpdateWorthRetrying(
+  { info, unschedulablePlugins }: QueuedPodInfo,
+  before: PodInfo,
+): boolean {
+  // Without its nomination, a pod no longer waits for its victims, and may preempt others.
+  const lostNomination =
+    !!before.pod.status?.nominatedNodeName && !info.pod.status?.nominatedNodeName;
+  return (
+    (lostNomination && unschedulablePlugins.has(PREEMPTION)) ||
+    specOrLabelsChanged(before.pod, info.pod)
+  );
 }

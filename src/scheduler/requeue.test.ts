@@ -132,7 +132,19 @@ function randomChanges(
   return () => pick(changes)();
 }
 
-const seeds = Array.from({ length: rounds(25) }, (_, i) => seed + i);
+/** Each of the fixed seeds has found a missing retry. */
+const seeds = [
+  87,
+  153,
+  194,
+  236,
+  246,
+  270,
+  575,
+  585,
+  860,
+  ...Array.from({ length: rounds(15) }, (_, i) => seed + i),
+];
 
 test.each(seeds)(
   "retrying all unschedulable pods binds and preempts none (seed %d)",

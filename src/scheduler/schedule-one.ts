@@ -8,6 +8,7 @@ import { diagnoseResize, withKubeletNodeView } from "./deferred-resize.ts";
 import { DYNAMIC_RESOURCES_PLUGIN } from "./devices/profile.ts";
 import { type Diagnosis, diagnose } from "./diagnosis.ts";
 import type { Attempt } from "./framework/plugin.ts";
+import { PREEMPTION } from "./hints.ts";
 import type { NodeInfo } from "./node-info.ts";
 import type { Nominator } from "./nominator.ts";
 import {
@@ -20,6 +21,7 @@ import type { PodInfo } from "./pod-info.ts";
 import {
   type Candidate,
   findCandidates,
+  hasPotentialVictims,
   ineligibleToPreempt,
   type Preemptions,
 } from "./preemption.ts";
@@ -156,6 +158,8 @@ export class SchedulingAlgorithm {
         topologyRejection(topology, node)?.reason ??
         (run && runFilterPlugins(info, run.attempt, node)?.reasons.join(", "));
       const outcome = { ...diagnosis, ...this.#preempt(info, diagnosis, otherFilters) };
+      if (hasPotentialVictims(info, diagnosis.preemptionCandidates))
+        outcome.unschedulablePlugins = new Set([...diagnosis.unschedulablePlugins, PREEMPTION]);
       // DynamicResources does not run for a pod without ResourceClaims, so add the message that
       // upstream's plugin would return.
       if (

@@ -18,11 +18,11 @@ function nestedPut(value: {
   return { success: [{ request: { case: "requestTxn" as const, value: { success } } }] };
 }
 
-test("a watch from a negative revision is refused (etcd#20707)", async () => {
+test("a watch from a negative revision is accepted, as in kubun 0.5.0 (etcd#20707)", async () => {
   await using s = await TestServer.start();
   expect(await s.watch("a", undefined, {}, -1n)).toEqual({
-    id: -1n,
-    reason: "etcdserver: mvcc: required revision has been compacted",
+    id: 0n,
+    reason: "",
   });
 });
 

@@ -35,8 +35,8 @@ test("kube-proxy's chains and sets have distinct names of at most 255 bytes (kub
     servicePorts(sticky, [slice("s", backends, ports)], { node: "n1" }, "IPv6"),
     { family: "IPv6", hasPodCidrs: false, maglev: new Maglev() },
   );
-  expect([chains.size, sets.size]).toEqual([3, 2]);
-  expect([...chains.keys(), ...sets.keys()].filter((name) => name.length > 255)).toEqual([]);
+  expect([chains!.size, sets!.size]).toEqual([3, 2]);
+  expect([...chains!.keys(), ...sets!.keys()].filter((name) => name.length > 255)).toEqual([]);
 });
 
 test.each([0, 1])("the kubelet gives a pod a valid log directory and hostname (%d)", (parity) => {

@@ -2,7 +2,7 @@
 // (k8s.io/component-helpers/storage/volume).
 import type * as core from "../gen/core/v1.ts";
 import type * as storage from "../gen/storage/v1.ts";
-import { compareQuantity, toValue } from "../quantity.ts";
+import { compareQuantity } from "../quantity.ts";
 import { labelMatcher } from "./label-matcher.ts";
 import { matchesTerm } from "./node-affinity.ts";
 
@@ -89,7 +89,7 @@ const hasModes = (volume: Volume, claim: Claim) =>
 export function volumeMismatchReason(volume: Volume, claim: Claim): string | undefined {
   if (volume.metadata.deletionTimestamp)
     return `the volume is marked for deletion ${JSON.stringify(volume.metadata.name)}`;
-  if (toValue(capacity(volume)) < toValue(requested(claim))) return "requested PV is too small";
+  if (compareQuantity(capacity(volume), requested(claim)) < 0) return "requested PV is too small";
   if (storageClassOf(volume) !== storageClassOf(claim)) return "storageClassName does not match";
   if (!sameAttributes(volume, claim)) return "volumeAttributesClassName does not match";
   if (!sameMode(volume, claim)) return "incompatible volumeMode";

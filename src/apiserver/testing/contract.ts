@@ -288,7 +288,7 @@ function rules({ call, define, apply }: Client): void {
     ["no '/'", ruled("cidr(string(self)).prefixLength() == 0")],
     [
       "failed rule",
-      ruled("self != [1, 1]", { ...integers, "x-kubernetes-list-type": "set", default: [1, 2] }),
+      ruled("self != [2, 1]", { ...integers, "x-kubernetes-list-type": "set", default: [1, 2] }),
     ],
     ["default.[0]: Invalid value", { ...integers, default: ["a"] }],
     [

@@ -532,8 +532,8 @@ test.each<[title: string, Cluster, dra.DeviceClaim, devices: string | undefined]
   ],
 ])("%s", (_, cluster, claim, devices) => {
   expect(
-    run(cluster, claim)?.[0]!
-      .devices!.results!.map((r) => r.device)
+    run(cluster, claim)?.[0]
+      ?.devices?.results?.map((r) => r.device)
       .join(),
   ).toBe(devices);
 });

@@ -14,7 +14,6 @@ import { PreparedMessage, type RawCall, type RawListener } from "../../rpc/model
 import { raw, service } from "../../rpc/model/service.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { rpcError } from "../model/rpc-errors.ts";
-import { Refused } from "../mvcc/errors.ts";
 import { compareBytes, spanOf } from "../mvcc/key.ts";
 import type { Event } from "../mvcc/types.ts";
 import type { Watcher } from "../mvcc/watch.ts";
@@ -178,7 +177,6 @@ class WatchStream implements RawListener {
       this.#respond({ watchId: NO_WATCH, created: true, canceled: true, cancelReason });
     const key = request.key.length > 0 ? request.key : Uint8Array.of(0);
     const end = request.rangeEnd.length > 0 ? request.rangeEnd : undefined;
-    if (request.startRevision < 0n) return refuse(new Refused("compacted").message);
     if (authError !== undefined) return refuse(authError);
     if (end && !(end.length === 1 && end[0] === 0) && compareBytes(key, end) >= 0)
       return refuse("mvcc: watcher range is empty");
