@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { FeatureGates } from "../features/gates.ts";
 import {
   CelError,
   CostExceeded,
@@ -247,10 +248,16 @@ test.each([
 });
 
 test.each(["getScheme", "getHost", "getHostname", "getPort", "getEscapedPath"])(
-  "the cost of a URL's %s is bounded by the URL's length (kubernetes#141984)",
+  "the cost of a URL's %s is bounded by the URL's length from 1.38 (kubernetes#141984)",
   (part) => {
-    expect(evaluate(`url('https://a/' + self.name).${part}().matches('^a')`).most).toBeLessThan(
-      100,
-    );
+    const costIn = (version: "1.37" | "1.38") => {
+      const compiled = compileExpression(`url('https://a/b').${part}().matches('^a')`, {
+        variables: {},
+        gates: new FeatureGates({}, version),
+      });
+      return "maxCost" in compiled && compiled.maxCost;
+    };
+    expect(costIn("1.37")).toBeGreaterThan(PER_CALL_COST_LIMIT);
+    expect(costIn("1.38")).toBeLessThan(100);
   },
 );

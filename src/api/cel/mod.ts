@@ -11,7 +11,7 @@ import { type CheckedAst, check, type Declarations } from "./checker.ts";
 import { estimateCost } from "./estimate.ts";
 import { collections, includes } from "./library/collections.ts";
 import { kubernetes } from "./library/kubernetes.ts";
-import { cidrType, ipType } from "./library/net.ts";
+import { boundedUrls, cidrType, ipType } from "./library/net.ts";
 import { operators } from "./library/operators.ts";
 import { standard } from "./library/standard.ts";
 import { failingOnEmptyString, jsonPatch, strings } from "./library/strings.ts";
@@ -168,7 +168,9 @@ function callableFunctions({ gates, isNew }: Environment): Functions {
 }
 
 function functionsIn(environment: Environment): Functions {
-  const functions = callableFunctions(environment);
+  const callable = callableFunctions(environment);
+  const functions =
+    environment.gates?.has("CELBoundedURLs") === false ? callable : { ...callable, ...boundedUrls };
   return environment.version === "1.33"
     ? { ...functions, lastIndexOf: functions.lastIndexOf!.map(failingOnEmptyString) }
     : functions;

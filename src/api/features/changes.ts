@@ -148,6 +148,7 @@ export const versionChanges = {
   },
   "1.38": {
     CELIncludes: "CEL has the function includes.",
+    CELBoundedURLs: "The cost estimate of a CRD's rule bounds the parts of a URL by its length.",
     PodNetworkGated: "A podNetwork of Default is dropped unless NetworkIsolatedPods is on.",
     PodCIDRsClearedError: "Clearing a Node's podCIDRs is Invalid, not Forbidden.",
     AddressTypeSingleError:

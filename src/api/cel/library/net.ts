@@ -137,12 +137,6 @@ const isGlobal = (ip: Ip) =>
   !isLocalUnicast(ip) &&
   !(ip.address.family === "IPv4" && ip.address.value === 0xffffffffn);
 
-const urlCost = cost((s) => ({ cost: scale(s.sizeOf(0), STRING_COST_FACTOR), size: s.sizeOf(0) }));
-
-/** A part of a URL is no longer than the URL, unless escaping makes it grow by this factor. */
-const urlPartCost = (growth = 1) =>
-  cost((s) => ({ cost: exactRange(1), size: { min: 0, max: s.sizeOf(0).max * growth } }));
-
 /** The size range of an IP address in bytes. */
 const addressLength: Range = { min: 4, max: 16 };
 const addressComparisonCost = scale(add(addressLength, addressLength), STRING_COST_FACTOR);
@@ -269,48 +263,38 @@ export const net: Functions = {
     globalOverload("ip_to_string", [ipType], stringType, (ip: Ip) => ip.toString(), unitCost),
     globalOverload("cidr_to_string", [cidrType], stringType, (c: Cidr) => c.toString(), unitCost),
   ],
-  url: [globalOverload("string_to_url", [stringType], urlType, toUrl, urlCost)],
+  url: [globalOverload("string_to_url", [stringType], urlType, toUrl, stringScanCost())],
   isURL: [globalOverload("is_url_string", [stringType], boolType, isRequestUri)],
-  getScheme: [
-    memberOverload(
-      "url_get_scheme",
-      [urlType],
-      stringType,
-      (u: Url) => u.parts.scheme,
-      urlPartCost(),
-    ),
-  ],
-  getHost: [
-    memberOverload("url_get_host", [urlType], stringType, (u: Url) => u.parts.host, urlPartCost()),
-  ],
-  getHostname: [
-    memberOverload(
-      "url_get_hostname",
-      [urlType],
-      stringType,
-      (u: Url) => u.hostname,
-      urlPartCost(),
-    ),
-  ],
-  getPort: [
-    memberOverload("url_get_port", [urlType], stringType, (u: Url) => u.port, urlPartCost()),
-  ],
+  getScheme: [memberOverload("url_get_scheme", [urlType], stringType, (u: Url) => u.parts.scheme)],
+  getHost: [memberOverload("url_get_host", [urlType], stringType, (u: Url) => u.parts.host)],
+  getHostname: [memberOverload("url_get_hostname", [urlType], stringType, (u: Url) => u.hostname)],
+  getPort: [memberOverload("url_get_port", [urlType], stringType, (u: Url) => u.port)],
   getEscapedPath: [
-    memberOverload(
-      "url_get_escaped_path",
-      [urlType],
-      stringType,
-      (u: Url) => escapedPath(u.parts),
-      urlPartCost("%XX".length),
-    ),
+    memberOverload("url_get_escaped_path", [urlType], stringType, (u: Url) => escapedPath(u.parts)),
   ],
   getQuery: [
-    memberOverload(
-      "url_get_query",
-      [urlType],
-      map(stringType, list(stringType)),
-      queryOf,
-      urlPartCost(),
-    ),
+    memberOverload("url_get_query", [urlType], map(stringType, list(stringType)), queryOf),
   ],
 };
+
+/** A part of a URL is no longer than the URL, unless escaping makes it grow by this factor. */
+const urlPartCost = (growth = 1) =>
+  cost((s) => ({ cost: exactRange(1), size: { min: 0, max: s.sizeOf(0).max * growth } }));
+
+const urlCosts = {
+  url: cost((s) => ({ cost: scale(s.sizeOf(0), STRING_COST_FACTOR), size: s.sizeOf(0) })),
+  getScheme: urlPartCost(),
+  getHost: urlPartCost(),
+  getHostname: urlPartCost(),
+  getPort: urlPartCost(),
+  getEscapedPath: urlPartCost("%XX".length),
+  getQuery: urlPartCost(),
+};
+
+/** The URL functions, with estimates for the sizes of their results. */
+export const boundedUrls: Functions = Object.fromEntries(
+  Object.entries(urlCosts).map(([name, bounded]) => [
+    name,
+    net[name]!.map((overload) => ({ ...overload, cost: bounded })),
+  ]),
+);
