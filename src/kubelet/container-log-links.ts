@@ -3,8 +3,9 @@
 import { existsSync, lstatSync, mkdirSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
 import { readlink, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { NAME_MAX, readdirOrEmpty } from "../platform/files.ts";
+import { readdirOrEmpty } from "../platform/files.ts";
 import type { Logger } from "../platform/log.ts";
+import { NAME_MAX } from "../platform/name-max.ts";
 import type { RuntimeContainer, RuntimePod } from "../pod/runtime-pod.ts";
 import { isWithin, NodePaths } from "./model/node-paths.ts";
 

@@ -115,7 +115,7 @@ test("a headless Service without ports keeps its slice, and gets one when recrea
         .list({ labelSelector: "kubernetes.io/service-name=w" })
     ).items;
   const before = await slices();
-  await services.patch("w", { metadata: { annotations: { a: "b" } } });
+  await services.patch("w", "merge", { metadata: { annotations: { a: "b" } } });
   await c.settle();
   expect(await slices()).toEqual(before);
   await services.delete("w");
@@ -141,7 +141,7 @@ test("an attachment is deleted when its driver stops needing it (kubernetes#1296
   const volumes = [{ name: "a", persistentVolumeClaim: { claimName: "c" } }];
   await using c = await start([volume("1Gi"), claim("1Gi")]);
   const annotations = { "volumes.kubernetes.io/controller-managed-attach-detach": "true" };
-  await c.cluster.in("v1/Node").patch("simulated-0", { metadata: { annotations } });
+  await c.cluster.in("v1/Node").patch("simulated-0", "merge", { metadata: { annotations } });
   await c.apply(manifest("v1/Pod", "p", podSpec({ volumes, nodeName: "simulated-0" })));
   const attachments = c.cluster.in("storage.k8s.io/v1/VolumeAttachment");
   expect((await attachments.list()).items).toHaveLength(1);

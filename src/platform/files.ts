@@ -169,6 +169,3 @@ export const readdirOrEmpty = (dir: string): Promise<string[]> =>
     if (error.code === "ENOENT") return [];
     throw error;
   });
-
-/** The longest file name, in bytes. */
-export const NAME_MAX = 255;

@@ -1,7 +1,7 @@
 // The two kinds of directory that the provisioner can hand out.
 import type * as core from "../api/gen/core/v1.ts";
 import { LOCAL_PROVISIONER, localPathOf } from "../api/rules/local-volumes.ts";
-import { NAME_MAX } from "../platform/files.ts";
+import { NAME_MAX } from "../platform/name-max.ts";
 
 export interface VolumeType {
   /** The `provisioner` of its StorageClasses. */

@@ -4,7 +4,7 @@ import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { longRunningContainers } from "../../api/rules/pods.ts";
 import { type Amounts, podRequests } from "../../api/rules/resources.ts";
-import { NAME_MAX } from "../../platform/files.ts";
+import { NAME_MAX } from "../../platform/name-max.ts";
 import { expand, TextBudget } from "../../pod/expand.ts";
 import { kernelHostname } from "../../pod/hostname.ts";
 import {
