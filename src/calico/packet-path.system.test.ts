@@ -1,6 +1,8 @@
 // Sends packets along every path through a node, under generated host endpoints, policies of each
 // stage, tunnels, and another program's rules. The verdicts must be those of testing/path-model.ts.
-// With KUBUN_CALICO, upstream's Felix takes the place of kubun's, which tests the model.
+// With KUBUN_CALICO, upstream's Felix takes the place of kubun's, which tests the model. It needs
+// iptables and ipset. Its nftables mode differs in 3.32.1, because "ct status != dnat" in its output
+// chain matches translated packets, and does not match untracked ones.
 //
 // @long
 // @reads src/calico/felix src/calico/overlay
@@ -22,6 +24,12 @@ ip address add 198.51.100.1/24 dev eth1; ip route add 10.96.0.9 via 198.51.100.2
 ip -n back address add 198.51.100.2/24 dev eth0; ip -n back address add 10.96.0.9/32 dev eth0
 ip -n back link set eth0 up; ip -n back route add default via 198.51.100.1`;
 
+/**
+ * Upstream masquerades what the host sends into the tunnel from another address, and kubun does not.
+ * That breaks a connection which is tracked in one direction, although the policies allow it.
+ */
+const KEEP_SOURCE = 'oifname "vxlan.calico" ip saddr 192.0.2.1 snat to 192.0.2.1';
+
 const otherTable = (workload: string, rules: readonly string[]): string => `table ip other
 delete table ip other
 table ip other {
@@ -34,6 +42,7 @@ table ip other {
   }
   chain nat-in { type nat hook prerouting priority -100; jump translate; }
   chain nat-out { type nat hook output priority -100; jump translate; }
+  chain source { type nat hook postrouting priority 95; ${KEEP_SOURCE}; }
 }
 ${rules.map((rule) => `add rule ip other ${rule}\n`).join("")}`;
 
@@ -149,7 +158,7 @@ test.skipIf(lacks("root", "ip", "nft", "curl", "unshare", "etcdctl"))(
       await outside.sh(
         `etcdctl --endpoints ${ETCD_URL} del /calico/resources/v3/projectcalico.org/tiers/missing`,
       );
-      const pid = upstream && (await startUpstreamFelix(one, upstream));
+      const pid = upstream && (await startUpstreamFelix(one, upstream, "Disabled"));
       const details = (): string =>
         `seed ${seed}: ${JSON.stringify(configuration)}\n${one.log.slice(-2000)}`;
       await until(

@@ -124,7 +124,11 @@ export const addressIn = (result: string): string =>
   JSON.parse(result).ips[0].address.split("/")[0];
 
 /** Starts upstream's Felix on the host's etcd, and returns its process ID. */
-export const startUpstreamFelix = (host: TestHost, programs: string): Promise<number> =>
-  host.start(`FELIX_DATASTORETYPE=etcdv3 FELIX_ETCDENDPOINTS=$ETCD_ENDPOINTS FELIX_NFTABLESMODE=Enabled \\
+export const startUpstreamFelix = (
+  host: TestHost,
+  programs: string,
+  nftablesMode: "Enabled" | "Disabled" = "Enabled",
+): Promise<number> =>
+  host.start(`FELIX_DATASTORETYPE=etcdv3 FELIX_ETCDENDPOINTS=$ETCD_ENDPOINTS FELIX_NFTABLESMODE=${nftablesMode} \\
     FELIX_USAGEREPORTINGENABLED=false FELIX_IPV6SUPPORT=false FELIX_LOGFILEPATH=none FELIX_LOGSEVERITYSYS=none \\
-    FELIX_DebugSkipCTLBCleanup=true FELIX_XDPENABLED=false ${programs}/calico-felix &`);
+    FELIX_DebugSkipCTLBCleanup=true FELIX_XDPENABLED=false FELIX_IPTABLESBACKEND=nft ${programs}/calico-felix &`);
