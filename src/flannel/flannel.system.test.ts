@@ -179,7 +179,6 @@ describe.skipIf(lacks(...hosts))("flannel", () => {
     await store.close();
     await a.run("ip", "route", "delete", "10.244.3.0/24");
     await until("what the store said last is done", () => a.canPing(c));
-    expect(running.get(a)!.notReady()).toContain("subnet leases");
   });
 
   test("the host's firewall is opened where it blocks pods, and left alone with EnableNFTables", async () => {

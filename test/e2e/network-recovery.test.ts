@@ -129,6 +129,10 @@ async function runHistory(network: Network, random: () => number): Promise<void>
   /** The new etcd is ahead of the old one's revision if `padding` is large. */
   async function swapEtcd(script: string, padding: number): Promise<void> {
     await kill(etcd);
+    for (const host of nodes)
+      await eventually(async () =>
+        expect((await host.run("curl -sf 127.0.0.1:9091/readyz")).code).not.toBe(0),
+      );
     await etcd.sh(`rm -r etcd; ${script}`);
     const hidden = await startEtcdOn(etcd, HIDDEN_URL);
     await write(HIDDEN_URL);
