@@ -98,6 +98,7 @@ export class Pleg {
   #timer: Timer | undefined;
   #hasEventStream = false;
   #isRelisting = false;
+  #hasUnreadablePods = false;
   #lastRelistTime = 0;
   #relistStartedAt: number | undefined;
   #failures = 0;
@@ -155,7 +156,7 @@ export class Pleg {
     this.#isRelisting = true;
     try {
       await this.relist();
-      this.#schedule();
+      this.#schedule(this.#hasUnreadablePods ? RETRY_PERIOD : undefined);
     } catch (error) {
       this.#handleError(error);
     } finally {
@@ -205,15 +206,29 @@ export class Pleg {
       if (this.#fingerprints.get(uid) !== listedFingerprint(pod.sandboxes, pod.containers))
         changed.push(uid);
     for (const uid of this.#pods.keys()) if (!pods.has(uid)) changed.push(uid);
+    const unreadable: string[] = [];
     await Promise.all(
       changed.map(async (uid) => {
-        await this.refresh(uid);
-        this.#options.onPodChanged(uid);
+        try {
+          await this.refresh(uid);
+          this.#options.onPodChanged(uid);
+        } catch (error) {
+          // A pod that the first list lacked would be started a second time.
+          if (this.#lastRelistTime === 0) throw error;
+          // One pod must not make the node unready. The next list reads it again.
+          unreadable.push(`${uid}: ${formatRpcError(error)}`);
+        }
       }),
     );
     this.#lastRelistTime = this.#options.clock.now();
     this.#failures = 0;
-    this.#failureLog.succeeded();
+    this.#hasUnreadablePods = unreadable.length > 0;
+    if (this.#hasUnreadablePods)
+      this.#failureLog.failed(
+        "Failed to get pod status from the container runtime; will retry",
+        unreadable.sort().join("; "),
+      );
+    else this.#failureLog.succeeded();
     this.#options.onRuntimeError(undefined);
   }
 

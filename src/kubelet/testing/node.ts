@@ -22,6 +22,9 @@ export interface TestRuntime extends AsyncDisposable {
 }
 
 export const IMAGE = "kubun.test/busybox:1";
+
+type RuntimePaths = Pick<TestRuntime, "dir" | "socket" | "cgroupRoot">;
+
 const NAMESPACE = "default";
 
 export class TestNode implements AsyncDisposable {
@@ -29,12 +32,12 @@ export class TestNode implements AsyncDisposable {
   readonly rootDir: string;
   /** Directory of static pods. */
   readonly manifests: string;
-  readonly #runtime: TestRuntime;
+  readonly #runtime: RuntimePaths;
   readonly #pki: TestPki;
   readonly #options: Partial<KubeletOptions>;
   kubelet!: Kubelet;
 
-  private constructor(runtime: TestRuntime, pki: TestPki, options: Partial<KubeletOptions>) {
+  private constructor(runtime: RuntimePaths, pki: TestPki, options: Partial<KubeletOptions>) {
     this.#runtime = runtime;
     this.#pki = pki;
     this.#options = options;
@@ -44,7 +47,7 @@ export class TestNode implements AsyncDisposable {
   }
 
   static async start(
-    runtime: TestRuntime,
+    runtime: RuntimePaths,
     options: Partial<KubeletOptions> = {},
   ): Promise<TestNode> {
     const node = new TestNode(runtime, testPki(), options);
