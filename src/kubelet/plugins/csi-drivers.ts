@@ -114,6 +114,10 @@ export class CsiDrivers implements PluginHandler {
   async reconcile(now = this.#clock.elapsed()): Promise<void> {
     await this.ensureCsiNode();
     if (this.#drivers.size === 0) return;
+    // The garbage collector deletes the CSINode of a Node that was recreated.
+    const published = (await this.#readCsiNode())?.spec.drivers ?? [];
+    for (const name of this.#drivers.keys())
+      if (!published.some((driver) => driver.name === name)) await this.refreshVolumeLimit(name);
     const { items } = await this.#transport.list<storageV1.CSIDriver>(csiDrivers, {
       resourceVersion: "0",
     });
@@ -200,11 +204,7 @@ export class CsiDrivers implements PluginHandler {
 
   async #updateCsiNode(driver: string, entry: storageV1.CSINodeDriver | undefined): Promise<void> {
     const target = { ...csiNodes, name: this.#nodeName };
-    const existing = await this.#transport
-      .get<storageV1.CSINode>(target)
-      .catch((error: unknown) => {
-        if (!isNotFound(error)) throw error;
-      });
+    const existing = await this.#readCsiNode();
     const others = (existing?.spec.drivers ?? []).filter((d) => d.name !== driver);
     const drivers = (entry ? [...others, entry] : others).sort((a, b) =>
       a.name < b.name ? -1 : 1,
@@ -217,5 +217,14 @@ export class CsiDrivers implements PluginHandler {
     if (existing)
       await this.#transport.update(target, { ...existing, metadata, spec: { drivers } });
     else await this.#transport.create(csiNodes, { metadata, spec: { drivers } });
+  }
+
+  async #readCsiNode(): Promise<storageV1.CSINode | undefined> {
+    try {
+      return await this.#transport.get<storageV1.CSINode>({ ...csiNodes, name: this.#nodeName });
+    } catch (error) {
+      if (isNotFound(error)) return undefined;
+      throw error;
+    }
   }
 }
