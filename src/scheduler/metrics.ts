@@ -185,6 +185,7 @@ export class Metrics {
     for (const [queue, n] of Object.entries(counts)) this.#pending.set(n, { queue });
   }
   text(): string {
+    this.setPendingPods(this.#sources.queue().counts);
     // As upstream, metrics without labels exist before their first observation.
     this.#preemptions.inc(0);
     for (const histogram of [this.#victims, this.#podAttempts, this.#algorithm]) histogram.series();

@@ -3,15 +3,18 @@
 import { expect, test } from "bun:test";
 import type * as core from "../api/gen/core/v1.ts";
 import {
+  deviceClasses,
   nodes,
   persistentVolumeClaims,
   podDisruptionBudgets,
   pods,
+  resourceClaims,
   storageClasses,
 } from "../client/resources.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
 import { nextTurn } from "../platform/time/timers.ts";
 import { rounds, seed, seeded } from "../testing/seed.ts";
+import { eventually } from "../testing/until.ts";
 import { clusterWith, node, pod } from "./testing.ts";
 
 const RETRY_PERIOD = 10_000;
@@ -310,4 +313,50 @@ test("a pod that is recreated during its binding is bound (kubernetes#144204)", 
   await c.remove("p");
   await c.create(pod("p", { requests }));
   expect(await c.bound("p")).toBe("n1");
+});
+
+test("a failure names no taint (kubernetes#134740)", async () => {
+  await using c = await start(node("n1", { taints: [{ key: "secret", effect: "NoSchedule" }] }));
+  await c.create(pod("p"));
+  expect((await c.refused("p")).message).toContain("1 node(s) had untolerated taint(s).");
+});
+
+test("a pod whose device allocation timed out gets an error, which is retried (kubernetes#137607)", async () => {
+  const pluginConfig = [{ name: "DynamicResources", args: { filterTimeout: "1ns" } }];
+  await using c = await clusterWith(
+    { kubernetesVersion: "1.36", configuration: { profiles: [{ pluginConfig }] } },
+    node("n1"),
+  );
+  await c.api.create(deviceClasses, { metadata: { name: "any" }, spec: {} });
+  const requests = [
+    { name: "r", exactly: { deviceClassName: "any", allocationMode: "ExactCount", count: 1 } },
+  ];
+  await c.api.create(
+    { ...resourceClaims, namespace: "default" },
+    { metadata: { name: "c" }, spec: { devices: { requests } } },
+  );
+  await c.create(pod("p", { spec: { resourceClaims: [{ name: "c", resourceClaimName: "c" }] } }));
+  await eventually(async () =>
+    expect(await c.refused("p")).toMatchObject({
+      reason: "SchedulerError",
+      message: expect.stringContaining("timed out"),
+    }),
+  );
+});
+
+test("the gauges forget a pod that is no longer gated or unschedulable (kubernetes#135368, #135981, #138482)", async () => {
+  await using c = await start(node("n1", { cpu: "1" }));
+  const gauges = async () => {
+    await c.settle();
+    return c.scheduler.metrics
+      .text()
+      .match(/(?<=^scheduler_(pending|unschedulable)_pods\{\w+=")\w+(?=.* 1$)/gm)
+      ?.sort();
+  };
+  await c.create(pod("p", { requests, spec: { schedulingGates: [{ name: "a" }] } }));
+  expect(await gauges()).toEqual(["gated"]);
+  await c.api.patch(target("p"), "merge", { spec: { schedulingGates: null } });
+  expect(await gauges()).toEqual(["NodeResourcesFit", "unschedulable"]);
+  await c.remove("p");
+  expect(await gauges()).toBeUndefined();
 });

@@ -303,7 +303,6 @@ export class Scheduler implements Component {
       onNextTurn(() => this.#run());
       return;
     }
-    this.metrics.setPendingPods(this.#queue.counts);
     this.#armWakeTimer();
   }
 
