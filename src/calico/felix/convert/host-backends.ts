@@ -30,35 +30,37 @@ export function hostBackendsOf(
   inherited: Labels,
 ): HostBackend[] {
   const labels = [...inherited, { ...service.metadata.labels, [ORCHESTRATOR]: KUBERNETES }];
-  return slices.flatMap((slice) =>
-    (slice.endpoints ?? [])
-      .filter((e) => e.targetRef?.kind !== "Pod")
-      .flatMap(({ addresses = [] }) =>
-        addresses.flatMap((text) =>
-          (slice.ports ?? []).flatMap(
-            ({ name, port: targetPort, protocol: protocolName = "TCP" }): HostBackend[] => {
-              const port = service.spec.ports?.find((p) => (p.name ?? "") === (name ?? ""))?.port;
-              if (port === undefined || targetPort === undefined) return [];
-              const protocol = protocols[protocolName.toLowerCase()]!;
-              const address = formatAddress({
-                family: slice.addressType === "IPv6" ? "IPv6" : "IPv4",
-                value: parseNetwork(`${text}/${slice.addressType === "IPv6" ? 128 : 32}`).base,
-              });
-              const ports = name ? [{ name, protocol, port }] : [];
-              return [
-                {
-                  address,
-                  protocol,
-                  port,
-                  targetPort,
-                  member: { labels, addresses: [address], ports },
-                },
-              ];
-            },
+  return slices
+    .filter(({ addressType }) => addressType !== "FQDN")
+    .flatMap((slice) =>
+      (slice.endpoints ?? [])
+        .filter((e) => e.targetRef?.kind !== "Pod")
+        .flatMap(({ addresses = [] }) =>
+          addresses.flatMap((text) =>
+            (slice.ports ?? []).flatMap(
+              ({ name, port: targetPort, protocol: protocolName = "TCP" }): HostBackend[] => {
+                const port = service.spec.ports?.find((p) => (p.name ?? "") === (name ?? ""))?.port;
+                if (port === undefined || targetPort === undefined) return [];
+                const protocol = protocols[protocolName.toLowerCase()]!;
+                const address = formatAddress({
+                  family: slice.addressType === "IPv6" ? "IPv6" : "IPv4",
+                  value: parseNetwork(`${text}/${slice.addressType === "IPv6" ? 128 : 32}`).base,
+                });
+                const ports = name ? [{ name, protocol, port }] : [];
+                return [
+                  {
+                    address,
+                    protocol,
+                    port,
+                    targetPort,
+                    member: { labels, addresses: [address], ports },
+                  },
+                ];
+              },
+            ),
           ),
         ),
-      ),
-  );
+    );
 }
 
 function ruleForBackend(
