@@ -18,7 +18,8 @@ import { type Core, core } from "../testing/cores.ts";
 import { LeaseKeeper, revokeExpired } from "./lease-keeper.ts";
 
 const ids = [1n, 2n, 3n];
-const TTL = 2;
+/** In seconds. Half of the leases expire during a fault, and the others outlast it. */
+const ttlOf = (id: bigint): number => (id % 2n === 0n ? 1 : 60);
 const TICK = 20;
 
 interface World {
@@ -99,7 +100,7 @@ function ignoreRefusal(error: unknown): void {
   if (!(error instanceof Refused)) throw error;
 }
 
-test.each(Array.from({ length: rounds(6) }, (_, i) => seed + i))(
+test.each(Array.from({ length: rounds(10) }, (_, i) => seed + i))(
   "a former leader neither confirms nor revokes a lease (etcd#20615, #17425, #17704; seed %d)",
   async (from) => {
     const clock = new SimulatedClock(0);
@@ -132,7 +133,7 @@ test.each(Array.from({ length: rounds(6) }, (_, i) => seed + i))(
       const renew = async () => {
         if ((await member.keeper.renewAsLeader(id)) === 0) return;
         if (wasRevoked) violations.add("a revoked lease was renewed");
-        promisedUntil.set(id, Math.max(promisedUntil.get(id) ?? 0, sentAt + 1000 * TTL));
+        promisedUntil.set(id, Math.max(promisedUntil.get(id) ?? 0, sentAt + 1000 * ttlOf(id)));
       };
       const query = async () => {
         if ((await member.keeper.remainingAsLeader(id)) >= 0 && wasRevoked)
@@ -145,7 +146,8 @@ test.each(Array.from({ length: rounds(6) }, (_, i) => seed + i))(
       for (let passed = 0; passed < ms; passed += TICK) {
         const healthy = random.pick(members.filter(({ fault }) => !fault));
         const id = newest - BigInt(random.below(4));
-        if (random.chance(0.03)) healthy.submit({ type: "leaseGrant", id: ++newest, ttl: TTL });
+        if (random.chance(0.03))
+          healthy.submit({ type: "leaseGrant", id: ++newest, ttl: ttlOf(newest) });
         if (random.chance(0.02)) {
           released.add(id);
           healthy.submit({ type: "leaseRevoke", id });
@@ -167,9 +169,15 @@ test.each(Array.from({ length: rounds(6) }, (_, i) => seed + i))(
         backlog.clear();
       }
     }
+    for (let idle = 0; idle < 6000; idle += TICK) {
+      await nextTurn();
+      clock.advance(TICK);
+    }
     await Promise.all(members.map(({ consensus }) => consensus.stop()));
     expect([...violations]).toEqual([]);
     expect(promisedUntil.size).toBeGreaterThan(0);
-    expect(revoked.difference(released).size).toBeGreaterThan(0);
+    expect([...promisedUntil.keys()].filter((id) => ttlOf(id) === 1 && !revoked.has(id))).toEqual(
+      [],
+    );
   },
 );
