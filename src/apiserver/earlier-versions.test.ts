@@ -1,7 +1,5 @@
 // What changed from 1.33 to 1.34 and 1.35. The outcomes of the first two are those of
 // kube-apiserver 1.33.4 and 1.34.3.
-//
-// @integration
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { FeatureGates } from "../api/features/gates.ts";

@@ -8,6 +8,7 @@ import {
   coreEvents,
   endpointSlices,
   namespaces,
+  pods,
   resource,
   services,
 } from "../client/resources.ts";
@@ -175,4 +176,37 @@ test("the CoreDNS ConfigMap applies while it exists, and an invalid one gets an 
   expect(await rcode()).toBe("NOERROR");
   await all.delete("coredns");
   await until("the end of its names", async () => (await rcode()) === "SERVFAIL");
+});
+
+test("records follow a pod's IP, and a slice that leaves its Service", async () => {
+  const port = await start(". {\n kubernetes {\n pods verified\n }\n}");
+  const becomes = (name: string, rcode: string) =>
+    until(
+      `${name} is ${rcode}`,
+      async () => (await sendQuery(port, `${name}.cluster.local`, "A")).rcode === rcode,
+    );
+  const pod = { ...pods, namespace: "default", name: "p" };
+  await api.create(pod, { metadata: { name: "p" }, status: { podIPs: [{ ip: "10.0.0.1" }] } });
+  await becomes("10-0-0-1.default.pod", "NOERROR");
+  await api.delete(pod);
+  await becomes("10-0-0-1.default.pod", "NXDOMAIN");
+  await becomes("10-0-0-1.web.default.svc", "NOERROR");
+  await resource(api, endpointSlices, "default").patch("web-1", "merge", {
+    metadata: { labels: null },
+  });
+  await becomes("10-0-0-1.web.default.svc", "NXDOMAIN");
+});
+
+test("the server is ready only while it serves, and reports a Corefile that it ignores", async () => {
+  const starting = start("", { corefile: { namespace: "default", name: "dns" }, upstreams: [] });
+  expect(server!.notReady()).toContain("waiting");
+  await starting;
+  expect([server!.notReady(), server!.findings]).toEqual([undefined, []]);
+  await resource(api, configMaps, "default").create({
+    metadata: { name: "dns" },
+    data: { Corefile: ". {" },
+  });
+  await until("the finding", () => server!.findings[0]?.code === "EditIgnored");
+  await server!.stop();
+  expect(server!.notReady()).toBe("stopped");
 });

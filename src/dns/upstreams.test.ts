@@ -1,6 +1,4 @@
 // The DNS server with upstream servers that fail, recover and change.
-//
-// @integration
 
 import { afterEach, describe, expect, setSystemTime, test } from "bun:test";
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";

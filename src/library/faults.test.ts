@@ -1,4 +1,3 @@
-// @integration
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
 import type * as core from "../api/gen/core/v1.ts";
 import type { StatusError } from "../api/status.ts";

@@ -204,3 +204,100 @@ test("the Corefile in the documentation is valid", () => {
   const text = /^ {2}Corefile: \|\n((?: {4}.*\n)+)/m.exec(page)![1]!;
   expect(read(text.replaceAll(/^ {4}/gm, ""))).toBeDefined();
 });
+
+/** Reads a server block whose lines are separated by semicolons. */
+const readBlock = (directives: string) => read(`. {\n${directives.replaceAll(";", "\n")}\n}`);
+
+test.each([
+  ["log . {combined}", "custom log formats"],
+  ["log {; class loud; }", "is not one of"],
+  ["kubernetes {; pods all; }", "takes disabled, insecure or verified"],
+  ["kubernetes {; ttl; }", "needs a number"],
+  ["kubernetes {; ttl 3601; }", '"3601" is not a number'],
+  ["hosts {; ttl 0; }", "from 1 to 65535"],
+  ["hosts {; no_reverse x; }", "takes no arguments, not 1"],
+  ["hosts {; reload; }", "takes 1 argument, not 0"],
+  ["hosts {; ttl 1 {; x; }; }", "takes no block"],
+  ["hosts /etc/hosts a..b", "is not a domain name"],
+  ["cache; cache", "appears twice"],
+  ["cache 30 test", "zone arguments are not supported"],
+  ["cache {; success; }", "takes 1 to 3 arguments"],
+  ["cache {; serve_stale 1h later; }", "neither immediate nor verify"],
+  ["cache {; serve_stale 1h immediate 1s; }", "takes no timeout"],
+  ["cache {; prefetch 1 1m 20; }", "is not a percentage"],
+  ["cache {; servfail 301s; }", "at most 5 minutes"],
+  ["cache {; servfail; }", "needs a duration"],
+  ["cache {; disable all; }", "takes success or denial"],
+  ["loadbalance weighted", "only round_robin"],
+  ["forward .", "takes a zone and its upstream"],
+  ["forward . 192.0.2.1 {; policy best; }", "takes random"],
+  ["forward . 192.0.2.1 {; except; }", "takes 1 to any arguments"],
+  ["rewrite name glob a b", "is not a match type"],
+  ["rewrite name a", "too few arguments"],
+  ["rewrite name exact a b c", 'expected "answer"'],
+  ["rewrite name exact a b answer name c", "takes two arguments"],
+  ["rewrite name exact a b answer ttl", "takes auto, name or value"],
+  ["rewrite name exact a b answer auto answer name c d", "mutually exclusive"],
+  ["rewrite ttl a -", "is not a TTL"],
+  ["rewrite ttl exact a 1 2", "is not a TTL"],
+  ["rewrite type A AAAA TXT", "takes two record types"],
+  ["rewrite type X A", "takes two record types"],
+  ["rewrite type A X", "takes two record types"],
+  ["template IN A {; rcode BAD; }", "takes one of"],
+  ["import", "takes one snippet or file"],
+  ["import a b", "takes one snippet or file"],
+  ["kubernetes; }; cluster.local {; kubernetes {; ttl 9; }", "the same ttl and pods"],
+  ["kubernetes; }; cluster.local {; kubernetes {; pods verified; }", "the same ttl and pods"],
+  ["}; . {", "already serves the zone ."],
+  ["}; test", "expects { behind test"],
+])("%s is rejected: %s", (directives, message) => {
+  expect(() => readBlock(directives)).toThrow(message);
+});
+
+test.each<[string, object]>([
+  [
+    "cache 30 . {; success 1; denial 2 9 0; }",
+    { cache: { success: { capacity: 1, ttl: 30, min: 5 }, denial: { ttl: 9, min: 0 } } },
+  ],
+  [
+    "cache {; serve_stale 1m verify; }",
+    { cache: { stale: { maxAge: 60_000, clientTimeout: Infinity } } },
+  ],
+  ["cache {; serve_stale 1m verify 1s; }", { cache: { stale: { clientTimeout: 1000 } } }],
+  [
+    "cache {; prefetch 2; servfail 5m; }",
+    { cache: { prefetch: { minHits: 2, window: 60_000 }, servfailTtl: 300 } },
+  ],
+  [
+    "cache {; prefetch 2 1s 90%; }",
+    { cache: { prefetch: { window: 1000, remainingFraction: 0.9 } } },
+  ],
+  ["cache {; disable denial; }", { cache: { denial: { except: [""] } } }],
+  ["hosts /etc/hosts fd00::/12", { hosts: { zones: ["0.d.f.ip6.arpa"] } }],
+  ["rewrite ttl a 30-", { rewrites: [{ rewrite: { min: 30, max: 2 ** 31 - 1 } }] }],
+  ["rewrite ttl a -30", { rewrites: [{ rewrite: { min: 0, max: 30 } }] }],
+  [
+    "rewrite name exact a b answer auto value c d",
+    { rewrites: [{ rewrite: { answers: [{ field: "value" }] } }] },
+  ],
+  ["forward . 192.0.2.1 {; max_concurrent 0; }", { forwards: [{ maxConcurrent: 100_000 }] }],
+  [
+    "forward . tls://192.0.2.1 {; tls c k; }",
+    { forwards: [{ to: [{ tls: { cert: "text of c", key: "text of k" } }] }] },
+  ],
+  ["prometheus localhost:9153; loadbalance round_robin; import none/*", { hasLocalMetrics: true }],
+])("%s is read", (directives, expected) => {
+  expect(readBlock(directives).servers[0]).toMatchObject(expected);
+});
+
+test.each([
+  ["prometheus", 0],
+  ["prometheus :9", 1],
+  ["health {; other; }", 1],
+  ["health localhost:9", 1],
+  ["reload 5s", 0],
+])("%s gets %d warnings, and keeps the metrics reachable", (directive, count) => {
+  const { warnings, servers } = readBlock(directive);
+  expect(warnings).toHaveLength(count);
+  expect(servers[0]!.hasLocalMetrics).toBeUndefined();
+});

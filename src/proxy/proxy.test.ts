@@ -1,0 +1,221 @@
+// Which changes make kube-proxy sync, and with what. resync.test.ts covers its use of nft.
+import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
+import type * as core from "../api/gen/core/v1.ts";
+import { DEFAULT_VERSION } from "../api/version.ts";
+import { InformerFactory } from "../client/informer.ts";
+import { coreEvents, endpointSlices, nodes, resource, services } from "../client/resources.ts";
+import { SimulatedClock } from "../platform/time/clock.ts";
+import { MemoryApi } from "../testing/memory-api.ts";
+import { freePort } from "../testing/ports.ts";
+import { NftablesProxier } from "./nftables-proxier.ts";
+import { KubeProxy, type ProxyOptions } from "./proxy.ts";
+import { service, slice } from "./testing.ts";
+
+const ZONE = "topology.kubernetes.io/zone";
+const web = service("web", { clusterIP: "10.96.0.1", ports: [{ port: 80, nodePort: 30080 }] });
+let stack: AsyncDisposableStack;
+let api: MemoryApi;
+let clock: SimulatedClock;
+
+beforeEach(async () => {
+  stack = new AsyncDisposableStack();
+  api = new MemoryApi();
+  clock = new SimulatedClock();
+  await api.create(nodes, { metadata: { name: "n1", labels: { [ZONE]: "a" } } });
+  await resource(api, services, "default").create(web);
+});
+afterEach(() => stack.disposeAsync());
+
+function newProxy(options: Partial<ProxyOptions> = {}) {
+  const stub = (name: keyof NftablesProxier) =>
+    stack.use(spyOn(NftablesProxier.prototype, name as "apply").mockResolvedValue());
+  for (const name of ["clearStaleFlows", "stop"] as const) stub(name);
+  const proxier = {
+    prepare: stub("prepare"),
+    start: stub("start"),
+    set: stub("set"),
+    setNetworks: stub("setNetworks"),
+    apply: stub("apply"),
+    resync: stub("resync"),
+  };
+  const proxy = new KubeProxy({
+    kubernetesVersion: DEFAULT_VERSION,
+    transport: api,
+    nodeName: "n1",
+    tableName: "t",
+    podCidrs: [],
+    clock,
+    ...options,
+  });
+  stack.defer(() => proxy.stop());
+  /** Returns the arguments of the Services' syncs since the last call. */
+  async function synced(ms = 1000): Promise<unknown[][]> {
+    await api.idle();
+    clock.advance(ms);
+    await api.idle();
+    const calls = [...proxier.set.mock.calls];
+    proxier.set.mockClear();
+    return calls;
+  }
+  return { proxy, proxier, synced };
+}
+
+async function start(options?: Partial<ProxyOptions>) {
+  const made = newProxy(options);
+  await made.proxy.start();
+  await made.synced();
+  made.proxier.apply.mockClear();
+  return made;
+}
+
+const events = () =>
+  api.all<core.Event>(coreEvents).map(({ reason, count }) => `${reason} ${count}`);
+const annotate = (annotations: object) =>
+  resource(api, services, "default").patch("web", "merge", { metadata: { annotations } });
+
+test("the first sync has the node's zone, also from an informer that already runs (kubernetes#143811)", async () => {
+  const informers = stack.use(new InformerFactory(api));
+  const { synced: hasNode } = informers.for(nodes, { fieldSelector: "metadata.name=n1" });
+  informers.start();
+  await hasNode;
+  const { proxy, synced } = newProxy({ informers });
+  await proxy.start();
+  expect((await synced())[0]![3]).toMatchObject({ zone: "a" });
+});
+
+test("a node's new IP reaches the rules, and its heartbeat causes no sync (kubernetes#138183)", async () => {
+  const { proxier, synced } = await start({ nodeportAddresses: ["primary"] });
+  const report = (status: object) =>
+    api.patch({ ...nodes, name: "n1", subresource: "status" }, "merge", { status });
+  await report({ conditions: [] });
+  expect(await synced()).toEqual([]);
+  await report({
+    addresses: [
+      { type: "Hostname", address: "n1" },
+      { type: "InternalIP", address: "192.0.2.1" },
+    ],
+  });
+  expect(await synced()).toHaveLength(1);
+  expect(proxier.setNetworks).toHaveBeenLastCalledWith(expect.anything(), ["192.0.2.1"]);
+});
+
+test("a slice that moves leaves its former Service, and a deleted Service loses its rules", async () => {
+  const { synced } = await start({
+    kubernetesVersion: "1.36",
+    featureGates: { AllowServiceExternalIPs: false },
+  });
+  const slices = resource(api, endpointSlices, "default");
+  await slices.create(slice("web", [], []));
+  expect(await synced()).toMatchObject([["default/web", {}, [{}], {}]]);
+  await slices.patch("web-1", "merge", { metadata: { labels: null } });
+  expect(await synced()).toMatchObject([["default/web", {}, [], {}]]);
+  await resource(api, services, "default").delete("web");
+  expect(await synced()).toMatchObject([["default/web", undefined, [], {}]]);
+});
+
+test("the programming latency counts only changes with a time, after the start", async () => {
+  const slices = resource(api, endpointSlices, "default");
+  const annotations = {
+    "endpoints.kubernetes.io/last-change-trigger-time": new Date(clock.now()).toISOString(),
+  };
+  const timed = (name: string) =>
+    slices.create({ ...slice("web", [], []), metadata: { name, annotations } });
+  await timed("before");
+  const { proxy, synced } = await start();
+  await timed("after");
+  await slices.create(slice("web", [], []));
+  await synced();
+  expect(proxy.metrics.text()).toMatch(
+    /^kubeproxy_network_programming_duration_seconds_count\S* 1$/m,
+  );
+});
+
+test("an invalid annotation gets one event", async () => {
+  const { synced } = await start();
+  await annotate({ "kubun.dev/load-balancing": "best" });
+  await annotate({ other: "a" });
+  await annotate({ "kubun.dev/load-balancing": null });
+  await synced();
+  expect(events()).toEqual(["InvalidLoadBalancing 1"]);
+});
+
+test("a new route of the host causes one sync, also while another runs", async () => {
+  let routed: string[] = [];
+  const { proxier, synced } = await start({ hostRoutedCidrs: () => routed });
+  const slow = Promise.withResolvers<void>();
+  proxier.apply.mockReturnValueOnce(slow.promise);
+  for (const cidr of ["10.96.1.0/24", "10.96.2.0/24"]) {
+    routed = [cidr];
+    await synced(2000);
+  }
+  expect(proxier.apply).toHaveBeenCalledTimes(1);
+  slow.resolve();
+  for (let i = 0; i < 3; i++) await synced(2000);
+  expect(proxier.apply).toHaveBeenCalledTimes(2);
+  expect(proxier.setNetworks).toHaveBeenLastCalledWith(
+    { serviceCidrs: [], hostRoutedCidrs: routed },
+    [],
+  );
+});
+
+test("after a burst of two, syncs keep the minimum period", async () => {
+  const { synced } = await start({ nftablesMinSyncPeriod: 1000 });
+  const counts: number[] = [];
+  for (const wait of [3, 3, 3, 1000]) {
+    await annotate({ change: String(counts.length) });
+    counts.push((await synced(wait)).length);
+  }
+  expect(counts).toEqual([1, 1, 0, 1]);
+});
+
+test("a Service is synced again until its node port is free", async () => {
+  let isHeld = true;
+  const { synced } = await start({
+    portClaims: {
+      claim: (_, claims) => new Map(isHeld ? claims.map((claim) => [claim, "other"]) : []),
+    },
+  });
+  expect(events()).toEqual(["PortInUse 1"]);
+  isHeld = false;
+  expect(await synced(3000)).toHaveLength(1);
+  expect(await synced(3000)).toEqual([]);
+});
+
+test("the health ports fail while the rules cannot be applied, and retries back off", async () => {
+  const healthCheckNodePort = freePort();
+  await resource(api, endpointSlices, "default").create(
+    slice("web", [{ ip: "10.0.0.1" }], [{ port: 80 }]),
+  );
+  await resource(api, services, "default").patch("web", "merge", {
+    spec: { type: "LoadBalancer", externalTrafficPolicy: "Local", healthCheckNodePort },
+  });
+  const { proxier, synced } = await start();
+  const health = async () => (await fetch(`http://127.0.0.1:${healthCheckNodePort}`)).status;
+  expect(await health()).toBe(200);
+  proxier.apply.mockRejectedValue(new Error("no memory"));
+  await annotate({ a: "b" });
+  await synced(3);
+  await synced(10);
+  expect(proxier.apply).toHaveBeenCalledTimes(1);
+  expect(await health()).toBe(503);
+});
+
+test("the start fails with the first sync", async () => {
+  const { proxy, proxier } = newProxy();
+  proxier.apply.mockRejectedValue(new Error("no memory"));
+  await expect(proxy.start()).rejects.toThrow("no memory");
+});
+
+test.each(["prepare", "apply", "resync"] as const)(
+  "a proxy that is stopped during %s does nothing more",
+  async (step) => {
+    const { proxy, proxier, synced } = newProxy({ nftablesSyncPeriod: 5000 });
+    proxier[step].mockImplementation(() => api.idle().then(() => proxy.stop()));
+    await proxy.start();
+    for (let i = 0; i < 3; i++) await synced(5000);
+    const counts = { prepare: [0, 0, 0], apply: [1, 0, 0], resync: [1, 1, 1] };
+    expect(
+      [proxier.apply, proxier.start, proxier.resync].map(({ mock }) => mock.calls.length),
+    ).toEqual(counts[step]);
+  },
+);
