@@ -136,7 +136,7 @@ async function hasWrittenAll(admin: ApiTransport): Promise<boolean> {
 }
 
 test.concurrent.each(obstacles)(
-  "the API server starts despite %s, and writes its own objects once that is deleted",
+  "the API server starts despite %s, and writes its own objects once that is deleted (kubernetes#137147)",
   async (_, list) => {
     await using server = await started(await storeWith(list), "192.0.2.2");
     expect(server.api.notReady()).toBeUndefined();
@@ -168,6 +168,6 @@ test.each([
   [`${"a".repeat(62)}.b`, "a".repeat(62)],
   ["(none)", "none"],
   ["Jürgen's PC", "J-rgen-s-PC"],
-])("the host name %s becomes a valid label", (host, label) => {
+])("the host name %s becomes a valid label (kubernetes#140241)", (host, label) => {
   expect(hostnameLabel(host)).toBe(label);
 });

@@ -416,3 +416,126 @@ test("a custom resource has map lists with three keys, empty lists, and a status
   });
   expect(JSON.stringify(body.metadata.managedFields)).not.toContain("f:labels");
 });
+
+test("an eviction names the failure of its budget's controller (kubernetes#133097)", async () => {
+  const pod = await create(`${CORE}/pods`, withResources({}));
+  await patch(`${pod}/status`, {
+    status: { phase: "Running", conditions: [{ type: "Ready", status: "True" }] },
+  });
+  const budget = await create(`${group("policy/v1")}/poddisruptionbudgets`, {
+    spec: { selector: {}, maxUnavailable: 1 },
+  });
+  const condition = {
+    type: "DisruptionAllowed",
+    status: "False",
+    reason: "SyncFailed",
+    message: "found no controllers",
+    lastTransitionTime: "2026-01-01T00:00:00Z",
+  };
+  await patch(`${budget}/status`, { status: { observedGeneration: 1, conditions: [condition] } });
+  const { body } = await s.call("POST", `${pod}/eviction`, {
+    apiVersion: "policy/v1",
+    kind: "Eviction",
+    metadata: { name: pod.split("/").at(-1) },
+  });
+  expect(body.details.causes[0].message).toContain("failed sync: found no controllers");
+});
+
+test("a running Job's startTime is immutable (kubernetes#136585)", async () => {
+  const job = await create(`${group("batch/v1")}/jobs`, workload("Job", "w"));
+  const startAt = (startTime: string) => patch(`${job}/status`, { status: { startTime } });
+  await startAt("2026-01-01T00:00:00Z");
+  expect(errorOf(await startAt("2026-01-02T00:00:00Z"))).toContain("immutable");
+});
+
+test.each<[what: string, spec: object, error: string]>([
+  [
+    "an unknown restart action (kubernetes#137369)",
+    {
+      initContainers: [
+        {
+          name: "i",
+          image: "i",
+          restartPolicy: "Never",
+          restartPolicyRules: [{ action: "Stop", exitCodes: { operator: "In", values: [1] } }],
+        },
+      ],
+    },
+    '"RestartAllContainers"',
+  ],
+  [
+    "an init container that restarts for a resize (kubernetes#137458)",
+    {
+      initContainers: [
+        {
+          name: "i",
+          image: "i",
+          resizePolicy: [{ resourceName: "cpu", restartPolicy: "RestartContainer" }],
+        },
+      ],
+    },
+    "resizePolicy",
+  ],
+  [
+    "a tiny negative request (kubernetes#138510)",
+    withResources({ requests: { cpu: "-1e-30" } }).spec,
+    "greater than or equal to 0",
+  ],
+])("a pod with %s is invalid", async (_, spec, error) => {
+  expect(
+    errorOf(await post(`${CORE}/pods`, { spec: { ...withResources({}).spec, ...spec } })),
+  ).toContain(error);
+});
+
+test("admission looks for no RuntimeClass with an empty name (kubernetes#140108)", async () => {
+  const response = await post(`${CORE}/pods`, {
+    spec: { ...withResources({}).spec, runtimeClassName: "" },
+  });
+  expect(response.code).not.toBe(403);
+});
+
+test("deeply nested JSON does not crash the server (kubernetes#134381)", async () => {
+  const revision = await create(`${group("apps/v1")}/controllerrevisions`, {
+    revision: 1,
+    data: { a: 1 },
+  });
+  const data = Array.from({ length: 2000 }).reduce((inner) => ({ a: inner }), {});
+  expect(
+    (await s.call("PATCH", revision, { data }, "application/merge-patch+json")).code,
+  ).toBeWithin(400, 500);
+});
+
+test("an update of a Role or a PVC reports each error once (kubernetes#132550, #132549)", async () => {
+  const role = await create(`${group("rbac.authorization.k8s.io/v1")}/roles`);
+  const claim = await create(`${CORE}/persistentvolumeclaims`, { spec: claimSpec });
+  for (const [path, change] of [
+    [role, { rules: [{}] }],
+    [claim, { spec: { accessModes: ["x"] } }],
+  ] as const) {
+    const causes: string[] = (await patch(path, change)).body.details.causes.map((cause: object) =>
+      JSON.stringify(cause),
+    );
+    expect(causes).toEqual([...new Set(causes)]);
+  }
+});
+
+test("the fields of DRA features that are off are dropped (kubernetes#132927, #134962, #134964)", async () => {
+  await using older = await startApiServer({ kubernetesVersion: "1.35" });
+  const metadata = { name: "a" };
+  const requests = [
+    { name: "r", exactly: { deviceClassName: "a", tolerations: [{ operator: "Exists" }] } },
+  ];
+  const constraints = [{ matchAttribute: "a.test/a", distinctAttribute: "a.test/b" }];
+  const claim = await older.call("POST", `${group("resource.k8s.io/v1")}/resourceclaims`, {
+    metadata,
+    spec: { devices: { requests, constraints } },
+  });
+  const slice = await older.call("POST", SLICES, {
+    metadata,
+    ...sliceOf({ bindingConditions: ["a"], bindingFailureConditions: ["b"] }),
+  });
+  expect([claim.code, slice.code]).toEqual([201, 201]);
+  expect(JSON.stringify([claim.body.spec, slice.body.spec])).not.toMatch(
+    /tolerations|distinct|binding/,
+  );
+});

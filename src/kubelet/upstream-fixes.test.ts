@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { SimulatedClock } from "../platform/time/clock.ts";
 import { nextTurn } from "../platform/time/timers.ts";
 import { expand } from "../pod/expand.ts";
+import { podSysctls } from "../pod/sysctls.ts";
 import { container, makePod, runtimePod, sandbox } from "../pod/testing.ts";
 import { parseResolvConf, podDns } from "./pod/dns.ts";
 import { ProbeManager } from "./probes/manager.ts";
@@ -73,4 +74,10 @@ test("a new container inherits no probe results (kubernetes#141487, #141342)", a
 
 test("a readiness probe runs while its pod terminates (kubernetes#140882)", async () => {
   expect((await probe("old", true)).ran).toEqual(["readiness"]);
+});
+
+test("only a pod with its own user namespace gets a default user.* sysctl (kubernetes#140892)", () => {
+  const defaults = { "user.max_user_namespaces": "1" };
+  expect(podSysctls(makePod().spec, defaults)).toEqual({});
+  expect(podSysctls(makePod({ hostUsers: false }).spec, defaults)).toEqual(defaults);
 });

@@ -137,16 +137,21 @@ const claim = (storage: string) =>
     volumeName: "v",
   });
 
-test("an attachment is deleted when its driver stops needing it (kubernetes#129664)", async () => {
+async function startWithAttachment() {
   const volumes = [{ name: "a", persistentVolumeClaim: { claimName: "c" } }];
-  await using c = await start([volume("1Gi"), claim("1Gi")]);
+  const c = await start([volume("1Gi"), claim("1Gi")]);
   const annotations = { "volumes.kubernetes.io/controller-managed-attach-detach": "true" };
   await c.cluster.in("v1/Node").patch("simulated-0", "merge", { metadata: { annotations } });
   await c.apply(manifest("v1/Pod", "p", podSpec({ volumes, nodeName: "simulated-0" })));
   const attachments = c.cluster.in("storage.k8s.io/v1/VolumeAttachment");
   expect((await attachments.list()).items).toHaveLength(1);
+  return { ...c, attachments };
+}
+
+test("an attachment is deleted when its driver stops needing it (kubernetes#129664)", async () => {
+  await using c = await startWithAttachment();
   await c.apply(manifest("storage.k8s.io/v1/CSIDriver", "example.com", { attachRequired: false }));
-  expect((await attachments.list()).items).toEqual([]);
+  expect((await c.attachments.list()).items).toEqual([]);
 });
 
 test("a PVC is not bound to a smaller PV beyond int64 (kubernetes#141618, #140833)", async () => {
@@ -208,4 +213,87 @@ test("a new autoscaler is reconciled at once (kubernetes#138294)", async () => {
     }),
   ]);
   expect(await c.pods()).toHaveLength(2);
+});
+
+test("an attachment that never completed is deleted with its pod (kubernetes#141385)", async () => {
+  await using c = await startWithAttachment();
+  await c.cluster.in("v1/Pod", "default").delete("p", { gracePeriodSeconds: 0 });
+  await c.settle();
+  expect((await c.attachments.list()).items).toEqual([]);
+});
+
+const devices = (...list: object[]) =>
+  manifest("resource.k8s.io/v1/ResourceSlice", "s", {
+    driver: "example.com",
+    allNodes: true,
+    pool: { name: "p", generation: 1, resourceSliceCount: 1 },
+    devices: list,
+  });
+
+test("an extended resource moves to the remaining class, is shared with init containers, and is freed (kubernetes#141110, #134882, #134312, #133363, #134956)", async () => {
+  const classes = ["a", "b"].map((name) =>
+    manifest("resource.k8s.io/v1/DeviceClass", name, { extendedResourceName: "example.com/gpu" }),
+  );
+  await using c = await start([...classes, devices({ name: "only" })]);
+  await c.cluster.in("resource.k8s.io/v1/DeviceClass").delete("a");
+  const using = (name: string, resource: string) => [
+    { name, image: "app:1", resources: { limits: { [resource]: "1" } } },
+  ];
+  await c.apply(
+    workload(
+      "Job",
+      "w",
+      {},
+      {
+        initContainers: using("init", "example.com/gpu"),
+        containers: using("c", "example.com/gpu"),
+      },
+    ),
+  );
+  await c.cluster.waitFor("batch/v1/Job", "w", "Complete");
+  await c.apply(
+    manifest("v1/Pod", "next", { containers: using("c", "deviceclass.resource.kubernetes.io/b") }),
+  );
+  await c.cluster.waitFor("v1/Pod", "next", "Ready");
+  const { items } = await c.cluster.in("resource.k8s.io/v1/ResourceClaim", "default").list();
+  expect(items[0]!.metadata.ownerReferences![0]!.blockOwnerDeletion).toBeUndefined();
+});
+
+test("an allocation has its class's configuration once, and its tolerations (kubernetes#139732, #134793, #134479)", async () => {
+  const taints = [{ key: "hot", effect: "NoExecute" }];
+  const tolerations = [{ ...taints[0], operator: "Exists" }];
+  const request = (name: string, deviceClassName: string) => ({
+    name,
+    exactly: { deviceClassName, tolerations },
+  });
+  await using c = await start([
+    manifest("resource.k8s.io/v1/DeviceClass", "plain", {}),
+    manifest("resource.k8s.io/v1/DeviceClass", "tuned", {
+      config: [{ opaque: { driver: "example.com", parameters: { a: 1 } } }],
+    }),
+    devices(...[..."xyz"].map((name) => ({ name, taints }))),
+    manifest("resource.k8s.io/v1/ResourceClaim", "c", {
+      devices: { requests: [request("a", "tuned"), request("b", "tuned"), request("c", "plain")] },
+    }),
+  ]);
+  await c.apply(
+    manifest("v1/Pod", "p", podSpec({ resourceClaims: [{ name: "c", resourceClaimName: "c" }] })),
+  );
+  const { status } = await c.cluster.in("resource.k8s.io/v1/ResourceClaim", "default").get("c");
+  expect(status?.allocation?.devices?.config).toMatchObject([
+    { source: "FromClass", requests: ["a", "b"] },
+  ]);
+  expect(await c.pods()).toMatchObject([{ status: { phase: "Running" } }]);
+});
+
+test("a storage version migration finishes, and one of a missing resource fails (kubernetes#140586)", async () => {
+  const kind = "storagemigration.k8s.io/v1/StorageVersionMigration";
+  await using c = await start(
+    ["absent", "configmaps"].map((resource) =>
+      manifest(kind, resource, { resource: { group: "", resource } }),
+    ),
+  );
+  await c.cluster.waitFor(kind, "configmaps", "Succeeded");
+  await c.cluster.clock.advance(65_000);
+  await c.cluster.waitFor(kind, "absent", "Failed");
 });

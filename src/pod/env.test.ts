@@ -36,7 +36,7 @@ async function env(
   );
 }
 
-test("a Secret that is not UTF-8 keeps its bytes, also where it is expanded", async () => {
+test("a Secret that is not UTF-8 keeps its bytes, also where it is expanded (kubernetes#139168)", async () => {
   const secret = async (name: string) => ({
     metadata: { namespace: "ns", name },
     data: { k: Buffer.of(0x61, 0xff).toString("base64") },

@@ -422,3 +422,141 @@ describe("a custom plugin", () => {
     ).toBe("profiles[0].pluginConfig[0].args: Broken: needs a color");
   });
 });
+
+const ratio = (...points: [utilization: number, score: number][]) => ({
+  scoringStrategy: {
+    type: "RequestedToCapacityRatio",
+    requestedToCapacityRatio: {
+      shape: points.map(([utilization, score]) => ({ utilization, score })),
+    },
+  },
+});
+const weighted = (...weights: number[]) => ({
+  scoringStrategy: {
+    type: "MostAllocated",
+    resources: weights.map((weight) => ({ name: "cpu", weight })),
+  },
+});
+const spreading = (...changes: object[]) => ({
+  defaultingType: "List",
+  defaultConstraints: changes.map((change) => ({
+    maxSkew: 1,
+    topologyKey: "zone",
+    whenUnsatisfiable: "DoNotSchedule",
+    ...change,
+  })),
+});
+const VALID = /^$/;
+
+test("a ratio strategy needs a shape (kubernetes#132120)", () => {
+  const profile = args("NodeResourcesFit", {
+    scoringStrategy: { type: "RequestedToCapacityRatio" },
+  });
+  expect(errorOf({ profiles: [profile] })).toContain("at least one point");
+});
+
+test.each<[string, object, RegExp]>([
+  ["DefaultPreemption", { minCandidateNodesPercentage: 0 }, VALID],
+  ["DefaultPreemption", { minCandidateNodesAbsolute: 0, kind: "DefaultPreemptionArgs" }, VALID],
+  [
+    "DefaultPreemption",
+    { minCandidateNodesAbsolute: 0, minCandidateNodesPercentage: 0 },
+    /cannot be zero/,
+  ],
+  ["DefaultPreemption", { minCandidateNodesAbsolute: -1 }, /not in valid range/],
+  ["DefaultPreemption", { kind: "NodeAffinityArgs" }, /were not of type/],
+  ["DynamicResources", {}, VALID],
+  ["NodeAffinity", {}, VALID],
+  ["InterPodAffinity", { hardPodAffinityWeight: -1 }, /not in valid range/],
+  ["NodeResourcesFit", ratio([0, 0], [100, 10]), VALID],
+  ["NodeResourcesFit", ratio([5, 0], [5, 1]), /increasing order/],
+  ["NodeResourcesFit", ratio([0, 11]), /score: Invalid/],
+  ["NodeResourcesFit", weighted(0, 100), VALID],
+  ["NodeResourcesFit", weighted(-1, 101), /value: -1.*value: 101/],
+  ["NodeResourcesFit", { ignoredResourceGroups: ["a/b"] }, /can't contain/],
+  [
+    "NodeResourcesBalancedAllocation",
+    { resources: [{ name: "cpu" }, { name: "memory", weight: 1 }] },
+    VALID,
+  ],
+  [
+    "NodeResourcesBalancedAllocation",
+    { resources: [{ name: "cpu" }, { name: "cpu", weight: 2 }] },
+    /Duplicate.*must be 1/,
+  ],
+  ["PodTopologySpread", {}, VALID],
+  ["PodTopologySpread", { defaultingType: "Other" }, /Unsupported value/],
+  [
+    "PodTopologySpread",
+    spreading({}, { topologyKey: "rack" }, { whenUnsatisfiable: "ScheduleAnyway" }),
+    VALID,
+  ],
+  ["PodTopologySpread", spreading({}, {}), /Duplicate/],
+  [
+    "PodTopologySpread",
+    spreading({ topologyKey: "", whenUnsatisfiable: "x", labelSelector: {} }),
+    /Required.*Unsupported.*Forbidden/,
+  ],
+  ["VolumeBinding", { bindTimeoutSeconds: 0 }, VALID],
+  ["VolumeBinding", { bindTimeoutSeconds: -1, shape: [] }, /negative.*StorageCapacityScoring/],
+  ["EBSLimits", {}, /was invalid in version/],
+  ["NodeName", {}, /takes no arguments/],
+  ["Other", {}, /no such plugin/],
+])("the arguments of %s are validated: %j", (name, given, error) => {
+  expect(errorOf({ profiles: [args(name, given)] })).toMatch(error);
+});
+
+const scoring = (score: object) => ({ profiles: [{ plugins: { score } }] });
+const binder = {
+  urlPrefix: "http://127.0.0.1",
+  bindVerb: "bind",
+  managedResources: [{ name: "a.test/b" }],
+};
+
+test.each<[object, RegExp]>([
+  [
+    {
+      percentageOfNodesToScore: 0,
+      profiles: [{ percentageOfNodesToScore: 100 }],
+      podInitialBackoffSeconds: 10,
+    },
+    VALID,
+  ],
+  [{ percentageOfNodesToScore: -1, podInitialBackoffSeconds: 0 }, /valid range.*greater than 0/],
+  [{ profiles: [{ schedulerName: "" }] }, /Required/],
+  [{ profiles: [{ pluginConfig: [{ name: "NodeAffinity" }, { name: "VolumeBinding" }] }] }, VALID],
+  [
+    { profiles: [{ pluginConfig: [{ name: "NodeAffinity" }, { name: "NodeAffinity" }] }] },
+    /Duplicate/,
+  ],
+  [
+    {
+      profiles: [
+        { schedulerName: "a" },
+        { schedulerName: "b", plugins: { queueSort: { disabled: [{ name: "*" }] } } },
+      ],
+    },
+    /is needed.*same for all/,
+  ],
+  [
+    scoring({
+      enabled: [{ name: "ImageLocality", weight: 1000 }, { name: "NodeAffinity" }],
+      disabled: [{ name: "GangScheduling" }],
+    }),
+    VALID,
+  ],
+  [
+    scoring({ enabled: [-1, 1001].map((weight) => ({ name: "ImageLocality", weight })) }),
+    /value: -1.*Duplicate.*value: 1001/,
+  ],
+  [
+    scoring({ enabled: [{ name: "EBSLimits" }], disabled: [{ name: "Other" }] }),
+    /was invalid.*no such plugin/,
+  ],
+  [
+    { extenders: [binder, { ...binder, urlPrefix: "x" }] },
+    /must be a URL.*duplicate extender.*only one extender/,
+  ],
+])("the configuration %j is validated", (config, error) => {
+  expect(errorOf(config)).toMatch(error);
+});

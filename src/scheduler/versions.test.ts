@@ -6,7 +6,7 @@ test.each([
   ["1.35", "even"],
   ["1.36", "lopsided"],
 ] as const)(
-  "in %s, the balance of resources puts a pod on the %s node",
+  "in %s, the balance of resources puts a pod on the %s node (kubernetes#135573)",
   async (kubernetesVersion, wanted) => {
     const profiles = [{ plugins: { score: { disabled: [{ name: "NodeResourcesFit" }] } } }];
     await using c = await clusterWith(
@@ -25,7 +25,7 @@ test.each([
   ["1.35", "small"],
   ["1.36", "large"],
 ] as const)(
-  "in %s, a pod with an image volume goes to the node with the %s image",
+  "in %s, a pod with an image volume goes to the node with the %s image (kubernetes#138951)",
   async (kubernetesVersion, wanted) => {
     const holding = (name: string, sizeBytes: number) =>
       node(name, { images: [{ names: [`example/${name}:1`], sizeBytes }] });

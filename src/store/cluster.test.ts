@@ -239,7 +239,7 @@ test("a wrong cluster or member ID is rejected, and a member cannot bootstrap tw
   members.stores.delete("b");
 });
 
-test("a corrupt member raises a cluster-wide alarm, and fails the initial check", async () => {
+test("a corrupt member raises a cluster-wide alarm, and fails the initial check (etcd#14272)", async () => {
   await using members = await Members.start(["a", "b", "c"], { corruptCheckTime: 50 });
   const leader = await members.leader();
   await put(leader.client(), "k", "1");
@@ -355,7 +355,7 @@ test("a lease is kept alive through any member, outlives its leader, and expires
   );
 });
 
-test("a member that was down for long gets a snapshot, and its watches miss nothing", async () => {
+test("a member that was down for long gets a snapshot, and its watches miss nothing (etcd#15515)", async () => {
   await using members = await Members.start(["a", "b", "c"], { snapshotCount: 20 });
   await members.leader();
   const first = await put(members.get("a").client(), "k", "0");

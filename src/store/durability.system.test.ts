@@ -69,7 +69,7 @@ for (let w = 0; w < 16; w++) (async () => {
 })();
 `;
 
-test("acknowledged writes survive repeated kill -9", async () => {
+test("acknowledged writes survive repeated kill -9 (etcd#14424)", async () => {
   const dir = tempDirectory();
   const acknowledged: string[] = [];
   for (let round = 0; round < 6; round++) {

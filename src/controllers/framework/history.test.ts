@@ -12,7 +12,7 @@ test("a revision has its template in the order that Go writes", () => {
   );
 });
 
-test("a revision of 1.33 has the null creationTimestamps that its kubectl compares, and is still current after an upgrade", () => {
+test("a revision of 1.33 has the null creationTimestamps that its kubectl compares, and is still current after an upgrade (kubernetes#135017)", () => {
   const volumeClaimTemplate = { metadata: {}, spec: {} };
   const template = {
     metadata: {},

@@ -105,6 +105,64 @@ test("a restarted kubelet restores prepared claims and unprepares those of delet
   rmSync(join(dir, "dra_manager_state"));
 });
 
+test("a claim is prepared beside one that already is, and a retry repeats no device (kubernetes#135919, #140274)", async () => {
+  const first = podWith("g", "old");
+  const second = podWith("h", "old", "new");
+  await claim("old", first, second);
+  await claim("new", second);
+  const m = manager();
+  await m.prepare(first);
+  expect(m.isPrepared(second)).toBe(false);
+  driver.prepareError = "busy";
+  await expect(m.prepare(second)).rejects.toThrow("busy");
+  expect(m.isPrepared(second)).toBe(false);
+  driver.prepareError = undefined;
+  await m.prepare(second);
+  expect(m.isPrepared(second)).toBe(true);
+  expect(devicesOf(m, second)).toEqual([`${DRIVER}/device=old`, `${DRIVER}/device=new`]);
+  await m.reconcile(new Set());
+});
+
+test("a claim that is being unprepared is prepared again for the next pod (kubernetes#140527)", async () => {
+  const first = podWith("i", "passed");
+  const second = podWith("j", "passed");
+  await claim("passed", first, second);
+  const m = manager();
+  await m.prepare(first);
+  await Promise.all([m.unprepare("i"), m.prepare(second)]);
+  expect(driver.calls).toEqual(["prepare passed", "unprepare passed", "prepare passed"]);
+  await m.unprepare("j");
+});
+
+test("a claim from a template is found by the pod's name for it, if the pod owns it (kubernetes#134875)", async () => {
+  const pod = podWith("k", "gpu");
+  pod.spec.resourceClaims = [{ name: "gpu", resourceClaimTemplateName: "t" }];
+  const m = manager();
+  await expect(m.prepare(pod)).rejects.toThrow("not created yet");
+  pod.status = { resourceClaimStatuses: [{ name: "gpu", resourceClaimName: "generated" }] };
+  await claim("generated", pod);
+  const giveTo = (uid: string) =>
+    claims.patch("generated", "merge", {
+      metadata: { ownerReferences: [{ uid, controller: true }] },
+    });
+  await giveTo("another");
+  await expect(m.prepare(pod)).rejects.toThrow("pod is not owner");
+  await giveTo("k");
+  await m.prepare(pod);
+  expect(m.preparedFor(pod, pod.spec.containers[0]!)).toMatchObject([{ ClaimName: "generated" }]);
+  await m.unprepare("k");
+});
+
+test("a driver is usable after an idle hour (kubernetes#133926)", async () => {
+  const pod = podWith("l", "late");
+  await claim("late", pod);
+  clock.advance(3_600_000);
+  const m = manager();
+  await m.prepare(pod);
+  await m.unprepare("l");
+  expect(driver.calls).toEqual(["prepare late", "unprepare late"]);
+});
+
 test("a preparation failure reports its cause", async () => {
   const [owner, other] = [podWith("e", "taken"), podWith("f", "taken")];
   await claim("taken", owner);

@@ -243,3 +243,16 @@ test("a pull that fills the disk deletes the images that no pod needs and no use
     ["sha256:reg.test/loaded:1"],
   ]);
 });
+
+test.each(["team/private", "docker.io/team/private"])(
+  "the allowlist entry %s matches an image of that name (kubernetes#137629)",
+  async (name) => {
+    const settings = {
+      imagePullCredentialsVerificationPolicy: "NeverVerifyAllowlistedImages",
+      preloadedImagesVerificationAllowlist: [name],
+    };
+    manager = new ImageManager(runtime.cri, new PullRecords(root, settings));
+    runtime.images.add(`sha256:${name}:1`).add("sha256:docker.io/team/private:1");
+    expect((await start(`${name}:1`))[0]).toBe("there");
+  },
+);

@@ -70,3 +70,16 @@ test("a container has the huge pages that it or its pod asks for, and none of ot
     "16GB",
   ]);
 });
+
+test("memory.high throttles a BestEffort container, but no Guaranteed one (kubernetes#138139)", () => {
+  const throttling = node(2, {
+    hasCgroupFile: () => true,
+    memoryThrottling: { factor: 0.5, allocatable: 8 * GIB },
+  });
+  expect(memoryControls(...sized({}), 0n, throttling).unified["memory.high"]).toBe(String(4 * GIB));
+  expect(
+    memoryControls(...sized({ requests: { memory: "1Gi" } }), BigInt(GIB), throttling).unified[
+      "memory.high"
+    ],
+  ).toBe("max");
+});

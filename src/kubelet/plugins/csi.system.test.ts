@@ -390,3 +390,20 @@ test.skipIf(lacks("root"))(
     await expect(manager.setUp(podWith("t", claimed), claimed)).rejects.toThrow("no such disk");
   },
 );
+
+test.skipIf(lacks("root"))(
+  "a volume stays mounted when republishing it fails (kubernetes#139045)",
+  async () => {
+    await api.patch({ ...csiDrivers, name: driver.name }, "merge", {
+      spec: { requiresRepublish: true },
+    });
+    const manager = volumeManager();
+    const pod = podWith("republished", claimed);
+    await manager.setUp(pod, claimed);
+    driver.failures.set("NodePublishVolume", "token expired");
+    expect(await manager.reconcile()).toHaveLength(1);
+    writeFileSync(join(driver.directory("v1"), "token"), "new");
+    expect(readFileSync(join(manager.volume(pod, "data").path, "token"), "utf8")).toBe("new");
+    expect(await manager.reconcile()).toEqual([]);
+  },
+);

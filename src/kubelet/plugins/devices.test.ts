@@ -102,6 +102,12 @@ test("capacity counts all devices, and allocatable only healthy ones", () => {
   });
 });
 
+test("a device's health is that of its own resource (kubernetes#140323)", () => {
+  expect(
+    [RESOURCE, "example.com/other"].map((resource) => devices.isHealthy(resource, "lamp2")),
+  ).toEqual([false, true]);
+});
+
 test("a device belongs to one container until its pod has ended, and the same is given when it starts again", async () => {
   const first = await devices.allocate(...podRequesting("a", 1));
   expect(first?.ids).toEqual({ [RESOURCE]: ["lamp0"] });
@@ -123,6 +129,16 @@ test("a device belongs to one container until its pod has ended, and the same is
   expect((await devices.allocate(...podRequesting("c", 1)))?.ids).toEqual({
     [RESOURCE]: ["lamp0"],
   });
+});
+
+test("two pods that ask at once for the last device do not both get it (kubernetes#137534)", async () => {
+  const uids = ["x", "y"];
+  for (const uid of uids) active.add(uid);
+  const results = await Promise.allSettled(
+    uids.map((uid) => devices.allocate(...podRequesting(uid, 1))),
+  );
+  expect(results.map(({ status }) => status)).toEqual(["fulfilled", "rejected"]);
+  for (const uid of uids) active.delete(uid);
 });
 
 test("containers reuse the devices of init containers, but not those of sidecars", async () => {

@@ -14,7 +14,7 @@ test("each user-namespaced pod gets a unique ID range that survives a restart", 
     );
     const first = pods.map((pod) => users.getOrCreateMappings(pod)!.uids![0]!.hostId!);
     expect(new Set(first).size).toBe(pods.length);
-    expect(first.every((id) => id >= 2 ** 20 && id % 65_536 === 0)).toBe(true);
+    expect(first.every((id) => id >= 2 ** 20 && id < 2 ** 31 && id % 65_536 === 0)).toBe(true);
     expect(
       pods.map(
         (pod) => new UserNamespaceManager(rootDir).getOrCreateMappings(pod)!.gids![0]!.hostId!,

@@ -10,7 +10,7 @@ const pod = (name: string, volumes: coreV1.Volume[]): coreV1.Pod => ({
   spec: { containers: [], volumes },
 });
 
-test("a shared PVC is reported once, and measured once a minute", async () => {
+test("a shared PVC is reported once, and measured once a minute (kubernetes#133890)", async () => {
   const measured: string[] = [];
   const usage = async ({ metadata }: coreV1.Pod) => {
     measured.push(metadata.name!);

@@ -44,7 +44,7 @@ test("a plugin learns that the pod's claim is read-only", async () => {
   expect(await setUp([true])).toEqual(["mount ro", "done"]);
 });
 
-test("volumes that share a claim are set up one at a time, and writable if one of them is", async () => {
+test("volumes that share a claim are set up one at a time, and writable if one of them is (kubernetes#122140)", async () => {
   expect(await setUp([true, false])).toEqual(["mount rw", "done", "mount rw", "done"]);
 });
 

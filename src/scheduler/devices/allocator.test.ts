@@ -6,7 +6,9 @@ import type * as dra from "../../api/gen/resource/v1.ts";
 import { withRuleTaints } from "../../api/rules/device-taints.ts";
 import { seed } from "../../testing/seed.ts";
 import { type AllocatorContext, allocate, InvalidPools } from "./allocator.ts";
+import { capacityConsumedBy, formatCapacities } from "./capacity.ts";
 import { attributeOf } from "./constraints.ts";
+import { explainAllocationFailure } from "./explain.ts";
 import { type Candidate, deviceId } from "./model.ts";
 import { Pools } from "./pools.ts";
 import { Selectors } from "./selectors.ts";
@@ -541,4 +543,114 @@ test.each<[title: string, Cluster, dra.DeviceClaim, devices: string | undefined]
 test("an incomplete pool rejects only its node for All (kubernetes#141898)", () => {
   const slices = [slice(four, { pool: twoSlices })];
   expect(() => run({ slices }, wanting("1", allDevices))).toThrow(InvalidPools);
+});
+
+test.each<[Partial<dra.ExactDeviceRequest>, string]>([
+  [{ count: 2 }, "wants 2 and can have 1: 1 in use, 1 tainted (3 devices are here)"],
+  [{ allocationMode: "All", adminAccess: true }, "wants all and can have 2: 1 tainted"],
+  [
+    { count: 4, adminAccess: true, tolerations: [{ operator: "Exists" }] },
+    "wants 4 and can have 3 (3",
+  ],
+  [selecting("false"), "can have 0: 3 excluded by its selectors"],
+  [{ deviceClassName: "none" }, "can have 0: 3 not of class none"],
+  [{}, "each request could be fulfilled"],
+])("the failure of the request %j is explained", (request, explanation) => {
+  const context = contextFor({
+    slices: [
+      slice([
+        { name: "a" },
+        { name: "b" },
+        { name: "c", taints: [{ key: "k", effect: "NoSchedule" }] },
+      ]),
+    ],
+    taken: ["b"],
+    classes: { any: {}, none: selecting("false") },
+  });
+  const claim = {
+    metadata: { name: "c" },
+    spec: { devices: { requests: [exactly("r", request)] } },
+  };
+  expect(explainAllocationFailure(testNode, [claim], context)).toContain(explanation);
+});
+
+test.each<[dra.CapacityRequestPolicy, string, string | undefined]>([
+  [{ validRange: { min: "2", max: "6" } }, "1", "2"],
+  [{ validRange: { min: "2", max: "6" } }, "6", "6"],
+  [{ validRange: { min: "2", max: "6" } }, "7", undefined],
+  [{ validRange: { min: "2", step: "4" } }, "7", "10"],
+  [{ validValues: ["2", "4"] }, "2", "2"],
+  [{ validValues: ["2", "4"] }, "3", "4"],
+  [{ validValues: ["2", "4"] }, "5", undefined],
+  [{ default: "1" }, "0", "0"],
+])("under the policy %j, a request for %s consumes %p", (requestPolicy, amount, expected) => {
+  const device = { name: "d", capacity: { a: { value: "10", requestPolicy } } };
+  const consumed = capacityConsumedBy({ requests: { a: amount } }, device, undefined);
+  expect(consumed && formatCapacities(consumed).a).toBe(expected);
+  expect(capacityConsumedBy({ requests: { other: amount } }, device, undefined)).toBeUndefined();
+});
+
+test("a claim gets the devices that its node can reach, and keeps their node selector", () => {
+  const inZone = (zone: string): core.NodeSelector => ({
+    nodeSelectorTerms: [{ matchExpressions: [{ key: "zone", operator: "In", values: [zone] }] }],
+  });
+  const devices = [
+    { name: "far", nodeName: "other" },
+    { name: "b", nodeSelector: inZone("b") },
+    { name: "a1", nodeSelector: inZone("a") },
+    { name: "a2", nodeSelector: inZone("a") },
+  ];
+  const slices = [slice(devices, { nodeName: undefined, perDeviceNodeSelection: true })];
+  const claim = { requests: [exactly("r", { count: 2 })] };
+  expect(names(run({ slices }, claim))).toEqual([["r: a1", "r: a2"]]);
+  expect(run({ slices }, claim)![0]!.nodeSelector).toEqual(inZone("a"));
+  expect(
+    run({ slices, features: { ...allFeatures, partitionable: false } }, claim),
+  ).toBeUndefined();
+  expect(
+    run(
+      {
+        slices: [
+          slice([{ name: "a" }, { name: "b" }], { nodeName: undefined, nodeSelector: inZone("b") }),
+        ],
+      },
+      claim,
+    ),
+  ).toBeUndefined();
+});
+
+test.each<[string, dra.ResourceSlice]>([
+  ["a duplicate device", slice([{ name: "a" }, { name: "a" }])],
+  [
+    "an unknown counter set",
+    slice([{ name: "a", consumesCounters: [{ counterSet: "x", counters: {} }] }]),
+  ],
+  [
+    "a duplicate counter set",
+    slice([{ name: "a" }], {
+      sharedCounters: [
+        { name: "x", counters: {} },
+        { name: "x", counters: {} },
+      ],
+    }),
+  ],
+])("a pool with %s is not used, and does not stop another pool", (_, bad) => {
+  const claim = { requests: [exactly("r")] };
+  expect(() => run({ slices: [bad] }, claim)).toThrow(InvalidPools);
+  expect(
+    names(run({ slices: [bad, slice([{ name: "good" }], { driver: "other.test" }, "t")] }, claim)),
+  ).toEqual([["r: good"]]);
+});
+
+test("an allocation has the configuration of the requests that were chosen", () => {
+  const firstAvailable = [
+    { name: "two", count: 2 },
+    { name: "one", count: 1 },
+  ].map((sub) => ({ ...exactly("").exactly!, ...sub }));
+  const config = [[], ["r"], ["r/one"], ["r/two"]].map((requests) => ({ requests }));
+  const [result] = run(
+    { slices: [slice([{ name: "a" }])] },
+    { requests: [{ name: "r", firstAvailable }], config },
+  )!;
+  expect(result!.devices!.config!.map(({ requests }) => requests)).toEqual([[], ["r"], ["r/one"]]);
 });

@@ -32,7 +32,7 @@ const file = (content: string | Buffer) => {
   return path;
 };
 
-test("users, roles and tokens survive a restart, from the log and from a snapshot", async () => {
+test("users, roles and tokens survive a restart, from the log and from a snapshot (etcd#14409, #13946, #13205)", async () => {
   const dataDir = join(dir, "restarted");
   for (const round of ["log", "snapshot"]) {
     let token: CallOptions;

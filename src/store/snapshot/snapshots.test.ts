@@ -40,7 +40,7 @@ test("repeated compactions each free their history", async () => {
   }
 });
 
-test("a watch gets events that are compacted in the same batch", async () => {
+test("a watch gets events that are compacted in the same batch (etcd#17612)", async () => {
   await using store = await open();
   const { mvcc } = store.member.state;
   const seen = new WatchRecorder();

@@ -141,7 +141,7 @@ test("a segment truncated at any offset keeps all batches before that offset", a
   }
 });
 
-test("a write of which some sectors never reached the disk is cut off", async () => {
+test("a write of which some sectors never reached the disk is cut off (etcd#15069)", async () => {
   const dir = await written([1, 8]);
   const path = join(dir, files(dir)[0]!);
   const bytes = readFileSync(path);

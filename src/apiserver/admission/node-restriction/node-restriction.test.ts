@@ -18,6 +18,7 @@ import { realClock } from "../../../platform/time/clock.ts";
 import { startApiServer, type TestApiServer } from "../../../testing/api-server.ts";
 import { certificateRequest } from "../../../testing/certificates.ts";
 import { defaultGates } from "../../../testing/default-version.ts";
+import { eventually } from "../../../testing/until.ts";
 
 const of = (resource: string, group = "") => ({ group, version: "v1", resource });
 const team = { namespace: "team" };
@@ -282,4 +283,40 @@ test("flannel reads all nodes as a user of its own", async () => {
   expect(await messageOf(one.list(of("nodes")))).toContain(
     "node 'one' cannot read all nodes, only its own Node object",
   );
+});
+
+test("a granted audience needs no readable PVC, and access to a Secret ends with its pod (kubernetes#140607, #142574)", async () => {
+  const RBAC = "/apis/rbac.authorization.k8s.io/v1";
+  const metadata = { name: "audience" };
+  await s.call("POST", `${RBAC}/clusterroles`, {
+    metadata,
+    rules: [
+      {
+        verbs: ["request-serviceaccounts-token-audience"],
+        apiGroups: [""],
+        resources: ["registry"],
+      },
+    ],
+  });
+  await s.call("POST", `${RBAC}/clusterrolebindings`, {
+    metadata,
+    roleRef: { kind: "ClusterRole", ...metadata },
+    subjects: [{ kind: "Group", name: "system:nodes" }],
+  });
+  const volumes = [
+    { name: "claim", persistentVolumeClaim: { claimName: "absent" } },
+    ...["a", "b"].map((name) => ({ name, secret: { secretName: "foreign" } })),
+  ];
+  const spec = {
+    nodeName: "one",
+    serviceAccountName: "robot",
+    volumes,
+    containers: [{ name: "c", image: "i" }],
+  };
+  const { body: pod } = await s.call("POST", "/api/v1/namespaces/team/pods", { metadata, spec });
+  await eventually(() => new TokenManager(one).get(pod, { path: "token", audience: "registry" }));
+  const read = () => messageOf(one.get({ ...of("secrets"), ...team, name: "foreign" }));
+  expect(await read()).toBe("done");
+  await s.call("DELETE", "/api/v1/namespaces/team/pods/audience?gracePeriodSeconds=0");
+  await eventually(async () => expect(await read()).toContain("no relationship found"));
 });

@@ -191,9 +191,12 @@ test("expressions see the request as upstream declares it", async () => {
   expect((await create("a")).body.message).toBeUndefined();
 });
 
-test("a policy's status has type checking warnings", async () => {
+test("a policy's status has type checking warnings (kubernetes#135155)", async () => {
   const names = { plural: "widgets", singular: "widget", kind: "Widget", listKind: "WidgetList" };
-  const properties = { spec: { type: "object", properties: { size: { type: "integer" } } } };
+  const properties = {
+    any: { type: "object", additionalProperties: true },
+    spec: { type: "object", properties: { size: { type: "integer" } } },
+  };
   await store("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
     metadata: { name: "widgets.example.com" },
     spec: {
