@@ -1,17 +1,21 @@
 // Plants a sample of one-line bugs, one at a time, and reports those that no quick test notices.
 // docs/internals/testing.md describes it.
+import { statSync } from "node:fs";
+import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { root } from "../test/e2e/support/tools.ts";
 import { type Mutant, PLAN_VARIABLE, type Plan, TRACER } from "./mutation/mutant.ts";
 import { sample, sourceOf } from "./mutation/sample.ts";
-import { type ProcessResult, runProcess, shortLivedProcesses } from "./tests/process.ts";
+import { logFileOf, type ProcessResult, runProcess, shortLivedProcesses } from "./tests/process.ts";
 import { costOf, testFileGlob } from "./tests/tiers.ts";
 
 /** The plan of a trace must fit into an environment variable. */
 const MAX_COUNT = 500;
-/** Milliseconds after which a test, or a process, is taken to hang. */
+/** Milliseconds after which a test is taken to hang. */
 const TEST_TIMEOUT = 15_000;
-const PROCESS_TIMEOUT = 180_000;
+/** A test in an endless loop never times out, so its process is killed after this long a silence. */
+const MAX_SILENCE = 2 * TEST_TIMEOUT;
+const USAGE = "Usage: sh scripts/run exec scripts/mutate.ts [--count N] [--seed N]";
 
 /** Wrong code must not reach the machine's files, processes or network. */
 const sandbox = [
@@ -25,21 +29,29 @@ function fail(message: string): never {
   process.exit(2);
 }
 
-function runTests(title: string, plan: Plan, files: readonly string[]): Promise<ProcessResult> {
+async function runTests(
+  title: string,
+  plan: Plan,
+  files: readonly string[],
+): Promise<ProcessResult> {
   const flags = ["--bail", `--timeout=${TEST_TIMEOUT}`, "--preload=./scripts/mutation/preload.ts"];
-  return runProcess(
+  const hung = new AbortController();
+  using _watchdog = setInterval(() => {
+    if (Date.now() - statSync(join(root, logFileOf(title))).mtimeMs > MAX_SILENCE) hung.abort();
+  }, 1000);
+  return await runProcess(
     title,
     [...sandbox, process.execPath, "test", ...flags, ...files.map((file) => `./${file}`)],
     {
       env: {
         ...shortLivedProcesses,
-        ...process.env,
+        PATH: process.env.PATH!,
+        HOME: "/tmp",
         TMPDIR: "/tmp",
-        KUBUN_HOME: "",
         [PLAN_VARIABLE]: JSON.stringify(plan),
       },
       isVerbose: false,
-      signal: AbortSignal.timeout(PROCESS_TIMEOUT),
+      signal: hung.signal,
     },
   );
 }
@@ -51,6 +63,7 @@ async function trace(mutants: readonly Mutant[]): Promise<string[][]> {
     .filter((file) => file.startsWith("src/") && costOf(file, sourceOf(file)) === "quick");
   const reaching = mutants.map((): string[] => []);
   for (const [directory, files] of Map.groupBy(quick, (file) => file.split("/")[1])) {
+    console.error(`Running the tests of src/${directory} without a mutant`);
     const { exitCode, log, logFile } = await runTests(
       `trace ${directory}`,
       { trace: mutants },
@@ -78,12 +91,25 @@ function describe({ file, start, end, replacement }: Mutant): string {
   return `${file}:${line}: ${source.slice(start, end)} → ${replacement}`.replaceAll(/\s+/g, " ");
 }
 
-const { values } = parseArgs({
-  options: {
-    count: { type: "string", default: "100" },
-    seed: { type: "string", default: String(Math.floor(Math.random() * 2 ** 31)) },
-  },
-});
+function readFlags() {
+  try {
+    return parseArgs({
+      options: {
+        help: { type: "boolean" },
+        count: { type: "string", default: "100" },
+        seed: { type: "string", default: String(Math.floor(Math.random() * 2 ** 31)) },
+      },
+    }).values;
+  } catch (error) {
+    return fail(`${(error as Error).message}\n${USAGE}`);
+  }
+}
+
+const values = readFlags();
+if (values.help) {
+  console.log(USAGE);
+  process.exit(0);
+}
 const count = Number(values.count);
 if (!Number.isInteger(count) || count < 1 || count > MAX_COUNT)
   fail(`--count must be from 1 to ${MAX_COUNT}, not ${values.count}`);
