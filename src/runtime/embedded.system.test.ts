@@ -124,6 +124,19 @@ describe.skipIf(lacks(...containers))("embedded runtime", () => {
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
+  test("a container that is stopped before it has a SIGTERM handler still gets the signal", async () => {
+    const pod = await runPod(host);
+    const containerId = await startContainer(
+      host,
+      pod,
+      "sleep 0.05; trap 'exit 0' TERM; sleep 1000 & wait",
+      { linux: { securityContext: { namespaceOptions: { pid: NamespaceMode.CONTAINER } } } },
+    );
+    await host.runtime.stopContainer({ containerId, timeout: 10n });
+    expect((await statusOf(host, containerId)).exitCode).toBe(0);
+    await host.runtime.removePodSandbox({ podSandboxId: pod.id });
+  });
+
   test("a missing command fails the start and shows in the container's status", async () => {
     const pod = await runPod(host);
     const config = {

@@ -2,6 +2,7 @@
 // rebuilt.
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { constants } from "node:os";
 import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { readJson, writeAtomic } from "../../platform/files.ts";
@@ -46,6 +47,7 @@ import {
   stateOf,
 } from "./record.ts";
 import { mountRootfs, unmountRootfs } from "./rootfs.ts";
+import { waitForHandler } from "./stop-signal.ts";
 
 export interface ContainersOptions extends layout.RuntimePaths {
   clusterId: string;
@@ -299,14 +301,19 @@ export class Containers {
       return;
     }
     if (timeout > 0 && record.startedAt !== undefined) {
+      const deadline = performance.now() + timeout;
+      const signal = signalNumber(record.stopSignal) ?? constants.signals.SIGTERM;
+      const age = Number(now() - record.startedAt) / 1e6;
+      await waitForHandler(record.init, signal, { age, timeout: timeout / 2 });
+      if (record.exit !== undefined) return;
       // `asked` persists that the stop signal was sent. Many programs exit immediately on a second
       // one.
       if (!record.asked) {
-        signalProcess(record.init, signalNumber(record.stopSignal) ?? "SIGTERM");
+        signalProcess(record.init, signal);
         record.asked = true;
         this.#save(record);
       }
-      if (await this.#exitsWithin(entry, timeout)) return;
+      if (await this.#exitsWithin(entry, Math.max(0, deadline - performance.now()))) return;
     }
     await this.#kill(record);
     if (!(await this.#exitsWithin(entry, KILL_TIMEOUT))) {
