@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Subprocess } from "bun";
-import { Pki } from "../../src/cluster/certificates/pki.ts";
+import { Pki } from "../../src/cluster/credentials/pki.ts";
 import { readText } from "../../src/platform/files.ts";
 import { mustRun } from "../../src/platform/process.ts";
 import { executable } from "../../src/testing/executable.ts";

@@ -5,7 +5,7 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import type * as core from "../../src/api/gen/core/v1.ts";
 import { nodes } from "../../src/client/resources.ts";
-import { Pki } from "../../src/cluster/certificates/pki.ts";
+import { Pki } from "../../src/cluster/credentials/pki.ts";
 import { dial } from "../../src/kubelet/cri/client.ts";
 import { startContainerd } from "../../src/kubelet/testing/containerd.ts";
 import { createCgroup } from "../../src/platform/linux/cgroup.ts";

@@ -17,9 +17,9 @@ export const omittedModules: Readonly<Record<string, string>> = {
   "src/apiserver/http/websocket.ts": "serve WebSockets",
   "src/client/kubeconfig-connection.ts": "read a kubeconfig",
   "src/client/kubeconfig.ts": "read a kubeconfig",
-  "src/cluster/components/plane.ts":
+  "src/cluster/spec/port-arguments.ts":
     "apply component arguments, configuration files or encryption at rest",
-  "src/cluster/components/serving/metrics-port.ts": "listen on a port",
+  "src/components/serving/metrics-port.ts": "listen on a port",
   "src/cluster/machine/address.ts": "find the machine's address",
   "src/cluster/model/ingress-ports.ts": "use files",
   "src/console/serve.ts": "serve the web console",

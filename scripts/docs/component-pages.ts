@@ -2,12 +2,12 @@
 
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { displayName } from "../../src/cluster/model/component-names.ts";
 import { type ProblemKind, problemKinds } from "../../src/cluster/model/problems.ts";
 import { settingRows } from "../../src/cluster/model/spec.ts";
 import { flagOf } from "../../src/cluster/spec/changes.ts";
 import { commandGroups } from "../../src/cmd/table.ts";
 import { specSchema } from "../../src/cmd/up/schema.ts";
+import { displayName } from "../../src/components/model/component-names.ts";
 import { acceptedDifferences } from "../../test/differential/accepted.ts";
 
 const root = join(import.meta.dirname, "../..");

@@ -5,8 +5,8 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
-import { SpecError } from "../../src/cluster/model/spec-error.ts";
 import { renderWithFlagNames } from "../../src/cmd/up/request.ts";
+import { SpecError } from "../../src/components/model/spec-error.ts";
 import { upToDate } from "./component-pages.ts";
 
 const root = join(import.meta.dirname, "../..");

@@ -1,6 +1,7 @@
 // The manual's recipes for hosts without Kubernetes, as they are printed.
 //
 // @reads docs/calico-etcd.md docs/reference/calico.md src/calico src/cmd/calico
+// @reads src/components/calico/
 import { expect, test } from "bun:test";
 import { lacks } from "../testing/needs.ts";
 import { eventually, until } from "../testing/until.ts";

@@ -1,12 +1,13 @@
 // The steps of `up`, in order: machine, control plane, nodes and add-ons.
 
+import { waitForStaticPods } from "../kind/control-plane/wait-for-api.ts";
 import { startFetchThread } from "../platform/runtime/start-fetch.ts";
 import { explainSlowStart } from "./health/conflicts.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
 import { terminateLeftovers } from "./processes/process-group.ts";
+import type { Progress } from "./processes/progress.ts";
 import type { ClusterStatus } from "./processes/status-socket.ts";
-import type { Progress } from "./progress/progress.ts";
 import { providerOf } from "./providers/choose.ts";
 import { rewriteSecrets } from "./spec/encryption.ts";
 import { saveStorageSettings } from "./spec/save.ts";
@@ -26,7 +27,6 @@ import {
 } from "./steps/nodes.ts";
 import type { StartPlan } from "./steps/start.ts";
 import { beginStart, finishStart, type StartupContext } from "./steps/start.ts";
-import { waitForStaticPods } from "./steps/static-pods.ts";
 
 export interface RunningCluster {
   server: string;
@@ -69,7 +69,7 @@ async function runSteps(start: StartupContext): Promise<StatusSources> {
   await prepareNodes(start, machine, plane, addons.runSetupTask);
   const kind =
     start.cluster.kindAddons && machine.nodeIp
-      ? new (await import("./kind/contents/furnish.ts")).KindFurnisher(
+      ? new (await import("../kind/contents/furnish.ts")).KindFurnisher(
           addons,
           start.nodeArguments.proxyArgs,
         )

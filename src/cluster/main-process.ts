@@ -5,6 +5,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, readSync, rmSync, writeSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../api/options/usage-error.ts";
+import { SpecError } from "../components/model/spec-error.ts";
 import { checkSyscall, libc } from "../platform/ffi.ts";
 import { sdNotify } from "../platform/linux/systemd.ts";
 import { logInSystemTimeZone } from "../platform/linux/time-zone.ts";
@@ -15,7 +16,7 @@ import { deferJitUntilReady, markReady } from "../platform/runtime/jit.ts";
 import { lowerOomScore, oomScores } from "../platform/runtime/oom-score.ts";
 import { runtime } from "../platform/runtime/runtime.ts";
 import { QUORUM_STEP, readMembership } from "./control-plane/machines/membership.ts";
-import { startLogRotation } from "./log-rotation.ts";
+import { startLogRotation } from "./logs/rotation.ts";
 import { moveToSystemdScope } from "./machine/systemd.ts";
 import { type Change, handOverDir, UnhealthyChange } from "./model/change.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
@@ -23,17 +24,16 @@ import { ConcurrentStartError, type DataDir, isRunning } from "./model/data-dir.
 import { explainFullDisk } from "./model/full-disk.ts";
 import { nodeName } from "./model/node-layout.ts";
 import { remedy } from "./model/remedy.ts";
-import { SpecError } from "./model/spec-error.ts";
-import { restartRequested } from "./processes/restart.ts";
-import { fetchStatus } from "./processes/status-socket.ts";
-import { type SupervisorHandle, supervise } from "./processes/supervisor.ts";
-import { Checklist } from "./progress/checklist.ts";
+import { Checklist } from "./processes/checklist.ts";
 import {
   type DetachedMessage,
   DetachedProgress,
   type Failure,
   type Progress,
-} from "./progress/progress.ts";
+} from "./processes/progress.ts";
+import { restartRequested } from "./processes/restart.ts";
+import { fetchStatus } from "./processes/status-socket.ts";
+import { type SupervisorHandle, supervise } from "./processes/supervisor.ts";
 import type { StartPlan } from "./steps/start.ts";
 
 export interface MainProcess {

@@ -23,14 +23,14 @@ import { alreadyStartingError, type DataDir, isRunning } from "./model/data-dir.
 import { Access, grantAccess } from "./model/owner.ts";
 import { remedy } from "./model/remedy.ts";
 import { withSpec } from "./model/spec-values.ts";
+import type { Progress, StepEvent } from "./processes/progress.ts";
+import { StartMonitor } from "./processes/start-monitor.ts";
 import {
   type ClusterStatus,
   serveStatusSocket,
   statusSocketPath,
 } from "./processes/status-socket.ts";
 import { restartProblems, restartsOf } from "./processes/supervisor.ts";
-import type { Progress, StepEvent } from "./progress/progress.ts";
-import { StartMonitor } from "./progress/start-monitor.ts";
 import type { StartPlan } from "./steps/start.ts";
 
 const log = logger("kubun");

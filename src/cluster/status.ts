@@ -5,7 +5,8 @@ import type * as core from "../api/gen/core/v1.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { FirewallReconciler } from "../network/firewall/reconciler.ts";
 import type { Component } from "../platform/component.ts";
-import type { Certificate } from "./certificates/renewal.ts";
+import type { Certificate } from "./credentials/renewal.ts";
+import { rotationProblems } from "./credentials/tokens/published.ts";
 import { backupProblems, readBackupRecord } from "./health/backups.ts";
 import { firewallProblems } from "./health/conflicts.ts";
 import {
@@ -36,7 +37,6 @@ import {
   type NodeStatus,
 } from "./processes/status-socket.ts";
 import { restartProblems } from "./processes/supervisor.ts";
-import { rotationProblems } from "./tokens/published.ts";
 
 export interface StatusSources {
   dir: DataDir;
@@ -70,7 +70,7 @@ async function examine(
   ]);
   let components = withoutRemovedNodes(await reported, nodes);
   if (cluster.kindAddons && cluster.runtime !== "none") {
-    const { kindComponents } = await import("./health/kind.ts");
+    const { kindComponents } = await import("../kind/health/components.ts");
     components = await kindComponents(api, cluster, { nodes, pods, components });
   }
   const problems = await Promise.all([

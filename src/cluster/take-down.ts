@@ -2,8 +2,8 @@
 // the kernel, so that it makes no difference whether kubun still runs, crashed,
 // or had only half started; a second call finds nothing to do.
 
-import { clearFaults } from "./hosts/hosts.ts";
 import { finishStop } from "./machine/finish-stop.ts";
+import { clearFaults } from "./machine/hosts/hosts.ts";
 import { hasOutdatedNamespaces } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
 import { nodeHomes } from "./model/node-layout.ts";

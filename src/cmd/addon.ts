@@ -11,8 +11,8 @@ import { subprocessCommand } from "./subprocess.ts";
 type Program = (settings: never) => Component | Promise<Component>;
 
 const addonPrograms: Readonly<Record<string, () => Promise<{ default: Program }>>> = {
-  dns: () => import("../cluster/dns/program.ts"),
-  gateway: () => import("../cluster/gateway/program.ts"),
+  dns: () => import("../cluster/addons/dns-program.ts"),
+  gateway: () => import("../cluster/addons/gateway/program.ts"),
   registry: () => import("../cluster/images/registry-program.ts"),
 };
 

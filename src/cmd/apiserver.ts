@@ -1,9 +1,9 @@
 // `kubun apiserver`: kube-apiserver with upstream's flags.
 
 import { waitForStore } from "../client/external-etcd.ts";
-import { apiServerDefinition } from "../cluster/components/apiserver/definition.ts";
-import { openApiServer } from "../cluster/components/apiserver/open.ts";
-import { announceServer } from "../cluster/components/server-config.ts";
+import { openApiServer } from "../components/apiserver/command-line.ts";
+import { apiServerDefinition } from "../components/apiserver/definition.ts";
+import { announceServer } from "../components/model/server-config.ts";
 import { setVerbosity } from "../platform/log.ts";
 import type { ApiServerLifecycle } from "./apiserver/lifecycle.ts";
 import { componentCommand } from "./component-command.ts";

@@ -1,7 +1,7 @@
-import { encodeArchive } from "../cluster/backup/archive.ts";
-import { backupName, backupsToPrune, openLocation } from "../cluster/backup/location.ts";
-import { readRestorableState } from "../cluster/backup/read-state.ts";
-import { Summary } from "../cluster/backup/summary.ts";
+import { encodeArchive } from "../backup/archive.ts";
+import { backupName, backupsToPrune, openLocation } from "../backup/location.ts";
+import { readRestorableState } from "../backup/read-state.ts";
+import { Summary } from "../backup/summary.ts";
 import { s3Config } from "../cluster/model/backup-settings.ts";
 import { isRunning } from "../cluster/model/data-dir.ts";
 import { isRoot } from "../cluster/model/owner.ts";

@@ -12,9 +12,9 @@ import { unlessNotFound } from "../calico/model/not-found.ts";
 import { MTU_FILE, NODENAME_FILE, readPluginFile } from "../calico/node/plugin-files.ts";
 import { nodes, resource } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
+import { clusterTransport, openEtcd, openKubernetes } from "../components/calico/datastore.ts";
 import type { CniCall } from "../network/cni.ts";
 import { directFetch } from "../platform/runtime/direct-fetch.ts";
-import { clusterTransport, openEtcd, openKubernetes } from "./model/calico-datastore.ts";
 import { command, UsageError } from "./model/flags.ts";
 
 const versions = ["0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0"];

@@ -1,8 +1,6 @@
 // `kubun calico kube-controllers`: calico-kube-controllers for any cluster.
 import { datastoreSettings, usesEtcd } from "../calico/datastore/settings.ts";
 import type { ControllerName } from "../calico/kube-controllers/kube-controllers.ts";
-import { setVerbosity } from "../platform/log.ts";
-import { serveHealth } from "./health-server.ts";
 import {
   clusterTransport,
   combine,
@@ -10,7 +8,9 @@ import {
   openKubernetes,
   waitForCrds,
   whenAvailable,
-} from "./model/calico-datastore.ts";
+} from "../components/calico/datastore.ts";
+import { serveHealth } from "../components/serving/health-server.ts";
+import { setVerbosity } from "../platform/log.ts";
 import { command, integer, text, UsageError, verbosity } from "./model/flags.ts";
 import { clientFlags } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";

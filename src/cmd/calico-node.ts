@@ -26,19 +26,19 @@ import {
   selectNodeAddress,
 } from "../calico/node/startup.ts";
 import { removeWireGuard } from "../calico/overlay/wireguard.ts";
-import type { CalicoNames } from "../calico/pod-network.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
-import { IpRoute } from "../network/iproute.ts";
-import type { ListedAddresses } from "../network/kernel/addresses.ts";
-import { logger, setVerbosity } from "../platform/log.ts";
-import { serveHealth } from "./health-server.ts";
 import {
   combine,
   openNodeDatastore,
   registerNode,
   waitForCrds,
   whenAvailable,
-} from "./model/calico-datastore.ts";
+} from "../components/calico/datastore.ts";
+import type { CalicoNames } from "../components/calico/pod-network.ts";
+import { serveHealth } from "../components/serving/health-server.ts";
+import { IpRoute } from "../network/iproute.ts";
+import type { ListedAddresses } from "../network/kernel/addresses.ts";
+import { logger, setVerbosity } from "../platform/log.ts";
 import { type AnyCommand, command, integer, text, UsageError, verbosity } from "./model/flags.ts";
 import { calicoNodeFlags, cleanupFlag } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";

@@ -7,10 +7,7 @@ import { connect } from "node:tls";
 import { proxiedHeaders } from "../apiserver/aggregation/trust.ts";
 import { HttpTransport } from "../client/http.ts";
 import { configMaps } from "../client/resources.ts";
-import {
-  watchCaBundle,
-  watchCertificateFiles,
-} from "../cluster/components/serving/certificate-files.ts";
+import { watchCaBundle, watchCertificateFiles } from "../components/serving/certificate-files.ts";
 import { issueCertificate, type KeyPair } from "../platform/crypto/certificate.ts";
 import { logger } from "../platform/log.ts";
 import { startApiServer } from "../testing/api-server.ts";

@@ -2,10 +2,10 @@
 
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { cloneCluster } from "../backup/clone/clone.ts";
 import { knownClusters } from "../cluster/catalog/catalog.ts";
 import { findByName } from "../cluster/catalog/select.ts";
-import { cloneCluster } from "../cluster/clone/clone.ts";
-import { checkKubeconfig } from "../cluster/kubeconfig/kubeconfig.ts";
+import { checkKubeconfig } from "../cluster/credentials/kubeconfig/kubeconfig.ts";
 import { up } from "../cluster/lifecycle/up.ts";
 import { preloadDetached } from "../cluster/main-process.ts";
 import { needsRootToRun } from "../cluster/model/cluster-file.ts";

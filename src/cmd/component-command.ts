@@ -2,14 +2,9 @@
 // upstream's flags, and warns about those that it does not implement.
 
 import type { FlagValues } from "../api/options/settings.ts";
-import type { ConfigKind } from "../cluster/components/model/component-config.ts";
-import {
-  allFlagsOf,
-  configOf,
-  featuresIn,
-  resolveFlags,
-} from "../cluster/components/model/definition.ts";
-import type { UnusedFlags } from "../cluster/components/model/unused-flags.ts";
+import type { ConfigKind } from "../components/model/component-config.ts";
+import { allFlagsOf, configOf, featuresIn, resolveFlags } from "../components/model/definition.ts";
+import type { UnusedFlags } from "../components/model/unused-flags.ts";
 import {
   type AnyCommand,
   type Command,

@@ -4,7 +4,7 @@
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { HttpTransport, type RestConfig } from "../client/http.ts";
-import { currentContext } from "../cluster/kubeconfig/user-config.ts";
+import { currentContext } from "../cluster/credentials/kubeconfig/user-config.ts";
 import { sudoUser } from "../cluster/model/owner.ts";
 import { browserCommand } from "../console/local/browser.ts";
 import { type LocalConsole, startLocalConsole } from "../console/local/server.ts";

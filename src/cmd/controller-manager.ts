@@ -3,7 +3,7 @@
 import {
   controllerManagerDefinition,
   openControllerManager,
-} from "../cluster/components/open-controller-manager.ts";
+} from "../components/controller-manager/command-line.ts";
 import { setVerbosity } from "../platform/log.ts";
 import { componentCommand } from "./component-command.ts";
 import { runElected } from "./leader-election.ts";

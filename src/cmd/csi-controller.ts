@@ -1,5 +1,5 @@
 import { HttpTransport } from "../client/http.ts";
-import { serverConfig } from "../cluster/components/server-config.ts";
+import { serverConfig } from "../components/model/server-config.ts";
 import { setVerbosity } from "../platform/log.ts";
 import { VERSION } from "../platform/version.ts";
 import { command, text, verbosity } from "./model/flags.ts";

@@ -1,11 +1,11 @@
 // `kubun dns`: a standalone cluster DNS server, in place of CoreDNS.
 import { settingsOf } from "../api/options/settings.ts";
 import { HttpTransport } from "../client/http.ts";
-import { serverConfig } from "../cluster/components/server-config.ts";
 import { clusterDomain } from "../cluster/model/network-settings.ts";
+import { serverConfig } from "../components/model/server-config.ts";
+import { serveHealth } from "../components/serving/health-server.ts";
 import { dnsOptions } from "../dns/settings.ts";
 import { setVerbosity } from "../platform/log.ts";
-import { serveHealth } from "./health-server.ts";
 import { command, type Flag, integer, list, text, UsageError, verbosity } from "./model/flags.ts";
 import { clientFlags } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";

@@ -2,6 +2,7 @@
 
 import { isUnmounted, missingClusterAt, missingDirMessage } from "../cluster/catalog/missing.ts";
 import { hasData, recreateDataDir } from "../cluster/catalog/orphan.ts";
+import { removeFromKubeconfigs } from "../cluster/credentials/kubeconfig/kubeconfig.ts";
 import {
   checkDeletion,
   deletionImpactOf,
@@ -10,8 +11,8 @@ import {
   removeMachineAdvice,
 } from "../cluster/deletion.ts";
 import { purgeWithLayers } from "../cluster/images/layer-cache.ts";
-import { removeFromKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import { deleteStoreData } from "../cluster/local/store-data.ts";
+import { removeAsMappedRoot } from "../cluster/machine/namespaces/id-map.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { nodeHomes } from "../cluster/model/node-layout.ts";
 import { remedy } from "../cluster/model/remedy.ts";
@@ -19,7 +20,6 @@ import { type IndexEntry, readIndex } from "../cluster/model/state-dir.ts";
 import { addToIndex, removeFromIndex } from "../cluster/model/state-index.ts";
 import { checkMayChange, needsRoot } from "../cluster/model/sudo.ts";
 import { clusterTitle } from "../cluster/model/title.ts";
-import { removeAsMappedRoot } from "../cluster/namespaces/id-map.ts";
 import { interactiveStopOptions } from "../cluster/node/stop-pods.ts";
 import { takeDown } from "../cluster/take-down.ts";
 import { stopService } from "./install/stop-service.ts";

@@ -2,9 +2,10 @@
 
 import { flagsOf, settingsOf } from "../api/options/settings.ts";
 import { HttpTransport } from "../client/http.ts";
-import { checkUnused, ignoredFlag, unusedFlags } from "../cluster/components/model/unused-flags.ts";
-import { announceServer, serverConfig } from "../cluster/components/server-config.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
+import { announceServer, serverConfig } from "../components/model/server-config.ts";
+import { checkUnused, ignoredFlag, unusedFlags } from "../components/model/unused-flags.ts";
+import { serveHealth } from "../components/serving/health-server.ts";
 import type { FlannelOptions } from "../flannel/mod.ts";
 import type { SubnetManager } from "../flannel/model/types.ts";
 import { flannelOptions } from "../flannel/settings.ts";
@@ -14,7 +15,6 @@ import {
   nodeLeaseOptions,
 } from "../flannel/subnets/settings.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
-import { serveHealth } from "./health-server.ts";
 import {
   type AnyCommand,
   bool,

@@ -1,9 +1,9 @@
 // `kubun forward-ports`: forwards host ports into a rootless cluster's network namespace. `up` runs
 // it on both sides.
-import { Dialer } from "../cluster/namespaces/dialer.ts";
-import { Forwarder } from "../cluster/namespaces/forwarder.ts";
-import { keepResolvConf } from "../cluster/namespaces/resolv-conf.ts";
-import { DNS_RELAY } from "../cluster/namespaces/uplink.ts";
+import { Dialer } from "../cluster/machine/namespaces/dialer.ts";
+import { Forwarder } from "../cluster/machine/namespaces/forwarder.ts";
+import { keepResolvConf } from "../cluster/machine/namespaces/resolv-conf.ts";
+import { DNS_RELAY } from "../cluster/machine/namespaces/uplink.ts";
 import { command, text, UsageError } from "./model/flags.ts";
 import { waitForShutdownSignal } from "./run-component.ts";
 

@@ -7,19 +7,17 @@ import { closestMatch } from "../api/options/nearest.ts";
 import { knownClusters } from "../cluster/catalog/catalog.ts";
 import { checkNotMissing } from "../cluster/catalog/missing.ts";
 import { WORKER_TOKEN_MESSAGE } from "../cluster/control-plane/machines/bundle.ts";
+import { parseToken } from "../cluster/credentials/tokens/text.ts";
 import { installPackages, packagesByCommand } from "../cluster/doctor/packages.ts";
 import { parseServer } from "../cluster/join/discovery.ts";
-import { displayName, shortName } from "../cluster/model/component-names.ts";
-import { DataDir } from "../cluster/model/data-dir.ts";
-import { environmentVersion } from "../cluster/model/default-version.ts";
-import { sudoUser } from "../cluster/model/owner.ts";
-import { commandLine, remedy } from "../cluster/model/remedy.ts";
-import { needsRoot } from "../cluster/model/sudo.ts";
-import { clusterTitle, kubernetesVersionLabel } from "../cluster/model/title.ts";
-import { Checklist } from "../cluster/progress/checklist.ts";
-import { copyDenoProgram, isInstalledProgram } from "../cluster/service/deno-program.ts";
-import { detectInitSystem, initSystems } from "../cluster/service/init.ts";
-import { checkUnit, install, linkProgram, type Unit } from "../cluster/service/install.ts";
+import { copyDenoProgram, isInstalledProgram } from "../cluster/lifecycle/service/deno-program.ts";
+import { detectInitSystem, initSystems } from "../cluster/lifecycle/service/init.ts";
+import {
+  checkUnit,
+  install,
+  linkProgram,
+  type Unit,
+} from "../cluster/lifecycle/service/install.ts";
 import {
   commandsWithDataDir,
   findInstalledServices,
@@ -30,8 +28,15 @@ import {
   underRoot,
   unitNameOf,
   workingDirOf,
-} from "../cluster/service/service.ts";
-import { parseToken } from "../cluster/tokens/text.ts";
+} from "../cluster/lifecycle/service/service.ts";
+import { DataDir } from "../cluster/model/data-dir.ts";
+import { environmentVersion } from "../cluster/model/default-version.ts";
+import { sudoUser } from "../cluster/model/owner.ts";
+import { commandLine, remedy } from "../cluster/model/remedy.ts";
+import { needsRoot } from "../cluster/model/sudo.ts";
+import { clusterTitle, kubernetesVersionLabel } from "../cluster/model/title.ts";
+import { Checklist } from "../cluster/processes/checklist.ts";
+import { displayName, shortName } from "../components/model/component-names.ts";
 import { setDefaultUmask } from "../platform/files.ts";
 import { isDeno } from "../platform/runtime/name.ts";
 import { shellQuote } from "../platform/shell-word.ts";

@@ -3,6 +3,7 @@
 
 import { join } from "node:path";
 import { checkNotMissing, waitForDataDir } from "../cluster/catalog/missing.ts";
+import { parseToken } from "../cluster/credentials/tokens/text.ts";
 import { parseServer } from "../cluster/join/discovery.ts";
 import type { JoinNodeOptions } from "../cluster/join/enroll.ts";
 import { joinWorker } from "../cluster/lifecycle/join-worker.ts";
@@ -16,7 +17,6 @@ import { isRoot } from "../cluster/model/owner.ts";
 import { setTargetCluster } from "../cluster/model/remedy.ts";
 import { stateDir } from "../cluster/model/state-dir.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
-import { parseToken } from "../cluster/tokens/text.ts";
 import { setLogWriter, setVerbosity } from "../platform/log.ts";
 import {
   bool,

@@ -34,16 +34,16 @@ function parse(args: readonly string[]): { words: string; config?: string; outpu
 }
 
 async function startNode(name: "init" | "join", file: string): Promise<void> {
-  const { checkNewNode } = await import("../cluster/kind/node-image/service.ts");
+  const { checkNewNode } = await import("../kind/node-image/service.ts");
   checkNewNode();
-  const { translateKubeadmConf } = await import("../cluster/kind/config/kubeadm-conf.ts");
+  const { translateKubeadmConf } = await import("../kind/config/kubeadm-conf.ts");
   const conf = await translateKubeadmConf(readTextFile(file), name, hostname());
   for (const warning of conf.warnings) process.stderr.write(`warning: ${warning}\n`);
   if (conf.patchesDirectory && !existsSync(conf.patchesDirectory))
     throw new UsageError(`patches.directory: ${conf.patchesDirectory} does not exist`);
   try {
-    if (name === "init") await (await import("../cluster/kind/node-image/init.ts")).init(conf);
-    else await (await import("../cluster/kind/node-image/join.ts")).join(conf);
+    if (name === "init") await (await import("../kind/node-image/init.ts")).init(conf);
+    else await (await import("../kind/node-image/join.ts")).join(conf);
   } catch (cause) {
     const { withKindFieldNames } = await import("./kind/create.ts");
     throw new Error(withKindFieldNames((cause as Error).message, conf.fieldPaths), { cause });

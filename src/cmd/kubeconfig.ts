@@ -1,5 +1,5 @@
 // `kubun kubeconfig`: prints the admin kubeconfig of a cluster.
-import { adminKubeconfig } from "../cluster/kubeconfig/admin.ts";
+import { adminKubeconfig } from "../cluster/credentials/kubeconfig/admin.ts";
 import { clusterFlags, findCluster } from "./model/find-cluster.ts";
 import { command } from "./model/flags.ts";
 

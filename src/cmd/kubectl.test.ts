@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { kubeconfigText } from "../cluster/kubeconfig/kubeconfig.ts";
+import { kubeconfigText } from "../cluster/credentials/kubeconfig/kubeconfig.ts";
 
 const root = mkdtempSync(join(tmpdir(), "kubun-kubectl-"));
 const script = (version: string) => `#!/bin/sh

@@ -2,8 +2,8 @@
 
 import { join } from "node:path";
 import { releaseOf } from "../api/version.ts";
-import { isCurrentCluster, readableKubeconfig } from "../cluster/kubeconfig/admin.ts";
-import { currentContext, userKubeconfigs } from "../cluster/kubeconfig/user-config.ts";
+import { isCurrentCluster, readableKubeconfig } from "../cluster/credentials/kubeconfig/admin.ts";
+import { currentContext, userKubeconfigs } from "../cluster/credentials/kubeconfig/user-config.ts";
 import { chownInUsersDirectory, makeDirectories } from "../cluster/model/owner.ts";
 import { versionOf } from "../cluster/model/upgrade.ts";
 import { writeAtomic } from "../platform/files.ts";

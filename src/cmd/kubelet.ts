@@ -9,16 +9,14 @@ import type { KubernetesVersion } from "../api/version.ts";
 import { userAgentOf } from "../api/version.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
-import { credentialProvidersOf, kubeletFlags } from "../cluster/components/kubelet.ts";
-import { announceCluster } from "../cluster/components/server-config.ts";
-import { certDir, servingCertificate } from "../cluster/components/serving/certificate.ts";
-import {
-  watchCaBundle,
-  watchCertificateFiles,
-} from "../cluster/components/serving/certificate-files.ts";
-import { kubeletConfig, unusedKubeletFlags } from "../cluster/components/upstream/kubelet.ts";
 import { delegateCgroupRoot } from "../cluster/machine/cgroup-root.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
+import { credentialProvidersOf, kubeletFlags } from "../components/kubelet/flags.ts";
+import { kubeletConfig, unusedKubeletFlags } from "../components/kubelet/upstream.ts";
+import { announceCluster } from "../components/model/server-config.ts";
+import { certDir, servingCertificate } from "../components/serving/certificate.ts";
+import { watchCaBundle, watchCertificateFiles } from "../components/serving/certificate-files.ts";
+import { serveHealth } from "../components/serving/health-server.ts";
 import {
   ClientCertificate,
   type ClientCertificateOptions,
@@ -31,7 +29,6 @@ import { setDefaultUmask } from "../platform/files.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
 import { lowerOomScore, oomScores } from "../platform/runtime/oom-score.ts";
 import { componentCommand } from "./component-command.ts";
-import { serveHealth } from "./health-server.ts";
 import { type AnyCommand, bool, integer, text, UsageError, verbosity } from "./model/flags.ts";
 import { runComponent } from "./run-component.ts";
 

@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { LeaderElector } from "../client/leaderelection.ts";
-import type { ElectedComponent } from "../cluster/components/elected.ts";
+import type { ElectedComponent } from "../components/serving/elected.ts";
 import { runComponent, runningComponents, waitForShutdownSignal } from "./run-component.ts";
 
 /**

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { knownClusters } from "../cluster/catalog/catalog.ts";
 import { findSuccessor } from "../cluster/control-plane/machines/fence.ts";
 import { MEMBERSHIP_FILE } from "../cluster/control-plane/machines/membership.ts";
+import { removeFromKubeconfigs } from "../cluster/credentials/kubeconfig/kubeconfig.ts";
 import {
   checkDeletion,
   describeTarget,
@@ -14,15 +15,14 @@ import {
 import { purgeWithLayers } from "../cluster/images/layer-cache.ts";
 import { deregister, isConnected } from "../cluster/join/leave.ts";
 import { isWorker, type WorkerFile } from "../cluster/join/worker-dir.ts";
-import { removeFromKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
+import { initSystems } from "../cluster/lifecycle/service/init.ts";
+import { findInstalledServices, workingDirOf } from "../cluster/lifecycle/service/service.ts";
 import { type ClusterFile, roleOf } from "../cluster/model/cluster-file.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
 import { remedy, setTargetCluster } from "../cluster/model/remedy.ts";
 import { stateDir } from "../cluster/model/state-dir.ts";
 import { checkMayChange } from "../cluster/model/sudo.ts";
 import { interactiveStopOptions } from "../cluster/node/stop-pods.ts";
-import { initSystems } from "../cluster/service/init.ts";
-import { findInstalledServices, workingDirOf } from "../cluster/service/service.ts";
 import { takeDown } from "../cluster/take-down.ts";
 import { shellQuote } from "../platform/shell-word.ts";
 import { clusterNameFlag, selectedCluster } from "./model/find-cluster.ts";

@@ -2,8 +2,8 @@
 
 import { type KnownCluster, knownClusters } from "../cluster/catalog/catalog.ts";
 import { findByContext } from "../cluster/catalog/select.ts";
-import { contextName } from "../cluster/kubeconfig/kubeconfig.ts";
-import { currentContext } from "../cluster/kubeconfig/user-config.ts";
+import { contextName } from "../cluster/credentials/kubeconfig/kubeconfig.ts";
+import { currentContext } from "../cluster/credentials/kubeconfig/user-config.ts";
 import { versionOf } from "../cluster/model/upgrade.ts";
 import { formatColumns } from "../platform/text-table.ts";
 import { command } from "./model/flags.ts";

@@ -1,5 +1,5 @@
 // Runs a component as a part of the local cluster: see cluster/local/.
-import { markServerAnnounced } from "../cluster/components/server-config.ts";
+
 import {
   type LocalCluster,
   type LocalPart,
@@ -18,6 +18,7 @@ import { register, runningProcess } from "../cluster/local/processes.ts";
 import type { Request } from "../cluster/local/select.ts";
 import { needsRoot } from "../cluster/model/sudo.ts";
 import { isRoot } from "../cluster/model/user.ts";
+import { markServerAnnounced } from "../components/model/server-config.ts";
 import { setDefaultUmask } from "../platform/files.ts";
 import { setVerbosity } from "../platform/log.ts";
 import { shellQuote } from "../platform/shell-word.ts";

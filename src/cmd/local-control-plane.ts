@@ -4,8 +4,6 @@ import { existsSync, rmSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { metricsPorts } from "../api/rules/metrics-ports.ts";
 import type { ApiServer } from "../apiserver/mod.ts";
-import { featuresIn } from "../cluster/components/model/definition.ts";
-import { hostNetwork } from "../cluster/hosts/addresses.ts";
 import {
   connectAsAdmin,
   prepareCredentials,
@@ -29,10 +27,12 @@ import {
   prepareStoreData,
   quorumAdvice,
 } from "../cluster/local/store-data.ts";
+import { hostNetwork } from "../cluster/machine/hosts/addresses.ts";
 import { firstNodeAddress } from "../cluster/model/node-layout.ts";
 import { storedCluster } from "../cluster/model/remedy.ts";
 import { versionOf } from "../cluster/model/upgrade.ts";
 import { reconnectComponents } from "../cluster/processes/status-socket.ts";
+import { featuresIn } from "../components/model/definition.ts";
 import { syncDirectory } from "../platform/files.ts";
 import { logger } from "../platform/log.ts";
 import { removeTree } from "../platform/remove-tree.ts";

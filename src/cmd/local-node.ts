@@ -50,7 +50,7 @@ async function runKubelet(local: LocalPart, host: Host, run: RunPart): Promise<n
 async function networkCommand(part: PartName, host: Host, node: NetworkNode): Promise<AnyCommand> {
   if (part === "flannel") {
     const { flannelCommand } = await import("./flannel.ts");
-    const { flannelNames } = await import("../flannel/pod-network.ts");
+    const { flannelNames } = await import("../components/flannel/pod-network.ts");
     return flannelCommand({
       nodeName: node.name,
       names: flannelNames(host.id),
@@ -58,7 +58,7 @@ async function networkCommand(part: PartName, host: Host, node: NetworkNode): Pr
     });
   }
   const { calicoNodeCommand } = await import("./calico-node.ts");
-  const { calicoNames } = await import("../calico/pod-network.ts");
+  const { calicoNames } = await import("../components/calico/pod-network.ts");
   return calicoNodeCommand({
     names: await calicoNames(node),
     felix: { tableName: policyTable(host.id), ipv4Only: true, setSysctl: host.setSysctl },

@@ -3,8 +3,8 @@
 import { installPackages, packagesByCommand } from "../cluster/doctor/packages.ts";
 import { isPartName } from "../cluster/local/parts.ts";
 import { checkCommandSupportsOs } from "../cluster/model/needs-linux.ts";
-import { SpecError } from "../cluster/model/spec-error.ts";
 import { recordOriginalArgs } from "../cluster/model/typed-words.ts";
+import { SpecError } from "../components/model/spec-error.ts";
 import { guardOutput } from "../platform/output.ts";
 import { deferJitWhileIdle, restoreJitAfter } from "../platform/runtime/jit.ts";
 import { shrinkWhenIdle } from "../platform/runtime/memory.ts";

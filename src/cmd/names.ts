@@ -1,7 +1,7 @@
 // Resolves the command to run, from the arguments (`kubun <command>`) or from the name that the
 // program was invoked as (kube-apiserver, kubelet, …).
 import { basename } from "node:path";
-import { componentNames } from "../cluster/model/component-names.ts";
+import { componentNames } from "../components/model/component-names.ts";
 import { type CommandEntry, namesOf } from "./model/row.ts";
 import { commands } from "./table.ts";
 

@@ -2,9 +2,10 @@
 
 import { readFileSync } from "node:fs";
 import { ServerPool } from "../client/failover.ts";
-import type { LeafSpec } from "../cluster/certificates/pki.ts";
-import { type Certificate, Renewal } from "../cluster/certificates/renewal.ts";
 import { SERVERS_FILE, ServerList } from "../cluster/control-plane/machines/server-list.ts";
+import type { LeafSpec } from "../cluster/credentials/pki.ts";
+import { type Certificate, Renewal } from "../cluster/credentials/renewal.ts";
+import { currentSettings } from "../cluster/credentials/tokens/published.ts";
 import { ClusterConnection } from "../cluster/join/connection.ts";
 import { NodeIdentity } from "../cluster/join/identity.ts";
 import { nodeName } from "../cluster/model/node-layout.ts";
@@ -15,7 +16,6 @@ import { type NodeProcessFile, nodeFile, processDir } from "../cluster/node/proc
 import { restartRequested } from "../cluster/processes/restart.ts";
 import { componentStatuses, serveStatusSocket } from "../cluster/processes/status-socket.ts";
 import { providerOf } from "../cluster/providers/choose.ts";
-import { currentSettings } from "../cluster/tokens/published.ts";
 import { skipDefaultCAs } from "../platform/default-cas.ts";
 import { deferJitDuringBursts } from "../platform/runtime/jit.ts";
 import { lowerOomScore, oomScores } from "../platform/runtime/oom-score.ts";

@@ -1,5 +1,5 @@
 // The lists of commands that `kubun help` prints.
-import { displayName } from "../cluster/model/component-names.ts";
+import { displayName } from "../components/model/component-names.ts";
 import { commandLines, paragraph, section } from "./model/help.ts";
 import type { CommandEntry } from "./model/row.ts";
 import { commandGroups, commands } from "./table.ts";

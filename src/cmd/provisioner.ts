@@ -5,7 +5,7 @@ import { mkdirSync } from "node:fs";
 import { resolve } from "node:path";
 import { nodeNameOf } from "../api/rules/node-name.ts";
 import { HttpTransport } from "../client/http.ts";
-import { serverConfig } from "../cluster/components/server-config.ts";
+import { serverConfig } from "../components/model/server-config.ts";
 import { setVerbosity } from "../platform/log.ts";
 import { VERSION } from "../platform/version.ts";
 import { command, text, verbosity } from "./model/flags.ts";

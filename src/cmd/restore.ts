@@ -1,12 +1,12 @@
 // `kubun restore`: makes a cluster out of a backup.
 
 import { statSync } from "node:fs";
-import { decodeArchive } from "../cluster/backup/archive.ts";
-import { isSnapshot, stateOfSnapshot } from "../cluster/backup/from-snapshot.ts";
-import { openLocation } from "../cluster/backup/location.ts";
-import type { BackupHeader, BackupPart } from "../cluster/backup/state.ts";
-import { Summary } from "../cluster/backup/summary.ts";
-import { writeState } from "../cluster/backup/write-state.ts";
+import { decodeArchive } from "../backup/archive.ts";
+import { isSnapshot, stateOfSnapshot } from "../backup/from-snapshot.ts";
+import { openLocation } from "../backup/location.ts";
+import type { BackupHeader, BackupPart } from "../backup/state.ts";
+import { Summary } from "../backup/summary.ts";
+import { writeState } from "../backup/write-state.ts";
 import { isS3, s3Config } from "../cluster/model/backup-settings.ts";
 import { needsRootToRun } from "../cluster/model/cluster-file.ts";
 import { parseCidrPair } from "../cluster/model/dual-stack.ts";

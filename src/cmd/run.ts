@@ -3,6 +3,8 @@
 import { constants } from "node:os";
 import { resolve } from "node:path";
 import { nodeNameOf } from "../api/rules/node-name.ts";
+import { runKeeper } from "../cluster/lifecycle/temporary/keeper.ts";
+import { Keeper } from "../cluster/lifecycle/temporary/keeper-client.ts";
 import { sudoUser } from "../cluster/model/owner.ts";
 import { storedCluster } from "../cluster/model/remedy.ts";
 import { encodeValues } from "../cluster/model/spec-values.ts";
@@ -15,8 +17,6 @@ import {
   runForwardingSignals,
 } from "../cluster/processes/foreground.ts";
 import { resolveSpec } from "../cluster/spec/resolve.ts";
-import { runKeeper } from "../cluster/temporary/keeper.ts";
-import { Keeper } from "../cluster/temporary/keeper-client.ts";
 import { command, UsageError } from "./model/flags.ts";
 import { runFlags, withRunDefaults } from "./run/flags.ts";
 import { withEnvironmentVersion, withSpecValues } from "./up/request.ts";

@@ -1,6 +1,6 @@
 // `kubun scheduler`: kube-scheduler with upstream's flags.
 
-import { openScheduler, schedulerDefinition } from "../cluster/components/open-scheduler.ts";
+import { openScheduler, schedulerDefinition } from "../components/scheduler/command-line.ts";
 import { setVerbosity } from "../platform/log.ts";
 import { componentCommand } from "./component-command.ts";
 import { runElected } from "./leader-election.ts";

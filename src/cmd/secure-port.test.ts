@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { dirname, join } from "node:path";
 import { componentInfo } from "../api/features/z-pages.ts";
 import { DEFAULT_VERSION } from "../api/version.ts";
-import { serveSecurePort } from "../cluster/components/serving/secure-port.ts";
+import { serveSecurePort } from "../components/serving/secure-port.ts";
 import { startApiServer } from "../testing/api-server.ts";
 import { freePort } from "../testing/ports.ts";
 import { parseFlags } from "./model/flags.ts";

@@ -4,7 +4,7 @@ import { validateShape } from "../api/config/shape.ts";
 import { settingsOf } from "../api/options/settings.ts";
 import { DEFAULT_VERSION } from "../api/version.ts";
 import { HttpTransport } from "../client/http.ts";
-import { serverConfig } from "../cluster/components/server-config.ts";
+import { serverConfig } from "../components/model/server-config.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
 import { readTextFile } from "../platform/text-file.ts";
 import { Simulation, type Stage, simulationOptions } from "../simulation/mod.ts";

@@ -1,6 +1,10 @@
 // `kubun store`: a standalone store with etcd's flags.
 
 import { localDirOfStore } from "../cluster/model/local-cluster.ts";
+import { etcdFlags } from "../components/etcd/flags.ts";
+import { setUpLog } from "../components/etcd/logging.ts";
+import { buildEtcdConfig } from "../components/etcd/options.ts";
+import { readSettings } from "../components/etcd/sources.ts";
 import { sdNotify } from "../platform/linux/systemd.ts";
 import { logger } from "../platform/log.ts";
 import { VERSION as KUBUN } from "../platform/version.ts";
@@ -12,10 +16,6 @@ import { serveHealth } from "../store/server/http.ts";
 import { envtestSharesProcess } from "./envtest/mode.ts";
 import { type AnyCommand, command, UsageError } from "./model/flags.ts";
 import { runningComponents } from "./run-component.ts";
-import { etcdFlags } from "./store/flags.ts";
-import { setUpLog } from "./store/logging.ts";
-import { buildEtcdConfig } from "./store/options.ts";
-import { readSettings } from "./store/sources.ts";
 
 /** What a local cluster adds to a member. */
 interface LocalMember {

@@ -1,7 +1,7 @@
 // Suggestions for unknown commands.
 
 import { closestMatch } from "../api/options/nearest.ts";
-import { displayName } from "../cluster/model/component-names.ts";
+import { displayName } from "../components/model/component-names.ts";
 import { UsageError } from "./model/flags.ts";
 import { aliases } from "./names.ts";
 import { commands } from "./table.ts";

@@ -1,19 +1,16 @@
 // `kubun uninstall`: removes what `install` created, and nothing else.
 
 import { existsSync, lstatSync, readlinkSync, rmSync } from "node:fs";
+import { removeFromKubeconfigs } from "../cluster/credentials/kubeconfig/kubeconfig.ts";
 import { checkDeletion, deletionImpactOf, leaveAdvice } from "../cluster/deletion.ts";
 import { readBackupRecord } from "../cluster/health/backups.ts";
 import { clearLayerCache, purgeWithLayers } from "../cluster/images/layer-cache.ts";
-import { removeFromKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
-import { displayName, shortName } from "../cluster/model/component-names.ts";
-import { DataDir } from "../cluster/model/data-dir.ts";
-import { remedy } from "../cluster/model/remedy.ts";
-import { SYSTEM_STATE_DIR } from "../cluster/model/state-dir.ts";
-import { needsRoot } from "../cluster/model/sudo.ts";
-import { interactiveStopOptions } from "../cluster/node/stop-pods.ts";
-import { Checklist } from "../cluster/progress/checklist.ts";
-import { removeUnusedDenoPrograms } from "../cluster/service/deno-program.ts";
-import { detectInitSystem, type InitSystem, initSystems } from "../cluster/service/init.ts";
+import { removeUnusedDenoPrograms } from "../cluster/lifecycle/service/deno-program.ts";
+import {
+  detectInitSystem,
+  type InitSystem,
+  initSystems,
+} from "../cluster/lifecycle/service/init.ts";
 import {
   commandsWithDataDir,
   findInstalledServices,
@@ -24,8 +21,15 @@ import {
   underRoot,
   unitNameOf,
   workingDirOf,
-} from "../cluster/service/service.ts";
+} from "../cluster/lifecycle/service/service.ts";
+import { DataDir } from "../cluster/model/data-dir.ts";
+import { remedy } from "../cluster/model/remedy.ts";
+import { SYSTEM_STATE_DIR } from "../cluster/model/state-dir.ts";
+import { needsRoot } from "../cluster/model/sudo.ts";
+import { interactiveStopOptions } from "../cluster/node/stop-pods.ts";
+import { Checklist } from "../cluster/processes/checklist.ts";
 import { takeDown } from "../cluster/take-down.ts";
+import { displayName, shortName } from "../components/model/component-names.ts";
 import { removeDirIfEmpty, removeTree } from "../platform/remove-tree.ts";
 import { installedDataDir } from "./install/settings-file.ts";
 import { mergeConfigFile, withConfigFlag } from "./model/flag-file.ts";

@@ -81,7 +81,7 @@ export default command({
     const [{ up }, { reporter }, { isScratchCluster, ScratchDir }] = await Promise.all([
       import("../cluster/lifecycle/up.ts"),
       import("./up/report.ts"),
-      import("../cluster/temporary/scratch.ts"),
+      import("../cluster/lifecycle/temporary/scratch.ts"),
     ]);
     await waitForDataDir(values["data-dir"]);
     return withSpecValues({ values, given }, async (request) => {

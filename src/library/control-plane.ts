@@ -4,13 +4,13 @@
 import { FaultInjector } from "../apiserver/faults/injector.ts";
 import { KubectlDeletions } from "../apiserver/faults/kubectl-deletions.ts";
 import type { OffsetClock } from "../client/offset-clock.ts";
-import type { PlanePki } from "../cluster/certificates/plane-pki.ts";
 import {
   type ControlPlaneOptions,
   controlPlane,
   createApiServer,
   type RunningControlPlane,
 } from "../cluster/control-plane/control-plane.ts";
+import type { PlanePki } from "../cluster/credentials/plane-pki.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
 // Import these modules here, so that they load with the library and not during a test's first
 // start.

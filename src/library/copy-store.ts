@@ -1,11 +1,11 @@
 // Copies the objects of a cluster into the store of its clone.
 
+import { withoutIdentity } from "../backup/clone/identity.ts";
+import type { Snapshot } from "../backup/clone/rewind.ts";
+import { storePrefixOf } from "../backup/state.ts";
 import type { StoreClient } from "../client/etcd.ts";
-import { readPages, stateOfObjects } from "../cluster/backup/pages.ts";
-import { storePrefixOf } from "../cluster/backup/state.ts";
-import { withoutIdentity } from "../cluster/clone/identity.ts";
-import type { Snapshot } from "../cluster/clone/rewind.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
+import { readPages, stateOfObjects } from "../cluster/processes/store-pages.ts";
 import { MemoryStore } from "../store/memory.ts";
 
 /**

@@ -8,7 +8,7 @@ import { builtin } from "../client/resources.ts";
 import type { ApiTransport, ListOptions, Target } from "../client/transport.ts";
 import { waitFor } from "../client/wait-for.ts";
 import { createClasses, createSimulation } from "../cluster/addons/simulated-cluster.ts";
-import type { PlanePki } from "../cluster/certificates/plane-pki.ts";
+import type { PlanePki } from "../cluster/credentials/plane-pki.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
 import type { Simulation } from "../simulation/mod.ts";
 import type { MemoryStore } from "../store/memory.ts";

@@ -2,7 +2,7 @@
 // objects depend on.
 import { minorOf } from "../api/version.ts";
 import { OffsetClock } from "../client/offset-clock.ts";
-import type { PlanePki } from "../cluster/certificates/plane-pki.ts";
+import type { PlanePki } from "../cluster/credentials/plane-pki.ts";
 import { cidrsOf } from "../cluster/model/dual-stack.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
 import { createPublicKey } from "../platform/crypto/x509/keys.ts";

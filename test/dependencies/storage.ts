@@ -2,9 +2,9 @@
 import { expect } from "bun:test";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
+import { openLocation } from "../../src/backup/location.ts";
 import { EtcdClient } from "../../src/client/etcd-grpc.ts";
 import { etcdTls, waitForStore } from "../../src/client/external-etcd.ts";
-import { openLocation } from "../../src/cluster/backup/location.ts";
 import { startApiServer, type TestApiServer } from "../../src/testing/api-server.ts";
 import { testPki } from "../../src/testing/certificates.ts";
 import { startEtcd } from "../../src/testing/etcd.ts";

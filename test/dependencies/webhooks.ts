@@ -2,7 +2,7 @@
 import { expect } from "bun:test";
 import { DEFAULT_VERSION } from "../../src/api/version.ts";
 import { type RawRequest, send, types } from "../../src/apiserver/testing/raw-requests.ts";
-import { configureApiServer } from "../../src/cluster/components/apiserver/configure.ts";
+import { configureApiServer } from "../../src/components/apiserver/configure.ts";
 import { issueCertificate } from "../../src/platform/crypto/certificate.ts";
 import { startApiServer } from "../../src/testing/api-server.ts";
 import type { Fixture, Row } from "./cases.ts";

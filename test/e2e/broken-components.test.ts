@@ -2,7 +2,8 @@
 // fails and names the component. KUBUN_PROGRAM tests another executable.
 //
 // @long
-// @reads src/cluster/health src/cluster/status.ts src/cluster/built-in src/cluster/control-plane
+// @reads src/cluster/health src/cluster/status.ts src/cluster/control-plane src/kind/built-in/
+// @reads src/kind/control-plane/ src/kind/health/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type { Problem } from "../../src/cluster/model/problems.ts";
 import { containers, lacks } from "../../src/testing/needs.ts";

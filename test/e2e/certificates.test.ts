@@ -2,7 +2,7 @@
 //
 // @needs cpu
 // @long
-// @reads src/cluster/certificates/ src/cluster/kubeconfig/
+// @reads src/cluster/credentials/
 import { describe, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import { chownSync, existsSync, readdirSync, readFileSync, statSync } from "node:fs";

@@ -2,7 +2,8 @@
 //
 // @slow-variants containerd
 // @long
-// @reads src/cmd/
+// @reads src/cmd/ src/components/calico/ src/components/etcd/
+// @reads src/components/serving/health-server.ts
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { containers, lacks } from "../../src/testing/needs.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";

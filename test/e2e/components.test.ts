@@ -3,8 +3,9 @@
 //
 // @peers deno
 // @long
-// @reads src/cluster/components/ src/cmd/apiserver src/cmd/store src/cmd/controller-manager.ts
-// @reads src/cmd/scheduler.ts src/cmd/kubelet.ts src/cmd/proxy.ts src/cmd/dns.ts src/cmd/cri.ts
+// @reads src/cmd/apiserver src/cmd/store src/cmd/controller-manager.ts src/cmd/scheduler.ts
+// @reads src/cmd/kubelet.ts src/cmd/proxy.ts src/cmd/dns.ts src/cmd/cri.ts src/cluster/spec/
+// @reads src/components/ src/kind/kubeadm/file-only-flags.ts
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { issueCertificate } from "../../src/platform/crypto/certificate.ts";

@@ -5,13 +5,13 @@
 // @peers releases
 // @slow-variants containerd
 // @long
-// @reads src/cluster/control-plane/ src/cluster/join/
+// @reads src/cluster/control-plane/ src/cluster/join/ src/kind/control-plane/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fakeClocks } from "../../scripts/tests/debian.ts";
 import type * as discovery from "../../src/api/gen/discovery/v1.ts";
-import { expiryOf, Pki } from "../../src/cluster/certificates/pki.ts";
+import { expiryOf, Pki } from "../../src/cluster/credentials/pki.ts";
 import { containers, exhaustive, hosts, lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";
 import { Clock } from "../soak/clock.ts";

@@ -4,6 +4,7 @@
 // @needs cpu
 // @long
 // @reads src/cluster/control-plane/ src/cluster/processes/ src/store/member/ src/client/leader
+// @reads src/kind/control-plane/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import type * as core from "../../src/api/gen/core/v1.ts";

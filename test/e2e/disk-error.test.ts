@@ -3,6 +3,7 @@
 // @needs cpu
 // @long
 // @reads src/cluster/control-plane/ src/cluster/processes/ src/store/member/disk-fault.ts
+// @reads src/kind/control-plane/
 import { expect, test } from "bun:test";
 import { containers, hosts, lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";

@@ -4,7 +4,7 @@
 //
 // @needs time
 // @long
-// @reads src/network/ src/cluster/node/
+// @reads src/network/ src/cluster/node/ src/kind/node/
 import { test } from "bun:test";
 import { exhaustive, isExhaustive, lacks } from "../../src/testing/needs.ts";
 import { seed, seeded } from "../../src/testing/seed.ts";

@@ -3,7 +3,8 @@
 // @peers helm
 // @not-on-deno the manual's bin/kubun runs the executable
 // @long
-// @reads README.md docs/ examples/ src/cmd/
+// @reads README.md docs/ examples/ src/cmd/ src/components/calico/ src/components/etcd/
+// @reads src/components/serving/health-server.ts
 import { test } from "bun:test";
 import { type Block, blocksOf, pages, proseCommandsOf } from "../../scripts/docs/doc-blocks.ts";
 import { followAlone, followOnCluster } from "./support/manual.ts";

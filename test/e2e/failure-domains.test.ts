@@ -2,7 +2,7 @@
 //
 // @slow-variants containerd
 // @long
-// @reads src/cluster/processes/ src/cluster/health/ src/cluster/main-process.ts
+// @reads src/cluster/processes/ src/cluster/health/ src/cluster/main-process.ts src/kind/health/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { Resolver } from "node:dns/promises";
 import { readFileSync } from "node:fs";

@@ -5,7 +5,7 @@
 // @peers openrc
 // @not-on-deno bin/kubun compiles and runs the executable
 // @long
-// @reads README.md bin/ scripts/run package.json src/cmd/executable/ src/cluster/service/
+// @reads README.md bin/ scripts/run package.json src/cmd/executable/ src/cluster/lifecycle/service/
 import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { blocksOf } from "../../scripts/docs/doc-blocks.ts";

@@ -6,7 +6,7 @@
 // @reads src/cluster/control-plane/machines/ src/cluster/join/
 
 import { describe, expect, test } from "bun:test";
-import { GENERATED_MARKER } from "../../src/cluster/service/service.ts";
+import { GENERATED_MARKER } from "../../src/cluster/lifecycle/service/service.ts";
 import { shellQuote } from "../../src/platform/shell-word.ts";
 import { containers, exhaustive, hosts, lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";

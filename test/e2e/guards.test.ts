@@ -2,8 +2,8 @@
 // The clients are two other machines: `friend` is allowed, and `stranger` is not.
 //
 // @long
-// @reads src/gateway src/proxy src/network/relay src/cluster/namespaces src/calico/felix
-// @reads src/cluster/node/kindnet-policies.ts
+// @reads src/gateway src/proxy src/network/relay src/calico/felix src/cluster/machine/namespaces/
+// @reads src/kind/node/kindnet-policies.ts
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { containers, lacks } from "../../src/testing/needs.ts";

@@ -3,7 +3,9 @@
 //
 // @peers releases
 // @long
-// @reads src/cluster/providers/ src/cluster/namespaces/ src/cluster/kind/ src/cluster/steps/
+// @reads src/cluster/providers/ src/cluster/steps/ src/cluster/machine/namespaces/
+// @reads src/kind/clusters/ src/kind/config/ src/kind/contents/
+// @reads src/kind/control-plane/wait-for-api.ts src/kind/node-image/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { containers, exhaustive, isExhaustive, lacks } from "../../src/testing/needs.ts";

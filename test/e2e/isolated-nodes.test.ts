@@ -2,7 +2,7 @@
 // tests are steps of one story.
 //
 // @long
-// @reads src/cluster/node/ src/cluster/namespaces/ src/cluster/providers/
+// @reads src/cluster/node/ src/cluster/providers/ src/cluster/machine/namespaces/ src/kind/node/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { containers, exhaustive, lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";

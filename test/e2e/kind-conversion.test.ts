@@ -2,7 +2,7 @@
 //
 // @long
 // @peers releases
-// @reads src/cluster/kind/contents src/cluster/kubeadm
+// @reads src/kind/contents/ src/kind/kubeadm/
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { containers, lacks } from "../../src/testing/needs.ts";

@@ -1,7 +1,10 @@
 // The control plane of a kind cluster, operated through its files.
 //
 // @long
-// @reads src/cluster/control-plane src/cluster/components src/cluster/steps src/cluster/backup
+// @reads src/cluster/control-plane src/cluster/steps src/backup/
+// @reads src/cluster/addons/backup-schedule.ts src/cluster/processes/read-objects.ts
+// @reads src/cluster/processes/store-pages.ts src/cluster/spec/ src/components/
+// @reads src/kind/control-plane/ src/kind/kubeadm/file-only-flags.ts
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { containers, lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";

@@ -4,7 +4,8 @@
 //
 // @long
 // @needs time
-// @reads src/cluster/control-plane src/cluster/built-in src/cluster/node src/cluster/steps
+// @reads src/cluster/control-plane src/cluster/node src/cluster/steps src/kind/built-in/
+// @reads src/kind/control-plane/ src/kind/node/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { containers, lacks } from "../../src/testing/needs.ts";
 import { seed, seeded } from "../../src/testing/seed.ts";

@@ -2,7 +2,8 @@
 //
 // @peers helm deno releases
 // @long
-// @reads src/cluster/local/ src/cmd/ docs/components.md
+// @reads src/cluster/local/ src/cmd/ docs/components.md src/components/calico/ src/components/etcd/
+// @reads src/components/serving/health-server.ts
 
 import { expect, test } from "bun:test";
 import denoManifest from "../../deno.json";

@@ -3,7 +3,8 @@
 // @peers helm
 // @long
 // @not-on-deno local-cluster.test.ts has the components on Deno
-// @reads src/cluster/local/ src/cmd/
+// @reads src/cluster/local/ src/cmd/ src/components/calico/ src/components/etcd/
+// @reads src/components/serving/health-server.ts
 import { test } from "bun:test";
 import { DEPLOY_EXAMPLE, followTour, start, step } from "./support/tour.ts";
 

@@ -2,7 +2,8 @@
 // state in exit code 0. KUBUN_PROGRAM tests another executable.
 //
 // @long
-// @reads src/cluster/health src/cluster/node/pod-probe src/network/conflicts src/kubelet/model/start-failures.ts
+// @reads src/cluster/health src/cluster/node/pod-probe src/network/conflicts
+// @reads src/kubelet/model/start-failures.ts src/kind/health/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { containers, lacks } from "../../src/testing/needs.ts";
 import { eventually } from "../../src/testing/until.ts";

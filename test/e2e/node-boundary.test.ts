@@ -2,7 +2,7 @@
 // test/machine/kind.test.ts has cgroup v2.
 //
 // @long
-// @reads src/cluster/node/ src/cluster/namespaces/ src/cluster/providers/
+// @reads src/cluster/node/ src/cluster/providers/ src/cluster/machine/namespaces/ src/kind/node/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { shellQuote } from "../../src/platform/shell-word.ts";

@@ -5,8 +5,7 @@
 // @slow-peers nodejs upstream
 // @not-on-deno the image has the executable
 // @long
-// @reads Dockerfile release/node/ src/cluster/kind/ src/cluster/kindnet/ src/cluster/kubeadm/
-// @reads src/cluster/built-in/ src/cmd/kubeadm src/cmd/kubelet-service.ts
+// @reads Dockerfile release/node/ src/cmd/kubeadm src/cmd/kubelet-service.ts src/kind/
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

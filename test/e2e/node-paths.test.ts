@@ -2,7 +2,7 @@
 //
 // @slow-variants containerd
 // @long
-// @reads src/cluster/node/ src/runtime/cni/
+// @reads src/cluster/node/ src/runtime/cni/ src/kind/node/
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { eventually } from "../../src/testing/until.ts";
 import { TestCluster, until } from "./support/cluster.ts";

@@ -2,7 +2,8 @@
 //
 // @slow-variants containerd
 // @long
-// @reads src/cluster/hosts/ src/cluster/node/ src/cluster/steps/
+// @reads src/cluster/node/ src/cluster/steps/ src/cluster/machine/hosts/
+// @reads src/kind/control-plane/wait-for-api.ts src/kind/node/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

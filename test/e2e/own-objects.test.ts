@@ -3,7 +3,7 @@
 //
 // @long
 // @peers helm
-// @reads src/apiserver/verbs/ src/cluster/addons/ src/cluster/kind/contents/
+// @reads src/apiserver/verbs/ src/cluster/addons/ src/kind/contents/ src/kind/kubeadm/admins.ts
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

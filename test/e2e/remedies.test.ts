@@ -2,6 +2,7 @@
 //
 // @long
 // @reads src/cluster/model/problems.ts src/cluster/model/remedy.ts src/cluster/health/
+// @reads src/kind/health/
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

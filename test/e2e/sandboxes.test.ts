@@ -2,8 +2,8 @@
 // an unprivileged container, and gVisor.
 //
 // @long
-// @reads src/cluster/doctor/ src/cluster/machine/ src/cluster/namespaces/ src/network/relay/
-// @reads src/proxy/ src/cluster/temporary/ src/platform/linux/proc-sys.ts
+// @reads src/cluster/doctor/ src/cluster/machine/ src/network/relay/ src/proxy/
+// @reads src/platform/linux/proc-sys.ts src/cluster/lifecycle/temporary/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";

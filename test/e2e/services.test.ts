@@ -2,7 +2,7 @@
 //
 // @peers openrc
 // @long
-// @reads src/cluster/service/ src/cmd/install
+// @reads src/cmd/install src/cluster/lifecycle/service/
 import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { program, until } from "./support/cluster.ts";

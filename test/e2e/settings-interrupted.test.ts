@@ -3,7 +3,8 @@
 // new, every Secret is readable, and the command has told the truth.
 //
 // @long
-// @reads src/cluster/change/ src/cluster/lifecycle/ src/cluster/spec/ src/cluster/main-process.ts src/cluster/start.ts
+// @reads src/cluster/change/ src/cluster/lifecycle/ src/cluster/spec/ src/cluster/main-process.ts
+// @reads src/cluster/start.ts src/kind/settings.ts
 import { expect, test } from "bun:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { changingProcessOf } from "../../src/cluster/model/change.ts";

@@ -3,12 +3,15 @@
 //
 // @long
 // @reads src/cluster/spec/ src/cluster/lifecycle/ src/cluster/model/
+// @reads src/components/apiserver/explainers.ts src/components/model/component-names.ts
+// @reads src/components/model/port-settings.ts src/components/model/spec-error.ts
+// @reads src/kind/settings.ts
 
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Pki } from "../../src/cluster/certificates/pki.ts";
+import { Pki } from "../../src/cluster/credentials/pki.ts";
 import { DataDir } from "../../src/cluster/model/data-dir.ts";
 import { type SettingKey, settingRows, specSettings } from "../../src/cluster/model/spec.ts";
 import { isSameValue, specToValues } from "../../src/cluster/model/spec-values.ts";

@@ -3,7 +3,8 @@
 // @needs network
 // @not-on-deno bin/kubun compiles and runs the executable
 // @long
-// @reads README.md bin/ scripts/run package.json examples/start/ examples/hello/ src/cluster/temporary/
+// @reads README.md bin/ scripts/run package.json examples/start/ examples/hello/
+// @reads src/cluster/lifecycle/temporary/
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";

@@ -2,7 +2,10 @@
 //
 // @long
 // @reads src/apiserver/auth/service-account-tokens.ts src/apiserver/http/documents.ts
-// @reads src/cluster/certificates src/cluster/rotation src/platform/crypto/jwt.ts
+// @reads src/cluster/rotation src/platform/crypto/jwt.ts src/cluster/credentials/api-server.ts
+// @reads src/cluster/credentials/client.ts src/cluster/credentials/key-algorithms.ts
+// @reads src/cluster/credentials/pki.ts src/cluster/credentials/plane-pki.ts
+// @reads src/cluster/credentials/renewal.ts
 // @peers pyjwt
 import { expect, test } from "bun:test";
 import { createLocalJWKSet, jwtVerify } from "jose";

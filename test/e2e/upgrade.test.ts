@@ -3,8 +3,12 @@
 // @peers releases
 // @slow-variants containerd
 // @long
-// @reads src/cluster/model/ src/cluster/spec/ src/cluster/backup/ src/cluster/addons/
-// @reads src/store/wal/ src/apiserver/storage/ src/runtime/
+// @reads src/cluster/model/ src/cluster/spec/ src/cluster/addons/ src/store/wal/
+// @reads src/apiserver/storage/ src/runtime/ src/backup/ src/cluster/processes/read-objects.ts
+// @reads src/cluster/processes/store-pages.ts src/components/apiserver/explainers.ts
+// @reads src/components/model/component-names.ts src/components/model/port-settings.ts
+// @reads src/components/model/spec-error.ts src/kind/contents/metrics-relay.ts
+// @reads src/kind/kubeadm/admins.ts
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync } from "node:fs";

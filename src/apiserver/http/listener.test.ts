@@ -4,7 +4,7 @@ import { connect as connectHttp2 } from "node:http2";
 import { request as httpsRequest } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type KeyPair, Pki } from "../../cluster/certificates/pki.ts";
+import { type KeyPair, Pki } from "../../cluster/credentials/pki.ts";
 import { subjectOf } from "../../platform/crypto/x509/subject.ts";
 import { eventually } from "../../testing/until.ts";
 import type { Incoming } from "./incoming.ts";

@@ -7,7 +7,7 @@ import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect as connectTls, type TLSSocket } from "node:tls";
-import { type KeyPair, Pki } from "../../cluster/certificates/pki.ts";
+import { type KeyPair, Pki } from "../../cluster/credentials/pki.ts";
 import { subjectOf } from "../../platform/crypto/x509/subject.ts";
 import { lacks } from "../../testing/needs.ts";
 import { untilTrue } from "../../testing/until.ts";

@@ -2,8 +2,8 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Pki } from "../../cluster/certificates/pki.ts";
-import { servingCertificate } from "../../cluster/components/serving/certificate.ts";
+import { Pki } from "../../cluster/credentials/pki.ts";
+import { servingCertificate } from "../../components/serving/certificate.ts";
 import { KubeletClient } from "./client.ts";
 import { type PodStream, podLocation } from "./location.ts";
 

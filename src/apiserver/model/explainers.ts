@@ -1,5 +1,5 @@
 // Explanations of scheduling and network policy decisions. The implementations are injected by
-// src/cluster/model/explainers.ts.
+// src/components/apiserver/explainers.ts.
 import type { Pod } from "../../api/gen/core/v1.ts";
 import type { BlockedPort, Connection } from "../../api/rules/connection.ts";
 import type { ApiTransport } from "../../client/transport.ts";

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { formatAddress } from "../../api/rules/ip.ts";
 import { type Collection, nodes, pods, resource, serviceAccounts } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { openEtcd } from "../../cmd/model/calico-datastore.ts";
+import { openEtcd } from "../../components/calico/datastore.ts";
 import { startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
 import { seed, seeded } from "../../testing/seed.ts";

@@ -17,7 +17,7 @@ import {
   serviceAccounts,
 } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { openEtcd } from "../../cmd/model/calico-datastore.ts";
+import { openEtcd } from "../../components/calico/datastore.ts";
 import { run } from "../../platform/process.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { testPki } from "../../testing/certificates.ts";

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { clusterTransport, openEtcd, openKubernetes } from "../../cmd/model/calico-datastore.ts";
+import { clusterTransport, openEtcd, openKubernetes } from "../../components/calico/datastore.ts";
 import { Store } from "../../store/mod.ts";
 import { startApiServer } from "../../testing/api-server.ts";
 import { install } from "../install.ts";

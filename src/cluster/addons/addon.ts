@@ -3,8 +3,8 @@
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import type { ControlPlane, ControlPlaneStartOptions } from "../control-plane/single.ts";
+import type { HostPorts } from "../machine/namespaces/host-ports.ts";
 import type { ClusterSpec } from "../model/spec.ts";
-import type { HostPorts } from "../namespaces/host-ports.ts";
 
 /** How add-ons are reached from the machine. Empty for a cluster in the machine's own network. */
 export interface PublishedPorts {

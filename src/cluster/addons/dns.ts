@@ -4,7 +4,6 @@ import { nthAddressInCidr } from "../../api/rules/ip.ts";
 import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { urlPort } from "../../platform/url-port.ts";
-import { DnsProcess } from "../dns/process.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import {
   DNS_SERVICE_NAME,
@@ -17,6 +16,7 @@ import {
 import { apiAccess } from "../processes/api-access.ts";
 import type { ControlPlaneContext } from "./addon.ts";
 import { bridgeAddress } from "./bridge-address.ts";
+import { DnsProcess } from "./dns-process.ts";
 import {
   type AddonObject,
   createIfMissing,

@@ -13,11 +13,11 @@ import {
 } from "../../gateway/model/ownership.ts";
 import { type GatewaySettings, gatewayOptions } from "../../gateway/settings.ts";
 import { clientRecordDirOf } from "../../network/relay/client-records.ts";
-import { OnDemandGateway } from "../gateway/on-demand.ts";
 import { firstNodeAddress, nodeName } from "../model/node-layout.ts";
 import { apiAccess } from "../processes/api-access.ts";
 import type { ControlPlaneContext } from "./addon.ts";
 import { bridgeAddress } from "./bridge-address.ts";
+import { OnDemandGateway } from "./gateway/on-demand.ts";
 
 export async function startGateway(
   context: ControlPlaneContext,

@@ -1,15 +1,15 @@
 // The registry, and the copying of imported images to new nodes. Both run on the machine on which
 // the cluster was created.
 import { mkdirSync } from "node:fs";
+import { SpecError } from "../../components/model/spec-error.ts";
 import { readText, writeDurable } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
+import { fetchSettings } from "../credentials/tokens/published.ts";
 import type { RegistryProgramSettings } from "../images/registry-program.ts";
 import { ImageSync } from "../images/sync.ts";
 import { listeners } from "../machine/listeners.ts";
 import { nodeHome, nodeName } from "../model/node-layout.ts";
-import { SpecError } from "../model/spec-error.ts";
 import { AddonProcess } from "../processes/addon-process.ts";
-import { fetchSettings } from "../tokens/published.ts";
 import type { ControlPlaneContext } from "./addon.ts";
 import { publishRegistryHosting } from "./registry-hosting.ts";
 

@@ -8,10 +8,10 @@ import { nodeLogFile, replicaLogFile } from "../logs/files.ts";
 import { nodeName } from "../model/node-layout.ts";
 import type { ClusterSpec } from "../model/spec.ts";
 import { collectStatuses } from "../processes/status-socket.ts";
-import { systemPodLogs } from "../system-pods/logs.ts";
-import { SystemPodPublisher } from "../system-pods/publisher.ts";
-import { controlPlanePods, nodePods, withCidrFlags } from "../system-pods/table.ts";
 import type { ControlPlaneContext } from "./addon.ts";
+import { systemPodLogs } from "./system-pods/logs.ts";
+import { SystemPodPublisher } from "./system-pods/publisher.ts";
+import { controlPlanePods, nodePods, withCidrFlags } from "./system-pods/table.ts";
 
 /**
  * Publishes the control plane and DNS as pods of this machine's first node. An external etcd gets

@@ -14,7 +14,7 @@ const loadImages = () => import("./images.ts");
 const uninstallRegistry: NonNullable<Addon["uninstall"]> = async (api) =>
   (await import("./registry-hosting.ts")).removeRegistryHosting(api);
 const removeSystemPods: NonNullable<Addon["uninstall"]> = async (api) =>
-  (await import("../system-pods/publisher.ts")).removeSystemPods(api);
+  (await import("./system-pods/publisher.ts")).removeSystemPods(api);
 
 export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
   dns: {
@@ -48,7 +48,7 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
     async createNodeComponent({ transport, nodeName, dir }, { kindAddons }) {
       const options = { transport, nodeName, root: volumesDirOf({ dir }) };
       return kindAddons
-        ? new (await import("../built-in/local-path.ts")).LocalPathProvisioner(options)
+        ? new (await import("../../kind/built-in/local-path.ts")).LocalPathProvisioner(options)
         : new (await import("../../provisioner/mod.ts")).Provisioner(options);
     },
     uninstall: async (api) => (await loadClasses()).removeClass(api, "StorageClass"),
@@ -70,7 +70,9 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
         const { createKindMetricsServices, createMetricsServices } = await loadMetricsServices();
         if (!cluster.kindAddons) return createMetricsServices(api);
         await createKindMetricsServices(api, cluster.hasLoopbackMetrics);
-        const relay = await (await import("./metrics-relay.ts")).startMetricsRelay(api, nodeIp);
+        const relay = await (
+          await import("../../kind/contents/metrics-relay.ts")
+        ).startMetricsRelay(api, nodeIp);
         if (relay) addHiddenComponent(relay);
       }),
     uninstall: async (api) => (await loadMetricsServices()).removeMetricsServices(api),
@@ -132,7 +134,7 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
   backups: {
     async onNodesReady({ dir, cluster, addComponent }) {
       if (!cluster.backupSchedule) return;
-      const schedule = (await import("../backup/schedule.ts")).backupScheduleOf(dir, cluster);
+      const schedule = (await import("./backup-schedule.ts")).backupScheduleOf(dir, cluster);
       addComponent(schedule);
       await schedule.start();
     },

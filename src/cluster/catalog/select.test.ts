@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { contextName } from "../kubeconfig/kubeconfig.ts";
+import { contextName } from "../credentials/kubeconfig/kubeconfig.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { parseClusterName } from "../model/cluster-name.ts";
 import type { KnownCluster } from "./catalog.ts";

@@ -2,8 +2,8 @@
 // is no I/O here.
 import { UsageError } from "../../api/options/usage-error.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
-import { contextName } from "../kubeconfig/kubeconfig.ts";
-import type { CurrentContext } from "../kubeconfig/user-config.ts";
+import { contextName } from "../credentials/kubeconfig/kubeconfig.ts";
+import type { CurrentContext } from "../credentials/kubeconfig/user-config.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import { startRemedy } from "../model/remedy.ts";
 import type { KnownCluster } from "./catalog.ts";

@@ -4,15 +4,15 @@
 import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { tryLockDirectory } from "../../platform/file-lock.ts";
-import { readJson, syncDirectory, writeDurable } from "../../platform/files.ts";
 import {
   copyOf,
   digestOf,
   isRejected,
   locatePath,
   SPEC_FILES_DIR,
-} from "../components/model/paths.ts";
+} from "../../components/model/paths.ts";
+import { tryLockDirectory } from "../../platform/file-lock.ts";
+import { readJson, syncDirectory, writeDurable } from "../../platform/files.ts";
 import {
   changingProcessOf,
   hasUnfinishedChange,

@@ -2,9 +2,9 @@
 
 import { existsSync } from "node:fs";
 import { interceptReloads } from "../../apiserver/model/config-reloader.ts";
+import { checkedKeyFiles } from "../../components/apiserver/encryption-flags.ts";
+import { copyOf, originalOf } from "../../components/model/paths.ts";
 import { writeDurable } from "../../platform/files.ts";
-import { checkedKeyFiles } from "../components/apiserver/encryption-flags.ts";
-import { copyOf, originalOf } from "../components/model/paths.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { userEncryptionConfig } from "../model/spec.ts";

@@ -7,6 +7,8 @@ import type { ApiServer, ApiServerOptions, Explainers } from "../../apiserver/mo
 import { LoadBalancerClaims } from "../../calico/kube-controllers/claims.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { explainersFor } from "../../components/apiserver/explainers.ts";
+import type { MetricsProvider } from "../../components/serving/elected.ts";
 import { serveConsole } from "../../console/mod.ts";
 import type { ClusterInfo } from "../../console/protocol.ts";
 import { ControllerManager } from "../../controllers/mod.ts";
@@ -14,17 +16,15 @@ import type { Component } from "../../platform/component.ts";
 import type { ComponentGroup } from "../../platform/component-group.ts";
 import { logger } from "../../platform/log.ts";
 import type { Clock } from "../../platform/time/clock.ts";
-import { type PlanePki, PROXY_NAME } from "../certificates/plane-pki.ts";
-import type { MetricsProvider } from "../components/elected.ts";
-import type { Files } from "../components/plane.ts";
+import { type PlanePki, PROXY_NAME } from "../credentials/plane-pki.ts";
 import { nodeAddress } from "../machine/address.ts";
 import { describeHosts } from "../model/bind-address.ts";
 import { cidrsOf } from "../model/dual-stack.ts";
-import { explainersFor } from "../model/explainers.ts";
 import { historyOptions } from "../model/history-settings.ts";
 import { readIngressPorts } from "../model/ingress-ports.ts";
 import { type ClusterSpec, isAddonEnabled, storageOptions } from "../model/spec.ts";
 import { clusterFeatures } from "../model/upgrade.ts";
+import type { Files } from "../spec/port-arguments.ts";
 import { LeaderElected } from "./leader-elected.ts";
 import { Monitoring, monitoredComponents } from "./monitoring.ts";
 
@@ -91,7 +91,7 @@ export interface RunningControlPlane {
  * Lazily imports the flag parsing code, which is needed only if the spec has component arguments or
  * configuration.
  */
-const loadFlagParsers = () => import("../components/plane.ts");
+const loadFlagParsers = () => import("../spec/port-arguments.ts");
 
 const warnAs = (component: string) => (warning: string) => logger(component).warn(warning);
 

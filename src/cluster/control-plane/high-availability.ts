@@ -3,24 +3,24 @@
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { adminSpecOf } from "../../kind/kubeadm/node.ts";
 import type { LinkConfig } from "../../network/kernel/links.ts";
 import { enforceLinkConfig } from "../../network/watcher.ts";
 import type { Component } from "../../platform/component.ts";
-import { issueApiServerCertificates } from "../certificates/api-server.ts";
-import { transportWithCertificate } from "../certificates/client.ts";
-import { keyAlgorithmOf } from "../certificates/key-algorithms.ts";
-import { Pki } from "../certificates/pki.ts";
-import type { Renewal } from "../certificates/renewal.ts";
-import type { HostNetwork } from "../hosts/addresses.ts";
+import { issueApiServerCertificates } from "../credentials/api-server.ts";
+import { transportWithCertificate } from "../credentials/client.ts";
+import { keyAlgorithmOf } from "../credentials/key-algorithms.ts";
+import { maintainKubeconfigs } from "../credentials/kubeconfig/kubeconfig.ts";
+import { Pki } from "../credentials/pki.ts";
+import type { Renewal } from "../credentials/renewal.ts";
+import { replicaLogFile } from "../logs/files.ts";
+import type { HostNetwork } from "../machine/hosts/addresses.ts";
 import {
   ensureHostNamespaces,
   enterHostCommand,
   FIRST_CONTROL_PLANE_INDEX,
   hostNamespaceFile,
-} from "../hosts/namespaces.ts";
-import { adminSpecOf } from "../kubeadm/node.ts";
-import { maintainKubeconfigs } from "../kubeconfig/kubeconfig.ts";
-import { replicaLogFile } from "../logs/files.ts";
+} from "../machine/hosts/namespaces.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { ClusterSpec } from "../model/spec.ts";

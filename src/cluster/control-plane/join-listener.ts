@@ -9,9 +9,9 @@ import { Informer } from "../../client/informer.ts";
 import { configMaps, nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { logger } from "../../platform/log.ts";
+import { clusterInfo, readClusterInfo } from "../credentials/tokens/published.ts";
 import { isOwnAddress } from "../machine/address.ts";
 import { hostOf } from "../machine/uplink.ts";
-import { clusterInfo, readClusterInfo } from "../tokens/published.ts";
 
 const log = logger("kubun");
 

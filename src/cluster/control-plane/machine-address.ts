@@ -1,14 +1,14 @@
 // Updates or restarts a control plane when its machine's IP address changes.
 import { familyOf } from "../../api/rules/ip.ts";
 import { watchAddresses } from "../../network/watcher.ts";
-import { ADMIN_GROUP, servingSpec } from "../certificates/api-server.ts";
+import { ADMIN_GROUP, servingSpec } from "../credentials/api-server.ts";
+import { publishApiNames } from "../credentials/tokens/published.ts";
 import { nodeAddress } from "../machine/address.ts";
 import { chooseAddress, hostOf, uplinkWithAddress } from "../machine/uplink.ts";
 import { boundAddress } from "../model/bind-address.ts";
 import { type ClusterFile, joinedAddress } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { requestRestart } from "../processes/restart.ts";
-import { publishApiNames } from "../tokens/published.ts";
 import { readMembership } from "./machines/membership.ts";
 import { SERVERS_FILE, storedServers } from "./machines/server-list.ts";
 import type { ControlPlane, ControlPlaneStartOptions } from "./single.ts";

@@ -1,12 +1,12 @@
 // @integration
 import { expect, test } from "bun:test";
 import { DEFAULT_VERSION } from "../../api/version.ts";
+import { MetricsPort, type MetricsPortOptions } from "../../components/serving/metrics-port.ts";
 import { ControllerManager } from "../../controllers/mod.ts";
 import { Scheduler } from "../../scheduler/mod.ts";
 import { startApiServer } from "../../testing/api-server.ts";
 import { freePort } from "../../testing/ports.ts";
 import { decodeFamilies, PROTOBUF_ACCEPT } from "../../testing/prometheus.ts";
-import { MetricsPort, type MetricsPortOptions } from "../components/serving/metrics-port.ts";
 
 test("the scheduler and the controller manager show their settings in /flagz from 1.36, to those who may read it", async () => {
   await using s = await startApiServer();

@@ -3,9 +3,9 @@
 
 import { type MonitoredComponent, metricsPorts } from "../../api/rules/metrics-ports.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import type { MetricsProvider } from "../../components/serving/elected.ts";
 import type { Component } from "../../platform/component.ts";
-import type { PlanePki } from "../certificates/plane-pki.ts";
-import type { MetricsProvider } from "../components/elected.ts";
+import type { PlanePki } from "../credentials/plane-pki.ts";
 import { isWildcard } from "../model/bind-address.ts";
 import { type ClusterSpec, isAddonEnabled } from "../model/spec.ts";
 
@@ -66,11 +66,11 @@ export class Monitoring {
   ): Promise<Component[]> {
     if (!options.servesComponentMetrics || !serving || !isAddonEnabled(spec, "metrics-endpoints"))
       return [];
-    const { MetricsPort } = await import("../components/serving/metrics-port.ts");
+    const { MetricsPort } = await import("../../components/serving/metrics-port.ts");
     const hosts = [...new Set(["127.0.0.1", podFacingAddress(options) ?? "127.0.0.1"])];
     const hasArguments = spec.schedulerArgs?.length || spec.controllerManagerArgs?.length;
     const settings = hasArguments
-      ? await (await import("../components/plane.ts")).portSettingsOf(spec, options)
+      ? await (await import("../spec/port-arguments.ts")).portSettingsOf(spec, options)
       : undefined;
     return Array.from(this.#current.keys(), (name) => {
       const member = members.find((m) => m.name === name)!;

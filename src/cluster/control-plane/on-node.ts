@@ -1,10 +1,10 @@
+import { adminSpecOf } from "../../kind/kubeadm/node.ts";
 import type { Component } from "../../platform/component.ts";
-import { issueApiServerCertificates } from "../certificates/api-server.ts";
-import { transportWithCertificate } from "../certificates/client.ts";
-import { keyAlgorithmOf } from "../certificates/key-algorithms.ts";
-import { Pki } from "../certificates/pki.ts";
-import { adminSpecOf } from "../kubeadm/node.ts";
-import { maintainKubeconfigs } from "../kubeconfig/kubeconfig.ts";
+import { issueApiServerCertificates } from "../credentials/api-server.ts";
+import { transportWithCertificate } from "../credentials/client.ts";
+import { keyAlgorithmOf } from "../credentials/key-algorithms.ts";
+import { maintainKubeconfigs } from "../credentials/kubeconfig/kubeconfig.ts";
+import { Pki } from "../credentials/pki.ts";
 import { pickSpec } from "../model/spec-values.ts";
 import { clusterFeatures } from "../model/upgrade.ts";
 import { MAIN_LOG } from "../processes/launch.ts";

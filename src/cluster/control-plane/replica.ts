@@ -9,24 +9,24 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { StoreClient } from "../../client/etcd.ts";
 import { waitForStore } from "../../client/external-etcd.ts";
 import { pingStore } from "../../client/ping-store.ts";
+import { controlPlaneHost, hasKubeadmFiles } from "../../kind/kubeadm/node.ts";
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import type { Store } from "../../store/mod.ts";
-import { watchApiServerCertificates } from "../certificates/api-server.ts";
-import { Pki } from "../certificates/pki.ts";
-import { Renewal } from "../certificates/renewal.ts";
-import { controlPlaneHost, hasKubeadmFiles } from "../kubeadm/node.ts";
+import { watchApiServerCertificates } from "../credentials/api-server.ts";
+import { Pki } from "../credentials/pki.ts";
+import { Renewal } from "../credentials/renewal.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
 import { clusterFeatures } from "../model/upgrade.ts";
+import type { Progress } from "../processes/progress.ts";
 import {
   type ComponentStatus,
   componentStatuses,
   fetchHealth,
 } from "../processes/status-socket.ts";
 import { serveStore } from "../processes/store-socket.ts";
-import type { Progress } from "../progress/progress.ts";
 import { type ControlPlaneOptions, controlPlane } from "./control-plane.ts";
 import type { ReplicaSettings } from "./high-availability.ts";
 import { replicaDir, replicaName, replicaRunDir } from "./high-availability.ts";
@@ -220,7 +220,9 @@ export async function startReplica(
       controllerOptions: { deleteHostPath: (path: string) => deleteHostPath(cluster, path) },
     };
     if (hasKubeadmFiles(dir, cluster)) {
-      const { controlPlaneFromManifests } = await import("./from-manifests.ts");
+      const { controlPlaneFromManifests } = await import(
+        "../../kind/control-plane/from-manifests.ts"
+      );
       await controlPlaneFromManifests(controlPlaneHost(spec, plane.port), pki, client, {
         ...options,
         replica: plane.index,

@@ -3,38 +3,38 @@
 
 import type { StoreClient } from "../../client/etcd.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import type { Component } from "../../platform/component.ts";
-import { ComponentGroup } from "../../platform/component-group.ts";
-import type { Clock } from "../../platform/time/clock.ts";
-import { urlPort } from "../../platform/url-port.ts";
-import type { Store } from "../../store/mod.ts";
-import { ADMIN_GROUP, issueApiServerCertificates } from "../certificates/api-server.ts";
-import { transportWithCertificate } from "../certificates/client.ts";
-import { keyAlgorithmOf } from "../certificates/key-algorithms.ts";
-import { Pki } from "../certificates/pki.ts";
-import type { PlanePki } from "../certificates/plane-pki.ts";
-import type { Certificate, Renewal } from "../certificates/renewal.ts";
+import { SpecError } from "../../components/model/spec-error.ts";
+import type { ManifestPlaneOptions } from "../../kind/control-plane/from-manifests.ts";
 import {
   adminSpecOf,
   type ControlPlaneHost,
   controlPlaneHost,
   hasKubeadmFiles,
   isLoadBalancer,
-} from "../kubeadm/node.ts";
-import { maintainKubeconfigs } from "../kubeconfig/kubeconfig.ts";
+} from "../../kind/kubeadm/node.ts";
+import type { Component } from "../../platform/component.ts";
+import { ComponentGroup } from "../../platform/component-group.ts";
+import type { Clock } from "../../platform/time/clock.ts";
+import { urlPort } from "../../platform/url-port.ts";
+import type { Store } from "../../store/mod.ts";
+import { ADMIN_GROUP, issueApiServerCertificates } from "../credentials/api-server.ts";
+import { transportWithCertificate } from "../credentials/client.ts";
+import { keyAlgorithmOf } from "../credentials/key-algorithms.ts";
+import { maintainKubeconfigs } from "../credentials/kubeconfig/kubeconfig.ts";
+import { Pki } from "../credentials/pki.ts";
+import type { PlanePki } from "../credentials/plane-pki.ts";
+import type { Certificate, Renewal } from "../credentials/renewal.ts";
 import type { ClusterFile, ResolvedCluster } from "../model/cluster-file.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
 import { finishStoreReplacement } from "../model/members.ts";
 import { nodeName } from "../model/node-layout.ts";
-import { SpecError } from "../model/spec-error.ts";
 import { versionOf } from "../model/upgrade.ts";
+import type { Progress } from "../processes/progress.ts";
 import { fetchHealth } from "../processes/status-socket.ts";
 import { serveStore } from "../processes/store-socket.ts";
-import type { Progress } from "../progress/progress.ts";
 import { controlPlane, type RunningControlPlane } from "./control-plane.ts";
-import type { ManifestPlaneOptions } from "./from-manifests.ts";
 import { deleteHostPath } from "./host-path.ts";
 import { keptTestParts } from "./kept-test-controls.ts";
 import { Fence } from "./machines/fence.ts";
@@ -137,7 +137,7 @@ export async function prepareKubeadmNode(
   root: string,
 ): Promise<Certificate | undefined> {
   if (!hasKubeadmFiles(options.dir, options.cluster)) return undefined;
-  const { prepareControlPlaneNode } = await import("../kubeadm/control-plane-files.ts");
+  const { prepareControlPlaneNode } = await import("../../kind/kubeadm/control-plane-files.ts");
   return prepareControlPlaneNode(options, pki, controlPlaneHost(options.cluster, port), root);
 }
 
@@ -160,7 +160,7 @@ async function startFromManifests(
   options: ManifestPlaneOptions,
   superAdmin: Certificate,
 ): Promise<LocalPlane> {
-  const { controlPlaneFromManifests } = await import("./from-manifests.ts");
+  const { controlPlaneFromManifests } = await import("../../kind/control-plane/from-manifests.ts");
   await controlPlaneFromManifests(host, pki, client, options);
   const server = `https://127.0.0.1:${host.port}`;
   const api = transportWithCertificate(superAdmin, server, pki.caBundle ?? pki.ca.cert);

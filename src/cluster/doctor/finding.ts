@@ -1,5 +1,5 @@
 // The result of a check, and how it is printed.
-import { rowTitle } from "../model/component-names.ts";
+import { rowTitle } from "../../components/model/component-names.ts";
 
 export interface Finding {
   /**

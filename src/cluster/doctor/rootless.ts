@@ -11,8 +11,8 @@ import {
   controllersOf,
   hasUserManager,
   userManagerCgroup,
-} from "../namespaces/delegation.ts";
-import { subordinateIds, userName } from "../namespaces/id-map.ts";
+} from "../machine/namespaces/delegation.ts";
+import { subordinateIds, userName } from "../machine/namespaces/id-map.ts";
 import { applyRules, type Check, missing, ok, type Rule, warning } from "./finding.ts";
 import { WITHOUT_CGROUPS } from "./node-checks.ts";
 import { findPackageManager } from "./package-managers.ts";

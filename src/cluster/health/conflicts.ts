@@ -4,7 +4,7 @@ import { findRoutingConflicts } from "../../network/conflicts/routing.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { cidrsOf } from "../model/dual-stack.ts";
 import { type Problem, problem } from "../model/problems.ts";
-import type { Progress } from "../progress/progress.ts";
+import type { Progress } from "../processes/progress.ts";
 
 /** A cluster that does not exist yet has only its CIDRs. */
 type Subject = Partial<ClusterFile> & Pick<ClusterFile, "podCidr" | "serviceCidr">;

@@ -4,7 +4,7 @@ import { existsSync, readdirSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { formatFreeSpace, MIB } from "../../platform/byte-size.ts";
 import { readText } from "../../platform/files.ts";
-import { expiryOf, findKeyPair, RENEW_BEFORE } from "../certificates/pki.ts";
+import { expiryOf, findKeyPair, RENEW_BEFORE } from "../credentials/pki.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { isControlPlaneDir } from "../model/layout.ts";

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as core from "../../api/gen/core/v1.ts";
-import { Pki } from "../certificates/pki.ts";
+import { Pki } from "../credentials/pki.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir } from "../model/data-dir.ts";
 import type { Problem } from "../model/problems.ts";

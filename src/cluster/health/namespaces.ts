@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { basename } from "node:path";
 import { isProcessAlive } from "../../platform/process.ts";
 import { allPids, commandLineOf, procStat } from "../../platform/process-table.ts";
-import { bridgePortName, hostBridge } from "../hosts/namespaces.ts";
+import { bridgePortName, hostBridge } from "../machine/hosts/namespaces.ts";
 import { type ClusterFile, namespacesOf } from "../model/cluster-file.ts";
 import { isRunning } from "../model/data-dir.ts";
 import { nodeName } from "../model/node-layout.ts";

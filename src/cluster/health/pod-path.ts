@@ -8,7 +8,7 @@ import type { HttpTransport } from "../../client/http.ts";
 import { builtin, nodes } from "../../client/resources.ts";
 import { causeOfRequestError } from "../../platform/runtime/request-error.ts";
 import { waitAtMost, withTimeout } from "../../platform/time/wait.ts";
-import { faultsFile } from "../hosts/faults.ts";
+import { faultsFile } from "../machine/hosts/faults.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { nodeName } from "../model/node-layout.ts";
 import type { OpenedProbe, ProbeRequest, ProbeResult } from "../model/pod-probe.ts";

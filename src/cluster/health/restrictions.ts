@@ -1,9 +1,9 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
+import { copyOf, digestOf, originalOf, rejectionFileOf } from "../../components/model/paths.ts";
+import { isNotEnforced } from "../../components/model/unused-flags.ts";
+import { hasKubeadmFiles } from "../../kind/kubeadm/node.ts";
 import type { ComponentStatus } from "../../platform/component.ts";
-import { copyOf, digestOf, originalOf, rejectionFileOf } from "../components/model/paths.ts";
-import { isNotEnforced } from "../components/model/unused-flags.ts";
-import { hasKubeadmFiles } from "../kubeadm/node.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { type Problem, problem } from "../model/problems.ts";
 import { hasComponentArguments, type SpecSettings } from "../model/spec.ts";
@@ -15,7 +15,7 @@ export async function restrictionProblems(
   dataDir: string,
 ): Promise<Problem[]> {
   if (!hasComponentArguments(spec) && Object.keys(spec.featureGates ?? {}).length === 0) return [];
-  const { flagWarnings } = await import("../components/warnings.ts");
+  const { flagWarnings } = await import("../spec/flag-warnings.ts");
   return (await flagWarnings(spec, dataDir))
     .filter(isNotEnforced)
     .map((warning) => problem("RestrictionNotEnforced", warning));

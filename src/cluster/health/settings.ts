@@ -4,11 +4,11 @@ import type * as networking from "../../api/gen/networking/v1.ts";
 import { labelMatcher } from "../../api/rules/label-matcher.ts";
 import { builtin } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { argumentsOf, builtInComponentOf, SYSTEM_NAMESPACE } from "../kubeadm/images.ts";
+import type { Observed } from "../../kind/health/workloads.ts";
+import { argumentsOf, builtInComponentOf, SYSTEM_NAMESPACE } from "../../kind/kubeadm/images.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { type Problem, problem } from "../model/problems.ts";
 import { fromCache } from "./probes.ts";
-import type { Observed } from "./workloads.ts";
 
 const MANAGER = "kube-controller-manager";
 const essentialControllers = ["deployment", "replicaset", "endpointslice", "serviceaccount"];

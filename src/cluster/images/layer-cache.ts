@@ -9,10 +9,10 @@ import { openCacheDir } from "../../runtime/images/cache-dir.ts";
 import { describeLayer } from "../../runtime/images/layer-dir.ts";
 import { namesIn, removeGarbage, uniqueName } from "../../runtime/images/layer-pool.ts";
 import { poolDirIn } from "../../runtime/images/sharing.ts";
+import { openUserNamespace, removeAsMappedRoot } from "../machine/namespaces/id-map.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { ignoreSystemError } from "../model/state-dir.ts";
 import { isRoot } from "../model/user.ts";
-import { openUserNamespace, removeAsMappedRoot } from "../namespaces/id-map.ts";
 import { formerCacheDir, imageStoreOf, layerCacheDir } from "./layer-sharing.ts";
 
 /** Deleting fewer files than this takes too little time to leave it to another process. */

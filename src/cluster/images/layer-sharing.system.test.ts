@@ -24,13 +24,13 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { copyImages } from "../../backup/clone/node-files.ts";
 import { run } from "../../platform/process.ts";
 import { LayerCache } from "../../runtime/images/cache.ts";
 import { removeGarbage } from "../../runtime/images/layer-pool.ts";
 import { MergedLayers } from "../../runtime/images/merged-layers.ts";
 import { isExhaustive, lacks } from "../../testing/needs.ts";
 import { rounds, seed, seeded } from "../../testing/seed.ts";
-import { copyImages } from "../clone/node-files.ts";
 import { DataDir } from "../model/data-dir.ts";
 import { layerCacheDir } from "./layer-sharing.ts";
 import type { StoreRequest, StoreResponse } from "./testing/host.ts";

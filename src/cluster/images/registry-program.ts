@@ -8,7 +8,7 @@ import { syncDirectory } from "../../platform/files.ts";
 import { type ImageSource, isRepository, Registry, type SourceImage } from "../../registry/mod.ts";
 import { type LayerFile, manifestOf } from "../../runtime/build/archive.ts";
 import { remoteTarget } from "../../runtime/targets/runtime.ts";
-import { Renewal } from "../certificates/renewal.ts";
+import { Renewal } from "../credentials/renewal.ts";
 import { type ImportedImage, importedImages } from "./imported.ts";
 
 export interface RegistryProgramSettings {

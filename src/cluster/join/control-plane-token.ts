@@ -4,9 +4,9 @@
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { ApiTransport } from "../../client/transport.ts";
+import { SPEC_FILES_DIR } from "../../components/model/paths.ts";
+import { SpecError } from "../../components/model/spec-error.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
-import { CROSS_SIGNED_FILE } from "../certificates/pki.ts";
-import { SPEC_FILES_DIR } from "../components/model/paths.ts";
 import type { Bundle } from "../control-plane/machines/bundle.ts";
 import {
   newMembership,
@@ -14,12 +14,12 @@ import {
   writeMembership,
 } from "../control-plane/machines/membership.ts";
 import { readMachineRecords } from "../control-plane/machines/records.ts";
+import { CROSS_SIGNED_FILE } from "../credentials/pki.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
 import { ENCRYPTION_FILE, type EtcdSettings } from "../model/spec.ts";
-import { SpecError } from "../model/spec-error.ts";
 import { pickSpec } from "../model/spec-values.ts";
 
 /**

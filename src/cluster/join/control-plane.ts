@@ -8,11 +8,12 @@ import { familyOf } from "../../api/rules/ip.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { nodes, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { SpecError } from "../../components/model/spec-error.ts";
 import { ignoreNotFound, readmitNode } from "../../controllers/nodejoin/removal.ts";
+import { adminSpecOf } from "../../kind/kubeadm/node.ts";
 import { writeDurable } from "../../platform/files.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { urlPort } from "../../platform/url-port.ts";
-import { Pki } from "../certificates/pki.ts";
 import { adminApi } from "../control-plane/machines/admin.ts";
 import {
   type Bundle,
@@ -32,7 +33,8 @@ import { readMachineRecords } from "../control-plane/machines/records.ts";
 import { PRE_RECOVERY_DIR } from "../control-plane/machines/recover.ts";
 import { SERVERS_FILE } from "../control-plane/machines/server-list.ts";
 import { etcdClientTls } from "../control-plane/machines/store-member.ts";
-import { adminSpecOf } from "../kubeadm/node.ts";
+import { Pki } from "../credentials/pki.ts";
+import type { JoinToken } from "../credentials/tokens/text.ts";
 import { cidrsUsedOnMachine } from "../machine/claims.ts";
 import { freePort } from "../machine/free-port.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
@@ -43,10 +45,8 @@ import { HISTORY_DIR } from "../model/history-settings.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
 import type { EtcdSettings } from "../model/spec.ts";
-import { SpecError } from "../model/spec-error.ts";
 import { pickSpec, withSpec } from "../model/spec-values.ts";
 import { checkSupported } from "../model/upgrade.ts";
-import type { JoinToken } from "../tokens/text.ts";
 import type { DiscoveryResult } from "./discovery.ts";
 import {
   type JoinNodeOptions,

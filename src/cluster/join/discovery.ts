@@ -11,11 +11,11 @@ import { builtin } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import { fetchGeneration } from "../control-plane/machines/fence.ts";
+import { clusterInfo, fetchSettings, readClusterInfo } from "../credentials/tokens/published.ts";
+import { bearerOf, caHashOf, type JoinToken } from "../credentials/tokens/text.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
 import { remedy } from "../model/remedy.ts";
 import { versionOf } from "../model/upgrade.ts";
-import { clusterInfo, fetchSettings, readClusterInfo } from "../tokens/published.ts";
-import { bearerOf, caHashOf, type JoinToken } from "../tokens/text.ts";
 import { API_SERVER_NAME } from "./connection.ts";
 import { clockProblem, connectionProblem, versionProblem } from "./problems.ts";
 

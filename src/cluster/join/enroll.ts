@@ -7,7 +7,9 @@ import { type Family, familyOf, overlaps, parseNetwork } from "../../api/rules/i
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { isAlreadyExists, StatusError } from "../../api/status.ts";
 import { nodes, resource } from "../../client/resources.ts";
+import { SpecError } from "../../components/model/spec-error.ts";
 import { ignoreNotFound } from "../../controllers/nodejoin/removal.ts";
+import { bearerOf, isOwnCa, type JoinToken } from "../credentials/tokens/text.ts";
 import { cidrsUsedOnMachine, type UsedCidr } from "../machine/claims.ts";
 import { chooseAddress, uplinkWithAddress } from "../machine/uplink.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
@@ -18,9 +20,7 @@ import { nodeHome } from "../model/node-layout.ts";
 import type { NodeFlags } from "../model/node-spec.ts";
 import { withOfflineFallback } from "../model/offline.ts";
 import { remedy, stopRemedy } from "../model/remedy.ts";
-import { SpecError } from "../model/spec-error.ts";
 import { createNode } from "../node/registration.ts";
-import { bearerOf, isOwnCa, type JoinToken } from "../tokens/text.ts";
 import { type DiscoveryResult, discover } from "./discovery.ts";
 import { nodeSettingsOf, openSession, type WorkerFile, withSettings } from "./worker-dir.ts";
 

@@ -10,6 +10,7 @@ import { AGENT_GROUP, AGENT_PREFIX, NODE_REQUEST_LABEL } from "../../api/rules/n
 import type { HttpTransport } from "../../client/http.ts";
 import { waitToRetry } from "../../client/retry-now.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { SpecError } from "../../components/model/spec-error.ts";
 import {
   type CertificateRequest,
   CsrFailedError,
@@ -28,7 +29,6 @@ import { logger } from "../../platform/log.ts";
 import { Backoff } from "../../platform/time/backoff.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { withOfflineFallback } from "../model/offline.ts";
-import { SpecError } from "../model/spec-error.ts";
 import type { NodeCredentials, RenewedCertificate } from "../node/credentials.ts";
 import type { ClusterConnection } from "./connection.ts";
 

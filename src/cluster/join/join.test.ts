@@ -29,11 +29,17 @@ import { realClock } from "../../platform/time/clock.ts";
 import { volumeFor } from "../../provisioner/core.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { until } from "../../testing/until.ts";
+import { publishClusterInfo, publishSettings } from "../credentials/tokens/published.ts";
+import { createToken, type TokenOptions } from "../credentials/tokens/secrets.ts";
+import {
+  bearerOf,
+  caHashOf,
+  formatToken,
+  type JoinToken,
+  parseToken,
+} from "../credentials/tokens/text.ts";
 import { certificateSpecs } from "../node/credentials.ts";
 import { registerNode } from "../node/registration.ts";
-import { publishClusterInfo, publishSettings } from "../tokens/published.ts";
-import { createToken, type TokenOptions } from "../tokens/secrets.ts";
-import { bearerOf, caHashOf, formatToken, type JoinToken, parseToken } from "../tokens/text.ts";
 import { API_SERVER_NAME, ClusterConnection } from "./connection.ts";
 import { discover, parseServer } from "./discovery.ts";
 import { NodeIdentity } from "./identity.ts";

@@ -1,6 +1,7 @@
 // The complete commands for a change that `up` refuses to make by itself.
 import { resolve } from "node:path";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
+import { SpecError } from "../../components/model/spec-error.ts";
 import { envVarOf, ifReadable } from "../../platform/process-table.ts";
 import { isSamePath } from "../../platform/real-path.ts";
 import { SERVICE_VARIABLE } from "../catalog/missing.ts";
@@ -9,7 +10,6 @@ import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { checkNetwork } from "../model/network-choice.ts";
 import { clusterSelectorFlag, remedyLine } from "../model/remedy.ts";
 import type { SettingKey, SpecValues } from "../model/spec.ts";
-import { SpecError } from "../model/spec-error.ts";
 import { isSameValue, specToValues } from "../model/spec-values.ts";
 import { namedClusterDir } from "../model/state-dir.ts";
 import { versionOf } from "../model/upgrade.ts";

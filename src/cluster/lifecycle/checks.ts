@@ -6,22 +6,23 @@ import { resolve } from "node:path";
 import { gatesOf } from "../../api/features/gates.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { checkEndpoints } from "../../client/external-etcd.ts";
+import { gateWarnings } from "../../components/model/gate-warnings.ts";
+import { SpecError } from "../../components/model/spec-error.ts";
 import { readText } from "../../platform/files.ts";
 import { isLinux } from "../../platform/system.ts";
 import { checkKeyChange } from "../change/journal.ts";
-import { gateWarnings } from "../components/model/gate-warnings.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
 import { checkScaleDown } from "../deletion.ts";
 import type { NodeFacts } from "../doctor/node-facts.ts";
 import { preflight } from "../doctor/preflight.ts";
 import { diskProblems, stateProblems } from "../health/data-dir.ts";
-import { faultsFile } from "../hosts/faults.ts";
 import {
   clockBehindWarning,
   clockProblem,
   installTime,
   validitiesOf,
 } from "../machine/clock-check.ts";
+import { faultsFile } from "../machine/hosts/faults.ts";
 import { conflictingListener, listeners } from "../machine/listeners.ts";
 import { chooseMtu } from "../machine/mtu.ts";
 import { boundAddress } from "../model/bind-address.ts";
@@ -42,7 +43,6 @@ import {
   type SpecSettings,
   type SpecValues,
 } from "../model/spec.ts";
-import { SpecError } from "../model/spec-error.ts";
 import { specToValues } from "../model/spec-values.ts";
 import { needsRoot } from "../model/sudo.ts";
 import { nameOrDirectory } from "../model/title.ts";

@@ -8,6 +8,7 @@ import {
   SERVERS_FILE,
   storedGeneration,
 } from "../control-plane/machines/server-list.ts";
+import type { JoinToken } from "../credentials/tokens/text.ts";
 import { purgeWithLayers } from "../images/layer-cache.ts";
 import { checkServer, discover } from "../join/discovery.ts";
 import type { JoinNodeOptions } from "../join/enroll.ts";
@@ -27,10 +28,9 @@ import type { DataDir } from "../model/data-dir.ts";
 import { startRemedy } from "../model/remedy.ts";
 import type { ResolvedSpec } from "../model/spec.ts";
 import { sudoUser } from "../model/user.ts";
+import { Checklist } from "../processes/checklist.ts";
 import { cancelRestart, isSupervised } from "../processes/supervisor.ts";
-import { Checklist } from "../progress/checklist.ts";
 import { takeDown } from "../take-down.ts";
-import type { JoinToken } from "../tokens/text.ts";
 import { checkNode } from "./checks.ts";
 import { launch, resolveLocalSpec } from "./launch.ts";
 import type { LaunchOptions } from "./launch-options.ts";

@@ -7,7 +7,7 @@ const warn = (warning: string): void => void process.stderr.write(`${warning}\n`
 /** Reads the configuration files that the arguments name, so that a restart does not need them. */
 export async function expandArguments(flags: NodeFlags): Promise<NodeFlags> {
   if (!hasNodeArguments(flags)) return flags;
-  const { expandNodeArguments } = await import("../components/node.ts");
+  const { expandNodeArguments } = await import("../spec/node-arguments.ts");
   const expanded = await expandNodeArguments(flags, process.cwd(), warn);
   return {
     ...flags,
@@ -22,5 +22,5 @@ export async function expandArguments(flags: NodeFlags): Promise<NodeFlags> {
  */
 export async function checkNodeArguments(flags: NodeFlags, cluster: FeatureSpec): Promise<void> {
   if (hasNodeArguments(flags))
-    await (await import("../components/node.ts")).configureNode([flags], cluster, warn);
+    await (await import("../spec/node-arguments.ts")).configureNode([flags], cluster, warn);
 }

@@ -53,8 +53,8 @@ export async function requestedProxyMode(
 ): Promise<ProxyMode | undefined> {
   const shared = dir.read()?.worker?.settings.proxyArgs ?? [];
   if (!spec.proxyArgs?.length && !spec.proxyConfig && shared.length === 0) return undefined;
-  const { expandNodeArguments } = await import("../components/node.ts");
-  const { proxyModeOf } = await import("../components/proxy.ts");
+  const { expandNodeArguments } = await import("../spec/node-arguments.ts");
+  const { proxyModeOf } = await import("../../components/proxy/flags.ts");
   const { proxyArgs, proxyConfig } = spec;
   // The check of the spec reports the warnings.
   const own = await expandNodeArguments({ proxyArgs, proxyConfig }, dir.path, () => undefined);

@@ -42,7 +42,8 @@ export async function pendingChanges(
   options: LaunchOptions,
 ): Promise<string[]> {
   checkTakesEffect(dir, stored, desired, options);
-  if (stored.kindAddons) (await import("./kind-settings.ts")).checkNotIgnored(dir, stored, desired);
+  if (stored.kindAddons)
+    (await import("../../kind/settings.ts")).checkNotIgnored(dir, stored, desired);
   const { verbosity } = options;
   // Resolving also fills in what the record of an earlier release lacks.
   const keys = changedKeys({ nodeName: desired.nodeName, ...stored }, desired);

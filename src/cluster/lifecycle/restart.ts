@@ -1,8 +1,9 @@
 // The command's part in a change of a running cluster. The new main process does the change, and
 // this reports how it has ended.
+
+import { isRejected } from "../../components/model/paths.ts";
 import { failuresAfterChange } from "../change/hand-over.ts";
 import { undoAbandonedChange } from "../change/journal.ts";
-import { isRejected } from "../components/model/paths.ts";
 import { detach, type MainProcess, type PreloadedProcess, StartAborted } from "../main-process.ts";
 import { type Change, UnhealthyChange } from "../model/change.ts";
 import { ConcurrentStartError, type DataDir, isRunning } from "../model/data-dir.ts";

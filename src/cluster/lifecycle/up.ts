@@ -2,14 +2,15 @@
 
 import { existsSync } from "node:fs";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
+import { reconsidered, rejectionFileOf } from "../../components/model/paths.ts";
+import { SpecError } from "../../components/model/spec-error.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { hasBrokenComponent } from "../change/hand-over.ts";
 import { undoAbandonedChange } from "../change/journal.ts";
-import { reconsidered, rejectionFileOf } from "../components/model/paths.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
+import { addKubeconfig, checkKubeconfig } from "../credentials/kubeconfig/kubeconfig.ts";
 import { versionProblems } from "../health/version.ts";
 import { judge, waitUntilHealthy } from "../health/wait.ts";
-import { addKubeconfig, checkKubeconfig } from "../kubeconfig/kubeconfig.ts";
 import { enableRuntimeFs } from "../machine/runtime-fs.ts";
 import type { PreloadedProcess } from "../main-process.ts";
 import { preloadDetached } from "../main-process.ts";
@@ -19,7 +20,6 @@ import { imageCacheSizeFromEnvironment } from "../model/image-cache-settings.ts"
 import { podCidrOf } from "../model/node-layout.ts";
 import type { Problem } from "../model/problems.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
-import { SpecError } from "../model/spec-error.ts";
 import { storedPath } from "../model/stored-path.ts";
 import { checkMayChange } from "../model/sudo.ts";
 import { clusterTitle } from "../model/title.ts";

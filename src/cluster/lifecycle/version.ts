@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
+import { SpecError } from "../../components/model/spec-error.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
 import { isResponding } from "../main-process.ts";
@@ -12,7 +13,6 @@ import {
   isRunning,
   pendingSpecFile,
 } from "../model/data-dir.ts";
-import { SpecError } from "../model/spec-error.ts";
 import { checkUpgrade, type PeerVersions, versionOf, versionToFollow } from "../model/upgrade.ts";
 import { isRestarting, isSupervised } from "../processes/supervisor.ts";
 

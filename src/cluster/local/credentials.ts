@@ -6,11 +6,15 @@ import { loadKubeconfig, readKubeconfig } from "../../client/kubeconfig.ts";
 import { namespaces } from "../../client/resources.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { urlPort } from "../../platform/url-port.ts";
-import { ADMIN_GROUP, adminSpec, issueApiServerCertificates } from "../certificates/api-server.ts";
-import { type LeafSpec, Pki } from "../certificates/pki.ts";
-import { Renewal } from "../certificates/renewal.ts";
-import { hostNetwork } from "../hosts/addresses.ts";
-import { contextName, kubeconfigText, writeKubeconfig } from "../kubeconfig/kubeconfig.ts";
+import { ADMIN_GROUP, adminSpec, issueApiServerCertificates } from "../credentials/api-server.ts";
+import {
+  contextName,
+  kubeconfigText,
+  writeKubeconfig,
+} from "../credentials/kubeconfig/kubeconfig.ts";
+import { type LeafSpec, Pki } from "../credentials/pki.ts";
+import { Renewal } from "../credentials/renewal.ts";
+import { hostNetwork } from "../machine/hosts/addresses.ts";
 import { firstNodeAddress, nodeName } from "../model/node-layout.ts";
 import { certificateSpecs, type NodeCertificates } from "../node/credentials.ts";
 import {

@@ -5,9 +5,9 @@ import type { Options } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { nthAddressInCidr } from "../../api/rules/ip.ts";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
-import { PROXY_NAME } from "../certificates/plane-pki.ts";
-import { type GivenFlags, parseFlags } from "../components/model/parse-flags.ts";
-import { uplinkOf } from "../hosts/namespaces.ts";
+import { type GivenFlags, parseFlags } from "../../components/model/parse-flags.ts";
+import { PROXY_NAME } from "../credentials/plane-pki.ts";
+import { uplinkOf } from "../machine/hosts/namespaces.ts";
 import { API_PORT } from "../model/local-cluster.ts";
 import {
   firstNodeAddress,

@@ -3,8 +3,8 @@
 
 import { existsSync, mkdirSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { calicoNetwork } from "../../calico/pod-network.ts";
-import { flannelNetwork } from "../../flannel/pod-network.ts";
+import { calicoNetwork } from "../../components/calico/pod-network.ts";
+import { flannelNetwork } from "../../components/flannel/pod-network.ts";
 import { bridge, bridgeName } from "../../network/bridge.ts";
 import { FirewallReconciler } from "../../network/firewall/reconciler.ts";
 import { MIRRORED_LOOPBACK } from "../../network/mirrored-loopback.ts";
@@ -15,11 +15,11 @@ import type { Component } from "../../platform/component.ts";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { serviceLink } from "../../proxy/userspace-names.ts";
 import { preflight } from "../doctor/preflight.ts";
-import { hostCidrOf, hostNetworkOf } from "../hosts/addresses.ts";
-import { ensureHostNamespaces, hostBridge } from "../hosts/namespaces.ts";
 import { type BridgedNode, desiredBridgeConfig, ensurePodBridge } from "../machine/bridge.ts";
 import { checkNetworks } from "../machine/choose-networks.ts";
 import { cidrsUsedOnMachine } from "../machine/claims.ts";
+import { hostCidrOf, hostNetworkOf } from "../machine/hosts/addresses.ts";
+import { ensureHostNamespaces, hostBridge } from "../machine/hosts/namespaces.ts";
 import { chooseMtu, uplinkMtu } from "../machine/mtu.ts";
 import { lockNetworkAllocation, recordClusterAllocation } from "../machine/neighbours.ts";
 import { prepareForPods } from "../machine/prepare.ts";
@@ -36,7 +36,7 @@ import {
   nodeHome,
   proxyTable,
 } from "../model/node-layout.ts";
-import { Checklist } from "../progress/checklist.ts";
+import { Checklist } from "../processes/checklist.ts";
 import { changeCluster, type LocalCluster, type LocalPart, lockDirectory } from "./directory.ts";
 import { say } from "./parts.ts";
 

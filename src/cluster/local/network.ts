@@ -1,11 +1,11 @@
 // The pod network of a local cluster: Flannel or Calico, whichever is started first.
 import { UsageError } from "../../api/options/usage-error.ts";
 import { formatNetwork } from "../../api/rules/ip.ts";
+import { flannelNetwork } from "../../components/flannel/pod-network.ts";
+import { readFlagFile } from "../../components/model/flag-file.ts";
 import { parseNetworkConfig } from "../../flannel/model/config.ts";
-import { flannelNetwork } from "../../flannel/pod-network.ts";
 import type { NetworkNode } from "../../network/pod-network.ts";
 import { readText, writeAtomic } from "../../platform/files.ts";
-import { readFlagFile } from "../components/model/flag-file.ts";
 import { remedy } from "../model/remedy.ts";
 import type { NetworkChoice } from "../model/spec.ts";
 import { changeCluster, type LocalPart } from "./directory.ts";

@@ -2,8 +2,8 @@
 
 import { statSync } from "node:fs";
 import { join } from "node:path";
-import { calicoNetwork } from "../../calico/pod-network.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { calicoNetwork } from "../../components/calico/pod-network.ts";
 import type { KubeletOptions } from "../../kubelet/mod.ts";
 import { bridge } from "../../network/bridge.ts";
 import type { NetworkNode } from "../../network/pod-network.ts";

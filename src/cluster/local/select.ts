@@ -2,9 +2,9 @@
 import { existsSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { configSource, loadKubeconfig } from "../../client/kubeconfig.ts";
+import { announceServer } from "../../components/model/server-config.ts";
 import { DEFAULT_ETCD_ENDPOINTS, etcdLeaseOptions } from "../../flannel/subnets/settings.ts";
 import { isSamePath } from "../../platform/real-path.ts";
-import { announceServer } from "../components/server-config.ts";
 import {
   hasLocalCluster,
   isLocalDirectory,

@@ -8,11 +8,11 @@ import {
   nthSubnet,
   overlaps,
 } from "../../api/rules/ip.ts";
+import { SpecError } from "../../components/model/spec-error.ts";
 import { parseCidr } from "../model/cidr.ts";
 import { defaultCidrs, defaultCidrsV6 } from "../model/network-settings.ts";
 import { stopRemedy } from "../model/remedy.ts";
 import { fieldPlaceholder } from "../model/spec.ts";
-import { SpecError } from "../model/spec-error.ts";
 import type { UsedCidr } from "./claims.ts";
 
 export interface Networks {

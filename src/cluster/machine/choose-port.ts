@@ -1,4 +1,4 @@
-import { SpecError } from "../model/spec-error.ts";
+import { SpecError } from "../../components/model/spec-error.ts";
 
 /** How many ports after the wanted one are tried. */
 const SEARCH_RANGE = 100;

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Pki } from "../certificates/pki.ts";
+import { Pki } from "../credentials/pki.ts";
 import { clockBehindWarning, clockProblem, installTime, validitiesOf } from "./clock-check.ts";
 
 const HOUR = 3_600_000;

@@ -1,13 +1,13 @@
 // The MTU of a cluster's links. If it exceeds the uplink's MTU, large downloads in pods hang
 // wherever ICMP "fragmentation needed" is dropped.
 
+import { SpecError } from "../../components/model/spec-error.ts";
 import { removeCniConfig } from "../../network/cni.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import { type ClusterFile, DEFAULT_MTU } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { hasIPv6 } from "../model/dual-stack.ts";
 import { cniConfDirOf, nodeHomes } from "../model/node-layout.ts";
-import { SpecError } from "../model/spec-error.ts";
 
 /** Flannel and Calico subtract at most this many bytes for their unencrypted tunnels. */
 const MAX_OVERHEAD = 70;

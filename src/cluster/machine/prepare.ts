@@ -9,7 +9,7 @@ import type { DataDir } from "../model/data-dir.ts";
 import { hasIPv6 } from "../model/dual-stack.ts";
 import { nodeHome, proxyTable } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
-import type { Progress } from "../progress/progress.ts";
+import type { Progress } from "../processes/progress.ts";
 import { type BridgedNode, desiredBridgeConfig } from "./bridge.ts";
 import { delegateCgroupRoot } from "./cgroup-root.ts";
 import { mountRuntimeFs } from "./runtime-fs.ts";

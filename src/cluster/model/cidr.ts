@@ -8,7 +8,7 @@ import {
   overlaps,
   parseAddress,
 } from "../../api/rules/ip.ts";
-import { SpecError } from "./spec-error.ts";
+import { SpecError } from "../../components/model/spec-error.ts";
 
 /**
  * Parses "10.244.0.0/16" or "fd00:10:244::/56". Throws a RangeError if it is invalid or has host

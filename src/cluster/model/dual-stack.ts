@@ -10,8 +10,8 @@ import {
   overlaps,
   parseNetwork,
 } from "../../api/rules/ip.ts";
+import { SpecError } from "../../components/model/spec-error.ts";
 import { checkClusterCidrs, parseCidr } from "./cidr.ts";
-import { SpecError } from "./spec-error.ts";
 
 /** Both are set in a dual-stack cluster. */
 export interface CidrsV6 {

@@ -1,12 +1,12 @@
 // Selects a cluster's pod network. It is fixed at creation, because pod addresses and routes depend
 // on it.
 
+import { SpecError } from "../../components/model/spec-error.ts";
 import { bridge as bridgeNetwork } from "../../network/bridge.ts";
 import { probeLinkType } from "../../network/host.ts";
 import { none } from "../../network/none.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
 import type { ClusterSpec, NetworkChoice } from "./spec.ts";
-import { SpecError } from "./spec-error.ts";
 
 /** The default if cluster.json names none. */
 const bridge: NetworkChoice = { name: "bridge" };
@@ -19,8 +19,8 @@ export async function podNetwork({
   if (network.name === "bridge") return bridgeNetwork;
   if (network.name === "none") return none;
   if (network.name !== "flannel")
-    return (await import("../../calico/pod-network.ts")).calicoNetwork;
-  return (await import("../../flannel/pod-network.ts")).flannelNetwork(
+    return (await import("../../components/calico/pod-network.ts")).calicoNetwork;
+  return (await import("../../components/flannel/pod-network.ts")).flannelNetwork(
     wireguard ? "wireguard" : network.backend,
   );
 }

@@ -1,4 +1,4 @@
-// @reads src/cmd/ src/cluster/
+// @reads src/cmd/ src/cluster/ src/backup/ src/components/ src/kind/
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

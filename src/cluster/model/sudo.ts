@@ -1,6 +1,7 @@
 // The messages with which a command that needs root asks the user to run it again with sudo.
 
 import { UsageError } from "../../api/options/usage-error.ts";
+import { SpecError } from "../../components/model/spec-error.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 import { isRealRoot, isRoot } from "./owner.ts";
 import {
@@ -10,7 +11,6 @@ import {
   runsAsRoot,
   storedCluster,
 } from "./remedy.ts";
-import { SpecError } from "./spec-error.ts";
 import { commandNameWordCount, originalArgs } from "./typed-words.ts";
 
 /** The user's command line, with a flag added for the cluster that was inferred. */

@@ -9,8 +9,8 @@ import {
   minorOf,
   UNRECORDED_VERSION,
 } from "../../api/version.ts";
+import { SpecError } from "../../components/model/spec-error.ts";
 import type { ClusterSpec } from "./spec.ts";
-import { SpecError } from "./spec-error.ts";
 
 type Versioned = Pick<ClusterSpec, "kubernetesVersion">;
 

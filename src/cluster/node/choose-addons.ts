@@ -4,5 +4,5 @@ import type { NodeDescription } from "./context.ts";
 /** Loads the add-ons that the cluster's settings ask for. */
 export const chooseAddons = async (node: NodeDescription): Promise<NodeAddons> =>
   node.settings.cluster.kindAddons
-    ? (await import("./kind-addons.ts")).kindAddons(node)
+    ? (await import("../../kind/node/addons.ts")).kindAddons(node)
     : (await import("./default-addons.ts")).defaultAddons(node);

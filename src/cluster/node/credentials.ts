@@ -4,9 +4,9 @@ import { AGENT_GROUP, AGENT_PREFIX, NODE_GROUP, NODE_PREFIX } from "../../api/ru
 import type { ServerPool } from "../../client/failover.ts";
 import { HttpTransport, type RestConfig } from "../../client/http.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { transportWithCertificate } from "../certificates/client.ts";
-import type { LeafSpec } from "../certificates/pki.ts";
-import type { Certificate } from "../certificates/renewal.ts";
+import { transportWithCertificate } from "../credentials/client.ts";
+import type { LeafSpec } from "../credentials/pki.ts";
+import type { Certificate } from "../credentials/renewal.ts";
 
 /** A read-only view of an automatically renewed certificate. */
 export type RenewedCertificate = Pick<Certificate, "path" | "current" | "expiry" | "onRenewed">;

@@ -2,9 +2,9 @@
 import { Kubelet } from "../../kubelet/mod.ts";
 import { logger } from "../../platform/log.ts";
 import { Proxy as KubeProxy } from "../../proxy/mod.ts";
-import type { configureNode } from "../components/node.ts";
 import type { NodeSettings } from "../model/node-settings.ts";
 import { hasNodeArguments, isAddonEnabled } from "../model/spec.ts";
+import type { configureNode } from "../spec/node-arguments.ts";
 import type { AddonComponents, NodeAddons, NodeParts } from "./addons.ts";
 import type { NodeDescription } from "./context.ts";
 
@@ -14,7 +14,7 @@ type Overrides = Awaited<ReturnType<typeof configureNode>> | undefined;
 async function overridesOf(settings: NodeSettings): Promise<Overrides> {
   const layers = [settings.cluster, settings];
   if (!layers.some(hasNodeArguments)) return undefined;
-  const { configureNode } = await import("../components/node.ts");
+  const { configureNode } = await import("../spec/node-arguments.ts");
   return configureNode(layers, settings.cluster, (warning) => logger("kubelet").warn(warning));
 }
 

@@ -3,6 +3,7 @@
 
 import { openSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
+import { isInNodeImage } from "../../kind/kubeadm/node.ts";
 import type { PodNetwork, Uplink } from "../../network/pod-network.ts";
 import { clientRecordDirOf } from "../../network/relay/client-records.ts";
 import type { Component } from "../../platform/component.ts";
@@ -10,15 +11,14 @@ import { unshareHostname } from "../../platform/linux/netns.ts";
 import { ownSysctlRoot } from "../../platform/linux/proc-sys.ts";
 import { machineRoot } from "../../platform/machine-root.ts";
 import { resolveInside } from "../../runtime/images/layer.ts";
-import { uplinkOf } from "../hosts/namespaces.ts";
-import { isInNodeImage } from "../kubeadm/node.ts";
+import { uplinkOf } from "../machine/hosts/namespaces.ts";
+import { forwarderSocket } from "../machine/namespaces/port-protocol.ts";
 import { shareMounts } from "../machine/shared-mounts.ts";
 import { setSysctl } from "../machine/sysctls.ts";
 import { type MachineUplink, nodeUplink, uplinkTo } from "../machine/uplink.ts";
 import { type ClusterFile, DEFAULT_MTU } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { firstNodeAddress, firstPodCidrs, type NodeHome, nodeHome } from "../model/node-layout.ts";
-import { forwarderSocket } from "../namespaces/port-protocol.ts";
 import {
   type RegistryRoute,
   routeThroughForwarder,

@@ -3,7 +3,7 @@ import { rmSync } from "node:fs";
 import { logger } from "../../platform/log.ts";
 import { mustRun } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
-import { setHostLink } from "../hosts/namespaces.ts";
+import { setHostLink } from "../machine/hosts/namespaces.ts";
 import { type ClusterFile, hasOutdatedNamespaces } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { type NodeHome, nodeName } from "../model/node-layout.ts";

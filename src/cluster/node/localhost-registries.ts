@@ -9,7 +9,11 @@ import { streamOf } from "../../platform/ffi.ts";
 import { connectLoopback } from "../../platform/linux/netns.ts";
 import { logger } from "../../platform/log.ts";
 import { publishedRegistryPort } from "../addons/registry-hosting.ts";
-import { jsonLine, type LoopbackRequest, readJsonLine } from "../namespaces/port-protocol.ts";
+import {
+  jsonLine,
+  type LoopbackRequest,
+  readJsonLine,
+} from "../machine/namespaces/port-protocol.ts";
 import type { NodeCredentials } from "./credentials.ts";
 
 type Dial = () => Promise<net.Socket>;

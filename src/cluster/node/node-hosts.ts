@@ -1,5 +1,5 @@
 // Where the processes of this machine's nodes run.
-import { enterHostCommand } from "../hosts/namespaces.ts";
+import { enterHostCommand } from "../machine/hosts/namespaces.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { NodeHome } from "../model/node-layout.ts";
 import { removeContainers } from "./remove-containers.ts";

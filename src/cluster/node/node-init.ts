@@ -9,14 +9,14 @@ import { identifyProcess, isProcessAlive, type ProcessId, run } from "../../plat
 import { removeTree } from "../../platform/remove-tree.ts";
 import { systemDirectories } from "../../platform/runtime/which.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
-import { hostNamespace } from "../hosts/namespaces.ts";
+import { hostNamespace } from "../machine/hosts/namespaces.ts";
+import { groupsOf } from "../machine/namespaces/choose-groups.ts";
+import { execLine } from "../machine/namespaces/delegation.ts";
+import type { Groups } from "../machine/namespaces/groups.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { cgroupRootOf, type NodeHome, nodeHome, nodeName } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
-import { groupsOf } from "../namespaces/choose-groups.ts";
-import { execLine } from "../namespaces/delegation.ts";
-import type { Groups } from "../namespaces/groups.ts";
 import { WAITING_SHELL } from "../processes/launch.ts";
 import type { EnterOptions } from "./node-hosts.ts";
 import { REBOOT_FIFO, stoppedFile, writeNodePrograms } from "./node-programs.ts";

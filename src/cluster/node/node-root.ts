@@ -4,6 +4,7 @@
 import { createHash } from "node:crypto";
 import { existsSync, lstatSync, mkdirSync, statSync, symlinkSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
+import { SpecError } from "../../components/model/spec-error.ts";
 import { isWithin, type NodePaths, type PathMapping } from "../../kubelet/model/node-paths.ts";
 import { readText } from "../../platform/files.ts";
 import {
@@ -22,15 +23,14 @@ import { openCacheDir } from "../../runtime/images/cache-dir.ts";
 import { Registration } from "../../runtime/images/cache-holders.ts";
 import { poolDirIn } from "../../runtime/images/sharing.ts";
 import { netnsDir as embeddedNetnsDir } from "../../runtime/model/layout.ts";
-import { hostNamespaceFile } from "../hosts/namespaces.ts";
 import { imageStoreOf, layerSharing } from "../images/layer-sharing.ts";
+import { hostNamespaceFile } from "../machine/hosts/namespaces.ts";
+import { machinePath } from "../machine/namespaces/machine-paths.ts";
+import { resolvConfOf } from "../machine/namespaces/uplink.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { firstNodeAddress, type NodeHome, nodeName, volumesDirOf } from "../model/node-layout.ts";
 import { mountsOfNode } from "../model/node-mounts.ts";
-import { SpecError } from "../model/spec-error.ts";
-import { machinePath } from "../namespaces/machine-paths.ts";
-import { resolvConfOf } from "../namespaces/uplink.ts";
 import { type Bind, MountTree, makeDirectory } from "./mount-tree.ts";
 import { kubeletPaths } from "./paths.ts";
 import { containerdPaths, embeddedPaths } from "./runtime.ts";

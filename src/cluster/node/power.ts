@@ -2,7 +2,7 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
-import { setHostLink } from "../hosts/namespaces.ts";
+import { setHostLink } from "../machine/hosts/namespaces.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { nodeHome, nodeName } from "../model/node-layout.ts";

@@ -5,13 +5,13 @@ import { removeNode } from "../../controllers/nodejoin/removal.ts";
 import { removeCgroup } from "../../platform/linux/cgroup.ts";
 import { detachAllUnder } from "../../platform/linux/mount.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
-import { hostNetworkOf } from "../hosts/addresses.ts";
-import { clearHostFaults } from "../hosts/hosts.ts";
-import { removeHost } from "../hosts/namespaces.ts";
+import { listTokens, revokeToken } from "../credentials/tokens/secrets.ts";
+import { hostNetworkOf } from "../machine/hosts/addresses.ts";
+import { clearHostFaults } from "../machine/hosts/hosts.ts";
+import { removeHost } from "../machine/hosts/namespaces.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { type NodeHome, nodeName } from "../model/node-layout.ts";
-import { listTokens, revokeToken } from "../tokens/secrets.ts";
 import type { NodeHosts } from "./node-hosts.ts";
 import { terminateNodeProcesses } from "./processes.ts";
 

@@ -1,7 +1,7 @@
 // The API server's address and credentials, as one process passes them to another.
 import { readFileSync } from "node:fs";
 import { HttpTransport } from "../../client/http.ts";
-import { Renewal } from "../certificates/renewal.ts";
+import { Renewal } from "../credentials/renewal.ts";
 
 /** The server's URL, and paths of PEM files. */
 export interface ApiAccess {

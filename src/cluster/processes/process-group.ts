@@ -12,12 +12,12 @@ import { ownPidOf } from "../../platform/process-table.ts";
 import { programFingerprint } from "../../platform/program-files.ts";
 import { isSamePath } from "../../platform/real-path.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
-import { caFingerprint } from "../certificates/pki.ts";
+import { caFingerprint } from "../credentials/pki.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import type { DetachedMessage, Progress } from "../progress/progress.ts";
 import { BACKOFF_RESET_UPTIME, CRASH_LOOP_THRESHOLD, restartDelay } from "./back-off.ts";
 import { findProcesses, terminateProcesses, withoutChildren } from "./find.ts";
 import { DATA_DIR_FLAG_PREFIX, type GroupCommand, launch, WAITING_SHELL } from "./launch.ts";
+import type { DetachedMessage, Progress } from "./progress.ts";
 import {
   type ComponentStatus,
   electionRoles,

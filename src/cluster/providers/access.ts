@@ -2,16 +2,16 @@
 import { UsageError } from "../../api/options/usage-error.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { namespaceProblems } from "../health/namespaces.ts";
+import {
+  namespacesExist,
+  runInNamespaces,
+  stopNamespacedCluster,
+} from "../machine/namespaces/namespaces.ts";
 import { type ClusterFile, hasOutdatedNamespaces, namespacesOf } from "../model/cluster-file.ts";
 import { remedy, startRemedy } from "../model/remedy.ts";
 import { checkMayChange, needsRoot } from "../model/sudo.ts";
 import { clusterTitle } from "../model/title.ts";
 import { isInClusterNamespaces, isRoot } from "../model/user.ts";
-import {
-  namespacesExist,
-  runInNamespaces,
-  stopNamespacedCluster,
-} from "../namespaces/namespaces.ts";
 import type { ClusterAccess } from "./provider.ts";
 
 function checkMayEnterHosts(): void {

@@ -3,18 +3,18 @@
 import { familyOf, joinHostPort, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import { readJson } from "../../platform/files.ts";
 import { allPids, parentPidOf } from "../../platform/process-table.ts";
-import { FIRST_CONTROL_PLANE_INDEX } from "../hosts/namespaces.ts";
 import { type ChosenCidrs, chooseNetworks } from "../machine/choose-networks.ts";
 import { cidrsUsedOnMachine } from "../machine/claims.ts";
-import { checkIPv6 } from "../model/dual-stack.ts";
-import { firstNodeAddress } from "../model/node-layout.ts";
-import { remedy } from "../model/remedy.ts";
-import { isInClusterNamespaces } from "../model/user.ts";
+import { FIRST_CONTROL_PLANE_INDEX } from "../machine/hosts/namespaces.ts";
 import {
   type ForwardRequest,
   forwardsFile,
   PORT_MAPPINGS_HOLDER,
-} from "../namespaces/port-protocol.ts";
+} from "../machine/namespaces/port-protocol.ts";
+import { checkIPv6 } from "../model/dual-stack.ts";
+import { firstNodeAddress } from "../model/node-layout.ts";
+import { remedy } from "../model/remedy.ts";
+import { isInClusterNamespaces } from "../model/user.ts";
 import { checkNamespacesAreCurrent, namespaceAccess } from "./access.ts";
 import { machineProvider } from "./machine.ts";
 import type { CidrRequest, HostProvider } from "./provider.ts";

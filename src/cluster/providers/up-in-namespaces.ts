@@ -3,14 +3,22 @@
 import { existsSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { tryLockDirectory } from "../../platform/file-lock.ts";
+import { userKubeconfigs } from "../credentials/kubeconfig/user-config.ts";
 import { renderChecks } from "../doctor/finding.ts";
 import { checkNamespaces, checkSudoHelps, installNodePackages } from "../doctor/no-containers.ts";
 import { isolationPackages, packagesByRuntime } from "../doctor/packages.ts";
 import { gatherRootlessFacts, rootlessProblems, rootlessWarnings } from "../doctor/rootless.ts";
 import { probeTun, tunProblem } from "../doctor/tun.ts";
-import { hostCidrOf, hostNetwork } from "../hosts/addresses.ts";
-import { userKubeconfigs } from "../kubeconfig/user-config.ts";
 import { freePort } from "../machine/free-port.ts";
+import { hostCidrOf, hostNetwork } from "../machine/hosts/addresses.ts";
+import {
+  canUseNamespaces,
+  createNamespaces,
+  namespacesExist,
+  removeNamespaces,
+  runInNamespaces,
+  stopNamespacedCluster,
+} from "../machine/namespaces/namespaces.ts";
 import { ensureSysctl } from "../machine/sysctls.ts";
 import { stopAtShutdown } from "../machine/systemd.ts";
 import { BIND_LOCAL, boundAddress } from "../model/bind-address.ts";
@@ -21,14 +29,6 @@ import { nodeHomes } from "../model/node-layout.ts";
 import type { ResolvedSpec } from "../model/spec.ts";
 import { needsRoot } from "../model/sudo.ts";
 import { isRoot } from "../model/user.ts";
-import {
-  canUseNamespaces,
-  createNamespaces,
-  namespacesExist,
-  removeNamespaces,
-  runInNamespaces,
-  stopNamespacedCluster,
-} from "../namespaces/namespaces.ts";
 import { cancelRestart } from "../processes/supervisor.ts";
 import { pathsOf } from "../spec/files.ts";
 import type { PendingUp } from "./provider.ts";

@@ -17,9 +17,9 @@ import {
 } from "../../client/resources.ts";
 import type { ApiTransport, Target } from "../../client/transport.ts";
 import { generateCsr } from "../../platform/crypto/certificate-request.ts";
+import { createToken, listTokens } from "../credentials/tokens/secrets.ts";
 import { remedy } from "../model/remedy.ts";
 import { updateSecrets } from "../spec/encryption.ts";
-import { createToken, listTokens } from "../tokens/secrets.ts";
 import type { ClusterKeys } from "./keys.ts";
 import {
   clearNodeReports,

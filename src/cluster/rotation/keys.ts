@@ -9,11 +9,11 @@ import {
   publicPem,
 } from "../../platform/crypto/certificate.ts";
 import { readText, writeDurable } from "../../platform/files.ts";
-import { generateKeysLike } from "../certificates/key-algorithms.ts";
-import { CROSS_SIGNED_FILE, caSpec, type Pki } from "../certificates/pki.ts";
+import { generateKeysLike } from "../credentials/key-algorithms.ts";
+import { CROSS_SIGNED_FILE, caSpec, type Pki } from "../credentials/pki.ts";
+import { caHashesOf } from "../credentials/tokens/text.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { addEncryptionKey, type EncryptionKey, newEncryptionKey } from "../spec/encryption.ts";
-import { caHashesOf } from "../tokens/text.ts";
 import { type Stage, trustedAfter } from "./plan.ts";
 
 /**

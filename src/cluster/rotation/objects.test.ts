@@ -7,8 +7,8 @@ import { builtin, configMaps, nodes, resource, secrets } from "../../client/reso
 import type { ApiTransport } from "../../client/transport.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { eventually } from "../../testing/until.ts";
-import { publishClusterInfo } from "../tokens/published.ts";
-import { allBootstrapTokens, createToken } from "../tokens/secrets.ts";
+import { publishClusterInfo } from "../credentials/tokens/published.ts";
+import { allBootstrapTokens, createToken } from "../credentials/tokens/secrets.ts";
 import { type ApiCaller, dryRunRotation } from "./dry-run.ts";
 import { generateKeys } from "./keys.ts";
 import { remainingCredentials, revokeJoinTokens } from "./objects.ts";

@@ -3,10 +3,18 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { configMaps, nodes, resource, secrets } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { ignoreNotFound } from "../../controllers/nodejoin/removal.ts";
+import {
+  clusterInfo,
+  publishClusterInfo,
+  readClusterInfo,
+} from "../credentials/tokens/published.ts";
+import {
+  allBootstrapTokens,
+  revokeToken,
+  type StoredToken,
+} from "../credentials/tokens/secrets.ts";
+import { bearerOf } from "../credentials/tokens/text.ts";
 import type { ClusterSpec } from "../model/spec.ts";
-import { clusterInfo, publishClusterInfo, readClusterInfo } from "../tokens/published.ts";
-import { allBootstrapTokens, revokeToken, type StoredToken } from "../tokens/secrets.ts";
-import { bearerOf } from "../tokens/text.ts";
 import type { ClusterKeys } from "./keys.ts";
 import { REPORT_ANNOTATION } from "./messages.ts";
 

@@ -10,12 +10,12 @@ import { findIssuer, type KeyPair } from "../../platform/crypto/certificate.ts";
 import { FailureLog } from "../../platform/failure-log.ts";
 import { logger } from "../../platform/log.ts";
 import { pollUntil, retry } from "../../platform/time/wait.ts";
-import type { Pki } from "../certificates/pki.ts";
+import type { Pki } from "../credentials/pki.ts";
+import { caHashesOf, caHashOf } from "../credentials/tokens/text.ts";
 import { diskProblems, stateProblems } from "../health/data-dir.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { nodeHomes, nodeName } from "../model/node-layout.ts";
 import { requestRestart } from "../processes/restart.ts";
-import { caHashesOf, caHashOf } from "../tokens/text.ts";
 import { writeControlPlaneKeys, writeWorkerCa } from "./keys.ts";
 import type { MachineReport, RotationRequest, StageCommand } from "./messages.ts";
 import {

@@ -1,9 +1,9 @@
 // What a changed setting costs a cluster that runs. It does no I/O.
 
 import { kebabCase } from "../../api/options/settings.ts";
+import { SpecError } from "../../components/model/spec-error.ts";
 import type { ClusterSpec, SettingKey, SpecValues } from "../model/spec.ts";
 import { isAddonEnabled, settingRows, specSettings, userEncryptionConfig } from "../model/spec.ts";
-import { SpecError } from "../model/spec-error.ts";
 import { isSameValue, specFromValues, specToValues } from "../model/spec-values.ts";
 import { versionOf } from "../model/upgrade.ts";
 

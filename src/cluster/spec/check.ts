@@ -5,10 +5,10 @@ import { constants, existsSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { withFieldInErrors } from "../../components/model/arguments.ts";
+import { SpecError } from "../../components/model/spec-error.ts";
 import { checkAccess } from "../../platform/runtime/access.ts";
-import { withFieldInErrors } from "../components/model/arguments.ts";
 import { type ClusterSpec, hasNodeArguments } from "../model/spec.ts";
-import { SpecError } from "../model/spec-error.ts";
 import { clusterFeatures } from "../model/upgrade.ts";
 import { copyWarnings } from "./copies.ts";
 
@@ -18,7 +18,7 @@ export async function checkArguments(spec: ClusterSpec, dataDir: string): Promis
   const warnOf = (component: string) => (warning: string) =>
     void warnings.push(`${component}: ${warning}`);
   const { apiServerOptionsOf, controllerOptionsOf, schedulerFactoryOf } = await import(
-    "../components/plane.ts"
+    "./port-arguments.ts"
   );
   if (spec.apiServerArgs?.length) {
     const base = { ...clusterFeatures(spec), serviceAccount: { issuer: "", publicKeysPem: [] } };
@@ -51,7 +51,7 @@ export async function checkArguments(spec: ClusterSpec, dataDir: string): Promis
     kubeletArgs: spec.isolateNodes ? ["image-credential-provider-config="] : [],
   };
   if (hasNodeArguments(spec)) {
-    const { configureNode, expandNodeArguments } = await import("../components/node.ts");
+    const { configureNode, expandNodeArguments } = await import("./node-arguments.ts");
     await configureNode(
       [await expandNodeArguments(spec, dataDir, warnOf("node")), withoutNodeFiles],
       spec,
@@ -59,7 +59,7 @@ export async function checkArguments(spec: ClusterSpec, dataDir: string): Promis
     );
   }
   for (const node of spec.perNode?.filter(hasNodeArguments) ?? [])
-    await (await import("../components/node.ts")).configureNode(
+    await (await import("./node-arguments.ts")).configureNode(
       [node, withoutNodeFiles],
       spec,
       warnOf("node"),

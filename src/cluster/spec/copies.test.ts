@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { locatePath } from "../components/model/paths.ts";
+import { locatePath } from "../../components/model/paths.ts";
 import type { SpecSettings } from "../model/spec.ts";
 import {
   copyInputs,

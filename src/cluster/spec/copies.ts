@@ -1,7 +1,6 @@
 // The copies of the files that a ClusterSpec names. A copy has the content that the cluster runs with.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { dirname, isAbsolute, join, resolve } from "node:path";
-import { readText, writeDurable } from "../../platform/files.ts";
 import {
   copyOf,
   digestOf,
@@ -11,7 +10,8 @@ import {
   originalOf,
   rejectionFileOf,
   SPEC_FILES_DIR,
-} from "../components/model/paths.ts";
+} from "../../components/model/paths.ts";
+import { readText, writeDurable } from "../../platform/files.ts";
 import type { SpecSettings } from "../model/spec.ts";
 import { tryReadDir } from "../model/state-dir.ts";
 import { pathsOf } from "./files.ts";

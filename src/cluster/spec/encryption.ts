@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { SpecError } from "../../components/model/spec-error.ts";
 import { readJson, readText, writeDurable } from "../../platform/files.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import {
@@ -13,7 +14,6 @@ import {
   ENCRYPTION_FILE,
   userEncryptionConfig,
 } from "../model/spec.ts";
-import { SpecError } from "../model/spec-error.ts";
 
 /**
  * A marker file that exists from when encryption is turned on or off until all Secrets have been

@@ -1,15 +1,15 @@
-import type { ComponentFlags } from "../components/model/arguments.ts";
-import { mapPaths, type PathUse } from "../components/model/paths.ts";
+import type { ComponentFlags } from "../../components/model/arguments.ts";
+import { mapPaths, type PathUse } from "../../components/model/paths.ts";
 import type { SettingKey, SpecSettings } from "../model/spec.ts";
 import { specSettings } from "../model/spec.ts";
 
 const components: Readonly<Record<string, () => Promise<ComponentFlags>>> = {
-  apiServerArgs: async () => (await import("../components/apiserver/flags.ts")).apiServerFlags,
+  apiServerArgs: async () => (await import("../../components/apiserver/flags.ts")).apiServerFlags,
   controllerManagerArgs: async () =>
-    (await import("../components/controller-manager.ts")).controllerManagerFlags,
-  schedulerArgs: async () => (await import("../components/scheduler.ts")).schedulerFlags,
-  kubeletArgs: async () => (await import("../components/kubelet.ts")).kubeletFlags,
-  proxyArgs: async () => (await import("../components/proxy.ts")).proxyFlags,
+    (await import("../../components/controller-manager/flags.ts")).controllerManagerFlags,
+  schedulerArgs: async () => (await import("../../components/scheduler/flags.ts")).schedulerFlags,
+  kubeletArgs: async () => (await import("../../components/kubelet/flags.ts")).kubeletFlags,
+  proxyArgs: async () => (await import("../../components/proxy/flags.ts")).proxyFlags,
 };
 
 /**

@@ -1,12 +1,12 @@
 // Cross-field validation of a spec. It does no I/O.
 
 import { familyOf } from "../../api/rules/ip.ts";
+import { SpecError } from "../../components/model/spec-error.ts";
 import { checkClusterCidrs } from "../model/cidr.ts";
 import { checkIPv6, checkNodeCountV6, isIPv6Only } from "../model/dual-stack.ts";
 import { nodeName, nodeNames } from "../model/node-layout.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
 import { fieldPlaceholder, isAddonEnabled } from "../model/spec.ts";
-import { SpecError } from "../model/spec-error.ts";
 import { isSameValue } from "../model/spec-values.ts";
 
 /** Returns the template of a SpecError if the rule is broken. */

@@ -1,13 +1,13 @@
 // Starts the control plane in this process, or its replicas in processes of their own.
 
 import { familyOf } from "../../api/rules/ip.ts";
+import { hasKubeadmFiles } from "../../kind/kubeadm/node.ts";
 import { backgroundComponent } from "../../platform/component.ts";
 import type { ControlPlaneContext } from "../addons/addon.ts";
 import { JoinListener } from "../control-plane/join-listener.ts";
 import { watchMachineAddress } from "../control-plane/machine-address.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
 import { type ControlPlane, startControlPlane } from "../control-plane/single.ts";
-import { hasKubeadmFiles } from "../kubeadm/node.ts";
 import { nodeAddress } from "../machine/address.ts";
 import { BIND_LOCAL, boundAddress, isWildcard, listenHosts } from "../model/bind-address.ts";
 import { joinedAddress, roleOf } from "../model/cluster-file.ts";
@@ -20,7 +20,9 @@ import type { StartupContext } from "./start.ts";
 /** Records `hasLoopbackMetrics` before this start replaces the manifests of 0.4.0. */
 async function keepMetricsAddresses({ dir, cluster }: StartupContext): Promise<void> {
   if (!hasKubeadmFiles(dir, cluster) || !cluster.server || cluster.hasLoopbackMetrics) return;
-  const { hasManifestsWithLoopbackMetrics } = await import("../kubeadm/loopback-metrics.ts");
+  const { hasManifestsWithLoopbackMetrics } = await import(
+    "../../kind/kubeadm/loopback-metrics.ts"
+  );
   const { nodeRootOf } = await import("../node/node-root.ts");
   if (!hasManifestsWithLoopbackMetrics(cluster.isolateNodes ? nodeRootOf(0) : "")) return;
   Object.assign(cluster, recordPendingStart(dir, cluster, { hasLoopbackMetrics: true }));

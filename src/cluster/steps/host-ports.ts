@@ -1,17 +1,18 @@
 // Forwards ports from the machine to a cluster that has a network of its own.
+
+import { SpecError } from "../../components/model/spec-error.ts";
+import { LoadBalancerRoutes } from "../../kind/load-balancers/routes.ts";
 import { urlPort } from "../../platform/url-port.ts";
 import type { PublishedPorts } from "../addons/addon.ts";
 import type { ControlPlane } from "../control-plane/single.ts";
-import { hostCidrOf } from "../hosts/addresses.ts";
-import { LoadBalancerRoutes } from "../load-balancers/routes.ts";
+import { hostCidrOf } from "../machine/hosts/addresses.ts";
+import { describeListenErrors, HostPorts } from "../machine/namespaces/host-ports.ts";
+import { type Forward, PORT_MAPPINGS_HOLDER } from "../machine/namespaces/port-protocol.ts";
+import { UPLINK_CIDR } from "../machine/namespaces/uplink.ts";
 import { boundAddress, isWildcard } from "../model/bind-address.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { cidrsOf } from "../model/dual-stack.ts";
 import { nodeName, nodeNames } from "../model/node-layout.ts";
-import { SpecError } from "../model/spec-error.ts";
-import { describeListenErrors, HostPorts } from "../namespaces/host-ports.ts";
-import { type Forward, PORT_MAPPINGS_HOLDER } from "../namespaces/port-protocol.ts";
-import { UPLINK_CIDR } from "../namespaces/uplink.ts";
 import type { StartupContext } from "./start.ts";
 
 const clusterCidrs = (cluster: ClusterFile): string[] => [

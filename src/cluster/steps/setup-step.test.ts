@@ -3,7 +3,7 @@ import { internalError } from "../../api/status.ts";
 import { HttpTransport } from "../../client/http.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { until } from "../../testing/until.ts";
-import { DetachedProgress, Progress, type StepEvent } from "../progress/progress.ts";
+import { DetachedProgress, Progress, type StepEvent } from "../processes/progress.ts";
 import { SetupStep } from "./setup-step.ts";
 
 class Recorded extends Progress {

@@ -6,8 +6,8 @@ import type { Component, ComponentStatus } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import { type Clock, realClock, wait } from "../../platform/time/clock.ts";
 import { retry } from "../../platform/time/wait.ts";
+import type { Progress } from "../processes/progress.ts";
 import { componentStatuses } from "../processes/status-socket.ts";
-import type { Progress } from "../progress/progress.ts";
 
 const log = logger("kubun");
 

@@ -4,11 +4,10 @@
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { urlPort } from "../../platform/url-port.ts";
-import { Renewal } from "../certificates/renewal.ts";
-import type { NodeArguments } from "../components/node.ts";
 import { memberAddress } from "../control-plane/machine-address.ts";
 import type { ControlPlaneStartOptions } from "../control-plane/single.ts";
-import { recordKubeconfig } from "../kubeconfig/kubeconfig.ts";
+import { recordKubeconfig } from "../credentials/kubeconfig/kubeconfig.ts";
+import { Renewal } from "../credentials/renewal.ts";
 import { prepareLinkMtu } from "../machine/mtu.ts";
 import { recordClusterAllocation } from "../machine/neighbours.ts";
 import type { SettingsPlan } from "../model/change.ts";
@@ -19,8 +18,9 @@ import type { DataDir } from "../model/data-dir.ts";
 import { nodeHomes } from "../model/node-layout.ts";
 import { hasNodeArguments } from "../model/spec.ts";
 import { withSpec } from "../model/spec-values.ts";
-import type { Progress } from "../progress/progress.ts";
+import type { Progress } from "../processes/progress.ts";
 import { prepareEncryption } from "../spec/encryption.ts";
+import type { NodeArguments } from "../spec/node-arguments.ts";
 import { recordPendingStart, saveSpec } from "../spec/save.ts";
 
 /** What a command hands to the main process, as JSON if that is another process. */
@@ -55,7 +55,11 @@ export async function beginStart(
   const desired = withSpec(previous, spec);
   // The command has printed the warnings already.
   const nodeArguments = hasNodeArguments(spec)
-    ? await (await import("../components/node.ts")).expandNodeArguments(spec, dir.path, () => {})
+    ? await (await import("../spec/node-arguments.ts")).expandNodeArguments(
+        spec,
+        dir.path,
+        () => {},
+      )
     : {};
   const cluster = recordPendingStart(dir, desired, {
     encryptionKey: prepareEncryption(spec, dir),

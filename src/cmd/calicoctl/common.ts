@@ -18,9 +18,9 @@ import {
 import { endpointName, type WorkloadEndpoint } from "../../calico/resources/workloads.ts";
 import { HttpTransport } from "../../client/http.ts";
 import type { ApiTransport, Target } from "../../client/transport.ts";
+import { openEtcd, openKubernetes } from "../../components/calico/datastore.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { type ApiSelector, apiFlags, selectedConfig } from "../model/api-config.ts";
-import { openEtcd, openKubernetes } from "../model/calico-datastore.ts";
 import { text, UsageError } from "../model/flags.ts";
 
 const CONFIG_FILE = "/etc/calico/calicoctl.cfg";

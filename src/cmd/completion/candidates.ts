@@ -1,7 +1,7 @@
 // Computes shell completions from the command and flag tables.
 
 import { parseClusterName } from "../../cluster/model/cluster-name.ts";
-import { displayName } from "../../cluster/model/component-names.ts";
+import { displayName } from "../../components/model/component-names.ts";
 import { clusterFlags, clusterNames } from "../model/find-cluster.ts";
 import { withConfigFlag } from "../model/flag-file.ts";
 import {

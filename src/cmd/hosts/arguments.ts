@@ -1,6 +1,6 @@
 // What the commands of `kubun hosts` share.
 
-import { type ClusterHost, findHost, openHosts } from "../../cluster/hosts/hosts.ts";
+import { type ClusterHost, findHost, openHosts } from "../../cluster/machine/hosts/hosts.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { providerOf } from "../../cluster/providers/choose.ts";
 import { type ClusterSelector, findCluster } from "../model/find-cluster.ts";

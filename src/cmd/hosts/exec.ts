@@ -4,7 +4,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { constants } from "node:os";
-import { findHost } from "../../cluster/hosts/hosts.ts";
+import { findHost } from "../../cluster/machine/hosts/hosts.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { nodeName } from "../../cluster/model/node-layout.ts";
 import { providerOf } from "../../cluster/providers/choose.ts";

@@ -1,5 +1,5 @@
 // `kubun hosts heal`: undoes what 'hosts partition' and 'hosts netem' did.
-import { clearFaults } from "../../cluster/hosts/hosts.ts";
+import { clearFaults } from "../../cluster/machine/hosts/hosts.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
 import { findHosts } from "./arguments.ts";

@@ -1,8 +1,8 @@
 // `kubun hosts list`: lists a cluster's hosts and their injected network faults.
 
-import { describeFaults } from "../../cluster/hosts/faults.ts";
-import { readFaults } from "../../cluster/hosts/hosts.ts";
-import { hostNamespace } from "../../cluster/hosts/namespaces.ts";
+import { describeFaults } from "../../cluster/machine/hosts/faults.ts";
+import { readFaults } from "../../cluster/machine/hosts/hosts.ts";
+import { hostNamespace } from "../../cluster/machine/hosts/namespaces.ts";
 import { providerOf } from "../../cluster/providers/choose.ts";
 import { formatColumns } from "../../platform/text-table.ts";
 import { clusterFlags } from "../model/find-cluster.ts";

@@ -1,6 +1,6 @@
 // `kubun hosts netem`: adds latency, packet loss or a rate limit, like tc's netem.
-import { type Shaping, withShaping } from "../../cluster/hosts/faults.ts";
-import { changeFaults } from "../../cluster/hosts/hosts.ts";
+import { type Shaping, withShaping } from "../../cluster/machine/hosts/faults.ts";
+import { changeFaults } from "../../cluster/machine/hosts/hosts.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command, duration, type Flag, UsageError } from "../model/flags.ts";
 import { findHosts, hostNames, parseHostList } from "./arguments.ts";

@@ -1,6 +1,6 @@
 // `kubun hosts partition`: drops all packets between two groups of hosts.
-import { partition } from "../../cluster/hosts/faults.ts";
-import { changeFaults } from "../../cluster/hosts/hosts.ts";
+import { partition } from "../../cluster/machine/hosts/faults.ts";
+import { changeFaults } from "../../cluster/machine/hosts/hosts.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { bool, command, UsageError } from "../model/flags.ts";
 import { findHosts, hostNames, parseHostList } from "./arguments.ts";

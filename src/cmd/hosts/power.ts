@@ -1,6 +1,6 @@
 // `kubun hosts stop` and `kubun hosts start`: switch isolated nodes off and on.
-import { findHost } from "../../cluster/hosts/hosts.ts";
-import { FIRST_CONTROL_PLANE_INDEX } from "../../cluster/hosts/namespaces.ts";
+import { findHost } from "../../cluster/machine/hosts/hosts.ts";
+import { FIRST_CONTROL_PLANE_INDEX } from "../../cluster/machine/hosts/namespaces.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { powerOff, powerOn } from "../../cluster/node/power.ts";
 import { type ClusterSelector, clusterFlags, findCluster } from "../model/find-cluster.ts";

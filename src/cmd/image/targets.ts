@@ -2,19 +2,19 @@
 
 import { existsSync } from "node:fs";
 import { parseKubeconfig } from "../../client/kubeconfig.ts";
+import { adminKubeconfig } from "../../cluster/credentials/kubeconfig/admin.ts";
 import { layerSharing } from "../../cluster/images/layer-sharing.ts";
 import { type ClusterImages, combineNodes } from "../../cluster/images/nodes.ts";
 import type { RemoteNodes } from "../../cluster/images/other-machines.ts";
-import { adminKubeconfig } from "../../cluster/kubeconfig/admin.ts";
 import { commandFor } from "../../cluster/local/parts.ts";
 import { runningProcess } from "../../cluster/local/processes.ts";
+import { pathForCluster } from "../../cluster/machine/namespaces/machine-paths.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
 import { isRunning } from "../../cluster/model/data-dir.ts";
 import { type NodeHome, nodeHome, nodeHomes, nodeName } from "../../cluster/model/node-layout.ts";
 import { startRemedy } from "../../cluster/model/remedy.ts";
 import { clusterTitle } from "../../cluster/model/title.ts";
-import { pathForCluster } from "../../cluster/namespaces/machine-paths.ts";
 import { embeddedPaths, runtimeSocket } from "../../cluster/node/runtime.ts";
 import { setDefaultUmask } from "../../platform/files.ts";
 import type { ImageTarget, NodeImages } from "../../runtime/targets/target.ts";

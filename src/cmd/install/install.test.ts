@@ -14,8 +14,8 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { INSTALLED_EXECUTABLE } from "../../cluster/service/service.ts";
-import { openrcScript, systemdUnit } from "../../cluster/service/units.ts";
+import { INSTALLED_EXECUTABLE } from "../../cluster/lifecycle/service/service.ts";
+import { openrcScript, systemdUnit } from "../../cluster/lifecycle/service/units.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { newSettings } from "../install.ts";
 import { withConfigFlag } from "../model/flag-file.ts";

@@ -3,7 +3,11 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { settingsFileOf, underRoot, workingDirOf } from "../../cluster/service/service.ts";
+import {
+  settingsFileOf,
+  underRoot,
+  workingDirOf,
+} from "../../cluster/lifecycle/service/service.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { mergeConfigFile } from "../model/flag-file.ts";
 import { type AnyCommand, type Flag, parseFlags } from "../model/flags.ts";

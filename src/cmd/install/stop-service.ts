@@ -1,12 +1,12 @@
 import { existsSync } from "node:fs";
-import { DataDir } from "../../cluster/model/data-dir.ts";
-import { isRealRoot } from "../../cluster/model/user.ts";
-import { initSystems } from "../../cluster/service/init.ts";
+import { initSystems } from "../../cluster/lifecycle/service/init.ts";
 import {
   commandsWithDataDir,
   findInstalledServices,
   unitNameOf,
-} from "../../cluster/service/service.ts";
+} from "../../cluster/lifecycle/service/service.ts";
+import { DataDir } from "../../cluster/model/data-dir.ts";
+import { isRealRoot } from "../../cluster/model/user.ts";
 import { installedDataDir } from "./settings-file.ts";
 
 /**

@@ -1,14 +1,15 @@
 // `kind create cluster`
+
+import { checkKubeconfig } from "../../cluster/credentials/kubeconfig/kubeconfig.ts";
 import { warningsIn } from "../../cluster/doctor/finding.ts";
-import { withFieldPath } from "../../cluster/kind/config/field-error.ts";
-import type { Translation } from "../../cluster/kind/config/translate.ts";
-import type { KindConfig } from "../../cluster/kind/config/types.ts";
-import { planCreation, reserveName, startCluster } from "../../cluster/kind/lifecycle.ts";
-import { checkKubeconfig } from "../../cluster/kubeconfig/kubeconfig.ts";
 import { parseClusterName } from "../../cluster/model/cluster-name.ts";
 import { checkLinux } from "../../cluster/model/needs-linux.ts";
 import { specSettings } from "../../cluster/model/spec.ts";
 import { flagOf } from "../../cluster/spec/changes.ts";
+import { planCreation, reserveName, startCluster } from "../../kind/clusters/lifecycle.ts";
+import { withFieldPath } from "../../kind/config/field-error.ts";
+import type { Translation } from "../../kind/config/translate.ts";
+import type { KindConfig } from "../../kind/config/types.ts";
 import { standardInput } from "../../platform/runtime/stdin.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
 import { decodeText, readTextFile } from "../../platform/text-file.ts";
@@ -47,7 +48,7 @@ async function readConfig(file: string): Promise<KindConfig> {
     file === "-"
       ? decodeText(Buffer.concat(await Array.fromAsync(standardInput())))
       : readTextFile(file);
-  return (await import("../../cluster/kind/config/parse.ts")).parseKindConfig(text);
+  return (await import("../../kind/config/parse.ts")).parseKindConfig(text);
 }
 
 /**

@@ -1,9 +1,10 @@
 // `kind delete cluster` and `kind delete clusters`
-import { findKindCluster, kindClusters, nodeNames } from "../../cluster/kind/clusters.ts";
-import { deleteCluster } from "../../cluster/kind/lifecycle.ts";
-import { readAdminAccess } from "../../cluster/kubeconfig/admin.ts";
-import { removeFromKubeconfig } from "../../cluster/kubeconfig/kubeconfig.ts";
-import { userKubeconfigs } from "../../cluster/kubeconfig/user-config.ts";
+
+import { readAdminAccess } from "../../cluster/credentials/kubeconfig/admin.ts";
+import { removeFromKubeconfig } from "../../cluster/credentials/kubeconfig/kubeconfig.ts";
+import { userKubeconfigs } from "../../cluster/credentials/kubeconfig/user-config.ts";
+import { findKindCluster, kindClusters, nodeNames } from "../../kind/clusters/clusters.ts";
+import { deleteCluster } from "../../kind/clusters/lifecycle.ts";
 import { bool, UsageError } from "../model/flags.ts";
 import { clusterName, kubeconfigFlag, nameFlag, subcommand } from "./flags.ts";
 import { log } from "./log.ts";

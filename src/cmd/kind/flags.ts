@@ -1,7 +1,8 @@
 // The flags that several of kind's commands have.
-import { DEFAULT_NAME, findKindCluster, type KindCluster } from "../../cluster/kind/clusters.ts";
-import { kubeconfigToExtend } from "../../cluster/kubeconfig/user-config.ts";
+
+import { kubeconfigToExtend } from "../../cluster/credentials/kubeconfig/user-config.ts";
 import { setTargetCluster } from "../../cluster/model/remedy.ts";
+import { DEFAULT_NAME, findKindCluster, type KindCluster } from "../../kind/clusters/clusters.ts";
 import {
   bool,
   type Command,

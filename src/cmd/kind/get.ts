@@ -1,5 +1,5 @@
 // `kind get clusters` and `kind get nodes`
-import { kindClusters, nodeNames } from "../../cluster/kind/clusters.ts";
+import { kindClusters, nodeNames } from "../../kind/clusters/clusters.ts";
 import { bool } from "../model/flags.ts";
 import { clusterName, nameFlag, subcommand } from "./flags.ts";
 import { log, printLines, warnIfStopped } from "./log.ts";

@@ -1,9 +1,9 @@
 // `kind get kubeconfig` and `kind export kubeconfig`
 
-import type { KindCluster } from "../../cluster/kind/clusters.ts";
-import { USE_NODE_IMAGE } from "../../cluster/kind/config/field-error.ts";
-import { adminKubeconfig, readAdminAccess } from "../../cluster/kubeconfig/admin.ts";
-import { writeKubeconfig } from "../../cluster/kubeconfig/kubeconfig.ts";
+import { adminKubeconfig, readAdminAccess } from "../../cluster/credentials/kubeconfig/admin.ts";
+import { writeKubeconfig } from "../../cluster/credentials/kubeconfig/kubeconfig.ts";
+import type { KindCluster } from "../../kind/clusters/clusters.ts";
+import { USE_NODE_IMAGE } from "../../kind/config/field-error.ts";
 import { bool, UsageError } from "../model/flags.ts";
 import { existingCluster, kubeconfigFile, kubeconfigFlag, nameFlag, subcommand } from "./flags.ts";
 import { log } from "./log.ts";

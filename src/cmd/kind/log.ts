@@ -1,6 +1,6 @@
 // As in kind, standard output has only what scripts read. Messages go to standard error, unless
 // --quiet is set.
-import { type KindCluster, stoppedNotice } from "../../cluster/kind/clusters.ts";
+import { type KindCluster, stoppedNotice } from "../../kind/clusters/clusters.ts";
 
 let isQuiet = false;
 

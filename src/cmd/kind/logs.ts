@@ -2,10 +2,10 @@
 import { existsSync, mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { exportLogsWithSudo } from "../../cluster/kind/lifecycle.ts";
+import { artifactNames, writeArtifacts } from "../../cluster/lifecycle/temporary/artifacts.ts";
 import { isRunning } from "../../cluster/model/data-dir.ts";
 import { chownTree, makeDirectories, sudoUser } from "../../cluster/model/owner.ts";
-import { artifactNames, writeArtifacts } from "../../cluster/temporary/artifacts.ts";
+import { exportLogsWithSudo } from "../../kind/clusters/lifecycle.ts";
 import { existingCluster, nameFlag, subcommand } from "./flags.ts";
 import { log, printLines } from "./log.ts";
 

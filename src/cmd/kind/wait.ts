@@ -4,9 +4,9 @@ import { isReady } from "../../api/rules/conditions.ts";
 import { HttpTransport } from "../../client/http.ts";
 import { parseKubeconfig } from "../../client/kubeconfig.ts";
 import { builtin } from "../../client/resources.ts";
-import type { KindCluster } from "../../cluster/kind/clusters.ts";
-import { isSystemNamespace } from "../../cluster/kubeadm/images.ts";
-import { adminKubeconfig } from "../../cluster/kubeconfig/admin.ts";
+import { adminKubeconfig } from "../../cluster/credentials/kubeconfig/admin.ts";
+import type { KindCluster } from "../../kind/clusters/clusters.ts";
+import { isSystemNamespace } from "../../kind/kubeadm/images.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { log } from "./log.ts";
 

@@ -6,7 +6,7 @@ import { formatTime } from "../../api/codec/time.ts";
 import { encodeYaml } from "../../api/codec/yaml.ts";
 import { parseDocuments } from "../../api/config/documents.ts";
 import { loadKubeconfig, readKubeconfig } from "../../client/kubeconfig.ts";
-import { expiryOf, findKeyPair } from "../../cluster/certificates/pki.ts";
+import { expiryOf, findKeyPair } from "../../cluster/credentials/pki.ts";
 import {
   issueCertificate,
   type KeyPair,

@@ -9,8 +9,8 @@ import {
 import { HttpTransport } from "../../client/http.ts";
 import { loadKubeconfig } from "../../client/kubeconfig.ts";
 import { resource, secrets } from "../../client/resources.ts";
-import { randomTokenText } from "../../cluster/tokens/secrets.ts";
-import { caHashesOf } from "../../cluster/tokens/text.ts";
+import { randomTokenText } from "../../cluster/credentials/tokens/secrets.ts";
+import { caHashesOf } from "../../cluster/credentials/tokens/text.ts";
 import { formatColumns } from "../../platform/text-table.ts";
 import { bool, duration, list, text } from "../model/flags.ts";
 import { printLine } from "../model/stand-in.ts";

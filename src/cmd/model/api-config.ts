@@ -2,8 +2,11 @@
 
 import type { RestConfig } from "../../client/http.ts";
 import { defaultConfig, loadKubeconfig } from "../../client/kubeconfig.ts";
-import { isCurrentCluster, readableKubeconfig } from "../../cluster/kubeconfig/admin.ts";
-import { currentContext, kubectlConfig } from "../../cluster/kubeconfig/user-config.ts";
+import {
+  isCurrentCluster,
+  readableKubeconfig,
+} from "../../cluster/credentials/kubeconfig/admin.ts";
+import { currentContext, kubectlConfig } from "../../cluster/credentials/kubeconfig/user-config.ts";
 import { DataDir } from "../../cluster/model/data-dir.ts";
 import { hasLocalCluster, LOCAL_DIR } from "../../cluster/model/local-cluster.ts";
 import { startRemedy } from "../../cluster/model/remedy.ts";

@@ -4,14 +4,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { kubernetesVersion, nodeGatesOption } from "../../api/features/option.ts";
 import { flagsByField } from "../../api/options/settings.ts";
-import { type ConfigKind, readConfig } from "../../cluster/components/model/component-config.ts";
-import { checkUnused } from "../../cluster/components/model/unused-flags.ts";
-import { kubeletConfig } from "../../cluster/components/upstream/kubelet.ts";
+import { kubeletConfig } from "../../components/kubelet/upstream.ts";
+import { type ConfigKind, readConfig } from "../../components/model/component-config.ts";
+import { checkUnused } from "../../components/model/unused-flags.ts";
 import {
   proxyConfig as PROXY,
   unusedProxyFlags as PROXY_UNUSED,
-} from "../../cluster/components/upstream/proxy.ts";
-import { schedulerConfig as SCHEDULER } from "../../cluster/components/upstream/scheduler.ts";
+} from "../../components/proxy/upstream.ts";
+import { schedulerConfig as SCHEDULER } from "../../components/scheduler/upstream.ts";
 import { kubeletOptions } from "../../kubelet/settings.ts";
 import { componentCommand } from "../component-command.ts";
 import kubelet from "../kubelet.ts";

@@ -1,9 +1,9 @@
 // What `up` prints last: how to reach the cluster.
 
 import { statSync } from "node:fs";
-import { addToUserKubeconfig } from "../../cluster/kubeconfig/admin.ts";
-import { kubeconfigHint } from "../../cluster/kubeconfig/hint.ts";
-import { contextName } from "../../cluster/kubeconfig/kubeconfig.ts";
+import { addToUserKubeconfig } from "../../cluster/credentials/kubeconfig/admin.ts";
+import { kubeconfigHint } from "../../cluster/credentials/kubeconfig/hint.ts";
+import { contextName } from "../../cluster/credentials/kubeconfig/kubeconfig.ts";
 import type { ClusterFile, RunState } from "../../cluster/model/cluster-file.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
 import { shellQuote } from "../../platform/shell-word.ts";

@@ -22,7 +22,7 @@ import {
   inferClusterToStop,
   noClusterMessage,
 } from "../../cluster/catalog/select.ts";
-import { currentContext } from "../../cluster/kubeconfig/user-config.ts";
+import { currentContext } from "../../cluster/credentials/kubeconfig/user-config.ts";
 import { runningInstances } from "../../cluster/local/processes.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { parseClusterName } from "../../cluster/model/cluster-name.ts";

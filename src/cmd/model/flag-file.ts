@@ -3,7 +3,7 @@
 import { closestMatch } from "../../api/options/nearest.ts";
 import { takesBooleans } from "../../api/options/option.ts";
 import { kebabCase } from "../../api/options/settings.ts";
-import { mergeFlagSources } from "../../cluster/components/model/parse-flags.ts";
+import { mergeFlagSources } from "../../components/model/parse-flags.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { type AnyCommand, type Flag, optionalText, type ParsedFlags, UsageError } from "./flags.ts";
 

@@ -3,7 +3,7 @@
 import type { Option } from "../../api/options/option.ts";
 import { flagsOf, type Options } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
-import type { GivenFlags } from "../../cluster/components/model/parse-flags.ts";
+import type { GivenFlags } from "../../components/model/parse-flags.ts";
 
 export {
   bool,
@@ -18,7 +18,7 @@ export {
   type ParsedFlags,
   parseFlags,
   verbosity,
-} from "../../cluster/components/model/parse-flags.ts";
+} from "../../components/model/parse-flags.ts";
 export { UsageError };
 
 export type Flag<T> = Option<T>;

@@ -1,5 +1,5 @@
 // The text of `--help`.
-import { displayName } from "../../cluster/model/component-names.ts";
+import { displayName } from "../../components/model/component-names.ts";
 import type { AnyCommand, Flag } from "./flags.ts";
 import { type CommandEntry, namesOf } from "./row.ts";
 

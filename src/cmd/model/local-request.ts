@@ -13,8 +13,8 @@ function flagsInEnvironment(prefix: string | undefined): [string, string][] {
 
 async function lacksDefaultProfile(file: string | undefined): Promise<boolean> {
   if (!file) return false;
-  const { parseConfig } = await import("../../cluster/components/model/component-config.ts");
-  const { schedulerConfig } = await import("../../cluster/components/upstream/scheduler.ts");
+  const { parseConfig } = await import("../../components/model/component-config.ts");
+  const { schedulerConfig } = await import("../../components/scheduler/upstream.ts");
   const { profiles } = await parseConfig(file, schedulerConfig);
   if (!Array.isArray(profiles) || profiles.length === 0) return false;
   return profiles.every(

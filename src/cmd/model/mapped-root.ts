@@ -1,5 +1,5 @@
+import { openUserNamespace } from "../../cluster/machine/namespaces/id-map.ts";
 import { ROOTLESS_VARIABLE } from "../../cluster/model/user.ts";
-import { openUserNamespace } from "../../cluster/namespaces/id-map.ts";
 import { runForwardingSignals } from "../../cluster/processes/foreground.ts";
 import { selfCommand } from "../../platform/program.ts";
 

@@ -1,5 +1,5 @@
 // Flags that several commands have, each declared once.
-import { clientFlags } from "../../cluster/components/model/client-flags.ts";
+import { clientFlags } from "../../components/model/client-flags.ts";
 import { bool, choice, type Flag, text } from "./flags.ts";
 
 /** For commands on a local cluster. */

@@ -5,10 +5,11 @@ import { describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { flagsByField, type Options } from "../../api/options/settings.ts";
-import { apiServerFlags } from "../../cluster/components/apiserver/flags.ts";
-import { controllerManagerFlags } from "../../cluster/components/controller-manager.ts";
-import { kubeletFlags } from "../../cluster/components/kubelet.ts";
-import { resolveArguments } from "../../cluster/components/model/arguments.ts";
+import { apiServerFlags } from "../../components/apiserver/flags.ts";
+import { controllerManagerFlags } from "../../components/controller-manager/flags.ts";
+import { unusedEtcdFlags as unusedByEtcd } from "../../components/etcd/unused.ts";
+import { kubeletFlags } from "../../components/kubelet/flags.ts";
+import { resolveArguments } from "../../components/model/arguments.ts";
 import {
   checkUnused,
   forFlags,
@@ -16,13 +17,12 @@ import {
   ignoredFlag,
   rejectedFlag,
   rejectedIfTrue,
-} from "../../cluster/components/model/unused-flags.ts";
-import { proxyFlags } from "../../cluster/components/proxy.ts";
-import { schedulerFlags } from "../../cluster/components/scheduler.ts";
+} from "../../components/model/unused-flags.ts";
+import { proxyFlags } from "../../components/proxy/flags.ts";
+import { schedulerFlags } from "../../components/scheduler/flags.ts";
 import { flannelOptions } from "../../flannel/settings.ts";
 import { etcdLeaseOptions, nodeLeaseOptions } from "../../flannel/subnets/settings.ts";
 import { storeOptions } from "../../store/member/settings.ts";
-import { unusedEtcdFlags as unusedByEtcd } from "../store/unused.ts";
 import { commands } from "../table.ts";
 import { parseFlags } from "./flags.ts";
 

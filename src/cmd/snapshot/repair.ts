@@ -2,7 +2,7 @@
 
 import { statSync } from "node:fs";
 import { dirname } from "node:path";
-import { repairStore } from "../../cluster/backup/repair.ts";
+import { repairStore } from "../../backup/repair.ts";
 import { chownTree, isRealRoot } from "../../cluster/model/owner.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { checkMayChange } from "../../cluster/model/sudo.ts";

@@ -3,7 +3,6 @@
 
 import { runningKubunVersion } from "../../cluster/health/version.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
-import { rowTitle } from "../../cluster/model/component-names.ts";
 import { isError, type Problem } from "../../cluster/model/problems.ts";
 import { kubernetesVersionLabel } from "../../cluster/model/title.ts";
 import type {
@@ -12,6 +11,7 @@ import type {
   MemberStatus,
   NodeStatus,
 } from "../../cluster/processes/status-socket.ts";
+import { rowTitle } from "../../components/model/component-names.ts";
 import { formatColumns } from "../../platform/text-table.ts";
 import { consoleLine } from "../model/console-line.ts";
 import { tableColumns } from "../model/table-columns.ts";

@@ -1,6 +1,6 @@
 import { HttpTransport, type RestConfig } from "../../client/http.ts";
 import { parseKubeconfig } from "../../client/kubeconfig.ts";
-import { adminKubeconfig } from "../../cluster/kubeconfig/admin.ts";
+import { adminKubeconfig } from "../../cluster/credentials/kubeconfig/admin.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { type DataDir, isRunning } from "../../cluster/model/data-dir.ts";
 import { startRemedy } from "../../cluster/model/remedy.ts";

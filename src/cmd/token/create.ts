@@ -10,6 +10,15 @@ import {
   newBundleKey,
   uploadBundle,
 } from "../../cluster/control-plane/machines/bundle.ts";
+import {
+  clusterInfo,
+  fetchSettings,
+  publishClusterInfo,
+  readClusterInfo,
+  rotationProblems,
+} from "../../cluster/credentials/tokens/published.ts";
+import { createToken, listTokens, revokeToken } from "../../cluster/credentials/tokens/secrets.ts";
+import { caHashOf, formatToken } from "../../cluster/credentials/tokens/text.ts";
 import { API_SERVER_NAME } from "../../cluster/join/connection.ts";
 import {
   bundleOf,
@@ -26,15 +35,6 @@ import { isRoot } from "../../cluster/model/owner.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { checkMayChange } from "../../cluster/model/sudo.ts";
 import { providerOf } from "../../cluster/providers/choose.ts";
-import {
-  clusterInfo,
-  fetchSettings,
-  publishClusterInfo,
-  readClusterInfo,
-  rotationProblems,
-} from "../../cluster/tokens/published.ts";
-import { createToken, listTokens, revokeToken } from "../../cluster/tokens/secrets.ts";
-import { caHashOf, formatToken } from "../../cluster/tokens/text.ts";
 import { ignoreNotFound } from "../../controllers/nodejoin/removal.ts";
 import { listBlockingChains } from "../../network/firewall/firewall.ts";
 import { pollUntil } from "../../platform/time/wait.ts";

@@ -1,7 +1,7 @@
 // `kubun token list`
 import { CONTROL_PLANE_GROUP } from "../../cluster/control-plane/machines/bundle.ts";
+import { listTokens } from "../../cluster/credentials/tokens/secrets.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
-import { listTokens } from "../../cluster/tokens/secrets.ts";
 import { formatColumns } from "../../platform/text-table.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";

@@ -1,7 +1,7 @@
 // `kubun token revoke`
 
+import { listTokens, revokeToken } from "../../cluster/credentials/tokens/secrets.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
-import { listTokens, revokeToken } from "../../cluster/tokens/secrets.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command, UsageError } from "../model/flags.ts";
 import { openAdminSession } from "./api.ts";

@@ -1,13 +1,13 @@
 // Handles a kind or k3d configuration file that is passed to `--config`.
 import { isObject } from "../../api/equal.ts";
-import { DEFAULT_NAME } from "../../cluster/kind/clusters.ts";
-import { withFieldPath } from "../../cluster/kind/config/field-error.ts";
-import { parseKindConfig } from "../../cluster/kind/config/parse.ts";
-import { translate } from "../../cluster/kind/config/translate.ts";
-import { createHostPaths } from "../../cluster/kind/host-paths.ts";
 import { parseClusterName } from "../../cluster/model/cluster-name.ts";
 import { environmentVersion } from "../../cluster/model/default-version.ts";
 import { type SettingKey, type SpecValues, specSettings } from "../../cluster/model/spec.ts";
+import { DEFAULT_NAME } from "../../kind/clusters/clusters.ts";
+import { createHostPaths } from "../../kind/clusters/host-paths.ts";
+import { withFieldPath } from "../../kind/config/field-error.ts";
+import { parseKindConfig } from "../../kind/config/parse.ts";
+import { translate } from "../../kind/config/translate.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { UsageError } from "../model/flags.ts";
 

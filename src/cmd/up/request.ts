@@ -7,10 +7,10 @@ import { decodeRequest } from "../../cluster/lifecycle/launch-options.ts";
 import { environmentVersion } from "../../cluster/model/default-version.ts";
 import type { SpecValues } from "../../cluster/model/spec.ts";
 import { fieldPlaceholder, settingRows } from "../../cluster/model/spec.ts";
-import { SpecError } from "../../cluster/model/spec-error.ts";
 import { absolutePath } from "../../cluster/model/stored-path.ts";
 import { flagOf } from "../../cluster/spec/changes.ts";
 import { mapSpecPaths } from "../../cluster/spec/files.ts";
+import { SpecError } from "../../components/model/spec-error.ts";
 import type { FlagSource } from "../model/flag-file.ts";
 
 export const renderWithFlagNames = (error: SpecError): string =>

@@ -1,11 +1,11 @@
 // The flags of `kubun install up`, for a service that runs in another directory.
 import { kebabCase } from "../../api/options/settings.ts";
 import { checkServiceSpec } from "../../cluster/lifecycle/checks.ts";
+import { workingDirOf } from "../../cluster/lifecycle/service/service.ts";
 import { checkLaterServiceStart, checkServiceStart } from "../../cluster/lifecycle/up.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
 import { settingRows } from "../../cluster/model/spec.ts";
 import { absolutePath } from "../../cluster/model/stored-path.ts";
-import { workingDirOf } from "../../cluster/service/service.ts";
 import { flagOf } from "../../cluster/spec/changes.ts";
 import { mapSpecPaths } from "../../cluster/spec/files.ts";
 import { clusterToStart } from "../model/find-cluster.ts";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { componentInfo } from "../../api/features/z-pages.ts";
 import { withDefaults } from "../../api/options/settings.ts";
-import { Pki } from "../../cluster/certificates/pki.ts";
+import { Pki } from "../../cluster/credentials/pki.ts";
 import { logger } from "../../platform/log.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { dialExec } from "../../rpc/remotecommand/mod.ts";

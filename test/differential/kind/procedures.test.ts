@@ -4,6 +4,7 @@
 //
 // @long
 // @reads src/cluster/ src/cmd/kubeadm src/cmd/hosts/ release/node/ test/differential/kind/
+// @reads src/backup/ src/components/ src/kind/
 // @needs network time
 // @slow-peers docker debian-root upstream coredns
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";

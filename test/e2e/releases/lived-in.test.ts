@@ -2,6 +2,7 @@
 //
 // @long
 // @reads src/cluster/ src/apiserver/admission/ src/pod/ test/e2e/releases/support/lived-in.ts
+// @reads src/backup/ src/components/ src/kind/
 // @peers releases
 import { lastTwoReleases } from "../support/release.ts";
 import { testLivedIn } from "./support/lived-in.ts";

@@ -5,8 +5,8 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nthAddressInCidr } from "../../../src/api/rules/ip.ts";
-import { type KeyPair, Pki } from "../../../src/cluster/certificates/pki.ts";
-import { writeKubeconfig } from "../../../src/cluster/kubeconfig/kubeconfig.ts";
+import { writeKubeconfig } from "../../../src/cluster/credentials/kubeconfig/kubeconfig.ts";
+import { type KeyPair, Pki } from "../../../src/cluster/credentials/pki.ts";
 import { nodeAddress } from "../../../src/cluster/machine/address.ts";
 import { removeBridge } from "../../../src/cluster/machine/bridge.ts";
 import { restoreHostSettings } from "../../../src/cluster/machine/machine.ts";

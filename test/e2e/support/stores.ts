@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EtcdClient } from "../../../src/client/etcd-grpc.ts";
-import { Pki } from "../../../src/cluster/certificates/pki.ts";
+import { Pki } from "../../../src/cluster/credentials/pki.ts";
 import { executable } from "../../../src/testing/executable.ts";
 import { unmet } from "../../../src/testing/needs.ts";
 import { freePorts } from "../../../src/testing/ports.ts";

@@ -3,7 +3,7 @@
 
 import { ServerPool } from "../../../client/failover.ts";
 import { HttpTransport, type RestConfig } from "../../../client/http.ts";
-import { adminAccess } from "../../kubeconfig/kubeconfig.ts";
+import { adminAccess } from "../../credentials/kubeconfig/kubeconfig.ts";
 import { isOwnAddress } from "../../machine/address.ts";
 import type { ClusterFile } from "../../model/cluster-file.ts";
 import type { DataDir } from "../../model/data-dir.ts";

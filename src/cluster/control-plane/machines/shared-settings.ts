@@ -3,14 +3,14 @@
 import { rmSync } from "node:fs";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
+import { SpecError } from "../../../components/model/spec-error.ts";
+import { listTokens, revokeToken } from "../../credentials/tokens/secrets.ts";
 import { type ClusterFile, roleOf } from "../../model/cluster-file.ts";
 import type { DataDir } from "../../model/data-dir.ts";
 import { remedy } from "../../model/remedy.ts";
 import type { ResolvedSpec } from "../../model/spec.ts";
-import { SpecError } from "../../model/spec-error.ts";
 import { apiServerPortOf } from "../../model/spec-values.ts";
 import { isRewritePending } from "../../spec/encryption.ts";
-import { listTokens, revokeToken } from "../../tokens/secrets.ts";
 import { storedPeers } from "./admin.ts";
 import { CONTROL_PLANE_GROUP } from "./bundle.ts";
 import { MEMBERSHIP_FILE, readMembership } from "./membership.ts";

@@ -7,7 +7,7 @@ import { Store } from "../../../store/mod.ts";
 import { WalError } from "../../../store/wal/wal.ts";
 import { freePorts } from "../../../testing/ports.ts";
 import { until } from "../../../testing/until.ts";
-import { Renewal } from "../../certificates/renewal.ts";
+import { Renewal } from "../../credentials/renewal.ts";
 import { DataDir } from "../../model/data-dir.ts";
 import { specFromValues } from "../../model/spec-values.ts";
 import { restartRequested } from "../../processes/restart.ts";

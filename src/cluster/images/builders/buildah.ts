@@ -8,8 +8,8 @@ import { writeArchive } from "../../../runtime/build/archive.ts";
 import { stageContext } from "../../../runtime/build/stage.ts";
 import { digestHex, historyOf, parseConfig } from "../../../runtime/images/oci.ts";
 import { isLoopback } from "../../../runtime/images/registry-hosts.ts";
+import { subordinateIds } from "../../machine/namespaces/id-map.ts";
 import { invokingHome, isRoot, sudoUser } from "../../model/owner.ts";
-import { subordinateIds } from "../../namespaces/id-map.ts";
 import {
   BASE_REPOSITORY,
   type BaseImage,

@@ -2,8 +2,8 @@
 // runs there as the service account of its DaemonSet.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Pki } from "../../../../src/cluster/certificates/pki.ts";
-import { writeKubeconfig } from "../../../../src/cluster/kubeconfig/kubeconfig.ts";
+import { writeKubeconfig } from "../../../../src/cluster/credentials/kubeconfig/kubeconfig.ts";
+import { Pki } from "../../../../src/cluster/credentials/pki.ts";
 import { program } from "../cluster.ts";
 import { kubectlOnPath } from "../tools.ts";
 import { Daemon } from "./daemon.ts";

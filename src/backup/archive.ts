@@ -1,0 +1,154 @@
+// The backup file. Numbers are little-endian.
+//
+//   file    "kubunbak" | version u32 | frames | a frame without a body
+//   frame   body bytes u32 | checksum | body
+//   body    parts (state.ts) as a CBOR sequence, compressed with zstd
+//
+// The checksums form a hash chain: checksum = SHA-256(previous checksum + body). The first frame
+// uses the 12-byte file header as its previous checksum. Each frame is verified before use, and the
+// chain also detects missing or reordered frames.
+
+import { createHash } from "node:crypto";
+import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
+import type { ClusterFile } from "../cluster/model/cluster-file.ts";
+import { hasPerNodeSettings } from "../cluster/model/format.ts";
+import { needsVersionedFormat } from "../cluster/model/upgrade.ts";
+import { backupMagic } from "../platform/backup-magic.ts";
+import { Encoder } from "../platform/cbor.ts";
+import type { BackupPart } from "./state.ts";
+
+const FORMAT = 3;
+const FILE_HEADER = 12;
+const FRAME_HEADER = 36;
+/** The size in bytes at which a frame is closed, and the maximum size of a frame. */
+const FRAME_BYTES = 2 ** 20;
+const MAX_FRAME = 2 ** 30;
+
+const cbor = new Encoder({ useRecords: false, tagUint8Array: false, variableMapSize: true });
+
+export class NotABackup extends Error {
+  override name = "NotABackup";
+}
+
+const chain = (before: Uint8Array, body: Uint8Array): Buffer =>
+  createHash("sha256").update(before).update(body).digest();
+
+function u32(n: number): Buffer {
+  const bytes = Buffer.alloc(4);
+  bytes.writeUInt32LE(n);
+  return bytes;
+}
+
+/**
+ * The lowest format version that can hold this cluster's settings, so that older releases can
+ * restore the backup when that is safe.
+ */
+const formatFor = (cluster: ClusterFile): number =>
+  hasPerNodeSettings(cluster) || cluster.rotating ? 3 : needsVersionedFormat(cluster) ? 2 : 1;
+
+export async function* encodeArchive(parts: AsyncIterable<BackupPart>): AsyncGenerator<Uint8Array> {
+  let checksum: Buffer = Buffer.alloc(0);
+  let [pending, size]: [Uint8Array[], number] = [[], 0];
+  const frame = (body: Uint8Array): Buffer => {
+    checksum = chain(checksum, body);
+    return Buffer.concat([u32(body.length), checksum, body]);
+  };
+  const flush = (): Buffer => {
+    const body = zstdCompressSync(Buffer.concat(pending), {
+      params: { [constants.ZSTD_c_compressionLevel]: 1 },
+    });
+    [pending, size] = [[], 0];
+    return frame(body);
+  };
+  for await (const part of parts) {
+    if (checksum.length === 0) {
+      // The first part is the header.
+      checksum = Buffer.concat([backupMagic, u32("cluster" in part ? formatFor(part.cluster) : 1)]);
+      yield checksum;
+    }
+    // The encoder reuses its buffer.
+    const encoded = Buffer.from(cbor.encode(part));
+    pending.push(encoded);
+    size += encoded.length;
+    if (size >= FRAME_BYTES) yield flush();
+  }
+  if (size > 0) yield flush();
+  yield frame(new Uint8Array(0));
+}
+
+/** Reads exact numbers of bytes from chunks of any size. */
+class ByteReader implements AsyncDisposable {
+  offset = 0;
+  readonly #source: AsyncIterator<Uint8Array>;
+  #rest: Uint8Array = new Uint8Array(0);
+
+  constructor(source: AsyncIterable<Uint8Array>) {
+    this.#source = source[Symbol.asyncIterator]();
+  }
+
+  /** Returns fewer bytes only at the end of the stream. */
+  async read(length: number): Promise<Buffer> {
+    const pieces: Uint8Array[] = [];
+    for (let missing = length; missing > 0; ) {
+      if (this.#rest.length === 0) {
+        const next = await this.#source.next();
+        if (next.done) break;
+        this.#rest = next.value;
+      }
+      const piece = this.#rest.subarray(0, missing);
+      this.#rest = this.#rest.subarray(piece.length);
+      pieces.push(piece);
+      missing -= piece.length;
+      this.offset += piece.length;
+    }
+    return Buffer.concat(pieces);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#source.return?.();
+  }
+}
+
+/**
+ * Decodes a backup file into its parts. The file is known to be complete only after the caller has
+ * read the last part.
+ *
+ * @param name the file's name, for error messages
+ * @throws NotABackup, or an Error for a file that is damaged, truncated or of a newer format
+ */
+export async function* decodeArchive(
+  source: AsyncIterable<Uint8Array>,
+  name: string,
+): AsyncGenerator<BackupPart> {
+  await using reader = new ByteReader(source);
+  let checksum = await reader.read(FILE_HEADER);
+  if (
+    checksum.length < FILE_HEADER ||
+    !backupMagic.equals(checksum.subarray(0, backupMagic.length))
+  )
+    throw new NotABackup(`${name} is not a file of 'kubun backup', or its beginning is damaged`);
+  const format = checksum.readUInt32LE(backupMagic.length);
+  if (format > FORMAT)
+    throw new Error(
+      `${name} is damaged, or was written by a newer version of kubun (format ${format}, this one reads up to ${FORMAT})`,
+    );
+  for (;;) {
+    const { offset } = reader;
+    const header = await reader.read(FRAME_HEADER);
+    const length = header.length === FRAME_HEADER ? header.readUInt32LE(0) : undefined;
+    if (length !== undefined && length > MAX_FRAME)
+      throw new Error(`${name} is damaged at offset ${offset}`);
+    const body = await reader.read(length ?? 0);
+    if (body.length !== length)
+      throw new Error(`${name} is truncated or damaged: it ends after ${reader.offset} bytes`);
+    checksum = chain(checksum, body);
+    if (!checksum.equals(header.subarray(4)))
+      throw new Error(`${name} is damaged: the checksum at offset ${offset} does not match`);
+    if (length === 0) break;
+    yield* cbor.decodeMultiple(
+      zstdDecompressSync(body, { maxOutputLength: MAX_FRAME }),
+    ) as BackupPart[];
+  }
+  if ((await reader.read(1)).length > 0)
+    throw new Error(`${name} is damaged: it has data after its end`);
+}

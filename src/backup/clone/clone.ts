@@ -1,0 +1,164 @@
+// Creates a stopped cluster with a copy of another's objects, images and volumes. The two share no
+// mutable state.
+
+import { cpSync, existsSync } from "node:fs";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { clustersToAvoid } from "../../cluster/catalog/catalog.ts";
+import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
+import type { DataDir } from "../../cluster/model/data-dir.ts";
+import { MANIFEST_EDITS_DIR } from "../../cluster/model/manifest-edits.ts";
+import {
+  nodeHomes,
+  nodeName,
+  volumeNameOf,
+  volumesDirOf,
+} from "../../cluster/model/node-layout.ts";
+import { tryReadDir } from "../../cluster/model/state-dir.ts";
+import { prepareEncryptionForEmptyStore } from "../../cluster/spec/encryption.ts";
+import { SPEC_FILES_DIR } from "../../components/model/paths.ts";
+import { openClusterEncryption } from "../encryption.ts";
+import { disconnectMachines, ownProvisioners, retainSharedData } from "../separate.ts";
+import { relativeKeyOf, type StoredObject } from "../state.ts";
+import { plural } from "../summary.ts";
+import { asFirstMachine, createCluster } from "../write-state.ts";
+import { withoutIdentity } from "./identity.ts";
+import { copyManifestEdits } from "./manifest-edits.ts";
+import { copyImages, copyVolumes } from "./node-files.ts";
+import type { Snapshot } from "./rewind.ts";
+import { cloneSettings } from "./settings.ts";
+import { readSource, type SourceOptions } from "./source.ts";
+
+export interface CloneOptions extends SourceOptions {
+  name?: string | undefined;
+}
+
+/** Copies the files that the spec names, which may exist only in the source's data directory. */
+function copySpecFiles(source: DataDir, clone: DataDir): void {
+  if (existsSync(source.file(SPEC_FILES_DIR)))
+    cpSync(source.file(SPEC_FILES_DIR), clone.file(SPEC_FILES_DIR), { recursive: true });
+}
+
+/** Warns the user about PersistentVolumes whose data was not copied into the clone's directory. */
+function noteOutsideVolumes(
+  { objects, prefix }: Snapshot,
+  clone: DataDir,
+  cluster: ClusterFile,
+  note: CloneOptions["note"],
+): void {
+  const names = objects.flatMap(
+    (object) => /^persistentvolumes\/(.+)$/.exec(relativeKeyOf(object, prefix))?.[1] ?? [],
+  );
+  const copied = new Set(
+    nodeHomes(clone, cluster).flatMap((home) => tryReadDir(volumesDirOf(home)).map(volumeNameOf)),
+  );
+  const outside = names.filter((name) => !copied.has(name));
+  const outcome = cluster.isolateNodes
+    ? "is outside the provisioner's default directory and was not copied; a volume on a node starts empty, and one on a server is shared by both clusters"
+    : "is not in the source's directory and was not copied; pods of both clusters may write to it";
+  if (outside.length > 0)
+    note(`The data of ${plural(outside.length, "volume")} ${outcome}: ${outside.join(", ")}.`);
+}
+
+/** Returns a description of what was copied. */
+async function copyNodeFiles(
+  source: DataDir,
+  cluster: ClusterFile,
+  clone: DataDir,
+  note: CloneOptions["note"],
+): Promise<{ copied: string[]; volumes: number }> {
+  if (nodeHomes(source, cluster).length === 0) return { copied: [], volumes: 0 };
+  const volumes = copyVolumes(source, clone, note);
+  if (volumes > 0 && cluster.pid !== undefined)
+    note(
+      "Volumes were copied while pods ran; for a consistent copy of a database, stop its pods first.",
+    );
+  if (cluster.runtime === "containerd" || cluster.runtime === "external")
+    note(
+      "Only the embedded runtime's images are cloned: the clone pulls its own, and local ones have to be imported again.",
+    );
+  const images = await copyImages(source, clone);
+  return {
+    copied: [
+      images === undefined ? "all images" : plural(images, "image"),
+      plural(volumes, "volume"),
+    ],
+    volumes,
+  };
+}
+
+async function encrypt(
+  objects: StoredObject[],
+  prefix: string,
+  cluster: ClusterFile,
+  dir: DataDir,
+): Promise<StoredObject[]> {
+  const encryption = await openClusterEncryption(cluster, dir.path);
+  try {
+    return encryption
+      ? objects.map((o) => ({
+          ...o,
+          value: encryption.seal(prefix, relativeKeyOf(o, prefix), o.value),
+        }))
+      : objects;
+  } finally {
+    encryption?.close();
+  }
+}
+
+/**
+ * Clones a cluster into `dir`, and describes what was copied. The clone's first start creates a new
+ * CA and service account key.
+ * @throws UsageError if `dir` is not empty
+ */
+export async function cloneCluster(
+  source: DataDir,
+  original: ClusterFile,
+  dir: DataDir,
+  options: CloneOptions,
+): Promise<string> {
+  const { name, note } = options;
+  if (dir.path.startsWith(`${source.path}/`))
+    throw new UsageError(`${dir.path} is inside the source's data directory: choose another`);
+  let copied: string[] = [];
+  await createCluster(dir, async () => {
+    // Objects come first, so that every volume they refer to exists by the time volumes are read.
+    const snapshot = await readSource(source.path, original, options);
+    const { prefix, revision } = snapshot;
+    const settings = cloneSettings(original, name, note);
+    const cluster = { ...settings, encryptionKey: prepareEncryptionForEmptyStore(settings, dir) };
+    copySpecFiles(source, dir);
+    copyManifestEdits(source.path, dir.path, note);
+    const files = await copyNodeFiles(source, original, dir, note);
+    noteOutsideVolumes(snapshot, dir, cluster, note);
+    const ownNodes = new Set(
+      nodeHomes(source, original).map(({ index }) => nodeName(original, index)),
+    );
+    const disconnected = disconnectMachines(
+      asFirstMachine(original, snapshot.objects),
+      prefix,
+      nodeName(original, 0),
+    );
+    const objects = withoutIdentity(
+      retainSharedData(disconnected, prefix, ownProvisioners(cluster)),
+      prefix,
+      ownNodes,
+    );
+    copied = [plural(objects.length, "object"), ...files.copied];
+    return {
+      cluster,
+      objects,
+      revision,
+      hasUnsyncedFiles:
+        files.volumes > 0 ||
+        ["registry", MANIFEST_EDITS_DIR].some((name) => existsSync(dir.file(name))),
+      // Stopped clusters' CIDRs are avoided too, so that all clusters can run at once later.
+      reservedClusters: () => [
+        { ...original, dataDir: source.path },
+        ...clustersToAvoid(name ?? "clone"),
+      ],
+      encrypt: (moved) => encrypt(moved, prefix, cluster, dir),
+      note,
+    };
+  });
+  return copied.join(", ");
+}

@@ -1,0 +1,148 @@
+// Where backup files are: a directory, or a prefix in an S3 bucket.
+
+import { createReadStream, existsSync, readdirSync, rmSync, statSync } from "node:fs";
+import { basename, dirname, join, resolve } from "node:path";
+import { parseEnv } from "node:util";
+import { UsageError } from "../api/options/usage-error.ts";
+import { isS3, parseBackupLocation } from "../cluster/model/backup-settings.ts";
+import type { ClusterFile } from "../cluster/model/cluster-file.ts";
+import { explainFullDisk } from "../cluster/model/full-disk.ts";
+import { chownToSudoUser, makeDirectories, sudoUser } from "../cluster/model/owner.ts";
+import { SYSTEM_STATE_DIR } from "../cluster/model/state-dir.ts";
+import { PARTIAL_SUFFIX, writeDurableStream } from "../platform/files.ts";
+import { realPath } from "../platform/real-path.ts";
+import { Bucket, type S3Settings } from "../platform/runtime/s3.ts";
+import { readTextFile } from "../platform/text-file.ts";
+
+export interface BackupLocation {
+  /** Returns the path or URL of a file at this location. */
+  displayPath(name: string): string;
+  /** Writes a file atomically. */
+  write(name: string, content: AsyncIterable<Uint8Array>): Promise<void>;
+  read(name: string): AsyncIterable<Uint8Array>;
+  list(): Promise<string[]>;
+  delete(name: string): Promise<void>;
+}
+
+function directory(dir: string): BackupLocation {
+  return {
+    displayPath: (name) => join(dir, name),
+    async write(name, content) {
+      const path = realPath(join(dir, name));
+      if (existsSync(path) && !statSync(path).isFile())
+        throw new UsageError(`${path} is not a regular file; use - for standard output`);
+      await writeDurableStream(path, 0o600, async (file) => {
+        // Scheduled backups in root's state directory stay owned by root.
+        if (!path.startsWith(`${SYSTEM_STATE_DIR}/`)) chownToSudoUser(file.fd);
+        for await (const piece of content) await file.writeFile(piece);
+      }).catch((error: unknown) => {
+        throw explainFullDisk(error, path);
+      });
+    },
+    read: (name) => createReadStream(join(dir, name), { highWaterMark: 2 ** 20 }),
+    list: async () => readdirSync(dir),
+    delete: async (name) => rmSync(join(dir, name), { force: true }),
+  };
+}
+
+/**
+ * Reads the S3 settings from the AWS CLI's environment variables. NAME=VALUE lines in `configFile`
+ * override the environment.
+ */
+function s3Settings(configFile: string | undefined): S3Settings {
+  const env = { ...process.env, ...(configFile ? parseEnv(readTextFile(configFile)) : {}) };
+  if (!env.AWS_ACCESS_KEY_ID || !env.AWS_SECRET_ACCESS_KEY)
+    throw new UsageError(
+      `S3 needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, in ${configFile ?? "the environment (which sudo resets) or in an S3 configuration file"}`,
+    );
+  return {
+    accessKeyId: env.AWS_ACCESS_KEY_ID,
+    secretAccessKey: env.AWS_SECRET_ACCESS_KEY,
+    sessionToken: env.AWS_SESSION_TOKEN,
+    region: env.AWS_REGION ?? env.AWS_DEFAULT_REGION,
+    endpoint: env.AWS_ENDPOINT_URL_S3 ?? env.AWS_ENDPOINT_URL,
+  };
+}
+
+function s3(bucketName: string, prefix: string, configFile: string | undefined): BackupLocation {
+  const bucket = new Bucket(bucketName, s3Settings(configFile));
+  const displayPath = (name: string) => `s3://${bucketName}/${prefix}${name}`;
+  const explain = (name: string) => (error: Error & { code?: string }) => {
+    throw error.name === "S3Error"
+      ? new Error(`${displayPath(name)}: ${error.message} (${error.code})`)
+      : error;
+  };
+  return {
+    displayPath,
+    write: (name, content) => bucket.put(prefix + name, content).catch(explain(name)),
+    async *read(name) {
+      try {
+        yield* bucket.get(prefix + name);
+      } catch (error) {
+        explain(name)(error as Error);
+      }
+    },
+    list: async () =>
+      (await bucket.list(prefix).catch(explain(""))).map((key) => key.slice(prefix.length)),
+    delete: (name) => bucket.delete(prefix + name).catch(explain(name)),
+  };
+}
+
+/**
+ * Splits a path or an s3:// URL into a location and a file name. `name` is absent for a directory,
+ * a bucket or a trailing slash.
+ *
+ * @param forWriting whether the caller will write a file. If so, a missing directory is created
+ *   when `text` ends with a slash.
+ */
+export function openLocation(
+  text: string,
+  s3Config: string | undefined,
+  forWriting = false,
+): { location: BackupLocation; name?: string } {
+  parseBackupLocation(text);
+  if (isS3(text)) {
+    const [bucket = "", ...path] = text.slice("s3://".length).split("/");
+    const name = path.pop();
+    return {
+      location: s3(bucket, path.map((part) => `${part}/`).join(""), s3Config),
+      ...(name ? { name } : {}),
+    };
+  }
+  const path = resolve(text);
+  if (forWriting && text.endsWith("/")) makeDirectories(path, sudoUser());
+  if (statSync(path, { throwIfNoEntry: false })?.isDirectory())
+    return { location: directory(path) };
+  if (!existsSync(forWriting ? dirname(path) : path))
+    throw new UsageError(`${forWriting ? dirname(path) : path} does not exist`);
+  return { location: directory(dirname(path)), name: basename(path) };
+}
+
+/** The file name of a backup. The names of one cluster's backups sort by time. */
+export const backupName = ({ name = "kubun", id }: ClusterFile, now: Date): string =>
+  `${name}-${id}-${now.toISOString().replace(/[-:]|\.\d+/g, "")}.backup`;
+
+/**
+ * Returns the backups to delete so that `keep` of this cluster remain. It never returns `newest`,
+ * or another cluster's.
+ */
+export function backupsToPrune(
+  names: readonly string[],
+  { id }: Pick<ClusterFile, "id">,
+  newest: string,
+  keep: number,
+): string[] {
+  const timeOf = (name: string) =>
+    new RegExp(`^[^/]+-${id}-(\\d{8}T\\d{6}Z)\\.backup$`).exec(name)?.[1] ?? "";
+  const others = names
+    .filter((name) => name !== newest && timeOf(name) !== "")
+    .sort((a, b) => timeOf(b).localeCompare(timeOf(a)));
+  // Partial files are left by backups that were killed.
+  const partial = names.filter(
+    (name) =>
+      PARTIAL_SUFFIX.test(name) &&
+      timeOf(name.replace(PARTIAL_SUFFIX, "")) !== "" &&
+      timeOf(name.replace(PARTIAL_SUFFIX, "")) < timeOf(newest),
+  );
+  return [...others.slice(keep - 1), ...partial];
+}

@@ -1,0 +1,165 @@
+// Reads a directory tree as backup parts (state.ts). Running pods can modify a volume during the
+// walk, so directories are read through open file descriptors, and symlinks inside a volume are
+// never followed.
+import {
+  type BigIntStats,
+  closeSync,
+  constants,
+  fstatSync,
+  lstatSync,
+  openSync,
+  readdirSync,
+  readlinkSync,
+  statSync,
+} from "node:fs";
+import { Errno, errno, getXattr, libc, listXattrs } from "../platform/ffi.ts";
+import { pathOfFd } from "../platform/files.ts";
+import { isDeno } from "../platform/runtime/name.ts";
+import { readAt } from "../store/wal/files.ts";
+import { type EntryContent, type FileChunk, type FileEntry, isInVolume } from "./state.ts";
+
+const { O_RDONLY, O_NOFOLLOW, O_NONBLOCK, O_NOCTTY } = constants;
+const SEEK_DATA = 3;
+const SEEK_HOLE = 4;
+const CHUNK_SIZE = 2 ** 20;
+
+const joinPath = (dir: Uint8Array | string, name: Uint8Array): Buffer =>
+  Buffer.concat([Buffer.from(dir), Buffer.from("/"), name]);
+
+/** Whether the error means that the file was deleted or replaced after its directory was listed. */
+const isGone = ({ code = "", syscall }: NodeJS.ErrnoException): boolean =>
+  (["ENOENT", "ELOOP", "ENXIO"].includes(code) && syscall !== "read") ||
+  (code === "EINVAL" && syscall === "readlink");
+
+/**
+ * Finds the next data extent of a sparse file. If the file system cannot report holes, the extent
+ * is the rest of the file.
+ */
+function nextExtent(fd: number, from: number, size: number): [start: number, end: number] {
+  const start = Number(libc().lseek(fd, BigInt(from), SEEK_DATA));
+  if (start < 0) return [errno() === Errno.ENXIO ? size : from, size];
+  const end = Number(libc().lseek(fd, BigInt(start), SEEK_HOLE));
+  return [start, end > start ? Math.min(end, size) : size];
+}
+
+function* readData(fd: number, size: number): Generator<FileChunk> {
+  for (let at = 0; at < size; ) {
+    const [start, end] = nextExtent(fd, at, size);
+    for (let offset = start; offset < end; offset += CHUNK_SIZE)
+      yield { type: "data", offset, bytes: readAt(fd, offset, Math.min(CHUNK_SIZE, end - offset)) };
+    at = end;
+  }
+}
+
+/**
+ * Reads the extended attributes, except the SELinux label, which depends on the machine's policy.
+ */
+function xattrsOf(path: Uint8Array): FileEntry["xattrs"] {
+  const names = listXattrs(path).filter((name) => name !== "security.selinux");
+  return names.map((name) => [name, getXattr(path, name) ?? new Uint8Array(0)]);
+}
+
+/**
+ * Describes a symlink, FIFO or device. Returns undefined for a socket, which is useless without its
+ * server.
+ */
+function specialContent(hostPath: Buffer, stats: BigIntStats): EntryContent | undefined {
+  if (stats.isSymbolicLink()) return { kind: "symlink", target: readlinkSync(hostPath, "buffer") };
+  if (stats.isFIFO()) return { kind: "fifo" };
+  if (!stats.isCharacterDevice() && !stats.isBlockDevice()) return undefined;
+  const { rdev } = stats;
+  const [major, minor] = [(rdev >> 8n) & 0xfffn, (rdev & 0xffn) | ((rdev >> 12n) & 0xffffff00n)];
+  return {
+    kind: stats.isBlockDevice() ? "block" : "char",
+    major: Number(major),
+    minor: Number(minor),
+  };
+}
+
+/**
+ * Faster ways to copy on the same machine, where the writer consumes each part before the next is
+ * read. Each returns whether it succeeded.
+ */
+export interface CopyFastPaths {
+  /** Reflinks the last entry's file instead of copying its data. */
+  reflink(fd: number): boolean;
+}
+
+/** Deno replaces the bytes of a name that are not UTF-8, so that the file seems to be gone. */
+const isLostName = (name: Buffer, path: Buffer): boolean =>
+  isDeno && name.includes("\ufffd") && !lstatSync(path, { throwIfNoEntry: false });
+
+export class TreeReader {
+  /** The first path of each file that has several hard links. */
+  readonly #firstPathByInode = new Map<string, Uint8Array>();
+  readonly #includes: (path: string) => boolean;
+  readonly #fastPaths: CopyFastPaths | undefined;
+
+  /** @param includes filters paths; an excluded directory is not entered */
+  constructor(includes: (path: string) => boolean, fastPaths?: CopyFastPaths) {
+    this.#includes = includes;
+    this.#fastPaths = fastPaths;
+  }
+
+  /**
+   * @param hostPath the file's path on this machine
+   * @param path the name of its entry
+   */
+  *read(hostPath: Buffer, path: Buffer): Generator<FileEntry | FileChunk> {
+    if (!this.#includes(path.toString("latin1"))) return;
+    let fd: number | undefined;
+    try {
+      // Follow symlinks outside volumes. The administrator created them, for
+      // example to use a larger disk.
+      const followSymlinks = !isInVolume(path.toString("latin1"));
+      let stats = (followSymlinks ? statSync : lstatSync)(hostPath, { bigint: true });
+      if (stats.isFile() || stats.isDirectory()) {
+        fd = openSync(
+          hostPath,
+          O_RDONLY | O_NONBLOCK | O_NOCTTY | (followSymlinks ? 0 : O_NOFOLLOW),
+        );
+        stats = fstatSync(fd, { bigint: true });
+      }
+      const content = this.#contentOf(hostPath, stats);
+      if (!content) return;
+      const owner = {
+        mode: Number(stats.mode & 0o7777n),
+        uid: Number(stats.uid),
+        gid: Number(stats.gid),
+      };
+      yield {
+        type: "entry",
+        path,
+        ...content,
+        ...owner,
+        modified: stats.mtimeNs,
+        xattrs: xattrsOf(hostPath),
+      };
+      if (content.kind === "file" && stats.nlink > 1n)
+        this.#firstPathByInode.set(`${stats.dev}:${stats.ino}`, path);
+      if (content.kind === "file" && !this.#fastPaths?.reflink(fd!))
+        yield* readData(fd!, content.size);
+      if (content.kind !== "directory") return;
+      const dir = pathOfFd(fd!, hostPath);
+      for (const name of readdirSync(dir, "buffer").sort(Buffer.compare)) {
+        const [from, to] = [joinPath(dir, name), joinPath(path, name)];
+        if (!this.#includes(to.toString("latin1"))) continue;
+        if (isLostName(name, from))
+          throw new Error(`Deno cannot read ${to}, whose name is not UTF-8: use Bun for this`);
+        yield* this.read(from, to);
+      }
+    } catch (error) {
+      if (!isGone(error as NodeJS.ErrnoException)) throw error;
+    } finally {
+      if (fd !== undefined) closeSync(fd);
+    }
+  }
+
+  #contentOf(hostPath: Buffer, stats: BigIntStats): EntryContent | undefined {
+    if (stats.isDirectory()) return { kind: "directory" };
+    if (!stats.isFile()) return specialContent(hostPath, stats);
+    const target =
+      stats.nlink > 1n ? this.#firstPathByInode.get(`${stats.dev}:${stats.ino}`) : undefined;
+    return target ? { kind: "hardlink", target } : { kind: "file", size: Number(stats.size) };
+  }
+}

@@ -1,0 +1,159 @@
+// Adjusts a restored cluster: it gets a new generation, and is kept from interfering with the
+// original.
+
+import { join } from "node:path";
+import { nextGeneration } from "../api/rules/generation.ts";
+import { knownClusters } from "../cluster/catalog/catalog.ts";
+import {
+  MACHINE_RECORDS_CONFIGMAP,
+  parseMachineRecords,
+} from "../cluster/control-plane/machines/records.ts";
+import { isOwnAddress } from "../cluster/machine/address.ts";
+import type { ClusterFile } from "../cluster/model/cluster-file.ts";
+import type { DataDir } from "../cluster/model/data-dir.ts";
+import { nodeName } from "../cluster/model/node-layout.ts";
+import { nameOrDirectory } from "../cluster/model/title.ts";
+import { isRoot } from "../cluster/model/user.ts";
+import { readText } from "../platform/files.ts";
+import { REVISION_BUMP } from "../store/backup/create.ts";
+import { clusterFileForCopy } from "./adapt.ts";
+import { editEncrypted, isEncrypted } from "./encryption.ts";
+import { jsonOf } from "./renumber.ts";
+import { sameMachineSettings } from "./same-machine.ts";
+import {
+  disconnectMachines,
+  ownProvisioners,
+  refersToStorage,
+  retainSharedData,
+} from "./separate.ts";
+import {
+  type BackupHeader,
+  isControlPlaneKey,
+  relativeKeyOf,
+  type StoredObject,
+  storePrefixOf,
+} from "./state.ts";
+
+type Note = (line: string) => void;
+
+/** An upper bound on the write rate that a cluster can sustain. */
+const WRITES_PER_MILLISECOND = 10;
+
+/**
+ * Returns a revision above any that clients have seen, including those of an earlier restore of the
+ * same backup.
+ */
+export const restoredRevision = (revision: number, { takenAt }: BackupHeader): number =>
+  revision +
+  REVISION_BUMP +
+  Math.max(0, Date.now() - Date.parse(takenAt) || 0) * WRITES_PER_MILLISECOND;
+
+/**
+ * Finds a cluster on this machine that has the same ID or CA as the restored cluster, and returns
+ * its data directory.
+ */
+function findOriginal(dir: DataDir, { id }: ClusterFile): string | undefined {
+  const caOf = (path: string): string | undefined => readText(join(path, "pki/ca.crt"));
+  const ca = caOf(dir.path);
+  const readable = knownClusters().filter(
+    ({ state, cluster }) => cluster && state !== "orphaned" && (isRoot() || !cluster.owner),
+  );
+  return readable.find((known) => known.id === id || (ca !== undefined && caOf(known.path) === ca))
+    ?.path;
+}
+
+/** Returns the cluster.json of a restored cluster. `dir` already has the backup's files. */
+export function restoredCluster(
+  original: ClusterFile,
+  dir: DataDir,
+  name: string | undefined,
+  note: Note,
+): ClusterFile {
+  const originalPath = findOriginal(dir, original);
+  if (originalPath)
+    note(
+      `The cluster ${nameOrDirectory({ path: originalPath })} is still on this machine and keeps its ports, clients and machines; this copy gets free ports.`,
+    );
+  // Backups are named after each cluster's ID, and manifests are only read.
+  const { backupSchedule, manifests } = original;
+  const settings = originalPath
+    ? { ...sameMachineSettings(original, note), backupSchedule, manifests }
+    : original;
+  return {
+    ...clusterFileForCopy(settings, name, note),
+    generation: nextGeneration(original.generation ?? 0, Date.now()),
+  };
+}
+
+/** The original's control plane machines other than this one, each with its URL. */
+function otherControlPlanes(objects: readonly StoredObject[], prefix: string): string[] {
+  const list = objects.find(
+    (object) =>
+      relativeKeyOf(object, prefix) === `configmaps/kube-system/${MACHINE_RECORDS_CONFIGMAP}` &&
+      !isEncrypted(object),
+  );
+  const records = [
+    ...parseMachineRecords(list && JSON.parse(jsonOf(MACHINE_RECORDS_CONFIGMAP, list.value))),
+  ];
+  return records
+    .filter(([, { server }]) => !isOwnAddress(new URL(server).hostname))
+    .map(([name, { server }]) => `${name} (${server})`);
+}
+
+function noteChanges(paths: readonly string[], planes: readonly string[], note: Note): void {
+  const { storage, nodes } = Object.groupBy(paths, (path) =>
+    refersToStorage(path) ? "storage" : "nodes",
+  );
+  const names = (objectPaths: readonly string[]): string =>
+    objectPaths.map((path) => path.split("/").at(-1)).join(", ");
+  if (storage)
+    note(
+      `These volumes and snapshots now have the policy Retain, since the original may still use their data: ${names(storage)}.`,
+    );
+  if (planes.length > 0)
+    note(
+      `If this cluster replaces the original, first stop the control plane machines ${planes.join(", ")}, and any that joined later.`,
+    );
+  if (nodes)
+    note(
+      `These nodes are on other machines: ${names(nodes)}. Workers reconnect if the cluster has its earlier address. To move any other here with its volumes, run a new 'kubun join' line on it.`,
+    );
+}
+
+export async function restoredObjects(
+  all: readonly StoredObject[],
+  cluster: ClusterFile,
+  dir: DataDir,
+  note: Note,
+): Promise<StoredObject[]> {
+  const prefix = storePrefixOf(cluster);
+  const detachFromOriginal = (objects: readonly StoredObject[]) =>
+    disconnectMachines(
+      retainSharedData(objects, prefix, ownProvisioners(cluster)),
+      prefix,
+      nodeName(cluster, 0),
+    );
+  const kept = all.filter((object) => !isControlPlaneKey(relativeKeyOf(object, prefix)));
+  const isAffected = (path: string): boolean =>
+    refersToStorage(path) || path.startsWith("minions/");
+  const encrypted = kept.filter(
+    (object) => isAffected(relativeKeyOf(object, prefix)) && isEncrypted(object),
+  );
+  // A KMS that is down must not prevent a restore.
+  const reencrypted = await editEncrypted(
+    encrypted,
+    cluster,
+    dir.path,
+    (object) => detachFromOriginal([object])[0]!,
+  ).catch((error: Error) =>
+    note(
+      `Encrypted PersistentVolumes keep their reclaim policy, so this cluster can delete the original's data: ${error.message}.`,
+    ),
+  );
+  const objects = detachFromOriginal(kept).map((object) => reencrypted?.get(object) ?? object);
+  const changed = objects
+    .filter((object, i) => object !== kept[i])
+    .map((object) => relativeKeyOf(object, prefix));
+  noteChanges(changed, otherControlPlanes(all, prefix), note);
+  return objects;
+}

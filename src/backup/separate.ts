@@ -1,0 +1,122 @@
+// Edits the objects of a restored or cloned cluster so that it cannot harm its original, which may
+// still run.
+
+import { parseJson } from "../api/codec/exact.ts";
+import type * as core from "../api/gen/core/v1.ts";
+import { LOCAL_PROVISIONER } from "../api/rules/local-volumes.ts";
+import { MACHINE_ADDRESS_ANNOTATION, MACHINE_LABEL } from "../api/rules/node-join.ts";
+import { volumeAnnotations } from "../api/rules/volumes.ts";
+import type { ClusterFile } from "../cluster/model/cluster-file.ts";
+import { stringifyJson } from "../platform/bigint-json.ts";
+import { Buffer } from "../platform/buffer.ts";
+import { LOCAL_PATH_ROOT, localPathVolumes } from "../provisioner/volume-types.ts";
+import { jsonOf } from "./renumber.ts";
+import { relativeKeyOf, type StoredObject } from "./state.ts";
+
+const SNAPSHOT_CONTENT = /^(group)?snapshot\.storage\.k8s\.io\/volume(group)?snapshotcontents\//;
+
+interface SnapshotContent {
+  spec: { deletionPolicy: string };
+}
+
+/**
+ * Applies `change` to the decoded object. If `change` returns undefined, the object is left as it
+ * is.
+ */
+export function editStoredObject<T>(
+  object: StoredObject,
+  change: (stored: T) => T | undefined,
+): StoredObject {
+  try {
+    const changed = change(parseJson(jsonOf("", object.value)) as T);
+    return changed ? { ...object, value: Buffer.from(stringifyJson(changed)) } : object;
+  } catch {
+    // The source cluster cannot decode this object either.
+    return object;
+  }
+}
+
+/** The provisioners whose volumes each cluster has in its own data directory. */
+export const ownProvisioners = ({ isolateNodes, kindAddons }: ClusterFile): string[] =>
+  isolateNodes && kindAddons
+    ? [LOCAL_PROVISIONER, localPathVolumes.provisioner]
+    : [LOCAL_PROVISIONER];
+
+/** Sets the Retain policy, except on the volumes of `provisioners`. */
+export function retainedVolume(
+  volume: core.PersistentVolume,
+  provisioners: readonly string[],
+): core.PersistentVolume | undefined {
+  // local-path-config may name a directory that is not copied, such as a mount of the machine.
+  const isElsewhere = volume.spec.hostPath?.path.startsWith(`${LOCAL_PATH_ROOT}/`) === false;
+  const isOwn =
+    !isElsewhere &&
+    provisioners.includes(volume.metadata.annotations?.[volumeAnnotations.provisionedBy] ?? "");
+  if (isOwn || volume.spec.persistentVolumeReclaimPolicy === "Retain") return undefined;
+  return { ...volume, spec: { ...volume.spec, persistentVolumeReclaimPolicy: "Retain" } };
+}
+
+const retainedSnapshot = (content: SnapshotContent): SnapshotContent | undefined =>
+  content.spec.deletionPolicy === "Retain"
+    ? undefined
+    : { ...content, spec: { ...content.spec, deletionPolicy: "Retain" } };
+
+export const refersToStorage = (path: string): boolean =>
+  path.startsWith("persistentvolumes/") || SNAPSHOT_CONTENT.test(path);
+
+/**
+ * Retains volumes and snapshots outside the data directory. The original still uses them, so they
+ * must outlive the copy's PVCs.
+ */
+export function retainSharedData(
+  objects: readonly StoredObject[],
+  prefix: string,
+  provisioners: readonly string[],
+): StoredObject[] {
+  return objects.map((object) => {
+    const path = relativeKeyOf(object, prefix);
+    if (!refersToStorage(path)) return object;
+    if (SNAPSHOT_CONTENT.test(path)) return editStoredObject(object, retainedSnapshot);
+    return editStoredObject<core.PersistentVolume>(object, (volume) =>
+      retainedVolume(volume, provisioners),
+    );
+  });
+}
+
+function withoutAddresses(node: core.Node): core.Node | undefined {
+  const { [MACHINE_ADDRESS_ANNOTATION]: address, ...annotations } = node.metadata.annotations ?? {};
+  if (address === undefined) return undefined;
+  const { [MACHINE_LABEL]: _, ...labels } = node.metadata.labels ?? {};
+  const unknown = {
+    status: "Unknown",
+    reason: "NodeStatusUnknown",
+    message: "Its machine has not connected to this copy of the cluster.",
+  } as const;
+  const conditions = node.status?.conditions?.map((condition) =>
+    condition.type === "Ready" ? { ...condition, ...unknown } : condition,
+  );
+  return {
+    ...node,
+    metadata: { ...node.metadata, labels, annotations },
+    status: { ...node.status, conditions, addresses: undefined },
+  };
+}
+
+/**
+ * Removes the addresses from the Nodes of other machines. Otherwise, the copy's `kubectl exec` and
+ * pod traffic would reach the original cluster's containers. A kubelet that later connects to the
+ * copy reports its addresses again.
+ */
+export function disconnectMachines(
+  objects: readonly StoredObject[],
+  prefix: string,
+  ownNode: string,
+): StoredObject[] {
+  const isOtherNode = (path: string): boolean =>
+    path.startsWith("minions/") && path !== `minions/${ownNode}`;
+  return objects.map((object) =>
+    isOtherNode(relativeKeyOf(object, prefix))
+      ? editStoredObject(object, withoutAddresses)
+      : object,
+  );
+}

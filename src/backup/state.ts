@@ -1,0 +1,100 @@
+// A cluster's state as a stream of parts: `readState` produces it, `writeState` makes a cluster of
+// it, and archive.ts turns it into a file and back.
+import { AUTHOR_KEY, TOMBSTONE_PREFIX } from "../apiserver/storage/author.ts";
+import type { ClusterFile } from "../cluster/model/cluster-file.ts";
+import { isIncludedIn, NODE_DIR } from "../cluster/model/layout.ts";
+import { Buffer } from "../platform/buffer.ts";
+
+/** The first part. */
+export interface BackupHeader {
+  type: "header";
+  /** The version of kubun that read the state. */
+  version: string;
+  /** RFC 3339. */
+  takenAt: string;
+  cluster: ClusterFile;
+  /**
+   * Whether the stream includes the contents of volumes. Each volume's top-level directory is
+   * always included.
+   */
+  hasVolumes: boolean;
+}
+
+/** A key of the store with its value as stored, which may be encrypted. */
+export interface StoredObject {
+  key: Uint8Array;
+  value: Uint8Array;
+  createRevision: number;
+  modRevision: number;
+  version: number;
+  /** Whether the key has an etcd lease, as Events do. */
+  isLeased: boolean;
+}
+
+/** A batch of objects. All batches have the same revision. */
+export interface ObjectBatch {
+  type: "objects";
+  revision: number;
+  objects: StoredObject[];
+}
+
+export type EntryContent =
+  | { kind: "directory" | "fifo" }
+  | { kind: "file"; size: number }
+  /** A hard link's target is the path of an earlier entry. */
+  | { kind: "symlink" | "hardlink"; target: Uint8Array }
+  | { kind: "char" | "block"; major: number; minor: number };
+
+/** A file or directory in the data directory. A directory comes before its contents. */
+export type FileEntry = EntryContent & {
+  type: "entry";
+  /** Relative to the data directory. Bytes, because a name need not be UTF-8. */
+  path: Uint8Array;
+  mode: number;
+  uid: number;
+  gid: number;
+  /** Nanoseconds since the epoch. */
+  modified: bigint;
+  xattrs: [name: string, value: Uint8Array][];
+};
+
+/** A chunk of the preceding file. Ranges without a chunk are holes. */
+export interface FileChunk {
+  type: "data";
+  offset: number;
+  bytes: Uint8Array;
+}
+
+export type BackupPart = BackupHeader | ObjectBatch | FileEntry | FileChunk;
+
+export const isIncludedInBackup = (path: string): boolean => isIncludedIn("backup", path);
+
+const inVolume = new RegExp(`^${NODE_DIR}/volumes/[^/]+/`);
+
+/**
+ * Whether the path is inside a volume, where a pod may have written it. Such files keep their owner,
+ * and their links are not followed.
+ */
+export const isInVolume = (path: string): boolean => inVolume.test(path);
+
+/**
+ * Whether a key, without its prefix, belongs to the object history or identifies the running
+ * control planes. Copies omit these keys, because the control plane addresses would direct the
+ * copy's clients to the original cluster.
+ */
+export const isControlPlaneKey = (path: string): boolean =>
+  path === AUTHOR_KEY ||
+  path.startsWith(TOMBSTONE_PREFIX) ||
+  /^(masterleases\/|peerserverleases\/|configmaps\/kube-system\/kubun-control-planes$|endpointslices\/kube-system\/kube-dns-|leases\/kube-system\/kube-(controller-manager|scheduler)$)/.test(
+    path,
+  );
+
+/** Returns an object's etcd key without the prefix, such as "pods/default/web". */
+export const relativeKeyOf = ({ key }: Pick<StoredObject, "key">, prefix: string): string =>
+  Buffer.from(key).toString().slice(prefix.length);
+
+export const storePrefixOf = ({
+  etcd,
+  storePrefix = "/registry",
+}: Pick<ClusterFile, "etcd" | "storePrefix">): string =>
+  `${(etcd?.prefix ?? storePrefix).replace(/\/$/, "")}/`;

@@ -1,0 +1,227 @@
+// Creates a stopped cluster in an empty directory, from the stream of parts that state.ts defines.
+
+import { existsSync, mkdirSync, readdirSync, rmdirSync } from "node:fs";
+import { dirname } from "node:path";
+import { UsageError } from "../api/options/usage-error.ts";
+import { replicaDir } from "../cluster/control-plane/high-availability.ts";
+import { markEtcdScalingUp } from "../cluster/control-plane/store-growth.ts";
+import { type ClusterAllocation, lockNetworkAllocation } from "../cluster/machine/neighbours.ts";
+import { unmountRuntimeFs } from "../cluster/machine/runtime-fs.ts";
+import type { ClusterFile } from "../cluster/model/cluster-file.ts";
+import { roleOf } from "../cluster/model/cluster-file.ts";
+import type { DataDir } from "../cluster/model/data-dir.ts";
+import { cidrsOf, nodeSubnetV6 } from "../cluster/model/dual-stack.ts";
+import { explainFullDisk } from "../cluster/model/full-disk.ts";
+import { isClusterFile } from "../cluster/model/layout.ts";
+import { nodeName, podCidrOf, RUNTIME_FS } from "../cluster/model/node-layout.ts";
+import { makeDirectories } from "../cluster/model/owner.ts";
+import { remedy } from "../cluster/model/remedy.ts";
+import { stateOfObjects } from "../cluster/processes/store-pages.ts";
+import { checkSyscall, libc } from "../platform/ffi.ts";
+import { tryLockDirectory } from "../platform/file-lock.ts";
+import { removeDefaultAcl } from "../platform/linux/acl.ts";
+import { removeTree } from "../platform/remove-tree.ts";
+import { isLinux } from "../platform/system.ts";
+import { createStore, singleMemberCluster } from "../store/backup/create.ts";
+import { cidrsForCopy } from "./adapt.ts";
+import { type CidrChange, RenumberError, renumber, swapPodCidrs } from "./renumber.ts";
+import { restoredCluster, restoredObjects, restoredRevision } from "./restored.ts";
+import { type BackupHeader, type BackupPart, type StoredObject, storePrefixOf } from "./state.ts";
+import { TreeWriter } from "./write-tree.ts";
+
+export interface WriteOptions {
+  name?: string | undefined;
+  /**
+   * In the syntax of `up`'s flags. Defaults to the original's CIDRs, unless this machine uses them.
+   */
+  podCidr?: string | undefined;
+  serviceCidr?: string | undefined;
+  /**
+   * Called with the header before the rest of the backup is read. It can throw to abort the
+   * restore.
+   */
+  checkHeader?(header: BackupHeader): void;
+  /** Receives progress messages for the user. */
+  note(line: string): void;
+}
+
+/**
+ * Exists while a cluster is being created in the directory. If cluster.json is missing, the other
+ * files are left from a failed attempt.
+ */
+const RESTORE_MARKER = ".kubun-restoring";
+
+function checkEmpty(dir: DataDir): void {
+  if (existsSync(dir.file("cluster.json")))
+    throw new UsageError(
+      `${dir.path} already holds a cluster: choose another name or directory, or delete that one first with ${remedy("down --purge", dir)}`,
+    );
+  const others = existsSync(dir.file(RESTORE_MARKER))
+    ? dir.contents().filter((name) => !isClusterFile(name))
+    : dir.contents();
+  if (others.length > 0)
+    throw new UsageError(
+      `${dir.path} is not empty (${others.slice(0, 3).join(", ")}): choose another directory`,
+    );
+}
+
+/** The data that a cluster is created from, besides the files already in its directory. */
+export interface PreparedCluster extends Pick<WriteOptions, "podCidr" | "serviceCidr" | "note"> {
+  cluster: ClusterFile;
+  objects: StoredObject[];
+  revision: number;
+  /** Whether files that were written to the directory still need to be synced to disk. */
+  hasUnsyncedFiles: boolean;
+  /** Clusters whose CIDRs are avoided even if they are stopped. */
+  reservedClusters?(): ClusterAllocation[];
+  /** Encrypts the objects, as the last step. */
+  encrypt?(objects: StoredObject[]): Promise<StoredObject[]>;
+}
+
+/** Moves the cluster and its objects to the CIDRs that it gets on this machine. */
+function moveNetworks({
+  cluster,
+  objects,
+  ...options
+}: PreparedCluster): [ClusterFile, StoredObject[]] {
+  const moved = { ...cluster, ...cidrsForCopy(cluster, options, options.reservedClusters?.()) };
+  const moves = (["podCidr", "serviceCidr"] as const)
+    .flatMap((kind) =>
+      cidrsOf(cluster, kind).map((from, i): CidrChange => [from, cidrsOf(moved, kind)[i]!]),
+    )
+    .filter(([from, to]) => from !== to);
+  try {
+    const renumbered = renumber(objects, storePrefixOf(cluster), moves);
+    const why =
+      options.podCidr || options.serviceCidr
+        ? ""
+        : ", because this machine already uses that network";
+    for (const [from, to] of moves) options.note(`Addresses in ${from} were moved to ${to}${why}.`);
+    return [moved, renumbered];
+  } catch (error) {
+    if (!(error instanceof RenumberError)) throw error;
+    if (options.podCidr || options.serviceCidr)
+      throw new UsageError(`the cluster's networks can't be changed: ${error.message}`);
+    options.note(
+      `The cluster starts only while nothing else uses ${moves.map(([from]) => from).join(" and ")}: its networks can't be changed, because ${error.message}.`,
+    );
+    return [cluster, objects];
+  }
+}
+
+/**
+ * If the source was a joined machine, gives its node the first pod CIDR, because it becomes the
+ * copy's first machine.
+ */
+export function asFirstMachine(cluster: ClusterFile, objects: StoredObject[]): StoredObject[] {
+  if (roleOf(cluster) === "first") return objects;
+  const first = [
+    podCidrOf(cluster.podCidr, 0),
+    ...(cluster.ipv6?.podCidr ? [nodeSubnetV6(cluster.ipv6.podCidr, 0).podCidr] : []),
+  ];
+  return swapPodCidrs(objects, storePrefixOf(cluster), nodeName(cluster, 0), first);
+}
+
+/** Writes the store, and then cluster.json, which makes the directory a cluster. */
+async function commitCluster(dir: DataDir, draft: PreparedCluster): Promise<ClusterFile> {
+  // Until the cluster's record is saved, another cluster could choose the same CIDRs.
+  using _lock = draft.cluster.runtime === "none" ? undefined : lockNetworkAllocation();
+  const [cluster, moved] = moveNetworks(draft);
+  const objects = (await draft.encrypt?.(moved)) ?? moved;
+  await createStore(
+    dir.file("etcd"),
+    stateOfObjects(objects, draft.revision),
+    singleMemberCluster("kubun"),
+  );
+  // The first control plane takes the store over, and adds the others as new members.
+  if ((cluster.controlPlanes ?? 1) > 1) markEtcdScalingUp(dir, replicaDir(0));
+  dir.write(cluster);
+  return cluster;
+}
+
+async function removeUnfinished(dir: DataDir): Promise<void> {
+  if (!existsSync(dir.file(RESTORE_MARKER))) return;
+  if (existsSync(dir.file(RUNTIME_FS))) unmountRuntimeFs(dir);
+  const leftovers = dir.contents().filter((name) => name !== RESTORE_MARKER && isClusterFile(name));
+  for (const name of [...leftovers, RESTORE_MARKER]) await removeTree(dir.file(name));
+}
+
+/**
+ * Creates a cluster in `dir`. A failure leaves the directory as it was. If the process is killed,
+ * the next attempt removes the leftovers.
+ *
+ * @param prepare writes the cluster's files into the directory
+ * @throws UsageError if the directory holds anything
+ */
+export async function createCluster(
+  dir: DataDir,
+  prepare: () => Promise<PreparedCluster>,
+): Promise<ClusterFile> {
+  checkEmpty(dir);
+  makeDirectories(dirname(dir.path));
+  const isNew = mkdirSync(dir.path, { recursive: true, mode: 0o700 }) !== undefined;
+  using lock = tryLockDirectory(dir.path);
+  if (!lock)
+    throw new UsageError(`another 'kubun restore' or 'kubun clone' is writing to ${dir.path}`);
+  checkEmpty(dir);
+  await removeUnfinished(dir);
+  if (isLinux) removeDefaultAcl(dir.path);
+  mkdirSync(dir.file(RESTORE_MARKER));
+  try {
+    const draft = await prepare();
+    if (draft.hasUnsyncedFiles) checkSyscall(libc().syncfs(lock.fd), `syncfs ${dir.path}`);
+    const cluster = await commitCluster(dir, draft);
+    rmdirSync(dir.file(RESTORE_MARKER));
+    return cluster;
+  } catch (error) {
+    await removeUnfinished(dir);
+    if (isNew && readdirSync(dir.path).length === 0) rmdirSync(dir.path);
+    throw explainFullDisk(error, dir.path);
+  }
+}
+
+async function unpack(
+  parts: AsyncIterable<BackupPart>,
+  dir: DataDir,
+  options: WriteOptions,
+): Promise<PreparedCluster> {
+  using tree = new TreeWriter(dir.path);
+  const all: StoredObject[] = [];
+  let header: BackupHeader | undefined;
+  let revision = 0;
+  for await (const part of parts) {
+    if (part.type === "entry") tree.add(part);
+    else if (part.type === "data") tree.write(part);
+    else if (part.type === "objects") {
+      for (const object of part.objects) all.push(object);
+      revision = part.revision;
+    } else {
+      header = part;
+      options.checkHeader?.(header);
+    }
+  }
+  tree.finish();
+  if (!header || all.length === 0) throw new Error("the backup has no Kubernetes objects");
+  if (tree.lostXattrs.size > 0)
+    options.note(
+      `These extended attributes could not be set here: ${[...tree.lostXattrs].join(", ")}.`,
+    );
+  const cluster = restoredCluster(header.cluster, dir, options.name, options.note);
+  return {
+    ...options,
+    cluster,
+    objects: asFirstMachine(header.cluster, await restoredObjects(all, cluster, dir, options.note)),
+    revision: restoredRevision(revision, header),
+    hasUnsyncedFiles: true,
+  };
+}
+
+/**
+ * Restores a stream of parts into `dir`. cluster.json is written only after the last part has been
+ * read.
+ */
+export const writeState = (
+  parts: AsyncIterable<BackupPart>,
+  dir: DataDir,
+  options: WriteOptions,
+): Promise<ClusterFile> => createCluster(dir, () => unpack(parts, dir, options));

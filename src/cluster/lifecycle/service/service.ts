@@ -1,0 +1,53 @@
+// The names and paths of installed services. `underRoot` resolves a path under another root.
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { SYSTEM_STATE_DIR } from "../../model/state-dir.ts";
+
+/** A command that can run as a service. */
+export interface Service {
+  readonly name: string;
+  /** The description of its unit. */
+  readonly service: string;
+  /** The data directory of an `up` or `join` service, as the booted machine sees it. */
+  readonly dataDir?: string | undefined;
+}
+
+/** Marks the files that `install` generates. Files without it belong to the user. */
+export const GENERATED_MARKER =
+  "# Made by 'kubun install', which writes it anew; 'kubun uninstall' removes it."; // wording-ignore: installed files have it
+
+export const INSTALLED_EXECUTABLE = "/usr/local/lib/kubun/kubun";
+/** The symlink on PATH, created unless the name is taken. */
+export const PATH_SYMLINK = "/usr/local/bin/kubun";
+export const SETTINGS_DIR = "/etc/kubun";
+
+/** Whether containers and namespaces outlive the command, for its next start to adopt. */
+export const leavesContainersRunning = (command: string): boolean =>
+  ["up", "join", "kubelet", "cri"].includes(command);
+
+/** Commands that run a cluster, or a node of one, from a data directory. */
+export const commandsWithDataDir: readonly string[] = ["up", "join"];
+
+const dashed = (command: string): string => command.replaceAll(" ", "-");
+
+export const unitNameOf = (command: string): string =>
+  command === "up" ? "kubun" : `kubun-${dashed(command)}`;
+export const settingsFileOf = (command: string): string =>
+  `${SETTINGS_DIR}/${dashed(command)}.yaml`;
+/** The service's working directory, against which relative default paths resolve. */
+export const workingDirOf = (command: string): string =>
+  `${SYSTEM_STATE_DIR}/${command === "up" ? "cluster" : dashed(command)}`;
+
+export const underRoot = (root: string, path: string): string =>
+  root === "" ? path : join(root, path);
+
+/** The services that have a generated unit file. */
+export const findInstalledServices = <S extends Pick<Service, "name">>(
+  services: readonly S[],
+  root: string,
+  file: (unit: string) => string,
+): S[] =>
+  services.filter(({ name }) => {
+    const path = underRoot(root, file(unitNameOf(name)));
+    return existsSync(path) && readFileSync(path, "utf8").includes(GENERATED_MARKER);
+  });

@@ -1,0 +1,65 @@
+// The --requestheader-* flags, which configure authentication by a front proxy.
+import { list, optionalText } from "../../api/options/option.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
+import type { ApiServerOptions } from "../../apiserver/mod.ts";
+
+export const requestHeaderFlags = {
+  "requestheader-client-ca-file": optionalText(
+    "FILE",
+    "CA file to verify the client certificates of authenticating proxies before their request headers are trusted",
+  ),
+  "requestheader-allowed-names": list(
+    "NAMES",
+    [],
+    "common names allowed in the client certificates of authenticating proxies; empty allows any",
+  ),
+  "requestheader-username-headers": list(
+    "HEADERS",
+    [],
+    "request headers in which an authenticating proxy sends the user name",
+  ),
+  "requestheader-uid-headers": list(
+    "HEADERS",
+    [],
+    "request headers in which an authenticating proxy sends the user's UID",
+  ),
+  "requestheader-group-headers": list(
+    "HEADERS",
+    [],
+    "request headers in which an authenticating proxy sends the user's groups",
+  ),
+  "requestheader-extra-headers-prefix": list(
+    "PREFIXES",
+    [],
+    "prefixes of the request headers in which an authenticating proxy sends extra user attributes",
+  ),
+};
+
+type HeaderFlagValues = {
+  readonly [F in Exclude<
+    keyof typeof requestHeaderFlags,
+    "requestheader-client-ca-file"
+  >]: readonly string[];
+};
+
+export function requestHeadersOf(
+  flags: HeaderFlagValues,
+  clientCa: string | undefined,
+): ApiServerOptions["requestHeaders"] {
+  if (!clientCa) return undefined;
+  const lists = Object.keys(requestHeaderFlags).filter(
+    (flag) => !flag.endsWith("-file"),
+  ) as (keyof HeaderFlagValues)[];
+  // An empty prefix would match every header.
+  for (const flag of lists)
+    if (flags[flag].some((value) => value.trim() === ""))
+      throw new UsageError(`empty value in "${flag}"`);
+  return {
+    clientCa,
+    allowedNames: flags["requestheader-allowed-names"],
+    usernameHeaders: flags["requestheader-username-headers"],
+    uidHeaders: flags["requestheader-uid-headers"],
+    groupHeaders: flags["requestheader-group-headers"],
+    extraHeadersPrefix: flags["requestheader-extra-headers-prefix"],
+  };
+}

@@ -1,0 +1,118 @@
+// kube-controller-manager's flags that kubun does not implement.
+import {
+  forFlags,
+  ignoredBoolean,
+  ignoredFlag,
+  rejectedFlag,
+  securityRelevant,
+  type UnusedFlags,
+} from "../model/unused-flags.ts";
+import {
+  unusedClientFlags,
+  unusedCommonFlags,
+  unusedDelegatedAuthFlags,
+  unusedEmulationFlags,
+  unusedLeaderElectionFlags,
+  unusedServingFlags,
+} from "../model/upstream.ts";
+
+const NO_CLOUD = "there are no cloud providers";
+const NO_DELAY = "upstream ignores it too; use --horizontal-pod-autoscaler-downscale-stabilization";
+const NO_VOLUMES = "volume recycling is not supported";
+const NO_SERVING_SIGNER = "there is no signer of serving certificates for Services";
+const WATCHED = "nodes are reconciled when their volumes change";
+const AT_ONCE = "changes are written immediately";
+
+export const unusedManagerFlags: UnusedFlags = {
+  ...unusedCommonFlags,
+  ...unusedEmulationFlags,
+  ...unusedServingFlags,
+  ...unusedDelegatedAuthFlags,
+  ...unusedClientFlags,
+  ...unusedLeaderElectionFlags,
+  "cidr-allocator-type": rejectedFlag(
+    "all nodes get equal-sized parts of --cluster-cidr",
+    "RangeAllocator",
+  ),
+  ...forFlags(
+    "cloud-config cloud-provider external-cloud-volume-plugin",
+    rejectedFlag(NO_CLOUD, "external"),
+  ),
+  ...forFlags("allow-untagged-cloud configure-cloud-routes", ignoredBoolean(NO_CLOUD, "false")),
+  "route-reconciliation-period": ignoredFlag(NO_CLOUD),
+  "cluster-domain": ignoredFlag(NO_SERVING_SIGNER, "cluster.local"),
+  "cluster-name": ignoredFlag(NO_CLOUD, "kubernetes"),
+  "concurrent-certificate-syncs": ignoredFlag(
+    "the certificate controllers have a fixed number of workers",
+  ),
+  ...forFlags(
+    "concurrent-eviction-request-syncs concurrent-imperative-eviction-responder-syncs",
+    ignoredFlag("EvictionRequests are not implemented"),
+  ),
+  "concurrent-validating-admission-policy-status-syncs": ignoredFlag(
+    "the API server writes the status of these policies",
+  ),
+  "concurrent-service-syncs": ignoredFlag(
+    "load balancer addresses are assigned one Service at a time",
+    "1",
+  ),
+  "controller-shutdown-timeout": ignoredFlag("a shutdown waits until every controller has stopped"),
+  "controller-start-interval": ignoredFlag("controllers start together", "0s", "0"),
+  "disable-attach-detach-reconcile-sync": ignoredBoolean(WATCHED, "true"),
+  "attach-detach-reconcile-sync-period": ignoredFlag(WATCHED),
+  "enable-dynamic-provisioning": ignoredBoolean(
+    "use a StorageClass without a provisioner instead",
+    "true",
+  ),
+  "enable-hostpath-provisioner": ignoredBoolean(
+    "'kubun provisioner' provisions local volumes",
+    "false",
+  ),
+  "flex-volume-plugin-dir": ignoredFlag("FlexVolume is not supported"),
+  "pvclaimbinder-sync-period": ignoredFlag("PVCs are bound when they or their volumes change"),
+  ...forFlags(
+    "pv-recycler-increment-timeout-nfs pv-recycler-minimum-timeout-hostpath " +
+      "pv-recycler-minimum-timeout-nfs pv-recycler-pod-template-filepath-hostpath pv-recycler-pod-template-filepath-nfs " +
+      "pv-recycler-timeout-increment-hostpath",
+    ignoredFlag(NO_VOLUMES),
+  ),
+  "enable-garbage-collector": ignoredBoolean(
+    "use --controllers=-garbage-collector-controller to disable it",
+    "true",
+  ),
+  "enable-leader-migration": ignoredBoolean(NO_CLOUD, "false"),
+  "leader-elect-recovery-deadline": ignoredFlag(
+    "a leader gives up after --leader-elect-renew-deadline",
+    "0s",
+    "0",
+  ),
+  "leader-migration-config": rejectedFlag(NO_CLOUD),
+  ...forFlags(
+    "endpoint-updates-batch-period endpointslice-updates-batch-period mirroring-endpointslice-updates-batch-period",
+    ignoredFlag(AT_ONCE, "0s", "0"),
+  ),
+  "max-endpoints-per-slice": ignoredFlag("a slice has up to 100 endpoints", "100"),
+  ...forFlags(
+    "horizontal-pod-autoscaler-downscale-delay horizontal-pod-autoscaler-upscale-delay",
+    ignoredFlag(NO_DELAY),
+  ),
+  "kubernetes-service-account-token-cleanup-period": securityRelevant(
+    ignoredFlag("use --legacy-service-account-token-clean-up-period"),
+  ),
+  "large-cluster-size-threshold": ignoredFlag("a zone is large if it has more than 50 nodes", "50"),
+  "min-resync-period": ignoredFlag("informers do not resync while their watches are open"),
+  "namespace-sync-period": ignoredFlag("informers do not resync while their watches are open"),
+  ...forFlags(
+    "node-cidr-mask-size-ipv4 node-cidr-mask-size-ipv6",
+    ignoredFlag("--node-cidr-mask-size applies to the IP family of --cluster-cidr", "24", "64"),
+  ),
+  "secondary-node-eviction-rate": ignoredFlag(
+    "a large unhealthy zone evicts 0.01 nodes a second",
+    "0.01",
+  ),
+  ...forFlags(
+    "service-serving-signer-cert service-serving-signer-key service-serving-trust-bundle",
+    rejectedFlag(NO_SERVING_SIGNER),
+  ),
+  "unhealthy-zone-threshold": ignoredFlag("a zone is unhealthy if 55% of its nodes are", "0.55"),
+};

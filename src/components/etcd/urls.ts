@@ -1,0 +1,98 @@
+// Parses etcd's listen and advertise URLs.
+import { readFileSync } from "node:fs";
+import { networkInterfaces } from "node:os";
+import { UsageError } from "../../cmd/model/flags.ts";
+import type { Address } from "../../rpc/model/types.ts";
+
+export interface ListenUrl {
+  readonly url: string;
+  readonly address: Address;
+  readonly secure: boolean;
+}
+
+const invalidUrl = (flag: string, url: string, why: string) =>
+  new UsageError(`invalid value ${JSON.stringify(url)} for flag --${flag}: ${why}`);
+
+/** @throws UsageError unless each URL names a host and port, or a Unix socket */
+export function parseUrls(flag: string, urls: readonly string[]): ListenUrl[] {
+  return urls.map((url) => {
+    const unix = /^unixs?:\/\/(.+)$/.exec(url);
+    if (unix) {
+      if (Buffer.byteLength(unix[1]!) > 107)
+        throw invalidUrl(flag, url, "a socket path may be at most 107 bytes long");
+      return { url, address: { unix: unix[1]! }, secure: url.startsWith("unixs:") };
+    }
+    const parsed = URL.canParse(url) ? new URL(url) : undefined;
+    if (!parsed || !["http:", "https:"].includes(parsed.protocol))
+      throw invalidUrl(flag, url, "must be an http://, https:// or unix:// URL");
+    if (parsed.pathname !== "/" || parsed.search || parsed.username)
+      throw invalidUrl(flag, url, "must have only a scheme, a host and a port");
+    // `URL` omits the scheme's default port.
+    const port = parsed.port
+      ? Number(parsed.port)
+      : /:(80|443)\/?$/.test(url)
+        ? Number(/:(\d+)\/?$/.exec(url)![1])
+        : undefined;
+    if (port === undefined) throw invalidUrl(flag, url, "must have a port");
+    return {
+      url,
+      address: { host: parsed.hostname.replace(/^\[|\]$/g, ""), port },
+      secure: parsed.protocol === "https:",
+    };
+  });
+}
+
+/** Like `parseUrls`, but hosts must be IP addresses or localhost. */
+export function parseListenUrls(flag: string, urls: readonly string[]): ListenUrl[] {
+  return parseUrls(flag, urls).map((u) => {
+    if ("unix" in u.address) return u;
+    // Like etcd, bind "localhost" to 127.0.0.1 only: Go listens on just the first address that a
+    // hostname resolves to.
+    if (u.address.host === "localhost")
+      return { ...u, address: { ...u.address, host: "127.0.0.1" } };
+    if (!/^[\d.]+$|:/.test(u.address.host))
+      throw invalidUrl(flag, u.url, `expected IP in URL for binding (${u.url})`);
+    return u;
+  });
+}
+
+const isWildcard = (host: string) => host === "0.0.0.0" || host === "::";
+
+/** Whether any URL has a wildcard address, which cannot be advertised. */
+export const hasWildcardAddress = (urls: readonly ListenUrl[]) =>
+  urls.some(({ address }) => "host" in address && isWildcard(address.host));
+
+/** The address of the machine's default route, if it has one. */
+function defaultHost(): string | undefined {
+  let routes: string;
+  try {
+    routes = readFileSync("/proc/net/route", "utf8");
+  } catch {
+    // The routing table is unavailable on other systems than Linux.
+    return undefined;
+  }
+  const device = /^(\S+)\t00000000\t/m.exec(routes)?.[1];
+  return device && networkInterfaces()[device]?.find((a) => a.family === "IPv4")?.address;
+}
+
+/**
+ * The URLs to advertise. Like etcd, replaces the default with the machine's address when listening
+ * on 0.0.0.0.
+ */
+export function resolveAdvertiseUrls(
+  urls: readonly string[],
+  fallback: string,
+  listen: readonly ListenUrl[],
+): readonly string[] {
+  const first = listen[0]?.address;
+  if (
+    urls.length !== 1 ||
+    urls[0] !== fallback ||
+    !first ||
+    "unix" in first ||
+    first.host !== "0.0.0.0"
+  )
+    return urls;
+  const host = defaultHost();
+  return host ? [`${new URL(fallback).protocol}//${host}:${first.port}`] : urls;
+}

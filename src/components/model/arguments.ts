@@ -1,0 +1,221 @@
+// The flags of a component that runs inside a cluster, given as NAME=VALUE by --apiserver-arg and
+// similar flags. They are parsed and validated by the tables that the component's own command uses.
+
+import type { Features } from "../../api/features/gates.ts";
+import type { GateOverrides } from "../../api/features/option.ts";
+import { closestMatch } from "../../api/options/nearest.ts";
+import {
+  flagsByField,
+  flagsOf,
+  type Options,
+  type Settings,
+  settingsOf,
+} from "../../api/options/settings.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { splitPair } from "../../cluster/model/setting-values.ts";
+import { settingRows } from "../../cluster/model/spec.ts";
+import { clusterFeatures, type FeatureSpec, versionOf } from "../../cluster/model/upgrade.ts";
+import { isFileOnlyFlag } from "../../kind/kubeadm/file-only-flags.ts";
+import {
+  type ConfigKind,
+  configDirFlag,
+  configFlag,
+  flagsOfConfig,
+  readConfig,
+} from "./component-config.ts";
+import { gateWarnings } from "./gate-warnings.ts";
+import { SpecError } from "./spec-error.ts";
+import {
+  checkUnused,
+  notEnforced,
+  rejectedFlag,
+  type UnusedFlag,
+  type UnusedFlags,
+  unusedFlags,
+} from "./unused-flags.ts";
+
+export interface ComponentFlags<F extends Options = Options, S extends Options = Options> {
+  /** The name of the component's command, and of `--NAME-arg`. */
+  readonly name: string;
+  /** The flags of the component's command that also work inside a cluster. */
+  readonly flags: F;
+  readonly settings: S;
+  /** Upstream's flags that kubun has no use for. */
+  readonly unused: UnusedFlags;
+  /** The flags whose values the cluster sets. */
+  readonly managed: UnusedFlags;
+  readonly config?: ConfigKind;
+}
+
+/**
+ * Defines a flag that users cannot set, because the cluster controls it.
+ * @param advice text for the error message, such as "use --node-name"
+ * @param acceptedValues values that are accepted anyway, because they match the cluster's behavior
+ */
+export const clusterManagedFlag = (advice: string, ...acceptedValues: string[]): UnusedFlag =>
+  rejectedFlag(`the cluster sets it; ${advice}`, ...acceptedValues);
+
+export const sharedVerbosityFlag: UnusedFlags = { v: clusterManagedFlag("use -v of 'kubun up'") };
+
+/** Splits "name=value" or "name" into a name and an optional value. Leading dashes are ignored. */
+export const splitArgument = (argument: string): [name: string, value: string | undefined] =>
+  splitPair(argument.replace(/^--?/, ""));
+
+/**
+ * Returns the table of all flags that `--NAME-arg` recognizes for a component, including unused and
+ * cluster-managed flags.
+ */
+export function flagTableOf({ flags, settings, unused, managed, config }: ComponentFlags): Options {
+  return {
+    ...unusedFlags(unused),
+    ...flagsOf(settings),
+    ...flags,
+    ...unusedFlags(managed),
+    ...(config ? { config: configFlag(config.kind) } : {}),
+    ...(config?.dropIns ? { "config-dir": configDirFlag } : {}),
+  };
+}
+
+/** Runs `work`, and prefixes its errors with the ClusterSpec field of the component's arguments. */
+export async function withFieldInErrors<T>(
+  { name }: Pick<ComponentFlags, "name">,
+  work: () => Promise<T> | T,
+): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    throw error instanceof UsageError
+      ? new SpecError(
+          `{${settingRows.find(([, { flag }]) => flag === `${name}-arg`)?.[1].field}}: ${error.message}`,
+        )
+      : error;
+  }
+}
+
+/** The message of an error, without the field that `withFieldInErrors` has put before it. */
+export const withoutFieldInErrors = (error: Error): string =>
+  error instanceof SpecError ? error.message.replace(/^\w+\.args: /, "") : error.message;
+
+/** Returns the arguments' values by flag name, without defaults. */
+function parse(c: ComponentFlags, args: readonly string[], warn?: Warn): Record<string, unknown> {
+  const table = flagTableOf(c);
+  const values: Record<string, unknown> = {};
+  for (const [name, rawValue] of args.map(splitArgument)) {
+    if (!Object.hasOwn(table, name)) {
+      const suggestion = closestMatch(name, Object.keys(table));
+      throw new UsageError(
+        `unknown flag ${JSON.stringify(name)} (${suggestion ? `did you mean ${suggestion}?` : `see 'kubun ${c.name} --help'`})`,
+      );
+    }
+    const flag = table[name]!;
+    const text = rawValue ?? (flag.boolean || name in c.managed ? "true" : undefined);
+    if (text === undefined)
+      throw new UsageError(`${name} needs a value, as in ${name}=${flag.placeholder}`);
+    try {
+      values[name] =
+        flag.merge && name in values
+          ? flag.merge(values[name], flag.parse(text))
+          : flag.parse(text);
+    } catch (error) {
+      if (flag.isLenient) {
+        warn?.(notEnforced(`--${name}=${text}`, (error as Error).message));
+        continue;
+      }
+      throw new UsageError(
+        `invalid value ${JSON.stringify(text)} for flag --${name}: ${(error as Error).message}`,
+      );
+    }
+  }
+  return values;
+}
+
+export type Warn = (warning: string) => void;
+
+/**
+ * Replaces the `config` and `config-dir` arguments with one argument per configuration field.
+ * Explicit arguments take precedence.
+ * @param inline a component configuration that is embedded in the ClusterSpec instead of a file
+ */
+export async function expandConfig(
+  c: ComponentFlags,
+  args: readonly string[],
+  inline: object | undefined,
+  warn: Warn,
+): Promise<string[]> {
+  if (!c.config) return [...args];
+  const values = parse(c, args);
+  const [file, dir] = [values.config, values["config-dir"]] as (string | undefined)[];
+  if (inline && (file || dir))
+    throw new UsageError(`the ClusterSpec has ${c.name}.config already: use either that or a file`);
+  const table = flagTableOf(c);
+  const kind = { ...c.config, flags: { ...c.config.flags, ...flagsByField(c.settings) } };
+  const read = inline
+    ? flagsOfConfig(inline, kind, table, `${c.name}.config`)
+    : await readConfig(file, kind, table, dir);
+  read.warnings.forEach(warn);
+  const fields = [...read.values].filter(
+    ([name]) => !(name in values) || table[name]!.mergesWithConfig,
+  );
+  return [
+    ...fields.map((field) => field.join("=")),
+    ...args.filter((arg) => !/^config(-dir)?$/.test(splitArgument(arg)[0])),
+  ];
+}
+
+export interface ResolvedArguments<F extends Options, S extends Options> {
+  /** The value of every flag. Flags that the user did not set have upstream's defaults. */
+  values: Settings<F>;
+  /**
+   * Only the flags that the user set. Used for flags whose default comes from the cluster rather
+   * than from upstream.
+   */
+  overrides: Partial<Settings<F>>;
+  /** The arguments as the component's settings, plus the version and feature gates. */
+  settings: Partial<Settings<S>> & Features;
+}
+
+/**
+ * @param cluster the cluster-wide Kubernetes version and feature gates. The component's
+ *   --feature-gates override the cluster's gates.
+ * @throws UsageError for a flag that is unknown, invalid, or not supported inside a cluster
+ */
+export async function resolveArguments<F extends Options, S extends Options>(
+  c: ComponentFlags<F, S>,
+  args: readonly string[],
+  cluster: FeatureSpec & { kindAddons?: boolean | undefined },
+  warn: Warn,
+): Promise<ResolvedArguments<F, S>> {
+  const isReadFromFiles = (argument: string): boolean =>
+    cluster.kindAddons === true && isFileOnlyFlag(c, splitArgument(argument)[0]);
+  const overrides = parse(
+    c,
+    args.filter((argument) => !isReadFromFiles(argument)),
+    warn,
+  );
+  const values = {
+    ...Object.fromEntries(
+      Object.entries(flagTableOf(c)).map(([name, { fallback }]) => [name, fallback]),
+    ),
+    ...overrides,
+  };
+  checkUnused({ ...c.unused, ...c.managed }, (name) => values[name]).forEach(warn);
+  for (const flag of ["kubernetes-version", "emulated-version"])
+    if (overrides[flag] && overrides[flag] !== versionOf(cluster))
+      throw new UsageError(
+        `--${flag}=${values[flag]}: the cluster sets it; use --kubernetes-version of 'kubun up'`,
+      );
+  const featureGates = { ...cluster.featureGates, ...(values["feature-gates"] as GateOverrides) };
+  const features = { ...clusterFeatures(cluster), featureGates };
+  if (overrides["feature-gates"]) (await gateWarnings([c.name], features)).forEach(warn);
+  const set = Object.fromEntries(
+    Object.entries(overrides).filter(([name]) => !(name in c.managed)),
+  );
+  const settings = Object.entries(settingsOf(c.settings, set)).filter(
+    ([, value]) => value !== undefined,
+  );
+  return {
+    values: values as Settings<F>,
+    overrides: overrides as Partial<Settings<F>>,
+    settings: { ...Object.fromEntries(settings), ...features } as Partial<Settings<S>> & Features,
+  };
+}

@@ -1,0 +1,11 @@
+import { text } from "../../api/options/option.ts";
+
+/** For components that are API clients. */
+export const clientFlags = {
+  kubeconfig: text(
+    "FILE",
+    "",
+    "kubeconfig file (default: $KUBECONFIG, the pod's service account, or ~/.kube/config)",
+  ),
+  master: text("URL", "", "URL of the API server, overriding the kubeconfig"),
+};

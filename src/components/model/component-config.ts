@@ -1,0 +1,174 @@
+// Reads component configuration files, such as a KubeletConfiguration, and converts their fields to
+// the equivalent flags.
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { optionalText, takesBooleans } from "../../api/options/option.ts";
+import { kebabCase, type Options } from "../../api/options/settings.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { applyMergePatch } from "../../api/patch/merge.ts";
+import { readTextFile } from "../../platform/text-file.ts";
+
+export interface ConfigKind {
+  kind: string;
+  apiVersion: string;
+  /**
+   * Maps field paths to flag names that can't be derived from the path, such as
+   * "authentication.anonymous.enabled" to "anonymous-auth".
+   */
+  flags: Readonly<Record<string, string>>;
+  /** Fields without a flag, which the command reads itself with `parseConfig`. */
+  fieldsWithoutFlag?: readonly string[];
+  /** The command takes --config-dir. */
+  dropIns?: boolean;
+}
+
+export const configFlag = (kind: string) =>
+  optionalText(
+    "FILE",
+    `${kind} file, or a file with one flag per line, such as "v: 2"; command-line flags take precedence`,
+  );
+
+export const configDirFlag = optionalText(
+  "DIR",
+  "directory of drop-in *.conf files, merged into --config in alphabetical order",
+);
+
+export interface ConfigFlags {
+  /** Unparsed values by flag name. */
+  values: Map<string, string>;
+  warnings: string[];
+}
+
+/** Yields fields by path. Skips empty values and "0s", which upstream replaces with defaults. */
+function* fields(
+  value: object,
+  known: (path: string) => boolean,
+  prefix = "",
+): Generator<[path: string, value: unknown]> {
+  for (const [name, inner] of Object.entries(value)) {
+    const path = prefix + name;
+    if (inner === null || inner === "" || inner === "0s") continue;
+    if (typeof inner !== "object") yield [path, inner];
+    else if (Object.keys(inner).length === 0) continue;
+    else if (Array.isArray(inner) || known(path)) yield [path, inner];
+    else yield* fields(inner, known, `${path}.`);
+  }
+}
+
+const hasBoolean = (value: unknown): boolean =>
+  typeof value === "boolean" ||
+  (typeof value === "object" && value !== null && Object.values(value).some(hasBoolean));
+
+/** Formats a field's value in flag syntax. */
+function toFlagValue(value: unknown): string {
+  if (Array.isArray(value))
+    return value.map((v) => (typeof v === "object" ? formatItem(v) : String(v))).join(",");
+  if (typeof value !== "object" || value === null) return String(value);
+  return Object.entries(value)
+    .map(([k, v]) => `${k}=${String(v)}`)
+    .join(",");
+}
+
+interface ListItem {
+  key?: string;
+  value?: string;
+  effect?: string;
+  priority?: number;
+  shutdownGracePeriodSeconds?: number;
+  numaNode?: number;
+  limits?: object;
+}
+
+/** Formats a NUMA memory reservation, a shutdown grace period by priority, or a taint. */
+function formatItem(value: ListItem): string {
+  if (value.limits) return `${value.numaNode ?? 0}:${toFlagValue(value.limits)}`;
+  if (value.shutdownGracePeriodSeconds !== undefined)
+    return `${value.priority ?? 0}=${value.shutdownGracePeriodSeconds}`;
+  return `${value.key ?? ""}=${value.value ?? ""}:${value.effect ?? ""}`;
+}
+
+/**
+ * Parses a configuration file and returns its fields. Throws a UsageError if the file has the wrong
+ * kind or apiVersion.
+ */
+export async function parseConfig(
+  file: string,
+  configKind: Pick<ConfigKind, "kind" | "apiVersion">,
+  flag = "config",
+): Promise<Record<string, unknown>> {
+  const invalid = (why: string) => new UsageError(`--${flag} ${file}: ${why}`);
+  let config: Record<string, unknown>;
+  try {
+    config = (await import("../../api/config/documents.ts")).parseDocument(
+      readTextFile(file),
+    ) as Record<string, unknown>;
+  } catch (error) {
+    throw invalid((error as Error).message);
+  }
+  const { kind, apiVersion, ...rest } = config ?? {};
+  if (kind !== configKind.kind || apiVersion !== configKind.apiVersion)
+    throw invalid(`must be a ${configKind.kind} of ${configKind.apiVersion}`);
+  return rest;
+}
+
+function dropInsOf(dir: string): string[] {
+  try {
+    const found = readdirSync(dir, { recursive: true, withFileTypes: true }).filter(
+      (entry) => !entry.isDirectory(),
+    );
+    return found
+      .flatMap(({ parentPath, name }) => (name.endsWith(".conf") ? [join(parentPath, name)] : []))
+      .sort();
+  } catch (error) {
+    throw new UsageError(`--config-dir ${dir}: ${(error as Error).message}`);
+  }
+}
+
+/**
+ * @param dir holds drop-in files, each applied as a JSON merge patch
+ * @throws UsageError for a file of another kind, or an invalid value
+ */
+export async function readConfig(
+  file: string | undefined,
+  configKind: ConfigKind,
+  flags: Options,
+  dir?: string,
+): Promise<ConfigFlags> {
+  let rest = file ? await parseConfig(file, configKind) : {};
+  for (const dropIn of dir ? dropInsOf(dir) : []) {
+    rest = applyMergePatch(
+      rest,
+      await parseConfig(dropIn, configKind, "config-dir"),
+    ) as typeof rest;
+  }
+  return flagsOfConfig(rest, configKind, flags, [file, dir].filter(Boolean).join(" or "));
+}
+
+/** @param source names the configuration in messages */
+export function flagsOfConfig(
+  config: object,
+  configKind: ConfigKind,
+  flags: Options,
+  source: string,
+): ConfigFlags {
+  const rest = Object.fromEntries(
+    Object.entries(config).filter(([name]) => !configKind.fieldsWithoutFlag?.includes(name)),
+  );
+  const flagOf = (path: string) => configKind.flags[path] ?? kebabCase(path.replaceAll(".", "-"));
+  const values = new Map<string, string>();
+  const warnings: string[] = [];
+  for (const [path, value] of fields(rest, (p) => flagOf(p) in flags)) {
+    const flag = flags[flagOf(path)];
+    // Generated files list every field, with 0 for unset ones.
+    const isUnset = Number(value) === 0 && (!flag || (flag.hidden && typeof value !== "boolean"));
+    if (isUnset) continue;
+    // Otherwise `clusterDomain: no` would be the domain "false".
+    if (flag && !flag.hidden && hasBoolean(value) && !takesBooleans(flagOf(path), flag))
+      throw new UsageError(
+        `${path} in ${source}: must not be a boolean; put a string such as "no" or "on" in quotes`,
+      );
+    if (flag) values.set(flagOf(path), toFlagValue(value));
+    else warnings.push(`${path} of ${source} is ignored: kubun has no such setting`);
+  }
+  return { values, warnings };
+}

@@ -1,0 +1,34 @@
+import { expect, test } from "bun:test";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { DEFAULT_VERSION } from "../../api/version.ts";
+import { gateWarnings } from "./gate-warnings.ts";
+
+test("an invalid feature gate fails the command with upstream's message", async () => {
+  await expect(
+    gateWarnings(["proxy"], { kubernetesVersion: DEFAULT_VERSION, featureGates: { Nope: true } }),
+  ).rejects.toThrow(new UsageError("--feature-gates: unrecognized feature gate: Nope"));
+});
+
+test("a gate that the component never reads causes a warning, unless it is set to its default", async () => {
+  const ignored = (gate: string) =>
+    `Ignoring feature gate ${gate}: it has no effect on this component`;
+  const given = {
+    ContainerStopSignals: true,
+    ImageVolume: false,
+    HPAScaleToZero: false,
+    ContainerCheckpoint: false,
+  };
+  expect(
+    await gateWarnings(["apiserver"], { kubernetesVersion: DEFAULT_VERSION, featureGates: given }),
+  ).toEqual([ignored("ContainerCheckpoint")]);
+  // The gate's fields are stored, but no component acts on them.
+  expect(
+    await gateWarnings(["apiserver"], {
+      kubernetesVersion: DEFAULT_VERSION,
+      featureGates: { GenericWorkload: true },
+    }),
+  ).toEqual([ignored("GenericWorkload")]);
+  expect(
+    await gateWarnings(["kubelet"], { kubernetesVersion: DEFAULT_VERSION, featureGates: given }),
+  ).toEqual([ignored("ImageVolume"), ignored("ContainerCheckpoint")]);
+});

@@ -1,0 +1,153 @@
+// Parses a command line. Accepts what Go's pflag accepts: --name value,
+// --name=value, --bool, --bool=false, -v 2, -v=2, -v2, and `--` before arguments;
+// and, as Kubernetes' components do, underscores for dashes in names.
+import { closestMatch } from "../../api/options/nearest.ts";
+import { integer, type Option } from "../../api/options/option.ts";
+import type { Options } from "../../api/options/settings.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { displayName } from "./component-names.ts";
+
+/** `--v` and `-v`: how much is logged, as in every Kubernetes component. */
+export const verbosity: Option<number> = {
+  ...integer("N", 0, "log verbosity, from 0 to 10", [0, 10]),
+  short: "v",
+  optionalValue: { text: "1", value: /^\d+$/ },
+};
+
+/** The part of a command that describes its command line. */
+interface Syntax {
+  readonly name: string;
+  readonly flags: Options;
+  readonly maxArguments?: number;
+  readonly forwardsArguments?: true | "flags too";
+  readonly suggestions?: Readonly<Record<string, string>>;
+}
+
+/** Parsed flags, and the names of those that were given. */
+export interface GivenFlags {
+  values: Readonly<Record<string, unknown>>;
+  given: ReadonlySet<string>;
+}
+
+export interface ParsedFlags {
+  values: Record<string, unknown>;
+  args: string[];
+  /** The names of the flags that the user set explicitly. */
+  given: Set<string>;
+  help: boolean;
+}
+
+/** Parses argv by a table. Throws UsageError naming the flag and the value. */
+export function parseFlags(c: Syntax, argv: readonly string[]): ParsedFlags {
+  const shorts = new Map(
+    Object.entries(c.flags).flatMap(([name, f]) => (f.short ? [[f.short, name] as const] : [])),
+  );
+  const values: Record<string, unknown> = Object.fromEntries(
+    Object.entries(c.flags).map(([k, f]) => [k, f.fallback]),
+  );
+  const given = new Set<string>();
+  const args: string[] = [];
+  let help = false;
+  for (let i = 0; i < argv.length; i++) {
+    const arg = argv[i]!;
+    if (arg === "--") {
+      args.push(...argv.slice(i + 1));
+      break;
+    }
+    if (!arg.startsWith("-") || arg === "-") {
+      if (c.forwardsArguments) {
+        args.push(...argv.slice(i));
+        break;
+      }
+      args.push(arg);
+      continue;
+    }
+    const long = arg.startsWith("--");
+    const eq = arg.indexOf("=");
+    const rawName = arg.slice(long ? 2 : 1, eq < 0 ? undefined : eq).replaceAll("_", "-");
+    if (rawName === "help" || (!long && rawName === "h")) {
+      help = true;
+      continue;
+    }
+    // A short flag can have its value attached, as in "-v2" or "-ojson".
+    const letter = long || c.flags[rawName] ? undefined : shorts.get(rawName[0] ?? "");
+    const attached = letter !== undefined && rawName.length > 1 && !c.flags[letter]!.boolean;
+    const name = attached
+      ? letter
+      : c.flags[rawName]
+        ? rawName
+        : long
+          ? undefined
+          : shorts.get(rawName);
+    const flag = name === undefined ? undefined : c.flags[name];
+    if (!flag && c.forwardsArguments === "flags too") {
+      args.push(...argv.slice(i));
+      break;
+    }
+    if (!flag || name === undefined)
+      throw unknownFlag(c, arg.slice(0, eq < 0 ? undefined : eq), rawName);
+    let value = attached ? arg.slice(2).replace(/^=/, "") : eq < 0 ? undefined : arg.slice(eq + 1);
+    if (value === undefined) {
+      const next = argv[i + 1];
+      if (flag.boolean) value = "true";
+      else if (flag.optionalValue && !(next !== undefined && flag.optionalValue.value.test(next)))
+        value = flag.optionalValue.text;
+      else if (i + 1 < argv.length) value = argv[++i]!;
+      else throw new UsageError(`flag needs an argument: ${arg}`);
+    }
+    let parsed: unknown;
+    try {
+      parsed = flag.parse(value);
+    } catch (e) {
+      throw new UsageError(
+        `invalid value ${JSON.stringify(value)} for flag --${name}: ${(e as Error).message}`,
+      );
+    }
+    values[name] = flag.merge && given.has(name) ? flag.merge(values[name], parsed) : parsed;
+    given.add(name);
+  }
+  if (!help && args.length > (c.maxArguments ?? 0)) {
+    const extra = args[c.maxArguments ?? 0]!;
+    const isName =
+      c.flags.name && !c.maxArguments && !given.has("name") && /^[a-z0-9][-a-z0-9.]*$/.test(extra);
+    throw new UsageError(
+      `unexpected argument ${JSON.stringify(extra)} (${isName ? `did you mean --name ${extra}?` : seeHelp(c.name)})`,
+    );
+  }
+  return { values, args, given, help };
+}
+
+function unknownFlag(c: Syntax, arg: string, rawName: string): UsageError {
+  const known = Object.entries(c.flags).flatMap(([name, flag]) => (flag.hidden ? [] : [name]));
+  // A single letter is too little for a suggestion, unless only one flag begins with it.
+  const prefixMatches = known.filter((name) => name.startsWith(rawName));
+  const name =
+    rawName.length > 1
+      ? closestMatch(rawName, known)
+      : prefixMatches.length === 1
+        ? prefixMatches[0]
+        : undefined;
+  const suggestion = c.suggestions?.[arg] ?? (name && `--${name}`);
+  const hint = suggestion ? `did you mean ${suggestion}?` : seeHelp(c.name);
+  return new UsageError(
+    `unknown ${arg.startsWith("--") ? "flag" : "shorthand flag"}: ${arg} (${hint})`,
+  );
+}
+
+const seeHelp = (command: string): string => `see 'kubun ${displayName(command)} --help'`;
+
+/** Merges flags from the command line and a file. The command line takes precedence. */
+export function mergeFlagSources(
+  flags: Options,
+  commandLine: GivenFlags,
+  file: GivenFlags,
+): { values: Record<string, unknown>; given: Set<string> } {
+  const values = { ...commandLine.values };
+  for (const name of file.given) {
+    const { merge, mergesWithConfig } = flags[name]!;
+    if (!commandLine.given.has(name)) values[name] = file.values[name];
+    else if (merge && mergesWithConfig)
+      values[name] = merge(file.values[name], commandLine.values[name]);
+  }
+  return { values, given: new Set([...file.given, ...commandLine.given]) };
+}

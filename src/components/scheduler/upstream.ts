@@ -1,0 +1,55 @@
+// kube-scheduler's flags that kubun does not implement.
+import type { ConfigKind } from "../model/component-config.ts";
+import { rejectedFlag, type UnusedFlags } from "../model/unused-flags.ts";
+import {
+  unusedClientFlags,
+  unusedCommonFlags,
+  unusedDelegatedAuthFlags,
+  unusedEmulationFlags,
+  unusedLeaderElectionFlags,
+  unusedServingFlags,
+} from "../model/upstream.ts";
+
+export const unusedSchedulerFlags: UnusedFlags = {
+  ...unusedCommonFlags,
+  ...unusedEmulationFlags,
+  ...unusedServingFlags,
+  ...unusedDelegatedAuthFlags,
+  ...unusedClientFlags,
+  ...unusedLeaderElectionFlags,
+  "write-config-to": rejectedFlag("the scheduler does not write its configuration"),
+};
+
+export const schedulerConfig: ConfigKind = {
+  kind: "KubeSchedulerConfiguration",
+  apiVersion: "kubescheduler.config.k8s.io/v1",
+  flags: {
+    "clientConnection.kubeconfig": "kubeconfig",
+    "clientConnection.burst": "kube-api-burst",
+    "clientConnection.qps": "kube-api-qps",
+    "clientConnection.contentType": "kube-api-content-type",
+    enableProfiling: "profiling",
+    enableContentionProfiling: "contention-profiling",
+    ...Object.fromEntries(
+      [
+        "leaseDuration",
+        "renewDeadline",
+        "retryPeriod",
+        "resourceLock",
+        "resourceName",
+        "resourceNamespace",
+      ].map((field) => [
+        `leaderElection.${field}`,
+        `leader-elect-${field.replace(/[A-Z]/, (c) => `-${c.toLowerCase()}`)}`,
+      ]),
+    ),
+    "leaderElection.leaderElect": "leader-elect",
+  },
+  fieldsWithoutFlag: [
+    "profiles",
+    "extenders",
+    "percentageOfNodesToScore",
+    "podInitialBackoffSeconds",
+    "podMaxBackoffSeconds",
+  ],
+};

@@ -1,0 +1,75 @@
+// The serving certificate that a component's flags name.
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { networkInterfaces } from "node:os";
+import { join } from "node:path";
+import { type Option, text } from "../../api/options/option.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { issueCertificate, type KeyPair } from "../../platform/crypto/certificate.ts";
+import { writeDurable } from "../../platform/files.ts";
+
+const DAY = 86_400_000;
+
+export const certDir = (pair: string): Option<string> =>
+  text(
+    "DIR",
+    "",
+    `directory in which ${pair}.crt and ${pair}.key are read or generated if --tls-cert-file is not set (default: keep them in memory)`,
+  );
+
+export interface CertificateFlags {
+  "tls-cert-file": string;
+  "tls-private-key-file": string;
+  "cert-dir"?: string;
+}
+
+/**
+ * Returns the serving certificate and key: from --tls-cert-file and --tls-private-key-file if set,
+ * or else from --cert-dir. Otherwise generates a self-signed pair, as upstream's components do.
+ * @param name the common name of a generated certificate
+ * @param pair the base name of the files in --cert-dir
+ */
+export async function servingCertificate(
+  flags: CertificateFlags,
+  name: string,
+  pair: string,
+): Promise<{ cert: string; key: string }> {
+  const { "tls-cert-file": certFile, "tls-private-key-file": keyFile, "cert-dir": dir } = flags;
+  if (!certFile !== !keyFile)
+    throw new UsageError("--tls-cert-file and --tls-private-key-file must be set together");
+  if (certFile)
+    return { cert: read("tls-cert-file", certFile), key: read("tls-private-key-file", keyFile) };
+  if (!dir) return selfSigned(name);
+  const files = { cert: join(dir, `${pair}.crt`), key: join(dir, `${pair}.key`) };
+  if (existsSync(files.cert) && existsSync(files.key))
+    return { cert: read("cert-dir", files.cert), key: read("cert-dir", files.key) };
+  const generated = selfSigned(name);
+  try {
+    mkdirSync(dir, { recursive: true });
+    writeDurable(files.key, generated.key, 0o600);
+    writeDurable(files.cert, generated.cert);
+  } catch (error) {
+    throw new UsageError(`--cert-dir ${dir}: ${(error as Error).message}`);
+  }
+  return generated;
+}
+
+function read(flag: string, file: string): string {
+  try {
+    return readFileSync(file, "utf8");
+  } catch (error) {
+    throw new UsageError(`--${flag}: ${(error as Error).message}`);
+  }
+}
+
+function selfSigned(name: string): KeyPair {
+  const addresses = Object.values(networkInterfaces()).flatMap((a) =>
+    (a ?? []).filter((i) => i.family === "IPv4").map((i) => i.address),
+  );
+  return issueCertificate({
+    commonName: name,
+    notBefore: new Date(Date.now() - DAY),
+    notAfter: new Date(Date.now() + 365 * DAY),
+    usages: ["serverAuth"],
+    hosts: ["localhost", ...addresses],
+  });
+}

@@ -1,0 +1,32 @@
+// /healthz, /livez, /readyz and /metrics of a component that serves nothing else.
+
+import { healthEndpoints, type MonitoredComponent } from "../../platform/health-endpoints.ts";
+import { serveHttp } from "../../platform/runtime/serve-http.ts";
+import { scrapeResponse } from "../../rpc/prometheus/scrape.ts";
+import { type FlagAddress, handleListenError } from "./listen-error.ts";
+
+export interface HealthOptions extends MonitoredComponent, FlagAddress {
+  /** Replaces the default handler. */
+  handler?(request: Request): Response | Promise<Response>;
+}
+
+/** Starts the health server. Throws a UsageError if it cannot listen. */
+export function serveHealth(o: HealthOptions): { stop(): Promise<void> } {
+  if (o.port === 0) return { stop: async () => {} };
+  const endpoints = healthEndpoints(o);
+  const defaultHandler = async ({ url, headers }: Request): Promise<Response> => {
+    const { pathname: path } = new URL(url);
+    if (path === "/metrics" && o.metrics && !o.metricsForbidden?.())
+      return scrapeResponse(
+        { text: o.metrics, native: o.nativeHistograms?.() },
+        headers.get("accept"),
+      );
+    return endpoints(path);
+  };
+  try {
+    return serveHttp(o, o.handler ?? defaultHandler);
+  } catch (error) {
+    handleListenError(o, error);
+    return { stop: async () => {} };
+  }
+}

@@ -1,0 +1,184 @@
+// The HTTPS port of the scheduler or the controller manager. By default, the health
+// endpoints need no authentication. For all other paths, authentication and authorization are
+// delegated to the API server.
+
+import {
+  type ComponentInfo,
+  enabledZPagePaths,
+  zPageResponse,
+} from "../../api/features/z-pages.ts";
+import { withDefaults } from "../../api/options/settings.ts";
+import { tlsLimitsOf } from "../../api/options/tls.ts";
+import { DelegatedAuth } from "../../client/delegated-auth.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import type { PlanePki } from "../../cluster/credentials/plane-pki.ts";
+import type { Component } from "../../platform/component.ts";
+import { healthEndpoints, type MonitoredComponent } from "../../platform/health-endpoints.ts";
+import { logger } from "../../platform/log.ts";
+import type { Exchange } from "../../rpc/model/exchange.ts";
+import type { Peer } from "../../rpc/model/peer.ts";
+import type { StreamListener } from "../../rpc/model/stream.ts";
+import { scrapeResponse } from "../../rpc/prometheus/scrape.ts";
+import { type Http2Listener, listen } from "../../rpc/transport/server.ts";
+import { type PortSettings, portOptions, readClientCa } from "../model/port-settings.ts";
+
+export interface MetricsPortOptions {
+  name: string;
+  component: MonitoredComponent;
+  /** For /statusz and /flagz. */
+  componentInfo?(): ComponentInfo;
+  hosts: readonly string[];
+  port: number;
+  serving: Pick<NonNullable<PlanePki["serving"]>, "current" | "onRenewed">;
+  settings?: PortSettings | undefined;
+  /** PEM of the CA of client certificates, unless the settings name another. */
+  clientCa: string;
+  /** Needs permission to create TokenReviews and SubjectAccessReviews. */
+  transport: ApiTransport;
+  /** Replaces `transport` for TokenReviews. */
+  tokenReviews?: ApiTransport;
+  /** Called instead of logging a failure to listen. It may throw. */
+  onListenError?(error: unknown): void;
+}
+
+const headerValue = (fields: readonly string[], name: string): string | undefined =>
+  fields.find((_, i) => i % 2 === 1 && fields[i - 1] === name);
+
+function matchesPath(pattern: string, path: string): boolean {
+  const absolute = pattern.replace(/^\/?/, "/");
+  return absolute.endsWith("*") ? path.startsWith(absolute.slice(0, -1)) : path === absolute;
+}
+
+export class MetricsPort implements Component {
+  readonly name: string;
+  readonly listeners: Http2Listener[] = [];
+  /** The PEM of the client CAs that it has started with. */
+  clientCa = "";
+  readonly #options: MetricsPortOptions;
+  readonly #settings: PortSettings;
+  readonly #auth: DelegatedAuth;
+  readonly #endpoints: (path: string) => Response;
+
+  constructor(options: MetricsPortOptions) {
+    this.name = `${options.name}-metrics`;
+    this.#options = options;
+    this.#settings = options.settings ?? withDefaults(portOptions, {});
+    this.#auth = new DelegatedAuth(options.transport, this.#settings, options.tokenReviews);
+    this.#endpoints = healthEndpoints(options.component);
+  }
+
+  /** A cluster works without its metrics, so an address that is in use is only logged. */
+  async start(): Promise<void> {
+    const { name, hosts, port, serving, onListenError } = this.#options;
+    const {
+      disableHttp2Serving: http1Only,
+      http2MaxStreamsPerConnection: maxStreams,
+      clientCaFile,
+    } = this.#settings;
+    this.clientCa = clientCaFile ? readClientCa(clientCaFile) : this.#options.clientCa;
+    const request = (exchange: Exchange, fields: readonly string[], _end: boolean, peer: Peer) =>
+      this.#request(exchange, fields, peer);
+    const tls = {
+      ...serving.current,
+      ...tlsLimitsOf(this.#settings),
+      http1Only,
+      clientCa: this.clientCa,
+      admitUnverified: true,
+    };
+    for (const host of hosts) {
+      try {
+        this.listeners.push(
+          await listen(
+            { host, port },
+            {
+              tls,
+              request,
+              request1: request,
+              ...(maxStreams > 0 && { maxConcurrentStreams: maxStreams }),
+            },
+          ),
+        );
+      } catch (error) {
+        if (onListenError) return onListenError(error);
+        // A conflict on loopback is expected when several clusters share a machine, so it is logged
+        // only at -v=2.
+        logger(name).info(
+          "Failed to listen for metrics",
+          { address: `${host}:${port}`, err: error },
+          host === "127.0.0.1" ? 2 : 0,
+        );
+      }
+    }
+    serving.onRenewed(
+      async (pair) =>
+        void (await Promise.all(this.listeners.map((listener) => listener.useCertificate(pair)))),
+    );
+  }
+
+  notReady(): undefined {
+    return undefined;
+  }
+
+  /** The port has no row in `status`, because its component has one. */
+  async childStatuses(): Promise<[]> {
+    return [];
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.listeners.splice(0).map((listener) => listener.close()));
+  }
+
+  #request(exchange: Exchange, fields: readonly string[], peer: Peer): StreamListener {
+    let isClosed = false;
+    const send = async (response: Response) => {
+      const body = new Uint8Array(await response.arrayBuffer());
+      if (isClosed) return;
+      const type = response.headers.get("content-type") ?? "text/plain; charset=utf-8";
+      const warning = response.headers.has("warning")
+        ? ["warning", response.headers.get("warning")!]
+        : [];
+      const isHead = headerValue(fields, ":method") === "HEAD";
+      exchange.sendHeaders(
+        [
+          ":status",
+          String(response.status),
+          "content-type",
+          type,
+          "content-length",
+          String(body.length),
+          ...warning,
+        ],
+        isHead,
+      );
+      if (!isHead) exchange.sendData(body, true);
+    };
+    void this.#handle(fields, peer)
+      .catch((error: Error) => new Response(`${error.message}\n`, { status: 500 }))
+      .then(send);
+    const failed = () => {
+      isClosed = true;
+    };
+    return { headers() {}, data: (data) => exchange.consume(data.length), drain() {}, failed };
+  }
+
+  async #handle(fields: readonly string[], peer: Peer): Promise<Response> {
+    const path = headerValue(fields, ":path")?.split("?")[0] ?? "/";
+    const isAlwaysAllowed = this.#settings.authorizationAlwaysAllowPaths.some((pattern) =>
+      matchesPath(pattern, path),
+    );
+    const denial =
+      !isAlwaysAllowed &&
+      (await this.#auth.denialResponse(path, headerValue(fields, "authorization"), peer));
+    if (denial) return denial;
+    const { metrics, nativeHistograms } = this.#options.component;
+    if (path === "/metrics" && metrics)
+      return scrapeResponse(
+        { text: metrics, native: nativeHistograms?.() },
+        headerValue(fields, "accept"),
+      );
+    const info = this.#options.componentInfo?.();
+    return info && enabledZPagePaths(info.gates).includes(path)
+      ? zPageResponse(info, path, headerValue(fields, "accept"))
+      : this.#endpoints(path);
+  }
+}

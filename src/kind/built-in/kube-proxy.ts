@@ -1,0 +1,85 @@
+// kube-proxy's container.
+import { UsageError } from "../../api/options/usage-error.ts";
+import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
+import { UnenforcedPolicies } from "../../calico/felix/unenforced.ts";
+import type { HttpTransport } from "../../client/http.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import type { FeatureSpec } from "../../cluster/model/upgrade.ts";
+import { expandConfig } from "../../components/model/arguments.ts";
+import { mapPaths } from "../../components/model/paths.ts";
+import { configureProxy, proxyFlags, withDefaultPort } from "../../components/proxy/flags.ts";
+import { setLoggerVerbosity } from "../../platform/log.ts";
+import { Proxy as KubeProxy, type ProxyOptions } from "../../proxy/mod.ts";
+import { Arguments, parseCommandLine } from "../kubeadm/command-line.ts";
+import { type BuiltInContainer, type ContainerComponent, fileIn } from "./container.ts";
+
+const modes: readonly string[] = ["iptables", "ipvs", "nftables", "userspace"];
+
+export interface KubeProxyOptions {
+  /** The API, as the pod's ServiceAccount. */
+  transport: HttpTransport;
+  /** What the node's network needs. */
+  base: ProxyOptions;
+  cluster: FeatureSpec;
+  /** The cluster's pod CIDRs. */
+  clusterCidr: string;
+  /** The wildcard address of the node's IP families. */
+  anyAddress: string;
+  /** The API, with the permissions of the node's agent. */
+  nodeTransport: ApiTransport;
+  onModeChosen(mode: ProxyMode): void;
+}
+
+export async function kubeProxyComponent(
+  container: BuiltInContainer,
+  {
+    transport,
+    base,
+    cluster,
+    clusterCidr,
+    anyAddress,
+    nodeTransport,
+    onModeChosen,
+  }: KubeProxyOptions,
+): Promise<ContainerComponent> {
+  const { log } = container;
+  const warn = (warning: string): void => log.warn(warning);
+  const flags = parseCommandLine(container.words);
+  const located = mapPaths(proxyFlags, flags, (path) => fileIn(container, path));
+  const args = new Arguments(await expandConfig(proxyFlags, located, undefined, warn));
+  setLoggerVerbosity("kube-proxy", args.takeInteger("v"));
+  args.take("kubeconfig");
+  const mode = args.take("proxy-mode") ?? "iptables";
+  if (!modes.includes(mode))
+    throw new UsageError(`mode: ${JSON.stringify(mode)} must be one of ${modes.join(", ")}`);
+  // kind sets this for the iptables mode.
+  args.drop((argument) => argument === "iptables-min-sync-period=1s");
+  const nodeName = args.take("hostname-override") ?? base.nodeName;
+  const cidrs = args.take("cluster-cidr") ?? clusterCidr;
+  const configure = await configureProxy(args.rest.map(withDefaultPort), cluster, warn);
+  const status = {
+    health: [{ host: anyAddress, port: 10256 }],
+    status: base.status?.status ?? [],
+  };
+  const podCidrs = cidrs === clusterCidr ? base.podCidrs : cidrs.split(",");
+  const options = { transport, nodeName, podCidrs, status, log };
+  const proxy = new KubeProxy(
+    configure({ ...base, ...options, mode: mode === "userspace" ? mode : base.mode }),
+  );
+  // After an edit of the ConfigMap, Felix still runs, but cannot see the clients of Services.
+  const warnings =
+    proxy.mode === base.mode ? undefined : new UnenforcedPolicies(nodeTransport, base.nodeName);
+  return {
+    name: proxy.name,
+    notReady: () => proxy.notReady(),
+    async start() {
+      log.info(`Using ${proxy.mode} Proxier`, { configuredMode: mode });
+      onModeChosen(proxy.mode);
+      await Promise.all([proxy.start(), warnings?.start()]);
+    },
+    // As upstream, its rules stay.
+    async stop() {
+      await Promise.all([proxy.stop(), warnings?.stop()]).finally(() => transport.close());
+    },
+  };
+}
