@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { type ProblemKind, problemKinds } from "../../src/cluster/model/problems.ts";
 import { settingRows } from "../../src/cluster/model/spec.ts";
 import { flagOf } from "../../src/cluster/spec/changes.ts";
+import { specSchema } from "../../src/cmd/cluster/up/schema.ts";
 import { commandGroups } from "../../src/cmd/table.ts";
-import { specSchema } from "../../src/cmd/up/schema.ts";
 import { displayName } from "../../src/components/model/component-names.ts";
 import { acceptedDifferences } from "../../test/differential/accepted.ts";
 

@@ -5,7 +5,7 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
-import { renderWithFlagNames } from "../../src/cmd/up/request.ts";
+import { renderWithFlagNames } from "../../src/cmd/cluster/up/request.ts";
 import { SpecError } from "../../src/components/model/spec-error.ts";
 import { upToDate } from "./component-pages.ts";
 

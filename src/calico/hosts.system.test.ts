@@ -1,7 +1,7 @@
 // The manual's recipes for hosts without Kubernetes, as they are printed.
 //
-// @reads docs/calico-etcd.md docs/reference/calico.md src/calico src/cmd/calico
-// @reads src/components/calico/
+// @reads docs/calico-etcd.md docs/reference/calico.md src/calico src/components/calico/
+// @reads src/cmd/components/calico src/cmd/tools/calicoctl/
 import { expect, test } from "bun:test";
 import { lacks } from "../testing/needs.ts";
 import { eventually, until } from "../testing/until.ts";

@@ -79,7 +79,9 @@ async function run(invocation: Invocation): Promise<number> {
     return overviewOf([], [words.slice(0, 2).join(" ")]);
   recordOriginalArgs(words, row.name);
   if (row.name === "apiserver" && process.env.KUBUN_ENVTEST) {
-    const exitCode = await (await import("./envtest/relay.ts")).relayApiServer(words.slice(1));
+    const exitCode = await (await import("./components/envtest/relay.ts")).relayApiServer(
+      words.slice(1),
+    );
     if (exitCode !== undefined) return exitCode;
   }
   const command = withConfigFlag(await row.load());
@@ -110,7 +112,7 @@ async function run(invocation: Invocation): Promise<number> {
     const hasShortName = !invocation.isByLink && name === row.name.split(" ")[0];
     const request = await localRequest(row.name, hasShortName, command, parsed);
     if (await usesLocalCluster(request)) {
-      const { runLocalComponent } = await import("./local-component.ts");
+      const { runLocalComponent } = await import("./components/local-component.ts");
       return (await runLocalComponent(request, command, parsed)) ?? 0;
     }
   }
@@ -127,7 +129,7 @@ async function run(invocation: Invocation): Promise<number> {
 async function report(error: unknown): Promise<number> {
   const message =
     error instanceof SpecError
-      ? (await import("./up/request.ts")).renderWithFlagNames(error)
+      ? (await import("./cluster/up/request.ts")).renderWithFlagNames(error)
       : undefined;
   const { text, code } = describeFailure(error, message);
   process.stderr.write(text);

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
+import up from "./cluster/up.ts";
 import { withConfigFlag } from "./model/flag-file.ts";
 import { helpText, shortHelpText } from "./model/help.ts";
 import { fullOverview, shortOverview } from "./overview.ts";
 import { commands } from "./table.ts";
-import up from "./up.ts";
 
 /**
  * The lines that are too long, although they could be broken. Examples are broken only before a

@@ -3,7 +3,7 @@ import { DEFAULT_VERSION, LATEST_VERSION, releaseOf } from "../api/version.ts";
 import { ownCommit } from "./executable/commit.ts";
 import { command } from "./model/flags.ts";
 import { output } from "./model/shared-flags.ts";
-import { versions } from "./version-flag.ts";
+import { versions } from "./model/version-flag.ts";
 
 /** These lines lack the words by which scripts find the others. */
 const DEFAULTS = `default ${releaseOf(LATEST_VERSION)} for 'up --name', 'kind' and the node image

@@ -1,7 +1,7 @@
 // `kubun check` with generated cases, on what a change breaks, and on what it does not trust.
 //
 // @long
-// @reads src/check/ src/cmd/check.ts src/library/check src/api/rules/references/
+// @reads src/check/ src/library/check src/api/rules/references/ src/cmd/workloads/check.ts
 // @peers helm
 import { describe, expect, test } from "bun:test";
 import { chmodSync, existsSync } from "node:fs";

@@ -1,7 +1,7 @@
 // `kubun check` on the bases, the further upgrades and the repositories of charts.
 //
 // @long
-// @reads src/check/ src/cmd/check.ts src/library/check src/api/rules/references/
+// @reads src/check/ src/library/check src/api/rules/references/ src/cmd/workloads/check.ts
 // @peers helm
 import { describe, expect, test } from "bun:test";
 import { createHash } from "node:crypto";

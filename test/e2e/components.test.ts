@@ -3,9 +3,11 @@
 //
 // @peers deno
 // @long
-// @reads src/cmd/apiserver src/cmd/store src/cmd/controller-manager.ts src/cmd/scheduler.ts
-// @reads src/cmd/kubelet.ts src/cmd/proxy.ts src/cmd/dns.ts src/cmd/cri.ts src/cluster/spec/
-// @reads src/components/ src/kind/kubeadm/file-only-flags.ts
+// @reads src/cluster/spec/ src/components/ src/kind/kubeadm/file-only-flags.ts
+// @reads src/cmd/components/apiserver-lifecycle.ts src/cmd/components/apiserver.ts
+// @reads src/cmd/components/controller-manager.ts src/cmd/components/cri.ts
+// @reads src/cmd/components/dns.ts src/cmd/components/kubelet.ts src/cmd/components/proxy.ts
+// @reads src/cmd/components/scheduler.ts src/cmd/components/store.ts
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { issueCertificate } from "../../src/platform/crypto/certificate.ts";

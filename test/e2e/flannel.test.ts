@@ -2,7 +2,7 @@
 // network, with pods that reach each other.
 //
 // @long
-// @reads src/flannel/ src/cmd/flannel.ts src/components/flannel/
+// @reads src/flannel/ src/components/flannel/ src/cmd/components/flannel.ts
 import { describe, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

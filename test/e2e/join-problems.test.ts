@@ -1,7 +1,7 @@
 // Tests that a failed join names its cause, and that a machine behind NAT is still usable.
 //
 // @long
-// @reads src/cluster/join/ src/cmd/join.ts src/cluster/credentials/tokens/
+// @reads src/cluster/join/ src/cluster/credentials/tokens/ src/cmd/cluster/join.ts
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { fakeClocks } from "../../scripts/tests/debian.ts";

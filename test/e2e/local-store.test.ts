@@ -2,7 +2,8 @@
 //
 // @peers helm
 // @long
-// @reads src/cluster/local/ src/store/server/ src/cmd/store.ts src/rpc/server.ts src/platform/socket-owner.ts
+// @reads src/cluster/local/ src/store/server/ src/rpc/server.ts src/platform/socket-owner.ts
+// @reads src/cmd/components/store.ts
 import { test } from "bun:test";
 import { lacks } from "../../src/testing/needs.ts";
 import { followTour, start, step } from "./support/tour.ts";

@@ -5,7 +5,8 @@
 // @slow-peers nodejs upstream
 // @not-on-deno the image has the executable
 // @long
-// @reads Dockerfile release/node/ src/cmd/kubeadm src/cmd/kubelet-service.ts src/kind/
+// @reads Dockerfile release/node/ src/kind/ src/cmd/processes/kubelet-service.ts
+// @reads src/cmd/tools/kubeadm.ts src/cmd/tools/kubeadm/
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

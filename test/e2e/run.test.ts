@@ -19,7 +19,7 @@ import { Client } from "../../src/client/client.ts";
 import { HttpTransport } from "../../src/client/http.ts";
 import { builtin } from "../../src/client/resources.ts";
 import { encodeValues } from "../../src/cluster/model/spec-values.ts";
-import { withRunDefaults } from "../../src/cmd/run/flags.ts";
+import { withRunDefaults } from "../../src/cmd/cluster/run/flags.ts";
 import { generateEcKeys, privatePem } from "../../src/platform/crypto/certificate.ts";
 import { identifyProcess } from "../../src/platform/process.ts";
 import { freePort } from "../../src/testing/ports.ts";

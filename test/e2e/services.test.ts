@@ -2,7 +2,7 @@
 //
 // @peers openrc
 // @long
-// @reads src/cmd/install src/cluster/lifecycle/service/
+// @reads src/cluster/lifecycle/service/ src/cmd/cluster/install/ src/cmd/service/install.ts
 import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { program, until } from "./support/cluster.ts";

@@ -1,7 +1,7 @@
 // Compares etcdctl's output for our store and for etcd, and runs its tools.
 //
 // @long
-// @reads src/store/ src/cmd/store test/store/etcdctl/ src/components/etcd/
+// @reads src/store/ test/store/etcdctl/ src/components/etcd/ src/cmd/components/store.ts
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { lacks } from "../../src/testing/needs.ts";
 import { sideBySide } from "./etcdctl/side-by-side.ts";

@@ -1,7 +1,7 @@
 // The tasks of Calico's manual that protect hosts, and that add and remove nodes.
 //
 // @long
-// @reads src/calico src/cmd/calico src/components/calico/
+// @reads src/calico src/components/calico/ src/cmd/components/calico src/cmd/tools/calicoctl/
 import { expect } from "bun:test";
 import { eventually, until } from "../../testing/until.ts";
 import { calico, startProbe, untilReady } from "../testing/lab.ts";

@@ -1,7 +1,7 @@
 // The tasks of Calico's manual on IP pools, tunnels and BGP.
 //
 // @long
-// @reads src/calico src/cmd/calico src/components/calico/
+// @reads src/calico src/components/calico/ src/cmd/components/calico src/cmd/tools/calicoctl/
 import { expect } from "bun:test";
 import { eventually } from "../../testing/until.ts";
 import { recipe, type TestHost } from "../testing/hosts.ts";

@@ -1,7 +1,7 @@
 // The tasks of Calico's manual that protect workloads.
 //
 // @long
-// @reads src/calico src/cmd/calico src/components/calico/
+// @reads src/calico src/components/calico/ src/cmd/components/calico src/cmd/tools/calicoctl/
 import { expect } from "bun:test";
 import { until } from "../../testing/until.ts";
 import { calico } from "../testing/lab.ts";

@@ -8,7 +8,7 @@ import { ProcessGroup } from "./process-group.ts";
 import type { ComponentStatus } from "./status-socket.ts";
 
 export interface AddonProcessOptions {
-  /** A key of `addonPrograms` in src/cmd/addon.ts. */
+  /** A key of `addonPrograms` in src/cmd/processes/addon.ts. */
   name: string;
   dir: DataDir;
   /** The cluster's run directory. */

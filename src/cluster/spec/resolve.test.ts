@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { LATEST_VERSION } from "../../api/version.ts";
+import { allFlags } from "../../cmd/cluster/up/flags.ts";
+import { renderWithFlagNames, specValuesFromFlags } from "../../cmd/cluster/up/request.ts";
 import { parseFlags } from "../../cmd/model/flags.ts";
-import { allFlags } from "../../cmd/up/flags.ts";
-import { renderWithFlagNames, specValuesFromFlags } from "../../cmd/up/request.ts";
 import { lastKubeconfig } from "../lifecycle/launch.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir } from "../model/data-dir.ts";

@@ -13,9 +13,9 @@ import {
 } from "../../components/proxy/upstream.ts";
 import { schedulerConfig as SCHEDULER } from "../../components/scheduler/upstream.ts";
 import { kubeletOptions } from "../../kubelet/settings.ts";
-import { componentCommand } from "../component-command.ts";
-import kubelet from "../kubelet.ts";
-import proxy from "../proxy.ts";
+import { componentCommand } from "../components/component-command.ts";
+import kubelet from "../components/kubelet.ts";
+import proxy from "../components/proxy.ts";
 import { parseFlags } from "./flags.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-config-"));

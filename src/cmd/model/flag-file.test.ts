@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { controlPlaneGatesOption } from "../../api/features/option.ts";
-import kubelet from "../kubelet.ts";
+import kubelet from "../components/kubelet.ts";
 import { mergeConfigFile, withConfigFlag } from "./flag-file.ts";
 import { type AnyCommand, bool, command, integer, list, parseFlags, text } from "./flags.ts";
 

@@ -1,8 +1,9 @@
 // Gives every flag of each control plane component to its command and to its manifest.
 //
 // @long
-// @reads src/cmd/apiserver src/cluster/spec/ src/components/ src/kind/control-plane/
-// @reads src/kind/kubeadm/file-only-flags.ts
+// @reads src/cluster/spec/ src/components/ src/kind/control-plane/
+// @reads src/kind/kubeadm/file-only-flags.ts src/cmd/components/apiserver-lifecycle.ts
+// @reads src/cmd/components/apiserver.ts
 
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -16,10 +17,10 @@ import { Renewal } from "../../cluster/credentials/renewal.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { DataDir } from "../../cluster/model/data-dir.ts";
 import { resolveSpec } from "../../cluster/spec/resolve.ts";
-import { apiServerCommand } from "../../cmd/apiserver.ts";
-import controllerManager from "../../cmd/controller-manager.ts";
+import { apiServerCommand } from "../../cmd/components/apiserver.ts";
+import controllerManager from "../../cmd/components/controller-manager.ts";
+import scheduler from "../../cmd/components/scheduler.ts";
 import { type AnyCommand, parseFlags } from "../../cmd/model/flags.ts";
-import scheduler from "../../cmd/scheduler.ts";
 import { apiServerDefinition } from "../../components/apiserver/definition.ts";
 import {
   controllerManagerDefinition,

@@ -3,8 +3,8 @@
 // error with which kubun refuses the step above. `-t restore` selects some, and `--all` adds Docker.
 //
 // @long
-// @reads src/cluster/ src/cmd/kubeadm src/cmd/hosts/ release/node/ test/differential/kind/
-// @reads src/backup/ src/components/ src/kind/
+// @reads src/cluster/ release/node/ test/differential/kind/ src/backup/ src/components/ src/kind/
+// @reads src/cmd/cluster/hosts/ src/cmd/tools/kubeadm.ts src/cmd/tools/kubeadm/
 // @needs network time
 // @slow-peers docker debian-root upstream coredns
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";

@@ -1,0 +1,150 @@
+// `kubun clone`: an independent copy of a cluster.
+
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { cloneCluster } from "../../backup/clone/clone.ts";
+import { knownClusters } from "../../cluster/catalog/catalog.ts";
+import { findByName } from "../../cluster/catalog/select.ts";
+import { checkKubeconfig } from "../../cluster/credentials/kubeconfig/kubeconfig.ts";
+import { up } from "../../cluster/lifecycle/up.ts";
+import { preloadDetached } from "../../cluster/main-process.ts";
+import { needsRootToRun } from "../../cluster/model/cluster-file.ts";
+import { parseClusterName } from "../../cluster/model/cluster-name.ts";
+import type { DataDir } from "../../cluster/model/data-dir.ts";
+import { isRoot, isRootless } from "../../cluster/model/owner.ts";
+import {
+  remedy,
+  setTargetCluster,
+  startRemedy,
+  storedCluster,
+} from "../../cluster/model/remedy.ts";
+import { checkMayChange, needsRoot } from "../../cluster/model/sudo.ts";
+import { clusterTitle, kubernetesVersionLabel } from "../../cluster/model/title.ts";
+import { isLinux } from "../../platform/system.ts";
+import {
+  type ClusterSelector,
+  clusterNames,
+  clusterToStart,
+  findCluster,
+} from "../model/find-cluster.ts";
+import { bool, command, optionalText, UsageError } from "../model/flags.ts";
+import { runAsMappedRoot } from "../model/mapped-root.ts";
+import { timeFlag } from "../model/time.ts";
+import { reporter } from "./up/report.ts";
+
+/** Parses a cluster name or, if it contains a slash, a directory. */
+function choiceOf(word: string): ClusterSelector {
+  if (word.includes("/")) return { "data-dir": word };
+  try {
+    return { name: parseClusterName(word) };
+  } catch (error) {
+    throw new UsageError(
+      `${JSON.stringify(word)}: a name ${(error as Error).message}; for a directory, write ./${word}`,
+    );
+  }
+}
+
+/**
+ * Creates a stopped clone. Returns lines for the user.
+ * @param source a cluster's name or data directory
+ */
+export async function cloneInto(
+  source: string,
+  target: DataDir,
+  options: { name?: string | undefined; at?: number | undefined } = {},
+): Promise<string[]> {
+  const isDirectory =
+    existsSync(join(source, "cluster.json")) && !findByName(knownClusters(), source);
+  const { dir, cluster } = await findCluster(
+    isDirectory ? { "data-dir": source } : choiceOf(source),
+  );
+  if (!isRoot() && cluster.owner) throw needsRoot("only root can read this cluster's data");
+  checkMayChange(cluster);
+  if (!isRoot() && cluster.rootless) {
+    const at = options.at === undefined ? [] : [`--at=${new Date(options.at).toISOString()}`];
+    const code = await runAsMappedRoot([
+      "clone",
+      "--start=false",
+      ...at,
+      dir.path,
+      options.name ?? target.path,
+    ]);
+    if (code !== 0) throw new Error(`failed to clone ${clusterTitle(dir)}`);
+    return [];
+  }
+  if (!isRoot() && needsRootToRun(cluster)) throw needsRoot("a clone of this cluster needs root");
+  const notes: string[] = [];
+  const cloned = await cloneCluster(dir, cluster, target, {
+    ...options,
+    note: (line) => void notes.push(line),
+  });
+  return [`Cloned ${cloned} to ${target.path}`, ...notes];
+}
+
+export default command({
+  name: "clone",
+  progressMessage: "cloning the cluster",
+  summary:
+    "Starts an independent copy of a running or stopped cluster, with its images and volumes",
+  usage: "SOURCE NAME",
+  description:
+    "SOURCE and NAME are names of clusters or, with a slash in them, data directories. The clone has its own keys, ports and networks.",
+  examples: [
+    ["kubun clone dev test-1", "Start a copy of the cluster dev as test-1"],
+    [
+      "kubun clone .kubun ./copy --start=false",
+      "Copy the cluster in a directory to another, without starting it",
+    ],
+    [
+      "kubun clone dev before --at 10m",
+      "Start a copy with the objects as they were ten minutes ago",
+    ],
+  ],
+  flags: {
+    at: timeFlag(
+      "take the objects as they were at this time, or this long ago; images and volumes are today's",
+    ),
+    start: bool(true, "start the clone in the background"),
+    kubeconfig: optionalText(
+      "FILE",
+      "where to write the clone's admin kubeconfig, instead of switching kubectl's context",
+    ),
+  },
+  maxArguments: 2,
+  validArgs: (_, args) => (args.length === 0 ? clusterNames() : []),
+  async run({ at, start, kubeconfig }, [source, target]) {
+    if (!source || !target)
+      throw new UsageError(
+        "clone needs a cluster and a name for its copy: kubun clone SOURCE NAME",
+      );
+    if (kubeconfig !== undefined && !start)
+      throw new UsageError("--kubeconfig can't be used with --start=false: pass it to 'kubun up'");
+    if (kubeconfig !== undefined) await checkKubeconfig(kubeconfig);
+    const { dir, name } = clusterToStart(choiceOf(target));
+    // Spawn the clone's main process now, so that it loads its modules while this process copies
+    // the data.
+    using preloaded = start && isLinux ? preloadDetached(dir, 0) : undefined;
+    for (const line of await cloneInto(source, dir, { name, at }))
+      process.stdout.write(`${line}\n`);
+    // Finding the source made it the cluster that suggested commands name.
+    setTargetCluster(dir);
+    // This is the re-executed process in the user namespace. Its parent starts the clone.
+    if (isRootless()) return;
+    if (!start)
+      return void process.stdout.write(
+        `Start it with ${startRemedy(dir)}. It has ${kubernetesVersionLabel(storedCluster(dir))}.\n`,
+      );
+    return await up(
+      dir,
+      {},
+      { detach: true, verbosity: 0, kubeconfig: kubeconfig && resolve(kubeconfig) },
+      reporter,
+      preloaded,
+    ).catch((error: unknown) => {
+      process.stderr.write(
+        `The clone was created but did not start. ${startRemedy(dir)} tries again, and ${remedy("down --purge", dir)} deletes it.\n`,
+      );
+      throw error;
+    });
+  },
+});

@@ -1,0 +1,60 @@
+// `kubun hosts exec`: runs a program in the network of a cluster's host.
+
+// biome-ignore lint/style/noRestrictedImports: the process gets the terminal
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { constants } from "node:os";
+import { findHost } from "../../../cluster/machine/hosts/hosts.ts";
+import type { ClusterFile } from "../../../cluster/model/cluster-file.ts";
+import { nodeName } from "../../../cluster/model/node-layout.ts";
+import { providerOf } from "../../../cluster/providers/choose.ts";
+import { which } from "../../../platform/runtime/which.ts";
+import { clusterFlags } from "../../model/find-cluster.ts";
+import { command, UsageError } from "../../model/flags.ts";
+import { findHosts, hostNames } from "./arguments.ts";
+
+const NODE_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+const MACHINE_VARIABLE = /^(KUBECONFIG|KUBECACHEDIR|TMPDIR|XDG_.*)$/;
+
+/** The caller's environment, with a kind node's values for the variables that describe a machine. */
+function kindEnvironment(cluster: ClusterFile, index: number): NodeJS.ProcessEnv {
+  const kept = Object.entries(process.env).filter(([name]) => !MACHINE_VARIABLE.test(name));
+  return {
+    ...Object.fromEntries(kept),
+    // The node has the machine's programs, wherever those are installed.
+    PATH: `${NODE_PATH}:${process.env.PATH}`,
+    HOME: "/root",
+    HOSTNAME: nodeName(cluster, index),
+    ...(index === 0 && { KUBECONFIG: "/etc/kubernetes/admin.conf" }),
+  };
+}
+
+export default command({
+  name: "hosts exec",
+  summary: "Runs a command in the network namespace of a cluster host, or in an isolated node",
+  examples: [
+    ["kubun hosts exec HOST -- ip route", "Show the routes of a host from 'kubun hosts list'"],
+  ],
+  usage: "HOST -- COMMAND [ARGUMENT...]",
+  flags: clusterFlags,
+  maxArguments: Number.POSITIVE_INFINITY,
+  validArgs: hostNames,
+  async run(values, [name, ...program]) {
+    if (name === undefined || program.length === 0)
+      throw new UsageError("a command is required: kubun hosts exec HOST -- COMMAND");
+    const { cluster, hosts } = await findHosts(values);
+    const { index } = findHost(name, hosts);
+    const { prefix, programPid } = await providerOf(cluster).execOn(cluster, index);
+    if (prefix.length === 0 && which(program[0]!) === undefined)
+      throw new UsageError(`${program[0]}: no such program`);
+    const [file, ...args] = [...prefix, ...program] as [string, ...string[]];
+    const isKindNode = cluster.kindAddons && cluster.isolateNodes && index < (cluster.nodes ?? 1);
+    const env = isKindNode ? kindEnvironment(cluster, index) : process.env;
+    const child = spawn(file, args, { stdio: "inherit", env });
+    // Ctrl-C is left to the program to handle.
+    process.on("SIGINT", () => {});
+    process.on("SIGTERM", () => process.kill(programPid(child.pid!), "SIGTERM"));
+    const [code, signal] = (await once(child, "exit")) as [number, null] | [null, NodeJS.Signals];
+    return signal === null ? code : 128 + constants.signals[signal];
+  },
+});

@@ -1,0 +1,116 @@
+// `kubun join`: adds this machine to another machine's cluster, as a worker node or a control
+// plane.
+
+import { join } from "node:path";
+import { checkNotMissing, waitForDataDir } from "../../cluster/catalog/missing.ts";
+import { parseToken } from "../../cluster/credentials/tokens/text.ts";
+import { parseServer } from "../../cluster/join/discovery.ts";
+import type { JoinNodeOptions } from "../../cluster/join/enroll.ts";
+import { joinWorker } from "../../cluster/lifecycle/join-worker.ts";
+import { runDetached } from "../../cluster/lifecycle/launch.ts";
+import { expandArguments } from "../../cluster/lifecycle/node-arguments.ts";
+import { roleOf } from "../../cluster/model/cluster-file.ts";
+import { DataDir, isRunning } from "../../cluster/model/data-dir.ts";
+import { imageCacheSizeFromEnvironment } from "../../cluster/model/image-cache-settings.ts";
+import { nodeFlags, topologySettings } from "../../cluster/model/node-spec.ts";
+import { isRoot } from "../../cluster/model/owner.ts";
+import { setTargetCluster } from "../../cluster/model/remedy.ts";
+import { stateDir } from "../../cluster/model/state-dir.ts";
+import { needsRoot } from "../../cluster/model/sudo.ts";
+import { setLogWriter, setVerbosity } from "../../platform/log.ts";
+import {
+  bool,
+  choice,
+  command,
+  integer,
+  optionalText,
+  UsageError,
+  verbosity,
+} from "../model/flags.ts";
+import { reporter } from "./up/report.ts";
+import { specValuesFromFlags } from "./up/request.ts";
+
+const flags = {
+  token: optionalText(
+    "TOKEN",
+    "the token from 'kubun token create' (default: $KUBUN_TOKEN); not needed to start the node again",
+  ),
+  server: optionalText("URL", "URL of the API server, instead of the argument"),
+  "control-plane": bool(
+    false,
+    "also run the API server, etcd, the controllers and the scheduler; needs a token from 'kubun token create --control-plane'",
+  ),
+  "data-dir": optionalText(
+    "DIR",
+    "directory for the node's certificates, images and volumes (default: /var/lib/kubun/join)",
+  ),
+  mtu: integer(
+    "BYTES",
+    0,
+    "MTU between machines, before any tunnel overhead; 0 uses that of the node's interface",
+    [0, 65_535],
+  ),
+  runtime: choice(["embedded", "containerd"], "embedded", "container runtime that kubun starts"),
+  detach: bool(false, "run the node in the background, and return when it is ready"),
+  v: verbosity,
+  // --detach sets this for the background process.
+  "detached-child": { ...bool(false, ""), hidden: true },
+};
+
+async function printNode(dir: DataDir): Promise<void> {
+  const { nodeName, server } = dir.read()!;
+  process.stdout.write(`\nThis machine is the node ${nodeName} of the cluster at ${server}.\n`);
+}
+
+export default command({
+  name: "join",
+  summary: "Adds this machine to a cluster as a worker or a control plane, or starts it again",
+  usage: "[URL]",
+  maxArguments: 1,
+  suggestions: {
+    "-d": "--detach",
+    "--discovery-token-ca-cert-hash": "--token",
+    "--hostname-override": "--node-name",
+  },
+  examples: [
+    [
+      "kubun join https://192.0.2.10:6443 --token TOKEN --detach",
+      "Join with the line that 'kubun token create' printed; needs sudo",
+    ],
+    ["kubun join --detach", "Start the node again after 'kubun down' or a reboot"],
+  ],
+  flags,
+  settings: { ...nodeFlags, containerRuntimeEndpoint: topologySettings.containerRuntimeEndpoint },
+  adjustServiceFlags: async (texts) =>
+    (await import("./up/service.ts")).withAbsoluteArguments(texts),
+  async run(values, [url = values.server], given) {
+    setVerbosity(values.v);
+    const dir = new DataDir(values["data-dir"] ?? join(stateDir(), "join"));
+    setTargetCluster(dir);
+    if (values["detached-child"]) return runDetached("join", dir.path, values.v);
+    if (url !== (values.server ?? url))
+      throw new UsageError(
+        `--server ${values.server} and the argument ${url} name different servers`,
+      );
+    const server = url === undefined ? undefined : parseServer(url);
+    const text = values.token ?? process.env.KUBUN_TOKEN;
+    // Child processes do not need the token.
+    delete process.env.KUBUN_TOKEN;
+    const token = text === undefined ? undefined : parseToken(text);
+    if (!isRoot()) throw needsRoot("a node needs root for containers and their networks");
+    await waitForDataDir(dir.path);
+    checkNotMissing(dir.path);
+    if (values.v === 0) setLogWriter(() => {});
+    const nodeOptions = (await expandArguments({
+      ...(isRunning(dir.read()) ? {} : imageCacheSizeFromEnvironment()),
+      ...(await specValuesFromFlags({ values, given })),
+    })) as JoinNodeOptions;
+    const request = { dir, server, token, nodeOptions, detach: values.detach, verbosity: values.v };
+    if (!values["control-plane"] && roleOf(dir.read()) !== "control-plane")
+      return joinWorker(request, () => printNode(dir));
+    return (await import("../../cluster/lifecycle/join-control-plane.ts")).joinControlPlane(
+      request,
+      reporter,
+    );
+  },
+});

@@ -1,0 +1,118 @@
+// `kubun restore`: makes a cluster out of a backup.
+
+import { statSync } from "node:fs";
+import { decodeArchive } from "../../backup/archive.ts";
+import { isSnapshot, stateOfSnapshot } from "../../backup/from-snapshot.ts";
+import { openLocation } from "../../backup/location.ts";
+import type { BackupHeader, BackupPart } from "../../backup/state.ts";
+import { Summary } from "../../backup/summary.ts";
+import { writeState } from "../../backup/write-state.ts";
+import { isS3, s3Config } from "../../cluster/model/backup-settings.ts";
+import { needsRootToRun } from "../../cluster/model/cluster-file.ts";
+import { parseCidrPair } from "../../cluster/model/dual-stack.ts";
+import { isRoot } from "../../cluster/model/owner.ts";
+import { startRemedy, storedCluster } from "../../cluster/model/remedy.ts";
+import { needsRoot } from "../../cluster/model/sudo.ts";
+import { kubernetesVersionLabel } from "../../cluster/model/title.ts";
+import { standardInput } from "../../platform/runtime/stdin.ts";
+import { clusterNameFlag, clusterToStart } from "../model/find-cluster.ts";
+import { command, type Flag, optionalText, UsageError } from "../model/flags.ts";
+import { interruptible } from "../model/interruptible.ts";
+
+const cidr = (help: string): Flag<string | undefined> => ({
+  ...optionalText(
+    "CIDR",
+    `${help} (default: that of the backup, or a free one if this machine uses it)`,
+  ),
+  parse: (text) => parseCidrPair(text) && text,
+});
+
+async function startsAsSnapshot(bytes: AsyncIterable<Uint8Array>): Promise<boolean> {
+  for await (const start of bytes) return isSnapshot(start);
+  return false;
+}
+
+async function open(
+  source: string,
+  configFile: string | undefined,
+  files: string | undefined,
+  note: (line: string) => void,
+): Promise<AsyncIterable<BackupPart>> {
+  if (source === "-") return decodeArchive(interruptible(standardInput()), "standard input");
+  const { location, name } = openLocation(source, configFile);
+  if (!name) {
+    const all = (await location.list()).filter((file) => file.endsWith(".backup")).sort();
+    throw new UsageError(
+      `${source} is a directory; ${all.length > 0 ? `name one of its backups:\n  ${all.map(location.displayPath).join("\n  ")}` : "it has no backups"}`,
+    );
+  }
+  if (!isS3(source) && statSync(source).isFile() && (await startsAsSnapshot(location.read(name))))
+    return stateOfSnapshot(source, files, note);
+  if (files !== undefined)
+    throw new UsageError(
+      `--files is for an etcd snapshot in a local file, and ${source} is not one`,
+    );
+  return decodeArchive(interruptible(location.read(name)), source);
+}
+
+function checkHeader({ cluster }: BackupHeader): void {
+  if (!isRoot() && needsRootToRun(cluster))
+    throw needsRoot("the cluster in this backup needs root");
+}
+
+export default command({
+  name: "restore",
+  progressMessage: "restoring the cluster",
+  summary: "Creates a cluster from a backup, on this machine or another",
+  usage: "FILE",
+  description:
+    "FILE may be an s3:// URL, - for standard input, or an etcd snapshot. An existing cluster is never overwritten.",
+  examples: [
+    [
+      "kubun restore dev.backup --name dev",
+      "Restore a backup as the cluster dev; 'kubun up --name dev' then starts it",
+    ],
+    [
+      "kubun restore cluster.db --files saved --name dev",
+      "Restore an etcd snapshot, with pki/ and cluster.json from the directory saved",
+    ],
+  ],
+  flags: {
+    name: clusterNameFlag("name of the new cluster"),
+    "data-dir": optionalText(
+      "DIR",
+      "data directory of the new cluster, which must be empty (default: .kubun, unless there is a name)",
+    ),
+    "pod-cidr": cidr("CIDR of pod IPs"),
+    "service-cidr": cidr("CIDR of Service cluster IPs"),
+    files: optionalText(
+      "DIR",
+      "with an etcd snapshot: directory with copies of the cluster's pki/, cluster.json and node/volumes/",
+    ),
+    "s3-config": s3Config,
+  },
+  maxArguments: 1,
+  async run(values, [source]) {
+    if (!source)
+      throw new UsageError("restore needs a backup to read: kubun restore FILE --name NAME");
+    const { dir, name } = clusterToStart(values);
+    const notes: string[] = [];
+    const note = (line: string) => void notes.push(line);
+    const summary = new Summary();
+    const parts = summary.count(await open(source, values["s3-config"], values.files, note));
+    await writeState(parts, dir, {
+      name,
+      podCidr: values["pod-cidr"],
+      serviceCidr: values["service-cidr"],
+      checkHeader,
+      note,
+    });
+    const lines = [
+      `Restored ${summary.describe()} to ${dir.path}`,
+      ...notes,
+      ...summary.restoreNotes(),
+      `Start the cluster with ${startRemedy(dir)}. It has ${kubernetesVersionLabel(storedCluster(dir))}.`,
+    ];
+    process.stdout.write(`${lines.join("\n")}\n`);
+  },
+});

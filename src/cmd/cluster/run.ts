@@ -1,0 +1,118 @@
+// `kubun run`: runs a command against a temporary cluster.
+
+import { constants } from "node:os";
+import { resolve } from "node:path";
+import { nodeNameOf } from "../../api/rules/node-name.ts";
+import { runKeeper } from "../../cluster/lifecycle/temporary/keeper.ts";
+import { Keeper } from "../../cluster/lifecycle/temporary/keeper-client.ts";
+import { sudoUser } from "../../cluster/model/owner.ts";
+import { storedCluster } from "../../cluster/model/remedy.ts";
+import { encodeValues } from "../../cluster/model/spec-values.ts";
+import { becomeUser, userEnvironment } from "../../cluster/model/sudo-user.ts";
+import { kubernetesVersionLabel } from "../../cluster/model/title.ts";
+import { readUnstartablePods } from "../../cluster/model/unstartable-pods.ts";
+import {
+  findProgram,
+  forwardedSignals,
+  runForwardingSignals,
+} from "../../cluster/processes/foreground.ts";
+import { resolveSpec } from "../../cluster/spec/resolve.ts";
+import { command, UsageError } from "../model/flags.ts";
+import { runFlags, withRunDefaults } from "./run/flags.ts";
+import { withEnvironmentVersion, withSpecValues } from "./up/request.ts";
+
+function reportUnstartablePods(dataDir: string, isStrict: boolean): void {
+  const pods = readUnstartablePods(dataDir);
+  if (pods.length === 0) return;
+  const heading = isStrict
+    ? "these pods could not start:"
+    : "a real node would not have started these pods (to hold them back, add --strict-nodes):";
+  process.stderr.write(`kubun: ${[heading, ...pods].join("\n  ")}\n`);
+}
+
+export default command({
+  name: "run",
+  summary: "Runs a command with a temporary cluster, and deletes the cluster afterwards",
+  usage: "-- COMMAND [ARGUMENT...]",
+  description: `The command gets KUBECONFIG and KUBUN_CLUSTER, and kubun returns its exit code.
+By default the cluster has one simulated node, and needs neither root nor Linux.
+The other settings of 'kubun up' work too.`,
+  examples: [
+    ["kubun run -- pytest", "Run tests against a control plane with a simulated node"],
+    [
+      "kubun run --strict-nodes -- helm install app ./chart --wait",
+      "Fail if a kubelet would reject the chart's pods",
+    ],
+    [
+      "kubun run --keep-on-failure artifacts -- go test ./...",
+      "Save logs, events and objects if the tests fail",
+    ],
+    [
+      "kubun run --as-user --nodes 1 -- make e2e",
+      "Use a node that runs containers; under sudo, make still runs as you",
+    ],
+    ["kubun run --from prepared -- cargo test", "Use a copy of the cluster prepared"],
+  ],
+  flags: runFlags,
+  maxArguments: Number.POSITIVE_INFINITY,
+  forwardsArguments: true,
+  async run(values, [name, ...args], given) {
+    if (values.keeper) return runKeeper();
+    if (name === undefined) throw new UsageError("name the command to run: kubun run -- COMMAND");
+    const user = values["as-user"] ? sudoUser() : undefined;
+    const inherited = user ? userEnvironment(user) : process.env;
+    const program = findProgram(name, inherited);
+    if (typeof program === "number") return program;
+    const [file = name, ...rest] = user ? [...becomeUser(user), program, ...args] : [name, ...args];
+    const path = user ? findProgram(file) : program;
+    if (typeof path === "number") return path;
+    const rawArgs = process.argv.slice(3);
+    const underSudo = ["run", ...(values["as-user"] ? [] : ["--as-user"]), ...rawArgs];
+    const artifacts = values["keep-on-failure"];
+    // Look for --config in the raw arguments: after a flag file is merged, `given` lists the file's
+    // flags instead of "config".
+    const hasTopology =
+      values.from !== undefined ||
+      rawArgs.slice(0, -args.length - 1).some((word) => /^--config(=|$)/.test(word));
+    const request = await withSpecValues({ values, given }, async (requested) => {
+      // Use a free port unless --port is given, because a file from `kubun config` has the port of
+      // a cluster that may be running.
+      const all = withRunDefaults(
+        given.has("port") ? requested : { ...requested, port: 0 },
+        hasTopology,
+      );
+      // Validate the spec in this process, where an error can name the line of the file.
+      if (values.from === undefined)
+        resolveSpec(undefined, withEnvironmentVersion(all), {
+          path: "",
+          state: "stopped",
+          nodeName: nodeNameOf(),
+        });
+      return encodeValues(all);
+    });
+    const options = { detach: true, verbosity: values.v, owner: values.owner };
+    const keeper = new Keeper({
+      request,
+      options,
+      underSudo,
+      from: values.from,
+      artifacts: artifacts && resolve(artifacts),
+    });
+    const interrupted = Promise.withResolvers<number>();
+    for (const signal of forwardedSignals)
+      process.on(signal, () => interrupted.resolve(128 + constants.signals[signal]));
+    const started = await Promise.race([keeper.started, interrupted.promise]);
+    if (typeof started === "number") return keeper.finish("interrupted").then(() => started);
+    const cluster = storedCluster({ path: started.dataDir });
+    process.stderr.write(`kubun: the temporary cluster runs ${kubernetesVersionLabel(cluster)}\n`);
+    if (cluster?.runtime === "none" && cluster.simulatedNodes)
+      process.stderr.write("kubun: its nodes are simulated, so no container runs\n");
+    const env = { ...inherited, KUBECONFIG: started.kubeconfig, KUBUN_CLUSTER: started.dataDir };
+    const code = await runForwardingSignals(path, file, rest, env, (pid) =>
+      keeper.trackCommand(pid),
+    );
+    reportUnstartablePods(started.dataDir, cluster?.strictNodes === true);
+    const isClean = await keeper.finish(code === 0 ? "passed" : "failed");
+    return code || (isClean ? 0 : 1);
+  },
+});

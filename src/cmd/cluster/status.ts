@@ -1,0 +1,88 @@
+// `kubun status`: the health and addresses of a cluster's components and nodes.
+
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import {
+  checkDataDirFiles,
+  checkRunningCluster,
+  notResponding,
+} from "../../cluster/health/examine.ts";
+import { isRunning } from "../../cluster/model/data-dir.ts";
+import { type Problem, preventsStart, problem } from "../../cluster/model/problems.ts";
+import { remedy, startRemedy } from "../../cluster/model/remedy.ts";
+import { clusterTitle } from "../../cluster/model/title.ts";
+import type { ClusterStatus } from "../../cluster/processes/status-socket.ts";
+import { isRestarting, restartProblems } from "../../cluster/processes/supervisor.ts";
+import {
+  clusterFlags,
+  locateCluster,
+  missingClusterMessage,
+  runningAlternative,
+} from "../model/find-cluster.ts";
+import { command } from "../model/flags.ts";
+import { output } from "../model/shared-flags.ts";
+import { renderProblems, renderStatus } from "./status/render.ts";
+
+const json = (value: object): string => `${JSON.stringify(value, null, 2)}\n`;
+
+export default command({
+  name: "status",
+  summary: "Shows the health of a cluster's components and nodes",
+  examples: [
+    ["kubun status --name dev", "Show the cluster's health; the exit code is 1 if it is not ready"],
+    ["kubun status -o json", "Print every component, node and problem as JSON"],
+  ],
+  flags: {
+    ...clusterFlags,
+    output,
+  },
+  async run(values) {
+    const located = await locateCluster(values, { allowsLocal: true });
+    const { dir } = located;
+    const cluster = located.orphan ? undefined : dir.read();
+    const unavailable = (message: string, problems: readonly Problem[]): number => {
+      if (values.output === "json")
+        process.stdout.write(json({ ready: false, message, components: [], nodes: [], problems }));
+      else process.stderr.write(`${message}\n${renderProblems(problems)}`);
+      return 1;
+    };
+    if (!cluster) return unavailable(missingClusterMessage(located), []);
+    const print = (status: ClusterStatus): number => {
+      process.stdout.write(
+        values.output === "json"
+          ? json({ name: cluster.name, ...status })
+          : renderStatus(status, cluster),
+      );
+      return status.ready ? 0 : 1;
+    };
+    if (cluster.hasSeparateComponents)
+      return print(
+        await (await import("../../cluster/local/status.ts")).localStatus({ dir, cluster }),
+      );
+    if (!isRunning(cluster) && isRestarting(cluster))
+      return unavailable(`${clusterTitle(dir)} is not ready`, [
+        problem("Restarting", String(cluster.pid)),
+        ...restartProblems(cluster),
+        ...checkDataDirFiles(dir, cluster),
+      ]);
+    if (!isRunning(cluster)) {
+      const problems = checkDataDirFiles(dir, cluster);
+      const advice = problems.some(preventsStart) ? "" : `; ${startRemedy()} starts it`;
+      const alternative = await runningAlternative(values, dir);
+      if (alternative) process.stderr.write(`kubun: warning: ${alternative}\n`);
+      return unavailable(`${clusterTitle(dir)} is not running${advice}`, problems);
+    }
+    if (cluster.path !== undefined && !existsSync(join(cluster.path, "cluster.json")))
+      return unavailable(
+        `${cluster.path} was moved while its cluster was running: run ${remedy("down")} and ${startRemedy()}`,
+        [],
+      );
+    const status = await checkRunningCluster(dir, cluster);
+    if (!status)
+      return unavailable(`${clusterTitle(dir)} is not ready`, [
+        notResponding(cluster),
+        ...checkDataDirFiles(dir, cluster),
+      ]);
+    return print(status);
+  },
+});

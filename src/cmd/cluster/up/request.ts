@@ -1,0 +1,84 @@
+// Converts flags and a ClusterSpec file to setting values, and maps errors about fields back to
+// flags and lines.
+
+import { resolve } from "node:path";
+import { UsageError } from "../../../api/options/usage-error.ts";
+import { decodeRequest } from "../../../cluster/lifecycle/launch-options.ts";
+import { environmentVersion } from "../../../cluster/model/default-version.ts";
+import type { SpecValues } from "../../../cluster/model/spec.ts";
+import { fieldPlaceholder, settingRows } from "../../../cluster/model/spec.ts";
+import { absolutePath } from "../../../cluster/model/stored-path.ts";
+import { flagOf } from "../../../cluster/spec/changes.ts";
+import { mapSpecPaths } from "../../../cluster/spec/files.ts";
+import { SpecError } from "../../../components/model/spec-error.ts";
+import type { FlagSource } from "../../model/flag-file.ts";
+
+export const renderWithFlagNames = (error: SpecError): string =>
+  error.render(
+    (field) =>
+      settingRows.flatMap(([key, row]) =>
+        row.field !== field ? [] : row.placeholder === "JSON" ? field : `--${flagOf(key)}`,
+      )[0],
+  );
+
+/** The settings whose flags were given, with absolute paths. */
+export function specValuesFromFlags({ values, given }: FlagSource, cwd = "."): Promise<SpecValues> {
+  const request = Object.fromEntries(
+    settingRows.flatMap(([key]) => (given.has(flagOf(key)) ? [[key, values[flagOf(key)]]] : [])),
+  );
+  return mapSpecPaths(request as SpecValues, (path) => absolutePath(cwd, path));
+}
+
+/**
+ * Replaces the requested name with the resolved one, because --name can also be an ID, and
+ * KUBUN_CLUSTER can supply a name.
+ */
+export const withName = (
+  { name: _, ...request }: SpecValues,
+  name: string | undefined,
+): SpecValues => (name ? { ...request, name } : request);
+
+/**
+ * Defaults the version to $KUBUN_KUBERNETES_VERSION. Use it for new clusters only: a shell's
+ * profile must not upgrade an existing one.
+ */
+export function withEnvironmentVersion(request: SpecValues): SpecValues {
+  const kubernetesVersion = request.kubernetesVersion ?? environmentVersion();
+  return kubernetesVersion ? { ...request, kubernetesVersion } : request;
+}
+
+/**
+ * Runs `work` with the settings from --config, overridden by flags. An error about a field of the
+ * file is given its line number.
+ */
+export async function withSpecValues<T>(
+  flagSource: FlagSource,
+  work: (request: SpecValues) => Promise<T>,
+  cwd = ".",
+): Promise<T> {
+  const { config, request } = flagSource.values as { config?: string; request?: string };
+  const flags = {
+    ...(request && decodeRequest(request)),
+    ...(await specValuesFromFlags(flagSource, cwd)),
+  };
+  if (!config) return work(flags);
+  const { values, sourceLocations } = await (await import("./spec-file.ts")).readSpecFile(
+    cwd === "." ? config : resolve(cwd, config),
+    flags,
+  );
+  try {
+    return await work({
+      ...values,
+      ...flags,
+      featureGates: { ...values.featureGates, ...flags.featureGates },
+    });
+  } catch (error) {
+    if (!(error instanceof SpecError)) throw error;
+    const key = sourceLocations
+      .keys()
+      .find((key) => !(key in flags) && error.template.startsWith(fieldPlaceholder(key)));
+    throw key
+      ? new UsageError(`${sourceLocations.get(key)}: ${error.message.replace(/^[\w.]+:? ?/, "")}`)
+      : error;
+  }
+}

@@ -1,0 +1,47 @@
+// `kubun apiserver`: kube-apiserver with upstream's flags.
+
+import { waitForStore } from "../../client/external-etcd.ts";
+import { openApiServer } from "../../components/apiserver/command-line.ts";
+import { apiServerDefinition } from "../../components/apiserver/definition.ts";
+import { announceServer } from "../../components/model/server-config.ts";
+import { setVerbosity } from "../../platform/log.ts";
+import type { AnyCommand } from "../model/flags.ts";
+import type { ApiServerLifecycle } from "./apiserver-lifecycle.ts";
+import { componentCommand } from "./component-command.ts";
+import { runComponent, waitForShutdownSignal } from "./run-component.ts";
+
+export const apiServerCommand = (lifecycle: ApiServerLifecycle): AnyCommand =>
+  componentCommand({
+    ...apiServerDefinition,
+    summary: "Runs the Kubernetes API server on etcd",
+    examples: [
+      [
+        "kubun kube-apiserver --etcd-servers http://127.0.0.1:2379 --client-ca-file ca.crt --service-account-issuer https://kubernetes.default.svc --service-account-signing-key-file sa.key",
+        "Serve the API from a local etcd, with client certificate authentication",
+      ],
+    ],
+    async run(values, _args, given, texts) {
+      setVerbosity(values.v);
+      await using resources = new AsyncDisposableStack();
+      resources.defer(() => lifecycle.store?.close());
+      const envtest = process.env.KUBUN_ENVTEST ? await import("./envtest/server.ts") : undefined;
+      const opened = await openApiServer(
+        { values, given, texts },
+        {
+          resources,
+          store: lifecycle.store,
+          waitForStore(store) {
+            announceServer(`etcd at ${values["etcd-servers"].join()}`, "--etcd-servers");
+            return waitForStore(store, lifecycle.waitForShutdown());
+          },
+          create: envtest?.envtestServer,
+        },
+      );
+      return opened ? await lifecycle.run(opened.component, opened.server) : 0;
+    },
+  });
+
+export default apiServerCommand({
+  waitForShutdown: waitForShutdownSignal,
+  run: (component) => runComponent(component),
+});

@@ -1,0 +1,57 @@
+// Defines the command for a drop-in replacement of a Kubernetes component. It accepts all of
+// upstream's flags, and warns about those that it does not implement.
+
+import type { FlagValues } from "../../api/options/settings.ts";
+import type { ConfigKind } from "../../components/model/component-config.ts";
+import {
+  allFlagsOf,
+  configOf,
+  featuresIn,
+  resolveFlags,
+} from "../../components/model/definition.ts";
+import type { UnusedFlags } from "../../components/model/unused-flags.ts";
+import {
+  type AnyCommand,
+  type Command,
+  command,
+  type FlagTable,
+  withSettings,
+} from "../model/flags.ts";
+import { printKubernetesVersion, versionFlag } from "../model/version-flag.ts";
+
+export interface ComponentCommand<F extends FlagTable> extends Omit<Command<F>, "run"> {
+  /** Upstream's flags that this component does not implement. */
+  unused: UnusedFlags;
+  /** The kind of configuration file that --config accepts. */
+  config?: ConfigKind;
+  /** @param texts the values of the implemented flags, for /flagz */
+  run(...args: [...Parameters<Command<F>["run"]>, texts: FlagValues]): Promise<number | void>;
+}
+
+export function componentCommand<F extends FlagTable>({
+  config,
+  settings,
+  unused,
+  ...c
+}: ComponentCommand<F>): AnyCommand {
+  const { run } = c as unknown as ComponentCommand<FlagTable>;
+  const definition = {
+    name: c.name,
+    flags: withSettings(c.name, c.flags, settings),
+    settings,
+    unused,
+    config,
+  };
+  return command<FlagTable>({
+    ...(c as unknown as AnyCommand),
+    flags: { ...allFlagsOf(definition), version: versionFlag },
+    flagsInConfig: async (parsed) => (await configOf(definition, parsed))?.values,
+    async run(values, args, given) {
+      const { kubernetesVersion } = featuresIn({ values, given });
+      if (values.version !== "false")
+        return printKubernetesVersion(values.version as string, kubernetesVersion);
+      const resolved = await resolveFlags(definition, { values, given });
+      return run(resolved.values, args, given, resolved.texts);
+    },
+  });
+}

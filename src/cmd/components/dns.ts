@@ -1,0 +1,117 @@
+// `kubun dns`: a standalone cluster DNS server, in place of CoreDNS.
+import { settingsOf } from "../../api/options/settings.ts";
+import { HttpTransport } from "../../client/http.ts";
+import { clusterDomain } from "../../cluster/model/network-settings.ts";
+import { serverConfig } from "../../components/model/server-config.ts";
+import { serveHealth } from "../../components/serving/health-server.ts";
+import { dnsOptions } from "../../dns/settings.ts";
+import { setVerbosity } from "../../platform/log.ts";
+import { command, type Flag, integer, list, text, UsageError, verbosity } from "../model/flags.ts";
+import { clientFlags } from "../model/shared-flags.ts";
+import { runComponent } from "./run-component.ts";
+
+interface Address {
+  host: string;
+  port: number;
+}
+
+function parseListenAddress(s: string): Address {
+  const match = /^(?:\[(.+)\]|([^:]+))(?::(\d+))?$/.exec(s);
+  const port = Number(match?.[3] ?? 53);
+  if (!match || port > 65535)
+    throw new Error('must be an address such as "127.0.0.1:5353" or "[::1]:5353"');
+  return { host: (match[1] ?? match[2])!, port };
+}
+
+const addresses = (fallback: readonly string[], help: string): Flag<readonly string[]> => ({
+  ...list("IP:PORT", fallback, help),
+  parse: (s) => {
+    const each = s.split(",").filter((x) => x !== "");
+    for (const one of each) parseListenAddress(one);
+    return each;
+  },
+});
+
+export default command({
+  name: "dns",
+  summary: "Runs the cluster DNS server",
+  examples: [
+    [
+      "kubun kube-dns --kubeconfig admin.kubeconfig --listen 127.0.0.1:5353",
+      "Serve cluster DNS on a local port",
+    ],
+    ["kubun kube-dns --kubeconfig admin.kubeconfig --conf Corefile", "Use a CoreDNS Corefile"],
+  ],
+  flags: {
+    ...clientFlags,
+    "cluster-domain": clusterDomain("DNS domain that the server answers for Services and pods"),
+    listen: addresses(["0.0.0.0:53"], "addresses to serve DNS on, over UDP and TCP"),
+    upstream: list(
+      "IP[:PORT]",
+      [],
+      "upstream DNS servers for names outside the cluster; tls://IP%NAME for DNS over TLS (default: those in --resolv-conf)",
+    ),
+    "resolv-conf": text(
+      "FILE",
+      "/etc/resolv.conf",
+      "resolv.conf file that lists the upstream DNS servers",
+    ),
+    conf: text(
+      "FILE",
+      "",
+      "CoreDNS Corefile to use instead of the flags for upstream servers, TTLs and pod records; reloaded when it changes",
+    ),
+    "metrics-port": integer(
+      "N",
+      9153,
+      "port of the DNS server's /metrics, /healthz and /readyz; 0 disables them",
+      [0, 65535],
+    ),
+    "metrics-host": text(
+      "IP",
+      "127.0.0.1",
+      "IP address of the DNS server's /metrics, /healthz and /readyz",
+    ),
+    v: verbosity,
+  },
+  settings: dnsOptions,
+  async run(o, _args, given) {
+    setVerbosity(o.v);
+    const conflicting = ["upstream", "resolv-conf", "ttl", "cache-ttl", "pods"].find((flag) =>
+      (given as ReadonlySet<string>).has(flag),
+    );
+    if (o.conf && conflicting)
+      throw new UsageError(
+        `--conf and --${conflicting} are mutually exclusive: set it in the Corefile`,
+      );
+    const { DnsServer, parseUpstream } = await import("../../dns/mod.ts");
+    const upstreams = o.upstream.map((u) => {
+      try {
+        return parseUpstream(u);
+      } catch (e) {
+        throw new UsageError(`invalid value for flag --upstream: ${(e as Error).message}`);
+      }
+    });
+    const config = await serverConfig(o);
+    const dns = new DnsServer({
+      transport: new HttpTransport(config, { userAgent: "kubun-dns" }),
+      domain: o["cluster-domain"],
+      listen: o.listen.map(parseListenAddress),
+      ...(upstreams.length > 0 ? { upstreams } : { resolvConf: o["resolv-conf"] }),
+      ...settingsOf(dnsOptions, o),
+      ...(o.conf ? { corefile: { path: o.conf } } : {}),
+    });
+    const health = serveHealth({
+      flag: "metrics-port",
+      host: o["metrics-host"],
+      port: o["metrics-port"],
+      notReady: () => dns.notReady(),
+      metrics: () => dns.metrics.text(),
+    });
+    try {
+      return await runComponent(dns);
+    } finally {
+      await health.stop();
+    }
+  },
+});

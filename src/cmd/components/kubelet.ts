@@ -1,0 +1,259 @@
+// `kubun kubelet`: kubelet with upstream's flags.
+
+import { readFileSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
+import { settingsOf } from "../../api/options/settings.ts";
+import { nodeNameOf } from "../../api/rules/node-name.ts";
+import type { KubernetesVersion } from "../../api/version.ts";
+import { userAgentOf } from "../../api/version.ts";
+import { HttpTransport } from "../../client/http.ts";
+import { defaultConfig } from "../../client/kubeconfig.ts";
+import { delegateCgroupRoot } from "../../cluster/machine/cgroup-root.ts";
+import { needsRoot } from "../../cluster/model/sudo.ts";
+import { credentialProvidersOf, kubeletFlags } from "../../components/kubelet/flags.ts";
+import { kubeletConfig, unusedKubeletFlags } from "../../components/kubelet/upstream.ts";
+import { announceCluster } from "../../components/model/server-config.ts";
+import { certDir, servingCertificate } from "../../components/serving/certificate.ts";
+import {
+  watchCaBundle,
+  watchCertificateFiles,
+} from "../../components/serving/certificate-files.ts";
+import { serveHealth } from "../../components/serving/health-server.ts";
+import {
+  ClientCertificate,
+  type ClientCertificateOptions,
+} from "../../kubelet/certificates/client-certificate.ts";
+import { ServingCertificate } from "../../kubelet/certificates/serving-certificate.ts";
+import { dockerConfigFiles } from "../../kubelet/images/docker-config.ts";
+import type { KubeletOptions, RemoveAllOptions } from "../../kubelet/mod.ts";
+import { kubeletOptions } from "../../kubelet/settings.ts";
+import { setDefaultUmask } from "../../platform/files.ts";
+import { logger, setVerbosity } from "../../platform/log.ts";
+import { lowerOomScore, oomScores } from "../../platform/runtime/oom-score.ts";
+import { type AnyCommand, bool, integer, text, UsageError, verbosity } from "../model/flags.ts";
+import { componentCommand } from "./component-command.ts";
+import { runComponent } from "./run-component.ts";
+
+/** The directory of container log symlinks. As in upstream, no flag changes it. */
+const CONTAINER_LOGS_DIR = "/var/log/containers";
+
+const readPem = (flag: string, file: string): string => {
+  try {
+    return readFileSync(file, "utf8");
+  } catch (error) {
+    throw new UsageError(`--${flag}: ${(error as Error).message}`);
+  }
+};
+
+/**
+ * Stops and removes the node's pods. This also works without the runtime, which may have stopped
+ * first.
+ */
+async function removePods(
+  o: Required<Omit<RemoveAllOptions, "runtimeEndpoint">> & {
+    containerRuntimeEndpoint: string;
+    kubernetesVersion: KubernetesVersion;
+  },
+): Promise<void> {
+  const { terminatePods, removeAllPods } = await import("../../kubelet/mod.ts");
+  let runtimeEndpoint: string | undefined = o.containerRuntimeEndpoint;
+  try {
+    await terminatePods({
+      kubernetesVersion: o.kubernetesVersion,
+      rootDir: o.rootDir,
+      runtimeEndpoint,
+    });
+  } catch (error) {
+    logger("kubelet").warn(
+      "Failed to stop pods through the container runtime; its containers and sandboxes are not removed",
+      {
+        runtimeEndpoint,
+        err: error,
+      },
+    );
+    runtimeEndpoint = undefined;
+  }
+  await removeAllPods({ ...o, runtimeEndpoint });
+}
+
+async function connect(shouldRotate: boolean, o: ClientCertificateOptions): Promise<HttpTransport> {
+  if (o.bootstrapKubeconfig && !o.kubeconfig)
+    throw new UsageError(
+      "--bootstrap-kubeconfig requires --kubeconfig, the path to write the new kubeconfig to",
+    );
+  const certificate = new ClientCertificate(o);
+  const config = await (shouldRotate || o.bootstrapKubeconfig
+    ? certificate.loadOrBootstrap()
+    : defaultConfig(o.kubeconfig || undefined));
+  announceCluster(config, o);
+  const transport = new HttpTransport(config, {
+    userAgent: userAgentOf("kubelet", o.kubernetesVersion),
+  });
+  if (shouldRotate) void certificate.rotate((pair) => transport.useCertificate(pair));
+  return transport;
+}
+
+/** @param overrides what the caller decides in place of the flags */
+export const kubeletCommand = (overrides: Partial<KubeletOptions> = {}): AnyCommand =>
+  componentCommand({
+    name: "kubelet",
+    summary: "Runs the kubelet, which runs a node's pods through a CRI runtime",
+    examples: [
+      [
+        "kubun kubelet --kubeconfig kubelet.kubeconfig --container-runtime-endpoint unix:///run/kubun-cri/cri.sock --cluster-dns 10.96.0.10",
+        "Run a node on the embedded runtime ('kubun cri-runtime')",
+      ],
+    ],
+    flags: {
+      kubeconfig: text("FILE", "", "kubeconfig file (default: $KUBECONFIG or ~/.kube/config)"),
+      "bootstrap-kubeconfig": text(
+        "FILE",
+        "",
+        "kubeconfig file for TLS bootstrapping: used to request a client certificate while --kubeconfig has no valid one",
+      ),
+      "rotate-certificates": bool(
+        false,
+        "request a new client certificate before the current one expires",
+      ),
+      "rotate-server-certificates": bool(
+        false,
+        "request the serving certificate from the cluster, and renew it before it expires",
+      ),
+      "hostname-override": text("NAME", "", "name of the Node (default: the machine's hostname)"),
+      ...kubeletFlags.flags,
+      address: text("IP", "0.0.0.0", "IP address to serve the kubelet API on"),
+      "tls-cert-file": text(
+        "FILE",
+        "",
+        "serving certificate file for the kubelet API (default: a generated self-signed certificate)",
+      ),
+      "tls-private-key-file": text(
+        "FILE",
+        "",
+        "private key file for the kubelet's --tls-cert-file",
+      ),
+      "cert-dir": certDir("kubelet"),
+      "client-ca-file": text("FILE", "", "CA file to authenticate clients of the kubelet API"),
+      "healthz-bind-address": text(
+        "IP",
+        "127.0.0.1",
+        "IP address of the unauthenticated /healthz endpoint",
+      ),
+      "healthz-port": integer(
+        "N",
+        10248,
+        "port of the unauthenticated /healthz endpoint; 0 disables it",
+        [0, 65535],
+      ),
+      cleanup: bool(false, "stop and remove this kubelet's pods and their volumes, and exit"),
+      purge: bool(
+        false,
+        "with --cleanup: also delete the records of which credentials pulled which images",
+      ),
+      v: verbosity,
+    },
+    settings: kubeletOptions,
+    unused: unusedKubeletFlags,
+    config: kubeletConfig,
+    async run(o, _args, _given, flags) {
+      setVerbosity(o.v);
+      if (process.getuid?.() !== 0)
+        throw needsRoot("the kubelet needs root: it mounts volumes and makes cgroups");
+      if (o.cleanup) {
+        await removePods({
+          ...settingsOf(kubeletOptions, o),
+          podLogsDir: o["pod-logs-dir"],
+          containerLogsDir: CONTAINER_LOGS_DIR,
+          purge: o.purge,
+        });
+        return 0;
+      }
+      lowerOomScore(oomScores.node);
+      delegateCgroupRoot();
+      if (o["rotate-server-certificates"] && o["tls-cert-file"])
+        logger("kubelet").warn(
+          "Ignoring --rotate-server-certificates because --tls-cert-file is set",
+        );
+      const credentialProviders = credentialProvidersOf(o);
+      setDefaultUmask();
+      const [{ Kubelet }, tls] = await Promise.all([
+        import("../../kubelet/mod.ts"),
+        servingCertificate(o, o["hostname-override"] || nodeNameOf(), "kubelet"),
+      ]);
+      const settings = settingsOf(kubeletOptions, o);
+      const nodeName = o["hostname-override"].toLowerCase() || nodeNameOf();
+      const abort = new AbortController();
+      const pki = o["cert-dir"] || join(settings.rootDir, "pki");
+      const transport = await connect(o["rotate-certificates"], {
+        kubernetesVersion: settings.kubernetesVersion,
+        nodeName,
+        kubeconfig: o.kubeconfig,
+        bootstrapKubeconfig: o["bootstrap-kubeconfig"],
+        certDir: pki,
+        signal: abort.signal,
+      });
+      const clientCa = o["client-ca-file"] && readPem("client-ca-file", o["client-ca-file"]);
+      const kubelet = new Kubelet({
+        ...settings,
+        flags,
+        transport,
+        nodeName,
+        credentialProviders,
+        dockerConfigFiles: dockerConfigFiles(settings.rootDir, homedir()),
+        podLogsDir: o["pod-logs-dir"],
+        containerLogsDir: CONTAINER_LOGS_DIR,
+        ...overrides,
+        serving: {
+          host: o.address,
+          port: o.port,
+          tls: { ...tls, ...(clientCa ? { clientCa } : {}) },
+          onListening(hosts, { useCertificate, useClientCa }) {
+            const [{ signal }, log] = [abort, logger("kubelet")];
+            void watchCaBundle(o["client-ca-file"], {
+              initial: clientCa,
+              onChange: useClientCa,
+              signal,
+              log,
+            });
+            if (o["rotate-server-certificates"] && !o["tls-cert-file"])
+              void new ServingCertificate({
+                transport,
+                nodeName,
+                hosts,
+                certDir: pki,
+                onCertificate: useCertificate,
+                signal,
+              }).rotate();
+            else
+              void watchCertificateFiles(o, {
+                initial: tls,
+                onChange: useCertificate,
+                signal,
+                log,
+              });
+          },
+        },
+      });
+      const health = serveHealth({
+        flag: "healthz-port",
+        host: o["healthz-bind-address"],
+        port: o["healthz-port"],
+        notReady: () => kubelet.notReady(),
+      });
+      try {
+        // SIGUSR2 triggers graceful node shutdown on machines without logind. The kubelet exits once
+        // the pods have stopped.
+        const shutdownDone = new Promise<void>((resolve) => {
+          process.on("SIGUSR2", () => void kubelet.shutDown()?.then(resolve));
+        });
+        return await runComponent(kubelet, shutdownDone);
+      } finally {
+        abort.abort();
+        await health.stop();
+        transport.close();
+      }
+    },
+  });
+
+export default kubeletCommand();

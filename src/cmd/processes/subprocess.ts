@@ -1,0 +1,126 @@
+// Defines the command of a subprocess of `up`. The subprocess reads its settings from the data
+// directory and reports progress on stdout.
+
+import { isUnavailable } from "../../client/external-etcd.ts";
+import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
+import { DataDir } from "../../cluster/model/data-dir.ts";
+import { setTargetCluster } from "../../cluster/model/remedy.ts";
+import { DetachedProgress } from "../../cluster/processes/progress.ts";
+import { armWatchdog } from "../../cluster/processes/watchdog.ts";
+import type { ComponentStatus } from "../../platform/component.ts";
+import { logInSystemTimeZone } from "../../platform/linux/time-zone.ts";
+import { onWarningOrError, setVerbosity } from "../../platform/log.ts";
+import { deferJitUntilReady, markChildReady } from "../../platform/runtime/jit.ts";
+import { startFetchThread } from "../../platform/runtime/start-fetch.ts";
+import { command, integer, UsageError, verbosity } from "../model/flags.ts";
+import { dataDir } from "../model/shared-flags.ts";
+
+/** The inputs of a subprocess's `start` function. */
+export interface SubprocessContext {
+  dir: DataDir;
+  cluster: ClusterFile;
+  /** The index among the processes of this command. */
+  index: number;
+  args: readonly string[];
+  progress: DetachedProgress;
+  /** Resolves on SIGINT or SIGTERM. */
+  shutdownRequested: Promise<void>;
+}
+
+/** A subprocess whose components have started. */
+export interface RunningSubprocess {
+  /** The API server URL, reported to `up` with the kubeconfig path. */
+  server: string;
+  kubeconfig?: string;
+  /**
+   * The component statuses, so that `status` can list them while the subprocess does not respond.
+   */
+  componentStatuses?: ComponentStatus[];
+  /** Resolves on a fatal error. The subprocess then stops and exits with code 1. */
+  fatalError?: Promise<unknown>;
+  stop(): Promise<void>;
+}
+
+export interface SubprocessOptions {
+  name: string;
+  summary: string;
+  /** The default, help text and range of --index. */
+  index: [defaultValue: number, help: string, range: [number, number]];
+  /** The command's positional argument, if it takes one. */
+  argument?: { usage: string; example: string };
+  start(context: SubprocessContext): Promise<RunningSubprocess>;
+}
+
+export const subprocessCommand = ({
+  name,
+  summary,
+  index: [defaultIndex, indexHelp, range],
+  argument,
+  start,
+}: SubprocessOptions) =>
+  command({
+    name,
+    summary,
+    ...(argument ? { usage: argument.usage, maxArguments: 1 } : {}),
+    examples: [
+      [
+        `kubun ${name}${argument ? ` ${argument.example}` : ""} --data-dir .kubun --index ${defaultIndex}`,
+        "How 'kubun up' starts it; you do not need to run it yourself",
+      ],
+    ],
+    flags: {
+      "data-dir": dataDir,
+      index: integer("N", defaultIndex, indexHelp, range),
+      v: verbosity,
+    },
+    async run(values, args) {
+      setVerbosity(values.v);
+      deferJitUntilReady();
+      logInSystemTimeZone();
+      await startFetchThread();
+      // Both the terminal and `up` may send a signal, and the second must not interrupt the
+      // shutdown.
+      const shutdownRequested = new Promise<void>((done) => {
+        for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => done());
+      });
+      const progress = new DetachedProgress();
+      const unwatch = onWarningOrError((text) => progress.send({ type: "problem", text }));
+      try {
+        const dir = new DataDir(values["data-dir"]);
+        setTargetCluster(dir);
+        const cluster = dir.readActive();
+        if (!cluster) throw new UsageError(`no cluster in ${dir.path}`);
+        const running = await start({
+          dir,
+          cluster,
+          index: values.index,
+          args,
+          progress,
+          shutdownRequested,
+        }).finally(unwatch);
+        markChildReady();
+        armWatchdog();
+        progress.send({
+          type: "ready",
+          server: running.server,
+          kubeconfig: running.kubeconfig ?? "",
+          rows: running.componentStatuses,
+        });
+        const code = await Promise.race([
+          shutdownRequested.then(() => 0),
+          running.fatalError?.then(() => 1) ?? new Promise<never>(() => {}),
+        ]);
+        await running.stop();
+        return code;
+      } catch (e) {
+        const message = e instanceof Error ? e.message : String(e);
+        progress.send({
+          type: "failed",
+          message,
+          usage: e instanceof UsageError,
+          again: isUnavailable(e),
+        });
+        throw e;
+      }
+    },
+  });

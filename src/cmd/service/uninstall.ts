@@ -1,0 +1,176 @@
+// `kubun uninstall`: removes what `install` created, and nothing else.
+
+import { existsSync, lstatSync, readlinkSync, rmSync } from "node:fs";
+import { removeFromKubeconfigs } from "../../cluster/credentials/kubeconfig/kubeconfig.ts";
+import { checkDeletion, deletionImpactOf, leaveAdvice } from "../../cluster/deletion.ts";
+import { readBackupRecord } from "../../cluster/health/backups.ts";
+import { clearLayerCache, purgeWithLayers } from "../../cluster/images/layer-cache.ts";
+import { removeUnusedDenoPrograms } from "../../cluster/lifecycle/service/deno-program.ts";
+import {
+  detectInitSystem,
+  type InitSystem,
+  initSystems,
+} from "../../cluster/lifecycle/service/init.ts";
+import {
+  commandsWithDataDir,
+  findInstalledServices,
+  INSTALLED_EXECUTABLE,
+  PATH_SYMLINK,
+  SETTINGS_DIR,
+  settingsFileOf,
+  underRoot,
+  unitNameOf,
+  workingDirOf,
+} from "../../cluster/lifecycle/service/service.ts";
+import { DataDir } from "../../cluster/model/data-dir.ts";
+import { remedy } from "../../cluster/model/remedy.ts";
+import { SYSTEM_STATE_DIR } from "../../cluster/model/state-dir.ts";
+import { needsRoot } from "../../cluster/model/sudo.ts";
+import { interactiveStopOptions } from "../../cluster/node/stop-pods.ts";
+import { Checklist } from "../../cluster/processes/checklist.ts";
+import { takeDown } from "../../cluster/take-down.ts";
+import { displayName, shortName } from "../../components/model/component-names.ts";
+import { removeDirIfEmpty, removeTree } from "../../platform/remove-tree.ts";
+import { installedDataDir } from "../cluster/install/settings-file.ts";
+import { mergeConfigFile, withConfigFlag } from "../model/flag-file.ts";
+import { bool, command, parseFlags, UsageError } from "../model/flags.ts";
+import type { Service } from "../model/row.ts";
+import { initFlag, rootFlag } from "../model/shared-flags.ts";
+import { services } from "./services.ts";
+
+/** Deletes a service's data. Returns what is left, and why. */
+async function removeData(root: string, name: string): Promise<string[]> {
+  const leftovers: string[] = [];
+  if (commandsWithDataDir.includes(name)) {
+    const dir = new DataDir(await installedDataDir(root, name));
+    const cluster = dir.read();
+    if (cluster) {
+      process.stdout.write(`deleting the ${cluster.worker ? "node" : "cluster"} in ${dir.path}\n`);
+      if (cluster.worker && root === "")
+        leftovers.push(...(await (await import("../../cluster/join/leave.ts")).tryDeregister(dir)));
+      const backups = readBackupRecord(dir);
+      if (backups?.lastSuccess) leftovers.push(`the scheduled backups in ${backups.to} were kept`);
+      leftovers.push(...(await removeFromKubeconfigs(dir)));
+      leftovers.push(
+        ...(await purgeWithLayers(dir, () => dir.purge())).map(
+          (file) => `${dir.file(file)} does not belong to the cluster and was kept`,
+        ),
+      );
+      if (root === "") await clearLayerCache();
+    }
+    removeDirIfEmpty(underRoot(root, workingDirOf(name)));
+  } else await removeTree(underRoot(root, workingDirOf(name)));
+  removeDirIfEmpty(underRoot(root, SYSTEM_STATE_DIR));
+  return leftovers;
+}
+
+async function checkDataCanBeDeleted(dir: DataDir): Promise<void> {
+  const cluster = dir.read();
+  if (!cluster) return;
+  const volumes = `add --keep-data, and then run ${remedy("leave --keep-volumes", dir)} or ${remedy("leave --purge", dir)}`;
+  checkDeletion(await deletionImpactOf(dir, cluster), { peers: leaveAdvice(dir), volumes });
+}
+
+/** Makes a component undo its changes to the machine, such as rules, mounts and cgroups. */
+async function cleanUp({ name, load }: Service, withData: boolean): Promise<void> {
+  const found = withConfigFlag(await load());
+  if (!found.flags.cleanup) return;
+  const file = settingsFileOf(name);
+  const words = [
+    ...(existsSync(file) ? [`--config=${file}`] : []),
+    "--cleanup",
+    ...(withData && found.flags.purge ? ["--purge"] : []),
+  ];
+  const { values, args, given } = await mergeConfigFile(found, parseFlags(found, words));
+  await found.run(values, args, given);
+}
+
+function removeUnit(root: string, init: InitSystem, name: string): void {
+  const unit = unitNameOf(name);
+  for (const path of [init.enableLink(unit), init.unitFile(unit), ...init.leftoverFiles(unit)])
+    rmSync(underRoot(root, path), { force: true });
+}
+
+function removeProgram(root: string): void {
+  const link = underRoot(root, PATH_SYMLINK);
+  if (
+    lstatSync(link, { throwIfNoEntry: false })?.isSymbolicLink() &&
+    readlinkSync(link) === INSTALLED_EXECUTABLE
+  )
+    rmSync(link);
+  for (const suffix of ["", ".previous", ".next"])
+    rmSync(underRoot(root, `${INSTALLED_EXECUTABLE}${suffix}`), { force: true });
+  removeUnusedDenoPrograms(root);
+  removeDirIfEmpty(
+    underRoot(root, INSTALLED_EXECUTABLE.slice(0, INSTALLED_EXECUTABLE.lastIndexOf("/"))),
+  );
+}
+
+export default command({
+  name: "uninstall",
+  summary: "Stops and removes what 'kubun install' installed, with its data",
+  usage: "[COMMAND...]",
+  examples: [
+    ["kubun uninstall", "Remove everything, including the cluster and its data"],
+    [
+      "kubun uninstall --keep-data",
+      "Keep the data, so that a later 'kubun install' resumes the same cluster",
+    ],
+    ["kubun uninstall etcd", "Remove a single component"],
+  ],
+  flags: {
+    root: rootFlag,
+    init: initFlag,
+    "keep-data": bool(false, "keep data and settings for a later install"),
+  },
+  maxArguments: Number.POSITIVE_INFINITY,
+  validArgs: () => services.map(({ name }) => displayName(name)),
+  async run(o, args) {
+    const { root } = o;
+    if (root === "" && process.getuid?.() !== 0) throw needsRoot("managing services needs root");
+    const init = o.init === "auto" ? detectInitSystem() : initSystems[o.init];
+    const found = findInstalledServices(services, root, init.unitFile);
+    const installedNames = found.map(({ name }) => name);
+    const isRequested = (name: string) =>
+      args.map(shortName).includes(name) ||
+      args.join(" ") === name ||
+      args.includes(unitNameOf(name));
+    const names = args.length === 0 ? installedNames : installedNames.filter(isRequested);
+    if (args.length > 0 && names.length === 0)
+      throw new UsageError(
+        `${args.join(" ")} is not installed; ${installedNames.length > 0 ? `installed: ${installedNames.map(displayName).join(", ")}` : "nothing is"}`,
+      );
+    if (root === "" && !o["keep-data"])
+      for (const name of names)
+        if (commandsWithDataDir.includes(name))
+          await checkDataCanBeDeleted(new DataDir(await installedDataDir(root, name)));
+    const progress = new Checklist();
+    const leftovers: string[] = [];
+    for (const name of names)
+      await progress.run(unitNameOf(name), async () => {
+        if (root === "") {
+          init.stop(unitNameOf(name));
+          if (commandsWithDataDir.includes(name))
+            await takeDown(
+              new DataDir(await installedDataDir(root, name)),
+              interactiveStopOptions(),
+            );
+          else await cleanUp(found.find((service) => service.name === name)!, !o["keep-data"]);
+        }
+        removeUnit(root, init, name);
+        if (o["keep-data"]) return;
+        leftovers.push(...(await removeData(root, name)));
+        rmSync(underRoot(root, settingsFileOf(name)), { force: true });
+      });
+    progress.close();
+    if (root === "") init.reload();
+    if (names.length === installedNames.length) removeProgram(root);
+    removeDirIfEmpty(underRoot(root, SETTINGS_DIR));
+    for (const line of leftovers) process.stdout.write(`${line}\n`);
+    process.stdout.write(
+      names.length > 0
+        ? `uninstalled: ${names.map(unitNameOf).join(", ")}\n`
+        : "nothing is installed\n",
+    );
+  },
+});

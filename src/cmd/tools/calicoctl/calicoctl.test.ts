@@ -1,0 +1,114 @@
+// @integration
+import { expect, test } from "bun:test";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { install } from "../../../calico/install.ts";
+import { Ipam } from "../../../calico/ipam/mod.ts";
+import { ipPools } from "../../../calico/ipam/model/resources.ts";
+import { nodes } from "../../../client/resources.ts";
+import { run } from "../../../platform/process.ts";
+import { startApiServer } from "../../../testing/api-server.ts";
+
+const main = join(import.meta.dir, "../../../main.ts");
+
+test("calicoctl applies, lists and deletes resources, and shows IP allocations", async () => {
+  await using cluster = await startApiServer();
+  const api = cluster.api.transport({ name: "admin", groups: ["system:masters"] });
+  await install(api, { podNetworks: ["10.244.0.0/16"], reserved: ["10.244.0.0/26"] });
+  await api.create(nodes, { metadata: { name: "n1" } });
+  const ipam = new Ipam(api);
+  await ipam.assign({
+    family: "IPv4",
+    node: "n1",
+    handle: "k8s.one",
+    attributes: { namespace: "default", pod: "one" },
+  });
+  const [address] = await ipam.addressesOf("k8s.one");
+  const text = [24n, 16n, 8n, 0n].map((shift) => (address!.value >> shift) & 255n).join(".");
+
+  const dir = mkdtempSync(join(tmpdir(), "kubun-calicoctl-"));
+  const file = join(dir, "pool.yaml");
+  const calicoctl = async (...args: string[]) => {
+    const { code, stdout, stderr } = await run([
+      process.execPath,
+      main,
+      "calicoctl",
+      ...args,
+      "--kubeconfig",
+      cluster.kubeconfig,
+    ]);
+    return code === 0 ? stdout : `${stderr}exit code ${code}\n`;
+  };
+  const pool = (spec: string) =>
+    writeFileSync(
+      file,
+      `apiVersion: projectcalico.org/v3\nkind: IPPool\nmetadata: {name: more}\nspec: {cidr: 10.9.0.0/24, ${spec}}\n`,
+    );
+  try {
+    pool("natOutgoing: true");
+    expect(await calicoctl("apply", "-f", file)).toBe(
+      "Successfully applied 1 'IPPool' resource(s)\n",
+    );
+    pool("vxlanMode: Always");
+    expect(await calicoctl("apply", "-f", file)).toBe(
+      "Successfully applied 1 'IPPool' resource(s)\n",
+    );
+    pool("nodeSelector: a = b");
+    expect(await calicoctl("apply", "-f", file)).toContain("invalid spec.nodeSelector");
+    pool("awsSubnetID: subnet-1");
+    expect(await calicoctl("apply", "-f", file)).toContain('unknown field "spec.awsSubnetID"');
+    const listed = (await calicoctl("get", "pools", "-o", "wide"))
+      .split("\n")
+      .map((line) => line.split(/\s{3,}/));
+    expect(listed.slice(0, 3).map((line) => line.slice(0, 5))).toEqual([
+      ["NAME", "CIDR", "NAT", "IPIPMODE", "VXLANMODE"],
+      ["default-ipv4-ippool", "10.244.0.0/16", "true", "Never", "Never"],
+      ["more", "10.9.0.0/24", "false", "Never", "Always"],
+    ]);
+    expect(await calicoctl("ipam", "show")).toContain(
+      "| IP Pool  | 10.244.0.0/16 | 65536     | 1 (0%)     | 64 (0%)      | 65471 (100%) |",
+    );
+    expect(await calicoctl("ipam", "show", "--ip", text)).toStartWith(
+      `IP ${text} is in use\nHandle ID: k8s.one\n`,
+    );
+    expect(await calicoctl("ipam", "check")).toContain(
+      `  ${text} leaked.\nFound 1 IPs that are allocated in IPAM but not actually in use.\n`,
+    );
+    expect(await calicoctl("delete", "ippool", "more")).toBe(
+      "Successfully deleted 1 'IPPool' resource(s)\n",
+    );
+    pool("disabled: false");
+    expect(await calicoctl("create", "-f", file)).toBe(
+      "Successfully created 1 'IPPool' resource(s)\n",
+    );
+    pool("natOutgoing: true");
+    await calicoctl("replace", "-f", file);
+    await calicoctl("patch", "ippool", "more", "-p", '{"spec":{"disabled":true}}');
+    await calicoctl("label", "ippool", "more", "zone=a");
+    expect(await api.get({ ...ipPools, name: "more" })).toMatchObject({
+      metadata: { labels: { zone: "a" } },
+      spec: { natOutgoing: true, disabled: true },
+    });
+    expect(await calicoctl("ipam", "release", "--ip", text)).toBe(
+      `Successfully released IP address ${text}\n`,
+    );
+    expect(await ipam.addressesOf("k8s.one")).toEqual([]);
+    writeFileSync(
+      file,
+      'apiVersion: projectcalico.org/v3\nkind: BGPConfiguration\nmetadata: {name: default}\nspec: {asNumber: "64513"}',
+    );
+    expect(await calicoctl("apply", "-f", file)).toStartWith("Successfully");
+    expect(
+      await calicoctl("delete", "bgpconfig", "absent", "default", "--skip-not-exists"),
+    ).toStartWith("Successfully deleted 1 ");
+    expect(await calicoctl("ipam", "split")).toContain(
+      "does not have upstream's 'calicoctl ipam split'",
+    );
+    expect(await calicoctl("get", "widget")).toContain(
+      "resource type 'widget' is not supported; supported types are",
+    );
+  } finally {
+    rmSync(dir, { recursive: true });
+  }
+});

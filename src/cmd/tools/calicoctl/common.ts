@@ -1,0 +1,217 @@
+// Code that calicoctl's commands share: connecting to the cluster, and reading resources from
+// files.
+
+import { deepEqual } from "../../../api/equal.ts";
+import type { KubeObject } from "../../../api/object.ts";
+import { CALICO_V3_GROUP, CRD_V1, convertToCalicoGroup } from "../../../api/rules/calico-groups.ts";
+import { parseAs } from "../../../calico/bgp/config/node.ts";
+import { type CalicoKind, calicoKinds } from "../../../calico/ctl/kinds.ts";
+import { withPolicyNames } from "../../../calico/datastore/client/policy-names.ts";
+import type { CalicoDatastore } from "../../../calico/datastore/model/datastore.ts";
+import { InvalidValueError } from "../../../calico/datastore/model/invalid-value.ts";
+import { checkSyntax } from "../../../calico/datastore/model/syntax.ts";
+import {
+  type DatastoreSettings,
+  datastoreSettings,
+  usesEtcd,
+} from "../../../calico/datastore/settings.ts";
+import { endpointName, type WorkloadEndpoint } from "../../../calico/resources/workloads.ts";
+import { HttpTransport } from "../../../client/http.ts";
+import type { ApiTransport, Target } from "../../../client/transport.ts";
+import { openEtcd, openKubernetes } from "../../../components/calico/datastore.ts";
+import { readTextFile } from "../../../platform/text-file.ts";
+import { type ApiSelector, apiFlags, selectedConfig } from "../../model/api-config.ts";
+import { text, UsageError } from "../../model/flags.ts";
+
+const CONFIG_FILE = "/etc/calico/calicoctl.cfg";
+
+export const datastoreFlags = {
+  ...apiFlags,
+  config: {
+    ...text(
+      "FILE",
+      "",
+      `CalicoAPIConfig with the datastore's settings (default: ${CONFIG_FILE}, or variables such as $ETCD_ENDPOINTS)`,
+    ),
+    short: "c",
+  },
+};
+
+export const clusterFlags = {
+  ...datastoreFlags,
+  namespace: {
+    ...text("NAME", "default", "namespace of namespaced policies and network sets"),
+    short: "n",
+  },
+};
+
+export const filename = {
+  ...text("FILE", "", "YAML or JSON file with Calico resources; - for standard input"),
+  short: "f",
+};
+
+type DatastoreSelector = ApiSelector & { config: string };
+
+/** For the Kubernetes datastore, kubectl's context selects the cluster. */
+function defaultFileNamesEtcd(): boolean {
+  try {
+    return /^[^#]*etcd/m.test(readTextFile(CONFIG_FILE));
+  } catch {
+    // The file is optional, and may be for root only.
+    return false;
+  }
+}
+
+/** Does what upstream's calicoctl adds to the CRDs: checks syntax, and reads an AS number as text. */
+export function prepareSpec({ collection }: CalicoKind, objectOrPatch: unknown): void {
+  checkSyntax(collection.kind, objectOrPatch);
+  const spec = (objectOrPatch as { spec?: { asNumber?: unknown } } | null)?.spec;
+  if (typeof spec?.asNumber === "string") spec.asNumber = parseAs(spec.asNumber);
+}
+
+/** A flag that names a cluster takes precedence over the default file and the environment. */
+async function settingsOf(choice: DatastoreSelector): Promise<DatastoreSettings> {
+  if (choice.kubeconfig || choice.name || choice["data-dir"]) {
+    if (choice.config)
+      throw new UsageError("--config cannot be used with --kubeconfig, --name or --data-dir");
+    return {};
+  }
+  if (!choice.config && !defaultFileNamesEtcd()) return datastoreSettings(process.env);
+  const { readCalicoApiConfig } = await import("../../../calico/datastore/config-file.ts");
+  return readCalicoApiConfig(choice.config || CONFIG_FILE);
+}
+
+async function connect(choice: DatastoreSelector): Promise<CalicoDatastore> {
+  const settings = await settingsOf(choice);
+  if (usesEtcd(settings)) return openEtcd(settings);
+  const config = await selectedConfig({
+    ...choice,
+    kubeconfig: settings.kubeconfig ?? choice.kubeconfig,
+  });
+  return openKubernetes(new HttpTransport(config, { userAgent: "calicoctl" }));
+}
+
+export async function openDatastore(choice: DatastoreSelector): Promise<CalicoDatastore> {
+  const datastore = await connect(choice);
+  return { ...datastore, api: withPolicyNames(datastore.api) };
+}
+
+export interface CalicoResource {
+  kind: CalicoKind;
+  object: KubeObject;
+}
+
+/**
+ * Reads all resources in a file, including those in lists. Throws an Error that names any
+ * non-Calico resource.
+ */
+export async function readResources(file: string): Promise<CalicoResource[]> {
+  if (file === "") throw new UsageError("--filename FILE is required");
+  const { parseDocuments } = await import("../../../api/config/documents.ts");
+  const found: CalicoResource[] = [];
+  const add = (item: (KubeObject & { items?: KubeObject[] }) | null): void => {
+    if (item === null) return;
+    const items = Array.isArray(item) ? item : item.items;
+    if (items) {
+      for (const inner of items) add(inner);
+      return;
+    }
+    if (item.apiVersion === CRD_V1) {
+      add(convertToCalicoGroup(CALICO_V3_GROUP, item));
+      return;
+    }
+    const kind = calicoKinds.find(({ collection }) => collection.kind === item.kind);
+    if (item.apiVersion !== "projectcalico.org/v3" || !kind)
+      throw new Error(
+        `${file}: ${item.kind ?? "a resource without kind"} of ${item.apiVersion ?? "no apiVersion"} is not a Calico resource`,
+      );
+    const { spec } = item as WorkloadEndpoint;
+    if (item.kind === "WorkloadEndpoint" && spec)
+      item.metadata = { name: endpointName(spec), ...item.metadata };
+    if (!item.metadata?.name) throw new Error(`${file}: a ${item.kind} has no name`);
+    found.push({ kind, object: item });
+  };
+  let documents: unknown[];
+  try {
+    documents = parseDocuments(readTextFile(file === "-" ? 0 : file));
+  } catch (error) {
+    throw new Error(`${file}: ${(error as Error).message}`, { cause: error });
+  }
+  for (const document of documents) add(document as KubeObject);
+  if (found.length === 0) throw new Error("No resources specified");
+  return found;
+}
+
+/** The resource, namespace and name of an object. */
+export const targetOf = (
+  { collection }: CalicoKind,
+  name: string,
+  namespace: string,
+): Target & { name: string } => ({
+  ...{ group: collection.group, version: collection.version, resource: collection.resource, name },
+  ...(collection.namespaced ? { namespace } : {}),
+});
+
+/** Without strict validation, the cluster would silently drop unknown fields. */
+export const strictValidation = { fieldValidation: "Strict" } as const;
+
+/** Up to 0.5.0 these objects did not exist at first, so scripts `create` them. */
+export async function isEmptyDefault(
+  api: ApiTransport,
+  { kind, object }: CalicoResource,
+): Promise<boolean> {
+  if (!/^(Felix|BGP)Configuration$/.test(object.kind ?? "") || object.metadata.name !== "default")
+    return false;
+  const { spec = {} } = await api.get<KubeObject & { spec?: object }>(
+    targetOf(kind, "default", ""),
+  );
+  // The schema sets this field.
+  return deepEqual(spec, {}) || deepEqual(spec, { serviceLoadBalancerAggregation: "Enabled" });
+}
+
+export async function createResource(
+  api: ApiTransport,
+  { kind, object }: CalicoResource,
+  namespace: string,
+): Promise<void> {
+  prepareSpec(kind, object);
+  const { name: _, ...collection } = targetOf(
+    kind,
+    object.metadata.name!,
+    object.metadata.namespace ?? namespace,
+  );
+  const { resourceVersion: __, ...metadata } = object.metadata;
+  await api.create(collection, { ...object, metadata }, strictValidation);
+}
+
+export async function replaceResource(
+  api: ApiTransport,
+  { kind, object }: CalicoResource,
+  namespace: string,
+): Promise<void> {
+  prepareSpec(kind, object);
+  const target = targetOf(kind, object.metadata.name!, object.metadata.namespace ?? namespace);
+  const { metadata } = await api.get<KubeObject>(target).catch((error: unknown) => {
+    if (error instanceof InvalidValueError) return object;
+    throw error;
+  });
+  // As in 0.5.0, a file without labels keeps the stored ones, unless it is an edited copy of them.
+  const { labels, annotations } = object.metadata.resourceVersion
+    ? object.metadata
+    : { ...metadata, ...object.metadata };
+  const { labels: _, annotations: __, ...stored } = metadata;
+  const resourceVersion = object.metadata.resourceVersion ?? metadata.resourceVersion;
+  const next = {
+    ...stored,
+    ...(labels ? { labels } : {}),
+    ...(annotations ? { annotations } : {}),
+    ...(resourceVersion ? { resourceVersion } : {}),
+  };
+  await api.update(target, { ...object, metadata: next }, strictValidation);
+}
+
+/** Formats calicoctl's result message, such as "Successfully applied 2 'IPPool' resource(s)" */
+export function successMessage(done: string, kinds: readonly CalicoKind[]): string {
+  const all = new Set(kinds.map(({ collection }) => collection.kind));
+  return `Successfully ${done} ${kinds.length}${all.size === 1 ? ` '${[...all][0]}'` : ""} resource(s)\n`;
+}

@@ -1,0 +1,167 @@
+// `kubun explain-scheduling POD`: explains which node a pod gets, or why it gets none.
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { nearestVersion } from "../../api/version.ts";
+import { HttpTransport } from "../../client/http.ts";
+import { pods } from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { parseConfig } from "../../components/model/component-config.ts";
+import { loadPlugins, pluginFlag } from "../../components/scheduler/scheduler-plugins.ts";
+import { schedulerConfig } from "../../components/scheduler/upstream.ts";
+import { readTextFile } from "../../platform/text-file.ts";
+import { formatColumns } from "../../platform/text-table.ts";
+import type { Explanation } from "../../scheduler/explain.ts";
+import { anyClusterConfig } from "../model/api-config.ts";
+import { clusterFlags } from "../model/find-cluster.ts";
+import { findPods } from "../model/find-pod.ts";
+import { command, optionalText, UsageError } from "../model/flags.ts";
+import { clusterKubeconfigFlag, output } from "../model/shared-flags.ts";
+import { tableColumns } from "../model/table-columns.ts";
+
+/** Returns the pod in a file, or a workload's pod template, as the API server would admit it. */
+async function fromFile(
+  api: ApiTransport,
+  file: string,
+  objectName: string | undefined,
+  defaultNamespace: string,
+): Promise<coreV1.Pod> {
+  const invalid = (why: string) => new UsageError(`-f ${file}: ${why}`);
+  let documents: {
+    kind?: string;
+    metadata?: coreV1.Pod["metadata"];
+    spec?: { template?: coreV1.PodTemplateSpec; jobTemplate?: never };
+  }[];
+  try {
+    const { parseDocuments } = await import("../../api/config/documents.ts");
+    documents = parseDocuments(readTextFile(file === "-" ? 0 : file)) as typeof documents;
+  } catch (error) {
+    throw invalid((error as Error).message);
+  }
+  const isPod = (d: (typeof documents)[number]) =>
+    d?.kind === "Pod" || d?.spec?.template !== undefined;
+  const found = documents.find(
+    (d) => isPod(d) && (objectName === undefined || d.metadata?.name === objectName),
+  );
+  if (!found)
+    throw invalid(
+      `it contains no pod${objectName === undefined ? "" : ` or workload ${objectName}`}`,
+    );
+  const template = found.kind === "Pod" ? (found as coreV1.Pod) : found.spec!.template!;
+  const { name = "pod", namespace = defaultNamespace } = found.metadata ?? {};
+  return fromTemplate(api, template, name, namespace);
+}
+
+/** Of a workload's pods, one that waits for a node is the one in question. */
+async function fromCluster(
+  api: ApiTransport,
+  word: string,
+  namespace: string,
+): Promise<coreV1.Pod> {
+  const found = await findPods(api, word, namespace);
+  const pod = found.pods.find(({ spec }) => !spec.nodeName) ?? found.pods[0];
+  return pod ?? fromTemplate(api, found.template!, word.split("/")[1]!, namespace);
+}
+
+/** This is a dry run: the API server only applies defaults and admission. */
+function fromTemplate(
+  api: ApiTransport,
+  { metadata, spec }: coreV1.PodTemplateSpec,
+  name: string,
+  namespace: string,
+): Promise<coreV1.Pod> {
+  const { name: _, resourceVersion: __, uid: ___, ...rest } = metadata ?? {};
+  const dryRunPod = {
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { ...rest, generateName: `${name}-`, namespace },
+    spec,
+  };
+  return api.create<coreV1.Pod>({ ...pods, namespace }, dryRunPod, { dryRun: true });
+}
+
+function formatExplanation(e: Explanation): string {
+  const feasible = e.nodes.filter((n) => n.total !== undefined);
+  const best = feasible[0]?.total;
+  const ties = feasible.filter((n) => n.total === best).map((n) => n.name);
+  const summary = e.nowhere
+    ? `fits no node: ${e.nowhere}`
+    : feasible.length === 0
+      ? `fits none of ${e.nodes.length} nodes`
+      : `fits ${feasible.length} of ${e.nodes.length} nodes; the best is ${ties.slice(0, 3).join(" or ")}${ties.length > 3 ? ` or one of ${ties.length - 3} more` : ""}`;
+  const plugins = Object.keys(e.weights);
+  const headings = plugins.map(
+    (name) => `${name}${e.weights[name] === 1 ? "" : ` ×${e.weights[name]}`}`,
+  );
+  const rows = e.nodes.map((n) => [
+    n.current ? `${n.name} (current)` : n.name,
+    String(n.total ?? "-"),
+    ...plugins.map((plugin) => String(n.scores[plugin] ?? "-")),
+    n.refused.map((r) => `${r.plugin}: ${r.reason}`).join("; "),
+  ]);
+  return `${e.pod}: ${summary}\n\n${formatColumns([[...tableColumns.explainScheduling, ...headings, "REJECTED BY"], ...rows])}\n`;
+}
+
+export default command({
+  name: "explain-scheduling",
+  summary: "Explains how the scheduler filters and scores each node for a pod",
+  examples: [
+    ["kubun explain-scheduling web -n shop", "Show why a pod is pending, or how each node scores"],
+    ["kubun explain-scheduling deployment/web", "Explain a pod of a workload, a pending one first"],
+    [
+      "kubun explain-scheduling -f deployment.yaml",
+      "Check where a workload's pods would fit before applying it",
+    ],
+  ],
+  usage: "[[NAMESPACE/]POD | KIND/NAME]",
+  maxArguments: 1,
+  flags: {
+    ...clusterFlags,
+    kubeconfig: clusterKubeconfigFlag,
+    namespace: {
+      ...optionalText("NAME", "namespace of the pod (default: that of the context)"),
+      short: "n",
+    },
+    filename: {
+      ...optionalText(
+        "FILE",
+        "file with a pod or a workload to explain, instead of a pod in the cluster; - for standard input",
+      ),
+      short: "f",
+    },
+    config: optionalText("FILE", "the scheduler's KubeSchedulerConfiguration file, if it uses one"),
+    plugin: pluginFlag,
+    output,
+  },
+  async run(o, [word]) {
+    // Accept NAMESPACE/NAME, the form that this command and `status` print.
+    const [, podNamespace, name = word] = /^([^/]+)\/([^/]+)$/.exec(word ?? "") ?? [];
+    if (name === undefined && !o.filename)
+      throw new UsageError(
+        "explain-scheduling needs a pod: kubun explain-scheduling web, or -f FILE",
+      );
+    const config = await anyClusterConfig(o.kubeconfig, o);
+    const api = new HttpTransport(config);
+    const namespace = o.namespace ?? (config.namespace || "default");
+    const pod = o.filename
+      ? await fromFile(api, o.filename, name, podNamespace ?? namespace)
+      : await fromCluster(api, word!, namespace);
+    const { explainPod } = await import("../../scheduler/explain-pod.ts");
+    const configuration = o.config ? await parseConfig(o.config, schedulerConfig) : {};
+    try {
+      const { gitVersion } = (await api.raw("/version")) as { gitVersion: string };
+      const explanation = await explainPod(pod, {
+        kubernetesVersion: nearestVersion(gitVersion),
+        configuration,
+        plugins: await loadPlugins(o.plugin),
+        transport: api,
+      });
+      process.stdout.write(
+        o.output === "json"
+          ? `${JSON.stringify(explanation, null, 2)}\n`
+          : formatExplanation(explanation),
+      );
+      return explanation.nodes.some((n) => n.total !== undefined) ? 0 : 1;
+    } finally {
+      api.close();
+    }
+  },
+});

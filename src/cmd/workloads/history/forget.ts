@@ -1,0 +1,51 @@
+// `kubun history forget`
+import { servicesOf } from "../../../client/services.ts";
+import { userConfig, userKubeconfig } from "../../model/api-config.ts";
+import { clusterFlags } from "../../model/find-cluster.ts";
+import { command, optionalText, UsageError } from "../../model/flags.ts";
+import { parseObjectArgs, TIMEOUT, toHistoryError } from "./request.ts";
+
+export default command({
+  name: "history forget",
+  summary: "Erases the history of an object or a namespace from disk",
+  usage: "KIND/NAME",
+  description:
+    "The object itself stays. Backups and etcd's own files may still have earlier values, so also revoke a leaked credential.",
+  examples: [
+    ["kubun history forget secret/db -n shop", "Erase every recorded value of a Secret"],
+    [
+      "kubun history forget namespace/shop",
+      "Erase the history of a namespace and of everything in it",
+    ],
+  ],
+  flags: {
+    ...clusterFlags,
+    kubeconfig: userKubeconfig,
+    namespace: {
+      ...optionalText("NAME", "namespace of the object (default: that of the context)"),
+      short: "n",
+    },
+  },
+  maxArguments: 2,
+  async run(values, args) {
+    const { resource, name } = parseObjectArgs(args);
+    if (!name)
+      throw new UsageError("expected KIND/NAME, or namespace/NAME for everything in a namespace");
+    const config = await userConfig(values.kubeconfig, values);
+    const namespace = values.namespace ?? (config.namespace || "default");
+    using services = servicesOf(config);
+    const { changes } = await services.history
+      .forget({ resource, namespace, name }, { timeout: TIMEOUT })
+      .catch((error: unknown) => {
+        throw toHistoryError(error, "erase", config.server);
+      });
+    if (changes === 0)
+      process.stderr.write(
+        `No changes found for ${resource}/${name}. Check the name and --namespace.\n`,
+      );
+    else
+      process.stdout.write(
+        `Erased ${changes} ${changes === 1 ? "change" : "changes"} of ${resource}/${name}.\n`,
+      );
+  },
+});

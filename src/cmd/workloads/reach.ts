@@ -1,0 +1,81 @@
+// `kubun reach POD POD:PORT`: whether policies let one pod reach another.
+
+import { optionalText } from "../../api/options/option.ts";
+import type { Connection, PodName } from "../../api/rules/connection.ts";
+import { parseAddress } from "../../api/rules/ip.ts";
+import { StatusError } from "../../api/status.ts";
+import { HttpTransport } from "../../client/http.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { anyClusterConfig } from "../model/api-config.ts";
+import { clusterFlags } from "../model/find-cluster.ts";
+import { findPods } from "../model/find-pod.ts";
+import { choice, command, UsageError } from "../model/flags.ts";
+import { clusterKubeconfigFlag } from "../model/shared-flags.ts";
+
+/** Resolves "[NAMESPACE/]POD" or "KIND/NAME". */
+async function podNamed(api: ApiTransport, word: string, namespace: string): Promise<PodName> {
+  const [first = "", second, more] = word.split("/");
+  if (first === "" || second === "" || more !== undefined)
+    throw new UsageError(`${JSON.stringify(word)} is not a pod: use NAME or NAMESPACE/NAME`);
+  const { pods } = await findPods(api, word, namespace);
+  const pod = pods.find(({ status }) => status?.podIP) ?? pods[0];
+  if (!pod) throw new UsageError(`found no pod of ${word}`);
+  return { namespace: pod.metadata.namespace!, name: pod.metadata.name! };
+}
+
+export default command({
+  name: "reach",
+  summary:
+    "Shows whether network policies allow traffic from one pod to another, and which rule decides",
+  examples: [
+    [
+      "kubun reach client web:80",
+      "Check whether the pod client can connect to port 80 of the pod web",
+    ],
+    ["kubun reach shop/client db/postgres-0:5432", "Check across namespaces"],
+    ["kubun reach deployment/web statefulset/db:5432", "Check a pod of each workload"],
+  ],
+  usage: "[NAMESPACE/]POD [NAMESPACE/]POD:PORT",
+  maxArguments: 2,
+  flags: {
+    ...clusterFlags,
+    kubeconfig: clusterKubeconfigFlag,
+    namespace: {
+      ...optionalText(
+        "NAME",
+        "namespace of pods that are named without one (default: that of the context)",
+      ),
+      short: "n",
+    },
+    protocol: choice(["TCP", "UDP", "SCTP"], "TCP", "protocol of the connection"),
+  },
+  async run(o, args) {
+    const [source, target] = args;
+    const [, destination = "", port = ""] = /^(.+):([^:]+)$/.exec(target ?? "") ?? [];
+    if (args.length !== 2 || destination === "")
+      throw new UsageError(
+        "reach needs two pods, the second with a port: kubun reach client web:80",
+      );
+    const address = destination.replace(/^\[(.*)\]$/, "$1");
+    const config = await anyClusterConfig(o.kubeconfig, o);
+    const namespace = o.namespace ?? (config.namespace || "default");
+    const api = new HttpTransport(config);
+    const connection: Connection = {
+      from: await podNamed(api, source!, namespace),
+      to: parseAddress(address) ? address : await podNamed(api, destination, namespace),
+      protocol: o.protocol as Connection["protocol"],
+      port,
+    };
+    const { reachability } = await import("../../calico/felix/reachability.ts");
+    const verdict = await reachability(api, connection).catch((error: unknown) => {
+      const isUsageError =
+        error instanceof StatusError && (error.code === 400 || error.code === 404);
+      throw isUsageError ? new UsageError(error.message) : error;
+    });
+    const verb = verdict.allowed ? "may reach" : "may not reach";
+    process.stdout.write(
+      `${source} ${verb} ${target} over ${o.protocol}\negress of ${source}: ${verdict.egress}\ningress of ${destination}: ${verdict.ingress}\n`,
+    );
+    return verdict.allowed ? 0 : 1;
+  },
+});
