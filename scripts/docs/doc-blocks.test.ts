@@ -1,4 +1,4 @@
-// Checks that the docs use only existing commands and flags. test/e2e/docs.test.ts runs them.
+// Checks that the docs use only existing commands and flags. test/e2e/install/docs.test.ts runs them.
 //
 // @reads README.md ARCHITECTURE.md CONTRIBUTING.md docs/ src/
 import { expect, test } from "bun:test";

@@ -1,12 +1,12 @@
 // The shell blocks of README.md and docs/. A comment before each block says how
-// test/e2e/docs.test.ts runs it:
+// test/e2e/install/docs.test.ts runs it:
 //   <!-- test: cluster -->            on the cluster that the README starts
 //   <!-- test: alone -->              on the page's own machine, without a cluster
 //   <!-- test: alone, as root -->     the page's shell is root's, not that of a user with sudo
 //   <!-- test: alone, stays -->       its last command runs until it is stopped
 //   <!-- test: alone, first: LINE --> after setup commands that a reader does not need
 //   <!-- test: alone, then: LINE -->  before commands that check what the page claims
-//   <!-- test: tour -->               in test/e2e/tour.test.ts, with a terminal for each component
+//   <!-- test: tour -->               in test/e2e/components/tour.test.ts, with a terminal for each component
 //   <!-- no test: REASON -->
 // A text block directly below a shell block is its output, and is compared with what it prints.
 import { readdirSync, readFileSync } from "node:fs";

@@ -5,7 +5,7 @@ import { affectedFiles, branchPoint, filesOfShard } from "./selection.ts";
 import { type Tier, tiers } from "./tiers.ts";
 
 /** The test of the README's example, which runs every system on a real node. */
-const EXAMPLE = "test/e2e/hello.test.ts";
+const EXAMPLE = "test/e2e/install/hello.test.ts";
 
 export interface Choice {
   files: TestFile[];

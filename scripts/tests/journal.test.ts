@@ -10,7 +10,7 @@ test("a resumed run keeps its seed, and repeats only the jobs that failed or did
   using _ = { [Symbol.dispose]: () => rmSync(dir, { recursive: true }) };
   const file = join(dir, "cache/all.json");
   const hello = testFile(
-    "test/e2e/hello.test.ts",
+    "test/e2e/install/hello.test.ts",
     "// @variants containerd store-cluster store-etcd\n",
   );
   const jobs = plan([hello], { isExhaustive: true, timings: {} });

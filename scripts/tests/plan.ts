@@ -82,7 +82,7 @@ export function partOf({ tier, files: [file = ""], variant }: Job): Part {
   if (tier !== "e2e") return tier;
   if (variant !== undefined && variant !== "deno")
     return variant === "containerd" ? "containerd" : "stores";
-  return file === "test/e2e/soak.test.ts" ? "soak" : "e2e";
+  return file === "test/e2e/health/soak.test.ts" ? "soak" : "e2e";
 }
 
 /** In seconds: what is assumed for a file without a recorded duration. */

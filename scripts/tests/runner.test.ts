@@ -38,7 +38,7 @@ test("the jobs of a large package are all the shards of its unit test files", ()
 });
 
 test("test:all adds the combinations of runtime and store", () => {
-  const helm = files.filter(({ path }) => path === "test/e2e/helm.test.ts");
+  const helm = files.filter(({ path }) => path === "test/e2e/clients/helm.test.ts");
   const variants = (options: PlanOptions): string[] =>
     plan(helm, options).map(({ env }) => `${env.KUBUN_E2E_RUNTIME} ${env.KUBUN_E2E_STORE}`);
   expect(variants(gate)).toEqual(["embedded embedded"]);

@@ -1,5 +1,5 @@
 // Drives the console in Chromium with the keyboard. Tests that need a whole cluster are in
-// test/e2e/console.test.ts.
+// test/e2e/console/console.test.ts.
 //
 // @on-deno a user without a stored token signs in
 

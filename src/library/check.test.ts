@@ -1,4 +1,4 @@
-// `check` on plain manifests. test/e2e/check.test.ts has charts, Git and the command.
+// `check` on plain manifests. test/e2e/check/check.test.ts has charts, Git and the command.
 //
 // @integration
 import { describe, expect, test } from "bun:test";

@@ -9,7 +9,7 @@ import { createApp, DurableCluster } from "./web.ts";
 const HOUR = 3_600_000;
 const CONFIG_MAPS = "/api/v1/namespaces/default/configmaps";
 
-/** A Durable Object's storage. test/e2e/web.test.ts uses the real one. */
+/** A Durable Object's storage. test/e2e/clients/web.test.ts uses the real one. */
 class FakeStorage {
   readonly rows = new Map<string, Uint8Array>();
   writes = 0;

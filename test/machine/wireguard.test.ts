@@ -21,7 +21,7 @@ test.skipIf(lacks(...virtualMachines, upstreamFlanneld))(
     apt-get install -qq --no-install-recommends runc conmon containernetworking-plugins nftables iptables conntrack busybox-static tcpdump etcd-client
     modprobe -a wireguard br_netfilter
     # Not scripts/test.ts, which downloads programs.
-    bin/bun test ./test/e2e/wireguard.test.ts 2>&1`);
+    bin/bun test ./test/e2e/networking/wireguard.test.ts 2>&1`);
     expect(output).toMatch(/ 4 pass\n 2 skip\n 0 fail\n/);
   },
   TEST_TIMEOUT,

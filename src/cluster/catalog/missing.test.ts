@@ -32,7 +32,7 @@ function create(path: string, name?: string): string {
   return path;
 }
 
-/** test/e2e/named.test.ts unmounts a real file system. */
+/** test/e2e/lifecycle/named.test.ts unmounts a real file system. */
 function unmount(path: string): void {
   addToIndex({ ...readIndex()[0]!, mountPoint: path });
   renameSync(path, join(root, "away"));

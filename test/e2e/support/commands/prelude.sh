@@ -1,5 +1,5 @@
 #!/bin/bash
-# A sequence of commands that failed in test/e2e/commands.test.ts. Run it as root. Its machines are namespaces, which end with it.
+# A sequence of commands that failed in test/e2e/lifecycle/commands.test.ts. Run it as root. Its machines are namespaces, which end with it.
 [ $$ = 1 ] || exec unshare --mount --net --pid --fork --mount-proc --kill-child bash "$0"
 export SHARED=$(mktemp -d /tmp/kubun-sequence-XXXXXX)
 trap 'rm -rf "$SHARED"' EXIT

@@ -1,4 +1,4 @@
-// test/e2e/console-applications.test.ts has the usual faults, on a real cluster.
+// test/e2e/console/console-applications.test.ts has the usual faults, on a real cluster.
 import { expect, test } from "bun:test";
 import type * as core from "../../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../../api/object.ts";

@@ -1,0 +1,171 @@
+// The operators in examples/, installed as their users do.
+//
+// @peers helm
+// @slow-variants containerd
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { cpSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { saveGuideFiles } from "../../../src/testing/guide-files.ts";
+import { eventually } from "../../../src/testing/until.ts";
+import { ok, TestCluster, until } from "../support/cluster.ts";
+import { helm as helmBinary, root } from "../support/tools.ts";
+
+let cluster: TestCluster;
+beforeAll(async () => {
+  cluster = await TestCluster.up();
+});
+afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+const helm = (...args: string[]) => ok([helmBinary(), ...args], { env: cluster.env() });
+const field = (what: string[], path: string) =>
+  cluster.kubectl(["get", ...what, "-o", `jsonpath={${path}}`]);
+
+test("an operator on kubun/client is built into an image, installed by Helm, and serves its objects", async () => {
+  const example = join(cluster.dir, "website-operator");
+  cpSync(join(root, "examples/website-operator"), example, { recursive: true });
+  // Where the example lies, the package is found as in a project that has installed it.
+  await ok([
+    process.execPath,
+    "build",
+    join(root, "examples/website-operator/operator.ts"),
+    "--target=bun",
+    `--outfile=${example}/dist/operator.js`,
+  ]);
+  const built = await cluster.kubun([
+    "image",
+    "build",
+    example,
+    "-t",
+    "website-operator:1",
+    `--data-dir=${cluster.dataDir}`,
+  ]);
+  expect(built.stderr).toBe("");
+  await helm("install", "websites", join(example, "chart"), "--wait", "--timeout=100s");
+  await cluster.kubectl(["apply", "-f", join(example, "website.yaml")]);
+  const address = await until(
+    "the website",
+    async () =>
+      (await field(["site", "home"], ".status.readyReplicas")) === "2" &&
+      field(["site", "home"], ".status.address"),
+  );
+  await eventually(async () =>
+    expect(await ok(["curl", "-sS", "--max-time", "5", address])).toBe("<h1>Hello</h1>"),
+  );
+
+  await cluster.kubectl(["scale", "site/home", "--replicas=1"]);
+  await until(
+    "one pod",
+    async () => (await field(["deployment", "home"], ".spec.replicas")) === "1",
+  );
+  const refused = await cluster.tryKubectl([
+    "patch",
+    "site",
+    "home",
+    "--type=merge",
+    "-p",
+    '{"spec":{"pages":{"x":"y"}}}',
+  ]);
+  expect(refused.stderr).toContain("a page's path begins with /");
+  await cluster.kubectl(["delete", "site", "home"]);
+  await until(
+    "all of it to go",
+    async () =>
+      (await cluster.kubectl([
+        "get",
+        "deployment,service,configmap",
+        "-l",
+        "website=home",
+        "-o",
+        "name",
+      ])) === "",
+  );
+});
+
+test("the guide's operator runs in a pod, with the guide's RBAC rules", async () => {
+  const project = join(cluster.dir, "greeting-operator");
+  mkdirSync(join(project, "node_modules"), { recursive: true });
+  symlinkSync(root, join(project, "node_modules/kubun"));
+  const manifests = saveGuideFiles("docs/operators.md", project).filter((name) =>
+    name.endsWith(".yaml"),
+  );
+  await ok([process.execPath, "build", "main.ts", "--target=bun", "--outfile=dist/main.js"], {
+    cwd: project,
+  });
+  await cluster.kubun([
+    "image",
+    "build",
+    project,
+    "-t",
+    "greeting-operator:1",
+    `--data-dir=${cluster.dataDir}`,
+  ]);
+  await cluster.kubectl(["apply", ...manifests.flatMap((name) => ["-f", join(project, name)])]);
+  const greeting = join(project, "greeting.yaml");
+  writeFileSync(
+    greeting,
+    "apiVersion: example.com/v1\nkind: Greeting\nmetadata: {name: hi}\nspec: {text: Hello}",
+  );
+  await until("the CRD", () => cluster.kubectl(["apply", "-f", greeting]));
+  await cluster.kubectl(["wait", "greeting/hi", "--for=condition=Ready", "--timeout=100s"]);
+  await cluster.kubectl(["delete", "greeting/hi"]);
+  const log = await cluster.kubectl(["logs", "deployment/greeting-operator"]);
+  expect(log).toContain("Cleaning up after hi");
+  expect(log).not.toContain("forbidden");
+});
+
+test("a chart with definitions, webhooks and a controller gives teams their namespaces", async () => {
+  await helm("install", "teams", join(root, "examples/teams"), "--wait", "--timeout=100s");
+  const old = {
+    apiVersion: "example.com/v1alpha1",
+    kind: "Team",
+    metadata: { name: "blue" },
+    spec: { owner: "ann", pods: 1 },
+  };
+  // The conversion webhook gets its endpoint a moment after Helm has seen its pod become Ready.
+  await eventually(() => cluster.kubectl(["apply", "-f", "-"], { stdin: JSON.stringify(old) }));
+  await until(
+    "its namespace",
+    async () => (await field(["team", "blue"], ".status.namespace")) === "blue",
+  );
+  expect(await field(["team", "blue"], ".spec.members")).toBe('["ann"]');
+  const can = (...args: string[]) =>
+    cluster.tryKubectl(["auth", "can-i", ...args]).then((r) => r.stdout.trim());
+  expect(await can("create", "pods", "-n", "blue", "--as=ann")).toBe("yes");
+  expect(await can("create", "pods", "-n", "default", "--as=ann")).toBe("no");
+
+  const pod = (name: string) => [
+    "run",
+    name,
+    "-n",
+    "blue",
+    "--as=ann",
+    "--image=kubun.dev/bun",
+    "--image-pull-policy=IfNotPresent",
+    "--",
+    "-e",
+    "0",
+  ];
+  await until(
+    "its quota to be counted",
+    async () => (await cluster.tryKubectl(pod("one"))).code === 0,
+  );
+  expect(await field(["pod", "one", "-n", "blue"], ".metadata.labels.team")).toBe("blue");
+  expect((await cluster.tryKubectl(pod("two"))).stderr).toContain("exceeded quota: team");
+
+  await cluster.kubectl([
+    "create",
+    "clusterrolebinding",
+    "bob",
+    "--clusterrole=cluster-admin",
+    "--user=bob",
+  ]);
+  expect((await cluster.tryKubectl(["delete", "team", "blue", "--as=bob"])).stderr).toContain(
+    "only its members may delete it: ann",
+  );
+  await cluster.kubectl(["delete", "team", "blue"]);
+  await until(
+    "its namespace to go",
+    async () => (await cluster.tryKubectl(["get", "namespace", "blue"])).code !== 0,
+  );
+  await helm("uninstall", "teams", "--wait", "--timeout=100s");
+});

@@ -1,0 +1,68 @@
+// The tour of docs/components.md, for a user with sudo and Bun alone.
+//
+// @peers helm
+// @not-on-deno local-cluster.test.ts has the components on Deno
+
+import { test } from "bun:test";
+import { blocksOf } from "../../../scripts/docs/doc-blocks.ts";
+import {
+  ANSWERS_BY_NAME,
+  componentCommands,
+  firstPart,
+  followTour,
+  step,
+  tour,
+} from "../support/tour.ts";
+
+const IS_PRIVATE = `
+[ -z "$(find .kubun-local/pki .kubun-local/admin.kubeconfig \\( -name '*.key' -o -name '*.kubeconfig' \\) \\( ! -perm 600 -o ! -user jo \\))" ]
+NODE=$(kubectl get node vm -o jsonpath='{..addresses[0].address}')
+TWO=$(kubectl get node two -o jsonpath='{..addresses[0].address}')
+[ -z "$(ss -Hltn | grep -vE " (127.0.0.1|\\[::1\\]|$NODE|\${TWO%.*}.1):")" ]
+terminal bun -e 'Bun.serve({ port: 9000, fetch() {} }); console.log("listens on")' control
+started control
+neighbor_connects 198.51.100.2:9000
+kill $!
+for address in $NODE:6443 $TWO:10250 $TO:8080 $(kubectl get pods -o jsonpath='{.items[0].status.podIP}'):8080 \\
+  198.51.100.2:$(kubectl get service hello -o jsonpath='{..nodePort}'); do
+  timeout 5 bash -c "exec 3<>/dev/tcp/\${address/://}"
+  if neighbor_connects $address; then echo "a neighbor reaches $address"; exit 1; fi
+done`;
+
+/** The script's own output is in the file "said". */
+const KERNELS_WORKED = `ask
+[ $(grep '^ *10 Hello' said | sort -u | wc -l) = 1 ]
+grep -qE '^flannel_udp_packets_total.*received.* [1-9]' said
+bin/kubun status`;
+
+test("both parts of the tour work after the README, and other machines reach nothing", async () => {
+  const readme = blocksOf("README.md").filter(({ test }) => test === "cluster");
+  await followTour([...tour.slice(0, -1), step(KERNELS_WORKED), step(IS_PRIVATE)], readme);
+}, 300_000);
+
+test("the components start in reverse, with Calico", async () => {
+  const commands = componentCommands
+    .map((command) => command.replace("flannel", "calico node"))
+    .map((command) => command.replace("sudo bin/kubun", 'sudo "$(command -v bun)" run'));
+  const [store, ...others] = commands;
+  const nameOf = (command: string): string => command.split(" ").at(-1)!;
+  const waitsFor = (command: string): string =>
+    nameOf(command) === "apiserver" ? "store" : "apiserver";
+  await followTour([
+    ...others
+      .toReversed()
+      .map((c) => step(`terminal ${c}; says ${nameOf(c)} "Waiting .*'bun run ${waitsFor(c)}'"`)),
+    step(`terminal ${store}; for name in ${commands.map(nameOf).join(" ")}; do started $name; done
+      eval "$(grep 'export KUBECONFIG' ~/terminals/apiserver)"
+      kubectl apply -f examples/hello
+      kubectl rollout status deployment/hello --timeout=2m
+      ${ANSWERS_BY_NAME}
+      kubectl get ipamblocks -o name | grep .
+      refused 'pod network is calico' sudo bin/kubun flannel
+      refused 'runs already' bun run scheduler`),
+    firstPart.at(-1)!,
+    // The clean-up also works after a `git clean`.
+    step(`sudo rm -rf --one-file-system .kubun-local || true
+      refused 'deleted while its pods ran' bun run scheduler`),
+  ]);
+}, 300_000);

@@ -1,0 +1,57 @@
+// kubun's commands beside kubectl, on a machine with an unusual name.
+//
+// @peers kubectl-1.35
+// @slow-variants containerd
+import { expect, test } from "bun:test";
+import { dirname } from "node:path";
+import { program } from "../support/cluster.ts";
+import { OwnMachine } from "../support/own-machine.ts";
+import { kubectl135 } from "../support/tools.ts";
+
+test("kubectl works whatever the hostname, and commands follow its context's namespace and user", async () => {
+  await using machine = await OwnMachine.boot();
+  const env = {
+    HOME: "/run/home",
+    KUBUN_HOME: "/run/state",
+    KUBECONFIG: "",
+    PATH: `${dirname(kubectl135())}:${process.env.PATH}`,
+  };
+  const kubun = (line: string) => machine.run([...program, ...line.split(" ")], { env });
+  const kubectl = (line: string) => machine.ok(["kubectl", ...line.split(" ")], { env });
+  // The only address is link-local, as after DHCP has failed.
+  await machine.ok([
+    "sh",
+    "-ec",
+    "mkdir /run/home; printf 'Jörgs Laptop.' >/proc/sys/kernel/hostname; ip addr flush eth0; ip addr add 169.254.7.7/16 dev eth0",
+  ]);
+  for (const name of ["dev", "other"])
+    expect(
+      await kubun(
+        `up --name ${name} --detach --control-plane-only --simulated-nodes 1 --kubernetes-version 1.35`,
+      ),
+    ).toMatchObject({
+      code: 0,
+    });
+
+  expect(await kubun("kubectl config use-context kubun-dev")).toMatchObject({ code: 0 });
+  await kubectl("create namespace shop");
+  await kubectl("config set-context --current --namespace shop");
+  for (const namespace of ["default", "shop"]) await kubectl(`create configmap x -n ${namespace}`);
+  expect(await kubun("kubectl delete configmap x")).toMatchObject({ code: 0 });
+  expect(
+    await kubectl("get configmaps -A --field-selector metadata.name=x -o jsonpath={..namespace}"),
+  ).toBe("default");
+  await kubectl("run web --image=any");
+  expect((await kubun("explain-scheduling web")).stdout).toStartWith("shop/web: fits");
+  expect((await kubun("explain-scheduling web --name other")).stderr).toContain(
+    "not found in namespace default",
+  );
+
+  await kubectl(
+    `config set-credentials nobody --token ${(await kubectl("create token default")).trim()}`,
+  );
+  await kubectl("config set-context --current --user nobody");
+  for (const line of ["kubectl get secrets", "history configmap/x", "reach web web:80"])
+    expect((await kubun(line)).stderr, line).toContain("is forbidden");
+  expect(await kubun("kubectl --name dev get secrets")).toMatchObject({ code: 0 });
+});

@@ -1,0 +1,123 @@
+// Clusters behind the real firewalld and ufw, with their default settings.
+//
+// @slow-peers firewalls
+import { describe, expect, test } from "bun:test";
+import { containers, exhaustive, lacks } from "../../../src/testing/needs.ts";
+import { eventually } from "../../../src/testing/until.ts";
+import { type TestHost, TestNetwork } from "../support/hosts.ts";
+import { firewallRoot } from "../support/tools.ts";
+
+const TIMEOUT = 600_000;
+
+/**
+ * Puts the firewalls' programs on the host's PATH. They run in a chroot, which the packages' own
+ * scripts have not set up.
+ */
+const INSTALL = `root=/run/firewalls
+mkdir $root $root-upper $root-work
+mount -t overlay -o lowerdir=$0,upperdir=$root-upper,workdir=$root-work overlay $root
+for dir in dev proc sys; do mkdir -p $root/$dir; mount --rbind /$dir $root/$dir; done
+mkdir -p $root/run/dbus $root/var/log
+printf 'root:x:0:0::/root:/bin/sh\\nmessagebus:x:101:101::/:/bin/false\\n' >$root/etc/passwd
+printf 'root:x:0:\\nmessagebus:x:101:\\n' >$root/etc/group
+cp /etc/protocols /etc/services $root/etc
+for name in iptables ip6tables; do for verb in "" -save -restore; do ln -s xtables-nft-multi $root/usr/sbin/$name$verb; done; done
+cp $root/usr/share/ufw/iptables/*.rules $root/usr/share/ufw/ufw.conf $root/etc/ufw
+for name in dbus-daemon firewalld firewall-cmd ufw; do
+  printf '#!/bin/sh\\nexec chroot %s %s "$@"\\n' $root $name >../bin/$name
+  chmod +x ../bin/$name
+done`;
+
+const START_FIREWALLD = `dbus-daemon --system --fork; firewalld --nofork --nopid >firewalld.log 2>&1 &
+until firewall-cmd --state; do sleep 0.2; done`;
+
+/**
+ * On a busy machine, the reload outlasts D-Bus's timeout and goes on. firewalld answers the next
+ * call once it is done.
+ */
+const RELOAD_FIREWALLD = `firewall-cmd --complete-reload 2>reload.log || grep 'Did not receive a reply' reload.log
+until firewall-cmd --state; do sleep 0.2; done`;
+
+const START_PODS = `mkdir box; cp "$(command -v busybox)" box; kubun image build box -t box:1
+kubectl run web --image=box:1 --port=80 --expose --overrides='{"spec":{"nodeName":"'$0'"}}' -- /busybox nc -ll -p 80 -e /busybox echo served
+kubectl run client --image=box:1 --overrides='{"spec":{"nodeName":"one"}}' -- /busybox sleep 1000`;
+
+async function bootHost(
+  network: TestNetwork,
+  name: string,
+  startFirewall: string,
+): Promise<TestHost> {
+  const host = await network.host(name);
+  await host.ok(["sh", "-ec", INSTALL, firewallRoot()]);
+  await host.sh(startFirewall);
+  return host;
+}
+
+/** A pod reaches DNS on the machine, and through a Service another pod. */
+const expectTraffic = (host: TestHost): Promise<void> =>
+  eventually(async () =>
+    expect(await host.sh("kubectl exec client -- /busybox nc -w 2 web 80")).toBe("served\n"),
+  );
+
+describe.skipIf(lacks(exhaustive, ...containers, "mmdebstrap", "kubectl"))(
+  "Debian 13's firewalls",
+  () => {
+    test(
+      "with firewalld, pods of two machines work unaided, also after a reload, and nothing stays",
+      async () => {
+        await using network = await TestNetwork.create();
+        const one = await bootHost(network, "one", START_FIREWALLD);
+        const two = await bootHost(network, "two", START_FIREWALLD);
+        const settings =
+          "firewall-cmd --info-zone=trusted; firewall-cmd --list-rich-rules; ls /run | grep firewalld || true";
+        const before = await one.sh(settings);
+        expect(await one.sh("kubun doctor")).toMatch(
+          /✓ firewall +inet firewalld \S+.* would stop pods/,
+        );
+
+        expect(await one.sh("kubun up --name dev --detach 2>&1")).not.toContain("✗");
+        // The API server's port is the user's to open.
+        await one.sh(
+          "firewall-cmd --add-port=6443/tcp; firewall-cmd --permanent --add-port=6443/tcp",
+        );
+        await two.sh(`${(await one.sh("kubun token create")).trim()} --detach`);
+        await one.ok(["sh", "-ec", START_PODS, "two"]);
+        await expectTraffic(one);
+        expect(await one.sh("firewall-cmd --zone=trusted --list-interfaces")).toContain("kb-");
+        expect(await one.sh("firewall-cmd --permanent --zone=trusted --list-interfaces")).toBe(
+          "\n",
+        );
+
+        for (const host of [one, two]) await host.sh(RELOAD_FIREWALLD);
+        await expectTraffic(one);
+        await eventually(() => one.sh("kubun status"));
+
+        await two.sh("kubun leave");
+        await one.sh("kubun down --name dev --grace-period 0");
+        expect([await one.sh(settings), await two.sh(settings)]).toEqual([before, before]);
+      },
+      TIMEOUT,
+    );
+
+    test(
+      "with ufw, pods work unaided, also after a reload, and nothing stays",
+      async () => {
+        await using network = await TestNetwork.create();
+        const host = await bootHost(network, "one", "ufw --force enable");
+        const rules = "chroot /run/firewalls iptables -S | sort";
+        const before = await host.sh(rules);
+        expect(before).toContain("-P FORWARD DROP\n-P INPUT DROP\n");
+
+        expect(await host.sh("kubun up --name dev --detach 2>&1")).not.toContain("✗");
+        await host.ok(["sh", "-ec", START_PODS, "one"]);
+        await expectTraffic(host);
+        await host.sh("ufw reload");
+        await expectTraffic(host);
+
+        await host.sh("kubun down --name dev --grace-period 0");
+        expect(await host.sh(rules)).toBe(before);
+      },
+      TIMEOUT,
+    );
+  },
+);
