@@ -5,6 +5,8 @@ import { join } from "node:path";
 
 const root = join(import.meta.dirname, "../..");
 
+const APPLY_ARGUMENTS = "apply component arguments, configuration files or encryption at rest";
+
 /**
  * The modules that the web build leaves out, each with the end of the message "kubun/web cannot …".
  */
@@ -17,8 +19,10 @@ export const omittedModules: Readonly<Record<string, string>> = {
   "src/apiserver/http/websocket.ts": "serve WebSockets",
   "src/client/kubeconfig-connection.ts": "read a kubeconfig",
   "src/client/kubeconfig.ts": "read a kubeconfig",
-  "src/cluster/spec/port-arguments.ts":
-    "apply component arguments, configuration files or encryption at rest",
+  "src/cluster/spec/port-arguments.ts": APPLY_ARGUMENTS,
+  "src/components/apiserver/configure.ts": APPLY_ARGUMENTS,
+  "src/components/controller-manager/flags.ts": APPLY_ARGUMENTS,
+  "src/components/scheduler/flags.ts": APPLY_ARGUMENTS,
   "src/components/serving/metrics-port.ts": "listen on a port",
   "src/cluster/machine/address.ts": "find the machine's address",
   "src/cluster/model/ingress-ports.ts": "use files",

@@ -5,6 +5,7 @@ import { existsSync } from "node:fs";
 import { isAbsolute } from "node:path";
 import { UsageError } from "../api/options/usage-error.ts";
 import { familyOf, formatNetwork, overlaps, parseNetwork } from "../api/rules/ip.ts";
+import { LOCAL_PROVISIONER } from "../api/rules/local-volumes.ts";
 import { isOwnAddress } from "../cluster/machine/address.ts";
 import { checkNetworks, chooseNetworks } from "../cluster/machine/choose-networks.ts";
 import { cidrsUsedByClusters, cidrsUsedOnMachine } from "../cluster/machine/claims.ts";
@@ -13,6 +14,7 @@ import { boundAddress } from "../cluster/model/bind-address.ts";
 import { checkClusterCidrs } from "../cluster/model/cidr.ts";
 import { type ClusterFile, isRoutedOnMachine } from "../cluster/model/cluster-file.ts";
 import { newIdentity } from "../cluster/model/data-dir.ts";
+import { distributionOf } from "../cluster/model/distribution.ts";
 import { checkIPv6, isIPv6Only, parseCidrPair } from "../cluster/model/dual-stack.ts";
 import { podCidrOf } from "../cluster/model/node-layout.ts";
 import { pickSpec } from "../cluster/model/spec-values.ts";
@@ -174,4 +176,10 @@ export function cidrsForCopy(
   };
   checkIPv6(ipv6, []);
   return { ...networks, ipv6 };
+}
+
+/** The provisioners whose volumes each cluster has in its own data directory. */
+export async function ownProvisioners(cluster: ClusterFile): Promise<string[]> {
+  const { nodes } = cluster.isolateNodes ? await distributionOf(cluster) : {};
+  return nodes ? [LOCAL_PROVISIONER, nodes.volumes.provisioner] : [LOCAL_PROVISIONER];
 }

@@ -7,6 +7,7 @@ import { protobufSerializer } from "../apiserver/stored-form.ts";
 import type { StoreClient } from "../client/etcd.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
+import type { StoredObject } from "../cluster/model/stored-object.ts";
 import { readPages } from "../cluster/processes/store-pages.ts";
 import { mkfifo } from "../platform/ffi.ts";
 import { REVISION_BUMP } from "../store/backup/create.ts";
@@ -20,7 +21,7 @@ import { backupsToPrune } from "./location.ts";
 import { headerOf, readState } from "./read-state.ts";
 import { renumber, swapPodCidrs } from "./renumber.ts";
 import { repairStore } from "./repair.ts";
-import type { BackupPart, FileEntry, StoredObject } from "./state.ts";
+import type { BackupPart, FileEntry } from "./state.ts";
 import { writeState } from "./write-state.ts";
 
 const dirs: string[] = [];

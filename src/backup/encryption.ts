@@ -11,8 +11,13 @@ import {
   ENCRYPTION_FILE,
   userEncryptionConfig,
 } from "../cluster/model/spec.ts";
+import {
+  isEncrypted,
+  relativeKeyOf,
+  type StoredObject,
+  storePrefixOf,
+} from "../cluster/model/stored-object.ts";
 import { copyOf, originalOf } from "../components/model/paths.ts";
-import { relativeKeyOf, type StoredObject, storePrefixOf } from "./state.ts";
 
 /** In a kind cluster, the API server's manifest has the last word. */
 export function encryptionConfigOf(spec: ClusterSpec, dataDir: string): string | undefined {
@@ -46,9 +51,6 @@ export async function openClusterEncryption(
     );
   });
 }
-
-export const isEncrypted = ({ value }: StoredObject): boolean =>
-  Buffer.from(value.subarray(0, 8)).toString() === "k8s:enc:";
 
 /** @throws UsageError for an object that a copy of the cluster could not decrypt */
 export async function checkDecryptable(

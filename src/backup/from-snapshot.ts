@@ -12,13 +12,14 @@ import { Codec } from "../apiserver/storage/codec.ts";
 import { protobufSerializer } from "../apiserver/stored-form.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { defaultCidrs, defaultCidrsV6 } from "../cluster/model/network-settings.ts";
+import { storePrefixOf } from "../cluster/model/stored-object.ts";
 import { objectsOf } from "../cluster/processes/store-pages.ts";
 import { openSnapshot } from "../store/backup/file.ts";
 import { loadBackend } from "../store/backup/load.ts";
 import { currentVersions } from "../store/state/build.ts";
 import { StateMachine } from "../store/state/machine.ts";
 import { headerOf, readFiles } from "./read-state.ts";
-import { type BackupPart, storePrefixOf } from "./state.ts";
+import type { BackupPart } from "./state.ts";
 
 /** Detects an etcd snapshot by the bbolt magic number in the file's first page. */
 export const isSnapshot = (start: Uint8Array): boolean =>

@@ -6,13 +6,13 @@ import type { DataDir } from "../cluster/model/data-dir.ts";
 import { isNodeDir } from "../cluster/model/layout.ts";
 import { userEncryptionConfig } from "../cluster/model/spec.ts";
 import { tryReadDir } from "../cluster/model/state-dir.ts";
+import type { ObjectBatch } from "../cluster/model/stored-object.ts";
 import { readObjects } from "../cluster/processes/read-objects.ts";
-import { copyDurably, isMountedInKind } from "../cluster/spec/copies.ts";
+import { copyDurably, isReadInPlace } from "../cluster/spec/copies.ts";
 import { copyOf } from "../components/model/paths.ts";
 import { VERSION } from "../platform/version.ts";
 import { checkDecryptable, encryptionConfigOf } from "./encryption.ts";
 import { TreeReader } from "./read-tree.ts";
-import type { ObjectBatch } from "./state.ts";
 import {
   type BackupHeader,
   type BackupPart,
@@ -82,7 +82,7 @@ export function readRestorableState(
     // A kind node may have taken new keys from a mount. A copy without that mount uses the spec's file.
     const path = userEncryptionConfig(cluster);
     const checked = encryptionConfigOf(cluster, dir.path);
-    if (path && checked && isMountedInKind(cluster, path))
+    if (path && checked && (await isReadInPlace(cluster, path)))
       copyDurably(checked, copyOf(path, dir.path));
   });
 }

@@ -11,9 +11,9 @@ import {
   parseNetwork,
 } from "../api/rules/ip.ts";
 import { protobufSerializer } from "../apiserver/stored-form.ts";
+import type { StoredObject } from "../cluster/model/stored-object.ts";
 import { stringifyJson } from "../platform/bigint-json.ts";
 import { Buffer } from "../platform/buffer.ts";
-import type { StoredObject } from "./state.ts";
 
 /** A change from one CIDR to another of the same IP family. */
 export type CidrChange = readonly [from: string, to: string];

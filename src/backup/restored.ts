@@ -12,27 +12,22 @@ import { isOwnAddress } from "../cluster/machine/address.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { nodeName } from "../cluster/model/node-layout.ts";
+import {
+  isEncrypted,
+  relativeKeyOf,
+  type StoredObject,
+  storePrefixOf,
+} from "../cluster/model/stored-object.ts";
 import { nameOrDirectory } from "../cluster/model/title.ts";
 import { isRoot } from "../cluster/model/user.ts";
 import { readText } from "../platform/files.ts";
 import { REVISION_BUMP } from "../store/backup/create.ts";
-import { clusterFileForCopy } from "./adapt.ts";
-import { editEncrypted, isEncrypted } from "./encryption.ts";
+import { clusterFileForCopy, ownProvisioners } from "./adapt.ts";
+import { editEncrypted } from "./encryption.ts";
 import { jsonOf } from "./renumber.ts";
 import { sameMachineSettings } from "./same-machine.ts";
-import {
-  disconnectMachines,
-  ownProvisioners,
-  refersToStorage,
-  retainSharedData,
-} from "./separate.ts";
-import {
-  type BackupHeader,
-  isControlPlaneKey,
-  relativeKeyOf,
-  type StoredObject,
-  storePrefixOf,
-} from "./state.ts";
+import { disconnectMachines, refersToStorage, retainSharedData } from "./separate.ts";
+import { type BackupHeader, isControlPlaneKey } from "./state.ts";
 
 type Note = (line: string) => void;
 
@@ -127,9 +122,10 @@ export async function restoredObjects(
   note: Note,
 ): Promise<StoredObject[]> {
   const prefix = storePrefixOf(cluster);
+  const provisioners = await ownProvisioners(cluster);
   const detachFromOriginal = (objects: readonly StoredObject[]) =>
     disconnectMachines(
-      retainSharedData(objects, prefix, ownProvisioners(cluster)),
+      retainSharedData(objects, prefix, provisioners),
       prefix,
       nodeName(cluster, 0),
     );

@@ -3,15 +3,13 @@
 
 import { parseJson } from "../api/codec/exact.ts";
 import type * as core from "../api/gen/core/v1.ts";
-import { LOCAL_PROVISIONER } from "../api/rules/local-volumes.ts";
 import { MACHINE_ADDRESS_ANNOTATION, MACHINE_LABEL } from "../api/rules/node-join.ts";
 import { volumeAnnotations } from "../api/rules/volumes.ts";
-import type { ClusterFile } from "../cluster/model/cluster-file.ts";
+import { relativeKeyOf, type StoredObject } from "../cluster/model/stored-object.ts";
 import { stringifyJson } from "../platform/bigint-json.ts";
 import { Buffer } from "../platform/buffer.ts";
-import { LOCAL_PATH_ROOT, localPathVolumes } from "../provisioner/volume-types.ts";
+import { LOCAL_PATH_ROOT } from "../provisioner/volume-types.ts";
 import { jsonOf } from "./renumber.ts";
-import { relativeKeyOf, type StoredObject } from "./state.ts";
 
 const SNAPSHOT_CONTENT = /^(group)?snapshot\.storage\.k8s\.io\/volume(group)?snapshotcontents\//;
 
@@ -35,12 +33,6 @@ export function editStoredObject<T>(
     return object;
   }
 }
-
-/** The provisioners whose volumes each cluster has in its own data directory. */
-export const ownProvisioners = ({ isolateNodes, kindAddons }: ClusterFile): string[] =>
-  isolateNodes && kindAddons
-    ? [LOCAL_PROVISIONER, localPathVolumes.provisioner]
-    : [LOCAL_PROVISIONER];
 
 /** Sets the Retain policy, except on the volumes of `provisioners`. */
 export function retainedVolume(

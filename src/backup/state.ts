@@ -3,7 +3,7 @@
 import { AUTHOR_KEY, TOMBSTONE_PREFIX } from "../apiserver/storage/author.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { isIncludedIn, NODE_DIR } from "../cluster/model/layout.ts";
-import { Buffer } from "../platform/buffer.ts";
+import type { ObjectBatch } from "../cluster/model/stored-object.ts";
 
 /** The first part. */
 export interface BackupHeader {
@@ -18,24 +18,6 @@ export interface BackupHeader {
    * always included.
    */
   hasVolumes: boolean;
-}
-
-/** A key of the store with its value as stored, which may be encrypted. */
-export interface StoredObject {
-  key: Uint8Array;
-  value: Uint8Array;
-  createRevision: number;
-  modRevision: number;
-  version: number;
-  /** Whether the key has an etcd lease, as Events do. */
-  isLeased: boolean;
-}
-
-/** A batch of objects. All batches have the same revision. */
-export interface ObjectBatch {
-  type: "objects";
-  revision: number;
-  objects: StoredObject[];
 }
 
 export type EntryContent =
@@ -88,13 +70,3 @@ export const isControlPlaneKey = (path: string): boolean =>
   /^(masterleases\/|peerserverleases\/|configmaps\/kube-system\/kubun-control-planes$|endpointslices\/kube-system\/kube-dns-|leases\/kube-system\/kube-(controller-manager|scheduler)$)/.test(
     path,
   );
-
-/** Returns an object's etcd key without the prefix, such as "pods/default/web". */
-export const relativeKeyOf = ({ key }: Pick<StoredObject, "key">, prefix: string): string =>
-  Buffer.from(key).toString().slice(prefix.length);
-
-export const storePrefixOf = ({
-  etcd,
-  storePrefix = "/registry",
-}: Pick<ClusterFile, "etcd" | "storePrefix">): string =>
-  `${(etcd?.prefix ?? storePrefix).replace(/\/$/, "")}/`;

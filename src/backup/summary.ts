@@ -2,7 +2,8 @@
 
 import { NODE_DIR } from "../cluster/model/layout.ts";
 import { volumeNameOf } from "../cluster/model/node-layout.ts";
-import { type BackupPart, storePrefixOf } from "./state.ts";
+import { storePrefixOf } from "../cluster/model/stored-object.ts";
+import type { BackupPart } from "./state.ts";
 
 const volumeDir = new RegExp(`^${NODE_DIR}/volumes/([^/]+)$`);
 

@@ -16,6 +16,7 @@ import { isClusterFile } from "../cluster/model/layout.ts";
 import { nodeName, podCidrOf, RUNTIME_FS } from "../cluster/model/node-layout.ts";
 import { makeDirectories } from "../cluster/model/owner.ts";
 import { remedy } from "../cluster/model/remedy.ts";
+import { type StoredObject, storePrefixOf } from "../cluster/model/stored-object.ts";
 import { stateOfObjects } from "../cluster/processes/store-pages.ts";
 import { checkSyscall, libc } from "../platform/ffi.ts";
 import { tryLockDirectory } from "../platform/file-lock.ts";
@@ -26,7 +27,7 @@ import { createStore, singleMemberCluster } from "../store/backup/create.ts";
 import { cidrsForCopy } from "./adapt.ts";
 import { type CidrChange, RenumberError, renumber, swapPodCidrs } from "./renumber.ts";
 import { restoredCluster, restoredObjects, restoredRevision } from "./restored.ts";
-import { type BackupHeader, type BackupPart, type StoredObject, storePrefixOf } from "./state.ts";
+import type { BackupHeader, BackupPart } from "./state.ts";
 import { TreeWriter } from "./write-tree.ts";
 
 export interface WriteOptions {

@@ -1,6 +1,5 @@
 // The steps of `up`, in order: machine, control plane, nodes and add-ons.
 
-import { waitForStaticPods } from "../kind/control-plane/wait-for-api.ts";
 import { startFetchThread } from "../platform/runtime/start-fetch.ts";
 import { explainSlowStart } from "./health/conflicts.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
@@ -19,12 +18,7 @@ import {
   startMembership,
   startRotationParticipant,
 } from "./steps/control-plane.ts";
-import {
-  prepareNodes,
-  runtimeEndpointOf,
-  startFirstNode,
-  startWorkerNodes,
-} from "./steps/nodes.ts";
+import { prepareNodes, runtimeEndpointOf, startNodes } from "./steps/nodes.ts";
 import type { StartPlan } from "./steps/start.ts";
 import { beginStart, finishStart, type StartupContext } from "./steps/start.ts";
 
@@ -62,51 +56,33 @@ async function runSteps(start: StartupContext): Promise<StatusSources> {
   const hostCidr = machine.hosts?.cidr ?? start.cluster.hostCidr;
   using _ = explainSlowStart({ ...start.cluster, hostCidr }, start.progress);
   const plane = await startControlPlaneStep(start, machine);
-  const earlyNode = await waitForStaticPods(start, machine, plane);
+  const earlyNode = await start.staticPods?.waitForApi(start, machine, plane);
   saveStorageSettings(start.dir, start.previous, start.cluster);
   const addons = addonContext(start, machine, plane, await machine.publishPorts?.(plane));
   await revokeControlPlaneTokens(start, addons);
   await prepareNodes(start, machine, plane, addons.runSetupTask);
-  const kind =
-    start.cluster.kindAddons && machine.nodeIp
-      ? new (await import("../kind/contents/furnish.ts")).KindFurnisher(
-          addons,
-          start.nodeArguments.proxyArgs,
-        )
-      : undefined;
-  const firstNodeStarted = Promise.all([
-    startFirstNode(start, machine, plane, earlyNode),
+  const [nodes] = await Promise.all([
+    startNodes(start, machine, plane, earlyNode),
     startAddons("onApiServerReady", addons),
-    kind?.createConfiguration(),
-  ]);
-  // Worker nodes must wait until the first node has set up the mounts that they share.
-  if (machine.nodeHosts.sharesMounts) await firstNodeStarted;
-  const [[node], workers] = await Promise.all([
-    firstNodeStarted,
-    startWorkerNodes(start, machine, plane),
   ]);
   await addons.runSetupTask("secrets-encryption", () => rewriteSecrets(addons.api, start.dir));
-  kind?.writeFiles();
   await startAddons("onNodesReady", addons);
   if (start.previous.pid !== undefined) await terminateLeftovers(start.dir);
-  finishStart(start, plane.clientServer, {
-    runtimeEndpoint: runtimeEndpointOf(start),
-    hostCidr,
-  });
+  finishStart(start, plane.clientServer, { runtimeEndpoint: runtimeEndpointOf(start), hostCidr });
   await startAddons("onStarted", addons);
   await startMembership(start, plane);
   await startRotationParticipant(start, plane);
-  await kind?.createWorkloads();
+  await startAddons("onComplete", addons);
   return {
     dir: start.dir,
     cluster: { ...start.cluster, hostCidr },
+    distribution: start.distribution,
     certificates: start.renewal.certificates,
     server: plane.clientServer,
     api: addons.api,
     controlPlane: start.statusComponents,
     firewall: await machine.firewallOpened,
     members: async () => plane.machine?.status(),
-    childComponents: async () =>
-      (await Promise.all([node?.components() ?? [], workers?.components() ?? []])).flat(),
+    childComponents: async () => (await Promise.all(nodes.map((each) => each.components()))).flat(),
   };
 }

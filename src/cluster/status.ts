@@ -16,7 +16,7 @@ import {
   stateProblems,
 } from "./health/data-dir.ts";
 import { nodeProblems } from "./health/nodes.ts";
-import { dnsProblems, fromCache, permissionProblems } from "./health/probes.ts";
+import { examineComponents, fromCache } from "./health/probes.ts";
 import {
   componentProblem,
   findingProblems,
@@ -24,9 +24,9 @@ import {
   withoutRemovedNodes,
 } from "./health/report.ts";
 import { clusterRestrictionProblems } from "./health/restrictions.ts";
-import { disabledControllerProblems, dnsPolicyProblems } from "./health/settings.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
+import type { Distribution } from "./model/distribution.ts";
 import { nodeHomes } from "./model/node-layout.ts";
 import { isError, type Problem, problem } from "./model/problems.ts";
 import {
@@ -41,6 +41,7 @@ import { restartProblems } from "./processes/supervisor.ts";
 export interface StatusSources {
   dir: DataDir;
   cluster: ClusterFile;
+  distribution: Distribution;
   /** The certificates that this process renews. */
   certificates: readonly Certificate[];
   server: string;
@@ -49,8 +50,6 @@ export interface StatusSources {
   controlPlane: readonly Component[];
   /** Has a row only while it blocks the cluster's traffic. */
   firewall?: FirewallReconciler | undefined;
-  /** Components of the node in this process. */
-  node?: { name: string; components: readonly Component[] } | undefined;
   /** Undefined unless control plane machines can join. */
   members: () => Promise<{ members: MemberStatus[]; problems: Problem[] } | undefined>;
   /** Components of other processes. */
@@ -61,33 +60,25 @@ const coreV1 = (resource: string) => ({ group: "", version: "v1", resource });
 
 /** Compares what the processes report with the cluster's objects. */
 async function examine(
-  { api, cluster }: StatusSources,
+  { api, cluster, distribution }: StatusSources,
   reported: Promise<ComponentStatus[]>,
 ): Promise<{ components: ComponentStatus[]; nodes: NodeStatus[]; problems: Problem[] }> {
   const [{ items: nodes }, { items: pods }] = await Promise.all([
     api.list<core.Node>(coreV1("nodes"), fromCache),
     api.list<core.Pod>(coreV1("pods"), fromCache),
   ]);
-  let components = withoutRemovedNodes(await reported, nodes);
-  if (cluster.kindAddons && cluster.runtime !== "none") {
-    const { kindComponents } = await import("../kind/health/components.ts");
-    components = await kindComponents(api, cluster, { nodes, pods, components });
-  }
-  const problems = await Promise.all([
-    nodeProblems(nodes, pods),
+  const observed = { nodes, pods, components: withoutRemovedNodes(await reported, nodes) };
+  const [rotation, { components, problems: ofComponents }] = await Promise.all([
     rotationProblems(api),
-    disabledControllerProblems(cluster, pods),
-    dnsPolicyProblems(api, cluster, { nodes, pods, components }),
-    permissionProblems(api, cluster),
-    dnsProblems(api, cluster, components),
+    (distribution.examinePods ?? examineComponents)(api, cluster, observed),
   ]);
-  return { components, nodes: nodeRows(nodes, pods), problems: problems.flat() };
+  const problems = [...nodeProblems(nodes, pods), ...rotation, ...ofComponents];
+  return { components, nodes: nodeRows(nodes, pods), problems };
 }
 
 async function reportedComponents(s: StatusSources): Promise<ComponentStatus[]> {
   const rows = await Promise.all([
     collectStatuses([...s.controlPlane, ...(s.firewall?.isBlocked ? [s.firewall] : [])], ""),
-    s.node ? collectStatuses(s.node.components, s.node.name) : [],
     s.childComponents(),
   ]);
   return rows.flat();

@@ -2,6 +2,7 @@
 
 import { installPackages, packagesByCommand } from "../cluster/doctor/packages.ts";
 import { isPartName } from "../cluster/local/parts.ts";
+import { chooseDistributionsBy } from "../cluster/model/distribution.ts";
 import { checkCommandSupportsOs } from "../cluster/model/needs-linux.ts";
 import { recordOriginalArgs } from "../cluster/model/typed-words.ts";
 import { SpecError } from "../components/model/spec-error.ts";
@@ -139,6 +140,9 @@ async function report(error: unknown): Promise<number> {
 /** Runs the command, and exits the process with its exit code. */
 export function main(invocation: Invocation): void {
   extendPath();
+  chooseDistributionsBy(async (spec) =>
+    spec.kindAddons ? (await import("../kind/mod.ts")).kindDistribution(spec) : {},
+  );
   const exit = exitWithParent();
   const done = installCrashHandlers();
   const flush = guardOutput();

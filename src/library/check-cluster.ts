@@ -12,8 +12,7 @@ import type { ApiTransport, Target, WriteOptions } from "../client/transport.ts"
 import { createIfMissing } from "../cluster/addons/objects.ts";
 import { createSimulation } from "../cluster/addons/simulated-cluster.ts";
 import { controlPlane } from "../cluster/control-plane/control-plane.ts";
-import { ADMINS } from "../cluster/model/kubeadm.ts";
-import { adminBinding } from "../kind/kubeadm/admins.ts";
+import { ADMINS, adminBinding } from "../kind/kubeadm/admins.ts";
 import { ComponentGroup } from "../platform/component-group.ts";
 import { setLogWriter } from "../platform/log.ts";
 import { nextTurn, sleep } from "../platform/time/timers.ts";

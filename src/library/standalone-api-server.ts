@@ -1,6 +1,7 @@
 import type { Features } from "../api/features/gates.ts";
-import { ApiServer, type ApiServerOptions } from "../apiserver/mod.ts";
+import type { ApiServer, ApiServerOptions } from "../apiserver/mod.ts";
 import type { StoreClient } from "../client/etcd.ts";
+import { openApiServer } from "../components/apiserver/open.ts";
 import { generateEcKeys, publicPem } from "../platform/crypto/certificate.ts";
 
 /**
@@ -12,7 +13,7 @@ export async function startStandaloneApiServer(
   options: Partial<ApiServerOptions> & Features,
 ): Promise<ApiServer> {
   const keys = generateEcKeys();
-  const api = new ApiServer({
+  const api = await openApiServer({
     store,
     listen: [],
     tls: { cert: "", key: "", clientCa: "" },

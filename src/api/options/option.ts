@@ -152,3 +152,9 @@ export const lenient = <T>(option: Option<T>): Option<T> => ({
   isLenient: true,
   parse: (s) => (s === "" ? option.fallback : option.parse(s)),
 });
+
+/** "key=value" or "key". */
+export function splitPair(text: string): [key: string, value: string | undefined] {
+  const [key = "", value] = text.split(/=(.*)/s, 2);
+  return [key, value];
+}

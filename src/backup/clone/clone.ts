@@ -14,11 +14,12 @@ import {
   volumesDirOf,
 } from "../../cluster/model/node-layout.ts";
 import { tryReadDir } from "../../cluster/model/state-dir.ts";
+import { relativeKeyOf, type StoredObject } from "../../cluster/model/stored-object.ts";
 import { prepareEncryptionForEmptyStore } from "../../cluster/spec/encryption.ts";
 import { SPEC_FILES_DIR } from "../../components/model/paths.ts";
+import { ownProvisioners } from "../adapt.ts";
 import { openClusterEncryption } from "../encryption.ts";
-import { disconnectMachines, ownProvisioners, retainSharedData } from "../separate.ts";
-import { relativeKeyOf, type StoredObject } from "../state.ts";
+import { disconnectMachines, retainSharedData } from "../separate.ts";
 import { plural } from "../summary.ts";
 import { asFirstMachine, createCluster } from "../write-state.ts";
 import { withoutIdentity } from "./identity.ts";
@@ -139,7 +140,7 @@ export async function cloneCluster(
       nodeName(original, 0),
     );
     const objects = withoutIdentity(
-      retainSharedData(disconnected, prefix, ownProvisioners(cluster)),
+      retainSharedData(disconnected, prefix, await ownProvisioners(cluster)),
       prefix,
       ownNodes,
     );

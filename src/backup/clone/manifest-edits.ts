@@ -1,7 +1,13 @@
 import { cpSync } from "node:fs";
-import { editsDirOf, editsFileOf, readManifestEdits } from "../../cluster/model/manifest-edits.ts";
-import { flagOf } from "../../kind/kubeadm/command-line.ts";
-import { controlPlaneComponents } from "../../kind/kubeadm/images.ts";
+import { join } from "node:path";
+import { splitPair } from "../../api/options/option.ts";
+import {
+  editsDirOf,
+  editsFileOf,
+  MANIFEST_EDITS_DIR,
+  readManifestEdits,
+} from "../../cluster/model/manifest-edits.ts";
+import { tryReadDir } from "../../cluster/model/state-dir.ts";
 import { writeDurable } from "../../platform/files.ts";
 
 /** A clone has its own CAs and keys. */
@@ -14,15 +20,15 @@ export function copyManifestEdits(
   clone: string,
   note: (line: string) => void,
 ): void {
-  for (const component of controlPlaneComponents) {
+  for (const component of tryReadDir(join(source, MANIFEST_EDITS_DIR)).sort()) {
     const edits = readManifestEdits(source, component);
     if (!edits) continue;
     cpSync(editsDirOf(source, component), editsDirOf(clone, component), { recursive: true });
-    const isKept = (argument: string): boolean => !IDENTITY_FLAGS.test(flagOf(argument));
+    const isKept = (argument: string): boolean => !IDENTITY_FLAGS.test(splitPair(argument)[0]);
     for (const argument of edits.args) {
       if (!isKept(argument))
         note(`The clone has its own keys, and not --${argument} of ${component}.`);
-      if (flagOf(argument) === "token-auth-file")
+      if (splitPair(argument)[0] === "token-auth-file")
         note(`The credentials that ${argument} accepts are valid for both clusters.`);
     }
     const kept = {

@@ -5,9 +5,9 @@ import type { Block } from "../../apiserver/history/format.ts";
 import { newestBlock, readBlocks } from "../../apiserver/history/segments.ts";
 import { hasHistory } from "../../apiserver/storage/author.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
+import { relativeKeyOf, type StoredObject } from "../../cluster/model/stored-object.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
-import { relativeKeyOf, type StoredObject } from "../state.ts";
 
 /** Milliseconds to wait for a running control plane to write its latest history block to disk. */
 const CATCH_UP_TIMEOUT = 10_000;

@@ -7,10 +7,14 @@ import type { Encryption } from "../../apiserver/encryption/mod.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { HISTORY_DIR } from "../../cluster/model/history-settings.ts";
 import { controlPlaneDirs } from "../../cluster/model/members.ts";
+import {
+  relativeKeyOf,
+  type StoredObject,
+  storePrefixOf,
+} from "../../cluster/model/stored-object.ts";
 import { clusterTitle } from "../../cluster/model/title.ts";
 import { hasStoreQuorum, readObjects } from "../../cluster/processes/read-objects.ts";
 import { checkDecryptable, openClusterEncryption } from "../encryption.ts";
-import { relativeKeyOf, type StoredObject, storePrefixOf } from "../state.ts";
 import type { Snapshot } from "./rewind.ts";
 import { rewind } from "./rewind.ts";
 

@@ -2,9 +2,9 @@
 
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
-import type { ControlPlane, ControlPlaneStartOptions } from "../control-plane/single.ts";
+import type { ControlPlane, ControlPlaneStartOptions } from "../control-plane/start.ts";
 import type { HostPorts } from "../machine/namespaces/host-ports.ts";
-import type { ClusterSpec } from "../model/spec.ts";
+import type { NodeArguments } from "../spec/node-arguments.ts";
 
 /** How add-ons are reached from the machine. Empty for a cluster in the machine's own network. */
 export interface PublishedPorts {
@@ -18,6 +18,7 @@ export interface PublishedPorts {
 
 export interface ControlPlaneContext extends ControlPlaneStartOptions, PublishedPorts {
   plane: ControlPlane;
+  nodeArguments: NodeArguments;
   /** The API, with administrator credentials. */
   api: ApiTransport;
   /**
@@ -54,19 +55,16 @@ export interface NodeContext {
 
 /** Each function loads its code with `import()`, so that a disabled add-on costs nothing. */
 export interface Addon {
-  /** Whether a kind cluster has the objects of kubeadm and kind instead, and runs no hook. */
-  isReplacedInKind?: true;
   /** Runs once the API server is serving, while the first node starts. */
   onApiServerReady?(context: ControlPlaneContext): Promise<unknown> | undefined;
   /** Runs in the control plane's process, once this machine's nodes are Ready. */
   onNodesReady?(context: ControlPlaneContext): Promise<unknown> | undefined;
   /** Runs once cluster.json has the results of the start, which kubun's commands read. */
   onStarted?(context: ControlPlaneContext): Promise<unknown> | undefined;
+  /** Runs last, so that the pods that it creates delay nothing else. */
+  onComplete?(context: ControlPlaneContext): Promise<unknown> | undefined;
   /** A component that every node runs. */
-  createNodeComponent?(
-    context: NodeContext,
-    spec: Pick<ClusterSpec, "kindAddons">,
-  ): Promise<Component>;
+  createNodeComponent?(context: NodeContext): Promise<Component>;
   /**
    * Deletes the add-on's objects when the cluster starts with it disabled. The user's objects stay.
    */

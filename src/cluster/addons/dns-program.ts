@@ -1,11 +1,10 @@
 // The entry point of the DNS process.
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
-import { DnsServer } from "../../dns/mod.ts";
+import { openDns } from "../../components/dns/open.ts";
 import type { Component } from "../../platform/component.ts";
 import { readText, writeAtomic } from "../../platform/files.ts";
-import { healthEndpoints } from "../../platform/health-endpoints.ts";
 import { logger } from "../../platform/log.ts";
-import { type HttpServer, serveHttp } from "../../platform/runtime/serve-http.ts";
+import { serveHttp } from "../../platform/runtime/serve-http.ts";
 import { urlPort } from "../../platform/url-port.ts";
 import { type ApiAccess, transportOf } from "../processes/api-access.ts";
 
@@ -21,51 +20,21 @@ export interface DnsProgramSettings {
   portFile: string;
 }
 
-class StablePortDnsServer extends DnsServer {
-  readonly #portFile: string;
-  readonly #ip: string;
-  #metrics: HttpServer | undefined;
-
-  constructor({ api, ip, domain, portFile }: DnsProgramSettings) {
-    super({
-      transport: transportOf(api),
-      domain,
-      listen: [{ host: ip, port: Number(readText(portFile) ?? 0) }],
-      resolvConf: "/etc/resolv.conf",
-      corefile: { namespace: "kube-system", name: "coredns" },
-    });
-    this.#portFile = portFile;
-    this.#ip = ip;
-  }
-
-  override async start(): Promise<void> {
-    await super.start();
-    writeAtomic(this.#portFile, String(urlPort(this.address)), 0o600);
-    this.#serveMetrics();
-  }
-
-  override async stop(): Promise<void> {
-    await Promise.all([this.#metrics?.stop(), super.stop()]);
-  }
-
-  #serveMetrics(): void {
-    const metricsForbidden = (): string | undefined =>
-      this.hasLocalMetrics ? "the Corefile limits prometheus to a loopback address" : undefined;
-    const answer = healthEndpoints({
-      notReady: () => this.notReady(),
-      metrics: () => this.metrics.text(),
-      metricsForbidden,
-    });
-    const [host, port] = [this.#ip, metricsPorts["kube-dns"]];
+export default function dnsProgram({ api, ip, domain, portFile }: DnsProgramSettings): Component {
+  const options = {
+    transport: transportOf(api),
+    domain,
+    listen: [{ host: ip, port: Number(readText(portFile) ?? 0) }],
+    resolvConf: "/etc/resolv.conf",
+    corefile: { namespace: "kube-system", name: "coredns" },
+  };
+  return openDns(options, function* (server, answer) {
+    writeAtomic(portFile, String(urlPort(server.address)), 0o600);
+    const port = metricsPorts["kube-dns"];
     try {
-      this.#metrics = serveHttp({ host, port }, ({ url }) => answer(new URL(url).pathname));
-    } catch (error) {
-      logger(this.name).warn("Failed to listen for metrics", {
-        address: `${host}:${port}`,
-        err: error,
-      });
+      yield serveHttp({ host: ip, port }, ({ url }) => answer(new URL(url).pathname));
+    } catch (err) {
+      logger(server.name).warn("Failed to listen for metrics", { address: `${ip}:${port}`, err });
     }
-  }
+  });
 }
-
-export default (settings: DnsProgramSettings): Component => new StablePortDnsServer(settings);

@@ -1,13 +1,9 @@
 // The Services of the scheduler's and the controller manager's metrics ports.
 
 import { deepEqual } from "../../api/equal.ts";
-import { isUnchangedDefault } from "../../api/rules/default-objects.ts";
-import { matchesLabels } from "../../api/rules/label-matcher.ts";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
-import { StatusError } from "../../api/status.ts";
-import { endpoints, services } from "../../client/resources.ts";
+import { services } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { logger } from "../../platform/log.ts";
 import {
   type AddonObject,
   createDefault,
@@ -19,23 +15,14 @@ import {
 import { ownLabels } from "./standard-objects.ts";
 
 const NAMESPACE = "kube-system";
-const NAME_LABEL = "app.kubernetes.io/name";
-const SERVICES_CREATED = "kubun.dev/metrics-services-created";
-
-/** 0.5.0 gave a kind cluster Services with this label, under the components' own names. */
-const PLACEHOLDER_LABEL = "kubun.dev/placeholder";
+export const NAME_LABEL = "app.kubernetes.io/name";
+export const SERVICES_CREATED = "kubun.dev/metrics-services-created";
 
 export const scrapedComponents = ["kube-controller-manager", "kube-scheduler"] as const;
-type Scraped = (typeof scrapedComponents)[number];
-
-/** The node's ports that lead to a component which listens only on loopback: see metrics-relay.ts. */
-export const relayedPorts: Readonly<Record<Scraped, number>> = {
-  "kube-controller-manager": 10357,
-  "kube-scheduler": 10359,
-};
+export type Scraped = (typeof scrapedComponents)[number];
 
 /** A Service that kube-prometheus' ServiceMonitors select. Its manifests do not include one. */
-const metricsService = (
+export const metricsService = (
   component: Scraped,
   name: string = component,
   port: number = metricsPorts[component],
@@ -49,87 +36,19 @@ const metricsService = (
   },
 });
 
-/** kind leaves the components' own names free, and charts for kind use them. */
-export const kindMetricsService = (component: Scraped, isRelayed = false): AddonObject =>
-  metricsService(component, `kubun-${component}`, isRelayed ? relayedPorts[component] : undefined);
-
-/** Whether a new Service would overwrite the user's Endpoints, or get a component scraped twice. */
-async function isProvidedByUser(api: ApiTransport, component: Scraped): Promise<boolean> {
-  const { name } = kindMetricsService(component).target;
-  const [existing, { items }] = await Promise.all([
-    getIfExists(api, { ...endpoints, namespace: NAMESPACE, name }),
-    api.list(
-      { ...services, namespace: NAMESPACE },
-      { labelSelector: `${NAME_LABEL}=${component}` },
-    ),
-  ]);
-  const isLeftOver = existing && matchesLabels(ownLabels, existing.metadata.labels);
-  return (existing !== undefined && !isLeftOver) || items.length > 0;
-}
-
-/**
- * Deletes a placeholder of 0.5.0. One that the user has changed is the user's.
- * @param successor is created first, so that a crash in between loses no scrape target
- */
-async function removePlaceholder(
-  api: ApiTransport,
-  component: Scraped,
-  successor?: AddonObject,
-): Promise<void> {
-  const { target } = metricsService(component);
-  const found = await getIfExists(api, target);
-  if (!found?.metadata.labels?.[PLACEHOLDER_LABEL] || !isUnchangedDefault(found)) return;
-  const preconditions = { resourceVersion: found.metadata.resourceVersion };
-  if (successor) {
-    // If admission keeps the placeholder, a second Service would get the component scraped twice.
-    await api.delete(target, { preconditions, dryRun: ["All"] });
-    await createDefault(api, successor);
-  }
-  await api.delete(target, { preconditions });
-}
-
-const isRefusedByAdmission = (error: unknown): boolean =>
-  error instanceof StatusError &&
-  (error.code < 500 || error.message.includes("failed calling webhook"));
-
 export const createMetricsServices = (api: ApiTransport): Promise<void> =>
   runOnce(api, kubeSystem, SERVICES_CREATED, () =>
     Promise.all(scrapedComponents.map((each) => createDefault(api, metricsService(each)))),
   );
 
-/** For a kind cluster, which is complete without them, and may have been in use without them. */
-export async function createKindMetricsServices(
+export function removeMetricsServices(
   api: ApiTransport,
-  areRelayed = false,
+  variants: readonly ((component: Scraped) => AddonObject)[] = [metricsService],
 ): Promise<void> {
-  const create = async (component: Scraped): Promise<void> => {
-    if (!(await isProvidedByUser(api, component)))
-      await createDefault(api, kindMetricsService(component, areRelayed));
-  };
-  try {
-    await Promise.all(
-      scrapedComponents.map((each) =>
-        removePlaceholder(api, each, kindMetricsService(each, areRelayed)),
-      ),
-    );
-    await runOnce(api, kubeSystem, SERVICES_CREATED, () =>
-      Promise.all(scrapedComponents.map(create)),
-    );
-  } catch (err) {
-    if (!isRefusedByAdmission(err)) throw err;
-    logger("kubun").warn("The metrics Services were refused; will retry at the next start", {
-      err,
-    });
-  }
-}
-
-export function removeMetricsServices(api: ApiTransport): Promise<void> {
   return undoOnce(api, kubeSystem, SERVICES_CREATED, async () => {
-    for (const component of scrapedComponents) {
-      await removePlaceholder(api, component);
-      for (const { target, object } of [metricsService(component), kindMetricsService(component)])
+    for (const component of scrapedComponents)
+      for (const { target, object } of variants.map((serviceOf) => serviceOf(component)))
         if (deepEqual((await getIfExists(api, target))?.metadata.labels, object.metadata.labels))
           await api.delete(target);
-    }
   });
 }

@@ -1,10 +1,10 @@
 import type { Features } from "../../api/features/gates.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { clusterFeatures } from "../../components/model/features.ts";
 import { CLASS_NAME, CONTROLLER, ingressFilter } from "../../gateway/model/ownership.ts";
 import { Simulation, type SimulationOptions } from "../../simulation/mod.ts";
 import { type ClusterSpec, isAddonEnabled } from "../model/spec.ts";
-import { clusterFeatures } from "../model/upgrade.ts";
 import { createClassOnce } from "./classes.ts";
 
 const ownClass: networking.IngressClass = {

@@ -3,8 +3,10 @@
 import { existsSync } from "node:fs";
 import type { Component } from "../../platform/component.ts";
 import { roleOf } from "../model/cluster-file.ts";
+import type { ClusterSettings } from "../model/cluster-settings.ts";
+import { type Distribution, distributionOf } from "../model/distribution.ts";
 import { firstNodeAddress, nodeName, volumesDirOf } from "../model/node-layout.ts";
-import { type addonNames, type ClusterSpec, isAddonEnabled } from "../model/spec.ts";
+import { type addonNames, isAddonEnabled } from "../model/spec.ts";
 import type { Addon, NodeContext } from "./addon.ts";
 
 const loadClasses = () => import("./classes.ts");
@@ -16,9 +18,8 @@ const uninstallRegistry: NonNullable<Addon["uninstall"]> = async (api) =>
 const removeSystemPods: NonNullable<Addon["uninstall"]> = async (api) =>
   (await import("./system-pods/publisher.ts")).removeSystemPods(api);
 
-export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
+const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
   dns: {
-    isReplacedInKind: true,
     onApiServerReady: async (context) =>
       context.nodeIp &&
       roleOf(context.cluster) === "first" &&
@@ -39,17 +40,14 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
       ]),
   },
   provisioner: {
-    isReplacedInKind: true,
     onApiServerReady: async ({ api, nodeIp, runSetupTask }) =>
       nodeIp &&
       runSetupTask("storage-class", async () =>
         (await loadClasses()).createClassOnce(api, "StorageClass"),
       ),
-    async createNodeComponent({ transport, nodeName, dir }, { kindAddons }) {
-      const options = { transport, nodeName, root: volumesDirOf({ dir }) };
-      return kindAddons
-        ? new (await import("../../kind/built-in/local-path.ts")).LocalPathProvisioner(options)
-        : new (await import("../../provisioner/mod.ts")).Provisioner(options);
+    async createNodeComponent({ transport, nodeName, dir }) {
+      const { Provisioner } = await import("../../provisioner/mod.ts");
+      return new Provisioner({ transport, nodeName, root: volumesDirOf({ dir }) });
     },
     uninstall: async (api) => (await loadClasses()).removeClass(api, "StorageClass"),
   },
@@ -64,17 +62,11 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
   // This add-on only creates the Services. The control plane and each node's kube-proxy open the
   // metrics ports themselves.
   "metrics-endpoints": {
-    onApiServerReady: async ({ api, cluster, nodeIp, runSetupTask, addHiddenComponent }) =>
+    onApiServerReady: async ({ api, nodeIp, runSetupTask }) =>
       nodeIp &&
-      runSetupTask("metrics-services", async () => {
-        const { createKindMetricsServices, createMetricsServices } = await loadMetricsServices();
-        if (!cluster.kindAddons) return createMetricsServices(api);
-        await createKindMetricsServices(api, cluster.hasLoopbackMetrics);
-        const relay = await (
-          await import("../../kind/contents/metrics-relay.ts")
-        ).startMetricsRelay(api, nodeIp);
-        if (relay) addHiddenComponent(relay);
-      }),
+      runSetupTask("metrics-services", async () =>
+        (await loadMetricsServices()).createMetricsServices(api),
+      ),
     uninstall: async (api) => (await loadMetricsServices()).removeMetricsServices(api),
   },
   "role-label": {
@@ -110,7 +102,6 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
   },
   // Each node publishes its own components: see `startNode`.
   "system-pods": {
-    isReplacedInKind: true,
     async onNodesReady(context) {
       const { cluster, previous, nodeIp, api, runSetupTask } = context;
       if (nodeIp && cluster.systemPods)
@@ -147,14 +138,14 @@ export const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
   "kube-proxy": {},
 };
 
+export const addonsOf = (distribution: Distribution): [name: string, Addon][] =>
+  Object.entries({ ...addons, ...distribution.addons });
+
 /** The components of a node's add-ons, not yet started. */
-export function nodeAddons(
-  spec: Pick<ClusterSpec, "disable" | "kindAddons">,
-  context: NodeContext,
-): Promise<Component[]> {
+export async function nodeAddons(spec: ClusterSettings, node: NodeContext): Promise<Component[]> {
   return Promise.all(
-    Object.entries(addons).flatMap(([name, { createNodeComponent }]) =>
-      createNodeComponent && isAddonEnabled(spec, name) ? [createNodeComponent(context, spec)] : [],
+    addonsOf(await distributionOf(spec)).flatMap(([name, { createNodeComponent }]) =>
+      createNodeComponent && isAddonEnabled(spec, name) ? [createNodeComponent(node)] : [],
     ),
   );
 }

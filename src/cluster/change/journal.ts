@@ -4,6 +4,7 @@
 import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
+import { versionOf } from "../../components/model/features.ts";
 import {
   copyOf,
   digestOf,
@@ -28,7 +29,6 @@ import { nodeHomes } from "../model/node-layout.ts";
 import { type ClusterSpec, ENCRYPTION_ARGUMENT, userEncryptionConfig } from "../model/spec.ts";
 import { withSpec } from "../model/spec-values.ts";
 import { tryReadDir } from "../model/state-dir.ts";
-import { versionOf } from "../model/upgrade.ts";
 import { terminateGroup } from "../processes/process-group.ts";
 import { undoneSpec } from "../spec/changes.ts";
 import {

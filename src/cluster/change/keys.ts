@@ -7,14 +7,18 @@ import { mergeEncryptionConfigs } from "../../apiserver/encryption/merge.ts";
 import { Encryption } from "../../apiserver/encryption/mod.ts";
 import { MissingProviderError } from "../../apiserver/encryption/providers.ts";
 import { readConfigText } from "../../apiserver/model/config-reloader.ts";
-import { isEncrypted } from "../../backup/encryption.ts";
-import { relativeKeyOf, type StoredObject, storePrefixOf } from "../../backup/state.ts";
 import { copyOf, digestOf, locatePath } from "../../components/model/paths.ts";
 import { writeDurable } from "../../platform/files.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { memberDirs } from "../model/members.ts";
 import { type ClusterSpec, ENCRYPTION_ARGUMENT, userEncryptionConfig } from "../model/spec.ts";
+import {
+  isEncrypted,
+  relativeKeyOf,
+  type StoredObject,
+  storePrefixOf,
+} from "../model/stored-object.ts";
 import { readObjects } from "../processes/read-objects.ts";
 import { rejectEdit } from "../spec/copies.ts";
 

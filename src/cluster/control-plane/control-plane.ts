@@ -8,13 +8,20 @@ import { LoadBalancerClaims } from "../../calico/kube-controllers/claims.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { explainersFor } from "../../components/apiserver/explainers.ts";
+import { openApiServer } from "../../components/apiserver/open.ts";
+import {
+  type ControllerArguments,
+  type ControllerOptions,
+  openControllerManager,
+} from "../../components/controller-manager/open.ts";
+import { clusterFeatures } from "../../components/model/features.ts";
+import type { Files } from "../../components/model/in-cluster.ts";
+import { openScheduler } from "../../components/scheduler/open.ts";
 import type { MetricsProvider } from "../../components/serving/elected.ts";
 import { serveConsole } from "../../console/mod.ts";
 import type { ClusterInfo } from "../../console/protocol.ts";
-import { ControllerManager } from "../../controllers/mod.ts";
 import type { Component } from "../../platform/component.ts";
 import type { ComponentGroup } from "../../platform/component-group.ts";
-import { logger } from "../../platform/log.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import { type PlanePki, PROXY_NAME } from "../credentials/plane-pki.ts";
 import { nodeAddress } from "../machine/address.ts";
@@ -22,9 +29,12 @@ import { describeHosts } from "../model/bind-address.ts";
 import { cidrsOf } from "../model/dual-stack.ts";
 import { historyOptions } from "../model/history-settings.ts";
 import { readIngressPorts } from "../model/ingress-ports.ts";
-import { type ClusterSpec, isAddonEnabled, storageOptions } from "../model/spec.ts";
-import { clusterFeatures } from "../model/upgrade.ts";
-import type { Files } from "../spec/port-arguments.ts";
+import {
+  apiServerArgsOf,
+  type ClusterSpec,
+  isAddonEnabled,
+  storageOptions,
+} from "../model/spec.ts";
 import { LeaderElected } from "./leader-elected.ts";
 import { Monitoring, monitoredComponents } from "./monitoring.ts";
 
@@ -73,7 +83,7 @@ export interface ControlPlaneOptions extends Files {
    * Overrides the controller manager's options. If `controllers` is set, only those controllers run
    * and the scheduler is not started.
    */
-  controllerOptions?: Partial<ConstructorParameters<typeof ControllerManager>[0]>;
+  controllerOptions?: Partial<ControllerOptions>;
 }
 
 export interface RunningControlPlane {
@@ -86,14 +96,6 @@ export interface RunningControlPlane {
    */
   enableLeaderElection(identity: string): Promise<void>;
 }
-
-/**
- * Lazily imports the flag parsing code, which is needed only if the spec has component arguments or
- * configuration.
- */
-const loadFlagParsers = () => import("../spec/port-arguments.ts");
-
-const warnAs = (component: string) => (warning: string) => logger(component).warn(warning);
 
 /**
  * Resolves when the API server serves, and the controllers and the scheduler run or stand for
@@ -189,7 +191,7 @@ export async function createApiServer(
 ): Promise<ApiServer> {
   // Imported lazily, so that a cluster's start can generate keys before the whole API server has
   // loaded.
-  const { ApiServer, proxiedHeaders } = await import("../../apiserver/mod.ts");
+  const { proxiedHeaders } = await import("../../apiserver/mod.ts");
   const {
     serving,
     kubeletClient,
@@ -197,7 +199,7 @@ export async function createApiServer(
     serviceAccountKeys: keys,
     caBundle = pki.ca.cert,
   } = pki;
-  const { listen, advertiseAddress } = options;
+  const { listen, advertiseAddress, dataDir, logSuffix } = options;
   const base: ApiServerOptions = {
     store,
     ...storageOptions(spec),
@@ -224,16 +226,7 @@ export async function createApiServer(
     enabledAdmission: ["NodeRestriction"],
     ...clusterApiServerOptions(spec, options),
   };
-  const hasArguments = spec.apiServerArgs?.length || spec.encryptionKey;
-  const fromArguments = hasArguments
-    ? await (await loadFlagParsers()).apiServerOptionsOf(
-        spec,
-        base,
-        options,
-        warnAs("kube-apiserver"),
-      )
-    : {};
-  const api = new ApiServer({ ...base, ...fromArguments });
+  const api = await openApiServer(base, { args: apiServerArgsOf(spec), dataDir, logSuffix });
   serving?.onRenewed((pair) => api.useCertificate(pair));
   kubeletClient?.onRenewed((pair) => api.useClientCertificate("kubelet", pair));
   frontProxy?.client.onRenewed((pair) => api.useClientCertificate("proxy", pair));
@@ -273,33 +266,30 @@ export function clusterControllerOptions(
   };
 }
 
-async function controllersOf(
+function controllersOf(
   spec: ClusterSpec,
   pki: PlanePki,
   transport: Transports,
   options: ControlPlaneOptions,
 ): Promise<() => MetricsProvider> {
-  const fromArguments = spec.controllerManagerArgs?.length
-    ? await (await loadFlagParsers()).controllerOptionsOf(spec, warnAs("kube-controller-manager"))
-    : undefined;
-  return () =>
-    new ControllerManager({
-      transport: transport("system:kube-controller-manager"),
-      rootCaPem: pki.caBundle ?? pki.ca.cert,
-      tokenKeyPem: pki.serviceAccountKeys.privateKey,
-      signingCaOf: () => pki.ca,
-      clusterCidr: cidrsOf(spec, "podCidr").join(),
-      ...clusterControllerOptions(spec, transport("system:kube-controller-manager"), options),
-      components: monitoredComponents(spec, options),
-      ...clusterFeatures(spec),
-      clock: options.clock,
-      transportAs:
-        (fromArguments?.useServiceAccountCredentials ?? options.useServiceAccountCredentials)
-          ? (account) => asServiceAccount(transport, account)
-          : undefined,
-      ...fromArguments,
-      ...options.controllerOptions,
-    });
+  const optionsOf = (fromArguments?: ControllerArguments): ControllerOptions => ({
+    transport: transport("system:kube-controller-manager"),
+    rootCaPem: pki.caBundle ?? pki.ca.cert,
+    tokenKeyPem: pki.serviceAccountKeys.privateKey,
+    signingCaOf: () => pki.ca,
+    clusterCidr: cidrsOf(spec, "podCidr").join(),
+    ...clusterControllerOptions(spec, transport("system:kube-controller-manager"), options),
+    components: monitoredComponents(spec, options),
+    ...clusterFeatures(spec),
+    clock: options.clock,
+    transportAs:
+      (fromArguments?.useServiceAccountCredentials ?? options.useServiceAccountCredentials)
+        ? (account) => asServiceAccount(transport, account)
+        : undefined,
+    ...fromArguments,
+    ...options.controllerOptions,
+  });
+  return openControllerManager(optionsOf, { args: spec.controllerManagerArgs, cluster: spec });
 }
 
 export async function calicoControllersOf(
@@ -311,20 +301,13 @@ export async function calicoControllersOf(
     new KubeControllers({ transport: transport("system:calico-kube-controllers"), clock });
 }
 
-async function schedulerOf(
+function schedulerOf(
   spec: ClusterSpec,
   transport: Transports,
-  options: ControlPlaneOptions,
+  { clock, dataDir }: ControlPlaneOptions,
 ): Promise<() => MetricsProvider> {
-  const { Scheduler } = await import("../../scheduler/mod.ts");
-  const hasArguments = spec.schedulerArgs?.length || spec.schedulerConfig;
-  const create = hasArguments
-    ? await (await loadFlagParsers()).schedulerFactoryOf(spec, options, warnAs("kube-scheduler"))
-    : undefined;
-  const schedulerOptions = {
-    transport: transport("system:kube-scheduler"),
-    ...clusterFeatures(spec),
-    clock: options.clock,
-  };
-  return () => create?.(schedulerOptions) ?? new Scheduler(schedulerOptions);
+  return openScheduler(
+    { transport: transport("system:kube-scheduler"), ...clusterFeatures(spec), clock },
+    { args: spec.schedulerArgs, config: spec.schedulerConfig, cluster: spec, dataDir },
+  );
 }

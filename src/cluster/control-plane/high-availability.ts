@@ -3,14 +3,10 @@
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { adminSpecOf } from "../../kind/kubeadm/node.ts";
+import { clusterFeatures, type FeatureSpec } from "../../components/model/features.ts";
 import type { LinkConfig } from "../../network/kernel/links.ts";
 import { enforceLinkConfig } from "../../network/watcher.ts";
 import type { Component } from "../../platform/component.ts";
-import { issueApiServerCertificates } from "../credentials/api-server.ts";
-import { transportWithCertificate } from "../credentials/client.ts";
-import { keyAlgorithmOf } from "../credentials/key-algorithms.ts";
-import { maintainKubeconfigs } from "../credentials/kubeconfig/kubeconfig.ts";
 import { Pki } from "../credentials/pki.ts";
 import type { Renewal } from "../credentials/renewal.ts";
 import { replicaLogFile } from "../logs/files.ts";
@@ -25,7 +21,6 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { ClusterSpec } from "../model/spec.ts";
 import { pickSpec } from "../model/spec-values.ts";
-import { clusterFeatures, type FeatureSpec } from "../model/upgrade.ts";
 import { ProcessGroup } from "../processes/process-group.ts";
 import type { ComponentStatus } from "../processes/status-socket.ts";
 import { BalancerProcess } from "./balancer-process.ts";
@@ -34,8 +29,9 @@ import {
   type ControlPlaneAddresses,
   type ControlPlaneNode,
   type ControlPlaneStartOptions,
-  prepareKubeadmNode,
-} from "./single.ts";
+  connectToPlane,
+  issueCredentials,
+} from "./start.ts";
 import { markEtcdScalingUp, moveEtcdDataToFirstReplica } from "./store-growth.ts";
 
 export const replicaName = (index: number) => `control-plane-${index + 1}`;
@@ -49,7 +45,7 @@ export const replicaSettingsFile = (cluster: Pick<ClusterFile, "runDir">, index:
 /** The settings of a replica's process. */
 export interface ReplicaSettings extends FeatureSpec {
   index: number;
-  /** The addresses of all replicas, in order. */
+  /** The IP addresses of all replicas, in order. The key is stored, so it keeps its name. */
   hosts: string[];
   /** The addresses that its API server listens on. Default: its own, and loopback. */
   listen?: readonly string[];
@@ -63,7 +59,7 @@ class ControlPlanes implements Component {
   readonly name = "control planes";
   readonly #balancer: BalancerProcess;
   readonly #group: ProcessGroup;
-  readonly #createHosts: () => Promise<LinkConfig>;
+  readonly #createNamespaces: () => Promise<LinkConfig>;
   #unwatch: (() => Promise<void>) | undefined;
   readonly #indexes: readonly number[];
 
@@ -71,19 +67,19 @@ class ControlPlanes implements Component {
     balancer: BalancerProcess,
     group: ProcessGroup,
     indexes: readonly number[],
-    hosts: () => Promise<LinkConfig>,
+    createNamespaces: () => Promise<LinkConfig>,
   ) {
     this.#balancer = balancer;
     this.#group = group;
     this.#indexes = indexes;
-    this.#createHosts = hosts;
+    this.#createNamespaces = createNamespaces;
   }
 
   /** Creates the namespaces, and adopts processes that outlived a killed main process. */
   async start(): Promise<void> {
     await this.#balancer.adoptOrChoosePort();
     const [wiring] = await Promise.all([
-      this.#createHosts(),
+      this.#createNamespaces(),
       ...this.#indexes.map((index) => this.#group.adopt(index)),
     ]);
     this.#unwatch = enforceLinkConfig(() => wiring);
@@ -105,41 +101,29 @@ class ControlPlanes implements Component {
   }
 }
 
-async function issueCertificates(
-  renewal: Renewal,
-  dir: DataDir,
-  cluster: ClusterFile,
-  addresses: readonly string[],
-  hosts: readonly string[],
-) {
-  const [pki, etcd] = [Pki.open(dir.file("pki")), Pki.open(dir.file("pki/etcd"))];
-  const adminSpec = adminSpecOf(dir, cluster);
-  await pki.pregenerateRsaLeaf(adminSpec);
-  const admin = renewal.issue(pki, adminSpec);
-  await pki.pregenerateServiceAccountKeys(keyAlgorithmOf(cluster));
-  issueApiServerCertificates(renewal, pki, dir, cluster, [...addresses, ...hosts]);
+function issueEtcdCertificates(renewal: Renewal, dir: DataDir, ips: readonly string[]): void {
+  const etcd = Pki.open(dir.file("pki/etcd"));
   // The client certificate for etcdctl.
   renewal.issue(etcd, { name: "client", commonName: "root" });
-  for (const [i, host] of hosts.entries())
+  for (const [i, ip] of ips.entries())
     renewal.issue(etcd, {
       name: replicaName(i),
       commonName: replicaName(i),
-      hosts: [host, "localhost", "127.0.0.1"],
+      hosts: [ip, "localhost", "127.0.0.1"],
       peer: true,
     });
-  pki.serviceAccountKeys();
-  return { pki, admin };
 }
 
 /** Like `startControlPlane`, for several replicas. */
 export async function startControlPlanes(
-  { dir, cluster, previous, kubeconfig, verbosity, renewal, progress }: ControlPlaneStartOptions,
+  options: ControlPlaneStartOptions,
   net: HostNetwork,
   { ips, listen }: ControlPlaneAddresses,
   node?: ControlPlaneNode,
 ): Promise<ControlPlane> {
+  const { dir, cluster, previous, staticPods, verbosity, renewal, progress } = options;
   const indexes = Array.from({ length: cluster.controlPlanes }, (_, i) => i);
-  const hosts = indexes.map((i) => net.address(FIRST_CONTROL_PLANE_INDEX + i));
+  const replicaIps = indexes.map((i) => net.address(FIRST_CONTROL_PLANE_INDEX + i));
   const components: Component[] = [];
   const start = async (c: Component): Promise<void> => {
     components.push(c);
@@ -157,7 +141,7 @@ export async function startControlPlanes(
       verbosity,
       dir,
       cluster,
-      indexes.map((i) => ({ name: replicaName(i), host: hosts[i]! })),
+      indexes.map((i) => ({ name: replicaName(i), host: replicaIps[i]! })),
       listen,
     );
     const group = new ProcessGroup({
@@ -166,10 +150,10 @@ export async function startControlPlanes(
       indexes,
       name: replicaName,
       commandPrefix(index) {
-        const host = FIRST_CONTROL_PLANE_INDEX + index;
+        const namespace = FIRST_CONTROL_PLANE_INDEX + index;
         return node
-          ? node.enterCommand(hostNamespaceFile(cluster.id, host))
-          : enterHostCommand(cluster.id, host);
+          ? node.enterCommand(hostNamespaceFile(cluster.id, namespace))
+          : enterHostCommand(cluster.id, namespace);
       },
       runDir: (index) => replicaRunDir(cluster, index),
       logFile: replicaLogFile,
@@ -178,7 +162,7 @@ export async function startControlPlanes(
         file: replicaSettingsFile(cluster, index),
         content: {
           index,
-          hosts,
+          hosts: replicaIps,
           port: balancer.port,
           ...clusterFeatures(cluster),
           spec: pickSpec({ ...cluster, port: balancer.port }, ({ scope }) => scope === "cluster"),
@@ -194,12 +178,13 @@ export async function startControlPlanes(
         indexes.map((i) => ({ index: FIRST_CONTROL_PLANE_INDEX + i })),
       ),
     );
-    const [{ pki, admin }] = await Promise.all([
-      progress.run("certificates", () => issueCertificates(renewal, dir, cluster, ips, hosts)),
+    issueEtcdCertificates(renewal, dir, replicaIps);
+    const [credentials] = await Promise.all([
+      issueCredentials(options, [...ips, ...replicaIps]),
       start(planes),
     ]);
-    const superAdmin =
-      node && (await prepareKubeadmNode({ dir, cluster, renewal }, pki, balancer.port, node.root));
+    const withPort = { ...options, cluster: { ...cluster, port: balancer.port } };
+    const superAdmin = node && (await staticPods?.writeFiles(withPort, credentials.pki, node.root));
     await Promise.all([
       progress.run(
         balancer.name,
@@ -215,23 +200,14 @@ export async function startControlPlanes(
           },
           (rows) => {
             const memory = rows[0]?.memory ?? 0;
-            return `https://${hosts[i]}:${balancer.port}  ${Math.round(memory / 1024 / 1024)} MiB`;
+            return `https://${replicaIps[i]}:${balancer.port}  ${Math.round(memory / 1024 / 1024)} MiB`;
           },
         ),
       ),
     ]);
     const server = balancer.address;
-    const clientServer = node?.clientServer ?? server;
-    await maintainKubeconfigs(
-      dir,
-      kubeconfig,
-      { server: clientServer, caPem: pki.caBundle },
-      admin,
-    );
-    // Nodes and add-ons have their own certificates, so this process always acts as the
-    // administrator.
-    const api = transportWithCertificate(superAdmin ?? admin, server, pki.caBundle);
-    return { pki, server, clientServer, components, transport: () => api };
+    const plane = { server, clientServer: node?.clientServer ?? server, components };
+    return await connectToPlane(options, credentials, superAdmin, plane);
   } catch (e) {
     for (const c of components.reverse()) await c.stop();
     throw e;

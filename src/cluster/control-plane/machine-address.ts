@@ -11,7 +11,7 @@ import type { DataDir } from "../model/data-dir.ts";
 import { requestRestart } from "../processes/restart.ts";
 import { readMembership } from "./machines/membership.ts";
 import { SERVERS_FILE, storedServers } from "./machines/server-list.ts";
-import type { ControlPlane, ControlPlaneStartOptions } from "./single.ts";
+import type { ControlPlane, ControlPlaneStartOptions } from "./start.ts";
 
 /**
  * Returns this machine's address towards the other control plane machines, or `before` if there is

@@ -1,12 +1,6 @@
-import { adminSpecOf } from "../../kind/kubeadm/node.ts";
+import { clusterFeatures } from "../../components/model/features.ts";
 import type { Component } from "../../platform/component.ts";
-import { issueApiServerCertificates } from "../credentials/api-server.ts";
-import { transportWithCertificate } from "../credentials/client.ts";
-import { keyAlgorithmOf } from "../credentials/key-algorithms.ts";
-import { maintainKubeconfigs } from "../credentials/kubeconfig/kubeconfig.ts";
-import { Pki } from "../credentials/pki.ts";
 import { pickSpec } from "../model/spec-values.ts";
-import { clusterFeatures } from "../model/upgrade.ts";
 import { MAIN_LOG } from "../processes/launch.ts";
 import { ProcessGroup, type StepReceiver } from "../processes/process-group.ts";
 import { type ReplicaSettings, replicaRunDir, replicaSettingsFile } from "./high-availability.ts";
@@ -15,15 +9,17 @@ import {
   type ControlPlaneAddresses,
   type ControlPlaneNode,
   type ControlPlaneStartOptions,
-  prepareKubeadmNode,
-} from "./single.ts";
+  connectToPlane,
+  issueCredentials,
+} from "./start.ts";
 
 /** Like `startControlPlane`. `cluster.port` must not be 0. */
 export async function startControlPlaneOnNode(
-  { dir, cluster, kubeconfig, verbosity, renewal, progress }: ControlPlaneStartOptions,
+  start: ControlPlaneStartOptions,
   { ips, listen }: ControlPlaneAddresses,
   { enterCommand, root, clientServer }: ControlPlaneNode,
 ): Promise<ControlPlane> {
+  const { dir, cluster, verbosity, progress } = start;
   const settings: ReplicaSettings = {
     index: 0,
     hosts: [ips[0]!],
@@ -59,27 +55,12 @@ export async function startControlPlaneOnNode(
       (await group.components()).map((row) => ({ ...row, address: forClients(row.address) })),
     stop: () => group.stop(),
   };
-  const pki = await progress.run("certificates", async () => {
-    const pki = Pki.open(dir.file("pki"));
-    await pki.pregenerateServiceAccountKeys(keyAlgorithmOf(cluster));
-    issueApiServerCertificates(renewal, pki, dir, cluster, ips);
-    return pki;
-  });
-  const adminSpec = adminSpecOf(dir, cluster);
-  const superAdmin = await prepareKubeadmNode({ dir, cluster, renewal }, pki, cluster.port, root);
+  const credentials = await issueCredentials(start, ips);
+  const superAdmin = await start.staticPods?.writeFiles(start, credentials.pki, root);
   try {
-    await progress.interruptible(
-      Promise.all([component.start(), pki.pregenerateRsaLeaf(adminSpec)]),
-    );
-    const admin = renewal.issue(pki, adminSpec);
-    await maintainKubeconfigs(
-      dir,
-      kubeconfig,
-      { server: clientServer, caPem: pki.caBundle },
-      admin,
-    );
-    const api = transportWithCertificate(superAdmin ?? admin, server, pki.caBundle);
-    return { pki, server, clientServer, components: [component], transport: () => api };
+    await progress.interruptible(component.start());
+    const plane = { server, clientServer, components: [component] };
+    return await connectToPlane(start, credentials, superAdmin, plane);
   } catch (error) {
     await component.stop();
     throw error;

@@ -9,7 +9,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { StoreClient } from "../../client/etcd.ts";
 import { waitForStore } from "../../client/external-etcd.ts";
 import { pingStore } from "../../client/ping-store.ts";
-import { controlPlaneHost, hasKubeadmFiles } from "../../kind/kubeadm/node.ts";
+import { memberNetwork, openEtcd } from "../../components/etcd/open.ts";
+import { clusterFeatures } from "../../components/model/features.ts";
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import type { Store } from "../../store/mod.ts";
@@ -18,8 +19,8 @@ import { Pki } from "../credentials/pki.ts";
 import { Renewal } from "../credentials/renewal.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { distributionOf, withFlagRules } from "../model/distribution.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
-import { clusterFeatures } from "../model/upgrade.ts";
 import type { Progress } from "../processes/progress.ts";
 import {
   type ComponentStatus,
@@ -35,10 +36,9 @@ import { keptTestParts } from "./kept-test-controls.ts";
 import { standaloneStore } from "./single.ts";
 import { addEtcdMembers, isEtcdScalingUp, joinStore } from "./store-growth.ts";
 
-const CLIENT_PORT = 2379;
-const PEER_PORT = 2380;
+const ports = { client: 2379, peer: 2380 };
 
-export const memberUrl = (host: string) => `https://${host}:${PEER_PORT}`;
+export const memberUrl = (host: string) => `https://${host}:${ports.peer}`;
 
 const isAlone = ({ hosts }: ReplicaSettings): boolean => hosts.length === 1;
 
@@ -73,53 +73,32 @@ async function openMember(
     await store.start();
     return { store, builtIn: store };
   }
-  const [{ Store }, pki] = await Promise.all([
-    import("../../store/mod.ts"),
-    Pki.open(dir.file("pki/etcd")),
-  ]);
+  const pki = Pki.open(dir.file("pki/etcd"));
   const name = replicaName(plane.index);
-  const host = plane.hosts[plane.index]!;
+  const address = plane.hosts[plane.index]!;
   const certificate = renewal.watch(pki, name);
-  const tls = () => ({ ...certificate.current, clientCa: pki.caBundle, requireClientCert: true });
-  const listenAddresses = (port: number) => [
-    { host, port },
-    { host: "127.0.0.1", port },
-  ];
   const dataDir = dir.file(replicaDir(plane.index), "etcd");
   const isScalingUp = isEtcdScalingUp(dir);
   const isJoining = isScalingUp && plane.index > 0 && !existsSync(join(dataDir, "wal"));
   // Members join in order, so a new member's initial cluster ends with itself.
   const hosts = isJoining ? plane.hosts.slice(0, plane.index + 1) : plane.hosts;
   const createStore = () =>
-    new Store({
-      name,
+    openEtcd({
+      ...memberNetwork({ name, address }, ports, { ...certificate.current, ca: pki.caBundle }),
       dataDir,
       autoMaintenance: true,
-      listen: listenAddresses(CLIENT_PORT),
-      tls: tls(),
-      advertiseClientUrls: [`https://${host}:${CLIENT_PORT}`],
-      peerUrls: [memberUrl(host)],
       initialCluster: hosts.map((h, i) => `${replicaName(i)}=${memberUrl(h)}`).join(","),
       initialClusterToken: cluster.id,
       ...(isJoining ? { initialClusterState: "existing" as const } : {}),
-      peer: {
-        listen: [{ host, port: PEER_PORT }],
-        tls: tls(),
-        clientTls: { ...certificate.current, ca: pki.caBundle },
-      },
     });
   const abort = new AbortController();
   void stopRequested.then(() => abort.abort());
-  const store = isJoining ? await joinStore(createStore, abort.signal) : createStore();
+  const store = isJoining ? await joinStore(createStore, abort.signal) : await createStore();
   if (!isJoining) await store.start();
   certificate.onRenewed((pair) => store.useCertificate(pair));
-  return isScalingUp && plane.index === 0
-    ? {
-        store,
-        builtIn: store,
-        membersAdded: addEtcdMembers(store, plane.hosts.map(memberUrl), dir, abort.signal),
-      }
-    : { store, builtIn: store };
+  if (!isScalingUp || plane.index > 0) return { store, builtIn: store };
+  const membersAdded = addEtcdMembers(store, plane.hosts.map(memberUrl), dir, abort.signal);
+  return { store, builtIn: store, membersAdded };
 }
 
 /** Milliseconds that etcd has to answer a status check. */
@@ -219,17 +198,19 @@ export async function startReplica(
       health: () => fetchHealth(cluster),
       controllerOptions: { deleteHostPath: (path: string) => deleteHostPath(cluster, path) },
     };
-    if (hasKubeadmFiles(dir, cluster)) {
-      const { controlPlaneFromManifests } = await import(
-        "../../kind/control-plane/from-manifests.ts"
-      );
-      await controlPlaneFromManifests(controlPlaneHost(spec, plane.port), pki, client, {
-        ...options,
+    const staticPods = (await distributionOf(cluster)).controlPlane?.staticPods(dir);
+    if (staticPods)
+      await staticPods.start({
+        cluster: spec,
+        port: plane.port,
+        pki,
+        client,
+        options,
         replica: plane.index,
-        etcd: builtIn && { store: builtIn, servesClients: isAlone(plane) },
+        etcd: builtIn && { store: builtIn, hasPeers: !isAlone(plane) },
         isNew: dir.read()?.server === undefined,
       });
-    } else await controlPlane(spec, pki, client, options);
+    else await controlPlane(await withFlagRules(spec), pki, client, options);
     if (test) group.adopt(test.saver);
     await Promise.race([membersAdded, stopRequested]);
     return running;

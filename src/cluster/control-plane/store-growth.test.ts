@@ -62,7 +62,7 @@ test("a single-member store grows to three, even if the first member is stopped 
     await first.start();
     stores.push(first);
     const { signal } = new AbortController();
-    const joining = [1, 2].map((i) => joinStore(() => member(i, true), signal));
+    const joining = [1, 2].map((i) => joinStore(async () => member(i, true), signal));
     await addEtcdMembers(first, urls, dir, signal);
     stores.push(...(await Promise.all(joining)));
     expect(isEtcdScalingUp(dir)).toBe(false);

@@ -84,10 +84,10 @@ export function promoteEtcdMember(
 }
 
 /** Retries starting a new member until the cluster has added it, or the signal aborts. */
-export async function joinStore(make: () => Store, signal: AbortSignal): Promise<Store> {
-  let store = make();
+export async function joinStore(make: () => Promise<Store>, signal: AbortSignal): Promise<Store> {
+  let store = await make();
   await retryWithLogging("to join the others", signal, async () => {
-    store = make();
+    store = await make();
     await store.start();
   });
   return store;

@@ -6,7 +6,6 @@ import {
   type KeyPairKeyObjectResult,
 } from "node:crypto";
 import { promisify } from "node:util";
-import type { ClusterFile } from "../model/cluster-file.ts";
 
 /** The values of kubeadm's `encryptionAlgorithm`. */
 export const keyAlgorithms = {
@@ -18,8 +17,6 @@ export const keyAlgorithms = {
 } as const;
 
 export type KeyAlgorithm = keyof typeof keyAlgorithms;
-
-export const KUBEADM_KEY_ALGORITHM: KeyAlgorithm = "RSA-2048";
 
 export const isKeyAlgorithm = (name: unknown): name is KeyAlgorithm =>
   Object.hasOwn(keyAlgorithms, String(name));
@@ -38,11 +35,4 @@ export function generateKeysLike(pem: string): KeyPairKeyObjectResult {
   return modulusLength
     ? generateKeyPairSync("rsa", { modulusLength })
     : generateKeyPairSync("ec", { namedCurve: namedCurve! });
-}
-
-/** The algorithm of a kind cluster. Earlier releases stored any value, and ignored it. */
-export function keyAlgorithmOf({ kindAddons, kubeadm }: ClusterFile): KeyAlgorithm | undefined {
-  const given = kubeadm?.cluster?.encryptionAlgorithm;
-  if (isKeyAlgorithm(given)) return given;
-  return kindAddons ? KUBEADM_KEY_ALGORITHM : undefined;
 }

@@ -12,7 +12,6 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import {
   type CertificateSpec,
-  certificatesIn,
   findIssuer,
   generateEcKeys,
   issueCertificate,
@@ -20,6 +19,7 @@ import {
   privatePem,
   publicPem,
 } from "../../platform/crypto/certificate.ts";
+import { findKeyPair, isValidKeyPair } from "../../platform/crypto/key-pair.ts";
 import { readText, writeAtomic, writeDurable } from "../../platform/files.ts";
 import { isIP } from "../../platform/ip-version.ts";
 import { generateSigningKeys, type KeyAlgorithm } from "./key-algorithms.ts";
@@ -91,24 +91,6 @@ export const caSpec = (commonName: string): CertificateSpec => ({
   hosts: [commonName],
   ...lifetime(3650),
 });
-
-/** Whether the certificate and the key are intact and match. */
-export function isValidKeyPair({ cert, key }: KeyPair): boolean {
-  try {
-    // The key and the certificate do not match if a start was killed between writing them.
-    return new X509Certificate(cert).checkPrivateKey(createPrivateKey(key));
-  } catch {
-    // A file can be empty after a power failure.
-    return false;
-  }
-}
-
-/** Finds the certificate that matches a key. During a rotation, ca.crt is a bundle of several. */
-export function findKeyPair(bundle: string, key: string): KeyPair | undefined {
-  return certificatesIn(bundle)
-    .map((cert) => ({ cert: `${cert}\n`, key }))
-    .find(isValidKeyPair);
-}
 
 /** A hash of the CA's files, which changes with each stage of a rotation. */
 export const caFingerprint = (dir: string): string =>

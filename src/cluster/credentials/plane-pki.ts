@@ -1,16 +1,11 @@
 // The keys and certificates that a control plane needs, wherever they are stored.
-import type { KeyPair } from "../../platform/crypto/certificate.ts";
+import type { KeyPair, RotatingKeyPair } from "../../platform/crypto/certificate.ts";
 
 /**
  * The common name of the front proxy client certificate, which the API server presents to extension
  * API servers.
  */
 export const PROXY_NAME = "front-proxy-client";
-
-export interface RotatingKeyPair {
-  readonly current: KeyPair;
-  onRenewed(use: (pair: KeyPair) => unknown): void;
-}
 
 export interface PlanePki {
   ca: KeyPair;

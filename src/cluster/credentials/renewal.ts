@@ -1,13 +1,8 @@
 // Renews the certificates that a process uses, and hands them to its servers and clients.
+
+import { isValidKeyPair } from "../../platform/crypto/key-pair.ts";
 import { logger } from "../../platform/log.ts";
-import {
-  expiryOf,
-  isValidKeyPair,
-  type KeyPair,
-  type LeafSpec,
-  type Pki,
-  RENEW_BEFORE,
-} from "./pki.ts";
+import { expiryOf, type KeyPair, type LeafSpec, type Pki, RENEW_BEFORE } from "./pki.ts";
 
 const log = logger("kubun");
 

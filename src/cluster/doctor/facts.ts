@@ -2,6 +2,7 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import type { KubernetesVersion } from "../../api/version.ts";
+import { versionOf } from "../../components/model/features.ts";
 import { listBlockingChains, lockedChains } from "../../network/firewall/firewall.ts";
 import { run } from "../../platform/process.ts";
 import { procFile } from "../../platform/process-table.ts";
@@ -20,7 +21,6 @@ import { hasIPv6 } from "../model/dual-stack.ts";
 import { isRoot } from "../model/owner.ts";
 import { apiServerPortOf } from "../model/spec-values.ts";
 import { sudoCommand } from "../model/sudo.ts";
-import { versionOf } from "../model/upgrade.ts";
 import { CONTAINERD_SOCKET } from "../node/runtime.ts";
 import type { Check } from "./finding.ts";
 import { isSudoUseless, simulatedCommand } from "./no-containers.ts";

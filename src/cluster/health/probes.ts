@@ -12,6 +12,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import { DNS_SERVICE_NAME } from "../model/dns-slice.ts";
 import { type Problem, problem } from "../model/problems.ts";
 import { remedy, startRemedy } from "../model/remedy.ts";
+import { disabledControllerProblems } from "./settings.ts";
 
 /** Milliseconds. */
 export const PROBE_TIMEOUT = 2000;
@@ -77,12 +78,10 @@ export async function dnsProblems(
   api: ApiTransport,
   cluster: ClusterFile,
   components: readonly ComponentStatus[],
+  recreate = `run ${remedy("down")} and ${startRemedy()}, which creates it again`,
 ): Promise<Problem[]> {
   if (!isServing(components, DNS_SERVICE_NAME) || !isServing(components, "kube-proxy")) return [];
   const name = testedName(cluster.clusterDomain);
-  const recreate = cluster.kindAddons
-    ? "create the Service kube-dns in kube-system again, with the same cluster IP"
-    : `run ${remedy("down")} and ${startRemedy()}, which creates it again`;
   async function check({ node, clusterDns = [] }: ComponentStatus): Promise<Problem[]> {
     try {
       const queryAll = (): Promise<unknown> => Promise.any(clusterDns.map((ip) => query(ip, name)));
@@ -129,11 +128,11 @@ const neededWrites: readonly NeededWrite[] = [
 /** Open watches outlast their permissions, so a component learns of the loss only when it writes. */
 export async function permissionProblems(
   api: ApiTransport,
-  { kindAddons }: ClusterFile,
+  { usesServiceAccounts }: { usesServiceAccounts: boolean },
 ): Promise<Problem[]> {
   async function check({ account, ...what }: NeededWrite): Promise<Problem[]> {
     const component = account ? "kube-controller-manager" : "kube-scheduler";
-    const isAccount = account && kindAddons;
+    const isAccount = account && usesServiceAccounts;
     const user = isAccount
       ? `system:serviceaccount:${NAMESPACE}:${account}`
       : `system:${component}`;
@@ -161,4 +160,24 @@ export async function permissionProblems(
     ];
   }
   return (await Promise.all(neededWrites.map(check))).flat();
+}
+
+export interface Observed {
+  nodes: readonly core.Node[];
+  pods: readonly core.Pod[];
+  /** What this machine's processes report. */
+  components: ComponentStatus[];
+}
+
+export async function examineComponents(
+  api: ApiTransport,
+  cluster: ClusterFile,
+  { components }: Observed,
+): Promise<{ components: ComponentStatus[]; problems: Problem[] }> {
+  const problems = await Promise.all([
+    disabledControllerProblems(cluster.controllerManagerArgs),
+    permissionProblems(api, { usesServiceAccounts: false }),
+    dnsProblems(api, cluster, components),
+  ]);
+  return { components, problems: problems.flat() };
 }

@@ -1,13 +1,13 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
+import type { FeatureSpec } from "../../components/model/features.ts";
 import { copyOf, digestOf, originalOf, rejectionFileOf } from "../../components/model/paths.ts";
 import { isNotEnforced } from "../../components/model/unused-flags.ts";
-import { hasKubeadmFiles } from "../../kind/kubeadm/node.ts";
 import type { ComponentStatus } from "../../platform/component.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
+import { distributionOf, withFlagRules } from "../model/distribution.ts";
 import { type Problem, problem } from "../model/problems.ts";
 import { hasComponentArguments, type SpecSettings } from "../model/spec.ts";
-import type { FeatureSpec } from "../model/upgrade.ts";
 import { pathsOf } from "../spec/files.ts";
 
 export async function restrictionProblems(
@@ -16,7 +16,7 @@ export async function restrictionProblems(
 ): Promise<Problem[]> {
   if (!hasComponentArguments(spec) && Object.keys(spec.featureGates ?? {}).length === 0) return [];
   const { flagWarnings } = await import("../spec/flag-warnings.ts");
-  return (await flagWarnings(spec, dataDir))
+  return (await flagWarnings(await withFlagRules(spec), dataDir))
     .filter(isNotEnforced)
     .map((warning) => problem("RestrictionNotEnforced", warning));
 }
@@ -32,14 +32,14 @@ async function rejectedEditProblems(spec: SpecSettings, dataDir: string): Promis
     }));
 }
 
-/** The control plane of a kind cluster reports those of its manifests, in place of the spec's. */
+/** A control plane of static pods reports those of its manifests, in place of the spec's. */
 export async function clusterRestrictionProblems(
   dir: { path: string },
   cluster: ClusterFile,
   components: readonly ComponentStatus[],
 ): Promise<Problem[]> {
   const edits = await rejectedEditProblems(cluster, dir.path);
-  if (!hasKubeadmFiles(dir, cluster))
+  if (!(await distributionOf(cluster)).controlPlane?.staticPods(dir))
     return [...edits, ...(await restrictionProblems(cluster, dir.path))];
   const ofNodes = { ...cluster, apiServerArgs: [], controllerManagerArgs: [], schedulerArgs: [] };
   const warnings = components.flatMap(({ name, unenforced = [] }) =>

@@ -2,6 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { isRunning } from "../model/data-dir.ts";
+import { distributionOf } from "../model/distribution.ts";
 import { isError, type Problem } from "../model/problems.ts";
 import { fetchHealth } from "../processes/status-socket.ts";
 import { isSupervised } from "../processes/supervisor.ts";
@@ -31,12 +32,11 @@ export async function judge(cluster: ClusterFile): Promise<Verdict & { hasFailed
   ]);
   const errors = problems.filter(isError);
   const hasFailed = components.some(({ absence }) => absence === "failed");
+  const hasDnsPods = (await distributionOf(cluster)).examinePods !== undefined;
   const isIncomplete =
     hasFailed ||
     components.some(({ absence }) => absence === "missing") ||
-    errors.some(
-      ({ code }) => code === "NotResponding" || (code === "DnsFailing" && cluster.kindAddons),
-    );
+    errors.some(({ code }) => code === "NotResponding" || (code === "DnsFailing" && hasDnsPods));
   const warnings = [
     ...versionProblems(cluster, components),
     ...routing,

@@ -9,13 +9,13 @@ import { minorOf, nearestVersion } from "../../api/version.ts";
 import { HttpTransport } from "../../client/http.ts";
 import { builtin } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { versionOf } from "../../components/model/features.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import { fetchGeneration } from "../control-plane/machines/fence.ts";
 import { clusterInfo, fetchSettings, readClusterInfo } from "../credentials/tokens/published.ts";
 import { bearerOf, caHashOf, type JoinToken } from "../credentials/tokens/text.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
 import { remedy } from "../model/remedy.ts";
-import { versionOf } from "../model/upgrade.ts";
 import { API_SERVER_NAME } from "./connection.ts";
 import { clockProblem, connectionProblem, versionProblem } from "./problems.ts";
 

@@ -8,6 +8,7 @@ import { StatusError } from "../../api/status.ts";
 import { withOfflineCache } from "../../client/last-known.ts";
 import { nodes, pods } from "../../client/resources.ts";
 import { waitFor } from "../../client/wait-for.ts";
+import { clusterFeatures } from "../../components/model/features.ts";
 import { watchAddresses } from "../../network/watcher.ts";
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
@@ -26,8 +27,6 @@ import type { DataDir } from "../model/data-dir.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { withOfflineFallback } from "../model/offline.ts";
 import { problem } from "../model/problems.ts";
-import { clusterFeatures } from "../model/upgrade.ts";
-import { chooseAddons } from "../node/choose-addons.ts";
 import { machineHost } from "../node/machine-host.ts";
 import { type RunningNode, startNode } from "../node/node.ts";
 import { checkNoPolicies } from "../node/policy-check.ts";
@@ -234,7 +233,7 @@ export async function startWorker(
       host,
       settings: nodeSettingsOf(cluster),
     };
-    node = await startNode(description, await chooseAddons(description), reporter, abort.signal);
+    node = await startNode(description, reporter, abort.signal);
     cluster = { ...cluster, runtimeEndpoint: node.runtimeEndpoint };
     // The port in a worker's URL belongs to another machine.
     saveSpec(dir, cluster, {

@@ -1,6 +1,7 @@
 // The complete commands for a change that `up` refuses to make by itself.
 import { resolve } from "node:path";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
+import { versionOf } from "../../components/model/features.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import { envVarOf, ifReadable } from "../../platform/process-table.ts";
 import { isSamePath } from "../../platform/real-path.ts";
@@ -12,7 +13,6 @@ import { clusterSelectorFlag, remedyLine } from "../model/remedy.ts";
 import type { SettingKey, SpecValues } from "../model/spec.ts";
 import { isSameValue, specToValues } from "../model/spec-values.ts";
 import { namedClusterDir } from "../model/state-dir.ts";
-import { versionOf } from "../model/upgrade.ts";
 import { isRoot } from "../model/user.ts";
 import { flagsOfValues, type RefusedChange } from "../spec/changes.ts";
 import { mapSpecPaths } from "../spec/files.ts";

@@ -6,6 +6,7 @@ import { resolve } from "node:path";
 import { gatesOf } from "../../api/features/gates.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { checkEndpoints } from "../../client/external-etcd.ts";
+import { clusterFeatures, versionOf } from "../../components/model/features.ts";
 import { gateWarnings } from "../../components/model/gate-warnings.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import { readText } from "../../platform/files.ts";
@@ -28,6 +29,7 @@ import { chooseMtu } from "../machine/mtu.ts";
 import { boundAddress } from "../model/bind-address.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { withFlagRules } from "../model/distribution.ts";
 import { hasIPv6, isIPv6Only } from "../model/dual-stack.ts";
 import { checkLinux } from "../model/needs-linux.ts";
 import { checkNetwork } from "../model/network-choice.ts";
@@ -46,7 +48,6 @@ import {
 import { specToValues } from "../model/spec-values.ts";
 import { needsRoot } from "../model/sudo.ts";
 import { nameOrDirectory } from "../model/title.ts";
-import { clusterFeatures, versionOf } from "../model/upgrade.ts";
 import type { Owner } from "../model/user.ts";
 import { isInClusterNamespaces, isRoot } from "../model/user.ts";
 import { fetchStatus } from "../processes/status-socket.ts";
@@ -162,7 +163,9 @@ export async function checkSpecForAnyMachine(
   return [
     ...(await checkGates(spec, request)),
     ...(stored ? droppedItemWarnings(stored, request) : []),
-    ...(hasComponentArguments(spec) ? await checkArguments(spec, dir.path) : []),
+    ...(hasComponentArguments(spec)
+      ? await checkArguments(await withFlagRules(spec), dir.path)
+      : []),
   ];
 }
 

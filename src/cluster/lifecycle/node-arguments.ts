@@ -1,6 +1,7 @@
+import type { FeatureSpec } from "../../components/model/features.ts";
+import { withFlagRules } from "../model/distribution.ts";
 import type { NodeFlags } from "../model/node-spec.ts";
 import { hasNodeArguments } from "../model/spec.ts";
-import type { FeatureSpec } from "../model/upgrade.ts";
 
 const warn = (warning: string): void => void process.stderr.write(`${warning}\n`);
 
@@ -21,6 +22,7 @@ export async function expandArguments(flags: NodeFlags): Promise<NodeFlags> {
  * feature gates.
  */
 export async function checkNodeArguments(flags: NodeFlags, cluster: FeatureSpec): Promise<void> {
-  if (hasNodeArguments(flags))
-    await (await import("../spec/node-arguments.ts")).configureNode([flags], cluster, warn);
+  if (!hasNodeArguments(flags)) return;
+  const { configureNode } = await import("../spec/node-arguments.ts");
+  await configureNode([flags], await withFlagRules(cluster), warn);
 }

@@ -2,6 +2,7 @@
 import { commandLineOf, ifReadable } from "../../platform/process-table.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { distributionOf } from "../model/distribution.ts";
 import { remedy } from "../model/remedy.ts";
 import { type ResolvedSpec, type SpecValues, specSettings } from "../model/spec.ts";
 import { clusterTitle } from "../model/title.ts";
@@ -42,8 +43,7 @@ export async function pendingChanges(
   options: LaunchOptions,
 ): Promise<string[]> {
   checkTakesEffect(dir, stored, desired, options);
-  if (stored.kindAddons)
-    (await import("../../kind/settings.ts")).checkNotIgnored(dir, stored, desired);
+  await (await distributionOf(stored)).settings?.checkChange(dir, stored, desired);
   const { verbosity } = options;
   // Resolving also fills in what the record of an earlier release lacks.
   const keys = changedKeys({ nodeName: desired.nodeName, ...stored }, desired);

@@ -2,6 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
+import { versionOf } from "../../components/model/features.ts";
 import { reconsidered, rejectionFileOf } from "../../components/model/paths.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
@@ -23,7 +24,7 @@ import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
 import { storedPath } from "../model/stored-path.ts";
 import { checkMayChange } from "../model/sudo.ts";
 import { clusterTitle } from "../model/title.ts";
-import { checkUpgrade, versionOf } from "../model/upgrade.ts";
+import { checkUpgrade } from "../model/upgrade.ts";
 import { sudoUser } from "../model/user.ts";
 import { statusSocketPath } from "../processes/status-socket.ts";
 import { isRestarting, isSupervised } from "../processes/supervisor.ts";
@@ -35,7 +36,7 @@ import {
   deferEdits,
   deferredInputs,
   editedInputs,
-  isMountedInKind,
+  isReadInPlace,
   rejectEdit,
 } from "../spec/copies.ts";
 import { mapSpecPaths, pathsOf } from "../spec/files.ts";
@@ -146,7 +147,7 @@ async function upWithFiles(...args: Parameters<typeof tryUp>): Promise<number> {
   // A restored cluster starts with the files of its backup, which may have other keys than today's.
   if (stored.restoredFrom && stored.server === undefined)
     for (const path of await editedInputs(stored, dir.path))
-      if (!isMountedInKind(stored, path)) rejectEdit(path, dir.path);
+      if (!(await isReadInPlace(stored, path))) rejectEdit(path, dir.path);
   const hasEnded = stored.pid !== undefined && !isRunning(stored);
   const hasCrashed =
     isRestarting(stored) || (hasEnded && existsSync(statusSocketPath(stored.runDir)));

@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
+import { versionOf } from "../../components/model/features.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
@@ -13,7 +14,7 @@ import {
   isRunning,
   pendingSpecFile,
 } from "../model/data-dir.ts";
-import { checkUpgrade, type PeerVersions, versionOf, versionToFollow } from "../model/upgrade.ts";
+import { checkUpgrade, type PeerVersions, versionToFollow } from "../model/upgrade.ts";
 import { isRestarting, isSupervised } from "../processes/supervisor.ts";
 
 /** Milliseconds. It covers a change that times out, and its undoing. */

@@ -2,12 +2,6 @@
 import { type Fields, validateShape } from "../../api/config/shape.ts";
 import { clusterSetting } from "./setting.ts";
 
-/** The group of the administrator in admin.conf. */
-export const ADMINS = "kubeadm:cluster-admins";
-
-/** The user of super-admin.conf, as whom kubun creates the cluster's objects. */
-export const SUPER_ADMIN = "kubernetes-super-admin";
-
 export type Json = Record<string, unknown>;
 
 /** The documents after kind's patches. One that is absent has kind's defaults. */

@@ -41,13 +41,3 @@ export async function checkNetwork({
       `{networking.network} ${network.name}${network.name === "flannel" ? ` {networking.flannelBackend} ${network.backend}` : ""}: ${kernelProblem}, or choose another`,
     );
 }
-
-/**
- * Whether the nodes wait for kind to install its pod network, which it leaves out with
- * disableDefaultCNI.
- */
-export const offersKindnet = ({
-  network,
-  kindAddons,
-}: Pick<ClusterSpec, "network" | "kindAddons">): boolean =>
-  kindAddons === true && network?.name === "none";

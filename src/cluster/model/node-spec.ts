@@ -1,37 +1,25 @@
 // Settings of the nodes of one machine.
 
 import type * as core from "../../api/gen/core/v1.ts";
-import { dns1123Subdomain, labelValue, qualifiedName } from "../../api/names.ts";
-import { bool, choice, integer, list, optionalText, text } from "../../api/options/option.ts";
+import { dns1123Subdomain } from "../../api/names.ts";
+import {
+  bool,
+  choice,
+  integer,
+  list,
+  optionalText,
+  splitPair,
+  text,
+} from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { formatAddress, parseAddress } from "../../api/rules/ip.ts";
-import { isReservedNodeLabel } from "../../api/rules/node-labels.ts";
 import { MAX_NODE_NAME } from "../../api/rules/node-name.ts";
+import { checkLabelPair, checkNodeLabel } from "../../components/model/node-labels.ts";
 import { isIP } from "../../platform/ip-version.ts";
 import { simulationOptions } from "../../simulation/settings.ts";
 import { imageCacheSize } from "./image-cache-settings.ts";
 import { clusterSetting, machineSetting } from "./setting.ts";
-import { checkedList, componentArgsOption, splitPair } from "./setting-values.ts";
-
-export function checkLabelPair(key: string, value: string): void {
-  const [problem] = [...qualifiedName(key), ...labelValue(value)];
-  if (problem) throw new Error(problem);
-}
-
-/**
- * Throws for a KEY=VALUE that is not a valid label, or that NodeRestriction keeps a kubelet from
- * setting.
- */
-export function checkNodeLabel(label: string): string {
-  const [key, value] = splitPair(label);
-  if (value === undefined) throw new Error("must be KEY=VALUE");
-  checkLabelPair(key, value);
-  if (isReservedNodeLabel(key))
-    throw new Error(
-      `a node may not give itself the label ${key}: set it with 'kubectl label node'`,
-    );
-  return label;
-}
+import { checkedList, componentArgsOption } from "./setting-values.ts";
 
 function parseTaint(text: string): core.Taint {
   const [, key, value = "", effect] =

@@ -2,9 +2,10 @@
 
 import { type Shape, validateShape } from "../../api/config/shape.ts";
 import { bool } from "../../api/options/option.ts";
+import { checkLabelPair } from "../../components/model/node-labels.ts";
 import { isAbsolute, resolve } from "../../platform/file-system.ts";
 import { isIP } from "../../platform/ip-version.ts";
-import { checkLabelPair, nodeFlags } from "./node-spec.ts";
+import { nodeFlags } from "./node-spec.ts";
 import { machineSetting, type Setting } from "./setting.ts";
 
 /** Settings for one node, applied on top of the settings that all nodes share. */

@@ -1,6 +1,7 @@
 // Parsers of the values of cluster settings. Each throws an Error that describes the valid values.
 
 import type { Option } from "../../api/options/option.ts";
+import { splitPair } from "../../api/options/option.ts";
 import { isIP } from "../../platform/ip-version.ts";
 import type { Setting } from "./setting.ts";
 
@@ -23,12 +24,6 @@ export function parseHostName(text: string): string {
   throw new Error(
     `${JSON.stringify(text)} must be an IP address or a DNS name, without a scheme or port`,
   );
-}
-
-/** "key=value" or "key". */
-export function splitPair(text: string): [key: string, value: string | undefined] {
-  const [key = "", value] = text.split(/=(.*)/s, 2);
-  return [key, value];
 }
 
 type Row<T> = Option<T> & Partial<Setting<T>>;

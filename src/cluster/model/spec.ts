@@ -353,3 +353,8 @@ export const hasComponentArguments = (spec: SpecSettings): boolean =>
       spec.schedulerArgs?.length ||
       spec.schedulerConfig,
   );
+
+export const apiServerArgsOf = ({ apiServerArgs = [], encryptionKey }: ClusterSpec): string[] => [
+  ...apiServerArgs,
+  ...(encryptionKey ? [`${ENCRYPTION_ARGUMENT}=${ENCRYPTION_FILE}`] : []),
+];

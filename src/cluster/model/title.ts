@@ -1,8 +1,8 @@
 // Formats a cluster's name and version for messages.
 import { releaseOf } from "../../api/version.ts";
+import { versionOf } from "../../components/model/features.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 import { storedCluster, type TargetCluster } from "./remedy.ts";
-import { versionOf } from "./upgrade.ts";
 
 /**
  * Returns the text that follows "cluster" in a message: the name ("dev"), or the directory if

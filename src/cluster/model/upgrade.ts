@@ -1,43 +1,28 @@
 // The rules for changing a cluster's Kubernetes version (Kubernetes' version skew policy).
 
-import type { Features } from "../../api/features/gates.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import {
   isKubernetesVersion,
   type KubernetesVersion,
   kubernetesVersions,
   minorOf,
-  UNRECORDED_VERSION,
 } from "../../api/version.ts";
+import { type FeatureSpec, versionOf } from "../../components/model/features.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
-import type { ClusterSpec } from "./spec.ts";
-
-type Versioned = Pick<ClusterSpec, "kubernetesVersion">;
-
-export const versionOf = (cluster: Versioned | undefined): KubernetesVersion =>
-  cluster?.kubernetesVersion ?? UNRECORDED_VERSION;
-
-/** The part of a spec, or of the settings published for nodes, that selects features. */
-export type FeatureSpec = Pick<ClusterSpec, "kubernetesVersion" | "featureGates">;
-
-/** The version and the feature gates of a cluster's components. */
-export const clusterFeatures = (spec: FeatureSpec): Features => ({
-  kubernetesVersion: versionOf(spec),
-  featureGates: spec.featureGates,
-});
 
 /**
  * Whether a release from before --kubernetes-version would mistake this cluster for one of its own
  * version.
  */
-export const needsVersionedFormat = (cluster: Versioned): boolean => versionOf(cluster) !== "1.35";
+export const needsVersionedFormat = (cluster: FeatureSpec): boolean =>
+  versionOf(cluster) !== "1.35";
 
 /**
  * Throws a UsageError for a cluster that another release of kubun recorded with a version that this
  * one lacks.
  * @param what names the cluster in the error message, such as its data directory
  */
-export function checkSupported(cluster: Versioned, what: string): void {
+export function checkSupported(cluster: FeatureSpec, what: string): void {
   const version: string = versionOf(cluster);
   if (isKubernetesVersion(version)) return;
   const release = minorOf(version) < minorOf(kubernetesVersions[0]!) ? "an older" : "a newer";

@@ -1,11 +1,11 @@
 // What a node runs besides its runtime and pod network, and where the configuration comes from.
 import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
+import type { KubeletRun } from "../../components/kubelet/open.ts";
 import type { KubeletOptions } from "../../kubelet/mod.ts";
 import type { Component } from "../../platform/component.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
 import type { NodeContext } from "./context.ts";
 import type { PolicyAgent } from "./datapath.ts";
-import type { KubeletRun } from "./kubelet-service.ts";
 import type { Networking, NetworkRequest } from "./networking.ts";
 import type { NodeRuntime } from "./runtime.ts";
 
@@ -37,5 +37,7 @@ export interface AddonComponents {
 export interface NodeAddons extends NetworkRequest {
   /** Labels of the Node, which those of the settings override. */
   labels?: KubeletOptions["nodeLabels"];
+  /** Set if they know that the node's /etc and /run are its own, although it is not isolated. */
+  hasOwnRoot?: boolean;
   create(node: NodeParts): Promise<AddonComponents>;
 }

@@ -3,6 +3,7 @@
 import { nthAddressInCidr, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import { SIMULATED_POD_CIDR } from "../../api/rules/simulated.ts";
+import { clusterFeatures } from "../../components/model/features.ts";
 import type { KubeletOptions } from "../../kubelet/mod.ts";
 import { PortClaims } from "../../network/port-claims.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
@@ -11,7 +12,6 @@ import { usedCidrsWithin } from "../machine/claims.ts";
 import { cidrsOf } from "../model/dual-stack.ts";
 import { proxyTable } from "../model/node-layout.ts";
 import { isAddonEnabled } from "../model/spec.ts";
-import { clusterFeatures } from "../model/upgrade.ts";
 import type { NodeDescription } from "./context.ts";
 import { hostDnsAddress } from "./host-dns-relay.ts";
 import { imageHooks } from "./image-hooks.ts";

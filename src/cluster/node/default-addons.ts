@@ -1,7 +1,6 @@
-// The add-ons of a node of `kubun up` or `kubun join`, which run for as long as the node does.
-import { Kubelet } from "../../kubelet/mod.ts";
+import { openKubelet } from "../../components/kubelet/open.ts";
+import { openProxy } from "../../components/proxy/open.ts";
 import { logger } from "../../platform/log.ts";
-import { Proxy as KubeProxy } from "../../proxy/mod.ts";
 import type { NodeSettings } from "../model/node-settings.ts";
 import { hasNodeArguments, isAddonEnabled } from "../model/spec.ts";
 import type { configureNode } from "../spec/node-arguments.ts";
@@ -23,7 +22,7 @@ async function createComponents(node: NodeParts, overrides: Overrides): Promise<
   const { cluster } = node.settings;
   const felix = networking.isBuiltIn ? networking.createPolicyAgent() : undefined;
   const proxy = isAddonEnabled(cluster, "kube-proxy")
-    ? new KubeProxy(overrides?.proxy(proxyOptions) ?? proxyOptions)
+    ? await openProxy(proxyOptions, overrides?.proxy)
     : undefined;
   const systemPods =
     cluster.systemPods && isAddonEnabled(cluster, "system-pods")
@@ -37,8 +36,8 @@ async function createComponents(node: NodeParts, overrides: Overrides): Promise<
   const serving = kubeletOptions.serving!;
   return {
     policies: felix,
-    createKubelet: async () => ({
-      kubelet: new Kubelet({
+    createKubelet: () =>
+      openKubelet({
         ...kubeletOptions,
         onSandboxNetworkReady: felix && networking.admitWith(felix),
         componentLogs: systemPods?.logs,
@@ -50,7 +49,6 @@ async function createComponents(node: NodeParts, overrides: Overrides): Promise<
           tls: { ...credentials.serving.current, clientCa: credentials.ca },
         },
       }),
-    }),
     beforeKubelet: [],
     withKubelet: [proxy, felix].filter((component) => component !== undefined),
     afterKubelet: systemPods ? [systemPods.publisher] : [],

@@ -3,7 +3,6 @@
 
 import { openSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { isInNodeImage } from "../../kind/kubeadm/node.ts";
 import type { PodNetwork, Uplink } from "../../network/pod-network.ts";
 import { clientRecordDirOf } from "../../network/relay/client-records.ts";
 import type { Component } from "../../platform/component.ts";
@@ -98,7 +97,7 @@ export const hostBase = (dir: DataDir, cluster: ClusterFile, index: number) => (
   owner: cluster.owner,
   proxyMode: cluster.proxyMode,
   clientRecordDir: clientRecordDirOf(cluster.runDir),
-  hasOwnRoot: cluster.isolateNodes === true || isInNodeImage(dir.path),
+  hasOwnRoot: cluster.isolateNodes === true,
   dockerConfig:
     cluster.dockerConfig && resolveInside(machineRoot(), resolve(dir.path, cluster.dockerConfig)),
   sharingNodes: cluster.isolateNodes ? 0 : (cluster.nodes ?? 1),

@@ -1,5 +1,6 @@
 // A node's kubelet, which can be stopped and started again while the rest of its process runs on.
 import { chmodSync, existsSync, rmSync } from "node:fs";
+import type { KubeletRun } from "../../components/kubelet/open.ts";
 import type { Kubelet } from "../../kubelet/mod.ts";
 import { type Absence, backgroundComponent, type Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
@@ -15,12 +16,6 @@ import {
 } from "./kubelet-socket.ts";
 
 const log = logger("kubelet");
-
-/** One run of the kubelet, with what ends when it does. */
-export interface KubeletRun {
-  kubelet: Kubelet;
-  stop?(): Promise<void>;
-}
 
 /** Milliseconds between the starts of a kubelet that has failed, as in kind's unit. */
 const RETRY_PERIOD = 1000;
@@ -160,7 +155,7 @@ export class KubeletService implements Component {
     this.#starting = undefined;
     this.#retryTimer?.cancel();
     await run?.kubelet.stop();
-    await run?.stop?.();
+    await run?.stop();
   }
 }
 

@@ -6,7 +6,7 @@ import { setSysctl } from "../machine/sysctls.ts";
 import { nodeUplink } from "../machine/uplink.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { offersKindnet } from "../model/network-choice.ts";
+import { distributionOf } from "../model/distribution.ts";
 import { type Host, hostBase } from "./host.ts";
 
 /**
@@ -19,6 +19,7 @@ export async function machineHost(
   address: string,
 ): Promise<Host> {
   const uplink = await nodeUplink(address);
+  const { nodes } = await distributionOf(cluster.worker?.settings ?? cluster);
   return {
     ...hostBase(dir, cluster, 0),
     address,
@@ -31,11 +32,8 @@ export async function machineHost(
       shareMounts();
       // A pod network with its own IPAM may give any address of the node's pod CIDR to a pod on
       // another node.
-      const node = {
-        address,
-        podCidrs:
-          network.hasOwnIpam || offersKindnet(cluster.worker?.settings ?? cluster) ? [] : podCidrs,
-      };
+      const isShared = network.hasOwnIpam || nodes?.hasNetworkAddon;
+      const node = { address, podCidrs: isShared ? [] : podCidrs };
       await ensurePodBridge(cluster, node);
       return [
         await firewallReconciler(

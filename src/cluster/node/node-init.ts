@@ -133,7 +133,7 @@ export async function bootNode(
       `node ${nodeName(cluster, index)} did not boot: ${stderr.trim() || "its first process exited"}`,
     );
   groups.passOnControllers(cgroup);
-  writeNodePrograms(dir, cluster, home);
+  await writeNodePrograms(dir, cluster, home);
   writeAtomic(initFile(cluster, index), JSON.stringify(init));
 }
 

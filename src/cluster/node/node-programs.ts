@@ -1,5 +1,5 @@
 // The programs that scripts and agents expect on a node, and that an isolated node cannot take from
-// the machine: systemctl, journalctl, crictl, kubeadm and etcd's tools.
+// the machine: systemctl, journalctl, crictl and those of its distribution.
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { logger } from "../../platform/log.ts";
@@ -9,8 +9,8 @@ import { shellQuote } from "../../platform/shell-word.ts";
 import { nodeLogFile } from "../logs/files.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { distributionOf } from "../model/distribution.ts";
 import type { NodeHome } from "../model/node-layout.ts";
-import { versionOf } from "../model/upgrade.ts";
 import { NODE_LOG_VARIABLE } from "./kubelet-socket.ts";
 import { nodeHasFile, writeNodeFile } from "./node-root.ts";
 import { runtimeSocket } from "./runtime.ts";
@@ -79,7 +79,11 @@ const machineHas = (program: string): boolean =>
     existsSync(`${dir}/${program}`),
   );
 
-function programsOf(dir: DataDir, cluster: ClusterFile, home: NodeHome): Map<string, string> {
+async function programsOf(
+  dir: DataDir,
+  cluster: ClusterFile,
+  home: NodeHome,
+): Promise<Map<string, string>> {
   const programs = new Map<string, string>();
   // The PID 1 of an earlier release has no FIFO, and needs the machine's `reboot -f`.
   if (nodeHasFile(home.index, REBOOT_FIFO))
@@ -87,25 +91,24 @@ function programsOf(dir: DataDir, cluster: ClusterFile, home: NodeHome): Map<str
       programs.set(`${bin}/systemctl`, systemctl(stoppedFile(cluster, home.index)));
   const log = `${NODE_LOG_VARIABLE}=${dir.file(nodeLogFile(home.index))}`;
   programs.set("/usr/bin/journalctl", wrapper(["env", log, ...selfCommand("journalctl")]));
-  if (!machineHas("crictl")) programs.set("/usr/local/bin/crictl", wrapper(selfCommand("crictl")));
-  if (cluster.kindAddons && !machineHas("kubeadm")) {
-    const version = `KUBUN_KUBERNETES_VERSION=${versionOf(cluster)}`;
-    programs.set("/usr/local/bin/kubeadm", wrapper(["env", version, ...selfCommand("kubeadm")]));
-  }
-  for (const name of cluster.kindAddons && home.index === 0 ? ["etcdctl", "etcdutl"] : [])
-    if (!machineHas(name))
-      programs.set(`/usr/local/bin/${name}`, wrapper(selfCommand("etcd-tool")));
+  const added = (await distributionOf(cluster)).nodes?.programs(home.index);
+  for (const [name, command] of Object.entries({ crictl: selfCommand("crictl"), ...added }))
+    if (!machineHas(name)) programs.set(`/usr/local/bin/${name}`, wrapper(command));
   // `service kubelet VERB` runs this where there is no systemd.
   programs.set("/etc/init.d/kubelet", '#!/bin/sh\nexec systemctl "$1" kubelet\n');
   return programs;
 }
 
 /** Writes them on a node that runs. They name kubun's files, which may have moved since its boot. */
-export function writeNodePrograms(dir: DataDir, cluster: ClusterFile, home: NodeHome): void {
+export async function writeNodePrograms(
+  dir: DataDir,
+  cluster: ClusterFile,
+  home: NodeHome,
+): Promise<void> {
   const endpoint = `runtime-endpoint: unix://${runtimeSocket(cluster, home)}\n`;
   try {
     writeNodeFile(cluster, home.index, "/etc/crictl.yaml", endpoint, 0o644);
-    for (const [path, script] of programsOf(dir, cluster, home))
+    for (const [path, script] of await programsOf(dir, cluster, home))
       writeNodeFile(cluster, home.index, path, script, 0o755);
   } catch (err) {
     // /usr is read-only where the kernel has refused an overlay.

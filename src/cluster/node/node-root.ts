@@ -17,7 +17,6 @@ import {
 import { createNamespaces, inNamespace, setHostname } from "../../platform/linux/netns.ts";
 import { makePrivateDirectory } from "../../platform/linux/private-directory.ts";
 import { realPath } from "../../platform/real-path.ts";
-import { LOCAL_PATH_ROOT } from "../../provisioner/volume-types.ts";
 import { netnsDir as containerdNetnsDir } from "../../runtime/containerd/config.ts";
 import { openCacheDir } from "../../runtime/images/cache-dir.ts";
 import { Registration } from "../../runtime/images/cache-holders.ts";
@@ -29,6 +28,7 @@ import { machinePath } from "../machine/namespaces/machine-paths.ts";
 import { resolvConfOf } from "../machine/namespaces/uplink.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { distributionOf } from "../model/distribution.ts";
 import { firstNodeAddress, type NodeHome, nodeName, volumesDirOf } from "../model/node-layout.ts";
 import { mountsOfNode } from "../model/node-mounts.ts";
 import { type Bind, MountTree, makeDirectory } from "./mount-tree.ts";
@@ -161,13 +161,13 @@ function sharedLayerDirs(cluster: ClusterFile, home: NodeHome): string[] {
 /**
  * Mounts the cluster's own files at the paths that they have on the machine, and the user's mounts.
  */
-function mountMachineFiles(
+async function mountMachineFiles(
   tree: MountTree,
   dir: DataDir,
   cluster: ClusterFile,
   home: NodeHome,
   paths: NodePaths,
-): void {
+): Promise<void> {
   const userMounts = mountsOfNode(cluster, home.index);
   for (const { hostPath, isImplied } of userMounts)
     if (isImplied) makeDirectory(machinePath(hostPath));
@@ -179,18 +179,16 @@ function mountMachineFiles(
     }),
   );
   const ownDirs = new Set([dir.path, cluster.runDir, home.dir, home.runtimeDir, home.runDir]);
-  // In the data directory, backups and clones find the volumes of kind's provisioner too.
-  const hasOwnVolumes =
-    cluster.kindAddons && !userMounts.some(({ nodePath }) => isWithin(LOCAL_PATH_ROOT, nodePath));
+  // In the data directory, backups and clones find the volumes of a distribution's provisioner too.
+  const volumes = (await distributionOf(cluster)).nodes?.volumes.path;
+  const hasOwnVolumes = volumes && !userMounts.some(({ nodePath }) => isWithin(volumes, nodePath));
   const binds: Bind[] = [
     ...[...programPaths(), ...environmentPaths()].map((path) => ({
       source: path,
       path,
       readOnly: true,
     })),
-    ...(hasOwnVolumes
-      ? [{ source: makeDirectory(volumesDirOf(home), 0o700), path: LOCAL_PATH_ROOT }]
-      : []),
+    ...(hasOwnVolumes ? [{ source: makeDirectory(volumesDirOf(home), 0o700), path: volumes }] : []),
     ...userBinds,
     ...Array.from(ownDirs, (path): Bind => ({ source: path, path, submounts: "omit" })),
     ...sharedLayerDirs(cluster, home).map(
@@ -259,7 +257,7 @@ export async function mountNodeRoot(
   // Write the node files before the user's directories are mounted, so that no file on the host is
   // overwritten.
   writeNodeFiles(tree, cluster, paths);
-  mountMachineFiles(tree, dir, cluster, home, paths);
+  await mountMachineFiles(tree, dir, cluster, home, paths);
   mount(null, tree.root, null, MountFlag.REC | MountFlag.SHARED);
   createNamespaces({ ipc: namespaces.ipc, uts: namespaces.uts }, () => setHostname(name));
   // /var/run is a link to /run.

@@ -14,6 +14,7 @@ import { urlPort } from "../../platform/url-port.ts";
 import { reconcileAttachments } from "../../runtime/cni/attachments.ts";
 import { nodeAddons } from "../addons/table.ts";
 import { layerSharing } from "../images/layer-sharing.ts";
+import { distributionOf } from "../model/distribution.ts";
 import { cidrsOf } from "../model/dual-stack.ts";
 import { cniConfDirOf } from "../model/node-layout.ts";
 import { Access, grantAccess } from "../model/owner.ts";
@@ -23,6 +24,7 @@ import type { NodeAddons } from "./addons.ts";
 import { KUBELET_PORT, kubeletOptionsOf, proxyOptionsOf } from "./component-options.ts";
 import type { NodeContext, NodeDescription } from "./context.ts";
 import type { PolicyAgent } from "./datapath.ts";
+import { defaultAddons } from "./default-addons.ts";
 import { HostDnsRelay } from "./host-dns-relay.ts";
 import { KubeletService, serveKubeletSocket } from "./kubelet-service.ts";
 import { MachineLinks } from "./machine-links.ts";
@@ -53,11 +55,12 @@ export interface RunningNode {
  */
 export async function startNode(
   node: NodeDescription,
-  addons: NodeAddons,
   progress: Progress,
   interrupt?: AbortSignal,
 ): Promise<RunningNode> {
-  const { credentials, host } = node;
+  const { credentials, host, settings } = node;
+  const { nodes } = await distributionOf(settings.cluster);
+  const addons = await (nodes?.addons ?? defaultAddons)(node);
   setDefaultUmask();
   for (const dir of new Set([host.dir, host.runtimeDir])) makePrivateDirectory(dir);
   const group = new ComponentGroup(progress);
@@ -142,7 +145,7 @@ async function startComponents(
   const startKubelet = async (): Promise<void> => {
     await startRuntime(context, networking, runtime, progress);
     await background.startTogether(components.beforeKubelet);
-    if (host.hasOwnRoot) background.adopt(serveKubeletSocket(kubelet));
+    if (host.hasOwnRoot || addons.hasOwnRoot) background.adopt(serveKubeletSocket(kubelet));
     await group.start(kubelet);
   };
   const others = [...networking.reconcilers, ...components.withKubelet, ...commonAddons];

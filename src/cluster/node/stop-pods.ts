@@ -2,13 +2,13 @@
 // and grace period.
 
 import { join } from "node:path";
+import { versionOf } from "../../components/model/features.ts";
 import { logger } from "../../platform/log.ts";
 import { layerSharing } from "../images/layer-sharing.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import type { NodeHome } from "../model/node-layout.ts";
 import { tryReadDir } from "../model/state-dir.ts";
-import { versionOf } from "../model/upgrade.ts";
 import { makeRuntime } from "./runtime.ts";
 
 const log = logger("kubun");

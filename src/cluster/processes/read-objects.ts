@@ -4,7 +4,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { type ObjectBatch, storePrefixOf } from "../../backup/state.ts";
 import { StoreError } from "../../client/etcd.ts";
 import { etcdTls } from "../../client/external-etcd.ts";
 import { isIntact, mostRecent, type SalvageResult, salvage } from "../../store/repair/salvage.ts";
@@ -14,6 +13,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import { readManifestEdits } from "../model/manifest-edits.ts";
 import { lockMembers, memberDirs } from "../model/members.ts";
 import { remedy } from "../model/remedy.ts";
+import { type ObjectBatch, storePrefixOf } from "../model/stored-object.ts";
 import { objectsOf, readPages } from "./store-pages.ts";
 import { type StoreReader, storeReaders } from "./store-socket.ts";
 

@@ -1,10 +1,10 @@
-import type { ObjectBatch, StoredObject } from "../../backup/state.ts";
 import type { KeyValue, StoreClient } from "../../client/etcd.ts";
 import { prefixEnd } from "../../client/etcd-prefix.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { NO_LEASE, Version } from "../../store/mvcc/types.ts";
 import { buildStateMachine, currentVersions } from "../../store/state/build.ts";
 import type { StateMachine } from "../../store/state/machine.ts";
+import type { ObjectBatch, StoredObject } from "../model/stored-object.ts";
 
 /**
  * Pages are small, because an API server that shares a thread with the store is blocked while a

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DEFAULT_VERSION } from "../../api/version.ts";
 import { commands } from "../../cmd/table.ts";
+import { configureApiServer } from "../../components/apiserver/configure.ts";
 import { apiServerFlags } from "../../components/apiserver/flags.ts";
 import { controllerManagerFlags } from "../../components/controller-manager/flags.ts";
 import { kubeletFlags } from "../../components/kubelet/flags.ts";
@@ -11,10 +12,10 @@ import { flagTableOf } from "../../components/model/arguments.ts";
 import { proxyFlags } from "../../components/proxy/flags.ts";
 import { schedulerFlags } from "../../components/scheduler/flags.ts";
 import type { ClusterSpec } from "../model/spec.ts";
+import { apiServerArgsOf } from "../model/spec.ts";
 import { checkArguments } from "./check.ts";
 import { copyInputs } from "./copies.ts";
 import { configureNode, expandNodeArguments } from "./node-arguments.ts";
-import { apiServerOptionsOf } from "./port-arguments.ts";
 
 const root = mkdtempSync(join(tmpdir(), "kubun-arguments-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -94,10 +95,9 @@ test("arguments add to the cluster's admission plugins and feature gates, and le
     "feature-gates=MutatingAdmissionPolicy=true",
     "request-timeout=5s",
   ];
-  const options = await apiServerOptionsOf(
-    specOf({ apiServerArgs }),
+  const options = await configureApiServer(
     { ...base, featureGates: { StorageVersionMigrator: true } },
-    {},
+    apiServerArgs,
     ignore,
   );
   expect(options).toMatchObject({
@@ -163,7 +163,10 @@ test("a moved data directory uses its copy of a missing file, and each replica h
   expect(await checkArguments(spec, after)).toEqual([
     expect.stringContaining(`${tokens} is missing; using the copy`),
   ]);
-  const options = await apiServerOptionsOf(spec, base, { dataDir: after, logSuffix: "-2" }, ignore);
+  const options = await configureApiServer(base, apiServerArgsOf(spec), ignore, {
+    dataDir: after,
+    logSuffix: "-2",
+  });
   expect(JSON.stringify(options.tokens)).toContain("second");
   expect(options.audit?.path).toBe(join(after, "log/audit-2.log"));
 });

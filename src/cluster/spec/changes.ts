@@ -1,11 +1,11 @@
 // What a changed setting costs a cluster that runs. It does no I/O.
 
 import { kebabCase } from "../../api/options/settings.ts";
+import { versionOf } from "../../components/model/features.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import type { ClusterSpec, SettingKey, SpecValues } from "../model/spec.ts";
 import { isAddonEnabled, settingRows, specSettings, userEncryptionConfig } from "../model/spec.ts";
 import { isSameValue, specFromValues, specToValues } from "../model/spec-values.ts";
-import { versionOf } from "../model/upgrade.ts";
 
 /** What has to happen before a refused change can be made. */
 export type Prerequisite = "exit" | "stop" | "delete";

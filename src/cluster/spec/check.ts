@@ -6,10 +6,11 @@ import { dirname } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { withFieldInErrors } from "../../components/model/arguments.ts";
+import { clusterFeatures } from "../../components/model/features.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
+import { openScheduler } from "../../components/scheduler/open.ts";
 import { checkAccess } from "../../platform/runtime/access.ts";
-import { type ClusterSpec, hasNodeArguments } from "../model/spec.ts";
-import { clusterFeatures } from "../model/upgrade.ts";
+import { apiServerArgsOf, type ClusterSpec, hasNodeArguments } from "../model/spec.ts";
 import { copyWarnings } from "./copies.ts";
 
 /** Returns warnings. Throws a UsageError that names the argument. */
@@ -17,17 +18,12 @@ export async function checkArguments(spec: ClusterSpec, dataDir: string): Promis
   const warnings = await copyWarnings(spec, dataDir);
   const warnOf = (component: string) => (warning: string) =>
     void warnings.push(`${component}: ${warning}`);
-  const { apiServerOptionsOf, controllerOptionsOf, schedulerFactoryOf } = await import(
-    "./port-arguments.ts"
-  );
   if (spec.apiServerArgs?.length) {
     const base = { ...clusterFeatures(spec), serviceAccount: { issuer: "", publicKeysPem: [] } };
-    const opened = await apiServerOptionsOf(
-      spec,
-      base,
-      { dataDir },
-      warnOf("kube-apiserver"),
-    ).catch((error: Error) => {
+    const { configureApiServer } = await import("../../components/apiserver/configure.ts");
+    const warn = warnOf("kube-apiserver");
+    const opening = configureApiServer(base, apiServerArgsOf(spec), warn, { dataDir });
+    const opened = await opening.catch((error: Error) => {
       // The file may be one that only an isolated node has. The API server checks it when it starts
       // there.
       if (!spec.isolateNodes || !/no such file/i.test(error.message)) throw error;
@@ -36,15 +32,19 @@ export async function checkArguments(spec: ClusterSpec, dataDir: string): Promis
       part?.close();
     checkAuditLog(opened?.audit?.path);
   }
-  if (spec.controllerManagerArgs?.length)
-    await controllerOptionsOf(spec, warnOf("kube-controller-manager"));
-  if (spec.schedulerArgs?.length || spec.schedulerConfig) {
-    const create = await schedulerFactoryOf(spec, { dataDir }, warnOf("kube-scheduler"));
+  if (spec.controllerManagerArgs?.length) {
+    const { configureControllers } = await import("../../components/controller-manager/flags.ts");
+    await configureControllers(spec.controllerManagerArgs, spec, warnOf("kube-controller-manager"));
+  }
+  const { schedulerArgs: args, schedulerConfig: config } = spec;
+  if (args?.length || config) {
+    const create = await openScheduler(
+      { ...clusterFeatures(spec), transport: {} as ApiTransport },
+      { args, config, cluster: spec, dataDir, warn: warnOf("kube-scheduler") },
+    );
     // The scheduler validates its profiles when it is constructed, and calls the API only once it
     // is started.
-    await withFieldInErrors({ name: "scheduler" }, () =>
-      create({ ...clusterFeatures(spec), transport: {} as ApiTransport }),
-    );
+    await withFieldInErrors({ name: "scheduler" }, create);
   }
   // An isolated node's files do not exist yet, so its kubelet checks them when it starts.
   const withoutNodeFiles = {

@@ -3,6 +3,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { locatePath } from "../../components/model/paths.ts";
+import { kindDistribution } from "../../kind/mod.ts";
+import { chooseDistributionsBy } from "../model/distribution.ts";
 import type { SpecSettings } from "../model/spec.ts";
 import {
   copyInputs,
@@ -74,6 +76,7 @@ test("a new file in a configuration directory is an edit", async () => {
 });
 
 test("a file that a kind node mounts is not deferred", async () => {
+  chooseDistributionsBy(async (spec) => (spec.kindAddons ? kindDistribution(spec) : {}));
   await startThenEdit("old", "new");
   await deferEdits(
     { ...spec, kindAddons: true, nodeMounts: [{ hostPath: dir, nodePath: "/etc/own" }] },

@@ -12,6 +12,7 @@ import {
   SPEC_FILES_DIR,
 } from "../../components/model/paths.ts";
 import { readText, writeDurable } from "../../platform/files.ts";
+import { distributionOf } from "../model/distribution.ts";
 import type { SpecSettings } from "../model/spec.ts";
 import { tryReadDir } from "../model/state-dir.ts";
 import { pathsOf } from "./files.ts";
@@ -76,20 +77,15 @@ const DEFERRED = " deferred";
 const isCertificateOrKey = (file: string): boolean =>
   statSync(file).isFile() && /^-----BEGIN /m.test(readFileSync(file, "utf8"));
 
-/** A static pod reads such a file whenever its user restarts it, so the copy may be behind. */
-export const isMountedInKind = (
-  { kindAddons, nodeMounts = [] }: SpecSettings,
-  file: string,
-): boolean =>
-  kindAddons === true &&
-  nodeMounts.some(({ hostPath }) => `${file}/`.startsWith(join(hostPath, "/")));
+export const isReadInPlace = async (spec: SpecSettings, file: string): Promise<boolean> =>
+  (await distributionOf(spec)).settings?.isReadInPlace(file) ?? false;
 
 /** Keeps a restart that no user has asked for, as after a crash, from applying edits. */
 export async function deferEdits(spec: SpecSettings, dataDir: string): Promise<void> {
   for (const path of await editedInputs(spec, dataDir))
     if (
       !isCertificateOrKey(originalOf(path, dataDir)) &&
-      !isMountedInKind(spec, resolve(dataDir, path))
+      !(await isReadInPlace(spec, resolve(dataDir, path)))
     )
       rejectEdit(path, dataDir, DEFERRED);
 }

@@ -6,12 +6,12 @@ import {
   expandConfig,
   resolveArguments,
 } from "../../components/model/arguments.ts";
+import { clusterFeatures, type FeatureSpec } from "../../components/model/features.ts";
 import { gateWarnings } from "../../components/model/gate-warnings.ts";
 import { locatePaths } from "../../components/model/paths.ts";
 import { proxyFlags } from "../../components/proxy/flags.ts";
 import { schedulerFlags } from "../../components/scheduler/flags.ts";
 import type { SpecSettings } from "../model/spec.ts";
-import { clusterFeatures, type FeatureSpec } from "../model/upgrade.ts";
 
 /**
  * Returns the warnings about a running cluster's flags and feature gates. It only reads component

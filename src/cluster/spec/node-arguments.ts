@@ -5,10 +5,10 @@ import {
   type Warn,
   withFieldInErrors,
 } from "../../components/model/arguments.ts";
+import type { FeatureSpec } from "../../components/model/features.ts";
 import { locatePaths } from "../../components/model/paths.ts";
 import { configureProxy, proxyFlags, proxyModeOf } from "../../components/proxy/flags.ts";
 import type { ClusterSpec } from "../model/spec.ts";
-import type { FeatureSpec } from "../model/upgrade.ts";
 
 export type NodeArguments = Pick<ClusterSpec, "kubeletArgs" | "proxyArgs">;
 

@@ -7,7 +7,6 @@ import { decodeArchive, encodeArchive } from "../../backup/archive.ts";
 import { cloneCluster } from "../../backup/clone/clone.ts";
 import { cloneSettings } from "../../backup/clone/settings.ts";
 import { headerOf, readState } from "../../backup/read-state.ts";
-import { storePrefixOf } from "../../backup/state.ts";
 import { writeState } from "../../backup/write-state.ts";
 import { specFileOf } from "../../cmd/cluster/config.ts";
 import { allFlags } from "../../cmd/cluster/up/flags.ts";
@@ -29,6 +28,7 @@ import {
   specToValues,
   withSpec,
 } from "../model/spec-values.ts";
+import { storePrefixOf } from "../model/stored-object.ts";
 import { flagsOfValues } from "./changes.ts";
 import { saveSpec } from "./save.ts";
 import { sampleSettings } from "./testing/samples.ts";

@@ -2,6 +2,7 @@
 // so that a failed start leaves the previous one.
 
 import { rmSync } from "node:fs";
+import { versionOf } from "../../components/model/features.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { type DataDir, pendingSpecFile, processStartTime } from "../model/data-dir.ts";
@@ -9,7 +10,6 @@ import { FORMAT } from "../model/format.ts";
 import type { ClusterSpec } from "../model/spec.ts";
 import { userEncryptionConfig } from "../model/spec.ts";
 import { pickSpec, withSpec } from "../model/spec-values.ts";
-import { versionOf } from "../model/upgrade.ts";
 
 /**
  * Before any component starts, records this process's PID in cluster.json, and writes the pending

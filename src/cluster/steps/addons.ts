@@ -2,8 +2,8 @@
 
 import type { Component } from "../../platform/component.ts";
 import type { ControlPlaneContext, PublishedPorts } from "../addons/addon.ts";
-import { addons } from "../addons/table.ts";
-import type { ControlPlane } from "../control-plane/single.ts";
+import { addonsOf } from "../addons/table.ts";
+import type { ControlPlane } from "../control-plane/start.ts";
 import { nodeHome } from "../model/node-layout.ts";
 import { isAddonEnabled } from "../model/spec.ts";
 import { runtimeSocket } from "../node/runtime.ts";
@@ -48,12 +48,11 @@ export function addonContext(
  * objects of disabled add-ons.
  */
 export async function startAddons(
-  phase: "onApiServerReady" | "onNodesReady" | "onStarted",
+  phase: "onApiServerReady" | "onNodesReady" | "onStarted" | "onComplete",
   context: ControlPlaneContext,
 ): Promise<void> {
-  const starts = Object.entries(addons).map(([name, addon]) => {
+  const starts = addonsOf(context.distribution).map(([name, addon]) => {
     const { [phase]: start, uninstall } = addon;
-    if (addon.isReplacedInKind && context.cluster.kindAddons) return undefined;
     if (isAddonEnabled(context.cluster, name)) return start?.(context);
     return phase === "onNodesReady" && uninstall
       ? context.runSetupTask(`${name}-removal`, () => uninstall(context.api))

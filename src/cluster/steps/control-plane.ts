@@ -1,39 +1,27 @@
 // Starts the control plane in this process, or its replicas in processes of their own.
 
 import { familyOf } from "../../api/rules/ip.ts";
-import { hasKubeadmFiles } from "../../kind/kubeadm/node.ts";
 import { backgroundComponent } from "../../platform/component.ts";
 import type { ControlPlaneContext } from "../addons/addon.ts";
 import { JoinListener } from "../control-plane/join-listener.ts";
 import { watchMachineAddress } from "../control-plane/machine-address.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
-import { type ControlPlane, startControlPlane } from "../control-plane/single.ts";
+import { startControlPlane } from "../control-plane/single.ts";
+import type { ControlPlane } from "../control-plane/start.ts";
 import { nodeAddress } from "../machine/address.ts";
 import { BIND_LOCAL, boundAddress, isWildcard, listenHosts } from "../model/bind-address.ts";
 import { joinedAddress, roleOf } from "../model/cluster-file.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { controlPlaneRole, RotationParticipant } from "../rotation/participant.ts";
-import { recordPendingStart } from "../spec/save.ts";
 import type { PreparedMachine } from "./prepared-machine.ts";
 import type { StartupContext } from "./start.ts";
-
-/** Records `hasLoopbackMetrics` before this start replaces the manifests of 0.4.0. */
-async function keepMetricsAddresses({ dir, cluster }: StartupContext): Promise<void> {
-  if (!hasKubeadmFiles(dir, cluster) || !cluster.server || cluster.hasLoopbackMetrics) return;
-  const { hasManifestsWithLoopbackMetrics } = await import(
-    "../../kind/kubeadm/loopback-metrics.ts"
-  );
-  const { nodeRootOf } = await import("../node/node-root.ts");
-  if (!hasManifestsWithLoopbackMetrics(cluster.isolateNodes ? nodeRootOf(0) : "")) return;
-  Object.assign(cluster, recordPendingStart(dir, cluster, { hasLoopbackMetrics: true }));
-}
 
 export async function startControlPlaneStep(
   context: StartupContext,
   machine: PreparedMachine,
 ): Promise<ControlPlane> {
   const { dir, cluster } = context;
-  await keepMetricsAddresses(context);
+  await context.staticPods?.migrate(context);
   if (cluster.apiServerArgs?.length)
     await (await import("../change/reloads.ts")).guardApiServerFiles(dir, cluster);
   if (!machine.startControlPlane) return startOnMachine(context, machine);

@@ -1,10 +1,9 @@
 // Forwards ports from the machine to a cluster that has a network of its own.
 
 import { SpecError } from "../../components/model/spec-error.ts";
-import { LoadBalancerRoutes } from "../../kind/load-balancers/routes.ts";
 import { urlPort } from "../../platform/url-port.ts";
 import type { PublishedPorts } from "../addons/addon.ts";
-import type { ControlPlane } from "../control-plane/single.ts";
+import type { ControlPlane } from "../control-plane/start.ts";
 import { hostCidrOf } from "../machine/hosts/addresses.ts";
 import { describeListenErrors, HostPorts } from "../machine/namespaces/host-ports.ts";
 import { type Forward, PORT_MAPPINGS_HOLDER } from "../machine/namespaces/port-protocol.ts";
@@ -90,14 +89,5 @@ export async function publishMappedPorts(
 ): Promise<PublishedPorts> {
   const hostPorts = await publishApiServer(context, plane);
   await publishMappings(context, hostPorts, addressOf);
-  const { cluster, group } = context;
-  if (cluster.kindAddons && !cluster.rootless) {
-    const routes = new LoadBalancerRoutes(
-      cluster,
-      plane.transport("system:kubun", "system:masters"),
-    );
-    group.adopt(routes);
-    await routes.start();
-  }
   return { hostPorts, ingressAddress: [addressOf(0)] };
 }

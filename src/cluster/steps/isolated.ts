@@ -9,8 +9,7 @@ import { backgroundComponent, type Component } from "../../platform/component.ts
 import { writeAtomic } from "../../platform/files.ts";
 import { splice } from "../../platform/splice.ts";
 import { startControlPlaneOnNode } from "../control-plane/on-node.ts";
-import type { ControlPlane, ControlPlaneNode } from "../control-plane/single.ts";
-import { keyAlgorithmOf } from "../credentials/key-algorithms.ts";
+import type { ControlPlane, ControlPlaneNode } from "../control-plane/start.ts";
 import { Pki } from "../credentials/pki.ts";
 import { ensurePodBridge } from "../machine/bridge.ts";
 import { freePort } from "../machine/free-port.ts";
@@ -92,9 +91,7 @@ async function startControlPlane(
   const clientPort = cluster.port || (await freePort("127.0.0.1", 0));
   const port = cluster.firstNodeIp ? API_SERVER_PORT : clientPort;
   if (port !== clientPort) context.group.adopt(await forwardLoopbackPort(clientPort, port));
-  // kind writes its apiServerAddress into the kubeconfig, so that the pods of another cluster can
-  // use that.
-  const clientHost = (cluster.kindAddons && boundAddress(cluster)) || "127.0.0.1";
+  const clientHost = context.distribution.controlPlane?.clientHost || "127.0.0.1";
   const node: ControlPlaneNode = {
     enterCommand: (netns) => hosts.enterCommand(0, { cgroup: "control-plane", netns }),
     root: nodeRootOf(0),
@@ -127,7 +124,7 @@ export async function prepareIsolatedNodes(context: StartupContext): Promise<Pre
   const nodeAddress = (index: number) => addressOf(cluster, net, index);
   const nodeHosts = new IsolatedHosts(dir, cluster, nodeAddress);
   group.adopt(backgroundComponent("isolated nodes", () => nodeHosts.settled()));
-  const algorithm = keyAlgorithmOf(cluster);
+  const algorithm = context.distribution.controlPlane?.keyAlgorithm;
   await Promise.all([
     connectFirstNode(cluster, net),
     nodeHosts.boot(0),

@@ -9,25 +9,21 @@ import { type BridgedNode, ensurePodBridge } from "../machine/bridge.ts";
 import { hostCidrOf, hostNetworkOf } from "../machine/hosts/addresses.ts";
 import { ensureHostNamespaces, hostBridge } from "../machine/hosts/namespaces.ts";
 import { firewallReconciler, prepareForPods } from "../machine/prepare.ts";
-import type { ClusterFile } from "../model/cluster-file.ts";
 import { joinedAddress, roleOf } from "../model/cluster-file.ts";
-import { offersKindnet, podNetwork } from "../model/network-choice.ts";
+import { podNetwork } from "../model/network-choice.ts";
 import { firstNodeIp, firstPodCidrs } from "../model/node-layout.ts";
 import { sharedHosts } from "../node/node-hosts.ts";
 import type { PreparedMachine } from "./prepared-machine.ts";
 import type { StartupContext } from "./start.ts";
 
-/**
- * In kind, the pod CIDR belongs to the CNI plugin alone, and pods reach the control plane at the
- * node's own address.
- */
-const firstNode = (cluster: ClusterFile): BridgedNode =>
-  offersKindnet(cluster) && cluster.nodeIp
+/** A network add-on has the pod CIDR alone, so pods reach the control plane at the node's own IP. */
+const firstNode = ({ cluster, distribution }: StartupContext): BridgedNode =>
+  distribution.nodes?.hasNetworkAddon && cluster.nodeIp
     ? { address: cluster.nodeIp, podCidrs: [] }
     : { address: firstNodeIp(cluster.podCidr), podCidrs: firstPodCidrs(cluster) };
 
 export async function prepareMachine(context: StartupContext): Promise<PreparedMachine> {
-  const { cluster } = context;
+  const { cluster, distribution } = context;
   const nodeHosts = sharedHosts(cluster);
   const network = cluster.runtime === "none" ? undefined : await podNetwork(cluster);
   if (network) await prepareForPods(context.dir, cluster, network, context.progress);
@@ -40,16 +36,16 @@ export async function prepareMachine(context: StartupContext): Promise<PreparedM
       nodeHosts,
       firewallOpened: undefined,
     };
-  const nodeIp = network && firstNode(cluster).address;
+  const nodeIp = network && firstNode(context).address;
   // Flannel, Calico and user-installed CNI plugins need the inter-node interface at startup, even
   // with one node.
   const needsNodeNetwork =
-    network !== undefined && cluster.network !== undefined && !offersKindnet(cluster);
+    network !== undefined && cluster.network !== undefined && !distribution.nodes?.hasNetworkAddon;
   const hosts =
     needsNodeNetwork || (network && cluster.nodes > 1) || cluster.controlPlanes > 1
       ? hostNetworkOf(cluster, hostCidrOf(cluster))
       : undefined;
-  if (nodeIp) await ensurePodBridge(cluster, firstNode(cluster));
+  if (nodeIp) await ensurePodBridge(cluster, firstNode(context));
   // Create the hosts' bridge now, because the API server may listen on its address.
   const wiring = hosts && (await ensureHostNamespaces(cluster, hosts, []));
   if (wiring)
@@ -77,11 +73,12 @@ export async function prepareMachine(context: StartupContext): Promise<PreparedM
  * failures.
  */
 async function openFirewall(
-  { cluster, group, progress }: StartupContext,
+  context: StartupContext,
   network: PodNetwork | undefined,
   links: readonly string[],
 ): Promise<FirewallReconciler> {
-  const reconciler = await firewallReconciler(cluster, links, network && firstNode(cluster));
+  const { cluster, group, progress } = context;
+  const reconciler = await firewallReconciler(cluster, links, network && firstNode(context));
   group.adopt(reconciler);
   await reconciler.start();
   const problem = reconciler.notReady();

@@ -9,7 +9,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { waitFor } from "../../client/wait-for.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import { readMachineRecords } from "../control-plane/machines/records.ts";
-import type { ControlPlane } from "../control-plane/single.ts";
+import type { ControlPlane } from "../control-plane/start.ts";
 import { fetchSettings, publishSettings } from "../credentials/tokens/published.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import { type ClusterSettings, multiMachineConflict } from "../model/cluster-settings.ts";
@@ -162,10 +162,23 @@ export function prepareFirstNode(
 }
 
 /**
- * Resolves when the node is Ready. Returns undefined for a control plane without nodes.
- * @param early its process, if that has started before the API server
+ * Resolves when this machine's nodes are Ready.
+ * @param early the first node's process, if that has started before the API server
  */
-export async function startFirstNode(
+export async function startNodes(
+  context: StartupContext,
+  machine: PreparedMachine,
+  plane: ControlPlane,
+  early: NodeProcesses | undefined,
+): Promise<NodeProcesses[]> {
+  const first = startFirstNode(context, machine, plane, early);
+  // Worker nodes must wait until the first node has set up the mounts that they share.
+  if (machine.nodeHosts.sharesMounts) await first;
+  const started = await Promise.all([first, startWorkerNodes(context, machine, plane)]);
+  return started.filter((processes) => processes !== undefined);
+}
+
+async function startFirstNode(
   context: StartupContext,
   machine: PreparedMachine,
   plane: ControlPlane,
@@ -191,7 +204,7 @@ export function runtimeEndpointOf({ dir, cluster }: StartupContext): string {
 }
 
 /** Resolves when the worker nodes are Ready. Returns undefined if there are none. */
-export async function startWorkerNodes(
+async function startWorkerNodes(
   context: StartupContext,
   machine: PreparedMachine,
   plane: ControlPlane,

@@ -1,7 +1,7 @@
 import type { FirewallReconciler } from "../../network/firewall/reconciler.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
 import type { PublishedPorts } from "../addons/addon.ts";
-import type { ControlPlane } from "../control-plane/single.ts";
+import type { ControlPlane } from "../control-plane/start.ts";
 import type { HostNetwork } from "../machine/hosts/addresses.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
 import type { NodeHosts } from "../node/node-hosts.ts";

@@ -5,7 +5,7 @@ import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { urlPort } from "../../platform/url-port.ts";
 import { memberAddress } from "../control-plane/machine-address.ts";
-import type { ControlPlaneStartOptions } from "../control-plane/single.ts";
+import type { ControlPlaneStartOptions } from "../control-plane/start.ts";
 import { recordKubeconfig } from "../credentials/kubeconfig/kubeconfig.ts";
 import { Renewal } from "../credentials/renewal.ts";
 import { prepareLinkMtu } from "../machine/mtu.ts";
@@ -15,6 +15,7 @@ import { withUndoneAddons } from "../model/change.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { joinedAddress } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { distributionOf } from "../model/distribution.ts";
 import { nodeHomes } from "../model/node-layout.ts";
 import { hasNodeArguments } from "../model/spec.ts";
 import { withSpec } from "../model/spec-values.ts";
@@ -67,8 +68,11 @@ export async function beginStart(
     linkMtu: await prepareLinkMtu(dir, desired),
     joinedControlPlane: await currentAddress(dir, desired),
   });
+  const distribution = await distributionOf(cluster);
   return {
     ...plan,
+    distribution,
+    staticPods: distribution.controlPlane?.staticPods(dir),
     dir,
     cluster,
     previous: withUndoneAddons(dir, previous),

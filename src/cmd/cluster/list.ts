@@ -4,7 +4,7 @@ import { type KnownCluster, knownClusters } from "../../cluster/catalog/catalog.
 import { findByContext } from "../../cluster/catalog/select.ts";
 import { contextName } from "../../cluster/credentials/kubeconfig/kubeconfig.ts";
 import { currentContext } from "../../cluster/credentials/kubeconfig/user-config.ts";
-import { versionOf } from "../../cluster/model/upgrade.ts";
+import { versionOf } from "../../components/model/features.ts";
 import { formatColumns } from "../../platform/text-table.ts";
 import { command } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";

@@ -1,7 +1,7 @@
 // `kubun apiserver`: kube-apiserver with upstream's flags.
 
 import { waitForStore } from "../../client/external-etcd.ts";
-import { openApiServer } from "../../components/apiserver/command-line.ts";
+import { apiServerFromFlags } from "../../components/apiserver/command-line.ts";
 import { apiServerDefinition } from "../../components/apiserver/definition.ts";
 import { announceServer } from "../../components/model/server-config.ts";
 import { setVerbosity } from "../../platform/log.ts";
@@ -25,7 +25,7 @@ export const apiServerCommand = (lifecycle: ApiServerLifecycle): AnyCommand =>
       await using resources = new AsyncDisposableStack();
       resources.defer(() => lifecycle.store?.close());
       const envtest = process.env.KUBUN_ENVTEST ? await import("./envtest/server.ts") : undefined;
-      const opened = await openApiServer(
+      const opened = await apiServerFromFlags(
         { values, given, texts },
         {
           resources,

@@ -8,11 +8,10 @@ import type { CalicoDatastore } from "../../calico/datastore/model/datastore.ts"
 import { cleanup } from "../../calico/node/cleanup.ts";
 import { needsRoot } from "../../cluster/model/sudo.ts";
 import { openNodeDatastore } from "../../components/calico/datastore.ts";
-import { serveHealth } from "../../components/serving/health-server.ts";
 import { setVerbosity } from "../../platform/log.ts";
 import { bool, command, integer, text, verbosity } from "../model/flags.ts";
 import { calicoNodeFlags } from "../model/shared-flags.ts";
-import { runComponent } from "./run-component.ts";
+import { runWithHealth } from "./run-component.ts";
 
 async function openSource(
   file: string,
@@ -71,17 +70,12 @@ export default command({
       source: await openSource(o.config, datastore),
       ...settingsOf(bgpOptions, o),
     });
-    const health = serveHealth({
+    return await runWithHealth(bgp, {
       flag: "metrics-port",
       host: o["metrics-host"],
       port: o["metrics-port"],
       notReady: () => datastore?.trouble() ?? bgp.notReady(),
       metrics: () => bgp.metrics(),
     });
-    try {
-      return await runComponent(bgp);
-    } finally {
-      await health.stop();
-    }
   },
 });

@@ -12,12 +12,11 @@ import {
   registerNode,
   whenAvailable,
 } from "../../components/calico/datastore.ts";
-import { serveHealth } from "../../components/serving/health-server.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import { setVerbosity } from "../../platform/log.ts";
 import { bool, command, integer, text, verbosity } from "../model/flags.ts";
 import { calicoNodeFlags } from "../model/shared-flags.ts";
-import { runComponent } from "./run-component.ts";
+import { runWithHealth } from "./run-component.ts";
 
 /** The bridge that has an address in the node's pod CIDR, if pods are attached to one. */
 async function bridgeOf(podNetworks: readonly string[]): Promise<string | undefined> {
@@ -80,7 +79,7 @@ export default command({
       dispatchesByInterface: datastore.storesEndpoints,
       ...settingsOf(felixOptions, o),
     });
-    const health = serveHealth({
+    return await runWithHealth(felix, {
       flag: "metrics-port",
       host: o["metrics-host"],
       port: o["metrics-port"],
@@ -88,10 +87,5 @@ export default command({
       metrics: () => felix.metrics.text(),
       metricsForbidden: () => felix.metricsDisabledReason(),
     });
-    try {
-      return await runComponent(felix);
-    } finally {
-      await health.stop();
-    }
   },
 });

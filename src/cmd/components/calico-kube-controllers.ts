@@ -9,11 +9,10 @@ import {
   waitForCrds,
   whenAvailable,
 } from "../../components/calico/datastore.ts";
-import { serveHealth } from "../../components/serving/health-server.ts";
 import { setVerbosity } from "../../platform/log.ts";
 import { command, integer, text, UsageError, verbosity } from "../model/flags.ts";
 import { clientFlags } from "../model/shared-flags.ts";
-import { runComponent } from "./run-component.ts";
+import { runWithHealth } from "./run-component.ts";
 
 /**
  * Parses a comma-separated environment variable, ignoring case. Undefined if unset. Throws a
@@ -88,16 +87,10 @@ export default command({
       new KubeControllers({ transport, enabled, autoHostEndpoints }),
       ...(isEtcd ? [new Copiers(cluster, transport, names)] : []),
     ]);
-    const health = serveHealth({
+    return await runWithHealth(component, {
       flag: "metrics-port",
       host: o["metrics-host"],
       port: o["metrics-port"],
-      notReady: () => component.notReady(),
     });
-    try {
-      return await runComponent(component);
-    } finally {
-      await health.stop();
-    }
   },
 });

@@ -35,13 +35,13 @@ import {
   whenAvailable,
 } from "../../components/calico/datastore.ts";
 import type { CalicoNames } from "../../components/calico/pod-network.ts";
-import { serveHealth } from "../../components/serving/health-server.ts";
+import { cleanupFlag } from "../../components/model/client-flags.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import type { ListedAddresses } from "../../network/kernel/addresses.ts";
 import { logger, setVerbosity } from "../../platform/log.ts";
 import { type AnyCommand, command, integer, text, UsageError, verbosity } from "../model/flags.ts";
-import { calicoNodeFlags, cleanupFlag } from "../model/shared-flags.ts";
-import { runComponent } from "./run-component.ts";
+import { calicoNodeFlags } from "../model/shared-flags.ts";
+import { runWithHealth } from "./run-component.ts";
 
 /** The link names that upstream's components use. */
 const links = { IPv4: "vxlan.calico", IPv6: "vxlan-v6.calico", ipip: "tunl0" } as const;
@@ -196,17 +196,11 @@ export const calicoNodeCommand = (local?: {
       });
       const network = combine(datastore, [routes, felix]);
       const component = host?.around(network) ?? network;
-      const health = serveHealth({
+      return await runWithHealth(component, {
         ...{ flag: "metrics-port", host: o["metrics-host"], port: o["metrics-port"] },
-        notReady: () => component.notReady(),
         metrics: () => routes.metrics() + felix.metrics.text(),
         metricsForbidden: () => felix.metricsDisabledReason(),
       });
-      try {
-        return await runComponent(component);
-      } finally {
-        await health.stop();
-      }
     },
   });
 

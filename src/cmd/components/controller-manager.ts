@@ -2,7 +2,7 @@
 
 import {
   controllerManagerDefinition,
-  openControllerManager,
+  controllerManagerFromFlags,
 } from "../../components/controller-manager/command-line.ts";
 import { setVerbosity } from "../../platform/log.ts";
 import { componentCommand } from "./component-command.ts";
@@ -20,6 +20,8 @@ export default componentCommand({
   async run(values, _args, given, texts) {
     setVerbosity(values.v);
     await using resources = new AsyncDisposableStack();
-    return await runElected(await openControllerManager({ values, given, texts }, { resources }));
+    return await runElected(
+      await controllerManagerFromFlags({ values, given, texts }, { resources }),
+    );
   },
 });

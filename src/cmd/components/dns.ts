@@ -3,12 +3,11 @@ import { settingsOf } from "../../api/options/settings.ts";
 import { HttpTransport } from "../../client/http.ts";
 import { clusterDomain } from "../../cluster/model/network-settings.ts";
 import { serverConfig } from "../../components/model/server-config.ts";
-import { serveHealth } from "../../components/serving/health-server.ts";
 import { dnsOptions } from "../../dns/settings.ts";
 import { setVerbosity } from "../../platform/log.ts";
 import { command, type Flag, integer, list, text, UsageError, verbosity } from "../model/flags.ts";
 import { clientFlags } from "../model/shared-flags.ts";
-import { runComponent } from "./run-component.ts";
+import { runWithHealth } from "./run-component.ts";
 
 interface Address {
   host: string;
@@ -84,7 +83,8 @@ export default command({
       throw new UsageError(
         `--conf and --${conflicting} are mutually exclusive: set it in the Corefile`,
       );
-    const { DnsServer, parseUpstream } = await import("../../dns/mod.ts");
+    const { openDns } = await import("../../components/dns/open.ts");
+    const { parseUpstream } = await import("../../dns/mod.ts");
     const upstreams = o.upstream.map((u) => {
       try {
         return parseUpstream(u);
@@ -93,7 +93,7 @@ export default command({
       }
     });
     const config = await serverConfig(o);
-    const dns = new DnsServer({
+    const dns = openDns({
       transport: new HttpTransport(config, { userAgent: "kubun-dns" }),
       domain: o["cluster-domain"],
       listen: o.listen.map(parseListenAddress),
@@ -101,17 +101,11 @@ export default command({
       ...settingsOf(dnsOptions, o),
       ...(o.conf ? { corefile: { path: o.conf } } : {}),
     });
-    const health = serveHealth({
+    return await runWithHealth(dns, {
       flag: "metrics-port",
       host: o["metrics-host"],
       port: o["metrics-port"],
-      notReady: () => dns.notReady(),
       metrics: () => dns.metrics.text(),
     });
-    try {
-      return await runComponent(dns);
-    } finally {
-      await health.stop();
-    }
   },
 });

@@ -4,12 +4,11 @@ import { parseAddress } from "../../api/rules/ip.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { HttpTransport } from "../../client/http.ts";
 import { serverConfig } from "../../components/model/server-config.ts";
-import { serveHealth } from "../../components/serving/health-server.ts";
 import { gatewayOptions, METRICS_PORT } from "../../gateway/settings.ts";
 import { setVerbosity } from "../../platform/log.ts";
 import { command, integer, text, UsageError, verbosity } from "../model/flags.ts";
 import { clientFlags, hostnameOverride } from "../model/shared-flags.ts";
-import { runComponent } from "./run-component.ts";
+import { runWithHealth } from "./run-component.ts";
 
 export default command({
   name: "gateway",
@@ -65,18 +64,12 @@ export default command({
       advertiseAddress,
       nodeName: o["hostname-override"] || nodeNameOf(),
     });
-    const health = serveHealth({
+    void classes.start();
+    return runWithHealth(gateway, {
       flag: "metrics-port",
       host: o["metrics-host"],
       port: o["metrics-port"],
-      notReady: () => gateway.notReady(),
       metrics: () => gateway.metrics(),
-    });
-    try {
-      void classes.start();
-      return await runComponent(gateway);
-    } finally {
-      await Promise.all([classes.stop(), health.stop()]);
-    }
+    }).finally(() => classes.stop());
   },
 });

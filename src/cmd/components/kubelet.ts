@@ -1,6 +1,5 @@
 // `kubun kubelet`: kubelet with upstream's flags.
 
-import { readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { settingsOf } from "../../api/options/settings.ts";
@@ -12,14 +11,12 @@ import { defaultConfig } from "../../client/kubeconfig.ts";
 import { delegateCgroupRoot } from "../../cluster/machine/cgroup-root.ts";
 import { needsRoot } from "../../cluster/model/sudo.ts";
 import { credentialProvidersOf, kubeletFlags } from "../../components/kubelet/flags.ts";
+import { openKubelet } from "../../components/kubelet/open.ts";
 import { kubeletConfig, unusedKubeletFlags } from "../../components/kubelet/upstream.ts";
+import { readNamedFile } from "../../components/model/flag-file.ts";
 import { announceCluster } from "../../components/model/server-config.ts";
 import { certDir, servingCertificate } from "../../components/serving/certificate.ts";
-import {
-  watchCaBundle,
-  watchCertificateFiles,
-} from "../../components/serving/certificate-files.ts";
-import { serveHealth } from "../../components/serving/health-server.ts";
+import { watchCertificateFiles } from "../../components/serving/certificate-files.ts";
 import {
   ClientCertificate,
   type ClientCertificateOptions,
@@ -37,14 +34,6 @@ import { runComponent } from "./run-component.ts";
 
 /** The directory of container log symlinks. As in upstream, no flag changes it. */
 const CONTAINER_LOGS_DIR = "/var/log/containers";
-
-const readPem = (flag: string, file: string): string => {
-  try {
-    return readFileSync(file, "utf8");
-  } catch (error) {
-    throw new UsageError(`--${flag}: ${(error as Error).message}`);
-  }
-};
 
 /**
  * Stops and removes the node's pods. This also works without the runtime, which may have stopped
@@ -177,10 +166,7 @@ export const kubeletCommand = (overrides: Partial<KubeletOptions> = {}): AnyComm
         );
       const credentialProviders = credentialProvidersOf(o);
       setDefaultUmask();
-      const [{ Kubelet }, tls] = await Promise.all([
-        import("../../kubelet/mod.ts"),
-        servingCertificate(o, o["hostname-override"] || nodeNameOf(), "kubelet"),
-      ]);
+      const tls = await servingCertificate(o, o["hostname-override"] || nodeNameOf(), "kubelet");
       const settings = settingsOf(kubeletOptions, o);
       const nodeName = o["hostname-override"].toLowerCase() || nodeNameOf();
       const abort = new AbortController();
@@ -193,8 +179,8 @@ export const kubeletCommand = (overrides: Partial<KubeletOptions> = {}): AnyComm
         certDir: pki,
         signal: abort.signal,
       });
-      const clientCa = o["client-ca-file"] && readPem("client-ca-file", o["client-ca-file"]);
-      const kubelet = new Kubelet({
+      const clientCa = o["client-ca-file"] && readNamedFile("client-ca-file", o["client-ca-file"]);
+      const options: KubeletOptions = {
         ...settings,
         flags,
         transport,
@@ -208,38 +194,18 @@ export const kubeletCommand = (overrides: Partial<KubeletOptions> = {}): AnyComm
           host: o.address,
           port: o.port,
           tls: { ...tls, ...(clientCa ? { clientCa } : {}) },
-          onListening(hosts, { useCertificate, useClientCa }) {
+          onListening(hosts, { useCertificate: onChange }) {
             const [{ signal }, log] = [abort, logger("kubelet")];
-            void watchCaBundle(o["client-ca-file"], {
-              initial: clientCa,
-              onChange: useClientCa,
-              signal,
-              log,
-            });
+            const request = { transport, nodeName, hosts, certDir: pki, signal };
             if (o["rotate-server-certificates"] && !o["tls-cert-file"])
-              void new ServingCertificate({
-                transport,
-                nodeName,
-                hosts,
-                certDir: pki,
-                onCertificate: useCertificate,
-                signal,
-              }).rotate();
-            else
-              void watchCertificateFiles(o, {
-                initial: tls,
-                onChange: useCertificate,
-                signal,
-                log,
-              });
+              void new ServingCertificate({ ...request, onCertificate: onChange }).rotate();
+            else void watchCertificateFiles(o, { initial: tls, onChange, signal, log });
           },
         },
-      });
-      const health = serveHealth({
-        flag: "healthz-port",
-        host: o["healthz-bind-address"],
-        port: o["healthz-port"],
-        notReady: () => kubelet.notReady(),
+      };
+      const { kubelet, stop } = await openKubelet(options, {
+        clientCaFile: o["client-ca-file"],
+        health: { host: o["healthz-bind-address"], port: o["healthz-port"] },
       });
       try {
         // SIGUSR2 triggers graceful node shutdown on machines without logind. The kubelet exits once
@@ -250,7 +216,7 @@ export const kubeletCommand = (overrides: Partial<KubeletOptions> = {}): AnyComm
         return await runComponent(kubelet, shutdownDone);
       } finally {
         abort.abort();
-        await health.stop();
+        await stop();
         transport.close();
       }
     },

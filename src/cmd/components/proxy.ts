@@ -1,6 +1,6 @@
 // `kubun proxy`: kube-proxy, with upstream's flags.
 
-import { gatesOf } from "../../api/features/gates.ts";
+import { featuresOf } from "../../api/features/gates.ts";
 import { settingsOf } from "../../api/options/settings.ts";
 import { formatNetwork, parseNetwork } from "../../api/rules/ip.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
@@ -9,18 +9,17 @@ import { HttpTransport } from "../../client/http.ts";
 import { releaseHostSettings, setSysctlFor } from "../../cluster/machine/machine.ts";
 import { needsRoot } from "../../cluster/model/sudo.ts";
 import { serverConfig } from "../../components/model/server-config.ts";
-import { hostAndPort, proxyFlags } from "../../components/proxy/flags.ts";
+import { hostAndPort, proxyFlags, proxyOverridesOf } from "../../components/proxy/flags.ts";
+import { openProxy } from "../../components/proxy/open.ts";
 import { proxyConfig, unusedProxyFlags } from "../../components/proxy/upstream.ts";
-import { serveHealth } from "../../components/serving/health-server.ts";
 import { setVerbosity } from "../../platform/log.ts";
 import { lowerOomScore, oomScores } from "../../platform/runtime/oom-score.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
-import { checkNodePortAddresses } from "../../proxy/node-port-addresses.ts";
 import { proxyOptions } from "../../proxy/settings.ts";
 import { type AnyCommand, bool, list, text, UsageError, verbosity } from "../model/flags.ts";
 import { clientFlags, hostnameOverride } from "../model/shared-flags.ts";
 import { componentCommand } from "./component-command.ts";
-import { runComponent } from "./run-component.ts";
+import { runWithHealth } from "./run-component.ts";
 
 /** @param host what a node of a local cluster knows about its host */
 export const proxyCommand = (
@@ -58,15 +57,12 @@ export const proxyCommand = (
     async run(o, _args, _given, flags) {
       setVerbosity(o.v);
       const settings = settingsOf(proxyOptions, o);
-      checkNodePortAddresses(settings.nodeportAddresses, gatesOf(settings));
+      const overrides = proxyOverridesOf(o, settings);
       if (process.getuid?.() !== 0)
         throw needsRoot("kube-proxy needs root to change the kernel's tables");
-      const {
-        handleHealthRequest,
-        handleStatusRequest,
-        cleanup,
-        Proxy: KubeProxy,
-      } = await import("../../proxy/mod.ts");
+      const { handleHealthRequest, handleStatusRequest, cleanup } = await import(
+        "../../proxy/mod.ts"
+      );
       if (o.cleanup) {
         await cleanup(o["nftables-table"]);
         releaseHostSettings(o["nftables-table"]);
@@ -83,7 +79,7 @@ export const proxyCommand = (
         }
       });
       const config = await serverConfig(o);
-      const proxy = new KubeProxy({
+      const options: ProxyOptions = {
         transport: new HttpTransport(config, {
           userAgent: userAgentOf("kube-proxy", settings.kubernetesVersion),
         }),
@@ -94,36 +90,20 @@ export const proxyCommand = (
         hostCidrs: host.hostCidrs,
         nodeCidrs: host.nodeCidrs,
         flags,
-        ...settings,
-        ...(o["localhost-nodeports"] && o["iptables-localhost-nodeports"]
-          ? {
-              setSysctl:
-                host.setSysctl ?? ((key, value) => setSysctlFor(o["nftables-table"], key, value)),
-            }
-          : {}),
-      });
-      const notReady = () => proxy.notReady();
+        ...featuresOf(settings),
+        setSysctl:
+          host.setSysctl ?? ((key, value) => setSysctlFor(o["nftables-table"], key, value)),
+      };
+      const proxy = await openProxy(options, overrides);
       const addressOf = (flag: "metrics-bind-address" | "healthz-bind-address") => ({
         flag,
         ...hostAndPort(o[flag]),
       });
-      const servers = [
-        serveHealth({
-          ...addressOf("metrics-bind-address"),
-          notReady,
-          handler: (request) => handleStatusRequest(proxy, request),
-        }),
-        serveHealth({
-          ...addressOf("healthz-bind-address"),
-          notReady,
-          handler: (request) => handleHealthRequest(proxy, request),
-        }),
-      ];
-      try {
-        return await runComponent(proxy);
-      } finally {
-        await Promise.all(servers.map((s) => s.stop()));
-      }
+      return runWithHealth(
+        proxy,
+        { ...addressOf("metrics-bind-address"), handler: (r) => handleStatusRequest(proxy, r) },
+        { ...addressOf("healthz-bind-address"), handler: (r) => handleHealthRequest(proxy, r) },
+      );
     },
   });
 

@@ -1,4 +1,6 @@
 // Runs a single component as a command, until a signal arrives.
+
+import { type HealthOptions, serveHealth } from "../../components/serving/health-server.ts";
 import type { Component } from "../../platform/component.ts";
 import { sdNotify } from "../../platform/linux/systemd.ts";
 import { restoreJitAfter } from "../../platform/runtime/jit.ts";
@@ -43,4 +45,15 @@ export async function runComponent(
     await component.stop();
   }
   return 0;
+}
+
+/** Like `runComponent`, and serves the component's health on these ports meanwhile. */
+export async function runWithHealth(
+  component: Component,
+  ...ports: (Omit<HealthOptions, "notReady"> & Partial<HealthOptions>)[]
+): Promise<number> {
+  await using servers = new AsyncDisposableStack();
+  const notReady = (): string | undefined => component.notReady();
+  for (const port of ports) servers.adopt(serveHealth({ notReady, ...port }), (it) => it.stop());
+  return await runComponent(component);
 }

@@ -1,6 +1,9 @@
 // `kubun scheduler`: kube-scheduler with upstream's flags.
 
-import { openScheduler, schedulerDefinition } from "../../components/scheduler/command-line.ts";
+import {
+  schedulerDefinition,
+  schedulerFromFlags,
+} from "../../components/scheduler/command-line.ts";
 import { setVerbosity } from "../../platform/log.ts";
 import { componentCommand } from "./component-command.ts";
 import { runElected } from "./leader-election.ts";
@@ -21,6 +24,6 @@ export default componentCommand({
   async run(values, _args, given, texts) {
     setVerbosity(values.v);
     await using resources = new AsyncDisposableStack();
-    return await runElected(await openScheduler({ values, given, texts }, { resources }));
+    return await runElected(await schedulerFromFlags({ values, given, texts }, { resources }));
   },
 });

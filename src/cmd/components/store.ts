@@ -3,6 +3,7 @@
 import { localDirOfStore } from "../../cluster/model/local-cluster.ts";
 import { etcdFlags } from "../../components/etcd/flags.ts";
 import { setUpLog } from "../../components/etcd/logging.ts";
+import { openEtcd } from "../../components/etcd/open.ts";
 import { buildEtcdConfig } from "../../components/etcd/options.ts";
 import { readSettings } from "../../components/etcd/sources.ts";
 import { sdNotify } from "../../platform/linux/systemd.ts";
@@ -78,8 +79,7 @@ export const storeCommand = (local?: LocalMember): AnyCommand =>
       setUpLog(values);
       const log = logger("etcd");
       for (const warning of warnings) log.warn(warning);
-      const { Store } = await import("../../store/mod.ts");
-      const store = new Store(await forLocalCluster(options, local));
+      const store = await openEtcd(await forLocalCluster(options, local));
       runningComponents.push(store);
       const { promise: ended, resolve: end } = Promise.withResolvers<Error | undefined>();
       // The member may learn of its removal during startup.

@@ -1,6 +1,6 @@
 // Flags that several commands have, each declared once.
 import { clientFlags } from "../../components/model/client-flags.ts";
-import { bool, choice, type Flag, text } from "./flags.ts";
+import { choice, type Flag, text } from "./flags.ts";
 
 /** For commands on a local cluster. */
 export const dataDir = text("DIR", ".kubun", "directory that holds all of the cluster's data");
@@ -39,6 +39,3 @@ export const initFlag = choice(
   "auto",
   "init system; auto detects the one that runs this machine",
 );
-
-/** For components whose kernel state outlives them. */
-export const cleanupFlag = bool(false, "undo this component's changes to the host and exit");

@@ -6,6 +6,7 @@ import {
   releaseOf,
   versionInfo,
 } from "../../api/version.ts";
+import { FLANNEL_VERSION } from "../../components/flannel/flags.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
 import { VERSION } from "../../platform/version.ts";
 import { VERSION as etcd } from "../../store/model/version.ts";
@@ -31,9 +32,6 @@ export function printKubernetesVersion(kind: string, version: KubernetesVersion)
   const raw = `version.Info{Major:"${major}", Minor:"${minor}", GitVersion:"${gitVersion}-${VERSION}", Platform:"${platform}"}`;
   process.stdout.write(kind === "raw" ? `${raw}\n` : `Kubernetes ${releaseOf(version)}\n`);
 }
-
-/** The release of flannel that `kubun flannel` stands in for. */
-export const FLANNEL_VERSION = "0.28.9";
 
 /** The versions of kubun, its runtime and the projects that it implements. */
 export function versions(): Record<string, string> {

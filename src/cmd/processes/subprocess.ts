@@ -2,44 +2,18 @@
 // directory and reports progress on stdout.
 
 import { isUnavailable } from "../../client/external-etcd.ts";
-import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { DataDir } from "../../cluster/model/data-dir.ts";
 import { setTargetCluster } from "../../cluster/model/remedy.ts";
 import { DetachedProgress } from "../../cluster/processes/progress.ts";
+import { serveStatusSocket } from "../../cluster/processes/status-socket.ts";
+import type { RunningSubprocess, SubprocessContext } from "../../cluster/processes/subprocess.ts";
 import { armWatchdog } from "../../cluster/processes/watchdog.ts";
-import type { ComponentStatus } from "../../platform/component.ts";
 import { logInSystemTimeZone } from "../../platform/linux/time-zone.ts";
 import { onWarningOrError, setVerbosity } from "../../platform/log.ts";
 import { deferJitUntilReady, markChildReady } from "../../platform/runtime/jit.ts";
 import { startFetchThread } from "../../platform/runtime/start-fetch.ts";
 import { command, integer, UsageError, verbosity } from "../model/flags.ts";
 import { dataDir } from "../model/shared-flags.ts";
-
-/** The inputs of a subprocess's `start` function. */
-export interface SubprocessContext {
-  dir: DataDir;
-  cluster: ClusterFile;
-  /** The index among the processes of this command. */
-  index: number;
-  args: readonly string[];
-  progress: DetachedProgress;
-  /** Resolves on SIGINT or SIGTERM. */
-  shutdownRequested: Promise<void>;
-}
-
-/** A subprocess whose components have started. */
-export interface RunningSubprocess {
-  /** The API server URL, reported to `up` with the kubeconfig path. */
-  server: string;
-  kubeconfig?: string;
-  /**
-   * The component statuses, so that `status` can list them while the subprocess does not respond.
-   */
-  componentStatuses?: ComponentStatus[];
-  /** Resolves on a fatal error. The subprocess then stops and exits with code 1. */
-  fatalError?: Promise<unknown>;
-  stop(): Promise<void>;
-}
 
 export interface SubprocessOptions {
   name: string;
@@ -48,7 +22,7 @@ export interface SubprocessOptions {
   index: [defaultValue: number, help: string, range: [number, number]];
   /** The command's positional argument, if it takes one. */
   argument?: { usage: string; example: string };
-  start(context: SubprocessContext): Promise<RunningSubprocess>;
+  load(): Promise<{ default(context: SubprocessContext): Promise<RunningSubprocess> }>;
 }
 
 export const subprocessCommand = ({
@@ -56,7 +30,7 @@ export const subprocessCommand = ({
   summary,
   index: [defaultIndex, indexHelp, range],
   argument,
-  start,
+  load,
 }: SubprocessOptions) =>
   command({
     name,
@@ -77,7 +51,7 @@ export const subprocessCommand = ({
       setVerbosity(values.v);
       deferJitUntilReady();
       logInSystemTimeZone();
-      await startFetchThread();
+      const [{ default: start }] = await Promise.all([load(), startFetchThread()]);
       // Both the terminal and `up` may send a signal, and the second must not interrupt the
       // shutdown.
       const shutdownRequested = new Promise<void>((done) => {
@@ -98,18 +72,20 @@ export const subprocessCommand = ({
           progress,
           shutdownRequested,
         }).finally(unwatch);
+        const statusServer = serveStatusSocket(running.runDir, running.statuses);
         markChildReady();
         armWatchdog();
         progress.send({
           type: "ready",
           server: running.server,
           kubeconfig: running.kubeconfig ?? "",
-          rows: running.componentStatuses,
+          rows: running.announcesComponents && (await running.statuses()),
         });
         const code = await Promise.race([
           shutdownRequested.then(() => 0),
           running.fatalError?.then(() => 1) ?? new Promise<never>(() => {}),
         ]);
+        statusServer.stop();
         await running.stop();
         return code;
       } catch (e) {

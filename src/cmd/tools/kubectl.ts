@@ -11,7 +11,7 @@ import {
   userKubeconfigs,
 } from "../../cluster/credentials/kubeconfig/user-config.ts";
 import { chownInUsersDirectory, makeDirectories } from "../../cluster/model/owner.ts";
-import { versionOf } from "../../cluster/model/upgrade.ts";
+import { versionOf } from "../../components/model/features.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
 import {

@@ -24,6 +24,7 @@ import {
 import type { apiServerDefinition } from "./definition.ts";
 import { explainersFor } from "./explainers.ts";
 import { openAccessControl } from "./flags.ts";
+import { openApiServer } from "./open.ts";
 import { requestHeadersOf } from "./request-header-flags.ts";
 import { openOverrides } from "./servers-overrides.ts";
 
@@ -49,7 +50,7 @@ export interface ApiServerHost {
   /** Adds what only a cluster has. */
   complete?(options: ApiServerOptions): ApiServerOptions;
   /** Replaces the plain server. */
-  create?: ((options: ApiServerOptions) => OpenApiServer) | undefined;
+  create?: ((options: ApiServerOptions) => Promise<OpenApiServer>) | undefined;
 }
 
 const PEER_GATE = "UnknownVersionInteroperabilityProxy";
@@ -263,7 +264,7 @@ function explainListenError(error: unknown, o: Values): unknown {
  * Returns the server, not yet started, or undefined if the host shuts down before etcd responds.
  * @throws UsageError for an invalid flag or file
  */
-export async function openApiServer(
+export async function apiServerFromFlags(
   flags: Flags,
   host: ApiServerHost,
 ): Promise<OpenApiServer | undefined> {
@@ -277,8 +278,8 @@ export async function openApiServer(
   const options = host.complete?.(fromFlags) ?? fromFlags;
   for (const store of [options.store, ...new Set(options.storeOverrides?.values())])
     if (!(await host.waitForStore(store))) return undefined;
-  const created = host.create?.(options);
-  const server = created?.server ?? new (await import("../../apiserver/mod.ts")).ApiServer(options);
+  const created = await host.create?.(options);
+  const server = created?.server ?? (await openApiServer(options));
   const inner = created?.component ?? server;
   const { signal } = host.resources.adopt(new AbortController(), (reloads) => reloads.abort());
   const component: Component = {

@@ -5,6 +5,8 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import type { ApiServerOptions } from "../../apiserver/mod.ts";
 import { resolveArguments, type Warn, withFieldInErrors } from "../model/arguments.ts";
 import { readFlagFile } from "../model/flag-file.ts";
+import type { Files } from "../model/in-cluster.ts";
+import { locatePath, mapPaths, withSuffix } from "../model/paths.ts";
 import { apiServerFlags, openAccessControl } from "./flags.ts";
 
 /** The options that the cluster sets. Arguments can extend or override them. */
@@ -31,11 +33,15 @@ export function configureApiServer(
   base: ApiServerBase,
   args: readonly string[],
   warn: Warn,
+  { dataDir = ".", logSuffix = "" }: Files = {},
 ): Promise<Partial<ApiServerOptions>> {
+  const located = mapPaths(apiServerFlags, args, (path, use) =>
+    withSuffix(locatePath(path, use, dataDir), use === "output" ? logSuffix : ""),
+  );
   return withFieldInErrors(apiServerFlags, async () => {
     const { values, overrides, settings } = await resolveArguments(
       apiServerFlags,
-      args,
+      located,
       base,
       warn,
     );

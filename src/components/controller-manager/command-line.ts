@@ -1,12 +1,10 @@
 // Opens kube-controller-manager from its flags, for its command and for its manifest.
 
-import { readFileSync } from "node:fs";
 import { gatesOf } from "../../api/features/gates.ts";
 import { bool, optionalText } from "../../api/options/option.ts";
 import { settingsOf } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { managerOptions } from "../../controllers/framework/settings.ts";
-import { ControllerManager } from "../../controllers/mod.ts";
 import { logger } from "../../platform/log.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { clientFlags } from "../model/client-flags.ts";
@@ -16,6 +14,7 @@ import {
   type ResolvedFlags,
   unpaired,
 } from "../model/definition.ts";
+import { readNamedFile } from "../model/flag-file.ts";
 import { verbosity } from "../model/parse-flags.ts";
 import {
   connect,
@@ -26,6 +25,7 @@ import {
 } from "../serving/elected.ts";
 import { secureFlags } from "../serving/secure-port.ts";
 import { checkControllers, controllerManagerFlags } from "./flags.ts";
+import { type ControllerOptions, openControllerManager } from "./open.ts";
 import { signerCaLookup, signingFlags, unpairedSigningFlags } from "./signing-flags.ts";
 import { unusedManagerFlags } from "./upstream.ts";
 
@@ -54,15 +54,13 @@ export const controllerManagerDefinition = {
   unused: unusedManagerFlags,
 } satisfies ComponentDefinition;
 
-export type ControllerOptions = ConstructorParameters<typeof ControllerManager>[0];
-
 export interface ControllerManagerHost extends ElectedHost {
   /** Adds what only a cluster has. Called for each term as leader. */
   complete?(options: ControllerOptions): ControllerOptions;
 }
 
 /** @throws UsageError for an invalid flag or file */
-export async function openControllerManager(
+export async function controllerManagerFromFlags(
   flags: ResolvedFlags<typeof controllerManagerDefinition.flags>,
   host: ControllerManagerHost,
 ): Promise<ElectedComponent> {
@@ -102,12 +100,8 @@ export async function openControllerManager(
     ...settings,
     clusterCidr: o["allocate-node-cidrs"] ? settings.clusterCidr : "",
   };
-  return openElected(
-    flags,
-    host,
-    transport,
-    () => new ControllerManager(host.complete?.(options) ?? options),
-  );
+  const create = await openControllerManager(() => host.complete?.(options) ?? options);
+  return openElected(flags, host, transport, create);
 }
 
 /** Reads the PEM file that a flag names. Throws a UsageError if it has other content. */
@@ -118,12 +112,7 @@ function readPem(
   what: string,
 ): string | undefined {
   if (!file) return undefined;
-  let pem: string;
-  try {
-    pem = readFileSync(file, "utf8");
-  } catch (error) {
-    throw new UsageError(`--${flag}: ${(error as Error).message}`);
-  }
+  const pem = readNamedFile(flag, file);
   if (!kind.test(pem)) throw new UsageError(`--${flag}: ${file} contains no PEM ${what}`);
   return pem;
 }

@@ -5,7 +5,6 @@ import { emulatedVersion } from "../../api/features/option.ts";
 import { bool, list } from "../../api/options/option.ts";
 import { flagsOf } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
-import type { FeatureSpec } from "../../cluster/model/upgrade.ts";
 import { managerOptions } from "../../controllers/framework/settings.ts";
 import { enabledControllers, unimplementedWarnings } from "../../controllers/table.ts";
 import {
@@ -15,6 +14,7 @@ import {
   type Warn,
   withFieldInErrors,
 } from "../model/arguments.ts";
+import type { FeatureSpec } from "../model/features.ts";
 import { portOptions } from "../model/port-settings.ts";
 import { standaloneOnlyFlags } from "../model/shared-process.ts";
 import { forFlags } from "../model/unused-flags.ts";

@@ -4,9 +4,9 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { type Option, text } from "../../api/options/option.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { findKeyPair } from "../../cluster/credentials/pki.ts";
 import type { ManagerSettings } from "../../controllers/framework/settings.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
+import { findKeyPair } from "../../platform/crypto/key-pair.ts";
 import { unpaired } from "../model/definition.ts";
 
 /** Signer names by their part of the flag name. */

@@ -1,25 +1,24 @@
 // The flags of `kubun store`: etcd's names and defaults.
-import { flagsOf } from "../../api/options/settings.ts";
+
+import type { Option } from "../../api/options/option.ts";
 import {
   bool,
   choice,
   duration,
-  type Flag,
-  type FlagTable,
-  type FlagValues,
   integer,
   list,
   optionalText,
   text,
-  verbosity,
-} from "../../cmd/model/flags.ts";
+} from "../../api/options/option.ts";
+import { flagsOf, type Options, type Settings } from "../../api/options/settings.ts";
 import { DEFAULT_PEER_URL } from "../../store/member/cluster-options.ts";
 import { storeOptions } from "../../store/member/settings.ts";
+import { verbosity } from "../model/parse-flags.ts";
 import { unusedFlags } from "../model/unused-flags.ts";
 import { unusedEtcdFlags } from "./unused.ts";
 
 /** etcd's --auto-compaction-retention: a number of hours or a duration, or of revisions. */
-const retention: Flag<string> = {
+const retention: Option<string> = {
   ...text(
     "N",
     "0",
@@ -215,7 +214,7 @@ const renamed = Object.fromEntries(
     old,
     { ...settings[current]!, hidden: true },
   ]),
-) satisfies FlagTable;
+) satisfies Options;
 
 /** Deprecated flags that are still accepted but hidden from the help. */
 const hidden = {
@@ -232,10 +231,10 @@ const hidden = {
 
 const flags = { ...implementedFlags, ...hidden };
 /** All flags of the command. */
-export const etcdFlags: FlagTable = {
+export const etcdFlags: Options = {
   ...unusedFlags(unusedEtcdFlags),
   ...renamed,
   ...settings,
   ...flags,
 };
-export type EtcdFlagValues = FlagValues<typeof flags>;
+export type EtcdFlagValues = Settings<typeof flags>;

@@ -1,6 +1,6 @@
 // --log-level and --log-outputs.
 import { appendFileSync } from "node:fs";
-import { UsageError } from "../../cmd/model/flags.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
 import { setLogWriter, setVerbosity } from "../../platform/log.ts";
 import type { EtcdFlagValues } from "./flags.ts";
 

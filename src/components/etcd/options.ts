@@ -1,6 +1,8 @@
 // Converts the flags to the store's options.
+
+import { duration } from "../../api/options/option.ts";
 import { settingsOf } from "../../api/options/settings.ts";
-import { duration, UsageError } from "../../cmd/model/flags.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
 import type { TokenOptions } from "../../store/auth/options.ts";
 import { parseTokenOptions } from "../../store/auth/options.ts";
 import { type ClusterOptions, DEFAULT_PEER_URL } from "../../store/member/cluster-options.ts";

@@ -1,7 +1,8 @@
 // Reads flags from the command line, ETCD_… variables or a file, with etcd's precedence.
 
 import { isObject } from "../../api/equal.ts";
-import { type FlagTable, UsageError } from "../../cmd/model/flags.ts";
+import type { Options } from "../../api/options/settings.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
 import { logger } from "../../platform/log.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { checkUnused } from "../model/unused-flags.ts";
@@ -54,7 +55,7 @@ function toSettings(given: Map<string, unknown>, warnings: string[]): Settings {
     if (given.has(old)) given.set(current, given.get(old));
   }
   warnings.push(...checkUnused(unusedEtcdFlags, (name) => given.get(name)));
-  const fallbacks = Object.entries(etcdFlags as FlagTable).map(
+  const fallbacks = Object.entries(etcdFlags as Options).map(
     ([name, flag]) => [name, flag.fallback] as const,
   );
   const values = Object.fromEntries([...fallbacks, ...given]) as unknown as EtcdFlagValues;

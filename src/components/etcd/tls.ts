@@ -4,7 +4,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { checkTlsAlgorithmsCanBeRestricted, openSslNames } from "../../api/options/tls.ts";
-import { UsageError } from "../../cmd/model/flags.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
 import { issueCertificate, type KeyPair } from "../../platform/crypto/certificate.ts";
 import type { TlsClientOptions, TlsServerOptions } from "../../rpc/model/types.ts";
 import type { EtcdFlagValues } from "./flags.ts";

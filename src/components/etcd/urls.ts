@@ -1,7 +1,7 @@
 // Parses etcd's listen and advertise URLs.
 import { readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
-import { UsageError } from "../../cmd/model/flags.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
 import type { Address } from "../../rpc/model/types.ts";
 
 export interface ListenUrl {

@@ -3,8 +3,6 @@ import { gatesOf } from "../../api/features/gates.ts";
 import { integer, text } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { checkNodeLabel } from "../../cluster/model/node-spec.ts";
-import type { FeatureSpec } from "../../cluster/model/upgrade.ts";
 import { readProviders } from "../../kubelet/images/provider-config.ts";
 import { CredentialProviders } from "../../kubelet/images/providers.ts";
 import { kubeletOptions } from "../../kubelet/settings.ts";
@@ -17,6 +15,8 @@ import {
   type Warn,
   withFieldInErrors,
 } from "../model/arguments.ts";
+import type { FeatureSpec } from "../model/features.ts";
+import { checkNodeLabel } from "../model/node-labels.ts";
 import { forFlags } from "../model/unused-flags.ts";
 import { kubeletConfig, unusedKubeletFlags } from "./upstream.ts";
 

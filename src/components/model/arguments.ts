@@ -4,6 +4,7 @@
 import type { Features } from "../../api/features/gates.ts";
 import type { GateOverrides } from "../../api/features/option.ts";
 import { closestMatch } from "../../api/options/nearest.ts";
+import { splitPair } from "../../api/options/option.ts";
 import {
   flagsByField,
   flagsOf,
@@ -12,10 +13,6 @@ import {
   settingsOf,
 } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { splitPair } from "../../cluster/model/setting-values.ts";
-import { settingRows } from "../../cluster/model/spec.ts";
-import { clusterFeatures, type FeatureSpec, versionOf } from "../../cluster/model/upgrade.ts";
-import { isFileOnlyFlag } from "../../kind/kubeadm/file-only-flags.ts";
 import {
   type ConfigKind,
   configDirFlag,
@@ -23,6 +20,7 @@ import {
   flagsOfConfig,
   readConfig,
 } from "./component-config.ts";
+import { clusterFeatures, type FeatureSpec, versionOf } from "./features.ts";
 import { gateWarnings } from "./gate-warnings.ts";
 import { SpecError } from "./spec-error.ts";
 import {
@@ -76,6 +74,12 @@ export function flagTableOf({ flags, settings, unused, managed, config }: Compon
   };
 }
 
+/** The sections of a ClusterSpec that are not named as their component's command. */
+const specSections: Readonly<Record<string, string>> = {
+  apiserver: "apiServer",
+  "controller-manager": "controllerManager",
+};
+
 /** Runs `work`, and prefixes its errors with the ClusterSpec field of the component's arguments. */
 export async function withFieldInErrors<T>(
   { name }: Pick<ComponentFlags, "name">,
@@ -84,11 +88,8 @@ export async function withFieldInErrors<T>(
   try {
     return await work();
   } catch (error) {
-    throw error instanceof UsageError
-      ? new SpecError(
-          `{${settingRows.find(([, { flag }]) => flag === `${name}-arg`)?.[1].field}}: ${error.message}`,
-        )
-      : error;
+    const field = `${specSections[name] ?? name}.args`;
+    throw error instanceof UsageError ? new SpecError(`{${field}}: ${error.message}`) : error;
   }
 }
 
@@ -162,6 +163,11 @@ export async function expandConfig(
   ];
 }
 
+export interface FlagRules {
+  /** Whether a flag that the cluster sets is accepted, because a file on the node gets it. */
+  isFileOnlyFlag?: ((component: ComponentFlags, flag: string) => boolean) | undefined;
+}
+
 export interface ResolvedArguments<F extends Options, S extends Options> {
   /** The value of every flag. Flags that the user did not set have upstream's defaults. */
   values: Settings<F>;
@@ -182,16 +188,11 @@ export interface ResolvedArguments<F extends Options, S extends Options> {
 export async function resolveArguments<F extends Options, S extends Options>(
   c: ComponentFlags<F, S>,
   args: readonly string[],
-  cluster: FeatureSpec & { kindAddons?: boolean | undefined },
+  cluster: FeatureSpec & FlagRules,
   warn: Warn,
 ): Promise<ResolvedArguments<F, S>> {
-  const isReadFromFiles = (argument: string): boolean =>
-    cluster.kindAddons === true && isFileOnlyFlag(c, splitArgument(argument)[0]);
-  const overrides = parse(
-    c,
-    args.filter((argument) => !isReadFromFiles(argument)),
-    warn,
-  );
+  const parsed = args.filter((each) => !cluster.isFileOnlyFlag?.(c, splitArgument(each)[0]));
+  const overrides = parse(c, parsed, warn);
   const values = {
     ...Object.fromEntries(
       Object.entries(flagTableOf(c)).map(([name, { fallback }]) => [name, fallback]),

@@ -1,4 +1,4 @@
-import { text } from "../../api/options/option.ts";
+import { bool, text } from "../../api/options/option.ts";
 
 /** For components that are API clients. */
 export const clientFlags = {
@@ -9,3 +9,6 @@ export const clientFlags = {
   ),
   master: text("URL", "", "URL of the API server, overriding the kubeconfig"),
 };
+
+/** For components whose kernel state outlives them. */
+export const cleanupFlag = bool(false, "undo this component's changes to the host and exit");

@@ -23,3 +23,12 @@ export const readPemFile = (flag: string, path: string): string =>
     if (text.trim() === "") throw new Error("the file is empty");
     return text;
   });
+
+/** Like `readFlagFile`, with the shorter message of the kubelet and the controller manager. */
+export function readNamedFile(flag: string, path: string): string {
+  try {
+    return readFileSync(path, "utf8");
+  } catch (error) {
+    throw new UsageError(`--${flag}: ${(error as Error).message}`);
+  }
+}

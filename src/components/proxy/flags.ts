@@ -1,11 +1,11 @@
 // kube-proxy's flags that work both in its own command and inside a cluster.
 
-import { gatesOf } from "../../api/features/gates.ts";
+import { type Features, gatesOf } from "../../api/features/gates.ts";
 import { bool, choice, lenient, type Option, text } from "../../api/options/option.ts";
+import type { Settings } from "../../api/options/settings.ts";
 import { joinHostPort } from "../../api/rules/ip.ts";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import { type ProxyMode, proxyModes } from "../../api/rules/proxy-mode.ts";
-import type { FeatureSpec } from "../../cluster/model/upgrade.ts";
 import { isIP } from "../../platform/ip-version.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
 import { checkNodePortAddresses } from "../../proxy/node-port-addresses.ts";
@@ -19,6 +19,7 @@ import {
   type Warn,
   withFieldInErrors,
 } from "../model/arguments.ts";
+import type { FeatureSpec } from "../model/features.ts";
 import { forFlags } from "../model/unused-flags.ts";
 import { proxyConfig, unusedProxyFlags } from "./upstream.ts";
 
@@ -86,6 +87,16 @@ export function proxyModeOf(args: readonly string[]): ProxyMode | undefined {
 /** Changes the options that the cluster gives kube-proxy. */
 export type ProxyOverrides = (base: ProxyOptions) => ProxyOptions;
 
+/** Checks and applies the flags that mean the same in the command and inside a cluster. */
+export function proxyOverridesOf(
+  values: Settings<typeof proxyFlags.flags>,
+  settings: Partial<Settings<typeof proxyOptions>> & Features,
+): ProxyOverrides {
+  checkNodePortAddresses(settings.nodeportAddresses, gatesOf(settings));
+  const usesLocalhost = values["localhost-nodeports"] && values["iptables-localhost-nodeports"];
+  return (base) => ({ ...base, ...settings, ...(!usesLocalhost && { setSysctl: undefined }) });
+}
+
 /**
  * Converts --proxy-arg to options. Throws a UsageError that names the argument.
  * @param args the result of `expandConfig`, in which a `config` argument has been replaced by
@@ -98,16 +109,11 @@ export function configureProxy(
 ): Promise<ProxyOverrides> {
   return withFieldInErrors(proxyFlags, async () => {
     const { values, overrides, settings } = await resolveArguments(proxyFlags, args, cluster, warn);
-    checkNodePortAddresses(settings.nodeportAddresses, gatesOf(settings));
+    const apply = proxyOverridesOf(values, settings);
     const addresses = (flag: "metrics-bind-address" | "healthz-bind-address") =>
       overrides[flag] === "" ? [] : overrides[flag] ? [hostAndPort(overrides[flag])] : undefined;
     return (base) => ({
-      ...base,
-      ...settings,
-      setSysctl:
-        values["localhost-nodeports"] && values["iptables-localhost-nodeports"]
-          ? base.setSysctl
-          : undefined,
+      ...apply(base),
       status: {
         health: addresses("healthz-bind-address") ?? base.status?.health ?? [],
         status: addresses("metrics-bind-address") ?? base.status?.status ?? [],

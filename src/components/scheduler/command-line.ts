@@ -18,7 +18,8 @@ import {
   openElected,
 } from "../serving/elected.ts";
 import { secureFlags } from "../serving/secure-port.ts";
-import { schedulerFactory, schedulerFlags } from "./flags.ts";
+import { readProfiles, schedulerFlags } from "./flags.ts";
+import { openScheduler } from "./open.ts";
 import { schedulerConfig, unusedSchedulerFlags } from "./upstream.ts";
 
 export const schedulerDefinition = {
@@ -42,7 +43,7 @@ export interface SchedulerHost extends ElectedHost {
 }
 
 /** @throws UsageError for an invalid flag or file */
-export async function openScheduler(
+export async function schedulerFromFlags(
   flags: ResolvedFlags<typeof schedulerDefinition.flags>,
   host: SchedulerHost,
 ): Promise<ElectedComponent> {
@@ -52,6 +53,7 @@ export async function openScheduler(
   ]);
   const settings = settingsOf(schedulerOptions, values);
   const { transport } = await connect("kube-scheduler", values, settings.kubernetesVersion, host);
-  const create = await schedulerFactory(values.config || host.defaultConfiguration, values.plugin);
-  return openElected(flags, host, transport, () => create({ transport, ...settings }));
+  const profiles = await readProfiles(values.config || host.defaultConfiguration, values.plugin);
+  const create = await openScheduler({ transport, ...settings, ...profiles });
+  return openElected(flags, host, transport, create);
 }

@@ -2,19 +2,18 @@
 
 import { emulatedVersion } from "../../api/features/option.ts";
 import { flagsOf } from "../../api/options/settings.ts";
-import { UsageError } from "../../api/options/usage-error.ts";
-import type { FeatureSpec } from "../../cluster/model/upgrade.ts";
-import type { Scheduler, SchedulerOptions } from "../../scheduler/mod.ts";
+import type { SchedulerOptions } from "../../scheduler/mod.ts";
 import { schedulerOptions } from "../../scheduler/settings.ts";
 import {
   type ComponentFlags,
   expandConfig,
   resolveArguments,
   splitArgument,
-  type Warn,
   withFieldInErrors,
 } from "../model/arguments.ts";
 import { parseConfig } from "../model/component-config.ts";
+import { type UserArguments, warnAs } from "../model/in-cluster.ts";
+import { locatePaths } from "../model/paths.ts";
 import { portOptions } from "../model/port-settings.ts";
 import { standaloneOnlyFlags } from "../model/shared-process.ts";
 import { loadPlugins, pluginFlag } from "./scheduler-plugins.ts";
@@ -29,16 +28,11 @@ export const schedulerFlags = {
   config: schedulerConfig,
 } satisfies ComponentFlags;
 
-/** Throws a UsageError for an invalid configuration. */
-export type SchedulerFactory = (options: SchedulerOptions) => Scheduler;
-
-/**
- * @param config the path of a KubeSchedulerConfiguration file, or the configuration as an object
- */
-export async function schedulerFactory(
+/** @param config the path of a KubeSchedulerConfiguration file, or the configuration itself */
+export async function readProfiles(
   config: string | object | undefined,
   modules: readonly string[],
-): Promise<SchedulerFactory> {
+): Promise<Partial<SchedulerOptions> & { source: string }> {
   const fields =
     config && typeof config === "string"
       ? await parseConfig(config, schedulerConfig)
@@ -46,37 +40,23 @@ export async function schedulerFactory(
   const configuration = Object.fromEntries(
     Object.entries(fields).filter(([name]) => schedulerConfig.fieldsWithoutFlag!.includes(name)),
   );
-  const plugins = await loadPlugins(modules);
-  const { Scheduler } = await import("../../scheduler/mod.ts");
-  const source = !config
-    ? "--plugin"
-    : typeof config === "string"
-      ? `--config ${config}`
-      : "scheduler.config";
-  return (options) => {
-    try {
-      return new Scheduler({ ...options, configuration, plugins });
-    } catch (error) {
-      throw new UsageError(`${source}: ${(error as Error).message}`);
-    }
-  };
+  const file = typeof config === "string" ? `--config ${config}` : "scheduler.config";
+  return { configuration, plugins: await loadPlugins(modules), source: config ? file : "--plugin" };
 }
 
 /**
- * Creates schedulers from --scheduler-arg and the spec's `scheduler.config`. Throws a UsageError
+ * Converts --scheduler-arg and the spec's `scheduler.config` to options. Throws a UsageError
  * that names the argument.
  */
 export function configureScheduler(
-  args: readonly string[],
   inline: object | undefined,
-  cluster: FeatureSpec,
-  warn: Warn,
-): Promise<SchedulerFactory> {
+  { args: given = [], cluster = {}, dataDir = ".", warn = warnAs("kube-scheduler") }: UserArguments,
+): ReturnType<typeof readProfiles> {
+  const args = locatePaths(schedulerFlags, given, dataDir);
   return withFieldInErrors(schedulerFlags, async () => {
     const expanded = await expandConfig(schedulerFlags, args, inline, warn);
     const { values, settings } = await resolveArguments(schedulerFlags, expanded, cluster, warn);
     const file = args.map(splitArgument).findLast(([name]) => name === "config")?.[1];
-    const create = await schedulerFactory(inline ?? file, values.plugin);
-    return (options) => create({ ...options, ...settings });
+    return { ...settings, ...(await readProfiles(inline ?? file, values.plugin)) };
   });
 }

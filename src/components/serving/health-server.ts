@@ -8,6 +8,8 @@ import { type FlagAddress, handleListenError } from "./listen-error.ts";
 export interface HealthOptions extends MonitoredComponent, FlagAddress {
   /** Replaces the default handler. */
   handler?(request: Request): Response | Promise<Response>;
+  /** Replaces the UsageError, for a component that works without this port. */
+  onListenError?(error: unknown): void;
 }
 
 /** Starts the health server. Throws a UsageError if it cannot listen. */
@@ -26,7 +28,8 @@ export function serveHealth(o: HealthOptions): { stop(): Promise<void> } {
   try {
     return serveHttp(o, o.handler ?? defaultHandler);
   } catch (error) {
-    handleListenError(o, error);
+    if (o.onListenError) o.onListenError(error);
+    else handleListenError(o, error);
     return { stop: async () => {} };
   }
 }

@@ -11,8 +11,8 @@ import { withDefaults } from "../../api/options/settings.ts";
 import { tlsLimitsOf } from "../../api/options/tls.ts";
 import { DelegatedAuth } from "../../client/delegated-auth.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import type { PlanePki } from "../../cluster/credentials/plane-pki.ts";
 import type { Component } from "../../platform/component.ts";
+import type { RotatingKeyPair } from "../../platform/crypto/certificate.ts";
 import { healthEndpoints, type MonitoredComponent } from "../../platform/health-endpoints.ts";
 import { logger } from "../../platform/log.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
@@ -29,7 +29,7 @@ export interface MetricsPortOptions {
   componentInfo?(): ComponentInfo;
   hosts: readonly string[];
   port: number;
-  serving: Pick<NonNullable<PlanePki["serving"]>, "current" | "onRenewed">;
+  serving: RotatingKeyPair;
   settings?: PortSettings | undefined;
   /** PEM of the CA of client certificates, unless the settings name another. */
   clientCa: string;

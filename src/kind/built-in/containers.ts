@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type * as core from "../../api/gen/core/v1.ts";
-import { splitPair } from "../../cluster/model/setting-values.ts";
+import { splitPair } from "../../api/options/option.ts";
 import { type Cri, dial } from "../../kubelet/cri/client.ts";
 import { backgroundComponent, type Component } from "../../platform/component.ts";
 import { writeAtomic } from "../../platform/files.ts";

@@ -3,11 +3,10 @@
 import { UsageError } from "../../api/options/usage-error.ts";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import type { HttpTransport } from "../../client/http.ts";
-import { DnsServer } from "../../dns/mod.ts";
+import { openDns } from "../../components/dns/open.ts";
 import { readText } from "../../platform/files.ts";
-import { healthEndpoints } from "../../platform/health-endpoints.ts";
 import { inNamespace } from "../../platform/linux/netns.ts";
-import { type HttpServer, serveHttp } from "../../platform/runtime/serve-http.ts";
+import { serveHttp } from "../../platform/runtime/serve-http.ts";
 import { corednsPorts } from "../kubeadm/addons.ts";
 import { Arguments, parseCommandLine } from "../kubeadm/command-line.ts";
 import { type BuiltInContainer, type ContainerComponent, fileIn, rootOf } from "./container.ts";
@@ -35,28 +34,31 @@ export function corednsComponent(
   const enter = <T>(open: () => T): T =>
     inNamespace("net", `/proc/${container.process.pid}/ns/net`, open);
   const usesRelay = readText(fileIn(container, RESOLV_CONF))?.split(/\s/).includes(relayAddress);
-  const server = new DnsServer({
+  const options = {
     transport,
     domain,
     listen: [{ host, port: corednsPorts.dns, enter }],
     corefile: {
       path: corefile,
-      locate: (path) => (path === RESOLV_CONF && usesRelay ? path : rootOf(container) + path),
+      locate: (path: string) =>
+        path === RESOLV_CONF && usesRelay ? path : rootOf(container) + path,
     },
     log: container.log,
-  });
-  const answer = healthEndpoints({
-    notReady: () => server.notReady(),
-    metrics: () => server.metrics.text(),
-    metricsForbidden: () =>
-      server.hasLocalMetrics ? "the Corefile limits prometheus to a loopback address" : undefined,
-  });
+  };
   const pages = [
     { port: corednsPorts.health, path: "/health", source: "/livez" },
     { port: corednsPorts.ready, path: "/ready", source: "/readyz" },
     { port: metricsPorts["kube-dns"], path: "/metrics", source: "/metrics" },
   ];
-  const listeners: HttpServer[] = [];
+  const server = openDns(options, function* (server, answer) {
+    if (server.notReady()) return;
+    for (const { port, path, source } of pages) {
+      const handle = ({ url }: Request): Response =>
+        answer(new URL(url).pathname === path ? source : "");
+      yield enter(() => serveHttp({ host, port }, handle));
+    }
+    container.log.info("Serving DNS", { zone: domain, port: corednsPorts.dns });
+  });
   return {
     name: server.name,
     address: server.address.replace(/:0$/, `:${corednsPorts.dns}`),
@@ -65,19 +67,7 @@ export function corednsComponent(
     get findings() {
       return server.findings;
     },
-    async start() {
-      await server.start();
-      if (server.notReady()) return;
-      for (const { port, path, source } of pages) {
-        const handle = ({ url }: Request): Response =>
-          answer(new URL(url).pathname === path ? source : "");
-        listeners.push(enter(() => serveHttp({ host, port }, handle)));
-      }
-      container.log.info("Serving DNS", { zone: domain, port: corednsPorts.dns });
-    },
-    async stop() {
-      await Promise.all([server.stop(), ...listeners.splice(0).map((each) => each.stop())]);
-      transport.close();
-    },
+    start: () => server.start(),
+    stop: () => server.stop().then(() => transport.close()),
   };
 }

@@ -4,12 +4,13 @@ import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
 import { UnenforcedPolicies } from "../../calico/felix/unenforced.ts";
 import type { HttpTransport } from "../../client/http.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import type { FeatureSpec } from "../../cluster/model/upgrade.ts";
 import { expandConfig } from "../../components/model/arguments.ts";
+import type { FeatureSpec } from "../../components/model/features.ts";
 import { mapPaths } from "../../components/model/paths.ts";
 import { configureProxy, proxyFlags, withDefaultPort } from "../../components/proxy/flags.ts";
+import { openProxy } from "../../components/proxy/open.ts";
 import { setLoggerVerbosity } from "../../platform/log.ts";
-import { Proxy as KubeProxy, type ProxyOptions } from "../../proxy/mod.ts";
+import type { ProxyOptions } from "../../proxy/mod.ts";
 import { Arguments, parseCommandLine } from "../kubeadm/command-line.ts";
 import { type BuiltInContainer, type ContainerComponent, fileIn } from "./container.ts";
 
@@ -63,9 +64,8 @@ export async function kubeProxyComponent(
   };
   const podCidrs = cidrs === clusterCidr ? base.podCidrs : cidrs.split(",");
   const options = { transport, nodeName, podCidrs, status, log };
-  const proxy = new KubeProxy(
-    configure({ ...base, ...options, mode: mode === "userspace" ? mode : base.mode }),
-  );
+  const chosen = mode === "userspace" ? mode : base.mode;
+  const proxy = await openProxy({ ...base, ...options, mode: chosen }, configure);
   // After an edit of the ConfigMap, Felix still runs, but cannot see the clients of Services.
   const warnings =
     proxy.mode === base.mode ? undefined : new UnenforcedPolicies(nodeTransport, base.nodeName);

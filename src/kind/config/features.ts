@@ -5,7 +5,7 @@ import { gatesOf } from "../../api/features/gates.ts";
 import type { GateOverrides } from "../../api/features/option.ts";
 import { unimplementedGates } from "../../api/features/table.ts";
 import { missingApis, runtimeConfig } from "../../apiserver/model/runtime-config.ts";
-import { clusterFeatures } from "../../cluster/model/upgrade.ts";
+import { clusterFeatures } from "../../components/model/features.ts";
 import type { SpecDraft } from "./draft.ts";
 import { withFieldPath } from "./field-error.ts";
 import type { KindConfig } from "./types.ts";

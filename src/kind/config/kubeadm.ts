@@ -2,9 +2,9 @@
 // component's flags.
 import { resolve } from "node:path";
 import { validateShape } from "../../api/config/shape.ts";
+import { splitPair } from "../../api/options/option.ts";
 import { isKeyAlgorithm, keyAlgorithms } from "../../cluster/credentials/key-algorithms.ts";
 import type { KubeadmDocuments } from "../../cluster/model/kubeadm.ts";
-import { splitPair } from "../../cluster/model/setting-values.ts";
 import { apiServerFlags } from "../../components/apiserver/flags.ts";
 import { controllerManagerFlags } from "../../components/controller-manager/flags.ts";
 import { kubeletFlags } from "../../components/kubelet/flags.ts";

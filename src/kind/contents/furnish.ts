@@ -9,8 +9,8 @@ import { publishClusterInfo } from "../../cluster/credentials/tokens/published.t
 import { roleOf } from "../../cluster/model/cluster-file.ts";
 import { nodeNames } from "../../cluster/model/node-layout.ts";
 import { isAddonEnabled } from "../../cluster/model/spec.ts";
-import { versionOf } from "../../cluster/model/upgrade.ts";
 import { nodeRootOf, writeNodeFile } from "../../cluster/node/node-root.ts";
+import { versionOf } from "../../components/model/features.ts";
 import { urlPort } from "../../platform/url-port.ts";
 import { credentialFiles } from "../kubeadm/credentials.ts";
 import { writeGeneratedFiles } from "../kubeadm/generated-files.ts";
@@ -49,15 +49,13 @@ async function upgradeProxy(api: ApiTransport, before: string, image: string): P
 export class KindFurnisher {
   readonly #context: ControlPlaneContext;
   readonly #host: ControlPlaneHost;
-  readonly #proxyArgs: readonly string[];
   readonly #release: string;
   /** Set once the objects that they need exist. */
   #workloads: readonly Manifest[] | undefined;
 
-  constructor(context: ControlPlaneContext, proxyArgs: readonly string[] = []) {
+  constructor(context: ControlPlaneContext) {
     this.#context = context;
     this.#host = controlPlaneHost(context.cluster, urlPort(context.plane.server));
-    this.#proxyArgs = proxyArgs;
     this.#release = releaseOf(versionOf(context.cluster));
   }
 
@@ -122,7 +120,7 @@ export class KindFurnisher {
     const objects = await desiredObjects(api, {
       host: this.#host,
       patches: new Patches(cluster.kubeadm, this.#host.name, this.#rootOf(0)),
-      proxyArgs: this.#proxyArgs,
+      proxyArgs: this.#context.nodeArguments.proxyArgs ?? [],
       isInNodeImage: isInNodeImage(dir.path),
       isExisting: this.#isExisting,
     });

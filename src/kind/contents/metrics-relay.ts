@@ -4,15 +4,12 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import {
-  kindMetricsService,
-  relayedPorts,
-  scrapedComponents,
-} from "../../cluster/addons/metrics-services.ts";
+import { scrapedComponents } from "../../cluster/addons/metrics-services.ts";
 import { getIfExists } from "../../cluster/addons/objects.ts";
 import type { Frontend } from "../../network/relay/model.ts";
 import { backgroundComponent, type Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
+import { kindMetricsService, relayedPorts } from "./metrics-services.ts";
 
 /** Opens the ports that the Services name, if any. A restored copy has those Services too. */
 export async function startMetricsRelay(

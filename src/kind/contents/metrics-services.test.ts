@@ -3,13 +3,10 @@
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { builtin, endpoints, services } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import {
-  createKindMetricsServices,
-  removeMetricsServices,
-} from "../../cluster/addons/metrics-services.ts";
 import { createDefault } from "../../cluster/addons/objects.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { eventually } from "../../testing/until.ts";
+import { createKindMetricsServices, removeKindMetricsServices } from "./metrics-services.ts";
 
 const namespace = "kube-system";
 const name = "kube-scheduler";
@@ -50,12 +47,12 @@ test("an upgrade renames an unchanged placeholder of 0.5.0, and leaves an edited
 });
 
 test("disabling the add-on removes the Services", async () => {
-  await removeMetricsServices(api);
+  await removeKindMetricsServices(api);
   expect((await api.list(collection)).items).toEqual([]);
 });
 
 test("a used cluster gets no Service beside the user's Endpoints or metrics Service", async () => {
-  await removeMetricsServices(api);
+  await removeKindMetricsServices(api);
   await api.create({ ...endpoints, namespace }, { metadata: { name: `kubun-${name}` } });
   const metadata = { name: "own", labels: { "app.kubernetes.io/name": "kube-controller-manager" } };
   await api.create(collection, { ...own, metadata });
@@ -64,7 +61,7 @@ test("a used cluster gets no Service beside the user's Endpoints or metrics Serv
 });
 
 test("Services that admission refuses fail no start, and come with a later one", async () => {
-  await removeMetricsServices(api);
+  await removeKindMetricsServices(api);
   const hooks = builtin("admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration");
   const hook = {
     name: "down.example.com",

@@ -24,10 +24,13 @@ import { type AnyCommand, parseFlags } from "../../cmd/model/flags.ts";
 import { apiServerDefinition } from "../../components/apiserver/definition.ts";
 import {
   controllerManagerDefinition,
-  openControllerManager,
+  controllerManagerFromFlags,
 } from "../../components/controller-manager/command-line.ts";
 import { type ComponentDefinition, resolveFlags } from "../../components/model/definition.ts";
-import { openScheduler, schedulerDefinition } from "../../components/scheduler/command-line.ts";
+import {
+  schedulerDefinition,
+  schedulerFromFlags,
+} from "../../components/scheduler/command-line.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { freePort } from "../../testing/ports.ts";
@@ -188,7 +191,7 @@ const cases: Case[] = [
     definition: controllerManagerDefinition,
     refused: [...VERSIONS, "cluster-cidr", "service-cluster-ip-range"],
     asCommand: async (words, resources) =>
-      openControllerManager(
+      controllerManagerFromFlags(
         await resolveFlags(controllerManagerDefinition, parseFlags(controllerManager, words)),
         { resources },
       ),
@@ -200,7 +203,7 @@ const cases: Case[] = [
     definition: schedulerDefinition,
     refused: VERSIONS,
     asCommand: async (words, resources) =>
-      openScheduler(await resolveFlags(schedulerDefinition, parseFlags(scheduler, words)), {
+      schedulerFromFlags(await resolveFlags(schedulerDefinition, parseFlags(scheduler, words)), {
         resources,
       }),
     asManifest: (args, group) => startScheduler(args, context, group),

@@ -9,10 +9,9 @@ import { gatesOf } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { StoreClient } from "../../client/etcd.ts";
-import type { ControlPlaneOptions } from "../../cluster/control-plane/control-plane.ts";
-import type { PlanePki } from "../../cluster/credentials/plane-pki.ts";
-import { clusterFeatures } from "../../cluster/model/upgrade.ts";
+import type { PlaneInstance } from "../../cluster/control-plane/start.ts";
 import { componentStatuses } from "../../cluster/processes/status-socket.ts";
+import { clusterFeatures } from "../../components/model/features.ts";
 import { StaticPods } from "../../kubelet/config/static-pods.ts";
 import { backgroundComponent, type Component } from "../../platform/component.ts";
 import type { ComponentGroup } from "../../platform/component-group.ts";
@@ -29,7 +28,13 @@ import {
   controlPlaneComponents,
   SYSTEM_NAMESPACE,
 } from "../kubeadm/images.ts";
-import { type ControlPlaneHost, MANIFESTS_DIR, manifestFile } from "../kubeadm/node.ts";
+import {
+  type ControlPlaneHost,
+  controlPlaneHost,
+  isLoadBalancer,
+  MANIFESTS_DIR,
+  manifestFile,
+} from "../kubeadm/node.ts";
 import { EtcdData } from "./etcd-data.ts";
 import { type Manifest, ManifestArguments } from "./manifest-arguments.ts";
 import {
@@ -54,16 +59,6 @@ const dependencies: Readonly<Partial<Record<ControlPlaneComponent, ControlPlaneC
   "kube-controller-manager": "kube-apiserver",
   "kube-scheduler": "kube-apiserver",
 };
-
-export interface ManifestPlaneOptions extends ControlPlaneOptions {
-  dataDir: string;
-  /** Distinguishes the replicas on one node. */
-  replica?: number;
-  /** Undefined with an external etcd. */
-  etcd: EtcdPortsOptions | undefined;
-  /** Whether the cluster is being created, so that every invalid manifest fails the start. */
-  isNew: boolean;
-}
 
 /**
  * It is the same at every start, so that a control plane that was killed does not wait until its
@@ -274,12 +269,13 @@ class ManifestPlane {
  * Like `controlPlane`. The node must have kubeadm's files.
  * @throws Error if a component of a new cluster cannot start
  */
-export async function controlPlaneFromManifests(
-  host: ControlPlaneHost,
-  pki: PlanePki,
-  store: StoreClient,
-  { replica = 0, etcd, isNew, ...options }: ManifestPlaneOptions,
-): Promise<void> {
+export async function controlPlaneFromManifests(instance: PlaneInstance): Promise<void> {
+  const { pki, client: store, options, replica = 0, isNew } = instance;
+  const host = controlPlaneHost(instance.cluster, instance.port);
+  // A store that is about to get peers leaves its usual ports to the member that it becomes.
+  const awaitsPeers = instance.replica === undefined && isLoadBalancer(host.endpoint);
+  const servesClients = !instance.etcd?.hasPeers && !awaitsPeers;
+  const etcd = instance.etcd && { store: instance.etcd.store, servesClients };
   const { group } = options;
   const context = {
     host,

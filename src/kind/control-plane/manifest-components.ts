@@ -25,15 +25,13 @@ import type { PlanePki } from "../../cluster/credentials/plane-pki.ts";
 import { isWildcard } from "../../cluster/model/bind-address.ts";
 import { hasIPv6 } from "../../cluster/model/dual-stack.ts";
 import { ENCRYPTION_ARGUMENT, ENCRYPTION_FILE, storageOptions } from "../../cluster/model/spec.ts";
-import { openApiServer } from "../../components/apiserver/command-line.ts";
+import { apiServerFromFlags } from "../../components/apiserver/command-line.ts";
 import { checkInCluster } from "../../components/apiserver/configure.ts";
-import {
-  type ControllerOptions,
-  openControllerManager,
-} from "../../components/controller-manager/command-line.ts";
+import { controllerManagerFromFlags } from "../../components/controller-manager/command-line.ts";
+import type { ControllerOptions } from "../../components/controller-manager/open.ts";
 import { expandConfig } from "../../components/model/arguments.ts";
 import { withSuffix } from "../../components/model/paths.ts";
-import { openScheduler } from "../../components/scheduler/command-line.ts";
+import { schedulerFromFlags } from "../../components/scheduler/command-line.ts";
 import { schedulerFlags } from "../../components/scheduler/flags.ts";
 import type {
   ApiClients,
@@ -186,7 +184,7 @@ export async function startApiServer(
     .map((flag) => `--${flag} has no effect, because the built-in etcd runs in the same process`);
   for (const warning of ignored) logger("kube-apiserver").warn(warning);
   let clientCa = "";
-  const opened = await openApiServer(
+  const opened = await apiServerFromFlags(
     { ...flags, values },
     {
       resources: resourcesOf(group),
@@ -349,7 +347,7 @@ export async function startControllerManager(
   const complete = (fromFlags: ControllerOptions) =>
     completeControllers(fromFlags, flags.given, context);
   const component = await startElected(name, context, group, (elected) =>
-    openControllerManager({ ...flags, values }, { ...elected, complete }),
+    controllerManagerFromFlags({ ...flags, values }, { ...elected, complete }),
   );
   return { component, warnings: flags.warnings };
 }
@@ -371,7 +369,7 @@ export async function startScheduler(
   const path = flags.values.kubeconfig || ofFlag;
   const values = onNode({ ...flags.values, kubeconfig: path ? args.pathOf(path) : "" }, name, host);
   const component = await startElected(name, context, group, (elected) =>
-    openScheduler({ ...flags, values }, { ...elected, defaultConfiguration }),
+    schedulerFromFlags({ ...flags, values }, { ...elected, defaultConfiguration }),
   );
   return { component, warnings: flags.warnings };
 }

@@ -5,7 +5,6 @@ import { dirname } from "node:path";
 import type { Options } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { storageOptions } from "../../cluster/model/spec.ts";
-import { versionOf } from "../../cluster/model/upgrade.ts";
 import { apiServerDefinition } from "../../components/apiserver/definition.ts";
 import { apiServerFlags } from "../../components/apiserver/flags.ts";
 import { controllerManagerDefinition } from "../../components/controller-manager/command-line.ts";
@@ -18,6 +17,7 @@ import {
   type ResolvedFlags,
   resolveFlags,
 } from "../../components/model/definition.ts";
+import { versionOf } from "../../components/model/features.ts";
 import { parseFlags } from "../../components/model/parse-flags.ts";
 import { isRejected, locatePath, mapPaths, type PathUse } from "../../components/model/paths.ts";
 import { notEnforced } from "../../components/model/unused-flags.ts";

@@ -2,19 +2,18 @@
 // the user may have to repair a manifest in it. The rest of the start waits for that.
 
 import { deepEqual } from "../../api/equal.ts";
-import type { ControlPlane } from "../../cluster/control-plane/single.ts";
+import type { ControlPlane } from "../../cluster/control-plane/start.ts";
 import { hasUnfinishedChange } from "../../cluster/model/change.ts";
 import { type ClusterFile, roleOf } from "../../cluster/model/cluster-file.ts";
-import { versionOf } from "../../cluster/model/upgrade.ts";
 import type { NodeProcesses } from "../../cluster/node/processes.ts";
 import { collectStatuses } from "../../cluster/processes/status-socket.ts";
 import { prepareFirstNode } from "../../cluster/steps/nodes.ts";
 import type { PreparedMachine } from "../../cluster/steps/prepared-machine.ts";
 import type { StartupContext } from "../../cluster/steps/start.ts";
+import { versionOf } from "../../components/model/features.ts";
 import { backgroundComponent, type ComponentStatus } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import { pollUntil, withTimeout } from "../../platform/time/wait.ts";
-import { hasKubeadmFiles } from "../kubeadm/node.ts";
 
 const STEP = "kube-apiserver";
 const POLL_INTERVAL = 250;
@@ -68,7 +67,6 @@ async function waitForApi({ group, progress }: StartupContext, plane: ControlPla
   await pollUntil(isUsable, { interval: POLL_INTERVAL, signal: stopped.signal });
 }
 
-/** Resolves when the API serves. Returns the first node's process if it has started meanwhile. */
 export async function waitForStaticPods(
   context: StartupContext,
   machine: PreparedMachine,
@@ -77,7 +75,7 @@ export async function waitForStaticPods(
   const { dir, cluster, previous, progress } = context;
   // A new cluster has nothing to repair, and registers its Node before the kubelet starts.
   const isNew = previous.server === undefined && !previous.restoredFrom;
-  if (isNew || !hasKubeadmFiles(dir, cluster) || !(await apiProblem(plane))) return undefined;
+  if (isNew || !(await apiProblem(plane))) return undefined;
   const [row] = await absentRows(plane);
   // A start that fails goes back to the earlier settings.
   if (

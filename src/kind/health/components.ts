@@ -3,14 +3,14 @@ import { isReady } from "../../api/rules/conditions.ts";
 import { causesOf } from "../../client/causes.ts";
 import { daemonSets, deployments, pods } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { find, fromCache, PROBE_TIMEOUT } from "../../cluster/health/probes.ts";
+import { find, fromCache, type Observed, PROBE_TIMEOUT } from "../../cluster/health/probes.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { nodeName } from "../../cluster/model/node-layout.ts";
 import type { ComponentStatus } from "../../platform/component.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { SYSTEM_NAMESPACE } from "../kubeadm/images.ts";
 import { type SystemWorkload, systemWorkloads, WORKLOADS_STEP } from "../kubeadm/workloads.ts";
-import { absentRows, type Observed, type Workload } from "./workloads.ts";
+import { absentRows, type Workload } from "./workloads.ts";
 
 /** The causes need etcd, which may be down. */
 async function withCauses(

@@ -5,6 +5,7 @@ import { isReady } from "../../api/rules/conditions.ts";
 import { matchesNodeSelectorAndAffinity } from "../../api/rules/node-affinity.ts";
 import { MACHINE_LABEL } from "../../api/rules/node-join.ts";
 import { findUntoleratedTaint } from "../../api/rules/taints.ts";
+import type { Observed } from "../../cluster/health/probes.ts";
 import type { Absence, ComponentStatus } from "../../platform/component.ts";
 import { builtInComponentOf } from "../kubeadm/images.ts";
 import {
@@ -13,13 +14,6 @@ import {
   type SystemWorkload,
   worksUnscheduled,
 } from "../kubeadm/workloads.ts";
-
-export interface Observed {
-  nodes: readonly core.Node[];
-  pods: readonly core.Pod[];
-  /** What this machine's processes report. */
-  components: readonly ComponentStatus[];
-}
 
 export type Workload = apps.DaemonSet | apps.Deployment;
 

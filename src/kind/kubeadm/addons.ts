@@ -5,7 +5,7 @@ import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import { AGENT_GROUP } from "../../api/rules/node-join.ts";
 import { cidrsOf } from "../../cluster/model/dual-stack.ts";
 import type { Json } from "../../cluster/model/kubeadm.ts";
-import { versionOf } from "../../cluster/model/upgrade.ts";
+import { versionOf } from "../../components/model/features.ts";
 import { LOCAL_PATH_ROOT, localPathVolumes } from "../../provisioner/volume-types.ts";
 import { PROXY_CONFIG_DIR, proxyConfiguration } from "./documents.ts";
 import {

@@ -2,7 +2,9 @@
 
 import { builtin } from "../../client/resources.ts";
 import type { AddonObject } from "../../cluster/addons/objects.ts";
-import { ADMINS } from "../../cluster/model/kubeadm.ts";
+
+/** The group of the administrator in admin.conf. */
+export const ADMINS = "kubeadm:cluster-admins";
 
 const RBAC = "rbac.authorization.k8s.io";
 

@@ -1,6 +1,7 @@
 // The flags on a component's command line, as "name=value" arguments.
+
+import { splitPair } from "../../api/options/option.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { splitPair } from "../../cluster/model/setting-values.ts";
 
 /**
  * Accepts `--name=value`, `--name value` and `--name`, with one dash too.

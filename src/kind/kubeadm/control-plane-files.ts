@@ -5,7 +5,7 @@ import { releaseOf } from "../../api/version.ts";
 import type { Pki } from "../../cluster/credentials/pki.ts";
 import type { Certificate, Renewal } from "../../cluster/credentials/renewal.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
-import { versionOf } from "../../cluster/model/upgrade.ts";
+import { versionOf } from "../../components/model/features.ts";
 import { logger } from "../../platform/log.ts";
 import { resolveInside } from "../../runtime/images/layer.ts";
 import { credentialFiles, issueKubeadmCertificates } from "./credentials.ts";

@@ -6,13 +6,12 @@ import { ADMIN_GROUP, adminSpec } from "../../cluster/credentials/api-server.ts"
 import { type LeafSpec, Pki } from "../../cluster/credentials/pki.ts";
 import type { Certificate, Renewal } from "../../cluster/credentials/renewal.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
-import { SUPER_ADMIN } from "../../cluster/model/kubeadm.ts";
 import { readText } from "../../platform/files.ts";
 import { clusterConfiguration } from "./documents.ts";
 import { kubeconfigOf } from "./flags.ts";
 import type { NodeFile } from "./generated-files.ts";
 import { kubeconfigText } from "./kubeconfig.ts";
-import { ADMIN_CONF, type ControlPlaneHost, KUBERNETES_DIR, pkiFile } from "./node.ts";
+import { ADMIN_CONF, type ControlPlaneHost, KUBERNETES_DIR, pkiFile, SUPER_ADMIN } from "./node.ts";
 
 const superAdmin: LeafSpec = {
   name: "super-admin",

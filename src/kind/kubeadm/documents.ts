@@ -3,12 +3,17 @@ import { isObject } from "../../api/equal.ts";
 import { applyMergePatch } from "../../api/patch/merge.ts";
 import { nthAddressInCidr } from "../../api/rules/ip.ts";
 import { releaseOf } from "../../api/version.ts";
-import { KUBEADM_KEY_ALGORITHM } from "../../cluster/credentials/key-algorithms.ts";
 import type { ClusterSettings } from "../../cluster/model/cluster-settings.ts";
 import { cidrsOf } from "../../cluster/model/dual-stack.ts";
 import type { Json } from "../../cluster/model/kubeadm.ts";
-import { versionOf } from "../../cluster/model/upgrade.ts";
-import { type ControlPlaneHost, MANIFESTS_DIR, PKI_DIR, pkiFile } from "./node.ts";
+import { versionOf } from "../../components/model/features.ts";
+import {
+  type ControlPlaneHost,
+  KUBEADM_KEY_ALGORITHM,
+  MANIFESTS_DIR,
+  PKI_DIR,
+  pkiFile,
+} from "./node.ts";
 
 type Settings = Pick<
   ClusterSettings,

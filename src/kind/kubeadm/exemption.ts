@@ -4,8 +4,8 @@ import type * as apps from "../../api/gen/apps/v1.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { PolicyExemption } from "../../apiserver/admission/model/admission.ts";
-import { SUPER_ADMIN } from "../../cluster/model/kubeadm.ts";
 import { isSystemNamespace, isWhollyBuiltIn, SYSTEM_NAMESPACE } from "./images.ts";
+import { SUPER_ADMIN } from "./node.ts";
 import { belongsTo, systemWorkloads } from "./workloads.ts";
 
 /** An annotation of kube-system, which is set when the conversion is complete. */

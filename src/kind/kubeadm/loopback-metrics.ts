@@ -1,4 +1,8 @@
 // An upgrade from 0.4.0 keeps a kind cluster's metrics ports on loopback.
+
+import { nodeRootOf } from "../../cluster/node/node-root.ts";
+import { recordPendingStart } from "../../cluster/spec/save.ts";
+import type { StartupContext } from "../../cluster/steps/start.ts";
 import { readText } from "../../platform/files.ts";
 import { resolveInside } from "../../runtime/images/layer.ts";
 import { controlPlaneComponents } from "./images.ts";
@@ -8,9 +12,16 @@ import { manifestFile } from "./node.ts";
  * Whether 0.4.0 has started the node last. Only the manifests tell that release from later ones,
  * whose components request no CPU.
  */
-export function hasManifestsWithLoopbackMetrics(root: string): boolean {
+function hasManifestsWithLoopbackMetrics(root: string): boolean {
   const manifests = controlPlaneComponents
     .map((component) => readText(resolveInside(root, manifestFile(component))) ?? "")
     .join("\n");
   return manifests.includes("cpu: 100m") && !manifests.includes('cpu: "0"');
+}
+
+/** Records `hasLoopbackMetrics` before this start replaces the manifests of 0.4.0. */
+export function keepMetricsAddresses({ dir, cluster }: StartupContext): void {
+  if (!cluster.server || cluster.hasLoopbackMetrics) return;
+  if (hasManifestsWithLoopbackMetrics(cluster.isolateNodes ? nodeRootOf(0) : ""))
+    Object.assign(cluster, recordPendingStart(dir, cluster, { hasLoopbackMetrics: true }));
 }

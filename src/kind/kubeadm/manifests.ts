@@ -1,10 +1,10 @@
 // The static pod manifests of a control plane node, as kubeadm writes them. It does no I/O.
 import type * as core from "../../api/gen/core/v1.ts";
+import { splitPair } from "../../api/options/option.ts";
 import { joinHostPort } from "../../api/rules/ip.ts";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
-import { splitPair } from "../../cluster/model/setting-values.ts";
-import { versionOf } from "../../cluster/model/upgrade.ts";
+import { versionOf } from "../../components/model/features.ts";
 import { flagOf } from "./command-line.ts";
 import {
   type ComponentSection,

@@ -2,11 +2,10 @@
 
 import { existsSync } from "node:fs";
 import { joinHostPort } from "../../api/rules/ip.ts";
-import { adminSpec } from "../../cluster/credentials/api-server.ts";
-import type { LeafSpec } from "../../cluster/credentials/pki.ts";
+import type { KeyAlgorithm } from "../../cluster/credentials/key-algorithms.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
-import { ADMINS } from "../../cluster/model/kubeadm.ts";
 import { firstNodeAddress, nodeName } from "../../cluster/model/node-layout.ts";
+import type { ClusterSpec } from "../../cluster/model/spec.ts";
 
 export const KUBERNETES_DIR = "/etc/kubernetes";
 export const MANIFESTS_DIR = `${KUBERNETES_DIR}/manifests`;
@@ -22,18 +21,18 @@ export const NODE_IMAGE_DATA_DIR = "/var/lib/kubun/kind";
 export const isInNodeImage = (dataDir: string): boolean =>
   dataDir === NODE_IMAGE_DATA_DIR && existsSync("/kind/version");
 
-/** Whether this is a kind cluster on nodes whose /etc/kubernetes is not the user's. */
-export const hasKubeadmFiles = (
-  dir: { path: string },
-  { kindAddons, isolateNodes }: Pick<ClusterFile, "kindAddons" | "isolateNodes">,
-): boolean => kindAddons === true && (isolateNodes === true || isInNodeImage(dir.path));
+/** Whether the cluster's nodes have an /etc/kubernetes that is not the user's. */
+export const hasKubeadmFiles = (dir: { path: string }, spec: Partial<ClusterSpec>): boolean =>
+  spec.isolateNodes === true || isInNodeImage(dir.path);
 
-/** Unlike system:masters, kubeadm's group is subject to RBAC, and no policy exempts it. */
-export const adminSpecOf = (
-  dir: { path: string },
-  cluster: Pick<ClusterFile, "kindAddons" | "isolateNodes">,
-): LeafSpec =>
-  hasKubeadmFiles(dir, cluster) ? { ...adminSpec, organizations: [ADMINS] } : adminSpec;
+/** Whether the nodes wait for kind to install its pod network, unless it has disableDefaultCNI. */
+export const offersKindnet = ({ network }: Partial<ClusterSpec>): boolean =>
+  network?.name === "none";
+
+export const KUBEADM_KEY_ALGORITHM: KeyAlgorithm = "RSA-2048";
+
+/** The user of super-admin.conf, as whom kubun creates the cluster's objects. */
+export const SUPER_ADMIN = "kubernetes-super-admin";
 
 /** The node on which this machine's control plane runs. */
 export interface ControlPlaneHost {

@@ -2,7 +2,7 @@
 
 import { encodeYaml } from "../../api/codec/yaml.ts";
 import type { KubeObject } from "../../api/object.ts";
-import { ADMINS } from "../../cluster/model/kubeadm.ts";
+import { ADMINS } from "./admins.ts";
 import { clusterConfiguration, kubeletConfiguration } from "./documents.ts";
 import { SYSTEM_NAMESPACE } from "./images.ts";
 import type { ControlPlaneHost } from "./node.ts";

@@ -3,7 +3,6 @@
 import type { HttpTransport } from "../../client/http.ts";
 import { nodeUplink } from "../../cluster/machine/uplink.ts";
 import { cidrsOf, hasIPv6 } from "../../cluster/model/dual-stack.ts";
-import { offersKindnet } from "../../cluster/model/network-choice.ts";
 import { policyTable } from "../../cluster/model/node-layout.ts";
 import type { AddonComponents, NodeAddons, NodeParts } from "../../cluster/node/addons.ts";
 import type { NodeDescription } from "../../cluster/node/context.ts";
@@ -23,6 +22,7 @@ import { BuiltInContainers } from "../built-in/containers.ts";
 import { ignoredFieldWarnings, withIgnoredFields } from "../built-in/ignored-fields.ts";
 import { KINDNET_LINKS } from "../kindnet/core.ts";
 import { TOKEN_DIR } from "../kubeadm/addons.ts";
+import { isInNodeImage, offersKindnet } from "../kubeadm/node.ts";
 import { KindnetPolicies } from "./kindnet-policies.ts";
 import { KubeletFiles } from "./kubelet-files.ts";
 
@@ -173,8 +173,10 @@ async function createComponents(
 /** The components' flags are in the cluster's files and objects. */
 export async function kindAddons({ host, settings }: NodeDescription): Promise<NodeAddons> {
   const uplink = offersKindnet(settings.cluster) ? await nodeUplink(host.address) : undefined;
+  const hasOwnRoot = host.hasOwnRoot || isInNodeImage(host.dataDir);
   return {
+    hasOwnRoot,
     addonNetwork: uplink && { podLinks: KINDNET_LINKS, addressV6: uplink.addressV6 },
-    create: (node) => createComponents(node, uplink?.mtu),
+    create: (node) => createComponents({ ...node, host: { ...host, hasOwnRoot } }, uplink?.mtu),
   };
 }

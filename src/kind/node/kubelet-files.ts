@@ -9,18 +9,15 @@ import { HttpTransport } from "../../client/http.ts";
 import { loadKubeconfig } from "../../client/kubeconfig.ts";
 import { hasIPv6 } from "../../cluster/model/dual-stack.ts";
 import type { NodeSettings } from "../../cluster/model/node-settings.ts";
-import { versionOf } from "../../cluster/model/upgrade.ts";
 import type { NodeCredentials } from "../../cluster/node/credentials.ts";
-import type { KubeletRun } from "../../cluster/node/kubelet-service.ts";
 import { configureKubelet, kubeletFlags } from "../../components/kubelet/flags.ts";
+import { type KubeletRun, openKubelet } from "../../components/kubelet/open.ts";
 import { expandConfig, withoutFieldInErrors } from "../../components/model/arguments.ts";
+import { versionOf } from "../../components/model/features.ts";
 import { readPemFile } from "../../components/model/flag-file.ts";
-import { watchCaBundle } from "../../components/serving/certificate-files.ts";
-import { Kubelet, type KubeletOptions } from "../../kubelet/mod.ts";
+import type { KubeletOptions } from "../../kubelet/mod.ts";
 import { readText } from "../../platform/files.ts";
-import { healthEndpoints } from "../../platform/health-endpoints.ts";
 import { logger, setLoggerVerbosity } from "../../platform/log.ts";
-import { type HttpServer, serveHttp } from "../../platform/runtime/serve-http.ts";
 import { Arguments, parseCommandLine } from "../kubeadm/command-line.ts";
 import { pkiNodeFile } from "../kubeadm/credentials.ts";
 import { kubeletConfiguration } from "../kubeadm/documents.ts";
@@ -213,6 +210,9 @@ export class KubeletFiles {
     const health = {
       host: args.take("healthz-bind-address") ?? "127.0.0.1",
       port: args.takeInteger("healthz-port") ?? 10248,
+      livenessPaths: ["/healthz"],
+      // A node works without this port.
+      onListenError: (err: unknown) => log.warn("Failed to listen for health checks", { err }),
     };
     const readOnlyPort = args.takeInteger("read-only-port");
     const clusterDomain = args.take("cluster-domain") ?? base.clusterDomain;
@@ -222,8 +222,7 @@ export class KubeletFiles {
     const isOwnCa = caFile === undefined || (caFile === pkiFile("ca.crt") && !existsSync(caFile));
     const clientCa = isOwnCa ? credentials.ca : readPemFile("client-ca-file", caFile);
     const client = await this.#editedClient();
-    const stopped = new AbortController();
-    const kubelet = new Kubelet({
+    const fromFiles: KubeletOptions = {
       ...base,
       evictionHard: undefined,
       ...options,
@@ -236,42 +235,10 @@ export class KubeletFiles {
         port,
         readOnlyPort,
         tls: { ...credentials.serving.current, clientCa },
-        onListening(hosts, listener) {
-          base.serving!.onListening?.(hosts, listener);
-          void watchCaBundle(isOwnCa ? undefined : caFile, {
-            initial: clientCa,
-            onChange: listener.useClientCa,
-            signal: stopped.signal,
-            log,
-          });
-        },
-      },
-    });
-    const healthServer = health.port > 0 ? serveHealth(health, kubelet) : undefined;
-    return {
-      kubelet,
-      async stop() {
-        stopped.abort();
-        client?.close();
-        await healthServer?.stop();
       },
     };
-  }
-}
-
-/** A node works without this port, so one that is in use is only logged. */
-function serveHealth(
-  address: { host: string; port: number },
-  kubelet: Kubelet,
-): HttpServer | undefined {
-  const answer = healthEndpoints({
-    livenessPaths: ["/healthz"],
-    notReady: () => kubelet.notReady(),
-  });
-  try {
-    return serveHttp(address, ({ url }) => answer(new URL(url).pathname));
-  } catch (err) {
-    log.warn("Failed to listen for health checks", { ...address, err });
-    return undefined;
+    const clientCaFile = isOwnCa ? undefined : caFile;
+    const { kubelet, stop } = await openKubelet(fromFiles, { clientCaFile, health });
+    return { kubelet, stop: () => stop().finally(() => client?.close()) };
   }
 }

@@ -135,3 +135,8 @@ export function renewCertificate(
     key: privatePem(keys.privateKey),
   };
 }
+
+export interface RotatingKeyPair {
+  readonly current: KeyPair;
+  onRenewed(use: (pair: KeyPair) => unknown): void;
+}

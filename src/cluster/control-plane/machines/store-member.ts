@@ -5,11 +5,12 @@ import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import type { StoreClient } from "../../../client/etcd.ts";
 import { pingStore } from "../../../client/ping-store.ts";
+import { memberNetwork, openEtcd } from "../../../components/etcd/open.ts";
 import type { Component } from "../../../platform/component.ts";
 import { logger } from "../../../platform/log.ts";
 import { urlPort } from "../../../platform/url-port.ts";
 import type { TlsClientOptions } from "../../../rpc/model/types.ts";
-import { Store, type StoreNetwork, type StoreOptions } from "../../../store/mod.ts";
+import type { Store, StoreNetwork, StoreOptions } from "../../../store/mod.ts";
 import { MEMBER_REMOVED_MESSAGE } from "../../../store/peer/identity.ts";
 import { Pki } from "../../credentials/pki.ts";
 import type { Certificate, Renewal } from "../../credentials/renewal.ts";
@@ -21,7 +22,6 @@ import { requestRestart } from "../../processes/restart.ts";
 import { EtcdMembers } from "./etcd-members.ts";
 import { addLearner } from "./learner.ts";
 import { type Membership, QUORUM_STEP, readMembership, writeMembership } from "./membership.ts";
-import { httpsUrl } from "./records.ts";
 
 const log = logger("etcd");
 
@@ -161,22 +161,9 @@ export class StoreMember implements Component {
         peer: true,
       });
     }
-    const { current } = this.#certificate;
-    const tls = { ...current, clientCa: pki.caBundle, requireClientCert: true };
-    const peerUrls = [httpsUrl(address, ports.peer)];
-    return {
-      name,
-      listen: [...new Set([address, "127.0.0.1"])].map((host) => ({ host, port: ports.client })),
-      tls,
-      advertiseClientUrls: [httpsUrl(address, ports.client)],
-      peerUrls,
-      peer: {
-        listen: [{ host: address, port: ports.peer }],
-        currentUrls: peerUrls,
-        tls,
-        clientTls: { ...current, ca: pki.caBundle },
-      },
-    };
+    const certificate = { ...this.#certificate.current, ca: pki.caBundle };
+    const network = memberNetwork({ name, address }, ports, certificate);
+    return { ...network, peer: { ...network.peer, currentUrls: network.peerUrls } };
   }
 
   async #open(): Promise<void> {
@@ -213,8 +200,9 @@ export class StoreMember implements Component {
         `${dataDir} is missing: run 'kubun machines remove ${name}' on another control plane machine and ${remedy("leave")} here, and join again`,
       );
     }
+    const store = await openEtcd(options);
     this.#stop.signal.throwIfAborted();
-    this.#store = new Store(options);
+    this.#store = store;
     await this.#store.start().catch((error: Error) => {
       throw error.message === MEMBER_REMOVED_MESSAGE ? new UsageError(removedMessage()) : error;
     });

@@ -5,29 +5,13 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { constants } from "node:os";
 import { findHost } from "../../../cluster/machine/hosts/hosts.ts";
-import type { ClusterFile } from "../../../cluster/model/cluster-file.ts";
+import { distributionOf } from "../../../cluster/model/distribution.ts";
 import { nodeName } from "../../../cluster/model/node-layout.ts";
 import { providerOf } from "../../../cluster/providers/choose.ts";
 import { which } from "../../../platform/runtime/which.ts";
 import { clusterFlags } from "../../model/find-cluster.ts";
 import { command, UsageError } from "../../model/flags.ts";
 import { findHosts, hostNames } from "./arguments.ts";
-
-const NODE_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-const MACHINE_VARIABLE = /^(KUBECONFIG|KUBECACHEDIR|TMPDIR|XDG_.*)$/;
-
-/** The caller's environment, with a kind node's values for the variables that describe a machine. */
-function kindEnvironment(cluster: ClusterFile, index: number): NodeJS.ProcessEnv {
-  const kept = Object.entries(process.env).filter(([name]) => !MACHINE_VARIABLE.test(name));
-  return {
-    ...Object.fromEntries(kept),
-    // The node has the machine's programs, wherever those are installed.
-    PATH: `${NODE_PATH}:${process.env.PATH}`,
-    HOME: "/root",
-    HOSTNAME: nodeName(cluster, index),
-    ...(index === 0 && { KUBECONFIG: "/etc/kubernetes/admin.conf" }),
-  };
-}
 
 export default command({
   name: "hosts exec",
@@ -48,8 +32,9 @@ export default command({
     if (prefix.length === 0 && which(program[0]!) === undefined)
       throw new UsageError(`${program[0]}: no such program`);
     const [file, ...args] = [...prefix, ...program] as [string, ...string[]];
-    const isKindNode = cluster.kindAddons && cluster.isolateNodes && index < (cluster.nodes ?? 1);
-    const env = isKindNode ? kindEnvironment(cluster, index) : process.env;
+    const isIsolatedNode = cluster.isolateNodes && index < (cluster.nodes ?? 1);
+    const { nodes } = isIsolatedNode ? await distributionOf(cluster) : {};
+    const env = nodes?.environment(nodeName(cluster, index), index) ?? process.env;
     const child = spawn(file, args, { stdio: "inherit", env });
     // Ctrl-C is left to the program to handle.
     process.on("SIGINT", () => {});

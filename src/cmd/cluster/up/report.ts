@@ -5,7 +5,7 @@ import type { Reporter } from "../../../cluster/lifecycle/up.ts";
 import type { ClusterFile } from "../../../cluster/model/cluster-file.ts";
 import { cidrsOf } from "../../../cluster/model/dual-stack.ts";
 import { clusterTitle, kubernetesVersionLabel } from "../../../cluster/model/title.ts";
-import { versionOf } from "../../../cluster/model/upgrade.ts";
+import { versionOf } from "../../../components/model/features.ts";
 import { SpecError } from "../../../components/model/spec-error.ts";
 import { connectKubectl } from "../../model/connect-kubectl.ts";
 import { consoleLine } from "../../model/console-line.ts";

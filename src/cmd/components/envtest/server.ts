@@ -3,10 +3,11 @@
 
 import { featuresOf } from "../../../api/features/gates.ts";
 import { KubectlDeletions } from "../../../apiserver/faults/kubectl-deletions.ts";
-import { ApiServer, type ApiServerOptions } from "../../../apiserver/mod.ts";
+import type { ApiServer, ApiServerOptions } from "../../../apiserver/mod.ts";
 import { scaleOffloadThresholds } from "../../../apiserver/offload/weight.ts";
 import type { ControlPlaneOptions } from "../../../cluster/control-plane/control-plane.ts";
 import { testParts } from "../../../cluster/control-plane/test-controls.ts";
+import { openApiServer } from "../../../components/apiserver/open.ts";
 import type { Component } from "../../../platform/component.ts";
 import { ComponentGroup } from "../../../platform/component-group.ts";
 import { type EnvtestSettings, envtestSettings } from "./mode.ts";
@@ -66,15 +67,14 @@ async function startAll(
  * `component` starts and stops the API server and the mode's other components. Throws UsageError
  * for invalid KUBUN_ENVTEST* values.
  */
-export function envtestServer(options: ApiServerOptions): {
-  server: ApiServer;
-  component: Component;
-} {
+export async function envtestServer(
+  options: ApiServerOptions,
+): Promise<{ server: ApiServer; component: Component }> {
   const settings = envtestSettings();
   scaleOffloadThresholds(OFFLOAD_THRESHOLD_FACTOR);
   const { store, clock, testing } = testParts(options.store, { hasRealNodes: false });
   const testControls = { ...testing, kubectlDeletions: new KubectlDeletions() };
-  const server = new ApiServer({
+  const server = await openApiServer({
     ...options,
     store,
     testing: testControls,

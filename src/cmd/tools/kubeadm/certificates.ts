@@ -6,12 +6,13 @@ import { formatTime } from "../../../api/codec/time.ts";
 import { encodeYaml } from "../../../api/codec/yaml.ts";
 import { parseDocuments } from "../../../api/config/documents.ts";
 import { loadKubeconfig, readKubeconfig } from "../../../client/kubeconfig.ts";
-import { expiryOf, findKeyPair } from "../../../cluster/credentials/pki.ts";
+import { expiryOf } from "../../../cluster/credentials/pki.ts";
 import {
   issueCertificate,
   type KeyPair,
   renewCertificate,
 } from "../../../platform/crypto/certificate.ts";
+import { findKeyPair } from "../../../platform/crypto/key-pair.ts";
 import { readText, writeDurable } from "../../../platform/files.ts";
 import { readTextFile } from "../../../platform/text-file.ts";
 import { formatColumns } from "../../../platform/text-table.ts";

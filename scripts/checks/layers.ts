@@ -1,0 +1,106 @@
+// Which package of src/ may use what. Pure.
+import type { Edges } from "./cycles.ts";
+
+/** The packages that each shared package may import. */
+const shared: Readonly<Record<string, readonly string[]>> = {
+  platform: [],
+  api: ["platform"],
+  rpc: ["api", "platform"],
+  client: ["rpc", "api", "platform"],
+  pod: ["api", "platform"],
+  network: ["client", "rpc", "api", "platform"],
+};
+
+/** The packages that assemble systems, from the bottom. Each may import all that is below it. */
+const assemblers: readonly (readonly string[])[] = [
+  ["components"],
+  ["cluster"],
+  ["kind", "backup"],
+  ["cmd", "library", "playground", "testing", "main.ts"],
+];
+
+/** -1 for a system or a shared package. */
+const heightOf = (pkg: string): number => assemblers.findIndex((layer) => layer.includes(pkg));
+
+/** Tests are exempt: they use shared helpers, and other systems as peers. */
+export const isTest = (file: string): boolean =>
+  file.endsWith(".test.ts") || file.endsWith("/testing.ts") || file.includes("/testing/");
+
+export const packageOf = (file: string): string => file.split("/")[1]!;
+
+function mayImport(pkg: string, target: string): boolean {
+  const [top, other] = target.split("/") as [string, string];
+  if (heightOf(pkg) === assemblers.length - 1) return true;
+  if (top !== "src") return top === "wasm" || top === "proto";
+  if (other === pkg || heightOf(other) < heightOf(pkg)) return true;
+  return (shared[pkg] ?? Object.keys(shared)).includes(other);
+}
+
+const importsOf = (edges: Edges): [file: string, target: string][] =>
+  [...edges]
+    .filter(([file]) => !isTest(file))
+    .flatMap(([file, targets]) => Array.from(targets, (to): [string, string] => [file, to]));
+
+export function layerViolations(edges: Edges): string[] {
+  return importsOf(edges)
+    .filter(([file, target]) => !mayImport(packageOf(file), target))
+    .map(([file, target]) => {
+      const why =
+        heightOf(packageOf(target)) >= 0
+          ? "that package is not a lower layer"
+          : "a system reaches another one through client/ or a stub from proto/";
+      return `${file} imports ${target}: ${why}`;
+    });
+}
+
+/** Files without `.ts`, by their directory below src/. */
+export type Interfaces = Readonly<Record<string, readonly string[]>>;
+
+/** Imports past a package's interface, and declarations that nothing uses. Every model/ is public. */
+export function interfaceViolations(edges: Edges, interfaces: Interfaces): string[] {
+  const declared = Object.entries(interfaces).flatMap(([directory, names]) =>
+    names.map((name) => `src/${directory}/${name}.ts`),
+  );
+  const packages = new Set(declared.map(packageOf));
+  const used = importsOf(edges).filter(
+    ([file, target]) =>
+      heightOf(packageOf(file)) === assemblers.length - 1 &&
+      packages.has(packageOf(target)) &&
+      !target.includes("/model/"),
+  );
+  return [
+    ...used
+      .filter(([, target]) => !declared.includes(target))
+      .map(([file, target]) => `${file} imports ${target}, which is not in interfaces.ts`),
+    ...declared
+      .filter((file) => !used.some(([, target]) => target === file))
+      .map((file) => `no command imports ${file}: take it out of interfaces.ts`),
+  ];
+}
+
+const placements: readonly { code: RegExp; allowedIn: RegExp; advice: string }[] = [
+  {
+    code: /\bkindAddons\b/,
+    // The entry point chooses by this setting, and the model only stores it.
+    allowedIn:
+      /^src\/(kind\/|cmd\/main|cluster\/model\/(spec|format|cluster-settings|node-settings)\.ts)/,
+    advice: "add a member to the Distribution instead",
+  },
+  {
+    code: /\bnew (Store|ApiServer|ControllerManager|Scheduler|DnsServer|Kubelet|KubeProxy|Flannel|CalicoNode|Felix)\(/,
+    allowedIn: /^src\/components\//,
+    advice: "open it through src/components/",
+  },
+];
+
+/** Code that has one place, and is in another. */
+export function misplacedCode(sources: ReadonlyMap<string, string>): string[] {
+  return [...sources]
+    .filter(([file]) => !isTest(file) && heightOf(packageOf(file)) >= 0)
+    .flatMap(([file, source]) =>
+      placements.flatMap(({ code, allowedIn, advice }) => {
+        const found = allowedIn.test(file) ? undefined : code.exec(source)?.[0];
+        return found ? `${file} has "${found}": ${advice}` : [];
+      }),
+    );
+}

@@ -1,0 +1,129 @@
+// What the three ways to run a cluster's control plane share: in the main process (single.ts), in a
+// process on an isolated node (on-node.ts), and as replicas (high-availability.ts).
+
+import type { StoreClient } from "../../client/etcd.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import type { Component } from "../../platform/component.ts";
+import type { Clock } from "../../platform/time/clock.ts";
+import type { Store } from "../../store/mod.ts";
+import { adminSpec, issueApiServerCertificates } from "../credentials/api-server.ts";
+import { transportWithCertificate } from "../credentials/client.ts";
+import { maintainKubeconfigs } from "../credentials/kubeconfig/kubeconfig.ts";
+import { Pki } from "../credentials/pki.ts";
+import type { PlanePki } from "../credentials/plane-pki.ts";
+import type { Certificate, Renewal } from "../credentials/renewal.ts";
+import type { ClusterFile, ResolvedCluster } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import type { Distribution, StaticPods } from "../model/distribution.ts";
+import type { Progress } from "../processes/progress.ts";
+import type { ControlPlaneOptions } from "./control-plane.ts";
+import type { ControlPlaneMachine } from "./machines/machine.ts";
+
+export interface ControlPlane {
+  pki: Pki;
+  /** The URL for the components on this machine's first node. */
+  server: string;
+  /**
+   * The URL in kubeconfigs. It differs from `server` if a port of the machine is forwarded into the
+   * node.
+   */
+  clientServer: string;
+  components: Component[];
+  /** The adjustable clock of a test cluster. Absent if the cluster uses real time. */
+  clock?: Clock | undefined;
+  /** Returns an in-process transport that acts as this user. */
+  transport(name: string, ...groups: string[]): ApiTransport;
+  /**
+   * Lets other control plane machines join. The caller starts it. Absent if the control plane runs
+   * as replicas in network namespaces.
+   */
+  machine?: ControlPlaneMachine;
+  /** Makes the API server listen on one more address. Absent for replicas in namespaces. */
+  addListenAddress?(host: string): Promise<() => Promise<void>>;
+}
+
+export interface ControlPlaneStartOptions {
+  dir: DataDir;
+  cluster: ResolvedCluster;
+  distribution: Distribution;
+  staticPods: StaticPods | undefined;
+  /** The content of cluster.json before this start. */
+  previous: ClusterFile;
+  /** The file that gets the admin kubeconfig. */
+  kubeconfig: string;
+  verbosity: number;
+  renewal: Renewal;
+  progress: Progress;
+}
+
+export interface ControlPlaneAddresses {
+  /** This machine's addresses that clients connect to. The first is advertised. */
+  ips: readonly string[];
+  listen: readonly string[];
+  /** The address at which other machines reach this one. */
+  address: string;
+}
+
+/** The isolated node in which a control plane runs. */
+export interface ControlPlaneNode {
+  /** @param netns the file of a replica's own network namespace */
+  enterCommand(netns?: string): string[];
+  /** Where this process sees the node's root directory. */
+  root: string;
+  /** See `ControlPlane`. */
+  clientServer: string;
+}
+
+/** One API server with its controllers and scheduler, in this process. */
+export interface PlaneInstance {
+  cluster: ClusterFile;
+  port: number;
+  pki: PlanePki;
+  client: StoreClient;
+  options: ControlPlaneOptions & { dataDir: string };
+  /** Distinguishes the replicas on one node. */
+  replica?: number;
+  /** Undefined with an external etcd. A member with peers has client ports of its own. */
+  etcd: { store: Store; hasPeers: boolean } | undefined;
+  /** Whether the cluster is being created. */
+  isNew: boolean;
+}
+
+export interface PlaneCredentials {
+  pki: Pki;
+  certificates: PlanePki;
+  /** Its key is generated while the control plane starts. */
+  admin: Promise<Certificate>;
+}
+
+export function issueCredentials(
+  { dir, cluster, distribution, staticPods, renewal, progress }: ControlPlaneStartOptions,
+  ips: readonly string[],
+): Promise<PlaneCredentials> {
+  return progress.run("certificates", async () => {
+    const pki = Pki.open(dir.file("pki"));
+    const spec = staticPods?.adminSpec ?? adminSpec;
+    const admin = pki.pregenerateRsaLeaf(spec).then(() => renewal.issue(pki, spec));
+    // A failure is reported where the key is needed.
+    admin.catch(() => undefined);
+    await pki.pregenerateServiceAccountKeys(distribution.controlPlane?.keyAlgorithm);
+    const certificates = issueApiServerCertificates(renewal, pki, dir, cluster, ips);
+    return { pki, certificates, admin };
+  });
+}
+
+/**
+ * Writes the kubeconfigs of a control plane in other processes. Nodes and add-ons have their own
+ * certificates, so this process always acts as an administrator there.
+ */
+export async function connectToPlane(
+  { dir, kubeconfig }: ControlPlaneStartOptions,
+  { pki, admin }: PlaneCredentials,
+  superAdmin: Certificate | undefined,
+  plane: Pick<ControlPlane, "server" | "clientServer" | "components">,
+): Promise<ControlPlane> {
+  const endpoint = { server: plane.clientServer, caPem: pki.caBundle };
+  await maintainKubeconfigs(dir, kubeconfig, endpoint, await admin);
+  const api = transportWithCertificate(superAdmin ?? (await admin), plane.server, pki.caBundle);
+  return { ...plane, pki, transport: () => api };
+}

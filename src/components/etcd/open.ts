@@ -1,0 +1,24 @@
+import { joinHostPort } from "../../api/rules/ip.ts";
+import type { KeyPair } from "../../platform/crypto/certificate.ts";
+import type { Store, StoreNetwork, StoreOptions } from "../../store/mod.ts";
+
+/** Returns a member that has not started. */
+export const openEtcd = async (options: StoreOptions): Promise<Store> =>
+  new (await import("../../store/mod.ts")).Store(options);
+
+/** The ports of a cluster's member that has peers. Both demand a certificate of `ca`. */
+export function memberNetwork(
+  { name, address }: { name: string; address: string },
+  ports: { client: number; peer: number },
+  { ca, ...certificate }: KeyPair & { ca: string },
+): StoreNetwork {
+  const tls = { ...certificate, clientCa: ca, requireClientCert: true };
+  return {
+    name,
+    listen: [...new Set([address, "127.0.0.1"])].map((host) => ({ host, port: ports.client })),
+    tls,
+    advertiseClientUrls: [`https://${joinHostPort(address, ports.client)}`],
+    peerUrls: [`https://${joinHostPort(address, ports.peer)}`],
+    peer: { listen: [{ host: address, port: ports.peer }], tls, clientTls: { ...certificate, ca } },
+  };
+}
