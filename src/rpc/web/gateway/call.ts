@@ -1,6 +1,12 @@
 // Serves calls like grpc-gateway v1: a POST with the request in JSON, and a JSON response. A stream
 // is a sequence of values, with one {"result": …} line per response.
 
+import {
+  type Json,
+  JsonIncomplete,
+  JsonReader,
+  JsonSyntaxError,
+} from "../../../api/codec/json-syntax.ts";
 import { tooLarge } from "../../grpc/framing.ts";
 import { parseTimeout } from "../../grpc/protocol.ts";
 import { binaryCodec } from "../../model/call.ts";
@@ -11,8 +17,7 @@ import type { BoundMethod } from "../../model/service.ts";
 import type { StreamListener } from "../../model/stream.ts";
 import { Code, RpcError } from "../../model/types.ts";
 import { headerValue, WebCall, type WebOptions } from "../base.ts";
-import { type Json, JsonError, JsonIncomplete, JsonReader } from "./json.ts";
-import { messageFromJson, messageToJson } from "./message.ts";
+import { JsonError, messageFromJson, messageToJson } from "./message.ts";
 import type { Gateway } from "./routes.ts";
 
 /** The HTTP status that goes with a code, and its text. */
@@ -173,7 +178,7 @@ class GatewayCall extends WebCall {
       }
       if (atEof && !this.#clientStreaming && this.#requests === 0) this.#request(null);
     } catch (error) {
-      if (!(error instanceof JsonError)) throw error;
+      if (!(error instanceof JsonError || error instanceof JsonSyntaxError)) throw error;
       if (atEof || !(error instanceof JsonIncomplete)) this.#onMalformedJson(error);
     }
     this.#text = this.#text.slice(read);
@@ -191,7 +196,7 @@ class GatewayCall extends WebCall {
     this.call.message(message, 0);
   }
 
-  #onMalformedJson(error: JsonError): void {
+  #onMalformedJson(error: Error): void {
     this.#discarding = true;
     // In a running stream, malformed input counts as EOF.
     if (this.#requests > 0) return this.call.requestsEnd();

@@ -1,9 +1,16 @@
 // Tests the gateway's JSON codec with random values.
 import { expect, test } from "bun:test";
 import { create, toBinary } from "@bufbuild/protobuf";
+import {
+  type Json,
+  JsonIncomplete,
+  JsonNumber,
+  JsonReader,
+  JsonSyntaxError,
+  readJson,
+} from "../../../api/codec/json-syntax.ts";
 import { seeded } from "../../../testing/seed.ts";
 import { TxnRequestSchema } from "../../gen/etcd/rpc_pb.ts";
-import { type Json, JsonError, JsonIncomplete, JsonNumber, JsonReader, readJson } from "./json.ts";
 import { messageFromJson, messageToJson } from "./message.ts";
 
 /** Returns a generator of random integers below a bound. */
@@ -69,7 +76,7 @@ test(`the reader rejects exactly what JSON.parse rejects`, () => {
     const corrupted = text.slice(0, at) + other + text.slice(at + pick(2));
     const expected = thrown(() => JSON.parse(corrupted));
     const got = thrown(() => readJson(corrupted));
-    if (got !== undefined) expect(got).toBeInstanceOf(JsonError);
+    if (got !== undefined) expect(got).toBeInstanceOf(JsonSyntaxError);
     expect([corrupted, got !== undefined]).toEqual([corrupted, expected !== undefined]);
     if (expected) refused++;
   }

@@ -3,9 +3,9 @@
 // strings, base64 bytes, enums by name or number, and null for unset fields. Unknown fields are
 // ignored. Maps and well-known types are not supported.
 import type { DescEnum, DescField, DescMessage, Message } from "@bufbuild/protobuf";
+import { type Json, JsonNumber, readJson } from "../../../api/codec/json-syntax.ts";
 import { Buffer } from "../../../platform/buffer.ts";
 import { create, protobufEs } from "../../model/protobuf.ts";
-import { type Json, JsonError, JsonNumber, readJson } from "./json.ts";
 
 /** The scalar values of google.protobuf.FieldDescriptorProto.Type. */
 enum Scalar {
@@ -62,6 +62,9 @@ function kindOf(json: Json): string {
 
 const mismatch = (kind: string, type: string) =>
   new JsonError(`json: cannot unmarshal ${kind} into Go value of type ${type}`);
+
+/** The JSON does not match the message's schema. */
+export class JsonError extends Error {}
 
 /** Converts a JSON value to a message. Throws JsonError. */
 export function messageFromJson(desc: DescMessage, json: Json): Message {
