@@ -28,7 +28,7 @@ export interface Write {
 export type DeviceTwin = ReturnType<typeof deviceTwin>;
 
 export function deviceTwin({
-  v,
+  view,
   u8,
   u32,
   hasOffload,
@@ -53,8 +53,8 @@ export function deviceTwin({
       const all = hasOffload(L.OFFLOAD_HEADER)
         ? [[record + VIRTIO_HEADER_OFFSET, L.HEADER_BYTES] as const, ...iovecs]
         : iovecs;
-      v.setUint32(record, iovec, true);
-      v.setUint32(record + 4, all.length, true);
+      view.setUint32(record, iovec, true);
+      view.setUint32(record + 4, all.length, true);
       for (const [at, length] of all) {
         setPointer(iovec, at);
         setU64(iovec + 8, length);
@@ -80,9 +80,9 @@ export function deviceTwin({
     const quoted = Math.min(length, maxQuotedBytes(v6));
     u8.fill(0, to, to + ip + 8);
     const [type, code] = icmpTypes[v6 ? 6 : 4][reason]!;
-    v.setUint8(to + ip, type);
-    v.setUint8(to + ip + 1, code);
-    if (reason === L.TOO_BIG) v.setUint32(to + ip + 4, u32(L.MTU));
+    view.setUint8(to + ip, type);
+    view.setUint8(to + ip + 1, code);
+    if (reason === L.TOO_BIG) view.setUint32(to + ip + 4, u32(L.MTU));
     u8.copyWithin(to + ip + 8, at, at + quoted);
     if (v6) {
       u8.set([0x60, 0, 0, 0, (8 + quoted) >> 8, (8 + quoted) & 255, 58, 64, ...device], to);
@@ -93,9 +93,9 @@ export function deviceTwin({
         to,
       );
       u8.copyWithin(to + 16, at + 12, at + 16);
-      v.setUint16(to + 10, checksum(sumWords(to, 20)));
+      view.setUint16(to + 10, checksum(sumWords(to, 20)));
     }
-    v.setUint16(
+    view.setUint16(
       to + ip + 2,
       checksum(sumWords(to + ip, 8 + quoted), v6 ? pseudoHeaderSum(to, 58, 8 + quoted) : 0),
     );

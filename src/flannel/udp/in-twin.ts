@@ -6,7 +6,7 @@ import { FIN, FIN_PSH, type PacketMemory, TCP, UDP } from "./packet-twin.ts";
 
 export function receivePathTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "takeIn"> {
   const {
-    v,
+    view,
     u8,
     u32,
     hasOffload,
@@ -23,25 +23,25 @@ export function receivePathTwin(memory: PacketMemory, device: DeviceTwin): Pick<
 
   function flowOf(offset: number, total: number): Flow | undefined {
     const v6 = isV6(offset);
-    if (!v6 && (v.getUint8(offset) !== 0x45 || (v.getUint16(offset + 6) & 0xbfff) !== 0))
+    if (!v6 && (view.getUint8(offset) !== 0x45 || (view.getUint16(offset + 6) & 0xbfff) !== 0))
       return undefined;
     const transportOffset = v6 ? 40 : 20;
-    const protocol = v.getUint8(offset + (v6 ? 6 : 9));
+    const protocol = view.getUint8(offset + (v6 ? 6 : 9));
     const minHeader = protocol === TCP ? 20 : protocol === UDP ? 8 : Number.POSITIVE_INFINITY;
     if (total < transportOffset + minHeader) return undefined;
     const headerLength =
       transportOffset +
-      (protocol === TCP ? (v.getUint8(offset + transportOffset + 12) >> 4) * 4 : 8);
+      (protocol === TCP ? (view.getUint8(offset + transportOffset + 12) >> 4) * 4 : 8);
     if (headerLength < transportOffset + minHeader || headerLength > total) return undefined;
     const transportAt = offset + transportOffset;
     const protocolAllowsGro =
       protocol === TCP
-        ? (v.getUint8(transportAt + 13) & ~(FIN_PSH | 0x40)) === 0x10
+        ? (view.getUint8(transportAt + 13) & ~(FIN_PSH | 0x40)) === 0x10
         : hasOffload(L.OFFLOAD_DATAGRAMS);
     const isWellFormed =
       protocol === TCP ||
-      (v.getUint16(transportAt + 6) !== 0 &&
-        v.getUint16(transportAt + 4) === total - transportOffset);
+      (view.getUint16(transportAt + 6) !== 0 &&
+        view.getUint16(transportAt + 4) === total - transportOffset);
     const isCoalescable = total > headerLength && protocolAllowsGro && isWellFormed;
     return {
       offset,
@@ -89,23 +89,23 @@ export function receivePathTwin(memory: PacketMemory, device: DeviceTwin): Pick<
     if (isV6(a.offset)) {
       if (
         !bytesEqual(a.offset, b.offset, 4) ||
-        v.getUint8(a.offset + 7) !== v.getUint8(b.offset + 7)
+        view.getUint8(a.offset + 7) !== view.getUint8(b.offset + 7)
       )
         return false;
     } else {
-      if ([1, 6, 8].some((i) => v.getUint8(a.offset + i) !== v.getUint8(b.offset + i)))
+      if ([1, 6, 8].some((i) => view.getUint8(a.offset + i) !== view.getUint8(b.offset + i)))
         return false;
       if (
-        v.getUint8(a.offset + 6) === 0 &&
-        ((v.getUint16(a.offset + 4) + a.segmentCount) & 0xffff) !== v.getUint16(b.offset + 4)
+        view.getUint8(a.offset + 6) === 0 &&
+        ((view.getUint16(a.offset + 4) + a.segmentCount) & 0xffff) !== view.getUint16(b.offset + 4)
       )
         return false;
     }
     if (a.protocol === UDP) return true;
     const [x, y] = [a.offset + a.transportOffset, b.offset + b.transportOffset];
-    const flags = (v.getUint8(x + 13) ^ v.getUint8(y + 13)) & ~FIN_PSH;
+    const flags = (view.getUint8(x + 13) ^ view.getUint8(y + 13)) & ~FIN_PSH;
     return (
-      (v.getUint32(x + 4) + a.payloadBytes) >>> 0 === v.getUint32(y + 4) &&
+      (view.getUint32(x + 4) + a.payloadBytes) >>> 0 === view.getUint32(y + 4) &&
       bytesEqual(x + 8, y + 8, 5) &&
       flags === 0 &&
       bytesEqual(x + 14, y + 14, 2) &&
@@ -117,7 +117,7 @@ export function receivePathTwin(memory: PacketMemory, device: DeviceTwin): Pick<
     const flow = hasOffload(L.OFFLOAD_HEADER) ? flowOf(at, total) : undefined;
     const endsFlow = (f: Flow, size: number) =>
       size < f.segmentSize ||
-      (f.protocol === TCP && (v.getUint8(at + f.transportOffset + 13) & FIN) !== 0);
+      (f.protocol === TCP && (view.getUint8(at + f.transportOffset + 13) & FIN) !== 0);
     const found =
       flow &&
       device
@@ -139,9 +139,9 @@ export function receivePathTwin(memory: PacketMemory, device: DeviceTwin): Pick<
         before.segmentCount++;
         const flags = before.offset + before.transportOffset + 13;
         if (flow.protocol === TCP)
-          v.setUint8(
+          view.setUint8(
             flags,
-            v.getUint8(flags) | (v.getUint8(at + flow.transportOffset + 13) & FIN_PSH),
+            view.getUint8(flags) | (view.getUint8(at + flow.transportOffset + 13) & FIN_PSH),
           );
         before.isCoalescable = !endsFlow(before, flow.segmentSize);
         return;
@@ -158,23 +158,23 @@ export function receivePathTwin(memory: PacketMemory, device: DeviceTwin): Pick<
       if (!flow || flow.segmentCount === 1) continue;
       const { offset, transportOffset, headerLength, protocol, payloadBytes, segmentSize } = flow;
       const total = headerLength + payloadBytes;
-      if (isV6(offset)) v.setUint16(offset + 4, total - 40);
+      if (isV6(offset)) view.setUint16(offset + 4, total - 40);
       else {
-        v.setUint16(offset + 2, total);
-        v.setUint16(offset + 10, 0);
-        v.setUint16(offset + 10, checksum(sumWords(offset, 20)));
+        view.setUint16(offset + 2, total);
+        view.setUint16(offset + 10, 0);
+        view.setUint16(offset + 10, checksum(sumWords(offset, 20)));
       }
       const udp = protocol === UDP;
-      if (udp) v.setUint16(offset + transportOffset + 4, total - transportOffset);
-      v.setUint16(
+      if (udp) view.setUint16(offset + transportOffset + 4, total - transportOffset);
+      view.setUint16(
         offset + transportOffset + (udp ? 6 : 16),
         checksum(pseudoHeaderSum(offset, protocol, total - transportOffset)) ^ 0xffff,
       );
       const header = L.AREA_IN + L.WRITES + i * L.WRITE_BYTES + VIRTIO_HEADER_OFFSET;
-      v.setUint8(header, 1);
-      v.setUint8(header + 1, udp ? 5 : isV6(offset) ? 4 : 1);
+      view.setUint8(header, 1);
+      view.setUint8(header + 1, udp ? 5 : isV6(offset) ? 4 : 1);
       for (const [j, value] of [headerLength, segmentSize, transportOffset, udp ? 6 : 16].entries())
-        v.setUint16(header + 2 + j * 2, value, true);
+        view.setUint16(header + 2 + j * 2, value, true);
     }
   }
 
@@ -187,7 +187,7 @@ export function receivePathTwin(memory: PacketMemory, device: DeviceTwin): Pick<
     const host = sockaddrOffsetOf(hop);
     if (
       !bytesEqual(host, senderSockaddr, 2) ||
-      !(v.getUint16(host, true) === 2
+      !(view.getUint16(host, true) === 2
         ? bytesEqual(host + 4, senderSockaddr + 4, 4)
         : bytesEqual(host + 8, senderSockaddr + 8, 16))
     )
@@ -195,12 +195,12 @@ export function receivePathTwin(memory: PacketMemory, device: DeviceTwin): Pick<
     const isLocal = isV6(at)
       ? [0, 8].every(
           (i) =>
-            (v.getBigUint64(at + 24 + i) & v.getBigUint64(L.OWN6_MASK + i, true)) ===
-            v.getBigUint64(L.OWN6 + i, true),
+            (view.getBigUint64(at + 24 + i) & view.getBigUint64(L.OWN6_MASK + i, true)) ===
+            view.getBigUint64(L.OWN6 + i, true),
         )
-      : (v.getUint32(at + 16) & u32(L.OWN4_MASK)) >>> 0 === u32(L.OWN4);
+      : (view.getUint32(at + 16) & u32(L.OWN4_MASK)) >>> 0 === u32(L.OWN4);
     if (!isLocal) return drop(L.FOREIGN_DESTINATION);
-    if (v.getUint8(at + (isV6(at) ? 7 : 8)) <= 1) {
+    if (view.getUint8(at + (isV6(at) ? 7 : 8)) <= 1) {
       drop(L.TTL_EXCEEDED);
       return device.queueIcmpError(L.AREA_IN, at, total, L.TTL_EXCEEDED);
     }

@@ -1,17 +1,32 @@
 // The TypeScript reference for the WebAssembly send path, from the TUN device to the socket.
-import * as L from "../../../wasm/overlay/layout.ts";
+import * as layout from "../../../wasm/overlay/layout.ts";
 import type { DeviceTwin } from "./device-twin.ts";
 import type { Kernel } from "./kernel.ts";
 import { FIN_PSH, type PacketMemory, TCP, UDP } from "./packet-twin.ts";
 
+/** TCP's flag "congestion window reduced", which only the first segment keeps. */
 const CWR = 0x80;
+/** Linux's limit on the datagrams of one message with UDP_SEGMENT. */
+const MAX_SEGMENTS = 64;
+/** The largest payload of a UDP datagram over IPv4. */
+const MAX_UDP_PAYLOAD = 65_507;
+/** The control message that makes the kernel split a message: CMSG_LEN, CMSG_SPACE and its type. */
+const segmentControl = { length: 18, space: 24, level: UDP, type: 103 } as const;
+/** The offsets of the fields of `struct virtio_net_hdr`. */
+const virtioField = { flags: 0, gsoType: 1, gsoSize: 4, csumStart: 6, csumOffset: 8 } as const;
+const gsoTypes = { none: 0, tcpV4: 1, tcpV6: 4, udp: 5 } as const;
+const GSO_ECN = 0x80;
+const NEEDS_CHECKSUM = 1;
+const DONT_FRAGMENT = 0x40;
+/** Bytes, without options. */
+const headerBytes = { ipV6: 40, tcp: 20, udp: 8 } as const;
 
 export function sendPathTwin(
   memory: PacketMemory,
   device: DeviceTwin,
 ): Pick<Kernel, "takeOut" | "messagesOut" | "moreOut" | "icmpErrorsOut"> {
   const {
-    v,
+    view,
     u8,
     u32,
     hasOffload,
@@ -43,11 +58,11 @@ export function sendPathTwin(
         hop: number;
       }
     | undefined;
-  const segmentArea = L.AREA_OUT + L.ARENA;
+  const segmentArea = layout.AREA_OUT + layout.ARENA;
 
   function datagram(hop: number, at: number, length: number): void {
-    addToCounter(L.AREA_OUT, L.PACKETS, 1);
-    addToCounter(L.AREA_OUT, L.BYTES, length);
+    addToCounter(layout.AREA_OUT, layout.PACKETS, 1);
+    addToCounter(layout.AREA_OUT, layout.BYTES, length);
     datagrams++;
     const last = messages.at(-1);
     const [, size = 0] = last?.datagrams[0] ?? [];
@@ -55,8 +70,8 @@ export function sendPathTwin(
       last?.hop === hop &&
       last.datagrams.at(-1)![1] === size &&
       length <= size &&
-      last.datagrams.length < 64;
-    if (hasOffload(L.OFFLOAD_SEGMENT) && fits && last.bytes + length <= 65_507) {
+      last.datagrams.length < MAX_SEGMENTS;
+    if (hasOffload(layout.OFFLOAD_SEGMENT) && fits && last.bytes + length <= MAX_UDP_PAYLOAD) {
       last.datagrams.push([at, length]);
       last.bytes += length;
     } else messages.push({ hop, bytes: length, datagrams: [[at, length]] });
@@ -72,38 +87,40 @@ export function sendPathTwin(
     const last = messages.at(-1);
     const sizes = last?.datagrams.map(([, length]) => length) ?? [];
     const canGrow =
-      sizes.length < 64 && sizes.at(-1) === sizes[0] && (last?.bytes ?? 0) <= L.KEPT_MAX;
+      sizes.length < MAX_SEGMENTS &&
+      sizes.at(-1) === sizes[0] &&
+      (last?.bytes ?? 0) <= layout.KEPT_MAX;
     isLastHeldBack =
       (willReadMore || pendingGso !== undefined) &&
       last !== undefined &&
-      hasOffload(L.OFFLOAD_SEGMENT) &&
+      hasOffload(layout.OFFLOAD_SEGMENT) &&
       canGrow;
     const sent = isLastHeldBack ? messages.slice(0, -1) : messages;
-    let iovec = L.AREA_OUT + L.SEND_IOVECS;
+    let iovec = layout.AREA_OUT + layout.SEND_IOVECS;
     for (const [i, { hop, datagrams: all }] of sent.entries()) {
-      const message = L.AREA_OUT + L.MESSAGES + i * L.MESSAGE_BYTES;
-      const control = L.AREA_OUT + L.CONTROLS + i * L.CONTROL_BYTES;
-      u8.fill(0, message, message + L.MESSAGE_LENGTH);
-      setPointer(message + L.MESSAGE_NAME, sockaddrOffsetOf(hop));
-      v.setUint32(
-        message + L.MESSAGE_NAME_LENGTH,
-        u32(sockaddrOffsetOf(hop) + L.NAME_LENGTH),
+      const message = layout.AREA_OUT + layout.MESSAGES + i * layout.MESSAGE_BYTES;
+      const control = layout.AREA_OUT + layout.CONTROLS + i * layout.CONTROL_BYTES;
+      u8.fill(0, message, message + layout.MESSAGE_LENGTH);
+      setPointer(message + layout.MESSAGE_NAME, sockaddrOffsetOf(hop));
+      view.setUint32(
+        message + layout.MESSAGE_NAME_LENGTH,
+        u32(sockaddrOffsetOf(hop) + layout.NAME_LENGTH),
         true,
       );
-      setPointer(message + L.MESSAGE_IOVECS, iovec);
-      setU64(message + L.MESSAGE_IOVEC_COUNT, all.length);
+      setPointer(message + layout.MESSAGE_IOVECS, iovec);
+      setU64(message + layout.MESSAGE_IOVEC_COUNT, all.length);
       for (const [at, length] of all) {
         setPointer(iovec, at);
         setU64(iovec + 8, length);
-        iovec += L.IOVEC_BYTES;
+        iovec += layout.IOVEC_BYTES;
       }
       if (all.length === 1) continue;
-      setU64(control, 18);
-      v.setUint32(control + 8, 17, true);
-      v.setUint32(control + 12, 103, true);
+      setU64(control, segmentControl.length);
+      view.setUint32(control + 8, segmentControl.level, true);
+      view.setUint32(control + 12, segmentControl.type, true);
       setU64(control + 16, all[0]![1]);
-      setPointer(message + L.MESSAGE_CONTROL, control);
-      setU64(message + L.MESSAGE_CONTROL_LENGTH, 24);
+      setPointer(message + layout.MESSAGE_CONTROL, control);
+      setU64(message + layout.MESSAGE_CONTROL_LENGTH, segmentControl.space);
     }
     return sent.length;
   }
@@ -114,20 +131,27 @@ export function sendPathTwin(
     total: number,
     virtio: number,
   ): { transport: number; headerLength: number; size: number } | undefined {
-    const kind = v.getUint8(virtio + 1) & 0x7f;
-    const transport = v.getUint16(virtio + 6, true);
-    const size = v.getUint16(virtio + 4, true);
+    const kind = view.getUint8(virtio + virtioField.gsoType) & ~GSO_ECN;
+    const transport = view.getUint16(virtio + virtioField.csumStart, true);
+    const size = view.getUint16(virtio + virtioField.gsoSize, true);
     const v6 = isV6(at);
-    if (kind !== 5 && kind !== (v6 ? 4 : 1)) return undefined;
-    const protocol = kind === 5 ? UDP : TCP;
-    const ip = v6 ? 40 : (v.getUint8(at) & 15) * 4;
-    if (v6 ? transport < ip : transport !== ip || v.getUint8(at + 9) !== protocol) return undefined;
-    if (size === 0 || transport + 20 > L.HEADERS_MAX || transport + 8 > total) return undefined;
+    if (kind !== gsoTypes.udp && kind !== (v6 ? gsoTypes.tcpV6 : gsoTypes.tcpV4)) return undefined;
+    const protocol = kind === gsoTypes.udp ? UDP : TCP;
+    const ip = v6 ? headerBytes.ipV6 : (view.getUint8(at) & 15) * 4;
+    if (v6 ? transport < ip : transport !== ip || view.getUint8(at + 9) !== protocol)
+      return undefined;
+    if (
+      size === 0 ||
+      transport + headerBytes.tcp > layout.HEADERS_MAX ||
+      transport + headerBytes.udp > total
+    )
+      return undefined;
     const headerLength =
-      transport + (protocol === UDP ? 8 : (v.getUint8(at + transport + 12) >> 4) * 4);
+      transport +
+      (protocol === UDP ? headerBytes.udp : (view.getUint8(at + transport + 12) >> 4) * 4);
     return headerLength >= total ||
-      headerLength > L.HEADERS_MAX ||
-      (protocol === TCP && headerLength < transport + 20)
+      headerLength > layout.HEADERS_MAX ||
+      (protocol === TCP && headerLength < transport + headerBytes.tcp)
       ? undefined
       : { transport, headerLength, size };
   }
@@ -136,41 +160,46 @@ export function sendPathTwin(
     if (!pendingGso) return;
     const { headers, transport, size, hop, end } = pendingGso;
     const headerLength = headers.length;
-    const udp = headerLength === transport + 8;
+    const udp = headerLength === transport + headerBytes.udp;
     let at = segmentArea;
     while (
       pendingGso.at < end &&
       at + headerLength + 16 <= pendingGso.at &&
-      datagrams < L.OUT_MAX
+      datagrams < layout.OUT_MAX
     ) {
       const length = Math.min(size, end - pendingGso.at);
       const transportAt = at + transport;
       u8.copyWithin(at + headerLength, pendingGso.at, pendingGso.at + length);
       u8.set(headers, at);
-      if (isV6(at)) v.setUint16(at + 4, headerLength - 40 + length);
+      // The IP header gets the length, and for IPv4 the next ID and a new checksum.
+      if (isV6(at)) view.setUint16(at + 4, headerLength - headerBytes.ipV6 + length);
       else {
-        v.setUint16(at + 2, headerLength + length);
-        v.setUint16(at + 4, v.getUint16(at + 4) + pendingGso.segmentedBytes / size);
-        v.setUint16(at + 10, 0);
-        v.setUint16(at + 10, checksum(sumWords(at, transport)));
+        view.setUint16(at + 2, headerLength + length);
+        view.setUint16(at + 4, view.getUint16(at + 4) + pendingGso.segmentedBytes / size);
+        view.setUint16(at + 10, 0);
+        view.setUint16(at + 10, checksum(sumWords(at, transport)));
       }
-      if (udp) v.setUint16(transportAt + 4, 8 + length);
+      // UDP gets its length, and TCP its sequence number and flags. Both get a new checksum.
+      if (udp) view.setUint16(transportAt + 4, headerBytes.udp + length);
       else {
-        v.setUint32(transportAt + 4, v.getUint32(transportAt + 4) + pendingGso.segmentedBytes);
+        view.setUint32(
+          transportAt + 4,
+          view.getUint32(transportAt + 4) + pendingGso.segmentedBytes,
+        );
         const last = pendingGso.at + length === end;
-        v.setUint8(
+        view.setUint8(
           transportAt + 13,
-          v.getUint8(transportAt + 13) &
+          view.getUint8(transportAt + 13) &
             ~(last ? 0 : FIN_PSH) &
             ~(pendingGso.segmentedBytes > 0 ? CWR : 0),
         );
       }
-      v.setUint16(transportAt + (udp ? 6 : 16), 0);
+      view.setUint16(transportAt + (udp ? 6 : 16), 0);
       const check = checksum(
         pseudoHeaderSum(at, udp ? UDP : TCP, headerLength - transport + length),
         sumWords(transportAt, headerLength - transport + length),
       );
-      v.setUint16(transportAt + (udp ? 6 : 16), udp && check === 0 ? 0xffff : check);
+      view.setUint16(transportAt + (udp ? 6 : 16), udp && check === 0 ? 0xffff : check);
       datagram(hop, at, headerLength + length);
       pendingGso.at += length;
       pendingGso.segmentedBytes += length;
@@ -185,26 +214,30 @@ export function sendPathTwin(
       segmentAreaInUse = false;
       started = true;
     }
-    const virtio = hasOffload(L.OFFLOAD_HEADER);
-    const packet = virtio ? at + L.HEADER_BYTES : at;
-    const total = packetLength(packet, virtio ? length - L.HEADER_BYTES : length);
-    const after = Math.floor((at + length + 127) / 64) * 64 - L.HEADER_BYTES;
+    const virtio = hasOffload(layout.OFFLOAD_HEADER);
+    const packet = virtio ? at + layout.HEADER_BYTES : at;
+    const total = packetLength(packet, virtio ? length - layout.HEADER_BYTES : length);
+    // The next packet is aligned to 64 bytes, and leaves at least that much room before it.
+    const after = Math.floor((at + length + 127) / 64) * 64 - layout.HEADER_BYTES;
     const nextReadOffset =
-      after + L.PACKET_BYTES_MAX <= segmentArea + L.OUT_ARENA_BYTES ? after : 0;
+      after + layout.PACKET_BYTES_MAX <= segmentArea + layout.OUT_ARENA_BYTES ? after : 0;
     const drop = (reason: number, sendsIcmp: boolean) => {
-      addToCounter(L.AREA_OUT, L.DROPPED + reason, 1);
-      if (sendsIcmp) device.queueIcmpError(L.AREA_OUT, packet, total, reason);
+      addToCounter(layout.AREA_OUT, layout.DROPPED + reason, 1);
+      if (sendsIcmp) device.queueIcmpError(layout.AREA_OUT, packet, total, reason);
       return nextReadOffset;
     };
     if (total < 0) return drop(-1 - total, false);
-    const segment = virtio && v.getUint8(at + 1) !== 0 ? segmentOf(packet, total, at) : undefined;
-    if (virtio && v.getUint8(at + 1) !== 0 && !segment) return drop(L.MALFORMED, false);
+    const isGso = virtio && view.getUint8(at + virtioField.gsoType) !== gsoTypes.none;
+    const segment = isGso ? segmentOf(packet, total, at) : undefined;
+    if (isGso && !segment) return drop(layout.MALFORMED, false);
+    // The offsets of the destination address in IPv4 and IPv6.
     const hop = lookupNextHop(packet, 16, 24);
     const largest = segment ? segment.headerLength + segment.size : total;
-    const mayFragment = !isV6(packet) && (v.getUint8(packet + 6) & 0x40) === 0;
-    if (hop < 0) return drop(L.NO_ROUTE, true);
-    if (v.getUint8(packet + (isV6(packet) ? 7 : 8)) <= 1) return drop(L.TTL_EXCEEDED, true);
-    if (largest > 65_507 || (largest > u32(L.MTU) && !mayFragment)) return drop(L.TOO_BIG, true);
+    const mayFragment = !isV6(packet) && (view.getUint8(packet + 6) & DONT_FRAGMENT) === 0;
+    if (hop < 0) return drop(layout.NO_ROUTE, true);
+    if (view.getUint8(packet + (isV6(packet) ? 7 : 8)) <= 1) return drop(layout.TTL_EXCEEDED, true);
+    if (largest > MAX_UDP_PAYLOAD || (largest > u32(layout.MTU) && !mayFragment))
+      return drop(layout.TOO_BIG, true);
     decrementTtl(packet);
     if (segment) {
       const { transport, headerLength, size } = segment;
@@ -220,23 +253,24 @@ export function sendPathTwin(
       if (!segmentAreaInUse) segmentPacket();
       return 0;
     }
-    if (virtio && (v.getUint8(at) & 1) !== 0) {
-      const [start, offset] = [v.getUint16(at + 6, true), v.getUint16(at + 8, true)];
-      if (start + offset + 2 > total) return drop(L.MALFORMED, false);
-      v.setUint16(
+    if (virtio && (view.getUint8(at + virtioField.flags) & NEEDS_CHECKSUM) !== 0) {
+      const start = view.getUint16(at + virtioField.csumStart, true);
+      const offset = view.getUint16(at + virtioField.csumOffset, true);
+      if (start + offset + 2 > total) return drop(layout.MALFORMED, false);
+      view.setUint16(
         packet + start + offset,
         checksum(sumWords(packet + start, total - start)) || 0xffff,
       );
     }
     datagram(hop, packet, total);
     segmentAreaInUse = true;
-    return datagrams < L.OUT_MAX ? nextReadOffset : 0;
+    return datagrams < layout.OUT_MAX ? nextReadOffset : 0;
   }
 
   /** Moves the last message out of the read buffer. */
   function holdBackLast(): void {
     const last = messages.at(-1)!;
-    let to = L.AREA_OUT + L.KEPT;
+    let to = layout.AREA_OUT + layout.KEPT;
     for (const datagram of last.datagrams) {
       u8.copyWithin(to, datagram[0], datagram[0] + datagram[1]);
       datagram[0] = to;
@@ -257,12 +291,12 @@ export function sendPathTwin(
       }
       if (pendingGso) {
         segmentPacket();
-        return L.MORE_MESSAGES;
+        return layout.MORE_MESSAGES;
       }
       const hasIcmpErrors = started && device.writes().length > 0;
       started = false;
-      return hasIcmpErrors ? L.ONLY_ICMP_ERRORS : L.NOTHING;
+      return hasIcmpErrors ? layout.ONLY_ICMP_ERRORS : layout.NOTHING;
     },
-    icmpErrorsOut: () => device.buildWriteIovecs(L.AREA_OUT),
+    icmpErrorsOut: () => device.buildWriteIovecs(layout.AREA_OUT),
   };
 }
