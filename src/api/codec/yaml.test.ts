@@ -81,3 +81,24 @@ test("what is written is read back the same", () => {
     }),
   );
 });
+
+test.each<[string, unknown]>([
+  ['a: "1"# note', { a: "1" }],
+  ["a:\n|-\n  text\nb:\n|-\nc: 1", { a: "text", b: "", c: 1 }],
+  ["a: [1]# note", { a: [1] }],
+  ["a: |# note\n  text\n", { a: "text\n" }],
+  ["a:\n  b: {\nc: 1,\nd: [\n2]\n}\n  e: 3", { a: { b: { c: 1, d: [2] }, e: 3 } }],
+  ["a:\n  b: \"x\ny\"\n  c: 'p\nq'", { a: { b: "x y", c: "p q" } }],
+  ["a: [cat, -]\nb: [-, x]", { a: ["cat", "-"], b: ["-", "x"] }],
+  [String.raw`a: "it\'s \\'"`, { a: String.raw`it's \'` }],
+])("%j is read as go-yaml reads it", (text, value) => {
+  expect(decodeYaml(text).value).toEqual(value);
+});
+
+test.each([
+  ["a: [1,\nb: 2\nc: 3\nd: 4\n", "line 2"],
+  ['a: "1\nb: 2\nc: "3"\n', "line 1"],
+  ["a: [\n1]\nb: 2\nc: @x\n", "line 4"],
+])("the error of %j is in %s", (text, line) => {
+  expect(() => decodeYaml(text)).toThrow(`yaml: ${line}:`);
+});

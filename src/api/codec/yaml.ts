@@ -1,11 +1,12 @@
 // YAML bodies, read and written as sigs.k8s.io/yaml does: YAML 1.1 scalars,
 // but no times and no base-60 numbers. Import lazily: the parser is large.
 
-import { Document, Lexer, parseAllDocuments, Scalar, type Tags, visit } from "yaml";
+import { Document, Scalar, type Tags, visit } from "yaml";
 import { Buffer } from "../../platform/buffer.ts";
 import type { Serializer } from "./serializer.ts";
 import { JsonSyntaxError, parseJsonStrict } from "./strict.ts";
 import { withGoNumbers } from "./yaml-numbers.ts";
+import { parseYamlSyntax } from "./yaml-syntax.ts";
 import { MAX_YAML_DEPTH, YamlConverter, YamlValueError } from "./yaml-value.ts";
 
 /** The input is not valid YAML. */
@@ -100,11 +101,11 @@ const FENCE = /^[ \t]*(```|~~~)/m;
  * Throws if the text is too deep, or has too many tokens: the parser would take seconds and much
  * memory to find out.
  */
-function checkSize(text: string, maxTokens: number): void {
+function checkSize(text: string, lexemes: Iterable<string>, maxTokens: number): void {
   // Most texts are too short to exceed either limit, and skip this pass.
   if (text.length <= maxTokens && (text.match(/[[{?-]/g)?.length ?? 0) <= MAX_YAML_DEPTH) return;
   let [flowDepth, line, tokens] = [0, 0, 0];
-  for (const token of new Lexer().lex(text)) {
+  for (const token of lexemes) {
     if (token === "\n") line = 0;
     else if (token === "]" || token === "}") flowDepth--;
     else if (token === "[" || token === "{") flowDepth++;
@@ -157,9 +158,11 @@ export function decodeYaml(
   const text = given.includes("\r") ? given.replace(/\r\n?/g, "\n") : given;
   const json = fromJson(text);
   if (json) return json;
-  checkSize(text, maxTokens);
-  const documents = parseAllDocuments(text, { ...options, uniqueKeys: false, intAsBigInt: true });
-  const document = Array.isArray(documents) ? documents[0] : undefined;
+  const [document] = parseYamlSyntax(
+    text,
+    { ...options, uniqueKeys: false, intAsBigInt: true },
+    (lexemes) => checkSize(text, lexemes, maxTokens),
+  );
   if (!document) return { value: null, duplicates: [] };
   const [error] = document.errors;
   if (error?.code === "RESOURCE_EXHAUSTION")

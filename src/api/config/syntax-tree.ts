@@ -1,6 +1,7 @@
 // YAML as a syntax tree, for files that are edited in place and for errors that name the line of a
 // key. Import it lazily: the parser is large.
-import { type Document, isScalar, LineCounter, parseAllDocuments, parseDocument } from "yaml";
+import { type Document, isScalar, LineCounter, parseDocument } from "yaml";
+import { parseYamlSyntax } from "../codec/yaml-syntax.ts";
 import { noBreakSpaceHint } from "./no-break-space.ts";
 
 export { type Document, isMap, isSeq, YAMLMap, type YAMLSeq } from "yaml";
@@ -33,11 +34,10 @@ const isEmpty = ({ contents, errors }: Document): boolean =>
  */
 export function parseTree(text: string, scalars: keyof typeof schemas): SyntaxTree {
   const lineCounter = new LineCounter();
+  for (const { index } of text.matchAll(/^|(?<=\n)/g)) lineCounter.addNewLine(index);
   const options = { ...schemas[scalars], prettyErrors: false };
   const lineAt = (offset: number) => lineCounter.linePos(offset).line;
-  const [document, second] = parseAllDocuments(text, { ...options, lineCounter }).filter(
-    (each) => !isEmpty(each),
-  );
+  const [document, second] = parseYamlSyntax(text, options).filter((each) => !isEmpty(each));
   if (document === undefined) {
     const comments: Document = parseDocument(text.replace(/^(---|\.\.\.)/gm, ""), options);
     return { document: comments, lineAt };

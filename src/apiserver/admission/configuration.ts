@@ -62,6 +62,7 @@ function eventLimits(text: string): readonly EventLimit[] {
   const { limits = [] } = readConfig<{ limits?: readonly EventLimit[] }>(text, {
     kind: "Configuration",
     group: "eventratelimit.admission.k8s.io",
+    allowDuplicates: true,
     versions: ["v1alpha1"],
     fields: { limits: [limit] },
   });
@@ -167,6 +168,7 @@ function tolerationLists(
   }>(text, {
     kind: "Configuration",
     group: "podtolerationrestriction.admission.k8s.io",
+    allowDuplicates: true,
     versions: ["v1alpha1"],
     fields: { default: tolerations, whitelist: tolerations },
   });
@@ -216,7 +218,13 @@ const manifestsReader =
       staticManifestsDir: dir,
       kubeConfigFile,
       staticOrder: order,
-    } = readConfig<PluginConfig>(text, { kind, group: CONFIG_GROUP, versions: ["v1"], fields });
+    } = readConfig<PluginConfig>(text, {
+      kind,
+      group: CONFIG_GROUP,
+      versions: ["v1"],
+      fields,
+      allowDuplicates: kind === WEBHOOKS,
+    });
     if (kubeConfigFile)
       throw new Error(
         "kubeConfigFile is not supported: the API server presents no credentials to webhooks",

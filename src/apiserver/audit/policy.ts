@@ -132,7 +132,7 @@ export function parsePolicy(
   warn: (text: string) => void,
   gates: FeatureGates,
 ): Policy {
-  const value = parseDocument(text);
+  const value = parseDocument(text, { allowDuplicates: true });
   if (!isObject(value) || value.kind !== "Policy" || value.apiVersion !== "audit.k8s.io/v1") {
     const { apiVersion = "", kind = "" } = isObject(value) ? value : {};
     throw new Error(

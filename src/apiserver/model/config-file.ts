@@ -1,9 +1,9 @@
 // Strictly parses kube-apiserver's configuration files (*.config.k8s.io).
-import { parseDocument } from "../../api/config/documents.ts";
+import { type ParseOptions, parseDocument } from "../../api/config/documents.ts";
 import { type Fields, validateShape } from "../../api/config/shape.ts";
 import { isObject } from "../../api/equal.ts";
 
-export interface ConfigKind {
+export interface ConfigKind extends ParseOptions {
   readonly kind: string;
   readonly group: string;
   /** The accepted API versions, newest first. All have the same fields. */
@@ -13,12 +13,15 @@ export interface ConfigKind {
 
 /** Parses YAML or JSON that has no kind. Throws if it is invalid. */
 export function readFields<T>(text: string, fields: Fields): T {
-  return validateShape<T>(parseDocument(text) ?? {}, fields, "reject");
+  return validateShape<T>(parseDocument(text, { allowDuplicates: true }) ?? {}, fields, "reject");
 }
 
 /** Parses YAML or JSON of the given kind. Throws if it is invalid. */
-export function readConfig<T>(text: string, { kind, group, versions, fields }: ConfigKind): T {
-  const value = parseDocument(text);
+export function readConfig<T>(
+  text: string,
+  { kind, group, versions, fields, ...options }: ConfigKind,
+): T {
+  const value = parseDocument(text, options);
   const given = isObject(value) ? value : {};
   if (given.kind !== kind || !versions.some((v) => given.apiVersion === `${group}/${v}`))
     throw new Error(

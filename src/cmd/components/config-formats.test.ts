@@ -79,6 +79,8 @@ const yamlForms: Readonly<Record<string, Form>> = {
   indented: (text) => text.replace(/^(?=.)/gm, "  "),
   "Off for no": (text) => text.replaceAll(": no\n", ": Off\n"),
   JSON: json,
+  "brackets that go on unindented": (text) => text.replace(/(?<=: [[{])/g, "\n"),
+  "a comment right after a bracket": (text) => text.replace(/(?<=: [[{].*[\]}])$/gm, "# note"),
   "JSON in UTF-16": (text) => utf16(`\ufeff${json(text)}`),
 };
 
@@ -442,7 +444,18 @@ test("a word that YAML reads as a boolean is rejected where a string is expected
   await expect(own!.read(save(`${own!.text}...\n${own!.text}`))).rejects.toThrow(
     "expected one document, found 2",
   );
-  await expect(own!.read(save(`${own!.text}registerNode: yes\n`))).rejects.toThrow(
-    'line 5: key "registerNode" already set',
-  );
 });
+
+/** The files whose original refuses a repeated key, and kubun's own. In the others, the last wins. */
+const refusesRepeatedKeys =
+  /^(ClusterSpec|kind's Cluster|--config|(KubeScheduler|Authentication|Authorization|Encryption|Admission)Configuration|CalicoAPIConfig|calicoctl -f|BGP resources|CDI devices)$/;
+
+test.each(Object.entries(formats))(
+  "%s treats a repeated key as its original does",
+  async (name, format) => {
+    const [key] = /^[\w-]+:/m.exec(format.text)!;
+    const reading = (async () => format.read(save(`${key} other\n${format.text}`)))();
+    if (refusesRepeatedKeys.test(name)) await expect(reading).rejects.toThrow(/already set|unique/);
+    else expect(await reading).toMatchObject(format.expected);
+  },
+);

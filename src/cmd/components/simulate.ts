@@ -25,7 +25,7 @@ export function readStagesFile(file: string): Stage[] {
   const invalid = (why: string) => new UsageError(`--stages ${file}: ${why}`);
   let objects: { kind?: string; apiVersion?: string }[];
   try {
-    objects = parseDocuments(readTextFile(file)).map((object) =>
+    objects = parseDocuments(readTextFile(file), { allowDuplicates: true }).map((object) =>
       validateShape(object, (object as Stage).kind === "Stage" ? stageShape : {}, "ignore"),
     );
   } catch (error) {

@@ -24,7 +24,9 @@ const subcommands = [
 const ABOUT = `kubun ${VERSION} stands in for crictl, and has only ${subcommands.map(({ names }) => names[0]).join(", ")}`;
 
 function configuredEndpoint(file: string): string | undefined {
-  const config = parseDocument(readText(file) ?? "") as { "runtime-endpoint"?: string } | undefined;
+  const config = parseDocument(readText(file) ?? "", { allowDuplicates: true }) as
+    | { "runtime-endpoint"?: string }
+    | undefined;
   return config?.["runtime-endpoint"];
 }
 

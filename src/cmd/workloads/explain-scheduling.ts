@@ -32,7 +32,9 @@ async function fromFile(
   }[];
   try {
     const { parseDocuments } = await import("../../api/config/documents.ts");
-    documents = parseDocuments(readTextFile(file === "-" ? 0 : file)) as typeof documents;
+    documents = parseDocuments(readTextFile(file === "-" ? 0 : file), {
+      allowDuplicates: true,
+    }) as typeof documents;
   } catch (error) {
     throw invalid((error as Error).message);
   }

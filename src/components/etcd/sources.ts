@@ -108,7 +108,8 @@ const sections: Record<string, (key: string) => string> = {
 async function readConfigFile(path: string, warnings: string[]): Promise<Map<string, unknown>> {
   let document: unknown;
   try {
-    document = (await import("../../api/config/documents.ts")).parseDocument(readTextFile(path));
+    const { parseDocument } = await import("../../api/config/documents.ts");
+    document = parseDocument(readTextFile(path), { allowDuplicates: true });
   } catch (error) {
     throw new UsageError(`--config-file ${path}: ${(error as Error).message}`);
   }

@@ -117,6 +117,7 @@ export const unusedKubeletFlags: UnusedFlags = {
 export const kubeletConfig: ConfigKind = {
   kind: "KubeletConfiguration",
   apiVersion: "kubelet.config.k8s.io/v1beta1",
+  allowDuplicates: true,
   dropIns: true,
   flags: {
     staticPodURL: "manifest-url",

@@ -2,13 +2,14 @@
 // the equivalent flags.
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
+import type { ParseOptions } from "../../api/config/documents.ts";
 import { optionalText, takesBooleans } from "../../api/options/option.ts";
 import { kebabCase, type Options } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { applyMergePatch } from "../../api/patch/merge.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 
-export interface ConfigKind {
+export interface ConfigKind extends ParseOptions {
   kind: string;
   apiVersion: string;
   /**
@@ -93,15 +94,14 @@ function formatItem(value: ListItem): string {
  */
 export async function parseConfig(
   file: string,
-  configKind: Pick<ConfigKind, "kind" | "apiVersion">,
+  configKind: Pick<ConfigKind, "kind" | "apiVersion" | "allowDuplicates">,
   flag = "config",
 ): Promise<Record<string, unknown>> {
   const invalid = (why: string) => new UsageError(`--${flag} ${file}: ${why}`);
   let config: Record<string, unknown>;
   try {
-    config = (await import("../../api/config/documents.ts")).parseDocument(
-      readTextFile(file),
-    ) as Record<string, unknown>;
+    const { parseDocument } = await import("../../api/config/documents.ts");
+    config = parseDocument(readTextFile(file), configKind) as Record<string, unknown>;
   } catch (error) {
     throw invalid((error as Error).message);
   }

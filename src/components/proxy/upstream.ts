@@ -52,6 +52,7 @@ export const unusedProxyFlags: UnusedFlags = {
 export const proxyConfig: ConfigKind = {
   kind: "KubeProxyConfiguration",
   apiVersion: "kubeproxy.config.k8s.io/v1alpha1",
+  allowDuplicates: true,
   flags: {
     "clientConnection.kubeconfig": "kubeconfig",
     "clientConnection.burst": "kube-api-burst",

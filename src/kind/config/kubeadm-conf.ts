@@ -75,7 +75,7 @@ export async function translateKubeadmConf(
   hostname: string,
 ): Promise<KubeadmConf> {
   const documents: Record<string, Json | undefined> = Object.fromEntries(
-    (parseDocuments(text) as Json[]).map((each) => [each.kind, each]),
+    (parseDocuments(text, { allowDuplicates: true }) as Json[]).map((each) => [each.kind, each]),
   );
   const ownKind = command === "init" ? "InitConfiguration" : "JoinConfiguration";
   const { ClusterConfiguration: cluster, [ownKind]: own } = documents;

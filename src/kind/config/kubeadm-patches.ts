@@ -83,7 +83,8 @@ export function patchesOf(
       fieldPath: `${prefix}kubeadmConfigPatchesJSON6902[${index}]`,
       kind,
       apiVersion: group ? `${group}/${version}` : version,
-      apply: (document) => applyJsonPatch(document, parseDocument(patch) ?? []) as Json,
+      apply: (document) =>
+        applyJsonPatch(document, parseDocument(patch, { allowDuplicates: true }) ?? []) as Json,
     }),
   );
   return [...merges, ...operations];

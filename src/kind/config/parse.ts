@@ -3,7 +3,6 @@ import { type Fields, type Shape, validateShape } from "../../api/config/shape.t
 import { parseTree } from "../../api/config/syntax-tree.ts";
 import { isObject } from "../../api/equal.ts";
 import { FieldError } from "./field-error.ts";
-import { relaxYaml } from "./relax-yaml.ts";
 import { KIND_API_VERSION, type KindConfig } from "./types.ts";
 
 const patches: Fields = {
@@ -85,7 +84,7 @@ function coerceScalars(value: unknown, shape: Shape = "any"): unknown {
 
 /** @throws Error that names the line or the field */
 export function parseKindConfig(text: string): KindConfig {
-  const { document, error } = parseTree(relaxYaml(text), "strings");
+  const { document, error } = parseTree(text, "strings");
   // kind reads only the first document, so a second one is no error.
   if (error && document.errors.length > 0)
     throw new FieldError(`line ${error.line}`, error.message);

@@ -54,7 +54,9 @@ export class Patches {
       if (!base?.startsWith(target)) continue;
       const file = join(this.#directory!, name);
       try {
-        for (const patch of parseDocuments(readTextFile(resolveInside(this.#root, file))))
+        for (const patch of parseDocuments(readTextFile(resolveInside(this.#root, file)), {
+          allowDuplicates: true,
+        }))
           document = (await applyPatch(document, patch, type)) as T;
       } catch (cause) {
         throw new UsageError(`patches.directory: ${file}: ${(cause as Error).message}`, { cause });

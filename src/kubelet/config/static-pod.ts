@@ -73,5 +73,6 @@ export function* staticPodsIn(
   file: string,
   gates: FeatureGates,
 ): Generator<coreV1.Pod> {
-  for (const document of parseDocuments(text)) yield staticPod(document, nodeName, file, gates);
+  for (const document of parseDocuments(text, { allowDuplicates: true }))
+    yield staticPod(document, nodeName, file, gates);
 }

@@ -143,7 +143,9 @@ async function clusterOf(
   const { clusters } = await readKubeconfig(readTextFile(adminConf), adminConf);
   const own = { name: clusters![0]!.name, server: clusters![0]!.cluster.server! };
   if (configFile === "") return own;
-  const documents = parseDocuments(readTextFile(configFile)) as (ClusterConfiguration | null)[];
+  const documents = parseDocuments(readTextFile(configFile), {
+    allowDuplicates: true,
+  }) as (ClusterConfiguration | null)[];
   const config = documents.find((document) => document?.kind === "ClusterConfiguration");
   const endpoint = config?.controlPlaneEndpoint?.replace(/(?<!:\d+)$/, ":6443");
   return {
