@@ -6,7 +6,6 @@ const shells = Object.keys(scripts);
 
 export default command({
   name: "completion",
-  summary: "Prints a shell completion script for bash, zsh or fish",
   usage: shells.join("|"),
   examples: [
     [

@@ -10,7 +10,6 @@ declare global {
 
 export default command({
   name: "licenses",
-  summary: "Prints the licenses of kubun and of the software that it contains",
   examples: [
     ["kubun licenses > THIRD-PARTY-NOTICES.txt", "Save them, to pass them on with the executable"],
   ],

@@ -97,7 +97,7 @@ async function run(invocation: Invocation): Promise<number> {
     const isShort = command.everydayFlags && process.stdout.isTTY;
     process.stdout.write(
       isShort
-        ? shortHelpText(command, terminalWidth())
+        ? shortHelpText(command, terminalWidth(), commands)
         : helpText(command, terminalWidth(), commands),
     );
     return 0;

@@ -26,7 +26,7 @@ test("the short help fits a terminal of 80 by 24, with the prompt below it", () 
 });
 
 test("the short help of up fits the same terminal, has only flags that exist, and says how to see all", () => {
-  const lines = shortHelpText(up, 80).trimEnd().split("\n");
+  const lines = shortHelpText(up, 80, commands).trimEnd().split("\n");
   expect(lines.length).toBeLessThan(24);
   expect(lines.filter((line) => line.length > 80)).toEqual([]);
   expect(Object.keys(up.flags)).toEqual(expect.arrayContaining(Object.keys(up.everydayFlags!)));

@@ -12,7 +12,6 @@ default ${releaseOf(DEFAULT_VERSION)} for 'up' without a name, 'run', 'envtest' 
 
 export default command({
   name: "version",
-  summary: "Prints the versions of kubun and of the software that it replaces",
   examples: [["kubun version -o json", "Print the versions as JSON"]],
   flags: { output },
   async run({ output }) {

@@ -17,7 +17,6 @@ const note = (line: string): void => void process.stderr.write(`${line}\n`);
 export default command({
   name: "backup",
   progressMessage: "backing up the cluster",
-  summary: "Saves a running or stopped cluster's objects, keys and settings in one file",
   usage: "FILE",
   description:
     "FILE may be an s3:// URL, or - for standard output. In a directory, or after a trailing slash, the file is named after the time.",

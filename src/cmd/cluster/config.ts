@@ -55,7 +55,6 @@ const yaml = (value: object): string =>
 
 export default command({
   name: "config",
-  summary: "Prints a cluster's effective configuration as a ClusterSpec",
   examples: [
     [
       "kubun config > cluster.yaml",

@@ -59,7 +59,6 @@ async function forget(dir: DataDir, { id, name, path }: IndexEntry): Promise<voi
 export default command({
   name: "down",
   progressMessage: "stopping the cluster",
-  summary: "Stops a cluster and undoes its changes to the machine",
   suggestions: { "-v": "--purge", "--volumes": "--purge", "--timeout": "--grace-period" },
   examples: [
     ["kubun down --name dev", "Stop the cluster dev and keep its data for the next 'kubun up'"],

@@ -64,7 +64,6 @@ async function printNode(dir: DataDir): Promise<void> {
 
 export default command({
   name: "join",
-  summary: "Adds this machine to a cluster as a worker or a control plane, or starts it again",
   usage: "[URL]",
   maxArguments: 1,
   suggestions: {

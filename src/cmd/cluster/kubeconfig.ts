@@ -5,7 +5,6 @@ import { command } from "../model/flags.ts";
 
 export default command({
   name: "kubeconfig",
-  summary: "Prints the admin kubeconfig of a cluster",
   examples: [
     [
       "kubun kubeconfig --name dev > dev.kubeconfig",

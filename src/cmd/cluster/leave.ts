@@ -93,7 +93,6 @@ async function leaveAsControlPlane(
 export default command({
   name: "leave",
   progressMessage: "leaving the cluster",
-  summary: "Takes this machine out of the cluster that it joined, and deletes its node's data",
   examples: [
     [
       "kubun leave",

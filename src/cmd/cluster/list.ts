@@ -28,7 +28,6 @@ const describe = ({ name, id, state, path, cluster }: KnownCluster, isCurrent: b
 
 export default command({
   name: "list",
-  summary: "Lists the clusters of this machine",
   examples: [
     ["kubun list", "List all clusters; * marks kubectl's current context"],
     ["kubun list -o json", "Print the same as JSON"],

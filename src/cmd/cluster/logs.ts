@@ -38,7 +38,6 @@ function logFiles(dir: DataDir): string[] {
 
 export default command({
   name: "logs",
-  summary: "Prints the logs of a cluster's components",
   usage: "[COMPONENT]",
   examples: [
     ["kubun logs kubelet -f", "Follow the kubelet's log"],

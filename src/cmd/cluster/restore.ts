@@ -63,7 +63,6 @@ function checkHeader({ cluster }: BackupHeader): void {
 export default command({
   name: "restore",
   progressMessage: "restoring the cluster",
-  summary: "Creates a cluster from a backup, on this machine or another",
   usage: "FILE",
   description:
     "FILE may be an s3:// URL, - for standard input, or an etcd snapshot. An existing cluster is never overwritten.",

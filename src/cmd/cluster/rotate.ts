@@ -18,7 +18,6 @@ const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 export default command({
   name: "rotate",
-  summary: "Replaces a cluster's CAs, service account key and encryption key on all its machines",
   examples: [
     [
       "kubun rotate --name dev",

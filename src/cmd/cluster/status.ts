@@ -27,7 +27,6 @@ const json = (value: object): string => `${JSON.stringify(value, null, 2)}\n`;
 
 export default command({
   name: "status",
-  summary: "Shows the health of a cluster's components and nodes",
   examples: [
     ["kubun status --name dev", "Show the cluster's health; the exit code is 1 if it is not ready"],
     ["kubun status -o json", "Print every component, node and problem as JSON"],

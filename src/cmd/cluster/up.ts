@@ -13,7 +13,6 @@ import { withEnvironmentVersion, withName, withSpecValues } from "./up/request.t
 
 export default command({
   name: "up",
-  summary: "Starts a cluster on this machine",
   description:
     "KUBUN_KUBERNETES_VERSION chooses the version of a new cluster, unless a flag or a ClusterSpec does.",
   suggestions: {

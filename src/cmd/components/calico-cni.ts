@@ -192,7 +192,6 @@ async function handleCall(type: string, socket: string): Promise<object | undefi
 
 export default command({
   name: "calico cni",
-  summary: "Runs as the calico or calico-ipam CNI plugin for a container runtime",
   examples: [
     ["CNI_COMMAND=VERSION kubun calico cni < config.json", "Print the supported CNI versions"],
   ],

@@ -35,7 +35,6 @@ function parseEnvChoices<T extends string>(
 
 export default command({
   name: "calico kube-controllers",
-  summary: "Runs Calico's controllers: automatic host endpoints and LoadBalancer IPs",
   examples: [
     [
       "kubun calico kube-controllers --kubeconfig admin.kubeconfig",

@@ -66,7 +66,6 @@ async function stopPods(runtime: Component): Promise<void> {
 
 export default command({
   name: "cri",
-  summary: "Runs the embedded container runtime, which serves the CRI to a kubelet",
   examples: [
     ["kubun cri-runtime", "Serve the CRI on /run/kubun-cri/cri.sock"],
     ["kubun cri-runtime --cleanup --purge", "Remove all containers and images"],

@@ -8,7 +8,6 @@ import { runComponent } from "./run-component.ts";
 
 export default command({
   name: "csi-controller",
-  summary: "Provisions, attaches and resizes the volumes of a CSI driver",
   examples: [
     [
       "kubun csi-controller --kubeconfig admin.kubeconfig --csi-address /run/csi/socket",

@@ -33,7 +33,6 @@ const addresses = (fallback: readonly string[], help: string): Flag<readonly str
 
 export default command({
   name: "dns",
-  summary: "Runs the cluster DNS server",
   examples: [
     [
       "kubun kube-dns --kubeconfig admin.kubeconfig --listen 127.0.0.1:5353",

@@ -12,7 +12,6 @@ import { runWithHealth } from "./run-component.ts";
 
 export default command({
   name: "gateway",
-  summary: "Runs the controller and reverse proxy for Ingress and Gateway API",
   examples: [
     [
       "kubun gateway --kubeconfig admin.kubeconfig --advertise-address 192.0.2.10",

@@ -87,7 +87,6 @@ async function connect(shouldRotate: boolean, o: ClientCertificateOptions): Prom
 export const kubeletCommand = (overrides: Partial<KubeletOptions> = {}): AnyCommand =>
   componentCommand({
     name: "kubelet",
-    summary: "Runs the kubelet, which runs a node's pods through a CRI runtime",
     examples: [
       [
         "kubun kubelet --kubeconfig kubelet.kubeconfig --container-runtime-endpoint unix:///run/kubun-cri/cri.sock --cluster-dns 10.96.0.10",

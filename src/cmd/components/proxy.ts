@@ -27,7 +27,6 @@ export const proxyCommand = (
 ): AnyCommand =>
   componentCommand({
     name: "proxy",
-    summary: "Runs kube-proxy, which implements Services on this node",
     examples: [
       [
         "kubun kube-proxy --kubeconfig admin.kubeconfig --cluster-cidr 10.244.0.0/16",

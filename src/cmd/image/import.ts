@@ -37,7 +37,6 @@ export async function importArchive(
 
 export default command({
   name: "image import",
-  summary: "Imports the images of an archive into every node",
   description: `FILE is an OCI layout (a tar file or a directory) or the output of 'docker save'; - is standard input.
 It may be compressed with gzip or zstd.`,
   usage: "FILE",

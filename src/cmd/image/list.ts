@@ -14,7 +14,6 @@ import { openAllNodes } from "./targets.ts";
 export default command({
   name: "image list",
   progressMessage: "listing the images",
-  summary: "Lists the images on the nodes",
   examples: [
     ["kubun image list", "Show the name, ID and size of each image"],
     ["kubun image list -o json", "List the images as JSON"],

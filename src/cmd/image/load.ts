@@ -71,7 +71,6 @@ export async function loadImages(
 
 export default command({
   name: "image load",
-  summary: "Copies images from Docker or Podman into every node",
   description:
     "An image that is named by its ID is loaded with all its tags.\nUnder sudo, it looks in the calling user's images first, and then in root's.",
   usage: "NAME...",

@@ -10,7 +10,6 @@ import { openAllNodes } from "./targets.ts";
 export default command({
   name: "image prune",
   progressMessage: "removing unused images",
-  summary: "Removes untagged images that no container uses from every node",
   description: `An image loses its tag when another one is built, imported or pulled under the same name.
 Images that were pulled by digest have no tag either. 'kubun image list' shows both as <none>.`,
   examples: [

@@ -21,7 +21,6 @@ async function pullWithLogin(nodes: NodeImages, name: string): Promise<void> {
 
 export default command({
   name: "image pull",
-  summary: "Pulls images on every node that does not have them",
   description:
     "It uses your 'docker login', also from a credential helper. Every pod can then use the image.",
   usage: "NAME...",

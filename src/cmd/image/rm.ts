@@ -7,7 +7,6 @@ import { openAllNodes, openFirstNode } from "./targets.ts";
 export default command({
   name: "image rm",
   progressMessage: "removing the images",
-  summary: "Removes images from every node",
   usage: "NAME...",
   examples: [["kubun image rm app:1 3f57d9401f8d", "Remove one image by name and one by ID"]],
   maxArguments: Number.POSITIVE_INFINITY,

@@ -11,7 +11,6 @@ import { openAllNodes, openFirstNode } from "./targets.ts";
 export default command({
   name: "image sync",
   progressMessage: "copying the images",
-  summary: "Copies the first node's imported images to the nodes that lack them",
   description: "A running cluster does this by itself whenever a node becomes Ready.",
   examples: [["sudo kubun image sync", "Copy them now, and print what was copied where"]],
   flags: clusterFlags,

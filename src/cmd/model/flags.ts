@@ -48,7 +48,8 @@ export interface Candidates {
 
 export interface Command<F extends FlagTable> {
   readonly name: string;
-  readonly summary: string;
+  /** Only if its own help should say more than its summary in the command table. */
+  readonly summary?: string;
   readonly flags: F;
   /** The settings of the component that the command runs, which are flags too. */
   readonly settings?: Options;

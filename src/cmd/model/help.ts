@@ -133,24 +133,29 @@ function flagSections({ flags, examples = [] }: AnyCommand, width: number): stri
   );
 }
 
+const summaryOf = (c: AnyCommand, commands: readonly CommandEntry[]): string =>
+  c.summary ?? commands.find(({ name }) => name === c.name)?.summary ?? "";
+
 /** Help that fits one screen: the examples, the `everydayFlags`, and how to see the others. */
 export function shortHelpText(
-  { name, summary, flags, examples = [], everydayFlags = {} }: AnyCommand,
+  c: AnyCommand,
   width: number,
+  commands: readonly CommandEntry[],
 ): string {
+  const { name, flags, examples = [], everydayFlags = {} } = c;
   const calls = examples.flatMap(([call]) => shellLines(call, width - INDENT));
   const everyday = Object.entries(everydayFlags).map(
     ([flagName, help]): NamedFlag => [flagName, { ...flags[flagName]!, help }],
   );
   return [
-    paragraph(summary, width),
+    paragraph(summaryOf(c, commands), width),
     section("Examples", calls),
     section("Everyday flags", flagLines(everyday, width, Math.floor(width / 2))),
     paragraph(`\n'kubun ${displayName(name)} --help | less' shows all flags.`, width),
   ].join("");
 }
 
-/** @param commands the command table, for aliases and subcommands */
+/** @param commands the command table, for the summary, aliases and subcommands */
 export function helpText(
   c: AnyCommand,
   width: number,
@@ -174,7 +179,7 @@ export function helpText(
   ]);
   const subcommands = commands.filter((row) => row.name.startsWith(`${c.name} `));
   return [
-    paragraph(c.summary, width),
+    paragraph(summaryOf(c, commands), width),
     c.description ? `\n${paragraph(c.description, width)}` : "",
     section("Examples", examples),
     section("Usage", [usage.join(" ")]),

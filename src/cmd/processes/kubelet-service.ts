@@ -15,7 +15,6 @@ const BOOT_TIMEOUT = 30_000;
 
 export default command({
   name: "kubelet-service",
-  summary: "Starts and stops the kubelet of an isolated node (used by its systemctl)",
   description: "Prints the kubelet's state afterward: active, activating, inactive or failed.",
   usage: kubeletVerbs.join("|"),
   examples: [["kubun kubelet-service restart", "Restart the kubelet, with its edited files"]],

@@ -8,7 +8,6 @@ import { dataDir } from "../model/shared-flags.ts";
 
 export default command({
   name: "stop-pods",
-  summary: "Stops the pods of an isolated node (used by down)",
   examples: [
     [
       "kubun stop-pods --data-dir .kubun --index 0",

@@ -221,7 +221,6 @@ function printCluster(dir: DataDir | undefined, isNew: boolean, kubeconfig: stri
 
 export default command({
   name: "install",
-  summary: "Installs or upgrades a cluster or a component as a service that starts at boot",
   usage: "[COMMAND [FLAGS OF COMMAND]]",
   examples: [
     [

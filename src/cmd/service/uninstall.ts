@@ -108,7 +108,6 @@ function removeProgram(root: string): void {
 
 export default command({
   name: "uninstall",
-  summary: "Stops and removes what 'kubun install' installed, with its data",
   usage: "[COMMAND...]",
   examples: [
     ["kubun uninstall", "Remove everything, including the cluster and its data"],

@@ -32,7 +32,6 @@ function configuredEndpoint(file: string): string | undefined {
 
 export default command({
   name: "crictl",
-  summary: "Stands in for crictl on a node (used by kind)",
   description: `${ABOUT}.`,
   usage: "COMMAND",
   examples: [["kubun crictl images", "List the runtime's images"]],

@@ -21,7 +21,6 @@ function environmentFlags(names: readonly string[]): string[] {
 
 export default command({
   name: "etcd-tool",
-  summary: "Stands in for etcdctl and etcdutl on a node",
   description: `${ABOUT}.`,
   usage: "snapshot COMMAND FILE",
   examples: [["kubun etcd-tool snapshot status backup.db", "Describe a snapshot"]],

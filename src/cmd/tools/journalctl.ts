@@ -9,7 +9,6 @@ import { parseJournalQuery } from "./journalctl/query.ts";
 
 export default command({
   name: "journalctl",
-  summary: "Stands in for journalctl on an isolated node",
   description: "Prints the node's log. It has --unit, --lines, --since, --follow and --reverse.",
   usage: "[OPTION...]",
   examples: [["kubun journalctl -u kubelet -n 20", "Print the kubelet's last lines"]],

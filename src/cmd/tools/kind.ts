@@ -8,7 +8,6 @@ const width = Math.max(...subcommands.map(({ name }) => name.length));
 
 export default command({
   name: "kind",
-  summary: "Behaves as the kind command, for scripts and test frameworks that call it",
   description: `So does kubun under a link named kind. Commands:\n${subcommands.map(({ name, summary }) => `  ${name.padEnd(width)}  ${summary}`).join("\n")}`,
   usage: "COMMAND",
   examples: [

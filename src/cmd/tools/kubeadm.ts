@@ -53,7 +53,6 @@ async function startNode(name: "init" | "join", file: string): Promise<void> {
 
 export default command({
   name: "kubeadm",
-  summary: "Stands in for kubeadm on a node (used by kind)",
   description: `${ABOUT}.`,
   usage: "COMMAND",
   examples: [["kubun kubeadm version -o short", "Print the image's Kubernetes version"]],

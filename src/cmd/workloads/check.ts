@@ -87,7 +87,6 @@ async function check(request: CheckRequest, signal: AbortSignal): Promise<CheckR
 
 export default command({
   name: "check",
-  summary: "Checks that a chart or manifests install, upgrade and roll out",
   usage: "PATH...",
   description: `PATH is a chart, a kustomization, a file, a directory of charts or manifests, or - for standard input.
 The check runs on temporary clusters with simulated nodes, and needs no root, images or network.

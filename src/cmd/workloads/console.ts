@@ -77,7 +77,6 @@ function openBrowser(local: LocalConsole): boolean {
 
 export default command({
   name: "console",
-  summary: "Opens the web console in a browser, signed in",
   flags: {
     ...clusterFlags,
     kubeconfig: text(

@@ -104,7 +104,6 @@ function formatExplanation(e: Explanation): string {
 
 export default command({
   name: "explain-scheduling",
-  summary: "Explains how the scheduler filters and scores each node for a pod",
   examples: [
     ["kubun explain-scheduling web -n shop", "Show why a pod is pending, or how each node scores"],
     ["kubun explain-scheduling deployment/web", "Explain a pod of a workload, a pending one first"],

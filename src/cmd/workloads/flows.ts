@@ -84,7 +84,6 @@ async function* follow(
 
 export default command({
   name: "flows",
-  summary: "Shows the connections of pods, and which network policy allowed or denied them",
   usage: "[POD|WORKLOAD|IP]",
   description:
     "Nodes start to record at the first request for flows, and stop an hour after the last.",

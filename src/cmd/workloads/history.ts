@@ -58,7 +58,6 @@ async function fetchChanges(
 
 export default command({
   name: "history",
-  summary: "Shows how objects changed, when, and who changed them",
   usage: "[KIND[/NAME]]",
   description:
     "One object's changes are shown as diffs, and others as a table. Events and Leases have no history.",

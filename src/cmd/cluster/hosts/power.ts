@@ -38,7 +38,6 @@ const common = {
 export const stop = command({
   ...common,
   name: "hosts stop",
-  summary: "Shuts isolated nodes down, as 'docker stop' does with kind's",
   description:
     "Pods get up to 10 seconds. A node stays off until 'hosts start', or until the cluster restarts.",
   examples: [["kubun hosts stop kind-worker --name kind", "Simulate the outage of a node"]],
@@ -48,7 +47,6 @@ export const stop = command({
 export const start = command({
   ...common,
   name: "hosts start",
-  summary: "Boots isolated nodes that were stopped",
   description: "It does not wait until they are Ready.",
   examples: [["kubun hosts start kind-worker --name kind", "End the outage of a node"]],
   run: (values, names) => switchNodes(values, names, powerOn),

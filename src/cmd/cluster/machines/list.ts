@@ -52,7 +52,6 @@ export function machineRows(
 
 export default command({
   name: "machines list",
-  summary: "Lists the machines of a cluster with their roles",
   examples: [["kubun machines list", "List the machines; run it on a control plane machine"]],
   flags: { ...clusterFlags, output },
   async run(values) {

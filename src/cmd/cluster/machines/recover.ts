@@ -14,8 +14,6 @@ import { bool, command, UsageError } from "../../model/flags.ts";
 export default command({
   name: "machines recover",
   progressMessage: "recovering etcd",
-  summary:
-    "Makes this machine the only control plane machine, after etcd has lost its quorum for good",
   examples: [
     ["kubun machines recover --force", "Rebuild etcd from this machine's data; pods keep running"],
   ],

@@ -43,7 +43,6 @@ async function responds(api: ApiTransport, name: string): Promise<boolean> {
 export default command({
   name: "machines remove",
   progressMessage: "removing the machine",
-  summary: "Removes a machine that can no longer run 'kubun leave' from the cluster",
   usage: "MACHINE",
   examples: [
     ["kubun machines remove node-2", "Remove a dead machine; run it on a control plane machine"],

@@ -126,7 +126,6 @@ async function warnIfFirewalled(server: string): Promise<void> {
 
 export default command({
   name: "token create",
-  summary: "Prints the command that adds another machine to a cluster",
   examples: [
     ["kubun token create", "Print a 'kubun join' line that is valid for 24 hours"],
     [

@@ -11,7 +11,6 @@ import { openAdminSession } from "./api.ts";
 
 export default command({
   name: "token list",
-  summary: "Lists the tokens that machines can join a cluster with",
   examples: [
     [
       "kubun token list",

@@ -8,7 +8,6 @@ import { openAdminSession } from "./api.ts";
 
 export default command({
   name: "token revoke",
-  summary: "Deletes join tokens; machines that have joined with them stay",
   usage: "ID...",
   maxArguments: Number.POSITIVE_INFINITY,
   examples: [["kubun token revoke k3x9qa", "Revoke a token by its ID, or by its whole text"]],

@@ -13,7 +13,6 @@ import {
 
 export default command({
   name: "calicoctl apply",
-  summary: "Creates or updates Calico resources from a file",
   examples: [["kubun calicoctl apply -f ippool.yaml", "Create or update the resources in a file"]],
   flags: { ...clusterFlags, filename },
   async run(o) {

@@ -14,7 +14,6 @@ import {
 
 export default command({
   name: "calicoctl delete",
-  summary: "Deletes Calico resources by name or from a file",
   examples: [
     ["kubun calicoctl delete ippool extra", "Delete an IP pool by name"],
     ["kubun calicoctl delete -f policy.yaml", "Delete the resources in a file"],

@@ -15,7 +15,6 @@ const exported = (metadata: KubeObject["metadata"]): object =>
 
 export default command({
   name: "calicoctl get",
-  summary: "Lists Calico resources of a kind",
   examples: [
     ["kubun calicoctl get ippools -o wide", "List the IP pools"],
     [

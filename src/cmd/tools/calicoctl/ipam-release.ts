@@ -9,7 +9,6 @@ import { datastoreFlags, openDatastore } from "./common.ts";
 
 export default command({
   name: "calicoctl ipam release",
-  summary: "Releases an IP address in Calico IPAM, even if a pod still uses it",
   examples: [["kubun calicoctl ipam release --ip 10.244.0.5", "Release a leaked address"]],
   flags: { ...datastoreFlags, ip: text("ADDRESS", "", "the IP address to release") },
   async run(o) {

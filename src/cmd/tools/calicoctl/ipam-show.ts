@@ -48,7 +48,6 @@ function ownerOf(ip: string, blocks: readonly IpamBlock[]): string {
 
 export default command({
   name: "calicoctl ipam show",
-  summary: "Shows the usage of Calico IP pools, or the owner of an address",
   examples: [
     ["kubun calicoctl ipam show --show-blocks", "Show the usage of each pool and block"],
     ["kubun calicoctl ipam show --ip 10.244.0.5", "Show which pod has an address"],

@@ -25,7 +25,6 @@ async function socketOf(choice: ClusterSelector, flagValue: string): Promise<str
 
 export default command({
   name: "calicoctl node status",
-  summary: "Shows the state of this node's BGP sessions",
   examples: [["kubun calicoctl node status", "List this node's BGP peers and their state"]],
   flags: {
     ...clusterFlags,

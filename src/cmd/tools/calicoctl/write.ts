@@ -19,7 +19,6 @@ import {
 
 export const create = command({
   name: "calicoctl create",
-  summary: "Creates Calico resources from a file",
   examples: [["kubun calicoctl create -f ippool.yaml", "Create the resources in a file"]],
   flags: {
     ...clusterFlags,
@@ -49,7 +48,6 @@ export const create = command({
 
 export const replace = command({
   name: "calicoctl replace",
-  summary: "Replaces existing Calico resources from a file",
   examples: [["kubun calicoctl replace -f ippool.yaml", "Replace the resources in a file"]],
   flags: { ...clusterFlags, filename },
   async run(o) {
@@ -65,7 +63,6 @@ export const replace = command({
 
 export const patch = command({
   name: "calicoctl patch",
-  summary: "Changes fields of a Calico resource",
   examples: [
     [`kubun calicoctl patch ippool extra -p '{"spec":{"disabled":true}}'`, "Disable an IP pool"],
   ],
@@ -108,7 +105,6 @@ export const patch = command({
 
 export const label = command({
   name: "calicoctl label",
-  summary: "Sets or removes a label of a Calico resource",
   examples: [["kubun calicoctl label hostendpoint worker-1 role=edge", "Label a host endpoint"]],
   usage: "KIND NAME KEY[=VALUE]",
   maxArguments: 3,

@@ -17,8 +17,6 @@ import { bool, command, optionalText, UsageError } from "../../model/flags.ts";
 export default command({
   name: "store repair",
   progressMessage: "reading the store",
-  summary:
-    "Keeps what is readable of a damaged etcd log or snapshot, beside a copy of the original",
   examples: [
     ["kubun etcd repair --name dev", "Repair the store of the stopped cluster dev"],
     ["kubun etcd repair --data-dir /var/lib/etcd", "Repair a standalone member"],

@@ -48,7 +48,6 @@ const flags = {
 
 export default command({
   name: "store snapshot status",
-  summary: "Shows the hash, revision, key count and size of a snapshot file",
   examples: [
     [
       "kubun etcd snapshot status backup.db --write-out table",

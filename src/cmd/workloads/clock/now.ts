@@ -6,7 +6,6 @@ import { withTestServices } from "../../model/test-services.ts";
 
 export default command({
   name: "clock now",
-  summary: "Prints the time of a test cluster",
   examples: [["kubun clock now", "Print the cluster's time in RFC 3339 format"]],
   flags: apiFlags,
   async run(values) {

@@ -7,7 +7,6 @@ import { withTestServices } from "../../model/test-services.ts";
 
 export default command({
   name: "fault remove",
-  summary: "Removes faults from a test cluster",
   usage: "ID...",
   maxArguments: Number.POSITIVE_INFINITY,
   examples: [

@@ -7,7 +7,6 @@ import { parseObjectArgs, TIMEOUT, toHistoryError } from "./request.ts";
 
 export default command({
   name: "history forget",
-  summary: "Erases the history of an object or a namespace from disk",
   usage: "KIND/NAME",
   description:
     "The object itself stays. Backups and etcd's own files may still have earlier values, so also revoke a leaked credential.",
