@@ -1,11 +1,9 @@
 // `kubun leave`: undoes `kubun join`.
 
-import { existsSync, rmSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { knownClusters } from "../../cluster/catalog/catalog.ts";
-import { findSuccessor } from "../../cluster/control-plane/machines/fence.ts";
 import { MEMBERSHIP_FILE } from "../../cluster/control-plane/machines/membership.ts";
-import { removeFromKubeconfigs } from "../../cluster/credentials/kubeconfig/kubeconfig.ts";
 import {
   checkDeletion,
   describeTarget,
@@ -13,17 +11,14 @@ import {
   removeMachineAdvice,
 } from "../../cluster/deletion.ts";
 import { purgeWithLayers } from "../../cluster/images/layer-cache.ts";
-import { deregister, isConnected } from "../../cluster/join/leave.ts";
-import { isWorker, type WorkerFile } from "../../cluster/join/worker-dir.ts";
+import { leaveCluster } from "../../cluster/lifecycle/leave.ts";
 import { initSystems } from "../../cluster/lifecycle/service/init.ts";
 import { findInstalledServices, workingDirOf } from "../../cluster/lifecycle/service/service.ts";
-import { type ClusterFile, roleOf } from "../../cluster/model/cluster-file.ts";
+import { roleOf } from "../../cluster/model/cluster-file.ts";
 import { DataDir } from "../../cluster/model/data-dir.ts";
 import { remedy, setTargetCluster } from "../../cluster/model/remedy.ts";
 import { stateDir } from "../../cluster/model/state-dir.ts";
 import { checkMayChange } from "../../cluster/model/sudo.ts";
-import { interactiveStopOptions } from "../../cluster/node/stop-pods.ts";
-import { takeDown } from "../../cluster/take-down.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
 import { clusterNameFlag, selectedCluster } from "../model/find-cluster.ts";
 import { bool, command, optionalText, UsageError } from "../model/flags.ts";
@@ -35,7 +30,7 @@ import { bool, command, optionalText, UsageError } from "../model/flags.ts";
 function defaultDir(): DataDir {
   const dir = new DataDir(join(stateDir(), "join"));
   const others = knownClusters().filter(
-    ({ cluster, path }) => isWorker(cluster) || existsSync(join(path, MEMBERSHIP_FILE)),
+    ({ cluster, path }) => cluster?.worker || existsSync(join(path, MEMBERSHIP_FILE)),
   );
   if (dir.read() || others.length === 0) return dir;
   throw new UsageError(
@@ -48,47 +43,6 @@ const isInstalled = (dir: DataDir): boolean =>
   Object.values(initSystems).some(
     ({ unitFile }) => findInstalledServices([{ name: "join" }], "", unitFile).length > 0,
   );
-
-/** Returns whether the node was also removed from the cluster. */
-async function leaveAsWorker(dir: DataDir, cluster: WorkerFile, force: boolean): Promise<boolean> {
-  const connected = await isConnected(dir, cluster);
-  // Without a certificate, the directory is left from an interrupted join or leave.
-  if (!connected && !force && existsSync(dir.file("node/pki/kubelet-client.pem")))
-    throw new Error(
-      `the API server at ${cluster.server} does not answer or refuses this node: try again later, or add --force`,
-    );
-  await takeDown(dir, interactiveStopOptions());
-  if (connected) await deregister(dir, cluster);
-  return connected;
-}
-
-async function leaveAsControlPlane(
-  dir: DataDir,
-  cluster: ClusterFile,
-  force: boolean,
-): Promise<boolean> {
-  const { leaveControlPlane, otherControlPlaneMachines } = await import(
-    "../../cluster/join/control-plane-leave.ts"
-  );
-  const isMember = existsSync(dir.file(MEMBERSHIP_FILE)) && !(await findSuccessor(dir, cluster));
-  const withoutQuorum = (error: Error): undefined => {
-    if (force) return;
-    throw new Error(
-      `no API server with a quorum responds (${error.message}): start the control plane machines, this one too, or add --force, after which the others may need 'kubun machines recover'`,
-    );
-  };
-  const others = isMember
-    ? await otherControlPlaneMachines(dir, cluster).catch(withoutQuorum)
-    : undefined;
-  const stop = () => takeDown(dir, interactiveStopOptions());
-  await (others ? leaveControlPlane(dir, cluster, others, stop) : stop());
-  for (const problem of await removeFromKubeconfigs(dir))
-    process.stderr.write(`failed to remove the cluster from a kubeconfig: ${problem}\n`);
-  // Delete the membership file before the keys, so that rerunning an interrupted `leave` does not
-  // need the keys.
-  if (roleOf(cluster) !== "first") rmSync(dir.file(MEMBERSHIP_FILE), { force: true });
-  return others !== undefined;
-}
 
 export default command({
   name: "leave",
@@ -137,7 +91,7 @@ export default command({
       );
     checkMayChange(cluster);
     // The service has the token, and would join again.
-    if (isWorker(cluster) && isInstalled(dir))
+    if (cluster.worker && isInstalled(dir))
       throw new UsageError(
         "this node is a system service: 'kubun uninstall join' removes that and leaves the cluster",
       );
@@ -148,11 +102,9 @@ export default command({
         { volumes: "add --keep-volumes to keep it, or add --purge to delete it" },
       );
     process.stdout.write(
-      `leaving ${isWorker(cluster) ? `the cluster at ${cluster.server}` : describeTarget(dir, cluster)}\n`,
+      `leaving ${cluster.worker ? `the cluster at ${cluster.server}` : describeTarget(dir, cluster)}\n`,
     );
-    const connected = await (isWorker(cluster)
-      ? leaveAsWorker(dir, cluster, values.force)
-      : leaveAsControlPlane(dir, cluster, values.force));
+    const connected = await leaveCluster(dir, cluster, values.force);
     await purgeWithLayers(dir, () => dir.purge({ keepsVolumes }));
     const { nodeName } = cluster;
     process.stdout.write(

@@ -4,22 +4,25 @@ import { randomUUID } from "node:crypto";
 import { cpSync, existsSync, renameSync, rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { UsageError } from "../../../api/options/usage-error.ts";
 import { nextGeneration } from "../../../api/rules/generation.ts";
 import { syncDirectory } from "../../../platform/files.ts";
+import { REVISION_BUMP } from "../../../store/backup/create.ts";
 import { offlineSnapshot } from "../../../store/backup/offline.ts";
 import { restoreSnapshot } from "../../../store/backup/restore.ts";
 import { DEFAULT_PEER_URL } from "../../../store/member/cluster-options.ts";
 import { Member } from "../../../store/member/member.ts";
 import { lockDirectory } from "../../../store/wal/lock.ts";
+import type { ClusterFile } from "../../model/cluster-file.ts";
 import type { DataDir } from "../../model/data-dir.ts";
+import { remedy } from "../../model/remedy.ts";
+import { checkMayChange } from "../../model/sudo.ts";
+import { clusterTitle } from "../../model/title.ts";
+import { terminateGroup } from "../../processes/process-group.ts";
+import { terminateMainProcess } from "../../processes/supervisor.ts";
+import { hasQuorum, storedPeers } from "./admin.ts";
 import { readMembership, writeMembership } from "./membership.ts";
 import { SERVERS_FILE } from "./server-list.ts";
-
-/**
- * Nodes may have seen revisions that this member never received. Skipping past them makes every
- * watcher relist.
- */
-const REVISION_BUMP = 1_000_000_000;
 
 export const PRE_RECOVERY_DIR = "etcd.before-recovery";
 
@@ -39,6 +42,7 @@ async function buildStore(from: string, workDir: string, to: string): Promise<vo
     initialClusterToken: randomUUID(),
     initialAdvertisePeerUrls: [DEFAULT_PEER_URL],
     skipHashCheck: false,
+    // Nodes may have seen revisions that this member never received.
     bumpRevision: REVISION_BUMP,
   });
 }
@@ -83,4 +87,35 @@ export async function recoverStore(dir: DataDir): Promise<void> {
   renameSync(rebuilt, store);
   syncDirectory(dir.path);
   rmSync(workDir, { recursive: true, force: true });
+}
+
+/** Stops this machine, and makes it the only etcd member. Returns the dropped machines. */
+export async function recoverMachine(
+  dir: DataDir,
+  cluster: ClusterFile,
+  force: boolean,
+): Promise<string[]> {
+  checkMayChange(cluster);
+  if (cluster.etcd)
+    throw new UsageError(
+      "this cluster uses an external etcd: restore its quorum with etcd's own tools",
+    );
+  if (!readMembership(dir)?.ports)
+    throw new UsageError(`${clusterTitle(dir)} does not have several control plane machines`);
+  if (await hasQuorum(dir, cluster))
+    throw new UsageError(
+      `etcd has a quorum, so there is nothing to recover: remove dead machines with ${remedy("machines remove MACHINE")}`,
+    );
+  if (!force) {
+    throw new UsageError(
+      "this drops all other control plane machines from the cluster, and loses the writes that this machine did not receive; if they are lost for good, run it again with --force",
+    );
+  }
+  const lost = Object.keys(storedPeers(dir));
+  await terminateMainProcess(dir, cluster);
+  // Recovery starts a new cluster generation, and a node process must restart to switch
+  // generations.
+  await terminateGroup(dir, "node");
+  await recoverStore(dir);
+  return lost;
 }

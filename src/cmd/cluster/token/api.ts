@@ -1,19 +1,12 @@
-import { HttpTransport, type RestConfig } from "../../../client/http.ts";
+import { HttpTransport } from "../../../client/http.ts";
 import { parseKubeconfig } from "../../../client/kubeconfig.ts";
 import { adminKubeconfig } from "../../../cluster/credentials/kubeconfig/admin.ts";
-import type { ClusterFile } from "../../../cluster/model/cluster-file.ts";
-import { type DataDir, isRunning } from "../../../cluster/model/data-dir.ts";
+import type { AdminSession } from "../../../cluster/lifecycle/join-token.ts";
+import { isRunning } from "../../../cluster/model/data-dir.ts";
 import { startRemedy } from "../../../cluster/model/remedy.ts";
 import { clusterTitle } from "../../../cluster/model/title.ts";
 import { type ClusterSelector, findCluster } from "../../model/find-cluster.ts";
 import { UsageError } from "../../model/flags.ts";
-
-export interface AdminSession {
-  dir: DataDir;
-  cluster: ClusterFile;
-  config: RestConfig;
-  api: HttpTransport;
-}
 
 /** The API of a cluster whose control plane runs on this machine, as its administrator. */
 export async function openAdminSession(choice: ClusterSelector): Promise<AdminSession> {
