@@ -147,15 +147,10 @@ export function cidrsForCopy(
   const [pods, services] = cidrKeys.map((kind) =>
     flags[kind] ? parseCidrPair(flags[kind]) : undefined,
   );
-  if (
-    isIPv6Only(cluster) &&
-    [pods, services].some((pair) => pair && familyOf(pair.primary) === "IPv4")
-  )
+  const families = [pods, services].map((pair) => pair && familyOf(pair.primary));
+  if (isIPv6Only(cluster) && families.includes("IPv4"))
     throw new UsageError("the backup is of an IPv6-only cluster: give only IPv6 CIDRs");
-  if (
-    !isIPv6Only(cluster) &&
-    [pods, services].some((pair) => pair && familyOf(pair.primary) === "IPv6")
-  )
+  if (!isIPv6Only(cluster) && families.includes("IPv6"))
     throw new UsageError("the backup is of a cluster with IPv4: give an IPv4 CIDR first");
   if ((pods?.ipv6 || services?.ipv6) && !cluster.ipv6)
     throw new UsageError("the backup is of a cluster without IPv6: give only IPv4 CIDRs");

@@ -77,13 +77,10 @@ function specialContent(hostPath: Buffer, stats: BigIntStats): EntryContent | un
 }
 
 /**
- * Faster ways to copy on the same machine, where the writer consumes each part before the next is
- * read. Each returns whether it succeeded.
+ * Reflinks the last entry's file instead of copying its data, and returns whether it succeeded. The
+ * writer must consume each part before the next is read.
  */
-export interface CopyFastPaths {
-  /** Reflinks the last entry's file instead of copying its data. */
-  reflink(fd: number): boolean;
-}
+type Reflink = (fd: number) => boolean;
 
 /** Deno replaces the bytes of a name that are not UTF-8, so that the file seems to be gone. */
 const isLostName = (name: Buffer, path: Buffer): boolean =>
@@ -93,12 +90,12 @@ export class TreeReader {
   /** The first path of each file that has several hard links. */
   readonly #firstPathByInode = new Map<string, Uint8Array>();
   readonly #includes: (path: string) => boolean;
-  readonly #fastPaths: CopyFastPaths | undefined;
+  readonly #reflink: Reflink | undefined;
 
   /** @param includes filters paths; an excluded directory is not entered */
-  constructor(includes: (path: string) => boolean, fastPaths?: CopyFastPaths) {
+  constructor(includes: (path: string) => boolean, reflink?: Reflink) {
     this.#includes = includes;
-    this.#fastPaths = fastPaths;
+    this.#reflink = reflink;
   }
 
   /**
@@ -137,8 +134,7 @@ export class TreeReader {
       };
       if (content.kind === "file" && stats.nlink > 1n)
         this.#firstPathByInode.set(`${stats.dev}:${stats.ino}`, path);
-      if (content.kind === "file" && !this.#fastPaths?.reflink(fd!))
-        yield* readData(fd!, content.size);
+      if (content.kind === "file" && !this.#reflink?.(fd!)) yield* readData(fd!, content.size);
       if (content.kind !== "directory") return;
       const dir = pathOfFd(fd!, hostPath);
       for (const name of readdirSync(dir, "buffer").sort(Buffer.compare)) {

@@ -24,12 +24,11 @@ export class Summary {
   async *count(parts: AsyncIterable<BackupPart>): AsyncGenerator<BackupPart> {
     let volumePrefix = "";
     for await (const part of parts) {
-      if (part.type === "header")
-        [this.#hasVolumes, volumePrefix] = [
-          part.hasVolumes,
-          `${storePrefixOf(part.cluster)}persistentvolumes/`,
-        ];
-      if (part.type === "header") this.#hasIsolatedNodes = part.cluster.isolateNodes === true;
+      if (part.type === "header") {
+        this.#hasVolumes = part.hasVolumes;
+        this.#hasIsolatedNodes = part.cluster.isolateNodes === true;
+        volumePrefix = `${storePrefixOf(part.cluster)}persistentvolumes/`;
+      }
       if (part.type === "entry" && part.kind === "directory") {
         const [, name] = volumeDir.exec(Buffer.from(part.path).toString()) ?? [];
         if (name) this.#local.add(volumeNameOf(name));

@@ -94,16 +94,12 @@ async function encrypt(
   dir: DataDir,
 ): Promise<StoredObject[]> {
   const encryption = await openClusterEncryption(cluster, dir.path);
-  try {
-    return encryption
-      ? objects.map((o) => ({
-          ...o,
-          value: encryption.seal(prefix, relativeKeyOf(o, prefix), o.value),
-        }))
-      : objects;
-  } finally {
-    encryption?.close();
-  }
+  if (!encryption) return objects;
+  using _ = { [Symbol.dispose]: () => encryption.close() };
+  return objects.map((o) => ({
+    ...o,
+    value: encryption.seal(prefix, relativeKeyOf(o, prefix), o.value),
+  }));
 }
 
 /**

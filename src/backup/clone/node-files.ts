@@ -18,7 +18,7 @@ import { TreeWriter } from "../write-tree.ts";
 /** Copies the paths that `includes` accepts, as reflinks if the file system has them. */
 function copyTree(from: string, to: string, includes: (path: string) => boolean): string[] {
   using writer = new TreeWriter(to, includes);
-  const reader = new TreeReader(includes, { reflink: (fd) => writer.reflink(fd) });
+  const reader = new TreeReader(includes, (fd) => writer.reflink(fd));
   for (const name of readdirSync(from))
     for (const part of reader.read(Buffer.from(join(from, name)), Buffer.from(name)))
       if (part.type === "entry") writer.add(part);

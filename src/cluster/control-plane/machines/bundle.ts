@@ -9,7 +9,7 @@ import { UsageError } from "../../../api/options/usage-error.ts";
 import { BOOTSTRAP_PREFIX } from "../../../api/rules/bootstrap-tokens.ts";
 import { isForbidden, isNotFound } from "../../../api/status.ts";
 import { builtin, secrets } from "../../../client/resources.ts";
-import type { ApiTransport } from "../../../client/transport.ts";
+import type { ApiTransport, Target } from "../../../client/transport.ts";
 import { seal, unseal } from "../../../platform/crypto/seal.ts";
 import type { ClusterSpec } from "../../model/spec.ts";
 import { needsVersionedFormat } from "../../model/upgrade.ts";
@@ -64,34 +64,24 @@ export async function uploadBundle(
       { apiVersion: "v1", kind: "Secret", name: token.metadata.name, uid: token.metadata.uid },
     ],
   };
-  await api.create(
-    { ...secrets, namespace: NAMESPACE },
-    {
-      apiVersion: "v1",
-      kind: "Secret",
-      metadata,
-      data: { [keyOf(bundle)]: seal(bundle, Buffer.from(key, "hex")) },
-    },
-  );
-  await api.create(
-    { ...builtin(`${RBAC}/v1/Role`), namespace: NAMESPACE },
-    {
-      apiVersion: `${RBAC}/v1`,
-      kind: "Role",
-      metadata,
-      rules: [{ apiGroups: [""], resources: ["secrets"], resourceNames: [name], verbs: ["get"] }],
-    },
-  );
-  await api.create(
-    { ...builtin(`${RBAC}/v1/RoleBinding`), namespace: NAMESPACE },
-    {
-      apiVersion: `${RBAC}/v1`,
-      kind: "RoleBinding",
-      metadata,
-      roleRef: { apiGroup: RBAC, kind: "Role", name },
-      subjects: [{ apiGroup: RBAC, kind: "User", name: `system:bootstrap:${tokenId}` }],
-    },
-  );
+  const create = (target: Target, object: object): Promise<unknown> =>
+    api.create({ ...target, namespace: NAMESPACE }, { ...object, metadata });
+  await create(secrets, {
+    apiVersion: "v1",
+    kind: "Secret",
+    data: { [keyOf(bundle)]: seal(bundle, Buffer.from(key, "hex")) },
+  });
+  await create(builtin(`${RBAC}/v1/Role`), {
+    apiVersion: `${RBAC}/v1`,
+    kind: "Role",
+    rules: [{ apiGroups: [""], resources: ["secrets"], resourceNames: [name], verbs: ["get"] }],
+  });
+  await create(builtin(`${RBAC}/v1/RoleBinding`), {
+    apiVersion: `${RBAC}/v1`,
+    kind: "RoleBinding",
+    roleRef: { apiGroup: RBAC, kind: "Role", name },
+    subjects: [{ apiGroup: RBAC, kind: "User", name: `system:bootstrap:${tokenId}` }],
+  });
 }
 
 export const WORKER_TOKEN_MESSAGE =

@@ -40,8 +40,11 @@ export function contextName(
 
 type Check = (entries: KubeconfigDocument, access: ClusterAccess) => void;
 
-const restoredClusterIdOf = (cluster: ClusterFile | undefined): string | undefined =>
-  cluster?.restoredFrom ? cluster.id : undefined;
+const identityOf = (cluster: ClusterFile | undefined, caPem: string): Identity => ({
+  caPem,
+  formerCas: cluster?.formerCas,
+  restoredClusterId: cluster?.restoredFrom ? cluster.id : undefined,
+});
 
 /** A kubeconfig with one cluster, one user and one context, all certificates inside. */
 export const kubeconfigText = ({
@@ -127,9 +130,7 @@ export async function maintainKubeconfigs(
 ): Promise<void> {
   const cluster = dir.readActive();
   const credentials = ({ cert, key }: KeyPair): Credentials => ({
-    caPem,
-    formerCas: cluster?.formerCas,
-    restoredClusterId: restoredClusterIdOf(cluster),
+    ...identityOf(cluster, caPem),
     certPem: cert,
     keyPem: key,
   });
@@ -175,9 +176,7 @@ export function adminAccess(
 ): ClusterAccess {
   const read = (name: string) => readFileSync(dir.file("pki", name), "utf8");
   const credentials = {
-    caPem: read("ca.crt"),
-    formerCas: cluster.formerCas,
-    restoredClusterId: restoredClusterIdOf(cluster),
+    ...identityOf(cluster, read("ca.crt")),
     certPem: read("admin.crt"),
     keyPem: read("admin.key"),
   };
@@ -199,11 +198,7 @@ export async function addKubeconfig(
 export async function removeFromKubeconfigs(dir: DataDir): Promise<string[]> {
   const [cluster, caPem] = [dir.read(), readText(dir.file("pki/ca.crt"))];
   if (!cluster || !caPem) return [];
-  const identity = {
-    caPem,
-    formerCas: cluster.formerCas,
-    restoredClusterId: restoredClusterIdOf(cluster),
-  };
+  const identity = identityOf(cluster, caPem);
   const problems: string[] = [];
   for (const file of cluster.kubeconfigs ?? [cluster.kubeconfig ?? ""]) {
     if (file)

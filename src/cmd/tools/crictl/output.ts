@@ -28,9 +28,6 @@ const printValue = (value: unknown, format: string): void =>
 
 const MIN_COLUMN_WIDTH = 17;
 
-export const printTable = (rows: readonly string[][]): void =>
-  printLine(formatColumns(rows, MIN_COLUMN_WIDTH));
-
 export interface Listing {
   /** The runtime's response, for JSON and YAML. */
   json: JsonObject;
@@ -41,7 +38,7 @@ export interface Listing {
 export function printListing({ json, ids, table }: Listing, { output, quiet }: ListFlags): void {
   if (output !== "table") printValue(json, output);
   else if (quiet) ids.forEach(printLine);
-  else printTable(table);
+  else printLine(formatColumns(table, MIN_COLUMN_WIDTH));
 }
 
 export function formatId(id: string, flags: Pick<ListFlags, "no-trunc">): string {

@@ -1,10 +1,9 @@
 // `kubun store snapshot restore`: imports an etcd snapshot, with etcdutl's flags.
+import { DEFAULT_PEER_URL } from "../../../store/member/cluster-options.ts";
 import { storeOptions } from "../../../store/member/settings.ts";
 import { BootstrapError } from "../../../store/membership/bootstrap.ts";
 import { bool, command, integer, list, optionalText, text, UsageError } from "../../model/flags.ts";
 import { requireFileArgument, toFileUsageError } from "./arguments.ts";
-
-const DEFAULT_PEER_URL = "http://localhost:2380";
 
 const flags = {
   "data-dir": optionalText("DIR", "data directory to create (default: NAME.etcd)"),

@@ -1,10 +1,12 @@
 // `kubun store snapshot save`: takes a snapshot of a running etcd (kubun's or upstream's), or of a
 // stopped member's data directory. The file is renamed into place once it is complete and synced.
+
 import { createHash } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import { chownToSudoUser } from "../../../cluster/model/owner.ts";
 import { writeDurableStream } from "../../../platform/files.ts";
 import { realPath } from "../../../platform/real-path.ts";
+import type { FlagValues } from "../../model/flags.ts";
 import { bool, command, duration, optionalText, text, UsageError } from "../../model/flags.ts";
 import { requireFileArgument } from "./arguments.ts";
 
@@ -84,18 +86,7 @@ async function write(path: string, chunks: AsyncIterable<Uint8Array>): Promise<v
   process.stdout.write(`Snapshot saved at ${path}\n`);
 }
 
-/** The flags that select the server. */
-interface ServerFlags {
-  endpoints: string;
-  cacert: string | undefined;
-  cert: string | undefined;
-  key: string | undefined;
-  user: string | undefined;
-  "insecure-skip-tls-verify": boolean;
-  "command-timeout": number;
-}
-
-async function* fetchSnapshot(values: ServerFlags): AsyncGenerator<Uint8Array> {
+async function* fetchSnapshot(values: FlagValues<typeof flags>): AsyncGenerator<Uint8Array> {
   const { address, secure } = endpoint(values.endpoints);
   const [{ connect, createClient }, { Auth, Maintenance }] = await Promise.all([
     import("../../../rpc/client.ts"),
