@@ -87,7 +87,7 @@ export async function prepareBridge({
   mkdirSync(dirname(ipamDir), { recursive: true });
   const ip = new IpRoute();
   const route = { type: "unreachable", dst: podCidr, metric: METRIC } as const;
-  // Earlier versions also added unreachable routes for absent nodes.
+  // 0.1.0 also added unreachable routes for absent nodes.
   await ip.applyOrThrow("ip", [
     ...(await deleteUnreachableRoutes(ip, clusterPodCidr)),
     routeCommand("replace", route),

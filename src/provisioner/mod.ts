@@ -100,7 +100,7 @@ export class Provisioner implements Component {
   }
 
   async start(): Promise<void> {
-    // Volumes are world-writable, and earlier versions left their parent accessible.
+    // Volumes are world-writable, and 0.2.0 and earlier left their parent accessible.
     if (this.#ownPool.type.ownsRoot && existsSync(this.#options.root))
       makePrivateDirectory(this.#options.root);
     const claims = this.#informers.for(persistentVolumeClaims);

@@ -71,7 +71,7 @@ const latestFunctions: Functions = merge(
   kubernetes,
   includes,
 );
-/** Includes functions that earlier versions of kubun accepted and upstream does not. */
+/** Includes functions that 0.2.0 and earlier accepted and upstream does not. */
 const storedFunctions: Functions = merge(latestFunctions, jsonPatch, {
   sign: kubernetes.sign!.map((overload) => ({ ...overload, member: true })),
 });

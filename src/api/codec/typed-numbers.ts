@@ -63,7 +63,7 @@ export function withTypedNumbers<T>(object: T): T {
 }
 
 /**
- * Like `withTypedNumbers`, but also repairs the 2^63 that earlier releases stored for Go's
+ * Like `withTypedNumbers`, but also repairs the 2^63 that 0.2.0 and earlier stored for Go's
  * MaxInt64.
  */
 export function withStoredNumbers<T>(object: T): T {

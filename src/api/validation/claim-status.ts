@@ -169,7 +169,7 @@ export function validateResourceClaimStatus(
   }
   if (!status.allocation) return;
   if (!before.allocation) return validateAllocation(status.allocation, claim, errors);
-  // Earlier releases stored allocations without defaults, so apply the defaults before comparing.
+  // 0.2.0 and earlier stored allocations without defaults, so apply the defaults before comparing.
   const stored = copy(before.allocation);
   setAllocationDefaults(stored);
   if (!deepEqual(stored, status.allocation)) {

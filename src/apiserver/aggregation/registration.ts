@@ -137,7 +137,7 @@ export class AutoRegisterController {
 }
 
 /**
- * Matches the APIService that an earlier release created for built-in metrics. It keeps Helm from
+ * Matches the APIService that 0.2.0 or earlier created for built-in metrics. It keeps Helm from
  * installing metrics-server.
  */
 const isMetricsPlaceholder = ({

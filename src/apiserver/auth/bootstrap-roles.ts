@@ -168,7 +168,7 @@ const deletesEvictions = {
   resources: writesEndpoints.resources!.filter((r) => r !== "endpoints"),
 };
 
-/** Rules that earlier releases granted by mistake, by role name. */
+/** Rules that 0.1.0 granted by mistake, by role name. */
 export const revokedRules: Rules = {
   admin: [writesEndpoints, deletesEvictions],
   edit: [writesEndpoints, deletesEvictions],

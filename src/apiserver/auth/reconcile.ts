@@ -1,6 +1,5 @@
 // Reconciles stored bootstrap roles and bindings at startup. As upstream, it adds missing rules and
-// keeps an administrator's additions. It also removes rules that earlier releases granted by
-// mistake.
+// keeps an administrator's additions. It also removes rules that 0.1.0 granted by mistake.
 import { deepEqual } from "../../api/equal.ts";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
@@ -49,8 +48,8 @@ export function reconcileRbacObject(
 }
 
 /**
- * In earlier releases, the user-facing roles were not aggregated. Moves an administrator's
- * additions to the matching aggregate-to role, since aggregation would overwrite them.
+ * In 0.1.0, the user-facing roles were not aggregated. Moves an administrator's additions to the
+ * matching aggregate-to role, since aggregation would overwrite them.
  * @param wanted this release's roles, which are modified in place. An aggregated role must come
  *   after the roles that it aggregates.
  * @param stored looks up a stored role

@@ -21,7 +21,7 @@ const DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class";
  */
 const createdKey = (kind: Kind): string => `kubun.dev/${kind.toLowerCase()}-created`;
 /**
- * Earlier versions recorded the creation of both classes in this annotation on the DNS server's
+ * 0.2.0 and earlier recorded the creation of both classes in this annotation on the DNS server's
  * EndpointSlice.
  */
 const LEGACY_CREATED_ANNOTATION = "kubun.dev/classes-created";

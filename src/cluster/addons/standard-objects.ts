@@ -71,7 +71,7 @@ const corefileTarget = { ...configMaps, namespace: NAMESPACE, name: "coredns" };
 export const ownLabels = { "app.kubernetes.io/managed-by": "kubun" };
 
 /**
- * Adds the metrics port, which earlier versions left out of the Service. A Service with a selector
+ * Adds the metrics port, which 0.2.0 and earlier left out of the Service. A Service with a selector
  * belongs to the user.
  */
 async function addDnsMetricsPort(api: ApiTransport): Promise<void> {

@@ -1,5 +1,5 @@
 // Lists this machine's clusters: named clusters, clusters in the index, and running clusters that
-// an older kubun version started.
+// 0.2.0 or earlier started.
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { realPath } from "../../platform/real-path.ts";

@@ -9,7 +9,7 @@ import { tryReadDir } from "../model/state-dir.ts";
 import { fetchStatus } from "../processes/status-socket.ts";
 
 /**
- * Fills in the PID, runtime and node counts from the running cluster. Older versions kept no
+ * Fills in the PID, runtime and node counts from the running cluster. 0.2.0 and earlier kept no
  * cluster.json copy in the run directory.
  */
 async function withProcess(cluster: ClusterFile): Promise<ClusterFile> {

@@ -192,10 +192,7 @@ export class Pki {
       this.leaf(spec, await promisify(generateKeyPair)("rsa", rsaOptions));
   }
 
-  /**
-   * Re-encodes a private key that an older kubun version wrote as PKCS#8. The certificate stays
-   * valid.
-   */
+  /** Re-encodes a private key that 0.1.0 wrote as PKCS#8. The certificate stays valid. */
   #migrateKey({ cert, key }: KeyPair, keyFile: string): KeyPair {
     if (!key.includes("-----BEGIN PRIVATE KEY-----")) return { cert, key };
     const written = privatePem(createPrivateKey(key));
@@ -213,7 +210,7 @@ export class Pki {
     const names = new Set(
       (cert.subjectAltName ?? "").split(", ").map((n) => n.replace(/^(DNS|IP Address):/, "")),
     );
-    // Earlier releases included host names that are not valid in a certificate.
+    // 0.2.0 and earlier included host names that are not valid in a certificate.
     if (cert.subjectAltName && !names.values().every(isCertificateHost)) return false;
     // A certificate spells out the zeros of an IPv6 address.
     return (spec.hosts ?? []).every((h) => names.has(h) || (isIP(h) === 6 && cert.checkIP(h)));

@@ -83,7 +83,7 @@ export const namespacesOf = (cluster: ClusterConfig | undefined): ClusterNamespa
   cluster?.rootless ?? cluster?.namespaces ?? {};
 
 /**
- * Whether an earlier release created the cluster's namespaces. This one can only stop such a
+ * Whether 0.2.0 or earlier created the cluster's namespaces. This release can only stop such a
  * cluster.
  */
 export function hasOutdatedNamespaces(cluster: ClusterFile): boolean {
@@ -123,8 +123,8 @@ export interface RunState {
   /** The CIDR of the additional nodes' namespaces, once allocated. */
   hostCidr?: string;
   /**
-   * The first isolated node's address in `hostCidr`. Clusters of releases before format 7 have
-   * none, and keep their first node on the pod bridge and their API server on the machine's port.
+   * The first isolated node's address in `hostCidr`. Clusters of 0.2.0 and earlier have none, and
+   * keep their first node on the pod bridge and their API server on the machine's port.
    */
   firstNodeIp?: string | undefined;
 }

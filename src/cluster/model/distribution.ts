@@ -50,7 +50,7 @@ interface ControlPlaneConventions {
 /** A control plane that takes its settings from files on its node. */
 export interface StaticPods {
   readonly adminSpec: LeafSpec;
-  /** Reads what the files of an earlier release say, before they are replaced. */
+  /** Reads what the files of 0.4.0 say, before they are replaced. */
   migrate(context: StartupContext): Promise<void>;
   /**
    * Returns the certificate with which the main process calls the API.

@@ -15,13 +15,15 @@ const inFormat1 =
   /^(name|(pod|service)Cidr|clusterDomain|network|flannelBackend|loadBalancers|featureGates|controlPlane.*|nodes|nodeName|simulatedNodes|runtime|containerRuntimeEndpoint|port|etcd.*|storageMediaType|backup.*|historySize|imageCacheSize)$/;
 
 /**
- * An older release would ignore `perNode` and `isolateNodes`, and so rename the nodes or let pods
- * write to the host's file system.
+ * Early builds of 0.2.0 (before format 6) would ignore `perNode` and `isolateNodes`, and so rename
+ * the nodes or let pods write to the host's file system.
  */
 export const hasPerNodeSettings = ({ isolateNodes, perNode = [] }: ClusterFile): boolean =>
   isolateNodes || perNode.length > 0;
 
-/** Gives a kind cluster from before format 7 the setting that kind clusters have since then. */
+/**
+ * Gives a kind cluster of 0.2.0 (before format 7) the setting that kind clusters have since then.
+ */
 export function migrate(cluster: ClusterFile): ClusterFile {
   const { format, contextPrefix, isolateNodes, systemPods, server } = cluster;
   const isEarlyKind = format < 7 && contextPrefix === "kind" && isolateNodes && systemPods;
@@ -34,13 +36,14 @@ export function migrate(cluster: ClusterFile): ClusterFile {
  * is safe.
  */
 export function formatOf(cluster: ClusterFile): number {
-  // An older release would pull the images of the system pods, and run a second control plane.
-  // Its own cluster stays as it is until a start converts it, which sets `format`.
+  // 0.3.0 or earlier would pull the images of the system pods, and run a second control plane. Its
+  // own cluster stays as it is until a start converts it, which sets `format`.
   if (cluster.kindAddons) return cluster.server ? Math.min(cluster.format, 8) : 8;
-  // An older release would move the first node into the pod CIDR.
+  // 0.2.0 or earlier would move the first node into the pod CIDR.
   if (cluster.firstNodeIp) return 7;
   if (hasPerNodeSettings(cluster)) return 6;
-  // Releases before format 5 take a bundle of CAs for a damaged CA, and offer to delete it.
+  // Early builds of 0.2.0 (before format 5) take a bundle of CAs for a damaged CA, and offer to
+  // delete it.
   if (cluster.generation || cluster.rotating) return 5;
   if (cluster.wireguard) return 4;
   if (needsVersionedFormat(cluster)) return 3;

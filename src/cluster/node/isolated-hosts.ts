@@ -133,7 +133,7 @@ export async function shutDownNodes(
   homes: readonly NodeHome[],
   options: PodStopOptions,
 ): Promise<void> {
-  // The nodes of an earlier release have no PID namespace, and share their pods' mounts with this
+  // The nodes of 0.2.0 or earlier have no PID namespace, and share their pods' mounts with this
   // process.
   if (hasOutdatedNamespaces(cluster)) return stopPods(homes, cluster, options);
   await Promise.all(homes.map((home) => stopPodsInNode(dir, cluster, home, options)));

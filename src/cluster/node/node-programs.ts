@@ -85,7 +85,7 @@ async function programsOf(
   home: NodeHome,
 ): Promise<Map<string, string>> {
   const programs = new Map<string, string>();
-  // The PID 1 of an earlier release has no FIFO, and needs the machine's `reboot -f`.
+  // The PID 1 of 0.3.0 or earlier has no FIFO, and needs the machine's `reboot -f`.
   if (nodeHasFile(home.index, REBOOT_FIFO))
     for (const bin of ["/usr/bin", "/bin"])
       programs.set(`${bin}/systemctl`, systemctl(stoppedFile(cluster, home.index)));

@@ -1,5 +1,5 @@
 // Keeps a cluster with network policies from falling back to kube-proxy's userspace mode, where no
-// file records them: after an earlier release, a restore or a join.
+// file records them: after 0.3.0 or earlier, a restore or a join.
 import type { ApiTransport } from "../../client/transport.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { refusalToFallBack } from "../model/policy-record.ts";

@@ -49,7 +49,7 @@ export interface ClusterStatus {
   nodes: NodeStatus[];
   /** Absent unless control plane machines can join. */
   members?: MemberStatus[];
-  /** Absent if an earlier version runs the cluster. */
+  /** Absent if 0.2.0 or earlier runs the cluster. */
   problems?: Problem[];
 }
 

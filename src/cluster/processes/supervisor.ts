@@ -167,7 +167,7 @@ async function killSupervisors(cluster: Cluster): Promise<boolean> {
 }
 
 /**
- * Keeps the load balancer of an earlier release, which supervised the main process, from restarting
+ * Keeps the load balancer of 0.2.0 or earlier, which supervised the main process, from restarting
  * it.
  */
 function markStopping({ runDir }: Cluster): void {

@@ -71,7 +71,7 @@ export const namespaceAccess: ClusterAccess = {
   },
 };
 
-/** Throws in a main process that its supervisor restarted in the namespaces of an older release. */
+/** Throws in a main process that its supervisor restarted in the namespaces of 0.2.0 or earlier. */
 export function checkNamespacesAreCurrent(cluster: ClusterFile): void {
   if (hasOutdatedNamespaces(cluster))
     throw new Error(

@@ -1,4 +1,4 @@
-// Creates kubeadm's and kind's objects once, and converts those of an earlier release, in which the
+// Creates kubeadm's and kind's objects once, and converts those of 0.3.0 or earlier, in which the
 // add-ons had no pods.
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
@@ -94,13 +94,13 @@ export interface ObjectSources {
   proxyArgs: readonly string[];
   /** Whether the real kind applies its own manifests after `kubeadm init`. */
   isInNodeImage: boolean;
-  /** Whether an earlier release may have started the cluster. */
+  /** Whether 0.3.0 or earlier may have started the cluster. */
   isExisting: boolean;
 }
 
 async function dnsObjects(api: ApiTransport, sources: ObjectSources): Promise<Manifest[]> {
   const { host, patches, isExisting } = sources;
-  // An earlier release let the Corefile read the other keys of its ConfigMap.
+  // 0.3.0 or earlier let the Corefile read the other keys of its ConfigMap.
   const existing = isExisting ? await getIfExists(api, configMapTarget("coredns")) : undefined;
   const keys = new Set(["Corefile", ...Object.keys(existing?.data ?? {})]);
   const patch = (object: Manifest): Promise<Manifest> | Manifest =>
@@ -115,7 +115,7 @@ export async function desiredObjects(
 ): Promise<Manifest[]> {
   const { host, proxyArgs, isInNodeImage, isExisting } = sources;
   const { cluster } = host;
-  // In an earlier release, kind's manifest of the pod network had only this ConfigMap.
+  // In 0.3.0 or earlier, kind's manifest of the pod network had only this ConfigMap.
   const hasKindnet = isInNodeImage
     ? isExisting && (await getIfExists(api, configMapTarget("kindnet")))
     : cluster.network === undefined;
@@ -129,7 +129,7 @@ export async function desiredObjects(
   ];
 }
 
-/** Deletes what an earlier release had in place of pods and their endpoints. */
+/** Deletes what 0.3.0 or earlier had in place of pods and their endpoints. */
 export async function removeStandIns(api: ApiTransport): Promise<void> {
   await Promise.all([
     removeSystemPods(api),

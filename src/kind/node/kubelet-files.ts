@@ -121,7 +121,7 @@ export class KubeletFiles {
       ...(cluster.kubeletArgs ?? []),
       ...(settings.kubeletArgs ?? []),
     ];
-    // Earlier releases kept this one in the spec.
+    // 0.3.0 and earlier kept this one in the spec.
     const flags = args
       .filter((argument) => argument !== `pod-manifest-path=${MANIFESTS_DIR}`)
       .map((argument) => `--${argument}`);

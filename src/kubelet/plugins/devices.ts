@@ -105,8 +105,8 @@ export class DeviceManager implements PluginHandler {
   }
 
   /**
-   * Restores allocations from the checkpoint, and also from container annotations, because earlier
-   * releases wrote no checkpoint.
+   * Restores allocations from the checkpoint, and also from container annotations, because 0.2.0
+   * and earlier wrote no checkpoint.
    */
   restore(pods: Iterable<RuntimePod>): void {
     const { resources, allocations } = readCheckpoint(this.#o.rootDir);

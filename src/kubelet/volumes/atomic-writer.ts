@@ -30,7 +30,7 @@ const TIME_SLICE = 4;
 
 const DATA_LINK = "..data";
 /**
- * Matches valid targets of `..data`. In earlier releases, containers could write to these volumes
+ * Matches valid targets of `..data`. In 0.2.0 and earlier, containers could write to these volumes
  * and change the link.
  */
 const TIMESTAMPED_DIR = /^\.\.\d{4}(_\d\d){5}\.\d+$/;

@@ -4,7 +4,7 @@ import { removeDefaultAcl } from "./acl.ts";
 import { PathHandle } from "./secure-join.ts";
 
 /**
- * Creates a directory with mode 0700 and no default ACL, or restricts one that an earlier version
+ * Creates a directory with mode 0700 and no default ACL, or restricts one that 0.2.0 or earlier
  * created.
  */
 export function makePrivateDirectory(path: string): void {

@@ -1,5 +1,5 @@
 // Copies layers into the cluster's pool: those of the cache that a user's image needs, and those
-// that an earlier release has shared by hard links.
+// that 0.3.0 or earlier has shared by hard links.
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { syncDirectory } from "../../platform/files.ts";
@@ -14,7 +14,7 @@ import type { PooledLayer, Sharing } from "./sharing.ts";
 import { runInThread } from "./threads.ts";
 import { syncLayers, writeBehind } from "./unsynced.ts";
 
-/** Marks a directory of an earlier release whose files have no names outside it. */
+/** Marks a directory of 0.3.0 or earlier whose files have no names outside it. */
 const UNSHARED = "unshared";
 
 const log = logger("cri-runtime");
@@ -72,7 +72,7 @@ export class Relocator {
   }
 
   /**
-   * Replaces a directory of an earlier release if its files have hard links outside it. If that
+   * Replaces a directory of 0.3.0 or earlier if its files have hard links outside it. If that
    * fails, as on a full disk, the layer stays as it is.
    */
   async unshare(name: string, lease: LayerLease): Promise<void> {

@@ -20,7 +20,7 @@ export interface CacheSettings {
   readonly maxSize?: number | undefined;
   /** The file that proves that the node exists (cache-holders.ts). */
   readonly tokenFile: string;
-  /** Where earlier releases kept a cache of hard links. */
+  /** Where 0.3.0 and earlier kept a cache of hard links. */
   readonly formerDir?: string;
 }
 
@@ -71,8 +71,8 @@ const writablePath = (path: string): string => resolveInside(machineRoot(), path
 export const mountablePath = (path: string): string => path.slice(machineRoot().length);
 
 /**
- * False in an isolated node that an earlier release has booted, and in one whose pool was deleted
- * and made again.
+ * False in an isolated node that 0.3.0 or earlier has booted, and in one whose pool was deleted and
+ * made again.
  */
 function isMountable(dir: string): boolean {
   const written = statSync(dir, { bigint: true });
@@ -244,7 +244,7 @@ export class Sharing implements Disposable {
     return garbage.length > 0;
   }
 
-  /** Deletes the cache of earlier releases, whose links keep space in use. They do not need it. */
+  /** Deletes the cache of 0.3.0 and earlier, whose links keep space in use. They do not need it. */
   removeFormerCache(): Promise<void> {
     const remove = async (): Promise<void> => {
       const dir = this.#options.cache?.formerDir;

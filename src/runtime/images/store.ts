@@ -5,7 +5,7 @@
 //   blobs/sha256/<hex>  manifests and configs
 //   layers/<hex>        links to unpacked layers (layer-store.ts)
 //   pool/               in the first node's store: the cluster's layers (layer-pool.ts)
-//   replaced/           directories of earlier releases that only containers still use
+//   replaced/           directories of 0.3.0 and earlier that only containers still use
 //   tmp/                work in progress; emptied on open
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
@@ -48,7 +48,7 @@ export interface ImageRecord {
   pinned?: boolean;
   /**
    * Set while only a kubelet has asked for the image. It may then be collected, and its layers may
-   * be in the cache. Images of earlier releases count as a user's.
+   * be in the cache. Images of 0.3.0 and earlier count as a user's.
    */
   pulledByKubelet?: boolean;
 }
@@ -174,7 +174,7 @@ export class ImageStore {
     return this.#layers.lowerDirs(image.layers);
   }
 
-  /** Replaces the layers that an earlier release has shared by hard links with copies. */
+  /** Replaces the layers that 0.3.0 or earlier has shared by hard links with copies. */
   async unshareLayers(names: readonly string[], lease: LayerLease): Promise<void> {
     for (const name of names.filter((name) => this.#layers.idOf(name) === name)) {
       const { Relocator } = await import("./relocate.ts");

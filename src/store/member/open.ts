@@ -123,7 +123,7 @@ export async function openMember(
       state.membership.size === 0 &&
       (state.index > 0 || wal.version === 1)
     ) {
-      // This WAL is from an older version that recorded no membership, so assume a single-member
+      // This WAL is from 0.1.0 or earlier, which recorded no membership, so assume a single-member
       // cluster.
       state.membership.restore(singleMembership());
       needsSnapshot = true;

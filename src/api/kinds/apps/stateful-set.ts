@@ -60,7 +60,7 @@ const claimKind = { apiVersion: "v1", kind: "PersistentVolumeClaim" };
 
 const immutablePart = (spec: apps.StatefulSetSpec): Partial<apps.StatefulSetSpec> => ({
   ...Object.fromEntries(Object.entries(spec).filter(([k]) => !mutable.includes(k))),
-  // Earlier releases stored claim templates without their kind.
+  // 0.1.0 stored claim templates without their kind.
   volumeClaimTemplates: spec.volumeClaimTemplates?.map((claim) => ({ ...claim, ...claimKind })),
 });
 
@@ -106,8 +106,8 @@ function validateSpec(
 }
 
 /**
- * Not checked on update: earlier versions accepted invalid values for these fields, and users
- * cannot correct an immutable field.
+ * Not checked on update: 0.1.0 accepted invalid values for these fields, and users cannot correct
+ * an immutable field.
  */
 function validateOnCreate(
   { serviceName, volumeClaimTemplates = [] }: apps.StatefulSetSpec,

@@ -117,8 +117,8 @@ export interface Traits {
    */
   readonly storageVersionUntil?: KubernetesVersion;
   /**
-   * Objects are stored as v1 whatever `storageVersion` is, because earlier releases of kubun read
-   * only that.
+   * Objects are stored as v1 whatever `storageVersion` is, because 0.2.0 and earlier read only
+   * that.
    */
   readonly storedAsV1?: true;
   /** Upstream's deprecation warning for the resource. */

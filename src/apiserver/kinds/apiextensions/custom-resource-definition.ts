@@ -62,7 +62,7 @@ function sharedStorage(
 
 export const customResourceDefinition: Strategy<Definition> = {
   versions: {
-    // Earlier releases stored CRDs without defaults.
+    // 0.1.0 stored CRDs without defaults.
     convertLocally(stored) {
       const definition = copy(stored) as Definition;
       setDefinitionDefaults(definition);

@@ -43,8 +43,8 @@ export function adminApi(
 export function storedPeers(dir: DataDir): Record<string, string> {
   const { peers, joining } = readMembership(dir) ?? {};
   if (peers) return peers;
-  // Earlier releases stored only the node's list of server URLs, without machine names, so use each
-  // URL's host as the name.
+  // 0.2.0 and earlier stored only the node's list of server URLs, without machine names, so use
+  // each URL's host as the name.
   const servers = joining ? [joining.server] : storedServers(dir.file(SERVERS_FILE));
   return Object.fromEntries(
     servers

@@ -34,8 +34,8 @@ export interface Bundle {
 export const newBundleKey = (): string => randomBytes(KEY_BYTES).toString("hex");
 
 /**
- * The bundle's key in the Secret. It is versioned so that an earlier kubun cannot join with an API
- * server of the wrong version.
+ * The bundle's key in the Secret. It is versioned so that an early build of 0.2.0 cannot join with
+ * an API server of the wrong version.
  */
 const keyOf = ({ spec }: Bundle): string => (needsVersionedFormat(spec) ? "bundle-v2" : "bundle");
 

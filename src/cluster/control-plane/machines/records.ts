@@ -20,10 +20,10 @@ export interface MachineRecord {
   endpoint: string;
   /** The client URL of its etcd member. Absent with an external etcd. */
   etcd?: string;
-  /** The Kubernetes version, such as "1.36". Earlier releases publish none. */
+  /** The Kubernetes version, such as "1.36". 0.2.0 and earlier publish none. */
   version?: string;
   /**
-   * Whether the machine has a key of `--secrets-encryption`. Earlier releases do not publish this.
+   * Whether the machine has a key of `--secrets-encryption`. 0.2.0 and earlier do not publish this.
    */
   hasEncryptionKey?: boolean;
   /** The machine's DNS server, and the name of its EndpointSlice. */

@@ -227,7 +227,7 @@ export class StoreMember implements Component {
       const others = membership.members.filter(
         (other) => other.id !== id && !membership.isLearner(other.id),
       );
-      // A leader that runs an older kubun version keeps sending Raft messages to this member's old
+      // A leader that runs 0.2.0 or earlier keeps sending Raft messages to this member's old
       // address, so no leader is known here. In that case, send the update through the other
       // members' client API instead of proposing it.
       if (others.length > 0 && member.consensus.leader === 0n)

@@ -61,8 +61,7 @@ export class KubeconfigDocument {
   }
 
   /**
-   * Updates this cluster's entries under any name, since users and earlier versions named them
-   * differently.
+   * Updates this cluster's entries under any name, since users and 0.1.0 named them differently.
    */
   refresh(access: ClusterAccess): void {
     for (const cluster of this.#clustersOf(access))

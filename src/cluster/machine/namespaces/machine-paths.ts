@@ -27,6 +27,6 @@ export function pathForCluster(cluster: ClusterFile, file: string): string {
   // This also reaches mounts that did not propagate to the cluster, but the kernel denies it to
   // another user namespace.
   if (!cluster.rootless) return `/proc/${process.pid}/root${real}`;
-  // An earlier release may have created the namespaces.
+  // 0.2.0 or earlier may have created the namespaces.
   return existsSync(rootOfNamespaces(cluster) + MACHINE_RUN) ? machinePath(real) : real;
 }
