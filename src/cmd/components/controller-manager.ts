@@ -10,7 +10,6 @@ import { runElected } from "./leader-election.ts";
 
 export default componentCommand({
   ...controllerManagerDefinition,
-  summary: "Runs the Kubernetes controller manager",
   examples: [
     [
       "kubun kube-controller-manager --kubeconfig admin.kubeconfig --allocate-node-cidrs --cluster-cidr 10.244.0.0/16",

@@ -10,7 +10,6 @@ import { runElected } from "./leader-election.ts";
 
 export default componentCommand({
   ...schedulerDefinition,
-  summary: "Runs the Kubernetes scheduler, which assigns pods to nodes",
   examples: [
     [
       "kubun kube-scheduler --kubeconfig admin.kubeconfig",
