@@ -19,6 +19,7 @@ import {
   startRotationParticipant,
 } from "./steps/control-plane.ts";
 import { prepareNodes, runtimeEndpointOf, startNodes } from "./steps/nodes.ts";
+import { preloadFirstNode } from "./steps/preload.ts";
 import type { StartPlan } from "./steps/start.ts";
 import { beginStart, finishStart, type StartupContext } from "./steps/start.ts";
 
@@ -55,6 +56,7 @@ async function runSteps(start: StartupContext): Promise<StatusSources> {
   const machine = await providerOf(start.cluster).prepare(start);
   const hostCidr = machine.hosts?.cidr ?? start.cluster.hostCidr;
   using _ = explainSlowStart({ ...start.cluster, hostCidr }, start.progress);
+  preloadFirstNode(start, machine);
   const plane = await startControlPlaneStep(start, machine);
   const earlyNode = await start.staticPods?.waitForApi(start, machine, plane);
   saveStorageSettings(start.dir, start.previous, start.cluster);

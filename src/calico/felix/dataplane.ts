@@ -7,7 +7,7 @@ import { findMissingExpressions } from "../../network/nft-expressions.ts";
 import { NftTable } from "../../network/table.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Changes, Graph } from "./graph/graph.ts";
-import { type BaseOptions, dropIPv6Base, families } from "./rules/base.ts";
+import { type BaseOptions, dropIPv6Base } from "./rules/base.ts";
 import type { PodGuards } from "./rules/guards.ts";
 import type { Failsafe } from "./rules/hosts.ts";
 import { PolicyTable } from "./rules/policy-table.ts";
@@ -172,18 +172,5 @@ export class Dataplane {
       await this.#nft.delete(table.id);
     }
     this.#listings.clear();
-  }
-}
-
-/** Deletes the policy tables with this name, if they exist. */
-export async function cleanup(
-  tableName: string,
-  commandPrefix: readonly string[] = [],
-): Promise<void> {
-  const nft = new Nft(commandPrefix);
-  for (const { ip } of Object.values(families)) {
-    const id = { family: ip, name: tableName };
-    // List first, because deleting fails on a kernel without IPv6.
-    if ((await nft.list(id)) !== undefined) await nft.delete(id);
   }
 }

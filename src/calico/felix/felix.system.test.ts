@@ -15,8 +15,7 @@ import { sh, TestNode } from "../../proxy/testing.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { lacks } from "../../testing/needs.ts";
 import { until } from "../../testing/until.ts";
-import { cleanup } from "./dataplane.ts";
-import { Felix } from "./mod.ts";
+import { cleanup, Felix } from "./mod.ts";
 
 /**
  * Prints whether the first SYN to port 8080 is answered; the second follows after 1 s. Unlike curl

@@ -4,7 +4,6 @@
 
 import { familyOf } from "../../api/rules/ip.ts";
 import type { ApiServer, ApiServerOptions, Explainers } from "../../apiserver/mod.ts";
-import { LoadBalancerClaims } from "../../calico/kube-controllers/claims.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { explainersFor } from "../../components/apiserver/explainers.ts";
@@ -242,14 +241,15 @@ export const asServiceAccount = (transport: Transports, account: string): ApiTra
     "system:serviceaccounts:kube-system",
   );
 
-/** What the controllers do only in a cluster. Call it for each term as leader. */
-export function clusterControllerOptions(
+/** Returns what the controllers do only in a cluster, as a function for each term as leader. */
+export async function clusterControllerOptions(
   spec: ClusterSpec,
-  transport: ApiTransport,
   options: ControlPlaneOptions,
-): ControlPlaneOptions["controllerOptions"] {
+): Promise<(transport: ApiTransport) => Partial<ControllerOptions>> {
   const deletions = options.testControls?.kubectlDeletions;
-  return {
+  const hasCalico = spec.network?.name === "calico";
+  const calico = hasCalico ? await import("../../calico/kube-controllers/claims.ts") : undefined;
+  return (transport) => ({
     approvesNodeJoins: true,
     mayEmptyNamespaceEarly: deletions && ((name) => !deletions.isInProgress(name)),
     loadBalancerCidr: isAddonEnabled(spec, "load-balancers")
@@ -259,26 +259,24 @@ export function clusterControllerOptions(
       (spec.loadBalancerAddress === "node"
         ? nodeAddress(familyOf(spec.serviceCidr))
         : spec.loadBalancerAddress) ?? "",
-    externalLoadBalancers:
-      spec.network?.name === "calico"
-        ? new LoadBalancerClaims(transport, options.clock)
-        : undefined,
-  };
+    externalLoadBalancers: calico && new calico.LoadBalancerClaims(transport, options.clock),
+  });
 }
 
-function controllersOf(
+async function controllersOf(
   spec: ClusterSpec,
   pki: PlanePki,
   transport: Transports,
   options: ControlPlaneOptions,
 ): Promise<() => MetricsProvider> {
+  const ofCluster = await clusterControllerOptions(spec, options);
   const optionsOf = (fromArguments?: ControllerArguments): ControllerOptions => ({
     transport: transport("system:kube-controller-manager"),
     rootCaPem: pki.caBundle ?? pki.ca.cert,
     tokenKeyPem: pki.serviceAccountKeys.privateKey,
     signingCaOf: () => pki.ca,
     clusterCidr: cidrsOf(spec, "podCidr").join(),
-    ...clusterControllerOptions(spec, transport("system:kube-controller-manager"), options),
+    ...ofCluster(transport("system:kube-controller-manager")),
     components: monitoredComponents(spec, options),
     ...clusterFeatures(spec),
     clock: options.clock,

@@ -7,6 +7,7 @@ import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import { deferJitUntilReady } from "../../platform/runtime/jit.ts";
 import { undoAbandonedChange, undoChange } from "../change/journal.ts";
+import { loadControlPlane } from "../control-plane/load.ts";
 import type { MainProcess, PreloadedProcess } from "../main-process.ts";
 import {
   detach,
@@ -85,13 +86,7 @@ export async function runDetached(
   if (isPreloaded) {
     deferJitUntilReady();
     // A failed import is reported later, where the code is used.
-    await Promise.allSettled([
-      import("../start.ts"),
-      import("../../store/mod.ts"),
-      import("../../apiserver/mod.ts"),
-      import("../../apiserver/sockets.ts"),
-      import("../../scheduler/mod.ts"),
-    ]);
+    await Promise.allSettled([import("../start.ts"), ...loadControlPlane()]);
   }
   const plan = receivePlan();
   if (isPreloaded && !plan) return 0;

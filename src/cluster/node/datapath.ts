@@ -1,6 +1,9 @@
 // The parts of a node that depend on kube-proxy's mode. Nothing else in a node asks for the mode.
+
 import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
-import type { Felix, FelixOptions } from "../../calico/felix/mod.ts";
+import type { Felix } from "../../calico/felix/mod.ts";
+import { FelixOnDemand, type NodeFelixOptions } from "../../components/calico/felix-on-demand.ts";
+import { cleanup } from "../../network/policy-tables.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import {
@@ -25,7 +28,7 @@ export interface Datapath {
   readonly hostPorts: HostPortDriver;
   readonly openDnsRoute: OpenDnsRoute;
   /** Loads the code, and returns a function that creates an agent. */
-  loadPolicyAgent(): Promise<(options: FelixOptions) => PolicyAgent>;
+  loadPolicyAgent(): Promise<(options: NodeFelixOptions) => PolicyAgent>;
   /** Tells other programs which backend of iptables to use. */
   addIptablesHint(hasIPv6: boolean): void;
 }
@@ -43,10 +46,7 @@ function withNftables(host: Host): Datapath {
     hasNftables: true,
     hostPorts: nftablesHostPorts,
     openDnsRoute: routeWithNftables,
-    async loadPolicyAgent() {
-      const { Felix } = await import("../../calico/felix/mod.ts");
-      return (options) => new Felix({ ...options, onEnforcing });
-    },
+    loadPolicyAgent: async () => (options) => new FelixOnDemand({ ...options, onEnforcing }),
     addIptablesHint: (hasIPv6) =>
       addIptablesHint(hasIPv6, host.machineNetns === undefined && !isInClusterNamespaces()),
   };
@@ -62,7 +62,6 @@ async function inUserspace(host: Host): Promise<Datapath> {
     hostPorts: new RelayedHostPorts(),
     openDnsRoute: routeWithRelay,
     async loadPolicyAgent() {
-      const { cleanup } = await import("../../calico/felix/mod.ts");
       const { UnenforcedPolicies } = await import("../../calico/felix/unenforced.ts");
       return ({ transport, nodeName, tableName }) =>
         new UnenforcedPolicies(transport, nodeName, () => cleanup(tableName));

@@ -3,8 +3,7 @@
 import { join } from "node:path";
 import { nthAddressInCidr } from "../../api/rules/ip.ts";
 import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
-import { failsafePortsFor, ownAddresses } from "../../calico/felix/mod.ts";
-import { FlowsOnDemand } from "../../calico/flow-logs/on-demand.ts";
+import { FlowsOnDemand } from "../../components/calico/flows-on-demand.ts";
 import { bridgeName } from "../../network/bridge.ts";
 import { writeCniConfig } from "../../network/cni.ts";
 import type { NodeNetwork, PodNetwork, Uplink } from "../../network/pod-network.ts";
@@ -140,7 +139,7 @@ export async function setUpNetworking(
         dispatchesByInterface: cluster.network?.name === "calico",
         ipv4Only,
         setSysctl: kernel.setSysctl,
-        ...(agent.host ? failsafePortsFor(agent.host, ownAddresses()) : {}),
+        apiServer: agent.host,
       }),
     admitWith: (policies) => async (pod, addresses) => {
       flows.admit(pod, addresses);

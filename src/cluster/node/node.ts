@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { nthAddressInCidr } from "../../api/rules/ip.ts";
 import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
-import { FlowsOnDemand } from "../../calico/flow-logs/on-demand.ts";
+import { FlowsOnDemand } from "../../components/calico/flows-on-demand.ts";
 import { readOnlyProblem } from "../../kubelet/pod/findings.ts";
 import { backgroundComponent, type Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";

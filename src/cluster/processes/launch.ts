@@ -2,7 +2,7 @@
 
 // biome-ignore lint/style/noRestrictedImports: the process is long-lived
 import { type ChildProcess, spawn } from "node:child_process";
-import { closeSync } from "node:fs";
+import { closeSync, readSync } from "node:fs";
 import { basename } from "node:path";
 import { selfCommand } from "../../platform/program.ts";
 import { withoutOomProtection } from "../../platform/runtime/oom-score.ts";
@@ -32,32 +32,59 @@ export interface LaunchOptions {
   logFile: string;
 }
 
-/**
- * Spawns a child process. Its standard output is a pipe, and its standard error goes to the log.
- */
-export function launch({
-  dir,
-  command,
-  index,
-  verbosity,
-  commandPrefix,
-  logFile,
-}: LaunchOptions): ChildProcess {
-  const [program, ...args] = [
-    ...commandPrefix,
-    ...selfCommand(
-      ...command.split(" "),
-      `${DATA_DIR_FLAG_PREFIX}${dir.path}`,
-      `--index=${index}`,
-      `--v=${verbosity}`,
-    ),
-  ];
+/** Set for a process that loads its code, and then waits for a line on its standard input. */
+const PRELOAD_VARIABLE = "KUBUN_PRELOAD";
+
+function spawnProcess(options: LaunchOptions, waits: boolean): ChildProcess {
+  const { dir, command, index, verbosity, commandPrefix, logFile } = options;
+  const flags = [`${DATA_DIR_FLAG_PREFIX}${dir.path}`, `--index=${index}`, `--v=${verbosity}`];
+  const [program, ...args] = [...commandPrefix, ...selfCommand(...command.split(" "), ...flags)];
+  const env = { ...process.env, ...(waits && { [PRELOAD_VARIABLE]: "1" }) };
   const output = dir.openLog(basename(logFile));
+  const input = waits ? "pipe" : "ignore";
   try {
     return withoutOomProtection(() =>
-      spawn(program!, args, { cwd: "/", stdio: ["ignore", "pipe", output], detached: true }),
+      spawn(program!, args, { cwd: "/", env, stdio: [input, "pipe", output], detached: true }),
     );
   } finally {
     closeSync(output);
   }
+}
+
+export const processKey = (dir: DataDir, command: string, index: number): string =>
+  `${dir.path} ${command} ${index}`;
+
+/** The processes that wait for their `launch`, by `processKey`. */
+export const preloaded = new Map<string, ChildProcess>();
+
+/**
+ * Spawns a process early, so that it loads its code on another CPU. No such process may be running.
+ * Returns a function that ends it, unless it has been launched.
+ */
+export function preload(options: LaunchOptions): () => void {
+  const key = processKey(options.dir, options.command, options.index);
+  const child = spawnProcess(options, true);
+  // After a failure, `launch` spawns another process and reports that one's error.
+  const forget = (): boolean => preloaded.delete(key);
+  child.on("error", forget).on("exit", forget).stdin?.on("error", forget);
+  preloaded.set(key, child);
+  return () => void (forget() && child.stdin?.end());
+}
+
+/** Starts a child process. Its standard output is a pipe, and its standard error goes to the log. */
+export function launch(options: LaunchOptions): ChildProcess {
+  const key = processKey(options.dir, options.command, options.index);
+  const waiting = preloaded.get(key);
+  preloaded.delete(key);
+  waiting?.stdin?.end("\n");
+  return waiting ?? spawnProcess(options, false);
+}
+
+/** The child's side of `preload`. Resolves with false if the parent has given up. */
+export async function waitForLaunch(loadCode: () => Promise<unknown>[]): Promise<boolean> {
+  if (!process.env[PRELOAD_VARIABLE]) return true;
+  delete process.env[PRELOAD_VARIABLE];
+  // A failed import is reported later, where the code is used.
+  await Promise.allSettled(loadCode());
+  return readSync(0, Buffer.alloc(1)) > 0;
 }

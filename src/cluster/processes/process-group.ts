@@ -16,7 +16,14 @@ import { caFingerprint } from "../credentials/pki.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { BACKOFF_RESET_UPTIME, CRASH_LOOP_THRESHOLD, restartDelay } from "./back-off.ts";
 import { findProcesses, terminateProcesses, withoutChildren } from "./find.ts";
-import { DATA_DIR_FLAG_PREFIX, type GroupCommand, launch, WAITING_SHELL } from "./launch.ts";
+import {
+  DATA_DIR_FLAG_PREFIX,
+  type GroupCommand,
+  launch,
+  preloaded,
+  processKey,
+  WAITING_SHELL,
+} from "./launch.ts";
 import type { DetachedMessage, Progress } from "./progress.ts";
 import {
   type ComponentStatus,
@@ -42,8 +49,6 @@ const POLL_INTERVAL = 100;
 
 /** Keys of the processes that this process supervises. */
 const supervised = new Set<string>();
-const keyOf = (dir: DataDir, command: string, index: number): string =>
-  `${dir.path} ${command} ${index}`;
 
 /** A process's settings and the file that it reads them from. */
 export interface ProcessSettings {
@@ -120,7 +125,8 @@ export class ProcessGroup {
 
   constructor(options: ProcessGroupOptions) {
     this.#options = options;
-    for (const index of options.indexes) supervised.add(keyOf(options.dir, options.command, index));
+    for (const index of options.indexes)
+      supervised.add(processKey(options.dir, options.command, index));
   }
 
   /**
@@ -165,7 +171,8 @@ export class ProcessGroup {
    * current. Otherwise terminates it.
    */
   async adopt(index: number): Promise<boolean> {
-    if (this.#children.has(index)) return false;
+    const { dir, command } = this.#options;
+    if (this.#children.has(index) || preloaded.has(processKey(dir, command, index))) return false;
     const found = this.#findProcesses(index);
     const [first, ...others] = withoutChildren(found);
     if (!first) return false;
@@ -460,7 +467,7 @@ export const processesOf = (dir: DataDir, command: GroupCommand): ClusterProcess
 export function terminateLeftovers(dir: DataDir): Promise<void> {
   const isLeftover = (found: ClusterProcess) =>
     (matchesCommand(found, "node") || matchesCommand(found, "addon")) &&
-    !supervised.has(keyOf(dir, found.command, found.index));
+    !supervised.has(processKey(dir, found.command, found.index));
   const processes = allProcessesOf(dir).flatMap((found) =>
     isLeftover(found) ? [found.process] : [],
   );

@@ -66,7 +66,7 @@ async function cleanUpMachine(
   if (nodeCount > 0) {
     const [proxy, felix] = await Promise.all([
       import("../../proxy/mod.ts"),
-      import("../../calico/felix/mod.ts"),
+      import("../../network/policy-tables.ts"),
     ]);
     await proxy.cleanup(proxyTable(cluster.id));
     await new Firewall(machineFirewallTag(cluster.id)).removeRules();

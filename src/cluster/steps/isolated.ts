@@ -25,6 +25,7 @@ import { IsolatedHosts } from "../node/isolated-hosts.ts";
 import type { NodeHosts } from "../node/node-hosts.ts";
 import { nodeRootOf } from "../node/node-root.ts";
 import { publishMappedPorts } from "./host-ports.ts";
+import { preloadProcess } from "./preload.ts";
 import type { PreparedMachine } from "./prepared-machine.ts";
 import type { StartupContext } from "./start.ts";
 
@@ -58,15 +59,24 @@ async function connectFirstNode(cluster: ClusterFile, net: HostNetwork): Promise
   ]);
 }
 
+async function bootFirstNode(context: StartupContext, hosts: NodeHosts): Promise<void> {
+  await hosts.boot(0);
+  if (context.cluster.controlPlanes === 1)
+    preloadProcess(context, "control-plane", 0, hosts.enterCommand(0, { cgroup: "control-plane" }));
+}
+
 async function bootWorkers(
-  cluster: ClusterFile,
+  context: StartupContext,
   net: HostNetwork,
   nodeHosts: NodeHosts,
 ): Promise<void> {
+  const { cluster } = context;
   const [, ...workers] = nodeNames(cluster).map((_, index) => ({ index }));
   if (workers.length === 0) return;
   await ensureHostNamespaces(cluster, net, workers);
   await Promise.all(workers.map(({ index }) => nodeHosts.boot(index)));
+  for (const { index } of workers)
+    preloadProcess(context, "node", index, nodeHosts.enterCommand(index));
 }
 
 /**
@@ -127,7 +137,7 @@ export async function prepareIsolatedNodes(context: StartupContext): Promise<Pre
   const algorithm = context.distribution.controlPlane?.keyAlgorithm;
   await Promise.all([
     connectFirstNode(cluster, net),
-    nodeHosts.boot(0),
+    bootFirstNode(context, nodeHosts),
     // An RSA key takes a while, and the control plane cannot start without it.
     algorithm && Pki.open(dir.file("pki")).pregenerateServiceAccountKeys(algorithm),
   ]);
@@ -140,7 +150,7 @@ export async function prepareIsolatedNodes(context: StartupContext): Promise<Pre
     startControlPlane() {
       // The control plane starts on one CPU. Each worker's start repeats its boot if that failed,
       // and reports the error.
-      const booted = bootWorkers(cluster, net, nodeHosts).catch(() => {});
+      const booted = bootWorkers(context, net, nodeHosts).catch(() => {});
       return startControlPlane(context, net, nodeHosts).finally(() => booted);
     },
     publishPorts: (plane) => publishMappedPorts(context, plane, nodeAddress),

@@ -1,6 +1,5 @@
 import { needsRoot } from "../../cluster/model/sudo.ts";
 import {
-  FLANNEL_VERSION,
   flannelFlags,
   flannelSettings,
   fromEnvironment,
@@ -8,6 +7,7 @@ import {
 } from "../../components/flannel/flags.ts";
 import { type LocalFlannel, openFlannel } from "../../components/flannel/open.ts";
 import { checkUnused } from "../../components/model/unused-flags.ts";
+import { FLANNEL_VERSION } from "../../flannel/version.ts";
 import { logger, setVerbosity } from "../../platform/log.ts";
 import { type AnyCommand, command } from "../model/flags.ts";
 import { runWithHealth } from "./run-component.ts";

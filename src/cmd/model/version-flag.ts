@@ -6,7 +6,7 @@ import {
   releaseOf,
   versionInfo,
 } from "../../api/version.ts";
-import { FLANNEL_VERSION } from "../../components/flannel/flags.ts";
+import { FLANNEL_VERSION } from "../../flannel/version.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
 import { VERSION } from "../../platform/version.ts";
 import { VERSION as etcd } from "../../store/model/version.ts";

@@ -4,6 +4,7 @@
 import { isUnavailable } from "../../client/external-etcd.ts";
 import { DataDir } from "../../cluster/model/data-dir.ts";
 import { setTargetCluster } from "../../cluster/model/remedy.ts";
+import { waitForLaunch } from "../../cluster/processes/launch.ts";
 import { DetachedProgress } from "../../cluster/processes/progress.ts";
 import { serveStatusSocket } from "../../cluster/processes/status-socket.ts";
 import type { RunningSubprocess, SubprocessContext } from "../../cluster/processes/subprocess.ts";
@@ -22,7 +23,11 @@ export interface SubprocessOptions {
   index: [defaultValue: number, help: string, range: [number, number]];
   /** The command's positional argument, if it takes one. */
   argument?: { usage: string; example: string };
-  load(): Promise<{ default(context: SubprocessContext): Promise<RunningSubprocess> }>;
+  load(): Promise<{
+    default(context: SubprocessContext): Promise<RunningSubprocess>;
+    /** Imports what its start would import later. */
+    loadCode?(args: readonly string[]): Promise<unknown>[];
+  }>;
 }
 
 export const subprocessCommand = ({
@@ -51,7 +56,8 @@ export const subprocessCommand = ({
       setVerbosity(values.v);
       deferJitUntilReady();
       logInSystemTimeZone();
-      const [{ default: start }] = await Promise.all([load(), startFetchThread()]);
+      const [{ default: start, loadCode }] = await Promise.all([load(), startFetchThread()]);
+      if (!(await waitForLaunch(() => loadCode?.(args) ?? []))) return 0;
       // Both the terminal and `up` may send a signal, and the second must not interrupt the
       // shutdown.
       const shutdownRequested = new Promise<void>((done) => {

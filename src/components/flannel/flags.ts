@@ -14,9 +14,6 @@ import { cleanupFlag } from "../model/client-flags.ts";
 import { verbosity } from "../model/parse-flags.ts";
 import { ignoredFlag, unusedFlags } from "../model/unused-flags.ts";
 
-/** The release of flannel that `kubun flannel` stands in for. */
-export const FLANNEL_VERSION = "0.28.9";
-
 /** May be given more than once; a comma belongs to the value. */
 const repeated = (placeholder: string, help: string): Option<readonly string[]> => ({
   placeholder,

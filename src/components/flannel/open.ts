@@ -6,9 +6,9 @@ import type { Flannel, FlannelOptions } from "../../flannel/mod.ts";
 import type { SubnetManager } from "../../flannel/model/types.ts";
 import { flannelOptions } from "../../flannel/settings.ts";
 import { etcdLeaseOptions, nodeLeaseOptions } from "../../flannel/subnets/settings.ts";
+import { FLANNEL_VERSION } from "../../flannel/version.ts";
 import { announceServer, serverConfig } from "../model/server-config.ts";
 import type { FlannelValues } from "./flags.ts";
-import { FLANNEL_VERSION } from "./flags.ts";
 
 /** Opens the subnet manager that the flags select. */
 async function openSubnets(

@@ -305,13 +305,11 @@ async function startElected(
 
 function completeControllers(
   fromFlags: ControllerOptions,
+  ofCluster: [setting: string, value: unknown][],
   given: ReadonlySet<string>,
   { host, options }: ManifestContext,
 ): ControllerOptions {
   const { transport, transportAs } = fromFlags;
-  const ofCluster = Object.entries(
-    clusterControllerOptions(host.cluster, transport, options) ?? {},
-  );
   return {
     ...fromFlags,
     // The machine routes these IPs, and every kind cluster has the same Service CIDR.
@@ -344,8 +342,14 @@ export async function startControllerManager(
   const { host, options } = context;
   const flags = await readManifestFlags({ name, args, host, dataDir: options.dataDir });
   const values = onNode(flags.values, name, host);
+  const ofCluster = await clusterControllerOptions(host.cluster, options);
   const complete = (fromFlags: ControllerOptions) =>
-    completeControllers(fromFlags, flags.given, context);
+    completeControllers(
+      fromFlags,
+      Object.entries(ofCluster(fromFlags.transport)),
+      flags.given,
+      context,
+    );
   const component = await startElected(name, context, group, (elected) =>
     controllerManagerFromFlags({ ...flags, values }, { ...elected, complete }),
   );

@@ -1,11 +1,12 @@
 // Enforces network policies for as long as kindnet should run. If they ended with its pod, then a
 // rollout, an eviction or an admission policy would open every pod on the node.
-import { cleanup } from "../../calico/felix/mod.ts";
+
 import { UnenforcedPolicies } from "../../calico/felix/unenforced.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import { daemonSets } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { PolicyAgent } from "../../cluster/node/datapath.ts";
+import { cleanup } from "../../network/policy-tables.ts";
 import { logger } from "../../platform/log.ts";
 
 const log = logger("felix");

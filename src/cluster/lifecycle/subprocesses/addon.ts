@@ -25,6 +25,8 @@ function load([name = ""]: readonly string[]): Promise<{ default: Program }> {
   return addonPrograms[name]!();
 }
 
+export const loadCode = (args: readonly string[]): Promise<unknown>[] => [load(args)];
+
 export default async function start(context: SubprocessContext): Promise<RunningSubprocess> {
   const { runDir } = context.cluster;
   skipDefaultCAs();

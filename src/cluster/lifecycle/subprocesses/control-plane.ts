@@ -8,9 +8,12 @@ import {
   replicaRunDir,
   replicaSettingsFile,
 } from "../../control-plane/high-availability.ts";
+import { loadControlPlane } from "../../control-plane/load.ts";
 import { startReplica } from "../../control-plane/replica.ts";
 import { distributionOf } from "../../model/distribution.ts";
 import type { RunningSubprocess, SubprocessContext } from "../../processes/subprocess.ts";
+
+export const loadCode = loadControlPlane;
 
 export default async function start(context: SubprocessContext): Promise<RunningSubprocess> {
   const { dir, cluster, index, progress, shutdownRequested } = context;

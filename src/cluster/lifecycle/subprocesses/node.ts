@@ -81,6 +81,12 @@ async function startWorker(
   return startNode({ credentials: identity, host, settings }, progress);
 }
 
+export const loadCode = (): Promise<unknown>[] => [
+  import("../../../kubelet/mod.ts"),
+  import("../../../proxy/mod.ts"),
+  import("../../../runtime/mod.ts"),
+];
+
 export default async function start(context: SubprocessContext): Promise<RunningSubprocess> {
   lowerOomScore(oomScores.node);
   skipDefaultCAs();

@@ -1,10 +1,10 @@
 // Runs a node's flow recorder only while clients request flows. Until then its code is not even
 // loaded.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import type { FlowRecorder, RecorderOptions } from "../../calico/flow-logs/recorder.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import { realClock, type Timer } from "../../platform/time/clock.ts";
-import type { FlowRecorder, RecorderOptions } from "./recorder.ts";
 
 /** Milliseconds after the last request at which the recording ends. */
 const IDLE_TIMEOUT = 3_600_000;
@@ -28,7 +28,7 @@ export class FlowsOnDemand implements Component {
 
   /** Answers a binary ListFlowsRequest with a binary ListFlowsResponse. */
   async list(request: Uint8Array): Promise<Uint8Array> {
-    const { FlowRecorder } = await import("./recorder.ts");
+    const { FlowRecorder } = await import("../../calico/flow-logs/recorder.ts");
     await this.#teardown;
     if (this.#isStopped) throw new Error("the node is stopping");
     let recorder: FlowRecorder;
