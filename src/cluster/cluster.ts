@@ -66,6 +66,7 @@ async function runSteps(start: StartupContext): Promise<StatusSources> {
   const [nodes] = await Promise.all([
     startNodes(start, machine, plane, earlyNode),
     startAddons("onApiServerReady", addons),
+    plane.kubeconfigsWritten,
   ]);
   await addons.runSetupTask("secrets-encryption", () => rewriteSecrets(addons.api, start.dir));
   await startAddons("onNodesReady", addons);

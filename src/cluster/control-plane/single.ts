@@ -6,6 +6,7 @@ import { openEtcd } from "../../components/etcd/open.ts";
 import { versionOf } from "../../components/model/features.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import type { Component } from "../../platform/component.ts";
+import { backgroundComponent } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { urlPort } from "../../platform/url-port.ts";
 import type { Store } from "../../store/mod.ts";
@@ -148,7 +149,15 @@ export async function startControlPlane(
       },
     );
     if (test) group.adopt(test.saver);
-    await maintainKubeconfigs(dir, kubeconfig, { server, caPem: pki.caBundle }, await admin);
+    const kubeconfigsWritten = admin.then((certificate) =>
+      maintainKubeconfigs(dir, kubeconfig, { server, caPem: pki.caBundle }, certificate),
+    );
+    const settled = kubeconfigsWritten.catch(() => {});
+    // A start that fails must not write them after it has cleaned up.
+    group.adopt({
+      ...backgroundComponent("kubeconfigs", () => settled),
+      childStatuses: async () => [],
+    });
     const machine = new ControlPlaneMachine({
       ...memberOptions,
       hasJoined: roleOf(cluster) === "control-plane",
@@ -172,6 +181,7 @@ export async function startControlPlane(
       clock: test?.clock,
       transport,
       machine,
+      kubeconfigsWritten,
       addListenAddress,
     };
   });

@@ -29,6 +29,8 @@ export interface ControlPlane {
    */
   clientServer: string;
   components: Component[];
+  /** Set if they still wait for the administrator's RSA key, which nodes do not need. */
+  kubeconfigsWritten?: Promise<void>;
   /** The adjustable clock of a test cluster. Absent if the cluster uses real time. */
   clock?: Clock | undefined;
   /** Returns an in-process transport that acts as this user. */
