@@ -1,7 +1,7 @@
 // Updates or restarts a control plane when its machine's IP address changes.
 import { familyOf } from "../../api/rules/ip.ts";
 import { watchAddresses } from "../../network/watcher.ts";
-import { ADMIN_GROUP, servingSpec } from "../credentials/api-server.ts";
+import { servingSpec } from "../credentials/api-server.ts";
 import { publishApiNames } from "../credentials/tokens/published.ts";
 import { nodeAddress } from "../machine/address.ts";
 import { chooseAddress, hostOf, uplinkWithAddress } from "../machine/uplink.ts";
@@ -68,12 +68,12 @@ export function watchMachineAddress(
     if (readMembership(dir) || cluster.loadBalancerAddress === "node") return restartIfMoved();
     const [current, currentIps] = [nodeAddress(family), ips()];
     if (current === undefined || currentIps.join() === certificateIps) return;
-    const { pki, machine, transport } = await plane;
+    const { pki, machine, api } = await plane;
     if (!isFixed) address = current;
     machine?.setAddress(address);
     await syncListeners();
     await renewal.reissue(pki, servingSpec(cluster, currentIps));
-    await publishApiNames(transport("system:kubun", ADMIN_GROUP), pki.readLeaf("apiserver").cert);
+    await publishApiNames(api, pki.readLeaf("apiserver").cert);
     certificateIps = currentIps.join();
   });
 }

@@ -69,15 +69,19 @@ async function openStore(
 }
 
 /** What the main process needs of a control plane that runs in it. */
-interface LocalPlane extends Omit<RunningControlPlane, "api"> {
-  server: string;
-  addListenAddress?: ControlPlane["addListenAddress"];
+interface LocalPlane extends Pick<ControlPlane, "server" | "api" | "addListenAddress"> {
+  enableLeaderElection: RunningControlPlane["enableLeaderElection"];
 }
 
 async function startFromSpec(instance: PlaneInstance, store: StoreClient): Promise<LocalPlane> {
   const { cluster, pki, options } = instance;
   const { api, ...plane } = await controlPlane(await withFlagRules(cluster), pki, store, options);
-  return { ...plane, server: api.address!, addListenAddress: (host) => api.addListenAddress(host) };
+  return {
+    server: api.address!,
+    api: plane.transport("system:kubun", ADMIN_GROUP),
+    addListenAddress: (host) => api.addListenAddress(host),
+    enableLeaderElection: plane.enableLeaderElection,
+  };
 }
 
 /** The API server may be restarted or replaced, so this process reaches it as any client does. */
@@ -91,7 +95,7 @@ async function startFromFiles(
   const server = `https://127.0.0.1:${port}`;
   const api = transportWithCertificate(superAdmin, server, pki.caBundle ?? pki.ca.cert);
   // The files decide about leader election.
-  return { server, transport: () => api, enableLeaderElection: async () => {} };
+  return { server, api, enableLeaderElection: async () => {} };
 }
 
 /** Starts the components in order. After a failure, those that already run are stopped. */
@@ -143,11 +147,9 @@ export async function startControlPlane(
     const starting = staticPods
       ? startFromFiles(instance, staticPods, await staticPods.writeFiles(start, pki, ""))
       : startFromSpec(instance, test?.store ?? client);
-    const { server, transport, enableLeaderElection, addListenAddress } = await starting.catch(
-      (e: unknown) => {
-        throw explainPortInUse(e, cluster.port);
-      },
-    );
+    const { server, enableLeaderElection, ...local } = await starting.catch((e: unknown) => {
+      throw explainPortInUse(e, cluster.port);
+    });
     if (test) group.adopt(test.saver);
     const kubeconfigsWritten = admin.then((certificate) =>
       maintainKubeconfigs(dir, kubeconfig, { server, caPem: pki.caBundle }, certificate),
@@ -165,7 +167,7 @@ export async function startControlPlane(
       endpoint: ips[0] ?? address,
       ca: pki.caBundle,
       apiCertificate: () => pki.readLeaf("apiserver").cert,
-      api: transport("system:kubun", ADMIN_GROUP),
+      api: local.api,
       client,
       store,
       fence,
@@ -179,10 +181,9 @@ export async function startControlPlane(
       clientServer: server,
       components: group.members,
       clock: test?.clock,
-      transport,
       machine,
       kubeconfigsWritten,
-      addListenAddress,
+      ...local,
     };
   });
 }

@@ -33,8 +33,8 @@ export interface ControlPlane {
   kubeconfigsWritten?: Promise<void>;
   /** The adjustable clock of a test cluster. Absent if the cluster uses real time. */
   clock?: Clock | undefined;
-  /** Returns an in-process transport that acts as this user. */
-  transport(name: string, ...groups: string[]): ApiTransport;
+  /** The API, with administrator credentials. */
+  api: ApiTransport;
   /**
    * Lets other control plane machines join. The caller starts it. Absent if the control plane runs
    * as replicas in network namespaces.
@@ -127,5 +127,5 @@ export async function connectToPlane(
   const endpoint = { server: plane.clientServer, caPem: pki.caBundle };
   await maintainKubeconfigs(dir, kubeconfig, endpoint, await admin);
   const api = transportWithCertificate(superAdmin ?? (await admin), plane.server, pki.caBundle);
-  return { ...plane, pki, transport: () => api };
+  return { ...plane, pki, api };
 }

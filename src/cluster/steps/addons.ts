@@ -28,11 +28,10 @@ export function addonContext(
     runtime === "embedded" || runtime === "containerd"
       ? runtimeSocket(cluster, nodeHome(dir, cluster, 0))
       : undefined;
-  const api = plane.transport("system:kubun", "system:masters");
   return {
     ...start,
     plane,
-    api,
+    api: plane.api,
     nodeIp,
     enterNode: () => nodeHosts.enterCommand(0, { cgroup: "addons" }),
     ...ports,

@@ -79,9 +79,8 @@ async function startOnMachine(
     (cluster.bindAddress ?? BIND_LOCAL) === BIND_LOCAL &&
     !listen.some(isWildcard)
   ) {
-    const api = plane.transport("system:kubun", "system:masters");
     listener = new JoinListener(
-      api,
+      plane.api,
       nodeName(cluster, 0),
       listen,
       () => cluster.nodeIp ?? nodeAddress(family),
@@ -128,10 +127,9 @@ export async function startRotationParticipant(
   { dir, cluster, group }: StartupContext,
   plane: ControlPlane,
 ): Promise<void> {
-  const api = plane.transport("system:kubun", "system:masters");
   const participant = new RotationParticipant(
     dir,
-    controlPlaneRole(dir, nodeName(cluster, 0), api, plane.pki),
+    controlPlaneRole(dir, nodeName(cluster, 0), plane.api, plane.pki),
   );
   group.adopt(participant);
   await participant.start();

@@ -73,8 +73,7 @@ export async function publishNodePorts(
   nodeIp: string | undefined,
 ): Promise<PublishedPorts> {
   const hostPorts = await publishApiServer(context, plane);
-  const api = plane.transport("system:kubun", "system:masters");
-  if (nodeIp) hostPorts.watchWorkloadPorts(api, nodeName(context.cluster, 0), nodeIp);
+  if (nodeIp) hostPorts.watchWorkloadPorts(plane.api, nodeName(context.cluster, 0), nodeIp);
   return { hostPorts, gatewayPorts: hostPorts };
 }
 

@@ -47,7 +47,7 @@ export async function prepareNodes(
 ): Promise<void> {
   const { cluster } = context;
   const { network, firewallOpened } = machine;
-  const api = plane.transport("system:kubun", "system:masters");
+  const { api } = plane;
   if (context.takenPort && (await hasOtherMachines(api)))
     throw new SpecError(
       `port ${context.takenPort} is in use by another process, and the machines that joined connect to it: free it, or set {apiServer.port} and join them to the new URL`,
@@ -140,7 +140,7 @@ function nodeProcesses(
     hosts: machine.nodeHosts,
     settings: nodeSettingsOf(context, machine),
     server: plane.server,
-    api: plane.transport("system:kubun", "system:masters"),
+    api: plane.api,
     verbosity: context.verbosity,
   });
   context.group.adopt(processes);
@@ -186,7 +186,7 @@ async function startFirstNode(
 ): Promise<NodeProcesses | undefined> {
   const { cluster, progress } = context;
   if (machine.nodeIp === undefined) return undefined;
-  await checkNoPolicies(context.dir, () => plane.transport("system:kubun", "system:masters"));
+  await checkNoPolicies(context.dir, () => plane.api);
   const name = nodeName(cluster, 0);
   const node = early ?? prepareFirstNode(context, machine, plane);
   await progress.interruptible(node.start(progress));
@@ -230,10 +230,9 @@ async function startWorkerNodes(
  */
 async function waitForNodeReady(
   { cluster }: StartupContext,
-  plane: ControlPlane,
+  { api }: ControlPlane,
   name: string,
 ): Promise<void> {
-  const api = plane.transport("system:kubun", "system:masters");
   const isUsable = (node: core.Node) => cluster.network?.name === "none" || isReady(node);
   await readThroughFailover(() => waitFor(api, nodes, name, isUsable, { timeout: READY_TIMEOUT }));
 }

@@ -1,93 +1,15 @@
 // `kubun calico node`: calico/node for a host of any cluster. It runs address detection, BGP,
 // tunnels, outgoing NAT and Felix.
 
-import { writeFileSync } from "node:fs";
-import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { nodeNameOf } from "../../api/rules/node-name.ts";
-import { bgpOptions } from "../../calico/bgp/settings.ts";
-import type { CalicoDatastore } from "../../calico/datastore/model/datastore.ts";
-import { datastoreSettings } from "../../calico/datastore/settings.ts";
-import type { FelixOptions } from "../../calico/felix/mod.ts";
-import { failsafePortsForEtcd } from "../../calico/felix/settings.ts";
-import { WORKLOAD_PROTOCOL } from "../../calico/felix/workload-routes.ts";
-import { addressesOf, annotate } from "../../calico/model/annotations.ts";
-import { cleanup } from "../../calico/node/cleanup.ts";
-import {
-  checkEnvironment,
-  type Environment,
-  felixEnvironment,
-} from "../../calico/node/environment.ts";
-import { closeFirewall } from "../../calico/node/firewall.ts";
-import { HostSetup } from "../../calico/node/host-setup.ts";
-import { removePluginFiles } from "../../calico/node/plugin-files.ts";
-import {
-  checkAddressIsFree,
-  createDefaultPools,
-  selectNodeAddress,
-} from "../../calico/node/startup.ts";
-import { removeWireGuard } from "../../calico/overlay/wireguard.ts";
 import { needsRoot } from "../../cluster/model/sudo.ts";
-import {
-  combine,
-  openNodeDatastore,
-  registerNode,
-  waitForCrds,
-  whenAvailable,
-} from "../../components/calico/datastore.ts";
-import type { CalicoNames } from "../../components/calico/pod-network.ts";
+import type { LocalCalico } from "../../components/calico/open.ts";
 import { cleanupFlag } from "../../components/model/client-flags.ts";
-import { IpRoute } from "../../network/iproute.ts";
-import type { ListedAddresses } from "../../network/kernel/addresses.ts";
-import { logger, setVerbosity } from "../../platform/log.ts";
-import { type AnyCommand, command, integer, text, UsageError, verbosity } from "../model/flags.ts";
+import { setVerbosity } from "../../platform/log.ts";
+import { type AnyCommand, command, integer, text, verbosity } from "../model/flags.ts";
 import { calicoNodeFlags } from "../model/shared-flags.ts";
 import { runWithHealth } from "./run-component.ts";
 
-/** The link names that upstream's components use. */
-const links = { IPv4: "vxlan.calico", IPv6: "vxlan-v6.calico", ipip: "tunl0" } as const;
-const wireguard = {
-  links: { IPv4: "wireguard.cali", IPv6: "wg-v6.cali" },
-  table: 0x2000_0000,
-  keyFile: "/var/lib/calico/wireguard.key",
-};
-const [NAT_TABLE, POLICY_TABLE] = ["calico-nat", "calico"];
-const LINK_PREFIX = "cali";
-const VNI = 4096;
-
-/** The interface that has the node's own address. */
-async function uplinkOf({ status, metadata }: coreV1.Node): Promise<string> {
-  const internalIps = (status?.addresses ?? [])
-    .filter(({ type }) => type === "InternalIP")
-    .map(({ address }) => address);
-  const [listed] = await new IpRoute().list<ListedAddresses & { ifname: string }>("ip", [
-    "address show",
-  ]);
-  const found = listed!.rows.find(({ addr_info }) =>
-    addr_info.some(({ local }) => internalIps.includes(local)),
-  );
-  if (found) return found.ifname;
-  throw new UsageError(
-    `no interface has an address of node ${metadata.name} (${internalIps.join(", ") || "none"}): choose one with --interface`,
-  );
-}
-
-/** Creates all that the datastore must hold for this host. */
-async function register(
-  datastore: CalicoDatastore,
-  nodeName: string,
-  env: Environment,
-): Promise<coreV1.Node> {
-  await createDefaultPools(datastore.api, env, datastore.cluster).catch(waitForCrds);
-  const node = await registerNode(datastore, nodeName);
-  if (env.AS) await annotate(datastore.api, node, { ASNumber: env.AS });
-  return node;
-}
-
-/** @param local the names and Felix's options in a local cluster */
-export const calicoNodeCommand = (local?: {
-  names: CalicoNames;
-  felix: Partial<FelixOptions>;
-}): AnyCommand =>
+export const calicoNodeCommand = (local?: LocalCalico): AnyCommand =>
   command({
     name: "calico node",
     summary:
@@ -122,85 +44,12 @@ export const calicoNodeCommand = (local?: {
       setVerbosity(o.v);
       if (process.getuid?.() !== 0)
         throw needsRoot("calico node needs root to change the kernel's routes and tables");
-      const [{ CalicoNode }, { Felix, ownAddresses }, { PROTOCOL }] = await Promise.all([
-        import("../../calico/node/node.ts"),
-        import("../../calico/felix/felix.ts"),
-        import("../../calico/bgp/mod.ts"),
-      ]);
-      if (o.cleanup) {
-        await closeFirewall();
-        removePluginFiles();
-        for (const family of ["IPv4", "IPv6"] as const) await removeWireGuard(family, wireguard);
-        await cleanup({ protocol: WORKLOAD_PROTOCOL, links: [], tables: [] });
-        await cleanup({
-          protocol: PROTOCOL,
-          links: Object.values(links),
-          tables: [NAT_TABLE, POLICY_TABLE],
-        });
-        return 0;
-      }
-      // A local cluster has its own pools.
-      const env: Environment = local ? { ...process.env, NO_DEFAULT_POOLS: "true" } : process.env;
-      checkEnvironment(env);
-      const { spec: overrides, ignored } = felixEnvironment(env);
-      if (ignored.length > 0)
-        logger("calico").warn("Ignoring environment variables that have no effect in kubun", {
-          names: ignored.join(),
-        });
-      await using datastore = await openNodeDatastore(o, "calico-node");
-      const transport = datastore.api;
-      const nodeName = o["node-name"] || process.env.NODENAME || nodeNameOf();
-      const node = await whenAvailable(() => register(datastore, nodeName, env));
-      // No kubelet reports an InternalIP to etcd.
-      const detection = datastore.storesEndpoints ? { ...env, IP: env.IP || "autodetect" } : env;
-      const chosen = o.interface ? undefined : await selectNodeAddress(detection, node);
-      const uplink = o.interface || chosen?.link || (await uplinkOf(node));
-      const [link] = await new IpRoute().list<{ mtu: number }>("ip", [`link show dev ${uplink}`]);
-      const { protocol, controlSocket, linkPrefix, overlay }: CalicoNames = local?.names ?? {
-        protocol: PROTOCOL,
-        controlSocket: bgpOptions.controlSocket.fallback,
-        linkPrefix: LINK_PREFIX,
-        overlay: { links, tableName: NAT_TABLE, vni: VNI, wireguard },
-      };
-      const address = (await addressesOf(uplink, [chosen?.address])).IPv4?.split("/")[0];
-      if (address && env.DISABLE_NODE_IP_CHECK !== "true")
-        await whenAvailable(() => checkAddressIsFree(transport, nodeName, address));
-      const kubernetesName = env.CALICO_K8S_NODE_REF || nodeName;
-      const host = local
-        ? undefined
-        : new HostSetup({ datastore, nodeName, kubernetesName, linkPrefix });
-      const routes = new CalicoNode({
-        transport,
-        nodeName,
-        uplink,
-        address: chosen?.address,
-        workloads: datastore.workloads,
-        register: () => register(datastore, nodeName, env),
-        secretNamespace: env.POD_NAMESPACE,
-        onChange: (state) => host?.update(state),
-        controlSocket,
-        protocol,
-        overlay: { ...overlay, uplinkMtu: link!.rows[0]?.mtu ?? 1500, overrides },
-      });
-      const felix = new Felix({
-        transport,
-        nodeName,
-        tableName: POLICY_TABLE,
-        podNetworks: [],
-        bridge: `${linkPrefix}*`,
-        dispatchesByInterface: true,
-        overrides,
-        ...failsafePortsForEtcd(datastoreSettings(env).etcdEndpoints ?? "", ownAddresses()),
-        setSysctl: (key, value) => writeFileSync(`/proc/sys/${key}`, value),
-        ...local?.felix,
-      });
-      const network = combine(datastore, [routes, felix]);
-      const component = host?.around(network) ?? network;
-      return await runWithHealth(component, {
-        ...{ flag: "metrics-port", host: o["metrics-host"], port: o["metrics-port"] },
-        metrics: () => routes.metrics() + felix.metrics.text(),
-        metricsForbidden: () => felix.metricsDisabledReason(),
-      });
+      const calico = await import("../../components/calico/open.ts");
+      if (o.cleanup) return calico.cleanUpCalicoNode();
+      await using resources = new AsyncDisposableStack();
+      const { component, ...pages } = await calico.openCalicoNode(o, resources, local);
+      const address = { flag: "metrics-port", host: o["metrics-host"], port: o["metrics-port"] };
+      return await runWithHealth(component, { ...address, ...pages });
     },
   });
 

@@ -89,7 +89,7 @@ export class FelixOnDemand implements Component {
   }
 
   get findings(): Component["findings"] {
-    return (this.#felix as Component | undefined)?.findings;
+    return this.#felix?.findings;
   }
 
   notReady(): string | undefined {

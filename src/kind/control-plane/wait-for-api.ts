@@ -33,7 +33,7 @@ async function absentRows(plane: ControlPlane): Promise<ComponentStatus[]> {
 /** Why this process cannot use the API, if it cannot. */
 function apiProblem(plane: ControlPlane): Promise<string | undefined> {
   const target = { group: "", version: "v1", resource: "namespaces", name: "kube-system" };
-  const request = plane.transport("system:kubun", "system:masters").get(target);
+  const request = plane.api.get(target);
   return withTimeout(request, PROBE_TIMEOUT, () => new Error("no response")).then(
     () => undefined,
     (error: Error) => `the API server cannot be used: ${error.message}`,
