@@ -80,7 +80,7 @@ export const commandInterfaces: Interfaces = {
     "resolv-conf",
     "uplink",
   ],
-  "cluster/node": ["host", "kubelet-socket", "power", "runtime", "stop-pods"],
+  "cluster/node": ["host", "isolated-hosts", "kubelet-socket", "runtime", "stop-pods"],
   "cluster/processes": [
     "checklist",
     "foreground",
@@ -88,7 +88,6 @@ export const commandInterfaces: Interfaces = {
     "progress",
     "status-socket",
     "store-pages",
-    "subprocess",
     "supervisor",
     "watchdog",
   ],

@@ -4,8 +4,7 @@
 // instead of creating a new Event.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as eventsV1 from "../api/gen/events/v1.ts";
-import type { GroupVersionKind, KubeObject } from "../api/object.ts";
-import { apiVersion } from "../api/object.ts";
+import { apiVersion, type GroupVersionKind, type KubeObject } from "../api/object.ts";
 import { nameWithSuffix } from "../api/rules/generated-names.ts";
 import { microTimestamp, timestamp } from "../api/rules/time.ts";
 import { isNamespaceTerminating, isNotFound, StatusError } from "../api/status.ts";

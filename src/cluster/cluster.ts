@@ -20,8 +20,7 @@ import {
 } from "./steps/control-plane.ts";
 import { prepareNodes, runtimeEndpointOf, startNodes } from "./steps/nodes.ts";
 import { preloadFirstNode } from "./steps/preload.ts";
-import type { StartPlan } from "./steps/start.ts";
-import { beginStart, finishStart, type StartupContext } from "./steps/start.ts";
+import { beginStart, finishStart, type StartPlan, type StartupContext } from "./steps/start.ts";
 
 export interface RunningCluster {
   server: string;

@@ -21,7 +21,7 @@ export async function takeDown(dir: DataDir, options: PodStopOptions = {}): Prom
   const cluster = dir.readActive();
   if (!cluster) return false;
   if (cluster.hasSeparateComponents)
-    await (await import("./local/stop.ts")).stopParts({ dir, cluster });
+    await (await import("./local/processes.ts")).stopParts({ dir, cluster });
   const provider = providerOf(cluster);
   if (await provider.access.delegateDown(dir, cluster, options)) return true;
   await terminateMainProcess(dir, cluster);

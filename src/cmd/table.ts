@@ -419,13 +419,13 @@ export const commandGroups: readonly Group[] = [
         name: "node",
         releasesMemoryWhenIdle: true,
         summary: "Runs one worker node of a cluster (used by up --nodes)",
-        load: async () => (await import("./processes/commands.ts")).nodeCommand,
+        load: async () => (await import("./processes/subprocess.ts")).nodeCommand,
       },
       {
         name: "addon",
         releasesMemoryWhenIdle: true,
         summary: "Runs an add-on of a cluster, such as DNS (used by up)",
-        load: async () => (await import("./processes/commands.ts")).addonCommand,
+        load: async () => (await import("./processes/subprocess.ts")).addonCommand,
       },
       {
         name: "forward-ports",
@@ -465,13 +465,13 @@ export const commandGroups: readonly Group[] = [
       {
         name: "balancer",
         summary: "Runs the control plane's load balancer (used by up --control-planes)",
-        load: async () => (await import("./processes/commands.ts")).balancerCommand,
+        load: async () => (await import("./processes/subprocess.ts")).balancerCommand,
       },
       {
         name: "control-plane",
         releasesMemoryWhenIdle: true,
         summary: "Runs one control plane replica (used by up --control-planes)",
-        load: async () => (await import("./processes/commands.ts")).controlPlaneCommand,
+        load: async () => (await import("./processes/subprocess.ts")).controlPlaneCommand,
       },
     ],
   },

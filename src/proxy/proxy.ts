@@ -4,8 +4,7 @@
 import { type ComponentInfo, componentInfo } from "../api/features/z-pages.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
-import type { FlagValues } from "../api/options/settings.ts";
-import { type Settings, withDefaults } from "../api/options/settings.ts";
+import { type FlagValues, type Settings, withDefaults } from "../api/options/settings.ts";
 import { serviceKeyOf } from "../api/rules/endpoint-slices.ts";
 import type { ProxyMode } from "../api/rules/proxy-mode.ts";
 import { ZONE_LABEL } from "../api/rules/well-known.ts";

@@ -3,8 +3,7 @@
 
 import { createHash } from "../../platform/hash.ts";
 import type * as metaV1 from "../gen/meta/v1.ts";
-import type { Kind } from "../kinds/model/kind.ts";
-import { storageVersionOf } from "../kinds/model/kind.ts";
+import { type Kind, storageVersionOf } from "../kinds/model/kind.ts";
 import { apiVersion, type GroupVersionKind } from "../object.ts";
 import { CALICO_V1_GROUP, STORAGE_GROUP_ANNOTATION } from "../rules/calico-groups.ts";
 import type { KubernetesVersion } from "../version.ts";

@@ -3,8 +3,7 @@
 import { Buffer } from "../../platform/buffer.ts";
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain } from "../names.ts";
-import type { ContainerContext } from "./container.ts";
-import { validateContainer, validateProbesAndHooks } from "./container.ts";
+import { type ContainerContext, validateContainer, validateProbesAndHooks } from "./container.ts";
 import { validateEphemeralContainers } from "./ephemeral.ts";
 import type { Errors } from "./errors.ts";
 import { validateAnnotations, validateLabels } from "./meta.ts";

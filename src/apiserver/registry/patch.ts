@@ -2,8 +2,7 @@
 
 import { copy } from "../../api/equal.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
-import type { KubeObject } from "../../api/object.ts";
-import { apiVersion } from "../../api/object.ts";
+import { apiVersion, type KubeObject } from "../../api/object.ts";
 import { goText, PatchError } from "../../api/patch/errors.ts";
 import { applyJsonPatch } from "../../api/patch/json.ts";
 import { applyMergePatch } from "../../api/patch/merge.ts";

@@ -13,8 +13,7 @@ import type { MutableObject } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import { taskThread } from "../offload/thread.ts";
 import { isLarge } from "../offload/weight.ts";
-import type { RequestScope } from "./body.ts";
-import { type Body, decodeBody } from "./body.ts";
+import { type Body, decodeBody, type RequestScope } from "./body.ts";
 import { validateWrite } from "./checks.ts";
 import { managedFieldsOf, serverSideApply } from "./managed.ts";
 import {

@@ -15,8 +15,7 @@ import {
 import { clusterTitle } from "../../cluster/model/title.ts";
 import { hasStoreQuorum, readObjects } from "../../cluster/processes/read-objects.ts";
 import { checkDecryptable, openClusterEncryption } from "../encryption.ts";
-import type { Snapshot } from "./rewind.ts";
-import { rewind } from "./rewind.ts";
+import { rewind, type Snapshot } from "./rewind.ts";
 
 export interface SourceOptions {
   /** Reads the objects as they were at this time, in milliseconds since the epoch. */

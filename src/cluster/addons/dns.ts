@@ -1,5 +1,7 @@
 // The cluster's DNS server, and the Service kube-dns in front of it.
 
+import { rmSync } from "node:fs";
+import { join } from "node:path";
 import { nthAddressInCidr } from "../../api/rules/ip.ts";
 import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -13,10 +15,12 @@ import {
   dnsSlice,
   MANAGED_BY_LABEL,
 } from "../model/dns-slice.ts";
+import { addonRunDir } from "../processes/addon-files.ts";
+import { AddonProcess, type AddonProcessOptions } from "../processes/addon-process.ts";
 import { apiAccess } from "../processes/api-access.ts";
 import type { ControlPlaneContext } from "./addon.ts";
 import { bridgeAddress } from "./bridge-address.ts";
-import { DnsProcess } from "./dns-process.ts";
+import type { DnsProgramSettings } from "./dns-program.ts";
 import {
   type AddonObject,
   createIfMissing,
@@ -24,6 +28,35 @@ import {
   getIfExists,
   type UnstructuredObject,
 } from "./objects.ts";
+
+export type DnsProcessOptions = Pick<
+  AddonProcessOptions,
+  "dir" | "runDir" | "verbosity" | "commandPrefix"
+> &
+  Omit<DnsProgramSettings, "portFile">;
+
+export class DnsProcess extends AddonProcess {
+  readonly #portFile: string;
+
+  constructor({ dir, runDir, verbosity, commandPrefix, ...settings }: DnsProcessOptions) {
+    const portFile = join(addonRunDir(runDir, "dns"), "port");
+    super({
+      name: "dns",
+      dir,
+      runDir,
+      verbosity,
+      commandPrefix,
+      settings: { ...settings, portFile } satisfies DnsProgramSettings,
+    });
+    this.#portFile = portFile;
+  }
+
+  override async stop(): Promise<void> {
+    await super.stop();
+    // Delete the saved port, because another program may take that port before the next start.
+    if (this.address !== "") rmSync(this.#portFile, { force: true });
+  }
+}
 
 const dnsLabels = {
   "k8s-app": DNS_SERVICE_NAME,

@@ -1,7 +1,7 @@
 // Supervises `kubun balancer`, the load balancer for several API servers.
 import { join } from "node:path";
 import type { Component } from "../../platform/component.ts";
-import { freePort } from "../machine/free-port.ts";
+import { freePort } from "../machine/choose-port.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { ProcessGroup, readSettings } from "../processes/process-group.ts";

@@ -21,8 +21,7 @@ import {
 } from "../control-plane/machines/records.ts";
 import { removeMember } from "../control-plane/machines/removal.ts";
 import { etcdClientTls } from "../control-plane/machines/store-member.ts";
-import type { ClusterFile } from "../model/cluster-file.ts";
-import { joinedAddress } from "../model/cluster-file.ts";
+import { type ClusterFile, joinedAddress } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { nodeHomes, nodeName } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";

@@ -14,8 +14,7 @@ import {
   recordClusterAllocation,
 } from "../machine/neighbours.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import type { DataDir } from "../model/data-dir.ts";
-import { alreadyStartingError, isRunning } from "../model/data-dir.ts";
+import { alreadyStartingError, type DataDir, isRunning } from "../model/data-dir.ts";
 import { podCidrOf } from "../model/node-layout.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
 import { apiServerPortOf, pickSpec } from "../model/spec-values.ts";

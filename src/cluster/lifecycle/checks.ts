@@ -33,8 +33,7 @@ import { withFlagRules } from "../model/distribution.ts";
 import { hasIPv6, isIPv6Only } from "../model/dual-stack.ts";
 import { checkLinux } from "../model/needs-linux.ts";
 import { checkNetwork } from "../model/network-choice.ts";
-import type { Problem } from "../model/problems.ts";
-import { isError, preventsStart } from "../model/problems.ts";
+import { isError, type Problem, preventsStart } from "../model/problems.ts";
 import { remedy } from "../model/remedy.ts";
 import {
   type ClusterSpec,
@@ -48,8 +47,7 @@ import {
 import { specToValues } from "../model/spec-values.ts";
 import { needsRoot } from "../model/sudo.ts";
 import { nameOrDirectory } from "../model/title.ts";
-import type { Owner } from "../model/user.ts";
-import { isInClusterNamespaces, isRoot } from "../model/user.ts";
+import { isInClusterNamespaces, isRoot, type Owner } from "../model/user.ts";
 import { fetchStatus } from "../processes/status-socket.ts";
 import { providerOf } from "../providers/choose.ts";
 import { checkArguments } from "../spec/check.ts";

@@ -25,8 +25,7 @@ import { checkDiskSpace } from "./checks.ts";
 import type { JoinRequest } from "./join-worker.ts";
 import { resolveLocalSpec } from "./launch.ts";
 import { checkNodeArguments } from "./node-arguments.ts";
-import type { Reporter } from "./up.ts";
-import { up } from "./up.ts";
+import { type Reporter, up } from "./up.ts";
 
 const dataDirInUseError = (dir: DataDir): UsageError =>
   new UsageError(

@@ -20,8 +20,7 @@ import {
   storedOptions,
 } from "../join/enroll.ts";
 import { tryDeregister } from "../join/leave.ts";
-import type { WorkerFile } from "../join/worker-dir.ts";
-import { isWorker } from "../join/worker-dir.ts";
+import { isWorker, type WorkerFile } from "../join/worker-dir.ts";
 import { enableRuntimeFs } from "../machine/runtime-fs.ts";
 import type { MainProcess } from "../main-process.ts";
 import type { DataDir } from "../model/data-dir.ts";

@@ -16,12 +16,10 @@ import {
   runAsDetachedChild,
   runInForeground,
 } from "../main-process.ts";
-import type { ClusterFile } from "../model/cluster-file.ts";
-import { roleOf } from "../model/cluster-file.ts";
+import { type ClusterFile, roleOf } from "../model/cluster-file.ts";
 import { ConcurrentStartError, DataDir, isRunning } from "../model/data-dir.ts";
 import { setTargetCluster, startRemedy } from "../model/remedy.ts";
-import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
-import { specSettings } from "../model/spec.ts";
+import { type ResolvedSpec, type SpecValues, specSettings } from "../model/spec.ts";
 import { specToValues } from "../model/spec-values.ts";
 import { cancelRestart, isSupervised } from "../processes/supervisor.ts";
 import { changedKeys } from "../spec/changes.ts";

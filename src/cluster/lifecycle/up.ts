@@ -13,8 +13,7 @@ import { addKubeconfig, checkKubeconfig } from "../credentials/kubeconfig/kubeco
 import { versionProblems } from "../health/version.ts";
 import { judge, waitUntilHealthy } from "../health/wait.ts";
 import { enableRuntimeFs } from "../machine/runtime-fs.ts";
-import type { PreloadedProcess } from "../main-process.ts";
-import { preloadDetached } from "../main-process.ts";
+import { type PreloadedProcess, preloadDetached } from "../main-process.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
 import { ConcurrentStartError, type DataDir, isRunning } from "../model/data-dir.ts";
 import { imageCacheSizeFromEnvironment } from "../model/image-cache-settings.ts";

@@ -1,26 +1,30 @@
 // Which components of a local cluster run. Each records its process in a file.
 
-import { mkdirSync, openSync, readlinkSync } from "node:fs";
+import { existsSync, mkdirSync, openSync, readlinkSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { Component } from "../../platform/component.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { identifyProcess, isProcessAlive, type ProcessId } from "../../platform/process.ts";
+import { removeTree } from "../../platform/remove-tree.ts";
 import { VERSION } from "../../platform/version.ts";
 import { knownClusters } from "../catalog/catalog.ts";
+import { markHostSettingsInUse } from "../machine/changes.ts";
 import { conflictingListener, listeners, processOf } from "../machine/listeners.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { nodeName } from "../model/node-layout.ts";
+import { nodeName, proxyTable } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
 import { ignoreSystemError, tryReadDir, tryReadJson } from "../model/state-dir.ts";
+import { needsRoot } from "../model/sudo.ts";
 import { otherClusterTitle } from "../model/title.ts";
-import { findProcesses } from "../processes/find.ts";
+import { isRoot } from "../model/user.ts";
+import { findProcesses, terminateProcesses } from "../processes/find.ts";
 import {
   collectStatuses,
   serveStatusSocket,
   statusSocketPath,
 } from "../processes/status-socket.ts";
-import { giveToOwner, type LocalPart, lockDirectory } from "./directory.ts";
+import { giveToOwner, type LocalCluster, type LocalPart, lockDirectory } from "./directory.ts";
 import {
   commandFor,
   fileNameOf,
@@ -30,7 +34,7 @@ import {
   parts,
   sayChanges,
 } from "./parts.ts";
-import { makeSocketDir, socketDirOf } from "./sockets.ts";
+import { hasSocketRoot, makeSocketDir, socketDirOf, socketRootOf } from "./sockets.ts";
 
 const PROCESS_DIR = ".kubun-processes";
 /** Milliseconds. */
@@ -173,4 +177,21 @@ export async function waitForPart(
     }
     await delay(INTERVAL);
   }
+}
+
+/** Milliseconds that a component has to exit. */
+const GRACE = 15_000;
+
+/** Stops the components that still run, clients before their servers. */
+export async function stopParts(local: LocalCluster): Promise<void> {
+  const { dir, cluster } = local;
+  if (!isRoot() && existsSync(dir.file("node"))) throw needsRoot("this cluster's node ran as root");
+  for (const part of partNames.toReversed()) {
+    const recorded = runningInstances(dir)
+      .filter((instance) => instance.part === part)
+      .flatMap((instance) => runningProcess(dir, instance) ?? []);
+    await terminateProcesses([...recorded, ...processesWithoutRecord(dir, part)], GRACE);
+  }
+  if (hasSocketRoot(local)) await removeTree(socketRootOf(local));
+  if (isRoot()) markHostSettingsInUse(proxyTable(cluster.id), false);
 }

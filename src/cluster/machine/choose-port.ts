@@ -1,3 +1,4 @@
+import { createServer } from "node:net";
 import { SpecError } from "../../components/model/spec-error.ts";
 
 /** How many ports after the wanted one are tried. */
@@ -29,4 +30,16 @@ export function choosePort(
       `the apiserver gets ${port ? `port ${port}` : "any free port"}, because ${usedBy} has ${wanted}`,
     ],
   };
+}
+
+/** Checks that the port can be bound, or picks a free one for 0. Rejects with the listen error. */
+export async function freePort(host: string, port: number): Promise<number> {
+  const server = createServer();
+  await new Promise<void>((done, failed) => {
+    server.once("error", failed);
+    server.listen(port, host, done);
+  });
+  const found = (server.address() as { port: number }).port;
+  await new Promise((done) => server.close(done));
+  return found;
 }

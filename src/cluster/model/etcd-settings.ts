@@ -1,11 +1,9 @@
 // Where a cluster keeps its objects: in the built-in etcd, or in an external one. The flags have
 // upstream's names.
 import { list, optionalText, text } from "../../api/options/option.ts";
-import type { StorageMediaType } from "../../api/options/storage-media-type.ts";
-import { storageMediaType } from "../../api/options/storage-media-type.ts";
+import { type StorageMediaType, storageMediaType } from "../../api/options/storage-media-type.ts";
 import { resolve } from "../../platform/file-system.ts";
-import type { Setting } from "./setting.ts";
-import { clusterSetting } from "./setting.ts";
+import { clusterSetting, type Setting } from "./setting.ts";
 
 const file = (field: string, help: string): Setting<string | undefined> => {
   const option = optionalText("FILE", help);

@@ -1,8 +1,7 @@
 // The format number of cluster.json, by which an older release refuses a directory that it would
 // misread.
 
-import type { ClusterFile } from "./cluster-file.ts";
-import { roleOf } from "./cluster-file.ts";
+import { type ClusterFile, roleOf } from "./cluster-file.ts";
 import type { SettingKey } from "./spec.ts";
 import { isSameValue, specToValues } from "./spec-values.ts";
 import { needsVersionedFormat } from "./upgrade.ts";

@@ -2,8 +2,7 @@
 import { type Option, text } from "../../api/options/option.ts";
 import { toBytes } from "../../api/quantity.ts";
 import { rmSync } from "../../platform/file-system.ts";
-import type { Setting } from "./setting.ts";
-import { clusterSetting } from "./setting.ts";
+import { clusterSetting, type Setting } from "./setting.ts";
 
 /** The history's subdirectory in each control plane's directory. */
 export const HISTORY_DIR = "history";

@@ -2,8 +2,7 @@
 import { optionalText } from "../../api/options/option.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { environmentVariable } from "../../platform/process-info.ts";
-import type { Setting } from "./setting.ts";
-import { machineSetting } from "./setting.ts";
+import { machineSetting, type Setting } from "./setting.ts";
 
 const VARIABLE = "KUBUN_IMAGE_CACHE_SIZE";
 const SIZE = /^\d+(\.\d+)?([KMGT]i|[kMGT])?$/;

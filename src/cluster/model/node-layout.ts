@@ -4,8 +4,7 @@ import { join } from "node:path";
 import { formatNetwork, nthAddressInCidr, nthSubnet, parseNetwork } from "../../api/rules/ip.ts";
 import { MAX_NODE_NAME, nodeNameOf, truncateWithHash } from "../../api/rules/node-name.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
-import type { ClusterFile } from "./cluster-file.ts";
-import { joinedAddress } from "./cluster-file.ts";
+import { type ClusterFile, joinedAddress } from "./cluster-file.ts";
 import { nodeSubnetV6 } from "./dual-stack.ts";
 import { isNodeDir } from "./layout.ts";
 

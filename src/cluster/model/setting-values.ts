@@ -1,7 +1,6 @@
 // Parsers of the values of cluster settings. Each throws an Error that describes the valid values.
 
-import type { Option } from "../../api/options/option.ts";
-import { splitPair } from "../../api/options/option.ts";
+import { type Option, splitPair } from "../../api/options/option.ts";
 import { isIP } from "../../platform/ip-version.ts";
 import type { Setting } from "./setting.ts";
 

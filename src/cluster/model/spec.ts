@@ -20,8 +20,7 @@ import { kubeadmSetting } from "./kubeadm.ts";
 import { networkSettings } from "./network-settings.ts";
 import { nodeFlags, topologySettings } from "./node-spec.ts";
 import { perNodeSettings } from "./per-node.ts";
-import type { Setting } from "./setting.ts";
-import { clusterSetting, machineSetting } from "./setting.ts";
+import { clusterSetting, machineSetting, type Setting } from "./setting.ts";
 import {
   checkedList,
   componentArgsOption,

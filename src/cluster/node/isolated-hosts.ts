@@ -1,13 +1,17 @@
-// Keeps isolated nodes running, and shuts them down.
-import { rmSync } from "node:fs";
+// Keeps isolated nodes running, switches one off and on, and shuts them down.
+import { rmSync, writeFileSync } from "node:fs";
+import { UsageError } from "../../api/options/usage-error.ts";
 import { logger } from "../../platform/log.ts";
 import { mustRun } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
+import { pollUntil } from "../../platform/time/wait.ts";
 import { setHostLink } from "../machine/hosts/namespaces.ts";
 import { type ClusterFile, hasOutdatedNamespaces } from "../model/cluster-file.ts";
-import type { DataDir } from "../model/data-dir.ts";
-import { type NodeHome, nodeName } from "../model/node-layout.ts";
-import { HostStoppedError } from "../processes/process-group.ts";
+import { type DataDir, isRunning } from "../model/data-dir.ts";
+import { type NodeHome, nodeHome, nodeName } from "../model/node-layout.ts";
+import { remedy, startRemedy } from "../model/remedy.ts";
+import { terminateProcesses } from "../processes/find.ts";
+import { HostStoppedError, processesOf } from "../processes/process-group.ts";
 import type { EnterOptions, NodeHosts } from "./node-hosts.ts";
 import { bootNode, enterNodeCommand, haltNode, initOf, stoppedNotice } from "./node-init.ts";
 import { stoppedFile } from "./node-programs.ts";
@@ -138,4 +142,32 @@ export async function shutDownNodes(
   if (hasOutdatedNamespaces(cluster)) return stopPods(homes, cluster, options);
   await Promise.all(homes.map((home) => stopPodsInNode(dir, cluster, home, options)));
   await Promise.all(homes.map((home) => haltNode(cluster, home)));
+}
+
+/** Seconds, as for `docker stop`. */
+const GRACE_PERIOD = 10;
+/** Milliseconds. */
+const BOOT_TIMEOUT = 120_000;
+
+/** The node stays off until `powerOn`, or the cluster's next start. Idempotent. */
+export async function powerOff(dir: DataDir, cluster: ClusterFile, index: number): Promise<void> {
+  writeFileSync(stoppedFile(cluster, index), "");
+  // The kubelet ends first, or it would restart the pods.
+  const kubelets = processesOf(dir, "node").filter((each) => each.index === index);
+  const controlPlanes = index === 0 ? processesOf(dir, "control-plane") : [];
+  for (const group of [kubelets, controlPlanes]) {
+    const processes = group.map(({ process }) => process);
+    await terminateProcesses(processes, GRACE_PERIOD * 1000);
+  }
+  await shutDownNodes(dir, cluster, [nodeHome(dir, cluster, index)], { gracePeriod: GRACE_PERIOD });
+  await setHostLink(cluster, index, "down");
+}
+
+/** Resolves once the main process has booted the node. Its components are then starting. */
+export async function powerOn(dir: DataDir, cluster: ClusterFile, index: number): Promise<void> {
+  if (!isRunning(cluster))
+    throw new UsageError(`the cluster is not running; start it with ${startRemedy(dir)}`);
+  rmSync(stoppedFile(cluster, index), { force: true });
+  if (!(await pollUntil(() => initOf(cluster, index), { interval: 20, timeout: BOOT_TIMEOUT })))
+    throw new Error(`node ${nodeName(cluster, index)} did not boot: see ${remedy("logs", dir)}`);
 }

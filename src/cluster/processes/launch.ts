@@ -4,9 +4,12 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, readSync } from "node:fs";
 import { basename } from "node:path";
+import type { ComponentStatus } from "../../platform/component.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { withoutOomProtection } from "../../platform/runtime/oom-score.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import type { DetachedProgress } from "./progress.ts";
 
 export const DATA_DIR_FLAG_PREFIX = "--data-dir=";
 /** The log of the main process, the first node and the add-ons. */
@@ -87,4 +90,31 @@ export async function waitForLaunch(loadCode: () => Promise<unknown>[]): Promise
   // A failed import is reported later, where the code is used.
   await Promise.allSettled(loadCode());
   return readSync(0, Buffer.alloc(1)) > 0;
+}
+
+/** The inputs of a subprocess's `start` function. */
+export interface SubprocessContext {
+  dir: DataDir;
+  cluster: ClusterFile;
+  /** The index among the processes of this command. */
+  index: number;
+  args: readonly string[];
+  progress: DetachedProgress;
+  /** Resolves on SIGINT or SIGTERM. */
+  shutdownRequested: Promise<void>;
+}
+
+/** A subprocess whose components have started. */
+export interface RunningSubprocess {
+  /** The API server URL, reported to `up` with the kubeconfig path. */
+  server: string;
+  kubeconfig?: string;
+  /** The directory of its status socket. */
+  runDir: string;
+  statuses(): ComponentStatus[] | Promise<ComponentStatus[]>;
+  /** Whether `status` lists its components also while it does not respond. */
+  announcesComponents?: true;
+  /** Resolves on a fatal error. The subprocess then stops and exits with code 1. */
+  fatalError?: Promise<unknown>;
+  stop(): Promise<void>;
 }

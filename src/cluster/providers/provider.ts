@@ -9,8 +9,7 @@ import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
 import type { Host } from "../node/host.ts";
 import type { NodeProcessFile } from "../node/process-file.ts";
 import type { PodStopOptions } from "../node/stop-pods.ts";
-import type { PreparedMachine } from "../steps/prepared-machine.ts";
-import type { StartupContext } from "../steps/start.ts";
+import type { PreparedMachine, StartupContext } from "../steps/start.ts";
 
 export interface HostProvider {
   /** How commands get to where the cluster's processes run. */

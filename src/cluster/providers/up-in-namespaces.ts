@@ -9,7 +9,7 @@ import { checkNamespaces, checkSudoHelps, installNodePackages } from "../doctor/
 import { isolationPackages, packagesByRuntime } from "../doctor/packages.ts";
 import { gatherRootlessFacts, rootlessProblems, rootlessWarnings } from "../doctor/rootless.ts";
 import { probeTun, tunProblem } from "../doctor/tun.ts";
-import { freePort } from "../machine/free-port.ts";
+import { freePort } from "../machine/choose-port.ts";
 import { hostCidrOf, hostNetwork } from "../machine/hosts/addresses.ts";
 import {
   canUseNamespaces,
@@ -23,8 +23,7 @@ import { ensureSysctl } from "../machine/sysctls.ts";
 import { stopAtShutdown } from "../machine/systemd.ts";
 import { BIND_LOCAL, boundAddress } from "../model/bind-address.ts";
 import { type ClusterFile, hasOutdatedNamespaces } from "../model/cluster-file.ts";
-import type { DataDir } from "../model/data-dir.ts";
-import { alreadyStartingError } from "../model/data-dir.ts";
+import { alreadyStartingError, type DataDir } from "../model/data-dir.ts";
 import { nodeHomes } from "../model/node-layout.ts";
 import type { ResolvedSpec } from "../model/spec.ts";
 import { needsRoot } from "../model/sudo.ts";

@@ -1,7 +1,6 @@
 import type { ComponentFlags } from "../../components/model/arguments.ts";
 import { mapPaths, type PathUse } from "../../components/model/paths.ts";
-import type { SettingKey, SpecSettings } from "../model/spec.ts";
-import { specSettings } from "../model/spec.ts";
+import { type SettingKey, type SpecSettings, specSettings } from "../model/spec.ts";
 
 const components: Readonly<Record<string, () => Promise<ComponentFlags>>> = {
   apiServerArgs: async () => (await import("../../components/apiserver/flags.ts")).apiServerFlags,

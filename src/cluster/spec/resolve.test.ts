@@ -9,12 +9,10 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir } from "../model/data-dir.ts";
 import { formatOf } from "../model/format.ts";
 import { defaultCidrs, defaultCidrsV6 } from "../model/network-settings.ts";
-import type { ClusterSpec, ResolvedSpec } from "../model/spec.ts";
-import { settingRows, storageOptions } from "../model/spec.ts";
+import { type ClusterSpec, type ResolvedSpec, settingRows, storageOptions } from "../model/spec.ts";
 import { withSpec } from "../model/spec-values.ts";
 import { unreadChangeWarnings } from "./changes.ts";
-import type { ResolveContext } from "./resolve.ts";
-import { droppedItemWarnings, resolveSpec } from "./resolve.ts";
+import { droppedItemWarnings, type ResolveContext, resolveSpec } from "./resolve.ts";
 
 /** A record as the first release wrote it. */
 const released: ClusterFile = {

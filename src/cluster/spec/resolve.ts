@@ -1,8 +1,7 @@
 // The one place where stored and requested settings are merged. It does no I/O.
 
 import { withDefaults } from "../../api/options/settings.ts";
-import type { Family } from "../../api/rules/ip.ts";
-import { familyOf } from "../../api/rules/ip.ts";
+import { type Family, familyOf } from "../../api/rules/ip.ts";
 import { LATEST_VERSION } from "../../api/version.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import { BIND_LOCAL } from "../model/bind-address.ts";

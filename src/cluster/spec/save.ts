@@ -7,8 +7,7 @@ import { writeAtomic } from "../../platform/files.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { type DataDir, pendingSpecFile, processStartTime } from "../model/data-dir.ts";
 import { FORMAT } from "../model/format.ts";
-import type { ClusterSpec } from "../model/spec.ts";
-import { userEncryptionConfig } from "../model/spec.ts";
+import { type ClusterSpec, userEncryptionConfig } from "../model/spec.ts";
 import { pickSpec, withSpec } from "../model/spec-values.ts";
 
 /**

@@ -7,9 +7,8 @@ import type { ControlPlane } from "../control-plane/start.ts";
 import { nodeHome } from "../model/node-layout.ts";
 import { isAddonEnabled } from "../model/spec.ts";
 import { runtimeSocket } from "../node/runtime.ts";
-import type { PreparedMachine } from "./prepared-machine.ts";
 import { createSetupRunner } from "./setup-step.ts";
-import type { StartupContext } from "./start.ts";
+import type { PreparedMachine, StartupContext } from "./start.ts";
 
 export function addonContext(
   start: StartupContext,

@@ -13,8 +13,7 @@ import { BIND_LOCAL, boundAddress, isWildcard, listenHosts } from "../model/bind
 import { joinedAddress, roleOf } from "../model/cluster-file.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { controlPlaneRole, RotationParticipant } from "../rotation/participant.ts";
-import type { PreparedMachine } from "./prepared-machine.ts";
-import type { StartupContext } from "./start.ts";
+import type { PreparedMachine, StartupContext } from "./start.ts";
 
 export async function startControlPlaneStep(
   context: StartupContext,

@@ -12,7 +12,7 @@ import { startControlPlaneOnNode } from "../control-plane/on-node.ts";
 import type { ControlPlane, ControlPlaneNode } from "../control-plane/start.ts";
 import { Pki } from "../credentials/pki.ts";
 import { ensurePodBridge } from "../machine/bridge.ts";
-import { freePort } from "../machine/free-port.ts";
+import { freePort } from "../machine/choose-port.ts";
 import { type HostNetwork, hostNetworkOf } from "../machine/hosts/addresses.ts";
 import { ensureHostNamespaces, enterBridgeHostCommand } from "../machine/hosts/namespaces.ts";
 import { nodeHostsFile } from "../machine/namespaces/port-protocol.ts";
@@ -26,8 +26,7 @@ import type { NodeHosts } from "../node/node-hosts.ts";
 import { nodeRootOf } from "../node/node-root.ts";
 import { publishMappedPorts } from "./host-ports.ts";
 import { preloadProcess } from "./preload.ts";
-import type { PreparedMachine } from "./prepared-machine.ts";
-import type { StartupContext } from "./start.ts";
+import type { PreparedMachine, StartupContext } from "./start.ts";
 
 /** As in kind, only the machine's side of the API server's port varies. */
 const API_SERVER_PORT = 6443;

@@ -13,8 +13,7 @@ import { joinedAddress, roleOf } from "../model/cluster-file.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { firstNodeIp, firstPodCidrs } from "../model/node-layout.ts";
 import { sharedHosts } from "../node/node-hosts.ts";
-import type { PreparedMachine } from "./prepared-machine.ts";
-import type { StartupContext } from "./start.ts";
+import type { PreparedMachine, StartupContext } from "./start.ts";
 
 /** A network add-on has the pod CIDR alone, so pods reach the control plane at the node's own IP. */
 const firstNode = ({ cluster, distribution }: StartupContext): BridgedNode =>

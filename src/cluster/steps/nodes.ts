@@ -22,10 +22,8 @@ import { checkNoPolicies } from "../node/policy-check.ts";
 import { NodeProcesses } from "../node/processes.ts";
 import { deleteNodeObjects, removeNodes } from "../node/removal.ts";
 import { runtimeSocket } from "../node/runtime.ts";
-import type { PreparedMachine } from "./prepared-machine.ts";
-import type { RunSetupStep } from "./setup-step.ts";
-import { retryOnConnectionLoss } from "./setup-step.ts";
-import type { StartupContext } from "./start.ts";
+import { type RunSetupStep, retryOnConnectionLoss } from "./setup-step.ts";
+import type { PreparedMachine, StartupContext } from "./start.ts";
 
 /** Milliseconds after which a node that is not Ready fails the start. */
 const READY_TIMEOUT = 3_600_000;

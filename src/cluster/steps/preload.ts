@@ -5,8 +5,7 @@ import { readMembership } from "../control-plane/machines/membership.ts";
 import { nodeLogFile } from "../logs/files.ts";
 import { isAddonEnabled } from "../model/spec.ts";
 import { type GroupCommand, MAIN_LOG, preload } from "../processes/launch.ts";
-import type { PreparedMachine } from "./prepared-machine.ts";
-import type { StartupContext } from "./start.ts";
+import type { PreparedMachine, StartupContext } from "./start.ts";
 
 export function preloadProcess(
   { dir, previous, verbosity, group }: StartupContext,

@@ -1,24 +1,28 @@
 // The context that all startup steps share, and the functions that persist state before the first
 // step and after the last step.
 
+import type { FirewallReconciler } from "../../network/firewall/reconciler.ts";
+import type { PodNetwork } from "../../network/pod-network.ts";
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { urlPort } from "../../platform/url-port.ts";
+import type { PublishedPorts } from "../addons/addon.ts";
 import { memberAddress } from "../control-plane/machine-address.ts";
-import type { ControlPlaneStartOptions } from "../control-plane/start.ts";
+import type { ControlPlane, ControlPlaneStartOptions } from "../control-plane/start.ts";
 import { recordKubeconfig } from "../credentials/kubeconfig/kubeconfig.ts";
 import { Renewal } from "../credentials/renewal.ts";
+import type { HostNetwork } from "../machine/hosts/addresses.ts";
 import { prepareLinkMtu } from "../machine/mtu.ts";
 import { recordClusterAllocation } from "../machine/neighbours.ts";
-import type { SettingsPlan } from "../model/change.ts";
-import { withUndoneAddons } from "../model/change.ts";
-import type { ClusterFile } from "../model/cluster-file.ts";
-import { joinedAddress } from "../model/cluster-file.ts";
+import { type SettingsPlan, withUndoneAddons } from "../model/change.ts";
+import { type ClusterFile, joinedAddress } from "../model/cluster-file.ts";
+import type { ClusterSettings } from "../model/cluster-settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { distributionOf } from "../model/distribution.ts";
 import { nodeHomes } from "../model/node-layout.ts";
 import { hasNodeArguments } from "../model/spec.ts";
 import { withSpec } from "../model/spec-values.ts";
+import type { NodeHosts } from "../node/node-hosts.ts";
 import type { Progress } from "../processes/progress.ts";
 import { prepareEncryption } from "../spec/encryption.ts";
 import type { NodeArguments } from "../spec/node-arguments.ts";
@@ -103,4 +107,28 @@ export function finishStart(
   const port = urlPort(server);
   if (cluster.runtime !== "none") recordClusterAllocation(dir.path, { ...cluster, port });
   saveSpec(dir, cluster, { ...state, server, port, kubeconfig });
+}
+
+export interface PreparedMachine {
+  /** Undefined without a node. */
+  network: PodNetwork | undefined;
+  /**
+   * The first node's address, on the pods' bridge unless the machine has joined or the node is
+   * isolated. Undefined without a node.
+   */
+  nodeIp: string | undefined;
+  /** The network of the namespaces of worker nodes and control plane replicas, if there is one. */
+  hosts: HostNetwork | undefined;
+  /**
+   * On a machine that joined: the settings that the first machine published, once `prepareNodes`
+   * has read them.
+   */
+  publishedSettings?: ClusterSettings | undefined;
+  /** Resolves when the machine's firewall lets the cluster's links through. */
+  firewallOpened: Promise<FirewallReconciler> | undefined;
+  nodeHosts: NodeHosts;
+  /** Replaces the start of the control plane on the machine itself. */
+  startControlPlane?(): Promise<ControlPlane>;
+  /** Forwards ports from the machine to a cluster that has a network of its own. */
+  publishPorts?(plane: ControlPlane): Promise<PublishedPorts>;
 }

@@ -1,13 +1,16 @@
-// Defines the command of a subprocess of `up`. The subprocess reads its settings from the data
+// The commands of the subprocesses of `up`. A subprocess reads its settings from the data
 // directory and reports progress on stdout.
 
 import { isUnavailable } from "../../client/external-etcd.ts";
 import { DataDir } from "../../cluster/model/data-dir.ts";
 import { setTargetCluster } from "../../cluster/model/remedy.ts";
-import { waitForLaunch } from "../../cluster/processes/launch.ts";
+import {
+  type RunningSubprocess,
+  type SubprocessContext,
+  waitForLaunch,
+} from "../../cluster/processes/launch.ts";
 import { DetachedProgress } from "../../cluster/processes/progress.ts";
 import { serveStatusSocket } from "../../cluster/processes/status-socket.ts";
-import type { RunningSubprocess, SubprocessContext } from "../../cluster/processes/subprocess.ts";
 import { armWatchdog } from "../../cluster/processes/watchdog.ts";
 import { logInSystemTimeZone } from "../../platform/linux/time-zone.ts";
 import { onWarningOrError, setVerbosity } from "../../platform/log.ts";
@@ -30,7 +33,7 @@ export interface SubprocessOptions {
   }>;
 }
 
-export const subprocessCommand = ({
+const subprocessCommand = ({
   name,
   summary,
   index: [defaultIndex, indexHelp, range],
@@ -106,3 +109,33 @@ export const subprocessCommand = ({
       }
     },
   });
+
+export const nodeCommand = subprocessCommand({
+  name: "node",
+  summary: "Runs one node of a cluster (used by up)",
+  index: [1, "index of the node; 0 is the first node", [0, 99]],
+  load: () => import("../../cluster/lifecycle/subprocesses/node.ts"),
+});
+
+export const addonCommand = subprocessCommand({
+  name: "addon",
+  summary: "Runs an add-on of a cluster, such as DNS (used by up)",
+  argument: { usage: "NAME", example: "dns" },
+  index: [0, "index of the process; always 0", [0, 0]],
+  load: () => import("../../cluster/lifecycle/subprocesses/addon.ts"),
+});
+
+export const balancerCommand = subprocessCommand({
+  name: "balancer",
+  summary:
+    "Runs the load balancer of a high-availability control plane (used by up --control-planes)",
+  index: [0, "index of the load balancer; always 0", [0, 0]],
+  load: () => import("../../cluster/lifecycle/subprocesses/balancer.ts"),
+});
+
+export const controlPlaneCommand = subprocessCommand({
+  name: "control-plane",
+  summary: "Runs one replica of a high-availability control plane (used by up --control-planes)",
+  index: [0, "index of the control plane replica, from 0", [0, 6]],
+  load: () => import("../../cluster/lifecycle/subprocesses/control-plane.ts"),
+});

@@ -3,8 +3,7 @@
 import { duration } from "../../api/options/option.ts";
 import { settingsOf } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
-import type { TokenOptions } from "../../store/auth/options.ts";
-import { parseTokenOptions } from "../../store/auth/options.ts";
+import { parseTokenOptions, type TokenOptions } from "../../store/auth/options.ts";
 import { type ClusterOptions, DEFAULT_PEER_URL } from "../../store/member/cluster-options.ts";
 import { storeOptions } from "../../store/member/settings.ts";
 import {

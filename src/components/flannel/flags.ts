@@ -1,7 +1,6 @@
 // flanneld's flags and FLANNELD_… variables.
 
-import type { Option } from "../../api/options/option.ts";
-import { bool, integer, text } from "../../api/options/option.ts";
+import { bool, integer, type Option, text } from "../../api/options/option.ts";
 import { flagsOf, type Options, type Settings } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { flannelOptions } from "../../flannel/settings.ts";

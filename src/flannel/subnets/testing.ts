@@ -1,6 +1,5 @@
 // Test helpers for leases: hosts, and a store behind an unreliable network.
-import type { RangeOptions, StoreClient } from "../../client/etcd.ts";
-import { StoreError } from "../../client/etcd.ts";
+import { type RangeOptions, type StoreClient, StoreError } from "../../client/etcd.ts";
 import type { LeaseAttributes } from "../model/types.ts";
 
 export const neverAborted = new AbortController().signal;

@@ -1,5 +1,4 @@
-import type { SettingKey, SpecValues } from "../../cluster/model/spec.ts";
-import { specSettings } from "../../cluster/model/spec.ts";
+import { type SettingKey, type SpecValues, specSettings } from "../../cluster/model/spec.ts";
 import { type Warn, withFieldPath } from "./field-error.ts";
 
 type ItemOf<List> = List extends readonly (infer Item)[] ? Item : never;

@@ -25,8 +25,7 @@ import { kindnetObjects, storageObjects } from "../kubeadm/addons.ts";
 import { controlPlaneHost, isLoadBalancer, pkiFile } from "../kubeadm/node.ts";
 import type { Manifest } from "../kubeadm/objects.ts";
 import { controlPlaneToken } from "./control-plane-token.ts";
-import { writeFile } from "./files.ts";
-import { dataDir, startService } from "./service.ts";
+import { dataDir, startService, writeFile } from "./service.ts";
 
 /** Milliseconds, as for kubeadm's uploaded certificates. */
 const CONTROL_PLANE_TOKEN_TTL = 7_200_000;

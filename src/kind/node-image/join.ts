@@ -19,8 +19,7 @@ import { isFileOnlyFlag } from "../kubeadm/file-only-flags.ts";
 import { ADMIN_CONF, EXTRA_ARGS_FILE, pkiFile } from "../kubeadm/node.ts";
 import { PATCHES_VARIABLE } from "../kubeadm/patches.ts";
 import { controlPlaneToken } from "./control-plane-token.ts";
-import { writeFile } from "./files.ts";
-import { dataDir, startService } from "./service.ts";
+import { dataDir, startService, writeFile } from "./service.ts";
 
 function startJoin(
   server: string,

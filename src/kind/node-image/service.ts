@@ -74,3 +74,9 @@ export async function startService(commandLine: string): Promise<void> {
       .trim(),
   );
 }
+
+/** Writes a file on the node that this process runs in. */
+export function writeFile(path: string, text: string): void {
+  mkdirSync(dirname(path), { recursive: true });
+  writeDurable(path, text, 0o644);
+}

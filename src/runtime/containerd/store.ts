@@ -4,8 +4,7 @@ import { createReadStream, linkSync, mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { digestOf } from "../../api/rules/image-manifest.ts";
-import type { Channel } from "../../rpc/client.ts";
-import { createClient } from "../../rpc/client.ts";
+import { type Channel, createClient } from "../../rpc/client.ts";
 import {
   Content,
   WriteAction,

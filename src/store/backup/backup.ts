@@ -2,8 +2,7 @@
 
 import { collectVersions } from "../backend/collect.ts";
 import { runCooperatively } from "../backend/slices.ts";
-import type { BoltFile } from "../bolt/writer.ts";
-import { layOutBoltFile } from "../bolt/writer.ts";
+import { type BoltFile, layOutBoltFile } from "../bolt/writer.ts";
 import type { Member } from "../member/member.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { type BackendState, bucketsOf, type MemberRecord } from "./content.ts";

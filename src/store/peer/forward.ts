@@ -1,7 +1,6 @@
 // Forwards requests that only the leader can handle.
 import type { Peer } from "../../rpc/gen/kubun/store/member_pb.ts";
-import type { Client } from "../../rpc/model/types.ts";
-import { RpcError } from "../../rpc/model/types.ts";
+import { type Client, RpcError } from "../../rpc/model/types.ts";
 import type { Consensus } from "../model/consensus.ts";
 import { Refused } from "../mvcc/errors.ts";
 import type { Transport } from "./transport.ts";

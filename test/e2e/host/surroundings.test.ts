@@ -1,7 +1,7 @@
 // Proxies, resolvers and kubeconfigs as the machines of companies and laptops have them.
 //
 // @long
-// @reads src/platform/runtime/ src/dns/ src/cluster/addons/dns-process.ts
+// @reads src/platform/runtime/ src/dns/ src/cluster/addons/dns.ts
 // @reads src/cluster/addons/dns-program.ts src/cluster/credentials/kubeconfig/
 import { describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -14,7 +14,7 @@ import type { Store, StoreNetwork, StoreOptions } from "../../../store/mod.ts";
 import { MEMBER_REMOVED_MESSAGE } from "../../../store/peer/identity.ts";
 import { Pki } from "../../credentials/pki.ts";
 import type { Certificate, Renewal } from "../../credentials/renewal.ts";
-import { freePort } from "../../machine/free-port.ts";
+import { freePort } from "../../machine/choose-port.ts";
 import type { DataDir } from "../../model/data-dir.ts";
 import { remedy } from "../../model/remedy.ts";
 import type { Progress } from "../../processes/progress.ts";

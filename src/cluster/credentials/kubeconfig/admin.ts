@@ -3,8 +3,7 @@
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { parseKubeconfig } from "../../../client/kubeconfig.ts";
 import { readTextFile } from "../../../platform/text-file.ts";
-import type { ClusterFile, RunState } from "../../model/cluster-file.ts";
-import { roleOf } from "../../model/cluster-file.ts";
+import { type ClusterFile, type RunState, roleOf } from "../../model/cluster-file.ts";
 import type { DataDir } from "../../model/data-dir.ts";
 import { startRemedy } from "../../model/remedy.ts";
 import { clusterTitle } from "../../model/title.ts";

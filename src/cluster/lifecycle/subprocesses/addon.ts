@@ -5,8 +5,8 @@ import { UsageError } from "../../../api/options/usage-error.ts";
 import type { Component } from "../../../platform/component.ts";
 import { skipDefaultCAs } from "../../../platform/default-cas.ts";
 import { addonRunDir, addonSettingsFile } from "../../processes/addon-files.ts";
+import type { RunningSubprocess, SubprocessContext } from "../../processes/launch.ts";
 import { componentStatuses } from "../../processes/status-socket.ts";
-import type { RunningSubprocess, SubprocessContext } from "../../processes/subprocess.ts";
 
 /** Makes the add-on's component from the settings of its `AddonProcess`. */
 type Program = (settings: never) => Component | Promise<Component>;

@@ -11,9 +11,9 @@ import {
   balancerFile,
   balancerRunDir,
 } from "../../control-plane/balancer-process.ts";
+import type { RunningSubprocess, SubprocessContext } from "../../processes/launch.ts";
 import { processesOf } from "../../processes/process-group.ts";
 import { componentStatuses } from "../../processes/status-socket.ts";
-import type { RunningSubprocess, SubprocessContext } from "../../processes/subprocess.ts";
 
 export default async function start(context: SubprocessContext): Promise<RunningSubprocess> {
   const { dir, cluster } = context;

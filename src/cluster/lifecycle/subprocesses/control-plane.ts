@@ -11,7 +11,7 @@ import {
 import { loadControlPlane } from "../../control-plane/load.ts";
 import { startReplica } from "../../control-plane/replica.ts";
 import { distributionOf } from "../../model/distribution.ts";
-import type { RunningSubprocess, SubprocessContext } from "../../processes/subprocess.ts";
+import type { RunningSubprocess, SubprocessContext } from "../../processes/launch.ts";
 
 export const loadCode = loadControlPlane;
 

@@ -15,9 +15,9 @@ import { nodeName } from "../../model/node-layout.ts";
 import { issuedCredentials } from "../../node/credentials.ts";
 import { type RunningNode, startNode } from "../../node/node.ts";
 import { type NodeProcessFile, nodeFile, processDir } from "../../node/process-file.ts";
+import type { RunningSubprocess, SubprocessContext } from "../../processes/launch.ts";
 import { restartRequested } from "../../processes/restart.ts";
 import { componentStatuses } from "../../processes/status-socket.ts";
-import type { RunningSubprocess, SubprocessContext } from "../../processes/subprocess.ts";
 import { providerOf } from "../../providers/choose.ts";
 
 const read = (file: string): string => readFileSync(file, "utf8");

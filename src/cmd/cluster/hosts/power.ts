@@ -2,7 +2,7 @@
 import { findHost } from "../../../cluster/machine/hosts/hosts.ts";
 import { FIRST_CONTROL_PLANE_INDEX } from "../../../cluster/machine/hosts/namespaces.ts";
 import { remedy } from "../../../cluster/model/remedy.ts";
-import { powerOff, powerOn } from "../../../cluster/node/power.ts";
+import { powerOff, powerOn } from "../../../cluster/node/isolated-hosts.ts";
 import { type ClusterSelector, clusterFlags, findCluster } from "../../model/find-cluster.ts";
 import { command, UsageError } from "../../model/flags.ts";
 import { printLine } from "../../model/stand-in.ts";

@@ -1,8 +1,7 @@
 // `kubun store snapshot status`: describes a snapshot in etcdutl's output formats.
 
 import { formatBorderedTable } from "../../../platform/text-table.ts";
-import type { SnapshotStatus } from "../../../store/backup/status.ts";
-import { snapshotStatus } from "../../../store/backup/status.ts";
+import { type SnapshotStatus, snapshotStatus } from "../../../store/backup/status.ts";
 import { choice, command } from "../../model/flags.ts";
 import { tableColumns } from "../../model/table-columns.ts";
 import { requireFileArgument, toFileUsageError } from "./arguments.ts";

@@ -1,7 +1,6 @@
 // Groups pods by the workload that a user would edit.
 import type * as core from "../../../../api/gen/core/v1.ts";
-import type { KubeObject } from "../../../../api/object.ts";
-import { parseApiVersion } from "../../../../api/object.ts";
+import { type KubeObject, parseApiVersion } from "../../../../api/object.ts";
 import { idOf, idOfRef, type ObjectRef, refOf } from "../../../../api/rules/references/objects.ts";
 import { objectsOf, type Snapshot, workloadKinds } from "./snapshot.ts";
 
