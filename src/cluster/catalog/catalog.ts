@@ -6,6 +6,7 @@ import { realPath } from "../../platform/real-path.ts";
 import { type ClusterAllocation, localClusterAllocations } from "../machine/neighbours.ts";
 import { type ClusterFile, isRoutedOnMachine } from "../model/cluster-file.ts";
 import { isRunning, runDirClusterFile } from "../model/data-dir.ts";
+import { storedCluster } from "../model/remedy.ts";
 import {
   type IndexEntry,
   namedClusterDir,
@@ -39,14 +40,11 @@ export interface KnownCluster {
   missing?: IndexEntry;
 }
 
-const clusterIn = (path: string): ClusterFile | undefined =>
-  tryReadJson<ClusterFile>(join(path, "cluster.json"));
-
 /** Whether the directory exists but this user cannot read it. */
 const isUnreadableDir = (path: string): boolean => existsSync(path) && !existsSync(`${path}/.`);
 
 function atPath(path: string, name?: string): KnownCluster[] {
-  const cluster = clusterIn(path);
+  const cluster = storedCluster({ path });
   if (cluster)
     return [
       {

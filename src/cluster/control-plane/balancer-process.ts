@@ -1,12 +1,12 @@
 // Supervises `kubun balancer`, the load balancer for several API servers.
 import { join } from "node:path";
-import type { Component } from "../../platform/component.ts";
+import { readJson } from "../../platform/files.ts";
 import { freePort } from "../machine/choose-port.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import type { DataDir } from "../model/data-dir.ts";
-import { ProcessGroup, readSettings } from "../processes/process-group.ts";
+import { ProcessGroup } from "../processes/process-group.ts";
 import type { Backend } from "./balancer.ts";
 import { explainPortInUse } from "./single.ts";
+import type { ControlPlaneStartOptions } from "./start.ts";
 
 /** The process's settings. */
 export interface BalancerFile {
@@ -19,8 +19,7 @@ export const balancerFile = (cluster: Pick<ClusterFile, "runDir">) =>
   join(cluster.runDir, "balancer.json");
 export const balancerRunDir = (cluster: Pick<ClusterFile, "runDir">) => join(cluster.runDir, "b");
 
-export class BalancerProcess implements Component {
-  readonly name = "balancer";
+export class BalancerProcess {
   readonly #takesAnyPort: boolean;
   readonly #listen: readonly string[];
   readonly #hosts: readonly { name: string; host: string }[];
@@ -28,9 +27,7 @@ export class BalancerProcess implements Component {
   #port: number;
 
   constructor(
-    verbosity: number,
-    dir: DataDir,
-    cluster: ClusterFile,
+    { dir, cluster, verbosity }: ControlPlaneStartOptions,
     hosts: readonly { name: string; host: string }[],
     listen: readonly string[],
   ) {
@@ -38,8 +35,7 @@ export class BalancerProcess implements Component {
     this.#takesAnyPort = !cluster.port;
     this.#hosts = hosts;
     // Without a fixed port, reuse the one that clients already know.
-    this.#port =
-      cluster.port || (readSettings<BalancerFile>(balancerFile(cluster))?.listen.port ?? 0);
+    this.#port = cluster.port || (readJson<BalancerFile>(balancerFile(cluster))?.listen.port ?? 0);
     this.group = new ProcessGroup({
       dir,
       command: "balancer",
@@ -50,7 +46,6 @@ export class BalancerProcess implements Component {
       logFile: () => "log/balancer.log",
       verbosity,
       settings: () => ({ file: balancerFile(cluster), content: this.#file() }),
-      prepare: () => {},
     });
   }
 
@@ -84,18 +79,5 @@ export class BalancerProcess implements Component {
         throw explainPortInUse(error, this.#port);
       return freePort(host, 0);
     });
-  }
-
-  /** Resolves once the load balancer listens. */
-  start(): Promise<void> {
-    return this.group.start(0);
-  }
-
-  notReady(): string | undefined {
-    return this.group.notReady();
-  }
-
-  stop(): Promise<void> {
-    return this.group.stop();
   }
 }

@@ -4,7 +4,6 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { clusterFeatures, type FeatureSpec } from "../../components/model/features.ts";
-import type { LinkConfig } from "../../network/kernel/links.ts";
 import { enforceLinkConfig } from "../../network/watcher.ts";
 import type { Component } from "../../platform/component.ts";
 import { Pki } from "../credentials/pki.ts";
@@ -22,7 +21,6 @@ import type { DataDir } from "../model/data-dir.ts";
 import type { ClusterSpec } from "../model/spec.ts";
 import { pickSpec } from "../model/spec-values.ts";
 import { ProcessGroup } from "../processes/process-group.ts";
-import type { ComponentStatus } from "../processes/status-socket.ts";
 import { BalancerProcess } from "./balancer-process.ts";
 import {
   type ControlPlane,
@@ -55,52 +53,6 @@ export interface ReplicaSettings extends FeatureSpec {
   spec: ClusterSpec;
 }
 
-class ControlPlanes implements Component {
-  readonly name = "control planes";
-  readonly #balancer: BalancerProcess;
-  readonly #group: ProcessGroup;
-  readonly #createNamespaces: () => Promise<LinkConfig>;
-  #unwatch: (() => Promise<void>) | undefined;
-  readonly #indexes: readonly number[];
-
-  constructor(
-    balancer: BalancerProcess,
-    group: ProcessGroup,
-    indexes: readonly number[],
-    createNamespaces: () => Promise<LinkConfig>,
-  ) {
-    this.#balancer = balancer;
-    this.#group = group;
-    this.#indexes = indexes;
-    this.#createNamespaces = createNamespaces;
-  }
-
-  /** Creates the namespaces, and adopts processes that outlived a killed main process. */
-  async start(): Promise<void> {
-    await this.#balancer.adoptOrChoosePort();
-    const [wiring] = await Promise.all([
-      this.#createNamespaces(),
-      ...this.#indexes.map((index) => this.#group.adopt(index)),
-    ]);
-    this.#unwatch = enforceLinkConfig(() => wiring);
-  }
-
-  notReady(): string | undefined {
-    return this.#group.notReady();
-  }
-
-  async stop(): Promise<void> {
-    await Promise.all([this.#balancer.stop(), this.#group.stop(), this.#unwatch?.()]);
-  }
-
-  /** The component statuses that the processes report. */
-  async childStatuses(): Promise<ComponentStatus[]> {
-    return (
-      await Promise.all([this.#balancer.group.components(), this.#group.components()])
-    ).flat();
-  }
-}
-
 function issueEtcdCertificates(renewal: Renewal, dir: DataDir, ips: readonly string[]): void {
   const etcd = Pki.open(dir.file("pki/etcd"));
   // The client certificate for etcdctl.
@@ -124,71 +76,77 @@ export async function startControlPlanes(
   const { dir, cluster, previous, staticPods, verbosity, renewal, progress } = options;
   const indexes = Array.from({ length: cluster.controlPlanes }, (_, i) => i);
   const replicaIps = indexes.map((i) => net.address(FIRST_CONTROL_PLANE_INDEX + i));
-  const components: Component[] = [];
-  const start = async (c: Component): Promise<void> => {
-    components.push(c);
-    await progress.run(c.name, () => c.start());
+  if (cluster.controlPlanes > (previous.controlPlanes ?? 1)) {
+    if (!cluster.etcd) markEtcdScalingUp(dir, replicaDir(0));
+    // Save the new replica count now, because the added etcd members remain even if this start
+    // fails.
+    dir.write({ ...dir.read()!, controlPlanes: cluster.controlPlanes, testing: cluster.testing });
+  }
+  if (!cluster.etcd) moveEtcdDataToFirstReplica(dir, replicaDir(0));
+  const balancer = new BalancerProcess(
+    options,
+    indexes.map((i) => ({ name: replicaName(i), host: replicaIps[i]! })),
+    listen,
+  );
+  const group = new ProcessGroup({
+    dir,
+    command: "control-plane",
+    indexes,
+    name: replicaName,
+    commandPrefix(index) {
+      const namespace = FIRST_CONTROL_PLANE_INDEX + index;
+      return node
+        ? node.enterCommand(hostNamespaceFile(cluster.id, namespace))
+        : enterHostCommand(cluster.id, namespace);
+    },
+    runDir: (index) => replicaRunDir(cluster, index),
+    logFile: replicaLogFile,
+    verbosity,
+    settings: (index) => ({
+      file: replicaSettingsFile(cluster, index),
+      content: {
+        index,
+        hosts: replicaIps,
+        port: balancer.port,
+        ...clusterFeatures(cluster),
+        spec: pickSpec({ ...cluster, port: balancer.port }, ({ scope }) => scope === "cluster"),
+      } satisfies ReplicaSettings,
+    }),
+    prepare: (index) =>
+      void mkdirSync(dir.file(replicaDir(index)), { recursive: true, mode: 0o700 }),
+  });
+  let unwatch: (() => Promise<void>) | undefined;
+  const planes: Component = {
+    name: "control planes",
+    /** Creates the namespaces, and adopts processes that outlived a killed main process. */
+    async start() {
+      await balancer.adoptOrChoosePort();
+      const namespaces = indexes.map((i) => ({ index: FIRST_CONTROL_PLANE_INDEX + i }));
+      const [wiring] = await Promise.all([
+        ensureHostNamespaces(cluster, net, namespaces),
+        ...indexes.map((index) => group.adopt(index)),
+      ]);
+      unwatch = enforceLinkConfig(() => wiring);
+    },
+    notReady: () => group.notReady(),
+    childStatuses: async () =>
+      (await Promise.all([balancer.group.components(), group.components()])).flat(),
+    async stop() {
+      await Promise.all([balancer.group.stop(), group.stop(), unwatch?.()]);
+    },
   };
+  issueEtcdCertificates(renewal, dir, replicaIps);
   try {
-    if (cluster.controlPlanes > (previous.controlPlanes ?? 1)) {
-      if (!cluster.etcd) markEtcdScalingUp(dir, replicaDir(0));
-      // Save the new replica count now, because the added etcd members remain even if this start
-      // fails.
-      dir.write({ ...dir.read()!, controlPlanes: cluster.controlPlanes, testing: cluster.testing });
-    }
-    if (!cluster.etcd) moveEtcdDataToFirstReplica(dir, replicaDir(0));
-    const balancer = new BalancerProcess(
-      verbosity,
-      dir,
-      cluster,
-      indexes.map((i) => ({ name: replicaName(i), host: replicaIps[i]! })),
-      listen,
-    );
-    const group = new ProcessGroup({
-      dir,
-      command: "control-plane",
-      indexes,
-      name: replicaName,
-      commandPrefix(index) {
-        const namespace = FIRST_CONTROL_PLANE_INDEX + index;
-        return node
-          ? node.enterCommand(hostNamespaceFile(cluster.id, namespace))
-          : enterHostCommand(cluster.id, namespace);
-      },
-      runDir: (index) => replicaRunDir(cluster, index),
-      logFile: replicaLogFile,
-      verbosity,
-      settings: (index) => ({
-        file: replicaSettingsFile(cluster, index),
-        content: {
-          index,
-          hosts: replicaIps,
-          port: balancer.port,
-          ...clusterFeatures(cluster),
-          spec: pickSpec({ ...cluster, port: balancer.port }, ({ scope }) => scope === "cluster"),
-        } satisfies ReplicaSettings,
-      }),
-      prepare: (index) =>
-        void mkdirSync(dir.file(replicaDir(index)), { recursive: true, mode: 0o700 }),
-    });
-    const planes = new ControlPlanes(balancer, group, indexes, () =>
-      ensureHostNamespaces(
-        cluster,
-        net,
-        indexes.map((i) => ({ index: FIRST_CONTROL_PLANE_INDEX + i })),
-      ),
-    );
-    issueEtcdCertificates(renewal, dir, replicaIps);
     const [credentials] = await Promise.all([
       issueCredentials(options, [...ips, ...replicaIps]),
-      start(planes),
+      progress.run(planes.name, () => planes.start()),
     ]);
     const withPort = { ...options, cluster: { ...cluster, port: balancer.port } };
     const superAdmin = node && (await staticPods?.writeFiles(withPort, credentials.pki, node.root));
     await Promise.all([
       progress.run(
-        balancer.name,
-        () => balancer.start(),
+        "balancer",
+        () => balancer.group.start(0),
         () => balancer.address,
       ),
       ...indexes.map((i) =>
@@ -206,10 +164,10 @@ export async function startControlPlanes(
       ),
     ]);
     const server = balancer.address;
-    const plane = { server, clientServer: node?.clientServer ?? server, components };
+    const plane = { server, clientServer: node?.clientServer ?? server, components: [planes] };
     return await connectToPlane(options, credentials, superAdmin, plane);
   } catch (e) {
-    for (const c of components.reverse()) await c.stop();
+    await planes.stop();
     throw e;
   }
 }

@@ -5,11 +5,12 @@ import { join } from "node:path";
 import type { SavedFaults } from "../../apiserver/faults/injector.ts";
 import { isComponent } from "../../apiserver/faults/rules.ts";
 import type { StoreClient } from "../../client/etcd.ts";
-import { backgroundComponent, type Component } from "../../platform/component.ts";
+import type { Component } from "../../platform/component.ts";
 import { readJson, writeAtomic } from "../../platform/files.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { handOverDir } from "../model/change.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
+import { unlistedComponent } from "../processes/status-socket.ts";
 import { type TestParts, testParts } from "./test-controls.ts";
 
 interface SavedControls extends SavedFaults {
@@ -49,6 +50,5 @@ export function keptTestParts(
     const controls: SavedControls = { ...faults.save(), clockOffset: parts.clock?.offset };
     if (isChanging()) writeAtomic(file, JSON.stringify(controls), 0o600);
   };
-  const saver = { ...backgroundComponent("test controls", save), childStatuses: async () => [] };
-  return { ...parts, saver };
+  return { ...parts, saver: unlistedComponent("test controls", save) };
 }

@@ -38,7 +38,6 @@ export async function startControlPlaneOnNode(
     logFile: () => MAIN_LOG,
     verbosity,
     settings: () => ({ file: replicaSettingsFile(cluster, 0), content: settings }),
-    prepare: () => {},
   });
   const server = `https://127.0.0.1:${cluster.port}`;
   // On the machine, the node's own port may belong to another cluster.

@@ -5,7 +5,7 @@ import type { StoreClient } from "../../client/etcd.ts";
 import { openEtcd } from "../../components/etcd/open.ts";
 import { versionOf } from "../../components/model/features.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
-import { backgroundComponent, type Component } from "../../platform/component.ts";
+import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { urlPort } from "../../platform/url-port.ts";
 import type { Store } from "../../store/mod.ts";
@@ -19,12 +19,12 @@ import { type StaticPods, withFlagRules } from "../model/distribution.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
 import { finishStoreReplacement } from "../model/members.ts";
 import { nodeName } from "../model/node-layout.ts";
-import { fetchHealth } from "../processes/status-socket.ts";
+import { fetchHealth, unlistedComponent } from "../processes/status-socket.ts";
 import { serveStore } from "../processes/store-socket.ts";
 import { controlPlane, type RunningControlPlane } from "./control-plane.ts";
 import { deleteHostPath } from "./host-path.ts";
 import { keptTestParts } from "./kept-test-controls.ts";
-import { Fence } from "./machines/fence.ts";
+import { createFence } from "./machines/fence.ts";
 import { ControlPlaneMachine, type MachineOptions } from "./machines/machine.ts";
 import { electionIdentity, readMembership } from "./machines/membership.ts";
 import type { StoreMemberOptions } from "./machines/store-member.ts";
@@ -106,7 +106,7 @@ export async function startControlPlane(
   const membership = readMembership(dir);
   const memberOptions = { dir, name: nodeName(cluster, 0), address, renewal };
   return group.rollBackOnError(async () => {
-    const fence = new Fence(dir, cluster);
+    const fence = createFence(dir, cluster);
     group.adopt(fence);
     if (membership) await fence.start();
     // The store opens while the certificates are made.
@@ -154,10 +154,7 @@ export async function startControlPlane(
     );
     const settled = kubeconfigsWritten.catch(() => {});
     // A start that fails must not write them after it has cleaned up.
-    group.adopt({
-      ...backgroundComponent("kubeconfigs", () => settled),
-      childStatuses: async () => [],
-    });
+    group.adopt(unlistedComponent("kubeconfigs", () => settled));
     const machine = new ControlPlaneMachine({
       ...memberOptions,
       hasJoined: roleOf(cluster) === "control-plane",

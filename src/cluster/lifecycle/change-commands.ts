@@ -25,7 +25,7 @@ const keysOf = (values: SpecValues): SettingKey[] => Object.keys(values) as Sett
 export const pickValues = (values: SpecValues, keys: readonly SettingKey[]): SpecValues =>
   Object.fromEntries(keys.map((key) => [key, values[key]]));
 
-const stoppedIn = ({ path }: DataDir): ResolveContext => ({
+export const stoppedIn = ({ path }: DataDir): ResolveContext => ({
   path,
   state: "stopped",
   nodeName: nodeNameOf(),

@@ -17,20 +17,15 @@ import { type ClusterFile, roleOf } from "../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { sudoUser } from "../model/owner.ts";
-import { remedy, startRemedy } from "../model/remedy.ts";
+import { remedy } from "../model/remedy.ts";
 import { interactiveStopOptions } from "../node/stop-pods.ts";
 import { Checklist } from "../processes/checklist.ts";
 import { takeDown } from "../take-down.ts";
 import { checkDiskSpace } from "./checks.ts";
-import type { JoinRequest } from "./join-worker.ts";
+import { dataDirInUseError, type JoinRequest } from "./join-worker.ts";
 import { resolveLocalSpec } from "./launch.ts";
 import { checkNodeArguments } from "./node-arguments.ts";
 import { type Reporter, up } from "./up.ts";
-
-const dataDirInUseError = (dir: DataDir): UsageError =>
-  new UsageError(
-    `${dir.path} holds a cluster of its own, which ${startRemedy()} starts: choose another --data-dir`,
-  );
 
 /**
  * Throws a UsageError if the server's cluster no longer lists this machine, as after its removal.

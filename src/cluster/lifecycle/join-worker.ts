@@ -45,6 +45,11 @@ export interface JoinRequest extends LaunchOptions {
   nodeOptions: JoinNodeOptions;
 }
 
+export const dataDirInUseError = (dir: DataDir): UsageError =>
+  new UsageError(
+    `${dir.path} holds a cluster of its own, which ${startRemedy()} starts: choose another --data-dir`,
+  );
+
 /** Undoes a failed first start, on the machine and in the cluster. */
 async function undoJoin(dir: DataDir, isNewNode: boolean): Promise<void> {
   await takeDown(dir, { gracePeriod: 0 });
@@ -169,9 +174,6 @@ async function restart(
 export async function joinWorker(join: JoinRequest, onReady: () => Promise<void>): Promise<number> {
   const stored = await readAfterStart(join.dir);
   if (!stored) return joinFirstTime(join, onReady);
-  if (!isWorker(stored))
-    throw new UsageError(
-      `${join.dir.path} holds a cluster of its own, which ${startRemedy()} starts: choose another --data-dir`,
-    );
+  if (!isWorker(stored)) throw dataDirInUseError(join.dir);
   return restart(join, stored, onReady);
 }

@@ -100,6 +100,9 @@ export async function runDetached(
   });
 }
 
+export const reportUndoFailure = (error: Error): void =>
+  void process.stderr.write(`kubun: failed to start with the earlier settings: ${error.message}\n`);
+
 /** Appends a line to the error's message. */
 export function appendToError(error: unknown, line: string): unknown {
   if (error instanceof SpecError) return new SpecError(`${error.template}\n${line}`);
@@ -143,15 +146,9 @@ export async function launch(
     return await (detaches ? detach(main, preloaded?.child) : runInForeground(main));
   } catch (error) {
     if (!stored?.server || error instanceof ConcurrentStartError) throw error;
-    try {
-      if (wasRunning) {
-        process.stdout.write("the start failed; going back to the earlier settings\n");
-        await startWithSavedSpec(main.command, dir, plan.verbosity);
-      }
-    } catch (rollbackError) {
-      process.stderr.write(
-        `kubun: failed to start with the earlier settings: ${(rollbackError as Error).message}\n`,
-      );
+    if (wasRunning) {
+      process.stdout.write("the start failed; going back to the earlier settings\n");
+      await startWithSavedSpec(main.command, dir, plan.verbosity).catch(reportUndoFailure);
     }
     const after = dir.read();
     throw after ? appendToError(error, describeState(dir, stored, after)) : error;

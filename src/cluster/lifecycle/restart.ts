@@ -13,7 +13,13 @@ import { clusterTitle } from "../model/title.ts";
 import { cancelRestart } from "../processes/supervisor.ts";
 import { changedKeys } from "../spec/changes.ts";
 import { copyWarnings, editedInputs, isEdited, rejectEdit } from "../spec/copies.ts";
-import { appendToError, describeSettings, describeState, startWithSavedSpec } from "./launch.ts";
+import {
+  appendToError,
+  describeSettings,
+  describeState,
+  reportUndoFailure,
+  startWithSavedSpec,
+} from "./launch.ts";
 import { isRunningAndResponsive } from "./version.ts";
 
 /** Milliseconds within which the terminal and a parent process deliver the same Ctrl-C. */
@@ -44,9 +50,6 @@ async function recover(dir: DataDir, change: Change, error: unknown): Promise<vo
   if (error instanceof StartAborted && !error.wasStopped)
     await startWithSavedSpec("up", dir, change.earlierVerbosity);
 }
-
-const reportUndoFailure = (error: Error): void =>
-  void process.stderr.write(`kubun: failed to start with the earlier settings: ${error.message}\n`);
 
 /** What the user has after a failed change. "Undone" needs a cluster that was seen to work. */
 async function describeOutcome(dir: DataDir, { earlier }: Change, cause: Error): Promise<string> {

@@ -1,7 +1,6 @@
 // Brings a cluster into the requested state: resolve, check, start.
 
 import { existsSync } from "node:fs";
-import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { versionOf } from "../../components/model/features.ts";
 import { reconsidered, rejectionFileOf } from "../../components/model/paths.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
@@ -41,7 +40,7 @@ import {
 import { mapSpecPaths, pathsOf } from "../spec/files.ts";
 import { resolveSpec } from "../spec/resolve.ts";
 import { allocateCidrsAndPort, checkPortChange, reserveCidrsAndPort } from "./allocate.ts";
-import { withCommands } from "./change-commands.ts";
+import { stoppedIn, withCommands } from "./change-commands.ts";
 import {
   checkData,
   checkNode,
@@ -313,11 +312,7 @@ export async function checkLaterServiceStart(dir: DataDir, request: SpecValues):
   const stored = dir.read();
   if (stored && request.kubernetesVersion)
     checkUpgrade(versionOf(stored), request.kubernetesVersion, new Map());
-  const spec = resolveSpec(stored, request, {
-    path: dir.path,
-    state: "stopped",
-    nodeName: nodeNameOf(),
-  });
+  const spec = resolveSpec(stored, request, stoppedIn(dir));
   checkServiceSpec(spec);
   // Throws if the pod CIDR has no room for the last node.
   podCidrOf(spec.podCidr, spec.nodes - 1);

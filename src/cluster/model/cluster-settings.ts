@@ -1,28 +1,29 @@
 // The part of a ClusterSpec that nodes need.
 import type { ClusterSpec } from "./spec.ts";
 
+export const publishedKeys = [
+  "podCidr",
+  "serviceCidr",
+  "ipv6",
+  "clusterDomain",
+  "network",
+  "wireguard",
+  "kubernetesVersion",
+  "featureGates",
+  "disable",
+  "systemPods",
+  "kindAddons",
+  "kubeadm",
+  "kubeletArgs",
+  "proxyArgs",
+  "serviceLoadBalancing",
+] as const;
+export type PublishedKey = (typeof publishedKeys)[number];
+
 /**
  * The settings that are the same on every node. The control plane publishes them in the cluster.
  */
-export interface ClusterSettings
-  extends Pick<
-    ClusterSpec,
-    | "podCidr"
-    | "serviceCidr"
-    | "ipv6"
-    | "clusterDomain"
-    | "network"
-    | "wireguard"
-    | "kubernetesVersion"
-    | "featureGates"
-    | "disable"
-    | "systemPods"
-    | "kindAddons"
-    | "kubeadm"
-    | "kubeletArgs"
-    | "proxyArgs"
-    | "serviceLoadBalancing"
-  > {
+export interface ClusterSettings extends Pick<ClusterSpec, PublishedKey> {
   /** The ID of the data directory in which the cluster was created. */
   clusterId: string;
   /**

@@ -2,7 +2,7 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReservedNodeLabel } from "../../api/rules/node-labels.ts";
 import type { ClusterFile } from "./cluster-file.ts";
-import type { ClusterSettings } from "./cluster-settings.ts";
+import { type ClusterSettings, type PublishedKey, publishedKeys } from "./cluster-settings.ts";
 import { nodeName } from "./node-layout.ts";
 import { labelsAndTaints } from "./node-spec.ts";
 import type { NodeOverrides } from "./per-node.ts";
@@ -31,24 +31,11 @@ export function clusterSettings(
   hostCidr: string | undefined,
   nodes: number,
 ): ClusterSettings {
+  const published = publishedKeys.map((key) => [key, cluster[key]]);
   return {
     clusterId: cluster.id,
     firstNode: nodeName(cluster, 0),
-    podCidr: cluster.podCidr,
-    serviceCidr: cluster.serviceCidr,
-    ipv6: cluster.ipv6,
-    clusterDomain: cluster.clusterDomain,
-    network: cluster.network,
-    wireguard: cluster.wireguard,
-    kubernetesVersion: cluster.kubernetesVersion,
-    featureGates: cluster.featureGates,
-    disable: cluster.disable,
-    systemPods: cluster.systemPods,
-    kindAddons: cluster.kindAddons,
-    kubeadm: cluster.kubeadm,
-    kubeletArgs: cluster.kubeletArgs,
-    proxyArgs: cluster.proxyArgs,
-    serviceLoadBalancing: cluster.serviceLoadBalancing,
+    ...(Object.fromEntries(published) as Pick<ClusterFile, PublishedKey>),
     hostCidr,
     hasLoopbackMetrics: cluster.hasLoopbackMetrics,
     hasNamespaces: nodes > 1 || (cluster.controlPlanes ?? 1) > 1,

@@ -8,7 +8,7 @@ import { ProcessGroup } from "./process-group.ts";
 import type { ComponentStatus } from "./status-socket.ts";
 
 export interface AddonProcessOptions {
-  /** A key of `addonPrograms` in src/cmd/processes/addon.ts. */
+  /** A key of `addonPrograms` in ../lifecycle/subprocesses/addon.ts. */
   name: string;
   dir: DataDir;
   /** The cluster's run directory. */
@@ -36,7 +36,6 @@ export class AddonProcess implements Component {
       logFile: () => MAIN_LOG,
       verbosity,
       settings: () => ({ file: addonSettingsFile(runDir, name), content: settings }),
-      prepare: () => {},
     });
   }
 

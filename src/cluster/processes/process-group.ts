@@ -56,11 +56,6 @@ export interface ProcessSettings {
   content: object;
 }
 
-/** Reads the settings with which a process was last started, if there are any. */
-export function readSettings<T>(file: string): T | undefined {
-  return existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as T) : undefined;
-}
-
 /** Thrown by `commandPrefix` while the user keeps a host off. That is no crash, and has no back-off. */
 export class HostStoppedError extends Error {}
 
@@ -83,7 +78,7 @@ export interface ProcessGroupOptions {
   /** Written before the start. A running process with equal settings can be adopted. */
   settings(index: number): ProcessSettings;
   /** Called before each start and restart. */
-  prepare(index: number): void;
+  prepare?(index: number): void;
   /** Identifies the code that a new process would run. Defaults to `programFingerprint`. */
   code?(): string;
 }
@@ -294,7 +289,7 @@ export class ProcessGroup {
     mkdirSync(runDir(index), { recursive: true, mode: 0o711 });
     const settings = this.#settings(index);
     writeAtomic(settings.file, settings.text, 0o600);
-    prepare(index);
+    prepare?.(index);
     const prefix = commandPrefix(index);
     const file = dir.file(logFile(index));
     const process = launch({

@@ -4,7 +4,11 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { retryNow } from "../../client/retry-now.ts";
-import type { Component, ComponentStatus } from "../../platform/component.ts";
+import {
+  backgroundComponent,
+  type Component,
+  type ComponentStatus,
+} from "../../platform/component.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import { proportionalSetSize } from "../../platform/runtime/memory.ts";
 import { serveHttp } from "../../platform/runtime/serve-http.ts";
@@ -54,6 +58,12 @@ export interface ClusterStatus {
 }
 
 export const statusSocketPath = (runDir: string) => join(runDir, "kubun.sock");
+
+/** Like `backgroundComponent`, without a row in `status`. */
+export const unlistedComponent = (name: string, stop: () => Promise<void>): Component => ({
+  ...backgroundComponent(name, stop),
+  childStatuses: async () => [],
+});
 
 /** The statuses of the components that this process runs for `node`. */
 export function componentStatuses(

@@ -7,6 +7,7 @@ import type { Component } from "../../platform/component.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import { serveHttp } from "../../platform/runtime/serve-http.ts";
 import { tryReadDir } from "../model/state-dir.ts";
+import { unlistedComponent } from "./status-socket.ts";
 
 export type StoreReader = Pick<StoreClient, "range">;
 
@@ -56,16 +57,10 @@ export function serveStore(runDir: string, store: StoreReader): Component {
   rmSync(unix, { force: true });
   const server = serveHttp({ unix }, (request) => handleRange(store, request));
   chmodSync(unix, 0o600);
-  return {
-    name: "store socket",
-    start: async () => {},
-    notReady: () => undefined,
-    childStatuses: async () => [],
-    async stop() {
-      void server.stop();
-      rmSync(unix, { force: true });
-    },
-  };
+  return unlistedComponent("store socket", async () => {
+    void server.stop();
+    rmSync(unix, { force: true });
+  });
 }
 
 function readerAt(unix: string): StoreReader {

@@ -6,13 +6,14 @@ import type { ApiTransport } from "../../../client/transport.ts";
 import { ClassController } from "../../../gateway/classes.ts";
 import { candidatePorts, urlOf, usableAddresses } from "../../../gateway/model/host-ports.ts";
 import type { Component, ComponentStatus } from "../../../platform/component.ts";
+import { readJson } from "../../../platform/files.ts";
 import { logger } from "../../../platform/log.ts";
 import type { HostPorts } from "../../machine/namespaces/host-ports.ts";
 import { isWildcard } from "../../model/bind-address.ts";
 import type { ClusterSpec } from "../../model/spec.ts";
 import { addonSettingsFile } from "../../processes/addon-files.ts";
 import { AddonProcess, type AddonProcessOptions } from "../../processes/addon-process.ts";
-import { processesOf, readSettings } from "../../processes/process-group.ts";
+import { processesOf } from "../../processes/process-group.ts";
 import { componentStatuses } from "../../processes/status-socket.ts";
 import { saveIngressPorts, sortByPortPreference } from "./kept-ports.ts";
 import { PortReservation } from "./port-claim.ts";
@@ -100,9 +101,7 @@ export class OnDemandGateway implements Component {
   async #choosePorts(): Promise<void> {
     const { transport, settings, dir, runDir, hostPorts } = this.#options;
     const { http, https } = this.#reservations;
-    const previousSettings = readSettings<GatewayProgramSettings>(
-      addonSettingsFile(runDir, this.name),
-    );
+    const previousSettings = readJson<GatewayProgramSettings>(addonSettingsFile(runDir, this.name));
     // The ports of a running gateway would appear to be in use, so keep them without probing.
     if (previousSettings && this.#isRunning)
       return void [

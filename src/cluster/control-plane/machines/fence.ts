@@ -4,7 +4,7 @@
 
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { clusterGenerationOf } from "../../../api/rules/generation.ts";
-import type { Component, ComponentStatus } from "../../../platform/component.ts";
+import type { Component } from "../../../platform/component.ts";
 import { readText } from "../../../platform/files.ts";
 import { logger } from "../../../platform/log.ts";
 import { directFetch } from "../../../platform/runtime/direct-fetch.ts";
@@ -13,6 +13,7 @@ import { tlsTrustOptions } from "../../../platform/tls-trust.ts";
 import type { ClusterFile } from "../../model/cluster-file.ts";
 import type { DataDir } from "../../model/data-dir.ts";
 import { problem } from "../../model/problems.ts";
+import { unlistedComponent } from "../../processes/status-socket.ts";
 import { adminApi, knownServers, PROBE_TIMEOUT, storedPeers } from "./admin.ts";
 import { readMembership, writeMembership } from "./membership.ts";
 import { readMachineRecords } from "./records.ts";
@@ -90,49 +91,34 @@ export async function checkNotSuperseded(dir: DataDir, cluster: ClusterFile): Pr
   throw new UsageError(`${message}: ${remedy}`);
 }
 
-export class Fence implements Component {
-  readonly name = "fence";
-  readonly #dir: DataDir;
-  readonly #cluster: ClusterFile;
-  readonly #abort = new AbortController();
-  #watching: Promise<void> | undefined;
+async function stopOnceSuperseded(
+  dir: DataDir,
+  cluster: ClusterFile,
+  signal: AbortSignal,
+): Promise<void> {
+  const server = await pollUntil(() => recordSuccessor(dir, cluster), {
+    interval: INTERVAL,
+    signal,
+  });
+  if (!server) return;
+  log.warn("A newer generation of the cluster has replaced this one; stopping", { server });
+  // SIGTERM stops the process as for an upgrade: it is not restarted, and containers keep running.
+  process.kill(process.pid, "SIGTERM");
+}
 
-  constructor(dir: DataDir, cluster: ClusterFile) {
-    this.#dir = dir;
-    this.#cluster = cluster;
-  }
-
-  /**
-   * Throws UsageError if this machine is superseded, and ends its process if that happens later.
-   * Idempotent.
-   */
-  async start(): Promise<void> {
-    if (this.#watching) return;
-    await checkNotSuperseded(this.#dir, this.#cluster);
-    this.#watching = this.#watch();
-  }
-
-  notReady(): undefined {}
-
-  async childStatuses(): Promise<ComponentStatus[]> {
-    return [];
-  }
-
-  async stop(): Promise<void> {
-    this.#abort.abort();
-  }
-
-  async #watch(): Promise<void> {
-    const successor = await pollUntil(() => recordSuccessor(this.#dir, this.#cluster), {
-      interval: INTERVAL,
-      signal: this.#abort.signal,
-    });
-    if (!successor) return;
-    log.warn("A newer generation of the cluster has replaced this one; stopping", {
-      server: successor,
-    });
-    // SIGTERM stops the process as for an upgrade: it is not restarted, and containers keep
-    // running.
-    process.kill(process.pid, "SIGTERM");
-  }
+/**
+ * The fence's `start` throws UsageError if this machine is superseded, and ends its process if that
+ * happens later. It is idempotent.
+ */
+export function createFence(dir: DataDir, cluster: ClusterFile): Component {
+  const stopped = new AbortController();
+  let watching: Promise<void> | undefined;
+  return {
+    ...unlistedComponent("fence", async () => stopped.abort()),
+    async start() {
+      if (watching) return;
+      await checkNotSuperseded(dir, cluster);
+      watching = stopOnceSuperseded(dir, cluster, stopped.signal);
+    },
+  };
 }

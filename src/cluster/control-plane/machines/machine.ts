@@ -20,7 +20,6 @@ import { DNS_SERVICE_NAME, type DnsEndpoint } from "../../model/dns-slice.ts";
 import type { Problem } from "../../model/problems.ts";
 import type { MemberStatus } from "../../processes/status-socket.ts";
 import { SLICE_SELECTOR } from "./dns-slices.ts";
-import type { Fence } from "./fence.ts";
 import { memberProblems, versionProblems } from "./member-status.ts";
 import {
   electionIdentity,
@@ -66,7 +65,7 @@ export interface MachineOptions extends StoreMemberOptions {
    * Both are absent with an external etcd.
    */
   store: { standalone?: Store; member?: StoreMember };
-  fence: Fence;
+  fence: Component;
   /** The Kubernetes version. */
   version: string;
   hasEncryptionKey: boolean;
