@@ -4,6 +4,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import type { ControlPlane, ControlPlaneStartOptions } from "../control-plane/start.ts";
 import type { HostPorts } from "../machine/namespaces/host-ports.ts";
+import type { AddonProcessOptions } from "../processes/addon-process.ts";
 import type { NodeArguments } from "../spec/node-arguments.ts";
 
 /** How add-ons are reached from the machine. Empty for a cluster in the machine's own network. */
@@ -42,6 +43,14 @@ export interface ControlPlaneContext extends ControlPlaneStartOptions, Published
    * background.
    */
   runSetupTask(name: string, work: () => Promise<unknown>): Promise<boolean>;
+}
+
+/** The process of an add-on runs on this machine's first node. */
+export function placementOf(
+  context: ControlPlaneContext,
+): Omit<AddonProcessOptions, "name" | "settings"> {
+  const { dir, cluster, verbosity, enterNode } = context;
+  return { dir, runDir: cluster.runDir, verbosity, commandPrefix: enterNode };
 }
 
 export interface NodeContext {

@@ -1,5 +1,7 @@
 // The default StorageClass, and the RuntimeClass of pods without an image. Each is
 // created once: it is not restored if a user edits or deletes it.
+
+import { runtimeClasses, storageClasses } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { PROVISIONER } from "../../provisioner/settings.ts";
 import {
@@ -12,7 +14,6 @@ import {
 
 type Kind = "StorageClass" | "RuntimeClass";
 
-const storageClasses = { group: "storage.k8s.io", version: "v1", resource: "storageclasses" };
 const DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class";
 
 /**
@@ -27,7 +28,7 @@ const createdKey = (kind: Kind): string => `kubun.dev/${kind.toLowerCase()}-crea
 const LEGACY_CREATED_ANNOTATION = "kubun.dev/classes-created";
 
 const runtimeClass: AddonObject = {
-  target: { group: "node.k8s.io", version: "v1", resource: "runtimeclasses", name: "bun" },
+  target: { ...runtimeClasses, name: "bun" },
   object: {
     apiVersion: "node.k8s.io/v1",
     kind: "RuntimeClass",

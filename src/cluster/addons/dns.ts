@@ -15,10 +15,11 @@ import {
   dnsSlice,
   MANAGED_BY_LABEL,
 } from "../model/dns-slice.ts";
+import { firstNodeAddress } from "../model/node-layout.ts";
 import { addonRunDir } from "../processes/addon-files.ts";
-import { AddonProcess, type AddonProcessOptions } from "../processes/addon-process.ts";
+import { AddonProcess } from "../processes/addon-process.ts";
 import { apiAccess } from "../processes/api-access.ts";
-import type { ControlPlaneContext } from "./addon.ts";
+import { type ControlPlaneContext, placementOf } from "./addon.ts";
 import { bridgeAddress } from "./bridge-address.ts";
 import type { DnsProgramSettings } from "./dns-program.ts";
 import {
@@ -29,25 +30,12 @@ import {
   type UnstructuredObject,
 } from "./objects.ts";
 
-export type DnsProcessOptions = Pick<
-  AddonProcessOptions,
-  "dir" | "runDir" | "verbosity" | "commandPrefix"
-> &
-  Omit<DnsProgramSettings, "portFile">;
-
-export class DnsProcess extends AddonProcess {
+class DnsProcess extends AddonProcess {
   readonly #portFile: string;
 
-  constructor({ dir, runDir, verbosity, commandPrefix, ...settings }: DnsProcessOptions) {
-    const portFile = join(addonRunDir(runDir, "dns"), "port");
-    super({
-      name: "dns",
-      dir,
-      runDir,
-      verbosity,
-      commandPrefix,
-      settings: { ...settings, portFile } satisfies DnsProgramSettings,
-    });
+  constructor(context: ControlPlaneContext, settings: Omit<DnsProgramSettings, "portFile">) {
+    const portFile = join(addonRunDir(context.cluster.runDir, "dns"), "port");
+    super({ ...placementOf(context), name: "dns", settings: { ...settings, portFile } });
     this.#portFile = portFile;
   }
 
@@ -81,13 +69,13 @@ const dnsService = (clusterIP: string): AddonObject => ({
 /** Creates or updates the EndpointSlice, because the DNS server's port changes with every start. */
 async function writeSlice(
   api: ApiTransport,
-  { target, object }: AddonObject,
+  object: UnstructuredObject,
   live: UnstructuredObject | undefined,
 ): Promise<void> {
-  if (live === undefined) return createIfMissing(api, { target, object });
+  if (live === undefined) return createIfMissing(api, { target: dnsSliceTarget, object });
   const { endpoints, ports } = object;
   if (JSON.stringify([live.endpoints, live.ports]) !== JSON.stringify([endpoints, ports]))
-    await api.update(target, { ...live, endpoints, ports });
+    await api.update(dnsSliceTarget, { ...live, endpoints, ports });
 }
 
 /** Points the Service at the DNS server. */
@@ -96,28 +84,20 @@ export async function publishDns(
   clusterIP: string,
   endpoint: DnsEndpoint,
 ): Promise<void> {
-  const slice = {
-    target: dnsSliceTarget,
-    object: { ...dnsSlice(DNS_SERVICE_NAME, endpoint, true) },
-  };
+  const slice = { ...dnsSlice(DNS_SERVICE_NAME, endpoint, true) };
   await Promise.all([
-    writeSlice(api, slice, await getIfExists(api, slice.target)),
+    writeSlice(api, slice, await getIfExists(api, dnsSliceTarget)),
     createIfMissing(api, dnsService(clusterIP)),
   ]);
 }
 
 export async function startDns(context: ControlPlaneContext, host: string): Promise<void> {
-  const { verbosity, dir, cluster, plane, api, renewal, progress, addComponent, runSetupTask } =
-    context;
+  const { dir, cluster, plane, api, renewal, progress, addComponent, runSetupTask } = context;
   const certificate = renewal.issue(plane.pki, {
     name: "coredns-client",
     commonName: "system:coredns",
   });
-  const dns = new DnsProcess({
-    dir,
-    runDir: cluster.runDir,
-    verbosity,
-    commandPrefix: context.enterNode,
+  const dns = new DnsProcess(context, {
     api: apiAccess(plane.server, dir.file("pki/ca.crt"), certificate),
     ip: host,
     domain: cluster.clusterDomain,
@@ -138,11 +118,8 @@ export async function startDns(context: ControlPlaneContext, host: string): Prom
  * Starts DNS on a joined control plane machine. It listens on the pod bridge, if there is one, so
  * that only the cluster can reach it.
  */
-export async function startJoinedDns(
-  context: ControlPlaneContext,
-  machineAddress: string,
-): Promise<void> {
-  await startDns(context, (await bridgeAddress(context)) ?? machineAddress);
+export async function startJoinedDns(context: ControlPlaneContext): Promise<void> {
+  await startDns(context, (await bridgeAddress(context)) ?? firstNodeAddress(context.cluster));
 }
 
 /**

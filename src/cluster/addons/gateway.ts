@@ -15,7 +15,7 @@ import { type GatewaySettings, gatewayOptions } from "../../gateway/settings.ts"
 import { clientRecordDirOf } from "../../network/relay/client-records.ts";
 import { firstNodeAddress, nodeName } from "../model/node-layout.ts";
 import { apiAccess } from "../processes/api-access.ts";
-import type { ControlPlaneContext } from "./addon.ts";
+import { type ControlPlaneContext, placementOf } from "./addon.ts";
 import { bridgeAddress } from "./bridge-address.ts";
 import { OnDemandGateway } from "./gateway/on-demand.ts";
 
@@ -24,19 +24,15 @@ export async function startGateway(
   nodeIp: string,
   overrides: Partial<GatewaySettings> = {},
 ): Promise<void> {
-  const { verbosity, dir, cluster, plane, api, renewal, progress, addComponent, runSetupTask } =
-    context;
+  const { dir, cluster, plane, api, renewal, progress, addComponent, runSetupTask } = context;
   const settings = {
     ...withDefaults(gatewayOptions, cluster),
     ...overrides,
     ...(context.ingressAddress && { ingressAddress: context.ingressAddress }),
   };
   const gateway = new OnDemandGateway({
-    dir,
+    ...placementOf(context),
     cluster,
-    runDir: cluster.runDir,
-    verbosity,
-    commandPrefix: context.enterNode,
     transport: api,
     hostPorts: context.gatewayPorts,
     settings: {

@@ -10,7 +10,7 @@ import { ImageSync } from "../images/sync.ts";
 import { listeners } from "../machine/listeners.ts";
 import { nodeHome, nodeName } from "../model/node-layout.ts";
 import { AddonProcess } from "../processes/addon-process.ts";
-import type { ControlPlaneContext } from "./addon.ts";
+import { type ControlPlaneContext, placementOf } from "./addon.ts";
 import { publishRegistryHosting } from "./registry-hosting.ts";
 
 const FIRST_PORT = 5000;
@@ -54,18 +54,8 @@ async function portOf({ dir, cluster, hostPorts }: ControlPlaneContext): Promise
 }
 
 export async function startRegistry(context: ControlPlaneContext, nodeIp: string): Promise<void> {
-  const {
-    verbosity,
-    dir,
-    cluster,
-    plane,
-    api,
-    runtimeSocket,
-    renewal,
-    progress,
-    addComponent,
-    runSetupTask,
-  } = context;
+  const { dir, cluster, plane, api, runtimeSocket, renewal, progress, addComponent, runSetupTask } =
+    context;
   if (!(await isFirstMachine(context))) return;
   const settings: RegistryProgramSettings = {
     dir: dir.file("registry"),
@@ -85,14 +75,7 @@ export async function startRegistry(context: ControlPlaneContext, nodeIp: string
       hosts: [nodeIp],
     }).path,
   };
-  const registry = new AddonProcess({
-    name: "registry",
-    dir,
-    runDir: cluster.runDir,
-    settings,
-    verbosity,
-    commandPrefix: context.enterNode,
-  });
+  const registry = new AddonProcess({ ...placementOf(context), name: "registry", settings });
   addComponent(registry);
   const start = () =>
     registry.start().catch((error: Error) => {

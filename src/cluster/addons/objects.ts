@@ -2,6 +2,7 @@
 import type { KubeObject } from "../../api/object.ts";
 import { DEFAULTS_MANAGER } from "../../api/rules/default-objects.ts";
 import { isAlreadyExists, isNotFound } from "../../api/status.ts";
+import { endpointSlices, namespaces } from "../../client/resources.ts";
 import type { ApiTransport, Target, WriteOptions } from "../../client/transport.ts";
 
 export type NamedTarget = Target & { name: string };
@@ -13,9 +14,7 @@ export interface AddonObject {
 }
 
 export const dnsSliceTarget: NamedTarget = {
-  group: "discovery.k8s.io",
-  version: "v1",
-  resource: "endpointslices",
+  ...endpointSlices,
   namespace: "kube-system",
   name: "kube-dns",
 };
@@ -49,12 +48,7 @@ export async function createIfMissing(
 export const createDefault = (api: ApiTransport, object: AddonObject): Promise<void> =>
   createIfMissing(api, object, { fieldManager: DEFAULTS_MANAGER });
 
-export const kubeSystem: NamedTarget = {
-  group: "",
-  version: "v1",
-  resource: "namespaces",
-  name: "kube-system",
-};
+export const kubeSystem: NamedTarget = { ...namespaces, name: "kube-system" };
 
 /**
  * Runs `work` unless `markerObject` has the annotation, and then sets it. Objects that a user edits

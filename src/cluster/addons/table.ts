@@ -5,7 +5,7 @@ import type { Component } from "../../platform/component.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
 import { type Distribution, distributionOf } from "../model/distribution.ts";
-import { firstNodeAddress, nodeName, volumesDirOf } from "../model/node-layout.ts";
+import { nodeName, volumesDirOf } from "../model/node-layout.ts";
 import { type addonNames, isAddonEnabled } from "../model/spec.ts";
 import type { Addon, NodeContext } from "./addon.ts";
 
@@ -27,7 +27,7 @@ const addons: Readonly<Record<(typeof addonNames)[number], Addon>> = {
     async onNodesReady(context) {
       const { api, cluster, nodeIp, runSetupTask } = context;
       if (roleOf(cluster) === "control-plane")
-        await (await import("./dns.ts")).startJoinedDns(context, firstNodeAddress(cluster));
+        await (await import("./dns.ts")).startJoinedDns(context);
       else if (nodeIp)
         await runSetupTask("dns-objects", async () =>
           (await loadStandardObjects()).createDnsObjects(api, cluster.clusterDomain),

@@ -7,7 +7,10 @@ import { nodeRules } from "./node-checks.ts";
 import { tunProblem } from "./tun.ts";
 
 /** Below these limits, a few programs that watch files exhaust a user's inotify quota. */
-const inotify = { instances: 512, watches: 65_536 };
+const inotifyLimits = [
+  { sysctl: "fs.inotify.max_user_instances", fact: "inotifyInstances", min: 512 },
+  { sysctl: "fs.inotify.max_user_watches", fact: "inotifyWatches", min: 65_536 },
+] as const;
 const OPEN_FILES = 4096;
 
 const rules: readonly Rule<Facts>[] = [
@@ -116,21 +119,11 @@ const rules: readonly Rule<Facts>[] = [
   {
     name: "limits",
     evaluate: ({ limits }) => {
-      const low: [text: string, fix: string][] = [];
-      if (limits.inotifyInstances < inotify.instances)
-        low.push([
-          `fs.inotify.max_user_instances is ${limits.inotifyInstances}`,
-          `fs.inotify.max_user_instances=${inotify.instances}`,
-        ]);
-      if (limits.inotifyWatches < inotify.watches)
-        low.push([
-          `fs.inotify.max_user_watches is ${limits.inotifyWatches}`,
-          `fs.inotify.max_user_watches=${inotify.watches}`,
-        ]);
+      const low = inotifyLimits.filter(({ fact, min }) => limits[fact] < min);
       if (low.length > 0)
         return warning(
-          `${low.map(([text]) => text).join(", ")}: with many pods, some fail with "too many open files"`,
-          `sudo sysctl -w ${low.map(([, fix]) => fix).join(" ")}`,
+          `${low.map(({ sysctl, fact }) => `${sysctl} is ${limits[fact]}`).join(", ")}: with many pods, some fail with "too many open files"`,
+          `sudo sysctl -w ${low.map(({ sysctl, min }) => `${sysctl}=${min}`).join(" ")}`,
         );
       return limits.openFiles < OPEN_FILES
         ? warning(`a process can open only ${limits.openFiles} files`, `ulimit -n ${OPEN_FILES}`)

@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import type { KubernetesVersion } from "../../api/version.ts";
 import { versionOf } from "../../components/model/features.ts";
 import { listBlockingChains, lockedChains } from "../../network/firewall/firewall.ts";
+import { readText } from "../../platform/files.ts";
 import { run } from "../../platform/process.ts";
 import { procFile } from "../../platform/process-table.ts";
 import { which } from "../../platform/runtime/which.ts";
@@ -58,9 +59,7 @@ export interface Facts extends NodeFacts {
 
 const messageOf = (error: unknown) => (error instanceof Error ? error.message : String(error));
 
-function readNumber(file: string): number {
-  return existsSync(file) ? Number(readFileSync(file, "utf8")) : Number.POSITIVE_INFINITY;
-}
+const readNumber = (file: string): number => Number(readText(file) ?? Number.POSITIVE_INFINITY);
 
 function networksOf(dir: DataDir): Facts["networks"] {
   const stored = dir.read();

@@ -28,10 +28,7 @@ const reasonOf = (error: unknown): string => (error as Error).message.replace(/,
 
 async function failureOf(argv: readonly string[], input?: string): Promise<string | undefined> {
   try {
-    const { code, stdout, stderr } = await run(argv, {
-      timeout: TIMEOUT,
-      ...(input === undefined ? {} : { input }),
-    });
+    const { code, stdout, stderr } = await run(argv, { timeout: TIMEOUT, input });
     return code === 0
       ? undefined
       : (stderr || stdout).trim().split("\n")[0] || `${argv[0]} exited with code ${code}`;

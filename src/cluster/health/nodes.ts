@@ -3,6 +3,7 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import { condition, isReady } from "../../api/rules/conditions.ts";
 import { MACHINE_LABEL, POD_NETWORK_BROKEN } from "../../api/rules/node-join.ts";
+import { isTerminal } from "../../api/rules/pods.ts";
 import { nodesWithoutPolicies, policiesNotEnforced } from "../../api/rules/proxy-mode.ts";
 import { type Problem, problem } from "../model/problems.ts";
 
@@ -40,9 +41,7 @@ function nodeProblem(node: core.Node, pods: readonly core.Pod[]): Problem | unde
   if (blocking)
     return problem("NodeCannotStartPods", name, `it has the condition ${blocking.type}`);
   const limit = Number(node.status?.allocatable?.pods);
-  const isFull =
-    pods.filter(({ status }) => status?.phase !== "Succeeded" && status?.phase !== "Failed")
-      .length >= limit;
+  const isFull = pods.filter((pod) => !isTerminal(pod)).length >= limit;
   return isFull ? problem("NodeFull", name, String(limit)) : undefined;
 }
 

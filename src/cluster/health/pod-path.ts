@@ -5,7 +5,7 @@ import { condition, isReady } from "../../api/rules/conditions.ts";
 import { MACHINE_LABEL, POD_NETWORK_BROKEN } from "../../api/rules/node-join.ts";
 import { StatusError } from "../../api/status.ts";
 import type { HttpTransport } from "../../client/http.ts";
-import { builtin, nodes } from "../../client/resources.ts";
+import { networkPolicies, nodes } from "../../client/resources.ts";
 import { causeOfRequestError } from "../../platform/runtime/request-error.ts";
 import { waitAtMost, withTimeout } from "../../platform/time/wait.ts";
 import { faultsFile } from "../machine/hosts/faults.ts";
@@ -144,10 +144,8 @@ class PodPathCheck {
 
   async #mayBePolicy({ kind, from, target }: PathFailure): Promise<boolean> {
     if (from.policedNamespaces.includes("")) return true;
-    if (this.#cluster.network?.name === "none") {
-      const policies = builtin("networking.k8s.io/v1/NetworkPolicy");
-      return (await this.#api.list(policies, { limit: 1 })).items.length > 0;
-    }
+    if (this.#cluster.network?.name === "none")
+      return (await this.#api.list(networkPolicies, { limit: 1 })).items.length > 0;
     if (kind !== "dns" || from.policedNamespaces.length === 0) return false;
     const service = await serviceAt(this.#api, target.addresses);
     return !!service?.spec.selector && from.policedNamespaces.includes(service.metadata.namespace!);

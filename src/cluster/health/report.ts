@@ -5,15 +5,14 @@ import { type Problem, problem } from "../model/problems.ts";
 import type { ComponentStatus, NodeStatus } from "../processes/status-socket.ts";
 
 export function nodeRows(nodes: readonly core.Node[], pods: readonly core.Pod[]): NodeStatus[] {
-  const count = new Map<string | undefined, number>();
-  for (const pod of pods) count.set(pod.spec.nodeName, (count.get(pod.spec.nodeName) ?? 0) + 1);
+  const podsOn = Map.groupBy(pods, (pod) => pod.spec.nodeName);
   return nodes.map((n) => ({
     name: n.metadata.name!,
     ready: isReady(n),
     address: n.status?.addresses?.find((a) => a.type === "InternalIP")?.address ?? "",
     version: n.status?.nodeInfo?.kubeletVersion ?? "",
     runtime: n.status?.nodeInfo?.containerRuntimeVersion ?? "",
-    pods: count.get(n.metadata.name) ?? 0,
+    pods: podsOn.get(n.metadata.name)?.length ?? 0,
   }));
 }
 

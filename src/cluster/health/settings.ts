@@ -1,3 +1,4 @@
+// Valid settings under which healthy components cannot serve a new Deployment.
 import { type Problem, problem } from "../model/problems.ts";
 
 const MANAGER = "kube-controller-manager";

@@ -87,14 +87,12 @@ export async function startRuntime(
     {
       ...host,
       clusterId: cluster.id,
-      cniConfDir: cniConfDirOf(host),
       runtime: "embedded",
       externalEndpoint: "",
       // The machine's layer cache would outlast the cluster.
       sharing: layerSharing(host, "0"),
     },
     (await calicoNetwork.join(node)).inProcessPlugins,
-    () => {},
   );
   await group.start(runtime.component!);
   shareRuntime(local, host, runtime.endpoint);

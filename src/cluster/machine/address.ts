@@ -1,15 +1,12 @@
-import { existsSync, readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import type { Family } from "../../api/rules/ip.ts";
+import { readText } from "../../platform/files.ts";
 
 const CLUSTER_LINK = /^(k[bnfx]|c[vw])6?-[0-9a-f]{8}$/;
 
-const rowsOf = (file: string): string[][] =>
-  existsSync(file)
-    ? readFileSync(file, "utf8")
-        .split("\n")
-        .map((line) => line.split(/\s+/))
-    : [];
+/** The columns of each line of a table in /proc. */
+export const rowsOf = (file: string): string[][] =>
+  (readText(file)?.split("\n") ?? []).map((line) => line.split(/\s+/));
 
 export const defaultRouteLink = (family: Family): string | undefined =>
   family === "IPv4"

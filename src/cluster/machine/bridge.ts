@@ -15,13 +15,6 @@ const tableOf = (clusterId: string) => String((Number.parseInt(clusterId, 16) | 
  */
 const RULE_PRIORITY = 33_000;
 
-/** Commands that delete the cluster's rules, of which earlier starts may have left some. */
-async function deleteRuleCommands(ip: IpRoute, clusterId: string): Promise<string[]> {
-  const table = tableOf(clusterId);
-  const [rules] = await ip.list<{ table?: string }>("ip", ["rule show"]);
-  return rules!.rows.filter((r) => r.table === table).map(() => `rule del lookup ${table}`);
-}
-
 type Cluster = Pick<ClusterFile, "id" | "serviceCidr" | "ipv6" | "network">;
 
 export interface BridgedNode {
@@ -92,8 +85,11 @@ export async function disconnectPods(clusterId: string): Promise<void> {
 
 export async function removeBridge(clusterId: string): Promise<void> {
   const ip = new IpRoute();
+  const table = tableOf(clusterId);
+  const [rules] = await ip.list<{ table?: string }>("ip", ["rule show"]);
   await ip.apply("ip", [
-    ...(await deleteRuleCommands(ip, clusterId)),
+    // Earlier starts may have left several rules.
+    ...rules!.rows.filter((r) => r.table === table).map(() => `rule del lookup ${table}`),
     `link del ${bridgeName(clusterId)}`,
   ]);
 }

@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { createServer } from "node:net";
 import { SpecError } from "../../components/model/spec-error.ts";
 
@@ -35,10 +36,7 @@ export function choosePort(
 /** Checks that the port can be bound, or picks a free one for 0. Rejects with the listen error. */
 export async function freePort(host: string, port: number): Promise<number> {
   const server = createServer();
-  await new Promise<void>((done, failed) => {
-    server.once("error", failed);
-    server.listen(port, host, done);
-  });
+  await once(server.listen(port, host), "listening");
   const found = (server.address() as { port: number }).port;
   await new Promise((done) => server.close(done));
   return found;

@@ -16,6 +16,7 @@ import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { isLinux } from "../../platform/system.ts";
 import { otherClusterTitle } from "../model/title.ts";
+import { rowsOf } from "./address.ts";
 import { type ClusterAllocation, localClusterAllocations } from "./neighbours.ts";
 
 export interface UsedCidr {
@@ -102,24 +103,14 @@ export function readRoutes(): Route[] {
     const { code, stdout } = runSync(["ip", "-json", "route", "show", "table", "all"]);
     if (code === 0) return JSON.parse(stdout || "[]") as Route[];
   }
-  if (!existsSync("/proc/net/route")) return [];
   // Addresses are printed as hex digits, the lowest byte first.
   const address = (hex: string) => Buffer.from(hex, "hex").reverse().join(".");
   const prefix = (mask: string) => Number.parseInt(mask, 16).toString(2).replaceAll("0", "").length;
-  const lines = readFileSync("/proc/net/route", "utf8").trim().split("\n").slice(1);
-  return lines.map((line) => {
-    const [dev, destination, , , , , , mask] = line.split("\t") as [
-      string,
-      string,
-      string,
-      string,
-      string,
-      string,
-      string,
-      string,
-    ];
-    return { dev, dst: `${address(destination)}/${prefix(mask)}` };
-  });
+  return rowsOf("/proc/net/route")
+    .slice(1)
+    .flatMap(({ 0: dev, 1: destination, 7: mask }) =>
+      destination && mask ? [{ dev, dst: `${address(destination)}/${prefix(mask)}` }] : [],
+    );
 }
 
 const resolvConfs = ["/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"];

@@ -1,5 +1,6 @@
 // The machine's listening TCP sockets, from proc_net(5).
 import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { allPids, ifReadable, procFile } from "../../platform/process-table.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
 
 export interface Listener {
@@ -62,17 +63,12 @@ export function canListen(port: number): boolean {
  * not inspect the process.
  */
 export function processOf({ inode }: Listener): string | undefined {
-  for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
-    try {
-      const files = readdirSync(`/proc/${pid}/fd`);
-      if (!files.some((fd) => readlinkSync(`/proc/${pid}/fd/${fd}`) === `socket:[${inode}]`))
-        continue;
-      return `${readFileSync(`/proc/${pid}/comm`, "utf8").trim()}, process ${pid}`;
-    } catch (error) {
-      // The process belongs to another user, or has just exited.
-      const { code = "" } = error as NodeJS.ErrnoException;
-      if (!["EACCES", "EPERM", "ENOENT", "ESRCH"].includes(code)) throw error;
-    }
+  for (const pid of allPids()) {
+    const isSocket = (fd: string): boolean =>
+      readlinkSync(`/proc/${pid}/fd/${fd}`) === `socket:[${inode}]`;
+    if (!ifReadable(() => readdirSync(`/proc/${pid}/fd`).some(isSocket))) continue;
+    const name = ifReadable(() => procFile(pid, "comm"));
+    if (name) return `${name.trim()}, process ${pid}`;
   }
   return undefined;
 }

@@ -21,8 +21,7 @@ import { type ClusterFile, isRoutedOnMachine } from "../model/cluster-file.ts";
 import type { CidrsV6 } from "../model/dual-stack.ts";
 import { tryMakeStateDir } from "../model/state-index.ts";
 import { isRealRoot } from "../model/user.ts";
-
-const SHARED_DIR = "/run/kubun";
+import { SHARED_DIR } from "./changes.ts";
 
 export interface ClusterAllocation {
   /** Eight hex digits. */

@@ -55,14 +55,11 @@ export function ensureSysctl(key: string): boolean {
   recordOtherNetworks();
   // The module turns these on. It stays loaded, so `down` turns them off to leave other bridges
   // unfiltered as before.
-  originals.add(
-    Object.fromEntries(
-      ["arptables", "iptables", "ip6tables"].map((name) => [
-        `net/bridge/bridge-nf-call-${name}`,
-        "0",
-      ]),
-    ),
-  );
+  originals.add({
+    "net/bridge/bridge-nf-call-arptables": "0",
+    "net/bridge/bridge-nf-call-iptables": "0",
+    "net/bridge/bridge-nf-call-ip6tables": "0",
+  });
   return true;
 }
 
@@ -117,8 +114,7 @@ export function repairSysctls(
 
 /** A setting's value without any cluster's change; undefined if the kernel lacks the setting. */
 export const valueBeforeKubun = (key: string): string | undefined =>
-  originals.read()[key] ??
-  (existsSync(procFile(key)) ? readFileSync(procFile(key), "utf8").trim() : undefined);
+  originals.read()[key] ?? readText(procFile(key))?.trim();
 
 export const changedSysctls = (): string[] => Object.keys(originals.read());
 

@@ -27,8 +27,7 @@ export interface Datapath {
   readonly hasNftables: boolean;
   readonly hostPorts: HostPortDriver;
   readonly openDnsRoute: OpenDnsRoute;
-  /** Loads the code, and returns a function that creates an agent. */
-  loadPolicyAgent(): Promise<(options: NodeFelixOptions) => PolicyAgent>;
+  createPolicyAgent(options: NodeFelixOptions): PolicyAgent;
   /** Tells other programs which backend of iptables to use. */
   addIptablesHint(hasIPv6: boolean): void;
 }
@@ -46,7 +45,7 @@ function withNftables(host: Host): Datapath {
     hasNftables: true,
     hostPorts: nftablesHostPorts,
     openDnsRoute: routeWithNftables,
-    loadPolicyAgent: async () => (options) => new FelixOnDemand({ ...options, onEnforcing }),
+    createPolicyAgent: (options) => new FelixOnDemand({ ...options, onEnforcing }),
     addIptablesHint: (hasIPv6) =>
       addIptablesHint(hasIPv6, host.machineNetns === undefined && !isInClusterNamespaces()),
   };
@@ -56,16 +55,14 @@ async function inUserspace(host: Host): Promise<Datapath> {
   // Pods may have outlived a process in the other mode, whose rules nothing would remove.
   await removeAllHostPorts(host.id);
   const { RelayedHostPorts } = await import("../../runtime/cni/hostport-relay.ts");
+  const { UnenforcedPolicies } = await import("../../calico/felix/unenforced.ts");
   return {
     proxyMode: "userspace",
     hasNftables: false,
     hostPorts: new RelayedHostPorts(),
     openDnsRoute: routeWithRelay,
-    async loadPolicyAgent() {
-      const { UnenforcedPolicies } = await import("../../calico/felix/unenforced.ts");
-      return ({ transport, nodeName, tableName }) =>
-        new UnenforcedPolicies(transport, nodeName, () => cleanup(tableName));
-    },
+    createPolicyAgent: ({ transport, nodeName, tableName }) =>
+      new UnenforcedPolicies(transport, nodeName, () => cleanup(tableName)),
     addIptablesHint: () => undefined,
   };
 }

@@ -1,3 +1,4 @@
+// The add-ons of a node of `kubun up` or `kubun join`, which run for as long as the node does.
 import { openKubelet } from "../../components/kubelet/open.ts";
 import { openProxy } from "../../components/proxy/open.ts";
 import { logger } from "../../platform/log.ts";

@@ -115,7 +115,6 @@ export async function setUpNetworking(
     ipv4Only,
   });
   group.adopt(flows);
-  const createPolicyAgent = await datapath.loadPolicyAgent();
   const [, podCidrV6] = podCidrs;
   // The pod bridge has an IPv6 address from the start. Other pod networks create their interfaces
   // later, or assign no such address.
@@ -130,7 +129,7 @@ export async function setUpNetworking(
     flows,
     updateCniConfig,
     createPolicyAgent: () =>
-      createPolicyAgent({
+      datapath.createPolicyAgent({
         transport: agent,
         nodeName,
         tableName: policyTable(host.id),

@@ -201,7 +201,6 @@ function createRuntime(
   const spec = {
     ...host,
     clusterId: host.id,
-    cniConfDir: cniConfDirOf(host),
     runtime: settings.runtime,
     externalEndpoint: settings.runtimeEndpoint,
     sharing: layerSharing(host, host.imageCacheSize),

@@ -12,7 +12,7 @@ import { netnsDir as embeddedNetnsDir } from "../../runtime/model/layout.ts";
 import { checkPrograms } from "../../runtime/oci/check-programs.ts";
 import { runtimeOptions } from "../../runtime/settings.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import type { NodeHome } from "../model/node-layout.ts";
+import { cniConfDirOf, type NodeHome } from "../model/node-layout.ts";
 import type { RuntimeKind } from "../model/spec.ts";
 import { forwardCniCall, installedPlugins, kubeletPaths } from "./paths.ts";
 
@@ -67,7 +67,6 @@ export const runtimeSocket = (
 /** The node settings that its runtime needs. */
 export type RuntimeSpec = NodeHome & {
   clusterId: string;
-  cniConfDir: string;
   runtime: RuntimeKind;
   externalEndpoint: string;
   sharing: SharingOptions;
@@ -91,11 +90,11 @@ async function stopSandbox(endpoint: string, podSandboxId: string): Promise<void
 export async function makeRuntime(
   spec: RuntimeSpec,
   cniPrograms: InProcessCniPlugins | undefined,
-  onContainerExit: (containerId: string) => void,
+  onContainerExit: (containerId: string) => void = () => {},
 ): Promise<NodeRuntime> {
   const { dir, cniBinDirs } = containerdPlugins(spec);
   const cni = (netnsDir: string, builtIn: InProcessCniPlugins = new Map()) => ({
-    cniConfDir: spec.cniConfDir,
+    cniConfDir: cniConfDirOf(spec),
     cniBinDirs,
     installedPlugins: installedPlugins(spec, cniShimDir(dir), netnsDir, builtIn),
   });

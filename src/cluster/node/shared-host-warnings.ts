@@ -2,6 +2,7 @@
 // directories then, and the kubelet translates only a few paths for each node.
 import { resolve } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { initAndRegularContainers } from "../../api/rules/pods.ts";
 import { isWithin, type NodePaths } from "../../kubelet/model/node-paths.ts";
 import type { PodWarning } from "../../kubelet/pod/context.ts";
 
@@ -20,13 +21,10 @@ const KERNEL_DIRS: readonly string[] = ["/dev", "/proc", "/sys", "/lib/modules"]
 /** A pod does not create what has one of the other types. */
 const CREATING_TYPES: readonly string[] = ["", "Directory", "DirectoryOrCreate", "FileOrCreate"];
 
-const containersOf = ({ spec }: coreV1.Pod): coreV1.Container[] => [
-  ...(spec.initContainers ?? []),
-  ...spec.containers,
-];
-
 function writableHostPaths(pod: coreV1.Pod): string[] {
-  const mounts = containersOf(pod).flatMap(({ volumeMounts = [] }) => volumeMounts);
+  const mounts = initAndRegularContainers(pod.spec).flatMap(
+    ({ volumeMounts = [] }) => volumeMounts,
+  );
   const writable = new Set(mounts.filter(({ readOnly }) => !readOnly).map(({ name }) => name));
   return (pod.spec.volumes ?? []).flatMap(({ name, hostPath }) =>
     hostPath && writable.has(name) && CREATING_TYPES.includes(hostPath.type ?? "")
@@ -50,7 +48,7 @@ function canEnterMountsOfInit(pod: coreV1.Pod): boolean {
     ({ hostPath }) => hostPath && isWithin(resolve("/", hostPath.path), "/proc"),
   );
   if (!pod.spec.hostPID && !mountsProc) return false;
-  return containersOf(pod).some(
+  return initAndRegularContainers(pod.spec).some(
     ({ securityContext }) =>
       securityContext?.privileged ||
       securityContext?.capabilities?.add?.some((name) => /^(CAP_)?(SYS_ADMIN|ALL)$/.test(name)),

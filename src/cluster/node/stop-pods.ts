@@ -44,7 +44,6 @@ export async function stopNodePods(
     {
       ...home,
       clusterId: cluster.id,
-      cniConfDir: join(home.dir, "cni/net.d"),
       // A cluster that was killed during its start has not recorded its runtime.
       runtime:
         cluster.runtime === undefined || cluster.runtime === "none" ? "embedded" : cluster.runtime,
@@ -54,7 +53,6 @@ export async function stopNodePods(
       repairsNetwork: false,
     },
     (await podNetwork(cluster)).teardownPlugins,
-    () => {},
   );
   const onWaiting = (names: string[], seconds: number) =>
     options.onWaiting?.(`waiting up to ${seconds} s for pods to stop: ${names.join(", ")}`);

@@ -64,16 +64,14 @@ async function cleanUpMachine(
   if (nodeCount > 1 || (cluster.controlPlanes ?? 1) > 1 || hasHostBridge)
     await removeHosts(cluster.id);
   if (nodeCount > 0) {
-    const [proxy, felix] = await Promise.all([
-      import("../../proxy/mod.ts"),
-      import("../../network/policy-tables.ts"),
-    ]);
+    const proxy = await import("../../proxy/mod.ts");
+    const tables = await import("../../network/policy-tables.ts");
     await proxy.cleanup(proxyTable(cluster.id));
     await new Firewall(machineFirewallTag(cluster.id)).removeRules();
     for (const table of [policyTable, flowTable, hostDnsTable])
-      await felix.cleanup(table(cluster.id));
+      await tables.cleanup(table(cluster.id));
     await removeBridge(cluster.id);
-    if (cluster.hasSeparateComponents) await felix.cleanup(localGuardTable(cluster.id));
+    if (cluster.hasSeparateComponents) await tables.cleanup(localGuardTable(cluster.id));
     await (await podNetwork(cluster)).remove({
       clusterId: cluster.id,
       clusterPodCidr: cluster.podCidr,

@@ -21,8 +21,7 @@ import type { GatewayProgramSettings } from "./program.ts";
 
 const log = logger("gateway");
 
-export interface OnDemandGatewayOptions
-  extends Pick<AddonProcessOptions, "dir" | "runDir" | "verbosity" | "commandPrefix"> {
+export interface OnDemandGatewayOptions extends Omit<AddonProcessOptions, "name" | "settings"> {
   cluster: ClusterSpec;
   transport: ApiTransport;
   hostPorts?: HostPorts | undefined;
@@ -127,24 +126,14 @@ export class OnDemandGateway implements Component {
           hosts,
           settings.advertiseAddress,
         ));
-    await http.reserveFirstFree(
-      sortByPortPreference(
-        this.#options,
-        "http",
-        candidatePorts("http", settings.ingressHttpPort, items),
-      ),
-      addresses,
-      publish("http"),
-    );
-    await https.reserveFirstFree(
-      sortByPortPreference(
-        this.#options,
-        "https",
-        candidatePorts("https", settings.ingressHttpsPort, items),
-      ),
-      addresses,
-      publish("https"),
-    );
+    for (const scheme of ["http", "https"] as const) {
+      const preferred = scheme === "http" ? settings.ingressHttpPort : settings.ingressHttpsPort;
+      await this.#reservations[scheme].reserveFirstFree(
+        sortByPortPreference(this.#options, scheme, candidatePorts(scheme, preferred, items)),
+        addresses,
+        publish(scheme),
+      );
+    }
     saveIngressPorts(dir, { http: http.port, https: https.port });
   }
 

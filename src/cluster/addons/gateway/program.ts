@@ -3,6 +3,7 @@ import { Gateway } from "../../../gateway/gateway.ts";
 import { type GatewaySettings, METRICS_PORT } from "../../../gateway/settings.ts";
 import type { Component } from "../../../platform/component.ts";
 import { logger } from "../../../platform/log.ts";
+import { METRICS_CONTENT_TYPE } from "../../../platform/metrics.ts";
 import { type HttpServer, serveHttp } from "../../../platform/runtime/serve-http.ts";
 import { type ApiAccess, transportOf } from "../../processes/api-access.ts";
 
@@ -34,9 +35,7 @@ class GatewayWithMetrics extends Gateway {
     try {
       this.#server = serveHttp({ host: this.#host, port: METRICS_PORT }, ({ url }) =>
         new URL(url).pathname === "/metrics"
-          ? new Response(this.metrics(), {
-              headers: { "content-type": "text/plain; version=0.0.4; charset=utf-8" },
-            })
+          ? new Response(this.metrics(), { headers: { "content-type": METRICS_CONTENT_TYPE } })
           : new Response("404 page not found\n", { status: 404 }),
       );
     } catch (error) {
