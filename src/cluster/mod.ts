@@ -1,6 +1,6 @@
-// A cluster's life cycle: what `up`, `down`, `join`, `backup` and the other commands do.
+// A cluster's life cycle: what `up`, `down`, `join`, `status` and the other commands do.
 //
 // Start with lifecycle/up.ts. start.ts and cluster.ts run the stages in steps/, which assemble
 // control-plane/ and node/. model/ has the ClusterSpec and the saved state.
-// Import the files directly: re-exports here would load all of them.
+// Import the files that scripts/checks/interfaces.ts declares: re-exports would load all of them.
 export {};

@@ -1,3 +1,4 @@
+// `kubun flannel`: flanneld, with its flags and FLANNELD_… variables.
 import { needsRoot } from "../../cluster/model/sudo.ts";
 import {
   flannelFlags,

@@ -93,6 +93,8 @@ export class FelixOnDemand implements Component {
   }
 
   notReady(): string | undefined {
+    if (this.#isStopped) return "stopped";
+    if (this.#loading && !this.#felix) return this.#problem ?? "starting";
     return (this.#felix ? this.#felix.notReady() : this.#informers.trouble) ?? this.#problem;
   }
 
