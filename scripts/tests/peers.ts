@@ -52,6 +52,7 @@ export const peers = {
   minio: () => fetchFromCondaForge("minio"),
   nodejs: () => fetchFromCondaForge("nodejs"),
   "oauth2-proxy": () => fetchFromCondaForge("oauth2-proxy"),
+  "oldest-bun": tools.oldestBun,
   "oldest-nodejs": () => fetchFromCondaForge("oldest-nodejs"),
   openrc: tools.openRcFiles,
   pyjwt: tools.pyJwt,
