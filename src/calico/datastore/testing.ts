@@ -2,7 +2,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { clusterTransport, openEtcd, openKubernetes } from "../../components/calico/datastore.ts";
+import { openEtcd, openKubernetes } from "../../components/calico/datastore.ts";
+import { clusterTransport } from "../../components/model/server-config.ts";
 import { Store } from "../../store/mod.ts";
 import { startApiServer } from "../../testing/api-server.ts";
 import { install } from "../install.ts";

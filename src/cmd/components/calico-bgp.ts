@@ -8,10 +8,11 @@ import type { CalicoDatastore } from "../../calico/datastore/model/datastore.ts"
 import { cleanup } from "../../calico/node/cleanup.ts";
 import { needsRoot } from "../../cluster/model/sudo.ts";
 import { openNodeDatastore } from "../../components/calico/datastore.ts";
+import { healthPort } from "../../components/model/client-flags.ts";
 import { setVerbosity } from "../../platform/log.ts";
-import { bool, command, integer, text, verbosity } from "../model/flags.ts";
+import { bool, command, text, verbosity } from "../model/flags.ts";
 import { calicoNodeFlags } from "../model/shared-flags.ts";
-import { runWithHealth } from "./run-component.ts";
+import { metricsAddress, runWithHealth } from "./run-component.ts";
 
 async function openSource(
   file: string,
@@ -43,12 +44,7 @@ export default command({
       "",
       "YAML file with Calico resources and nodes to use instead of the cluster's; reloaded when it changes",
     ),
-    "metrics-port": integer(
-      "N",
-      0,
-      "port of the BGP speaker's /metrics, /healthz and /readyz; 0 disables them",
-      [0, 65_535],
-    ),
+    "metrics-port": healthPort(0, "the BGP speaker's /metrics, /healthz and /readyz"),
     cleanup: bool(false, "remove the BGP speaker's routes from the kernel and exit"),
     v: verbosity,
   },
@@ -71,9 +67,7 @@ export default command({
       ...settingsOf(bgpOptions, o),
     });
     return await runWithHealth(bgp, {
-      flag: "metrics-port",
-      host: o["metrics-host"],
-      port: o["metrics-port"],
+      ...metricsAddress(o),
       notReady: () => datastore?.trouble() ?? bgp.notReady(),
       metrics: () => bgp.metrics(),
     });

@@ -5,11 +5,12 @@ import { felixOptions } from "../../calico/felix/settings.ts";
 import { releaseHostSettings, setSysctlFor } from "../../cluster/machine/machine.ts";
 import { needsRoot } from "../../cluster/model/sudo.ts";
 import { openNodeDatastore } from "../../components/calico/datastore.ts";
+import { healthPort } from "../../components/model/client-flags.ts";
 import { cleanup } from "../../network/policy-tables.ts";
 import { setVerbosity } from "../../platform/log.ts";
-import { bool, command, integer, text, verbosity } from "../model/flags.ts";
+import { bool, command, text, verbosity } from "../model/flags.ts";
 import { calicoNodeFlags } from "../model/shared-flags.ts";
-import { runWithHealth } from "./run-component.ts";
+import { metricsAddress, runWithHealth } from "./run-component.ts";
 
 export default command({
   name: "calico felix",
@@ -23,12 +24,7 @@ export default command({
   flags: {
     ...calicoNodeFlags,
     "nftables-table": text("NAME", "calico", "name of Felix's nftables tables, one per IP family"),
-    "metrics-port": integer(
-      "N",
-      9091,
-      "port of Felix's /metrics, /healthz and /readyz; 0 disables them",
-      [0, 65_535],
-    ),
+    "metrics-port": healthPort(9091, "Felix's /metrics, /healthz and /readyz"),
     cleanup: bool(false, "remove Felix's nftables tables and exit"),
     v: verbosity,
   },
@@ -50,9 +46,7 @@ export default command({
       ...settingsOf(felixOptions, o),
     });
     return await runWithHealth(felix, {
-      flag: "metrics-port",
-      host: o["metrics-host"],
-      port: o["metrics-port"],
+      ...metricsAddress(o),
       notReady: () => datastore.trouble() ?? felix.notReady(),
       metrics: () => felix.metrics.text(),
       metricsForbidden: () => felix.metricsDisabledReason(),

@@ -2,17 +2,18 @@
 import { datastoreSettings, usesEtcd } from "../../calico/datastore/settings.ts";
 import type { ControllerName } from "../../calico/kube-controllers/kube-controllers.ts";
 import {
-  clusterTransport,
   combine,
   openEtcd,
   openKubernetes,
   waitForCrds,
   whenAvailable,
 } from "../../components/calico/datastore.ts";
+import { healthPort } from "../../components/model/client-flags.ts";
+import { clusterTransport } from "../../components/model/server-config.ts";
 import { setVerbosity } from "../../platform/log.ts";
-import { command, integer, text, UsageError, verbosity } from "../model/flags.ts";
+import { command, text, UsageError, verbosity } from "../model/flags.ts";
 import { clientFlags } from "../model/shared-flags.ts";
-import { runWithHealth } from "./run-component.ts";
+import { metricsAddress, runWithHealth } from "./run-component.ts";
 
 /**
  * Parses a comma-separated environment variable, ignoring case. Undefined if unset. Throws a
@@ -44,12 +45,7 @@ export default command({
   flags: {
     ...clientFlags,
     "metrics-host": text("IP", "127.0.0.1", "IP address of /healthz and /readyz"),
-    "metrics-port": integer(
-      "N",
-      9094,
-      "port of /healthz and /readyz; 0 disables them",
-      [0, 65_535],
-    ),
+    "metrics-port": healthPort(9094, "/healthz and /readyz"),
     v: verbosity,
   },
   async run(o) {
@@ -86,10 +82,6 @@ export default command({
       new KubeControllers({ transport, enabled, autoHostEndpoints }),
       ...(isEtcd ? [new Copiers(cluster, transport, names)] : []),
     ]);
-    return await runWithHealth(component, {
-      flag: "metrics-port",
-      host: o["metrics-host"],
-      port: o["metrics-port"],
-    });
+    return await runWithHealth(component, metricsAddress(o));
   },
 });

@@ -3,11 +3,11 @@
 
 import { needsRoot } from "../../cluster/model/sudo.ts";
 import type { LocalCalico } from "../../components/calico/open.ts";
-import { cleanupFlag } from "../../components/model/client-flags.ts";
+import { cleanupFlag, healthPort } from "../../components/model/client-flags.ts";
 import { setVerbosity } from "../../platform/log.ts";
-import { type AnyCommand, command, integer, text, verbosity } from "../model/flags.ts";
+import { type AnyCommand, command, text, verbosity } from "../model/flags.ts";
 import { calicoNodeFlags } from "../model/shared-flags.ts";
-import { runWithHealth } from "./run-component.ts";
+import { metricsAddress, runWithHealth } from "./run-component.ts";
 
 export const calicoNodeCommand = (local?: LocalCalico): AnyCommand =>
   command({
@@ -31,12 +31,7 @@ export const calicoNodeCommand = (local?: LocalCalico): AnyCommand =>
         "",
         "network interface that leads to the other nodes (default: the one with the node's InternalIP)",
       ),
-      "metrics-port": integer(
-        "N",
-        9091,
-        "port of calico-node's /metrics, /healthz and /readyz; 0 disables them",
-        [0, 65_535],
-      ),
+      "metrics-port": healthPort(9091, "calico-node's /metrics, /healthz and /readyz"),
       cleanup: cleanupFlag,
       v: verbosity,
     },
@@ -48,8 +43,7 @@ export const calicoNodeCommand = (local?: LocalCalico): AnyCommand =>
       if (o.cleanup) return calico.cleanUpCalicoNode();
       await using resources = new AsyncDisposableStack();
       const { component, ...pages } = await calico.openCalicoNode(o, resources, local);
-      const address = { flag: "metrics-port", host: o["metrics-host"], port: o["metrics-port"] };
-      return await runWithHealth(component, { ...address, ...pages });
+      return await runWithHealth(component, { ...metricsAddress(o), ...pages });
     },
   });
 

@@ -1,5 +1,4 @@
-import { HttpTransport } from "../../client/http.ts";
-import { serverConfig } from "../../components/model/server-config.ts";
+import { clusterTransport } from "../../components/model/server-config.ts";
 import { setVerbosity } from "../../platform/log.ts";
 import { VERSION } from "../../platform/version.ts";
 import { command, text, verbosity } from "../model/flags.ts";
@@ -22,8 +21,7 @@ export default command({
   async run(o) {
     setVerbosity(o.v);
     const { CsiController } = await import("../../provisioner/csi/mod.ts");
-    const config = await serverConfig(o);
-    const transport = new HttpTransport(config, { userAgent: `csi-controller/v${VERSION}` });
+    const transport = await clusterTransport(o, `csi-controller/v${VERSION}`);
     return runComponent(
       new CsiController({ transport, endpoint: o["csi-address"].replace(/^unix:(\/\/)?/, "") }),
     );

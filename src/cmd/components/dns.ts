@@ -1,13 +1,14 @@
 // `kubun dns`: a standalone cluster DNS server, in place of CoreDNS.
 import { settingsOf } from "../../api/options/settings.ts";
-import { HttpTransport } from "../../client/http.ts";
 import { clusterDomain } from "../../cluster/model/network-settings.ts";
-import { serverConfig } from "../../components/model/server-config.ts";
+import { healthPort } from "../../components/model/client-flags.ts";
+import { withUsageError } from "../../components/model/flag-errors.ts";
+import { clusterTransport } from "../../components/model/server-config.ts";
 import { dnsOptions } from "../../dns/settings.ts";
 import { setVerbosity } from "../../platform/log.ts";
-import { command, type Flag, integer, list, text, UsageError, verbosity } from "../model/flags.ts";
+import { command, type Flag, list, text, UsageError, verbosity } from "../model/flags.ts";
 import { clientFlags } from "../model/shared-flags.ts";
-import { runWithHealth } from "./run-component.ts";
+import { metricsAddress, runWithHealth } from "./run-component.ts";
 
 interface Address {
   host: string;
@@ -59,12 +60,7 @@ export default command({
       "",
       "CoreDNS Corefile to use instead of the flags for upstream servers, TTLs and pod records; reloaded when it changes",
     ),
-    "metrics-port": integer(
-      "N",
-      9153,
-      "port of the DNS server's /metrics, /healthz and /readyz; 0 disables them",
-      [0, 65535],
-    ),
+    "metrics-port": healthPort(9153, "the DNS server's /metrics, /healthz and /readyz"),
     "metrics-host": text(
       "IP",
       "127.0.0.1",
@@ -84,16 +80,11 @@ export default command({
       );
     const { openDns } = await import("../../components/dns/open.ts");
     const { parseUpstream } = await import("../../dns/mod.ts");
-    const upstreams = o.upstream.map((u) => {
-      try {
-        return parseUpstream(u);
-      } catch (e) {
-        throw new UsageError(`invalid value for flag --upstream: ${(e as Error).message}`);
-      }
-    });
-    const config = await serverConfig(o);
+    const upstreams = o.upstream.map((u) =>
+      withUsageError("invalid value for flag --upstream", () => parseUpstream(u)),
+    );
     const dns = openDns({
-      transport: new HttpTransport(config, { userAgent: "kubun-dns" }),
+      transport: await clusterTransport(o, "kubun-dns"),
       domain: o["cluster-domain"],
       listen: o.listen.map(parseListenAddress),
       ...(upstreams.length > 0 ? { upstreams } : { resolvConf: o["resolv-conf"] }),
@@ -101,9 +92,7 @@ export default command({
       ...(o.conf ? { corefile: { path: o.conf } } : {}),
     });
     return await runWithHealth(dns, {
-      flag: "metrics-port",
-      host: o["metrics-host"],
-      port: o["metrics-port"],
+      ...metricsAddress(o),
       metrics: () => dns.metrics.text(),
     });
   },

@@ -2,13 +2,13 @@
 import { settingsOf } from "../../api/options/settings.ts";
 import { parseAddress } from "../../api/rules/ip.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
-import { HttpTransport } from "../../client/http.ts";
-import { serverConfig } from "../../components/model/server-config.ts";
+import { healthPort } from "../../components/model/client-flags.ts";
+import { clusterTransport } from "../../components/model/server-config.ts";
 import { gatewayOptions, METRICS_PORT } from "../../gateway/settings.ts";
 import { setVerbosity } from "../../platform/log.ts";
-import { command, integer, text, UsageError, verbosity } from "../model/flags.ts";
+import { command, text, UsageError, verbosity } from "../model/flags.ts";
 import { clientFlags, hostnameOverride } from "../model/shared-flags.ts";
-import { runWithHealth } from "./run-component.ts";
+import { metricsAddress, runWithHealth } from "./run-component.ts";
 
 export default command({
   name: "gateway",
@@ -30,12 +30,7 @@ export default command({
       "",
       "IP address of this machine at which nodes and pods reach the gateway; required",
     ),
-    "metrics-port": integer(
-      "N",
-      METRICS_PORT,
-      "port of the gateway's /metrics, /healthz and /readyz; 0 disables them",
-      [0, 65535],
-    ),
+    "metrics-port": healthPort(METRICS_PORT, "the gateway's /metrics, /healthz and /readyz"),
     "metrics-host": text(
       "IP",
       "127.0.0.1",
@@ -52,8 +47,7 @@ export default command({
         "--advertise-address is required: an IP address of this machine that nodes and pods can reach",
       );
     const { ClassController, Gateway, installCrds } = await import("../../gateway/mod.ts");
-    const config = await serverConfig(o);
-    const transport = new HttpTransport(config, { userAgent: "kubun-gateway" });
+    const transport = await clusterTransport(o, "kubun-gateway");
     const settings = settingsOf(gatewayOptions, o);
     if (settings.gatewayApi) await installCrds(transport);
     const classes = new ClassController(transport, settings.ingressClass);
@@ -65,9 +59,7 @@ export default command({
     });
     void classes.start();
     return runWithHealth(gateway, {
-      flag: "metrics-port",
-      host: o["metrics-host"],
-      port: o["metrics-port"],
+      ...metricsAddress(o),
       metrics: () => gateway.metrics(),
     }).finally(() => classes.stop());
   },

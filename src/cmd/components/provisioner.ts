@@ -4,8 +4,7 @@
 import { mkdirSync } from "node:fs";
 import { resolve } from "node:path";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
-import { HttpTransport } from "../../client/http.ts";
-import { serverConfig } from "../../components/model/server-config.ts";
+import { clusterTransport } from "../../components/model/server-config.ts";
 import { setVerbosity } from "../../platform/log.ts";
 import { VERSION } from "../../platform/version.ts";
 import { command, text, verbosity } from "../model/flags.ts";
@@ -32,8 +31,7 @@ export default command({
     const { Provisioner } = await import("../../provisioner/mod.ts");
     const root = resolve(o.path);
     mkdirSync(root, { recursive: true });
-    const config = await serverConfig(o);
-    const transport = new HttpTransport(config, { userAgent: `kubun-provisioner/v${VERSION}` });
+    const transport = await clusterTransport(o, `kubun-provisioner/v${VERSION}`);
     return runComponent(
       new Provisioner({ transport, nodeName: o["hostname-override"] || nodeNameOf(), root }),
     );

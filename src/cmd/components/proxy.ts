@@ -5,10 +5,10 @@ import { settingsOf } from "../../api/options/settings.ts";
 import { formatNetwork, parseNetwork } from "../../api/rules/ip.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { userAgentOf } from "../../api/version.ts";
-import { HttpTransport } from "../../client/http.ts";
 import { releaseHostSettings, setSysctlFor } from "../../cluster/machine/machine.ts";
 import { needsRoot } from "../../cluster/model/sudo.ts";
-import { serverConfig } from "../../components/model/server-config.ts";
+import { parseFlagValue } from "../../components/model/flag-errors.ts";
+import { clusterTransport } from "../../components/model/server-config.ts";
 import { hostAndPort, proxyFlags, proxyOverridesOf } from "../../components/proxy/flags.ts";
 import { openProxy } from "../../components/proxy/open.ts";
 import { proxyConfig, unusedProxyFlags } from "../../components/proxy/upstream.ts";
@@ -16,7 +16,7 @@ import { setVerbosity } from "../../platform/log.ts";
 import { lowerOomScore, oomScores } from "../../platform/runtime/oom-score.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
 import { proxyOptions } from "../../proxy/settings.ts";
-import { type AnyCommand, bool, list, text, UsageError, verbosity } from "../model/flags.ts";
+import { type AnyCommand, bool, list, text, verbosity } from "../model/flags.ts";
 import { clientFlags, hostnameOverride } from "../model/shared-flags.ts";
 import { componentCommand } from "./component-command.ts";
 import { runWithHealth } from "./run-component.ts";
@@ -68,20 +68,11 @@ export const proxyCommand = (
         return 0;
       }
       lowerOomScore(oomScores.node);
-      const podCidrs = o["cluster-cidr"].map((cidr) => {
-        try {
-          return formatNetwork(parseNetwork(cidr));
-        } catch (e) {
-          throw new UsageError(
-            `invalid value ${JSON.stringify(cidr)} for flag --cluster-cidr: ${(e as Error).message}`,
-          );
-        }
-      });
-      const config = await serverConfig(o);
+      const podCidrs = o["cluster-cidr"].map((cidr) =>
+        parseFlagValue("cluster-cidr", cidr, () => formatNetwork(parseNetwork(cidr))),
+      );
       const options: ProxyOptions = {
-        transport: new HttpTransport(config, {
-          userAgent: userAgentOf("kube-proxy", settings.kubernetesVersion),
-        }),
+        transport: await clusterTransport(o, userAgentOf("kube-proxy", settings.kubernetesVersion)),
         nodeName: o["hostname-override"] || nodeNameOf(),
         mode: o["proxy-mode"],
         tableName: o["nftables-table"],

@@ -1,6 +1,7 @@
 // Runs a single component as a command, until a signal arrives.
 
 import { type HealthOptions, serveHealth } from "../../components/serving/health-server.ts";
+import type { FlagAddress } from "../../components/serving/listen-error.ts";
 import type { Component } from "../../platform/component.ts";
 import { sdNotify } from "../../platform/linux/systemd.ts";
 import { restoreJitAfter } from "../../platform/runtime/jit.ts";
@@ -45,6 +46,10 @@ export async function runComponent(
     await component.stop();
   }
   return 0;
+}
+
+export function metricsAddress(o: { "metrics-host": string; "metrics-port": number }): FlagAddress {
+  return { flag: "metrics-port", host: o["metrics-host"], port: o["metrics-port"] };
 }
 
 /** Like `runComponent`, and serves the component's health on these ports meanwhile. */

@@ -3,8 +3,8 @@ import { parseDocuments } from "../../api/config/documents.ts";
 import { validateShape } from "../../api/config/shape.ts";
 import { settingsOf } from "../../api/options/settings.ts";
 import { DEFAULT_VERSION } from "../../api/version.ts";
-import { HttpTransport } from "../../client/http.ts";
-import { serverConfig } from "../../components/model/server-config.ts";
+import { repeated } from "../../components/model/parse-flags.ts";
+import { clusterTransport } from "../../components/model/server-config.ts";
 import { logger, setVerbosity } from "../../platform/log.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { Simulation, type Stage, simulationOptions } from "../../simulation/mod.ts";
@@ -13,13 +13,10 @@ import { bool, command, type Flag, UsageError, verbosity } from "../model/flags.
 import { clientFlags } from "../model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";
 
-const files: Flag<readonly string[]> = {
-  placeholder: "FILE",
-  fallback: [],
-  help: "file of KWOK Stage objects that replace the default stages of their kind; may be repeated",
-  parse: (file) => [file],
-  merge: (before, more) => [...before, ...more],
-};
+const files: Flag<readonly string[]> = repeated(
+  "FILE",
+  "file of KWOK Stage objects that replace the default stages of their kind; may be repeated",
+);
 
 export function readStagesFile(file: string): Stage[] {
   const invalid = (why: string) => new UsageError(`--stages ${file}: ${why}`);
@@ -68,9 +65,7 @@ export default command({
   async run(o) {
     setVerbosity(o.v);
     const stages = o.stages.flatMap(readStagesFile);
-    const transport = new HttpTransport(await serverConfig(o), {
-      userAgent: "kubun-simulation",
-    });
+    const transport = await clusterTransport(o, "kubun-simulation");
     let simulation: Simulation;
     try {
       simulation = new Simulation({

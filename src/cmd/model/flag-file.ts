@@ -3,6 +3,7 @@
 import { closestMatch } from "../../api/options/nearest.ts";
 import { takesBooleans } from "../../api/options/option.ts";
 import { kebabCase } from "../../api/options/settings.ts";
+import { withUsageError } from "../../components/model/flag-errors.ts";
 import { mergeFlagSources } from "../../components/model/parse-flags.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { type AnyCommand, type Flag, optionalText, type ParsedFlags, UsageError } from "./flags.ts";
@@ -38,12 +39,7 @@ export interface FlagSource {
 export async function mergeConfigFile(c: AnyCommand, parsed: ParsedFlags): Promise<ParsedFlags> {
   const path = parsed.values.config;
   if (typeof path !== "string" || path === "" || parsed.help) return parsed;
-  let text: string;
-  try {
-    text = readTextFile(path);
-  } catch (error) {
-    throw new UsageError(`--config ${path}: ${(error as Error).message}`);
-  }
+  const text = withUsageError(`--config ${path}`, () => readTextFile(path));
   const hasOwnConfigFlag = c.flags.config !== configFlag;
   if (hasOwnConfigFlag && (await hasKind(text))) return parsed;
   if (text.trim() === "") process.stderr.write(`kubun: warning: --config ${path} is empty\n`);

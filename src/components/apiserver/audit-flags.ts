@@ -7,6 +7,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import type { AuditOptions } from "../../apiserver/audit/mod.ts";
 import { ReviewClient } from "../../apiserver/auth/webhooks/review-client.ts";
 import { readTextFile } from "../../platform/text-file.ts";
+import { withUsageError } from "../model/flag-errors.ts";
 
 const MAX_INT32 = 2 ** 31 - 1;
 const DAY = 86_400_000;
@@ -112,15 +113,10 @@ export async function auditOptions(
   let policy: AuditOptions["policy"] | undefined;
   if (file) {
     const { parsePolicy } = await import("../../apiserver/audit/mod.ts");
-    try {
-      policy = parsePolicy(
-        readTextFile(file),
-        (text) => warn(`--audit-policy-file=${file}: ${text}`),
-        gates,
-      );
-    } catch (error) {
-      throw new UsageError(`--audit-policy-file=${file}: ${(error as Error).message}`);
-    }
+    const subject = `--audit-policy-file=${file}`;
+    policy = withUsageError(subject, () =>
+      parsePolicy(readTextFile(file), (text) => warn(`${subject}: ${text}`), gates),
+    );
   }
   const { "audit-webhook-config-file": webhook } = o;
   if (!path && !webhook) return undefined;

@@ -6,6 +6,8 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import type { Authentication } from "../../apiserver/auth/tokens/mod.ts";
 import { TokenWebhook } from "../../apiserver/auth/tokens/webhook.ts";
 import { ReviewClient } from "../../apiserver/auth/webhooks/review-client.ts";
+import { withUsageError } from "../model/flag-errors.ts";
+import { readFlagFile } from "../model/flag-file.ts";
 
 export const authenticationFlags = {
   "authentication-config": optionalText(
@@ -113,12 +115,10 @@ function issuerOf(o: Values, certificateAuthority: string | undefined) {
  * Returns undefined if no external authenticator is configured. Throws a UsageError for invalid
  * settings.
  * @param serviceAccountIssuers this server's own token issuers
- * @param read reads the file that a flag names
  */
 export async function openAuthentication(
   o: Values,
   serviceAccountIssuers: readonly string[],
-  read: (flag: string, path: string) => string,
   hasAnonymousFlag: boolean,
 ): Promise<Authentication | undefined> {
   const {
@@ -126,30 +126,30 @@ export async function openAuthentication(
     "authentication-token-webhook-config-file": webhook,
     "oidc-ca-file": ca,
   } = o;
-  const issuer = issuerOf(o, ca ? read("oidc-ca-file", ca) : undefined);
+  const issuer = issuerOf(o, ca ? readFlagFile("oidc-ca-file", ca) : undefined);
   if (path && issuer)
     throw new UsageError("authentication-config file and oidc-* flags are mutually exclusive");
   if (!path && !issuer && !webhook) return undefined;
   const { Authentication } = await import("../../apiserver/auth/tokens/mod.ts");
-  const rethrowForFlag = (flag: string) => (error: Error) => {
-    throw new UsageError(`--${flag}: ${error.message}`);
-  };
   const {
     "authentication-token-webhook-version": version,
     "authentication-token-webhook-cache-ttl": cacheTtl,
   } = o;
   const client = webhook
-    ? await ReviewClient.open(webhook).catch(
-        rethrowForFlag("authentication-token-webhook-config-file"),
+    ? await withUsageError("--authentication-token-webhook-config-file", () =>
+        ReviewClient.open(webhook),
       )
     : undefined;
   const webhookOptions = client && { webhook: new TokenWebhook({ client, version, cacheTtl }) };
-  const authentication = await Authentication.open({
-    ...(path ? { path } : {}),
-    jwt: issuer ? [issuer] : [],
-    ...webhookOptions,
-    serviceAccountIssuers,
-  }).catch(rethrowForFlag(path ? "authentication-config" : "oidc-issuer-url"));
+  const flag = path ? "--authentication-config" : "--oidc-issuer-url";
+  const authentication = await withUsageError(flag, () =>
+    Authentication.open({
+      ...(path ? { path } : {}),
+      jwt: issuer ? [issuer] : [],
+      ...webhookOptions,
+      serviceAccountIssuers,
+    }),
+  );
   if (hasAnonymousFlag && authentication.allowsAnonymous("/") !== undefined)
     throw new UsageError(
       "--anonymous-auth flag cannot be set when anonymous field is configured in authentication configuration file",

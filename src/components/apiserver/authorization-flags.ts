@@ -7,6 +7,7 @@ import type { Authorization } from "../../apiserver/auth/webhooks/mod.ts";
 import { ReviewClient } from "../../apiserver/auth/webhooks/review-client.ts";
 import { AuthorizationWebhook } from "../../apiserver/auth/webhooks/webhook.ts";
 import type { AuthorizationMode } from "../../apiserver/model/settings.ts";
+import { withUsageError } from "../model/flag-errors.ts";
 
 export const authorizationFlags = {
   "authorization-config": optionalText(
@@ -59,14 +60,11 @@ export async function openAuthorization(
     throw new UsageError("cannot specify --authorization-webhook-config-file without mode Webhook");
   else if (!webhook) return undefined;
   const { Authorization } = await import("../../apiserver/auth/webhooks/mod.ts");
-  const rethrowForFlag = (flag: string) => (error: Error) => {
-    throw new UsageError(`--${flag}: ${error.message}`);
-  };
-  if (path) return Authorization.open(path).catch(rethrowForFlag("authorization-config"));
+  if (path) return withUsageError("--authorization-config", () => Authorization.open(path));
   const authorizer = new AuthorizationWebhook({
     name: "default",
-    client: await ReviewClient.open(webhook!).catch(
-      rethrowForFlag("authorization-webhook-config-file"),
+    client: await withUsageError("--authorization-webhook-config-file", () =>
+      ReviewClient.open(webhook!),
     ),
     version: o["authorization-webhook-version"],
     authorizedTtl: o["authorization-webhook-cache-authorized-ttl"],

@@ -4,6 +4,7 @@ import { bool, optionalText } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { Encryption } from "../../apiserver/encryption/mod.ts";
+import { withUsageError } from "../model/flag-errors.ts";
 
 export const encryptionFlags = {
   "encryption-provider-config": optionalText(
@@ -41,9 +42,7 @@ export async function openEncryption(
     return undefined;
   }
   const { Encryption } = await import("../../apiserver/encryption/mod.ts");
-  try {
-    return await Encryption.open({ path, reload, initialPath: checkedKeyFiles.get(path) });
-  } catch (error) {
-    throw new UsageError(`--encryption-provider-config=${path}: ${(error as Error).message}`);
-  }
+  return withUsageError(`--encryption-provider-config=${path}`, () =>
+    Encryption.open({ path, reload, initialPath: checkedKeyFiles.get(path) }),
+  );
 }

@@ -4,7 +4,6 @@ import type { FeatureGates } from "../../api/features/gates.ts";
 import { emulatedVersion } from "../../api/features/option.ts";
 import { bool, list, type Option, optionalText, text } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
-import { UsageError } from "../../api/options/usage-error.ts";
 import { parseTokenFile } from "../../apiserver/auth/authenticator.ts";
 import type { ApiServerOptions } from "../../apiserver/mod.ts";
 import { type AuthorizationMode, apiServerOptions } from "../../apiserver/model/settings.ts";
@@ -15,6 +14,7 @@ import {
   sharedVerbosityFlag,
   type Warn,
 } from "../model/arguments.ts";
+import { withUsageError } from "../model/flag-errors.ts";
 import { readFlagFile } from "../model/flag-file.ts";
 import { forFlags, ignoredFlag } from "../model/unused-flags.ts";
 import { admissionFlags, openAdmission } from "./admission-flags.ts";
@@ -152,7 +152,6 @@ export async function openAccessControl(
     authentication: await openAuthentication(
       o,
       o["service-account-issuer"],
-      readFlagFile,
       explicitFlags.has("anonymous-auth"),
     ),
     authorization: await openAuthorization(o, modes, explicitFlags),
@@ -166,9 +165,5 @@ const readConfig = (flag: string, path: string): string => readFlagFile(flag, pa
 
 function readTokens(path: string): ApiServerOptions["tokens"] {
   const content = readConfig("token-auth-file", path);
-  try {
-    return parseTokenFile(content);
-  } catch (error) {
-    throw new UsageError(`--token-auth-file: ${(error as Error).message}`);
-  }
+  return withUsageError("--token-auth-file", () => parseTokenFile(content));
 }

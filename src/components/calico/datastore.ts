@@ -10,18 +10,12 @@ import {
   usesEtcd,
 } from "../../calico/datastore/settings.ts";
 import { isUnavailable } from "../../client/external-etcd.ts";
-import { HttpTransport } from "../../client/http.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { FailureLog } from "../../platform/failure-log.ts";
 import { logger } from "../../platform/log.ts";
 import { realClock, wait } from "../../platform/time/clock.ts";
-import { announceServer, serverConfig } from "../model/server-config.ts";
-
-interface ClientFlags {
-  kubeconfig: string;
-  master?: string;
-}
+import { announceServer, clusterTransport, type ServerFlags } from "../model/server-config.ts";
 
 /** In milliseconds. */
 const RETRY_INTERVAL = 1000;
@@ -29,13 +23,6 @@ const RETRY_INTERVAL = 1000;
 async function loadCompiler(): Promise<CompileSchema> {
   const { StandaloneSchema } = await import("../../apiserver/customresources/standalone.ts");
   return (schema) => new StandaloneSchema(schema);
-}
-
-export async function clusterTransport(
-  { kubeconfig, master }: ClientFlags,
-  userAgent: string,
-): Promise<ApiTransport> {
-  return new HttpTransport(await serverConfig({ kubeconfig, master }), { userAgent });
 }
 
 export async function openEtcd(
@@ -55,7 +42,7 @@ export async function openKubernetes(cluster: ApiTransport): Promise<CalicoDatas
 
 /** Opens the datastore that the environment selects for a component of a node. */
 export async function openNodeDatastore(
-  flags: ClientFlags,
+  flags: ServerFlags,
   userAgent: string,
 ): Promise<CalicoDatastore> {
   const settings = datastoreSettings(process.env);

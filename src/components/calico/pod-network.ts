@@ -1,6 +1,6 @@
-// Calico as a cluster's pod network. Start here: cni/ connects pods with addresses from ipam/, and
-// node/ runs bgp/ and overlay/. felix/ enforces policies, also with other pod networks. Device and
-// table names contain the cluster's ID, so that several clusters can share a machine.
+// Calico as a cluster's pod network. In src/calico/, cni/ connects pods with addresses from ipam/,
+// and node/ runs bgp/ and overlay/. felix/ enforces policies, also with other pod networks. Device
+// and table names contain the cluster's ID, so that several clusters can share a machine.
 
 import { join } from "node:path";
 import {

@@ -4,7 +4,6 @@ import { type FeatureGates, gatesOf } from "../../api/features/gates.ts";
 import { emulatedVersion } from "../../api/features/option.ts";
 import { bool, list } from "../../api/options/option.ts";
 import { flagsOf } from "../../api/options/settings.ts";
-import { UsageError } from "../../api/options/usage-error.ts";
 import { managerOptions } from "../../controllers/framework/settings.ts";
 import { enabledControllers, unimplementedWarnings } from "../../controllers/table.ts";
 import {
@@ -15,6 +14,7 @@ import {
   withFieldInErrors,
 } from "../model/arguments.ts";
 import type { FeatureSpec } from "../model/features.ts";
+import { withUsageError } from "../model/flag-errors.ts";
 import { portOptions } from "../model/port-settings.ts";
 import { standaloneOnlyFlags } from "../model/shared-process.ts";
 import { forFlags } from "../model/unused-flags.ts";
@@ -68,11 +68,7 @@ export function checkControllers(
   warn: Warn,
 ): void {
   unimplementedWarnings(controllers, gates).forEach(warn);
-  try {
-    enabledControllers(controllers);
-  } catch (error) {
-    throw new UsageError(`invalid value for flag --controllers: ${(error as Error).message}`);
-  }
+  withUsageError("invalid value for flag --controllers", () => enabledControllers(controllers));
 }
 
 /** Converts --controller-manager-arg to options. Throws a UsageError that names the argument. */

@@ -1,13 +1,13 @@
 // The kube-controller-manager flags that select the CAs for CertificateSigningRequests.
 
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { type Option, text } from "../../api/options/option.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { ManagerSettings } from "../../controllers/framework/settings.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { findKeyPair } from "../../platform/crypto/key-pair.ts";
 import { unpaired } from "../model/definition.ts";
+import { readNamedFile } from "../model/flag-file.ts";
 
 /** Signer names by their part of the flag name. */
 const signers = {
@@ -53,14 +53,6 @@ export const unpairedSigningFlags = (o: Readonly<Record<Name, string>>): (string
     unpaired(o, `cluster-signing-${prefix}cert-file`, `cluster-signing-${prefix}key-file`),
   );
 
-function read(flag: Name, file: string): string {
-  try {
-    return readFileSync(file, "utf8");
-  } catch (error) {
-    throw new UsageError(`--${flag}: ${(error as Error).message}`);
-  }
-}
-
 /**
  * Returns a loader for a certificate flag and its key flag. Throws UsageError if the pair
  * is invalid.
@@ -75,8 +67,8 @@ function caLoader(
   ] as const;
   if (!o[certFlag] && !o[keyFlag]) return undefined;
   const pair = (): KeyPair => {
-    const cert = read(certFlag, o[certFlag]);
-    const key = read(keyFlag, o[keyFlag]);
+    const cert = readNamedFile(certFlag, o[certFlag]);
+    const key = readNamedFile(keyFlag, o[keyFlag]);
     // During a rotation, the file has several CAs.
     return findKeyPair(cert, key) ?? { cert, key };
   };

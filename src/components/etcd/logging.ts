@@ -1,7 +1,7 @@
 // --log-level and --log-outputs.
 import { appendFileSync } from "node:fs";
-import { UsageError } from "../../api/options/usage-error.ts";
 import { setLogWriter, setVerbosity } from "../../platform/log.ts";
+import { parseFlagValue } from "../model/flag-errors.ts";
 import type { EtcdFlagValues } from "./flags.ts";
 
 /** The klog severity letters that each level shows. */
@@ -30,13 +30,7 @@ function outputOf(target: string): Write {
   const stream = streams[target];
   if (stream) return stream;
   const append = (line: string) => appendFileSync(target, line);
-  try {
-    append("");
-  } catch (error) {
-    throw new UsageError(
-      `invalid value ${JSON.stringify(target)} for flag --log-outputs: ${(error as Error).message}`,
-    );
-  }
+  parseFlagValue("log-outputs", target, () => append(""));
   return (line) => {
     try {
       append(line);

@@ -12,10 +12,11 @@ import {
   parseInitialCluster,
 } from "../../store/membership/bootstrap.ts";
 import type { StoreOptions } from "../../store/mod.ts";
+import { parseFlagValue } from "../model/flag-errors.ts";
 import { notEnforced } from "../model/unused-flags.ts";
 import { DEFAULT_CLIENT_URL, type EtcdFlagValues } from "./flags.ts";
 import type { Settings } from "./sources.ts";
-import { readTls, serverTls, type Tls } from "./tls.ts";
+import { serverTls, type Tls } from "./tls.ts";
 import { unusedGates } from "./unused.ts";
 import {
   hasWildcardAddress,
@@ -50,19 +51,12 @@ export async function buildEtcdConfig(
   const flag = clientListenUrls.some((u) => u.secure)
     ? "listen-client-urls"
     : "listen-metrics-urls";
-  const tls = await serverTls(
-    flag,
-    "",
-    [...clientListenUrls, ...httpListenUrls],
-    readTls(values, ""),
-    values,
-    dataDir,
-  );
+  const tls = await serverTls(flag, "", [...clientListenUrls, ...httpListenUrls], values, dataDir);
   for (const { url, secure } of clientListenUrls) {
     if (!secure && clientListenUrls.some((u) => u.secure))
       throw new UsageError(`--listen-client-urls ${url}: cannot be combined with https URLs`);
   }
-  const token = await parseAuthTokenFlag(values["auth-token"]);
+  const token = await parseFlagValue("auth-token", values["auth-token"], parseAuthToken);
   const store: StoreOptions = {
     ...cluster,
     dataDir,
@@ -127,7 +121,7 @@ async function buildClusterOptions(
   } catch (error) {
     throw new UsageError((error as Error).message);
   }
-  const tls = await serverTls("listen-peer-urls", "peer-", listen, readTls(v, "peer-"), v, dataDir);
+  const tls = await serverTls("listen-peer-urls", "peer-", listen, v, dataDir);
   return {
     ...settings,
     peerUrls,
@@ -175,18 +169,12 @@ function parseFeatureGates(v: EtcdFlagValues, warnings: string[]): ReadonlyMap<s
   return gates;
 }
 
-async function parseAuthTokenFlag(text: string): Promise<TokenOptions> {
-  try {
-    const options = parseTokenOptions(text);
-    if (options.kind === "simple") return options;
-    const { JwtTokens } = await import("../../store/auth/jwt.ts");
-    await JwtTokens.open(options);
-    return options;
-  } catch (error) {
-    throw new UsageError(
-      `invalid value ${JSON.stringify(text)} for flag --auth-token: ${(error as Error).message}`,
-    );
-  }
+async function parseAuthToken(text: string): Promise<TokenOptions> {
+  const options = parseTokenOptions(text);
+  if (options.kind === "simple") return options;
+  const { JwtTokens } = await import("../../store/auth/jwt.ts");
+  await JwtTokens.open(options);
+  return options;
 }
 
 function parseAutoCompaction(mode: "periodic" | "revision", text: string) {

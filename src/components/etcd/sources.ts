@@ -5,6 +5,7 @@ import type { Options } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { logger } from "../../platform/log.ts";
 import { readTextFile } from "../../platform/text-file.ts";
+import { withUsageError } from "../model/flag-errors.ts";
 import { checkUnused } from "../model/unused-flags.ts";
 import { type EtcdFlagValues, etcdFlags, renamedFlags } from "./flags.ts";
 import { unusedEtcdFlags } from "./unused.ts";
@@ -63,13 +64,8 @@ function toSettings(given: Map<string, unknown>, warnings: string[]): Settings {
 }
 
 function parse(name: string, text: string, where: string): unknown {
-  try {
-    return etcdFlags[name]!.parse(text);
-  } catch (error) {
-    throw new UsageError(
-      `invalid value ${JSON.stringify(text)} for ${where}: ${(error as Error).message}`,
-    );
-  }
+  const subject = `invalid value ${JSON.stringify(text)} for ${where}`;
+  return withUsageError(subject, () => etcdFlags[name]!.parse(text));
 }
 
 function readEnvironment(
@@ -106,13 +102,10 @@ const sections: Record<string, (key: string) => string> = {
 };
 
 async function readConfigFile(path: string, warnings: string[]): Promise<Map<string, unknown>> {
-  let document: unknown;
-  try {
-    const { parseDocument } = await import("../../api/config/documents.ts");
-    document = parseDocument(readTextFile(path), { allowDuplicates: true });
-  } catch (error) {
-    throw new UsageError(`--config-file ${path}: ${(error as Error).message}`);
-  }
+  const { parseDocument } = await import("../../api/config/documents.ts");
+  const document: unknown = withUsageError(`--config-file ${path}`, () =>
+    parseDocument(readTextFile(path), { allowDuplicates: true }),
+  );
   if (document === undefined) return new Map();
   if (!isObject(document)) throw new UsageError(`--config-file ${path}: not a map`);
   const found = new Map<string, unknown>();

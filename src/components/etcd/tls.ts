@@ -7,6 +7,7 @@ import { checkTlsAlgorithmsCanBeRestricted, openSslNames } from "../../api/optio
 import { UsageError } from "../../api/options/usage-error.ts";
 import { issueCertificate, type KeyPair } from "../../platform/crypto/certificate.ts";
 import type { TlsClientOptions, TlsServerOptions } from "../../rpc/model/types.ts";
+import { parseFlagValue } from "../model/flag-errors.ts";
 import type { EtcdFlagValues } from "./flags.ts";
 import type { ListenUrl } from "./urls.ts";
 
@@ -18,21 +19,12 @@ export interface Tls {
 
 const DAY = 86_400_000;
 
-function readPem(flag: string, path: string): string {
-  let pem: string;
-  try {
-    pem = readFileSync(path, "utf8");
-  } catch (error) {
-    throw new UsageError(
-      `invalid value ${JSON.stringify(path)} for flag --${flag}: ${(error as Error).message}`,
-    );
-  }
-  if (!pem.includes("-----BEGIN "))
-    throw new UsageError(
-      `invalid value ${JSON.stringify(path)} for flag --${flag}: not a PEM file`,
-    );
-  return pem;
-}
+const readPem = (flag: string, path: string): string =>
+  parseFlagValue(flag, path, () => {
+    const pem = readFileSync(path, "utf8");
+    if (!pem.includes("-----BEGIN ")) throw new Error("not a PEM file");
+    return pem;
+  });
 
 function readPair(
   v: EtcdFlagValues,
@@ -45,7 +37,7 @@ function readPair(
 }
 
 /** Reads and validates the TLS files. Throws UsageError. */
-export function readTls(v: EtcdFlagValues, prefix: "" | "peer-"): Tls {
+function readTls(v: EtcdFlagValues, prefix: "" | "peer-"): Tls {
   const limits = tlsLimits(v);
   const serverPair = readPair(v, `${prefix}cert-file`, `${prefix}key-file`);
   const clientPair =
@@ -127,10 +119,10 @@ export async function serverTls(
   flag: string,
   prefix: "" | "peer-",
   urls: readonly ListenUrl[],
-  tls: Tls,
   v: EtcdFlagValues,
   dir: string,
 ): Promise<Tls> {
+  const tls = readTls(v, prefix);
   const secure = urls.find((u) => u.secure);
   if (!secure) return { client: tls.client };
   if (tls.server) return tls;

@@ -1,27 +1,17 @@
 // flanneld's flags and FLANNELD_… variables.
 
-import { bool, integer, type Option, text } from "../../api/options/option.ts";
+import { bool, text } from "../../api/options/option.ts";
 import { flagsOf, type Options, type Settings } from "../../api/options/settings.ts";
-import { UsageError } from "../../api/options/usage-error.ts";
 import { flannelOptions } from "../../flannel/settings.ts";
 import {
   DEFAULT_ETCD_ENDPOINTS,
   etcdLeaseOptions,
   nodeLeaseOptions,
 } from "../../flannel/subnets/settings.ts";
-import { cleanupFlag } from "../model/client-flags.ts";
-import { verbosity } from "../model/parse-flags.ts";
+import { cleanupFlag, healthPort } from "../model/client-flags.ts";
+import { withUsageError } from "../model/flag-errors.ts";
+import { repeated, verbosity } from "../model/parse-flags.ts";
 import { ignoredFlag, unusedFlags } from "../model/unused-flags.ts";
-
-/** May be given more than once; a comma belongs to the value. */
-const repeated = (placeholder: string, help: string): Option<readonly string[]> => ({
-  placeholder,
-  fallback: [],
-  help,
-  show: () => "",
-  parse: (s) => [s],
-  merge: (before, next) => [...before, ...next],
-});
 
 /** klog's flags. */
 export const unusedFlannelFlags = {
@@ -91,12 +81,7 @@ export const flannelFlags = {
     "add a blackhole route for this host's subnet, which drops traffic to unused addresses",
   ),
   "healthz-ip": text("IP", "0.0.0.0", "IP address of flannel's /healthz, /readyz and /metrics"),
-  "healthz-port": integer(
-    "N",
-    0,
-    "port of flannel's /healthz, /readyz and /metrics; 0 disables them",
-    [0, 65_535],
-  ),
+  "healthz-port": healthPort(0, "flannel's /healthz, /readyz and /metrics"),
   cleanup: cleanupFlag,
   version: bool(false, "print the version and exit"),
   v: verbosity,
@@ -123,13 +108,8 @@ export function fromEnvironment(
   } as Options)) {
     const fromEnv = env[variableOf(name)];
     if (!fromEnv || given.has(name)) continue;
-    try {
-      values[name] = flag.parse(fromEnv);
-    } catch (error) {
-      throw new UsageError(
-        `invalid value ${JSON.stringify(fromEnv)} for ${variableOf(name)}: ${(error as Error).message}`,
-      );
-    }
+    const subject = `invalid value ${JSON.stringify(fromEnv)} for ${variableOf(name)}`;
+    values[name] = withUsageError(subject, () => flag.parse(fromEnv));
   }
   return values as FlannelValues;
 }

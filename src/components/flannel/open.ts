@@ -1,13 +1,12 @@
 // Opens Flannel from flanneld's flags. pod-network.ts opens it from a cluster's settings.
 
 import { settingsOf } from "../../api/options/settings.ts";
-import { HttpTransport } from "../../client/http.ts";
 import type { Flannel, FlannelOptions } from "../../flannel/mod.ts";
 import type { SubnetManager } from "../../flannel/model/types.ts";
 import { flannelOptions } from "../../flannel/settings.ts";
 import { etcdLeaseOptions, nodeLeaseOptions } from "../../flannel/subnets/settings.ts";
 import { FLANNEL_VERSION } from "../../flannel/version.ts";
-import { announceServer, serverConfig } from "../model/server-config.ts";
+import { announceServer, clusterTransport } from "../model/server-config.ts";
 import type { FlannelValues } from "./flags.ts";
 
 /** Opens the subnet manager that the flags select. */
@@ -19,11 +18,8 @@ async function openSubnets(
   const { EtcdSubnetManager, findNodeName, NodeSubnetManager, openStore, readSubnetFile } =
     await import("../../flannel/mod.ts");
   if (o["kube-subnet-mgr"]) {
-    const config = await serverConfig({
-      kubeconfig: o["kubeconfig-file"],
-      master: o["kube-api-url"],
-    });
-    const transport = new HttpTransport(config, { userAgent: `flannel/${FLANNEL_VERSION}` });
+    const server = { kubeconfig: o["kubeconfig-file"], master: o["kube-api-url"] };
+    const transport = await clusterTransport(server, `flannel/${FLANNEL_VERSION}`);
     return new NodeSubnetManager({
       transport,
       nodeName: nodeName ?? (await findNodeName(transport, process.env)),

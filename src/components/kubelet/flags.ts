@@ -2,7 +2,6 @@
 import { gatesOf } from "../../api/features/gates.ts";
 import { integer, text } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
-import { UsageError } from "../../api/options/usage-error.ts";
 import { readProviders } from "../../kubelet/images/provider-config.ts";
 import { CredentialProviders } from "../../kubelet/images/providers.ts";
 import { kubeletOptions } from "../../kubelet/settings.ts";
@@ -16,6 +15,7 @@ import {
   withFieldInErrors,
 } from "../model/arguments.ts";
 import type { FeatureSpec } from "../model/features.ts";
+import { withUsageError } from "../model/flag-errors.ts";
 import { checkNodeLabel } from "../model/node-labels.ts";
 import { forFlags } from "../model/unused-flags.ts";
 import { kubeletConfig, unusedKubeletFlags } from "./upstream.ts";
@@ -92,17 +92,12 @@ export function configureKubelet(args: readonly string[], cluster: FeatureSpec, 
       cluster,
       warn,
     );
-    try {
-      for (const label of Object.entries(settings.nodeLabels ?? {}))
-        checkNodeLabel(label.join("="));
-    } catch (error) {
-      throw new UsageError(`--node-labels: ${(error as Error).message}`);
-    }
-    try {
-      new SysctlAllowlist(settings.allowedUnsafeSysctls ?? [], gatesOf(settings));
-    } catch (error) {
-      throw new UsageError(`--allowed-unsafe-sysctls: ${(error as Error).message}`);
-    }
+    for (const label of Object.entries(settings.nodeLabels ?? {}))
+      withUsageError("--node-labels", () => checkNodeLabel(label.join("=")));
+    withUsageError(
+      "--allowed-unsafe-sysctls",
+      () => new SysctlAllowlist(settings.allowedUnsafeSysctls ?? [], gatesOf(settings)),
+    );
     const podLogs = overrides["pod-logs-dir"] ? { podLogsDir: overrides["pod-logs-dir"] } : {};
     return {
       options: { ...settings, ...podLogs, credentialProviders: credentialProvidersOf(values) },

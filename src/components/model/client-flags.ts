@@ -1,4 +1,4 @@
-import { bool, text } from "../../api/options/option.ts";
+import { bool, integer, type Option, text } from "../../api/options/option.ts";
 
 /** For components that are API clients. */
 export const clientFlags = {
@@ -12,3 +12,7 @@ export const clientFlags = {
 
 /** For components whose kernel state outlives them. */
 export const cleanupFlag = bool(false, "undo this component's changes to the host and exit");
+
+/** @param pages such as "Felix's /healthz and /readyz" */
+export const healthPort = (fallback: number, pages: string): Option<number> =>
+  integer("N", fallback, `port of ${pages}; 0 disables them`, [0, 65_535]);

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { UsageError } from "../../api/options/usage-error.ts";
+import { parseFlagValue, withUsageError } from "./flag-errors.ts";
 
 /** @throws UsageError that names the flag */
 export function readFlagFile(
@@ -7,13 +7,7 @@ export function readFlagFile(
   path: string,
   load: (path: string) => string = (file) => readFileSync(file, "utf8"),
 ): string {
-  try {
-    return load(path);
-  } catch (error) {
-    throw new UsageError(
-      `invalid value ${JSON.stringify(path)} for flag --${flag}: ${(error as Error).message}`,
-    );
-  }
+  return parseFlagValue(flag, path, load);
 }
 
 /** For keys and certificates. An empty file, as during a copy, must not count as an unset flag. */
@@ -24,11 +18,7 @@ export const readPemFile = (flag: string, path: string): string =>
     return text;
   });
 
-/** Like `readFlagFile`, with the shorter message of the kubelet and the controller manager. */
+/** Like `readFlagFile`, with a message that does not quote the path. */
 export function readNamedFile(flag: string, path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch (error) {
-    throw new UsageError(`--${flag}: ${(error as Error).message}`);
-  }
+  return withUsageError(`--${flag}`, () => readFileSync(path, "utf8"));
 }

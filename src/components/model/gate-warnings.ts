@@ -1,7 +1,7 @@
 // Validates --feature-gates and warns about gates that have no effect.
-import { type FeatureGates, type Features, gatesOf } from "../../api/features/gates.ts";
+import { type Features, gatesOf } from "../../api/features/gates.ts";
 import type { Feature } from "../../api/features/table.ts";
-import { UsageError } from "../../api/options/usage-error.ts";
+import { withUsageError } from "./flag-errors.ts";
 import { notEnforced } from "./unused-flags.ts";
 
 /**
@@ -27,12 +27,7 @@ export async function gateWarnings(
   features: Features,
 ): Promise<string[]> {
   if (Object.keys(features.featureGates ?? {}).length === 0) return [];
-  let gates: FeatureGates;
-  try {
-    gates = gatesOf(features);
-  } catch (error) {
-    throw new UsageError(`--feature-gates: ${(error as Error).message}`);
-  }
+  const gates = withUsageError("--feature-gates", () => gatesOf(features));
   // Imported lazily because it loads every API type.
   const { unusedGates } = await import("../../api/features/unused.ts");
   const unusedWarnings = unusedGates(components, gates.nonDefaultGates).map((name) =>

@@ -6,6 +6,7 @@ import { integer, type Option } from "../../api/options/option.ts";
 import type { Options } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { displayName } from "./component-names.ts";
+import { parseFlagValue } from "./flag-errors.ts";
 
 /** `--v` and `-v`: how much is logged, as in every Kubernetes component. */
 export const verbosity: Option<number> = {
@@ -13,6 +14,15 @@ export const verbosity: Option<number> = {
   short: "v",
   optionalValue: { text: "1", value: /^\d+$/ },
 };
+
+/** May be given more than once; a comma belongs to the value. */
+export const repeated = (placeholder: string, help: string): Option<readonly string[]> => ({
+  placeholder,
+  fallback: [],
+  help,
+  parse: (s) => [s],
+  merge: (before, next) => [...before, ...next],
+});
 
 /** The part of a command that describes its command line. */
 interface Syntax {
@@ -95,14 +105,7 @@ export function parseFlags(c: Syntax, argv: readonly string[]): ParsedFlags {
       else if (i + 1 < argv.length) value = argv[++i]!;
       else throw new UsageError(`flag needs an argument: ${arg}`);
     }
-    let parsed: unknown;
-    try {
-      parsed = flag.parse(value);
-    } catch (e) {
-      throw new UsageError(
-        `invalid value ${JSON.stringify(value)} for flag --${name}: ${(e as Error).message}`,
-      );
-    }
+    const parsed = parseFlagValue(name, value, (text) => flag.parse(text));
     values[name] = flag.merge && given.has(name) ? flag.merge(values[name], parsed) : parsed;
     given.add(name);
   }

@@ -1,5 +1,5 @@
 // A component's first line names its server, and where that came from.
-import type { RestConfig } from "../../client/http.ts";
+import type { HttpTransport, RestConfig } from "../../client/http.ts";
 import { configSource, defaultConfig } from "../../client/kubeconfig.ts";
 import { logger } from "../../platform/log.ts";
 
@@ -30,12 +30,17 @@ export function announceCluster({ server }: RestConfig, { kubeconfig, master }: 
   announceServer(`the cluster at ${server}`, source);
 }
 
-/** Loads the client configuration of a component's command, and announces its server. */
-export async function serverConfig(flags: ServerFlags): Promise<RestConfig> {
+/** Returns the API client of a component's command, and announces its server. */
+export async function clusterTransport(
+  flags: ServerFlags,
+  userAgent: string,
+): Promise<HttpTransport> {
+  // Imported here, because some callers of this file only announce a server.
+  const { HttpTransport } = await import("../../client/http.ts");
   const config = await defaultConfig(
     flags.kubeconfig,
     flags.master ? { server: flags.master } : {},
   );
   announceCluster(config, flags);
-  return config;
+  return new HttpTransport(config, { userAgent });
 }

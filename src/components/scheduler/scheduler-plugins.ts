@@ -4,14 +4,12 @@ import { pathToFileURL } from "node:url";
 import type { Option } from "../../api/options/option.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { PluginFactory } from "../../scheduler/mod.ts";
+import { repeated } from "../model/parse-flags.ts";
 
-export const pluginFlag: Option<readonly string[]> = {
-  placeholder: "FILE",
-  fallback: [],
-  help: "module that exports a custom scheduler plugin, which --config enables; may be repeated",
-  parse: (file) => [file],
-  merge: (before, more) => [...(before as readonly string[]), ...(more as readonly string[])],
-};
+export const pluginFlag: Option<readonly string[]> = repeated(
+  "FILE",
+  "module that exports a custom scheduler plugin, which --config enables; may be repeated",
+);
 
 const isPlugin = (value: unknown): value is PluginFactory => {
   const { name, create } = (value ?? {}) as Partial<PluginFactory>;

@@ -1,11 +1,12 @@
 // The serving certificate that a component's flags name.
-import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { type Option, text } from "../../api/options/option.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { issueCertificate, type KeyPair } from "../../platform/crypto/certificate.ts";
 import { writeDurable } from "../../platform/files.ts";
+import { readNamedFile } from "../model/flag-file.ts";
 
 const DAY = 86_400_000;
 
@@ -37,11 +38,17 @@ export async function servingCertificate(
   if (!certFile !== !keyFile)
     throw new UsageError("--tls-cert-file and --tls-private-key-file must be set together");
   if (certFile)
-    return { cert: read("tls-cert-file", certFile), key: read("tls-private-key-file", keyFile) };
+    return {
+      cert: readNamedFile("tls-cert-file", certFile),
+      key: readNamedFile("tls-private-key-file", keyFile),
+    };
   if (!dir) return selfSigned(name);
   const files = { cert: join(dir, `${pair}.crt`), key: join(dir, `${pair}.key`) };
   if (existsSync(files.cert) && existsSync(files.key))
-    return { cert: read("cert-dir", files.cert), key: read("cert-dir", files.key) };
+    return {
+      cert: readNamedFile("cert-dir", files.cert),
+      key: readNamedFile("cert-dir", files.key),
+    };
   const generated = selfSigned(name);
   try {
     mkdirSync(dir, { recursive: true });
@@ -51,14 +58,6 @@ export async function servingCertificate(
     throw new UsageError(`--cert-dir ${dir}: ${(error as Error).message}`);
   }
   return generated;
-}
-
-function read(flag: string, file: string): string {
-  try {
-    return readFileSync(file, "utf8");
-  } catch (error) {
-    throw new UsageError(`--${flag}: ${(error as Error).message}`);
-  }
 }
 
 function selfSigned(name: string): KeyPair {

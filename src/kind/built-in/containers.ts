@@ -21,7 +21,7 @@ import {
   recordsDir,
   writeToLog,
 } from "./container.ts";
-import { withoutPlaceholders, withPlaceholders } from "./placeholder.ts";
+import { withPlaceholders } from "./placeholder.ts";
 
 const log = logger("kubun");
 
@@ -98,10 +98,6 @@ export class BuiltInContainers implements Component {
   }
 
   notReady(): undefined {}
-
-  adaptStatus(pod: core.Pod, status: core.PodStatus): core.PodStatus {
-    return withoutPlaceholders(pod, status);
-  }
 
   adaptPod(pod: core.Pod): core.Pod {
     return withPlaceholders(pod, this.#programDirs);

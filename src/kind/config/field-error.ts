@@ -10,8 +10,8 @@ export const USE_NODE_IMAGE =
 /** A setting of kind's file that is invalid, or that kubun has no equivalent of. */
 export class FieldError extends UsageError {
   constructor(fieldPath: string, problem: string) {
-    // `Draft.add` parses each item as a one-element list, so errors start with "[0].field". Replace
-    // "[0]" with the item's real path.
+    // `SpecDraft.add` parses each item as a one-element list, so errors start with "[0].field".
+    // Replace "[0]" with the item's real path.
     super(problem.startsWith("[0].") ? fieldPath + problem.slice(3) : `${fieldPath}: ${problem}`);
   }
 }

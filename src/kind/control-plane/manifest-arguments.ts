@@ -33,10 +33,6 @@ function hostPathOf({ pod, container }: Manifest, path: string): string | undefi
   return join(source, mount.subPath ?? "", relative(mount.mountPath, absolute));
 }
 
-/** A path that no hostPath volume has is the node's. */
-export const nodePathOf = (manifest: Manifest, path: string): string =>
-  hostPathOf(manifest, path) ?? absolutePathOf(manifest.container, path);
-
 /** Expands $(NAME) as the kubelet does. A static pod has no variables from API objects. */
 function commandLineOf(container: core.Container, host: ControlPlaneHost): string[] {
   const fields: Record<string, string> = {
@@ -71,9 +67,9 @@ export class ManifestArguments extends Arguments {
     return usual.includes(argument) || kindArguments.includes(argument);
   }
 
-  /** Where this process finds a path of the container. */
+  /** Where this process finds a path of the container. One in no hostPath volume is the node's. */
   pathOf(path: string): string {
-    return nodePathOf(this.#manifest, path);
+    return hostPathOf(this.#manifest, path) ?? absolutePathOf(this.#manifest.container, path);
   }
 
   isInHostPath(path: string): boolean {

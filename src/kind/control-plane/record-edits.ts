@@ -1,4 +1,4 @@
-// Writes the record of model/manifest-edits.ts.
+// Writes the record of cluster/model/manifest-edits.ts.
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";

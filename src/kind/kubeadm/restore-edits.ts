@@ -1,4 +1,5 @@
-// Gives the node of a restored or cloned cluster the edits of its source: see model/manifest-edits.ts.
+// Gives the node of a restored or cloned cluster the edits of its source: see
+// cluster/model/manifest-edits.ts.
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { encodeYaml } from "../../api/codec/yaml.ts";

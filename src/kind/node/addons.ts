@@ -20,6 +20,7 @@ import {
 } from "../built-in/container.ts";
 import { BuiltInContainers } from "../built-in/containers.ts";
 import { ignoredFieldWarnings, withIgnoredFields } from "../built-in/ignored-fields.ts";
+import { withoutPlaceholders } from "../built-in/placeholder.ts";
 import { KINDNET_LINKS } from "../kindnet/core.ts";
 import { TOKEN_DIR } from "../kubeadm/addons.ts";
 import { isInNodeImage, offersKindnet } from "../kubeadm/node.ts";
@@ -154,7 +155,7 @@ async function createComponents(
         ...(node.kubeletOptions.podWarnings?.(pod) ?? []),
         ...ignoredFieldWarnings(pod),
       ],
-      adaptStatus: (pod, status) => containers.adaptStatus(pod, status),
+      adaptStatus: withoutPlaceholders,
       onPodObserved: (pod) => containers.observe(pod),
     },
   });
