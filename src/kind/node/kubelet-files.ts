@@ -207,12 +207,16 @@ export class KubeletFiles {
     setLoggerVerbosity("kubelet", args.takeInteger("v"));
     const address = args.take("address") ?? "0.0.0.0";
     const caFile = args.take("client-ca-file");
-    const health = {
+    const healthAddress = {
       host: args.take("healthz-bind-address") ?? "127.0.0.1",
       port: args.takeInteger("healthz-port") ?? 10248,
+    };
+    const health = {
+      ...healthAddress,
       livenessPaths: ["/healthz"],
       // A node works without this port.
-      onListenError: (err: unknown) => log.warn("Failed to listen for health checks", { err }),
+      onListenError: (err: unknown) =>
+        log.warn("Failed to listen for health checks", { ...healthAddress, err }),
     };
     const readOnlyPort = args.takeInteger("read-only-port");
     const clusterDomain = args.take("cluster-domain") ?? base.clusterDomain;
