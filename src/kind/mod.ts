@@ -62,6 +62,7 @@ export function kindDistribution(spec: Partial<ClusterSpec>): Distribution {
       environment: nodeEnvironment,
     },
     addons: addonTable(),
+    hasAddonPods: true,
     examinePods: async (...args) => (await import("./health/examine.ts")).examinePods(...args),
   };
 }

@@ -32,11 +32,11 @@ export async function judge(cluster: ClusterFile): Promise<Verdict & { hasFailed
   ]);
   const errors = problems.filter(isError);
   const hasFailed = components.some(({ absence }) => absence === "failed");
-  const hasDnsPods = (await distributionOf(cluster)).examinePods !== undefined;
+  const { hasAddonPods } = await distributionOf(cluster);
   const isIncomplete =
     hasFailed ||
     components.some(({ absence }) => absence === "missing") ||
-    errors.some(({ code }) => code === "NotResponding" || (code === "DnsFailing" && hasDnsPods));
+    errors.some(({ code }) => code === "NotResponding" || (code === "DnsFailing" && hasAddonPods));
   const warnings = [
     ...versionProblems(cluster, components),
     ...routing,

@@ -26,7 +26,9 @@ export interface Distribution {
   readonly nodes?: NodeConventions;
   /** These replace the add-ons of the same names. The others run in addition. */
   readonly addons?: Readonly<Record<string, Addon>>;
-  /** Set if the add-ons run as pods. Replaces `examineComponents` in `status`. */
+  /** Whether add-ons such as DNS run as pods, which start after the steps of `up`. */
+  readonly hasAddonPods?: boolean;
+  /** Replaces `examineComponents` in `status`. */
   readonly examinePods?: typeof examineComponents;
 }
 

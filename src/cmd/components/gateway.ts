@@ -4,11 +4,12 @@ import { parseAddress } from "../../api/rules/ip.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { healthPort } from "../../components/model/client-flags.ts";
 import { clusterTransport } from "../../components/model/server-config.ts";
+import { serveHealth } from "../../components/serving/health-server.ts";
 import { gatewayOptions, METRICS_PORT } from "../../gateway/settings.ts";
 import { setVerbosity } from "../../platform/log.ts";
 import { command, text, UsageError, verbosity } from "../model/flags.ts";
 import { clientFlags, hostnameOverride } from "../model/shared-flags.ts";
-import { metricsAddress, runWithHealth } from "./run-component.ts";
+import { metricsAddress, runComponent } from "./run-component.ts";
 
 export default command({
   name: "gateway",
@@ -57,10 +58,12 @@ export default command({
       advertiseAddress,
       nodeName: o["hostname-override"] || nodeNameOf(),
     });
-    void classes.start();
-    return runWithHealth(gateway, {
+    const health = serveHealth({
       ...metricsAddress(o),
+      notReady: () => gateway.notReady(),
       metrics: () => gateway.metrics(),
-    }).finally(() => classes.stop());
+    });
+    void classes.start();
+    return runComponent(gateway).finally(() => Promise.all([classes.stop(), health.stop()]));
   },
 });

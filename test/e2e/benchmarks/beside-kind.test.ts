@@ -1,7 +1,7 @@
 // The benchmark that builds node images runs to its end. No time is judged.
 //
 // @needs network
-// @peers docker debian-root upstream
+// @peers docker debian-root upstream coredns
 // @not-on-deno the image has the executable
 // @long
 // @reads bench/kind

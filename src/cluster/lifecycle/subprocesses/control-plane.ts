@@ -22,7 +22,7 @@ export default async function start(context: SubprocessContext): Promise<Running
     readFileSync(replicaSettingsFile(cluster, index), "utf8"),
   ) as ReplicaSettings;
   // The pods of add-ons start in a burst.
-  if ((await distributionOf(cluster)).examinePods) deferJitDuringBursts();
+  if ((await distributionOf(cluster)).hasAddonPods) deferJitDuringBursts();
   if (cluster.apiServerArgs?.length)
     await (await import("../../change/reloads.ts")).guardApiServerFiles(dir, cluster);
   const running = await startReplica(dir, cluster, plane, progress, shutdownRequested);
