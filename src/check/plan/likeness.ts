@@ -1,15 +1,13 @@
 // Whether one name was meant to be another.
 import { distance } from "../../api/options/nearest.ts";
 
+/** The lengths rule out most pairs, which saves computing their distance. */
+const isWithinEdits = (a: string, b: string, edits: number): boolean =>
+  a !== b && Math.abs(a.length - b.length) <= edits && distance(a, b) <= edits;
+
 /** Whether two names differ by one wrong, extra, missing or swapped character. */
 export function isMisspelling(a: string, b: string): boolean {
-  if (a === b || Math.abs(a.length - b.length) > 1 || Math.max(a.length, b.length) < 3)
-    return false;
-  let at = 0;
-  while (a[at] === b[at]) at++;
-  const endsMatch = (inA: number, inB: number): boolean => a.slice(at + inA) === b.slice(at + inB);
-  const isSwap = a[at] === b[at + 1] && a[at + 1] === b[at] && endsMatch(2, 2);
-  return isSwap || endsMatch(1, 1) || endsMatch(1, 0) || endsMatch(0, 1);
+  return Math.max(a.length, b.length) >= 3 && isWithinEdits(a, b, 1);
 }
 
 /** In a shorter word, two other letters make another word, as with "db" and "ca". */
@@ -18,7 +16,7 @@ const MIN_WORD_FOR_TWO_SLIPS = 5;
 /** Whether two names differ by a slip of one or two letters. */
 export function isSlip(a: string, b: string): boolean {
   if (isMisspelling(a, b)) return true;
-  if (Math.abs(a.length - b.length) > 2) return false;
+  if (!isWithinEdits(a, b, 2)) return false;
   const onlyIn = (name: string, other: string): string =>
     name
       .split("-")
@@ -26,7 +24,7 @@ export function isSlip(a: string, b: string): boolean {
       .join("");
   const longest = Math.max(onlyIn(a, b).length, onlyIn(b, a).length);
   const differInLetters = a.replace(/\d/g, "") !== b.replace(/\d/g, "");
-  return longest >= MIN_WORD_FOR_TWO_SLIPS && differInLetters && distance(a, b) === 2;
+  return longest >= MIN_WORD_FOR_TWO_SLIPS && differInLetters;
 }
 
 /** Whether one name is the other with a prefix, one more word, or a longer last word. */

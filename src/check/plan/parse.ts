@@ -32,33 +32,6 @@ type Where = (line: number) => Place;
 const brokenAt = (place: Place, message: string): BrokenInput =>
   new BrokenInput(`${place.file}${place.line ? `:${place.line}` : ""}: ${message}`, place);
 
-/** Each costs one more parse of the document. */
-const MAX_REPAIRS = 100;
-
-/**
- * Go's parser lets quotes and brackets go on in lines that are not indented, which YAML forbids.
- * If an error is about that, returns the text with those lines indented, which keeps their meaning.
- */
-function withIndentedContinuation(text: string, error: string): string | undefined {
-  const [, line, quote, bracket] =
-    /line (\d+): (?:Missing closing (.)quote|Flow .* sufficiently indented and end with a (.))/.exec(
-      error,
-    ) ?? [];
-  if (!line) return undefined;
-  const lines = text.split("\n");
-  const first = Number(line) - (quote ? 0 : 1);
-  const last = lines.findIndex(
-    (each, index) => index >= first && each.replace(/''|\\"/g, "").includes(quote ?? bracket!),
-  );
-  if (last < 0) return undefined;
-  const depth = lines
-    .slice(0, first)
-    .reduce((most, each) => Math.max(most, each.search(/[^ -]/)), 0);
-  return lines
-    .map((each, index) => (index >= first && index <= last ? " ".repeat(depth + 1) + each : each))
-    .join("\n");
-}
-
 /** The paths of the keys that a document has twice. One that is not valid has none. */
 export function duplicateKeysIn(text: string): string[] {
   try {
@@ -70,7 +43,6 @@ export function duplicateKeysIn(text: string): string[] {
 }
 
 interface Parsed {
-  readonly text: string;
   readonly values: unknown[];
   readonly duplicateKeys?: string[];
 }
@@ -78,31 +50,17 @@ interface Parsed {
 /** Few documents have duplicates, so only those are parsed again. */
 function parseWithDuplicates(text: string): Parsed {
   try {
-    return { text, values: parseManifestDocuments(text) };
+    return { values: parseManifestDocuments(text) };
   } catch (error) {
     if (!(error as Error).message.includes("already set in map")) throw error;
     const values = parseManifestDocuments(text, { allowDuplicates: true });
-    return { text, values, duplicateKeys: duplicateKeysIn(text) };
+    return { values, duplicateKeys: duplicateKeysIn(text) };
   }
-}
-
-/** Returns the text that it could parse, or throws the error of the text that it was given. */
-function parseAsGo(given: string): Parsed {
-  const errors: Error[] = [];
-  for (let text: string | undefined = given; text !== undefined && errors.length < MAX_REPAIRS; ) {
-    try {
-      return parseWithDuplicates(text);
-    } catch (error) {
-      errors.push(error as Error);
-      text = withIndentedContinuation(text, (error as Error).message);
-    }
-  }
-  throw errors[0];
 }
 
 function valuesOf(document: SourceDocument, where: Where): Parsed {
   try {
-    return parseAsGo(document.text);
+    return parseWithDuplicates(document.text);
   } catch (error) {
     const [, line = "1", problem] = /^(?:yaml: )?(?:line (\d+): )?(.*)/.exec(
       (error as Error).message,
@@ -136,8 +94,8 @@ function itemsOf(value: unknown, document: SourceDocument): [unknown, SourceDocu
 }
 
 function manifestsIn(whole: SourceDocument, file: string, where: Where): Manifest[] {
-  const { text, values, duplicateKeys } = valuesOf(whole, where);
-  const items = values.flatMap((value) => itemsOf(value, { ...whole, text }));
+  const { values, duplicateKeys } = valuesOf(whole, where);
+  const items = values.flatMap((value) => itemsOf(value, whole));
   return items.map(([value, document]) => {
     const problem = problemOf(value);
     if (problem) throw brokenAt(where(firstLineOf(document)), problem);

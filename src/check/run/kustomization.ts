@@ -17,6 +17,10 @@ import { textsAt } from "../../api/rules/references/references.ts";
 import { BrokenInput } from "../model/manifest.ts";
 import { below, isDirectory, isWithin, type Location, readText } from "./files.ts";
 
+/**
+ * The fields that name files, as `textsAt` takes them: a dot goes one level down, also through a
+ * list, and `|` separates the names that a level may have.
+ */
 const pathFields = [
   "resources|bases|components|crds|configurations|generators|transformers|validators",
   "patchesStrategicMerge",
@@ -46,6 +50,7 @@ function readKustomization(directory: Location): unknown {
 export const isComponent = (directory: Location): boolean =>
   textsAt(readKustomization(directory), "kind").includes("Component");
 
+/** Leaves out URLs, and patches that are written inline. */
 const entriesIn = (kustomization: unknown): string[] =>
   pathFields
     .flatMap((field) => textsAt(kustomization, field))

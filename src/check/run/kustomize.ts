@@ -37,18 +37,29 @@ cd "$home" && HELM_CONFIG_HOME=$home HELM_CACHE_HOME=$home HELM_DATA_HOME=$home 
 /** kustomize's errors for helmCharts, and for a file above a kustomization's directory. */
 const NEEDS_COPY = /--enable-helm|is not in or below/;
 
+/** The line at which kustomize's warnings end and its error begins. */
+const ERROR_PREFIX = /^error: /im;
+/** The end of an error of Helm, with its command line and environment. */
+const HELM_COMMAND = /: unable to run: .*/s;
+/** The cause of a generator's error. Unless a file is missing, it quotes a Secret's literals. */
+const GENERATOR_SOURCE = /(?<=loading KV pairs: )(?!.*no such file).*/s;
+/** What an error has if a remote base or a chart could not be fetched. */
+const DOWNLOAD = /\b(https?|oci|ssh):\/\/|git fetch| pull --untar/;
+
 function failureOf({ name }: Location, stderr: string): InputError {
-  const message = stderr.slice(Math.max(0, stderr.search(/^error: /im))).trim();
-  // kustomize quotes the literals of a secretGenerator.
+  const message = stderr.slice(Math.max(0, stderr.search(ERROR_PREFIX))).trim();
   const cause = redactHelm(message, [])
-    .replace(/^error: /i, "")
-    .replace(/: unable to run: .*/s, "")
-    .replace(/(?<=loading KV pairs: )(?!.*no such file).*/s, "a generator has an invalid source");
-  const isDownload = /\b(https?|oci|ssh):\/\/|git fetch| pull --untar/.test(message);
-  return isDownload
+    .replace(ERROR_PREFIX, "")
+    .replace(HELM_COMMAND, "")
+    .replace(GENERATOR_SOURCE, "a generator has an invalid source");
+  return DOWNLOAD.test(message)
     ? new InputError(`${name}: a download failed: ${cause.trim()}`)
     : new BrokenInput(`${name}: ${cause.trim()}`);
 }
+
+/** An origin is YAML: `path` for a file, `configuredIn` for a generator, and `repo` if remote. */
+const localPathOf = (origin: string): string | undefined =>
+  /^repo: /m.test(origin) ? undefined : /^(?:path|configuredIn): (.*)/m.exec(origin)?.[1];
 
 /** The objects of the file that kustomize names as an origin, if that is a local one. */
 function originalsIn(file: Location): Manifest[] {
@@ -117,9 +128,7 @@ export async function buildKustomization(
     const { [ORIGIN_ANNOTATION]: origin = "", ...annotations } = object.metadata.annotations ?? {};
     const hasAnnotations = Object.keys(annotations).length > 0;
     object.metadata.annotations = hasAnnotations ? annotations : undefined;
-    const path = /^repo: /m.test(origin)
-      ? undefined
-      : /^(?:path|configuredIn): (.*)/m.exec(origin)?.[1];
+    const path = localPathOf(origin);
     if (!path) return { object, file: directory.name };
     const source = below(
       { ...directory, path: real },
