@@ -79,3 +79,9 @@ test("the scheduler's evaluation of a resize is removed only on request", () => 
     conditions: [{ $patch: "delete", type: "SchedulerEvaluationCompleted" }],
   });
 });
+
+test("the kubelet's own condition needs no patch when it comes back from the API server", () => {
+  const condition = { type: "Ready", status: "True" };
+  const served = JSON.parse(JSON.stringify({ ...condition, lastProbeTime: null }));
+  expect(statusPatch({ conditions: [served] }, { conditions: [condition] })).toBeUndefined();
+});

@@ -14,6 +14,10 @@ function addressPatch(before: Addresses = [], after: Addresses = []): unknown[] 
   return [...after, ...gone.map((g) => ({ $patch: "delete", ip: g.ip }))];
 }
 
+/** The API server writes a missing `lastProbeTime` as null. */
+const isSameCondition = (a: coreV1.PodCondition, b: coreV1.PodCondition): boolean =>
+  deepEqual({ lastProbeTime: null, ...a }, { lastProbeTime: null, ...b });
+
 /** Returns the status patch that turns `before` into `after`; undefined when nothing changes. */
 export function statusPatch(
   before: coreV1.PodStatus,
@@ -35,12 +39,7 @@ export function statusPatch(
     else patch[key] = b[key] ?? null;
   }
   const conditions = (after.conditions ?? []).filter(
-    (c) =>
-      isKubeletCondition(c) &&
-      !deepEqual(
-        before.conditions?.find((o) => o.type === c.type),
-        c,
-      ),
+    (c) => isKubeletCondition(c) && !before.conditions?.some((old) => isSameCondition(old, c)),
   );
   const removedConditions = (before.conditions ?? []).filter(
     (c) => isKubeletCondition(c) && !after.conditions?.some((a) => a.type === c.type),

@@ -21,6 +21,8 @@ interface Entry {
   spec: coreV1.PodSpec;
   /** The status that the API server is known to have. */
   apiStatus: coreV1.PodStatus;
+  /** What the kubelet wrote last. Unlike `apiStatus`, it has no later change of other components. */
+  writtenStatus?: coreV1.PodStatus;
   pendingStatus?: coreV1.PodStatus;
   /**
    * Whether the next patch removes the pod condition in which the scheduler recorded its evaluation
@@ -108,7 +110,7 @@ export class StatusManager {
       entry.seenWhileWriting = pod;
       return;
     }
-    const last = entry.pendingStatus ?? entry.apiStatus;
+    const last = entry.pendingStatus ?? entry.writtenStatus ?? entry.apiStatus;
     entry.apiStatus = pod.status ?? {};
     if (!statusPatch(entry.apiStatus, last)) return;
     entry.pendingStatus = last;
@@ -197,6 +199,7 @@ export class StatusManager {
         // A mirror pod that was replaced meanwhile needs the whole status.
         if (entry.uid !== uid) continue;
         entry.apiStatus = allowed;
+        entry.writtenStatus = allowed;
         if (entry.pendingStatus === pendingStatus) entry.pendingStatus = undefined;
       }
     } finally {
