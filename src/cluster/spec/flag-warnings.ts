@@ -37,6 +37,7 @@ export async function flagWarnings(
     clusterFeatures(spec),
   );
   for (const [flags, args = [], config] of components) {
+    if (args.length === 0 && !config) continue;
     const warn = (warning: string): void => void warnings.push(`${flags.name}: ${warning}`);
     try {
       await resolveArguments(

@@ -26,6 +26,12 @@ import { argumentsOf, builtInComponentOf, SYSTEM_NAMESPACE } from "../kubeadm/im
 import { type SystemWorkload, systemWorkloads, WORKLOADS_STEP } from "../kubeadm/workloads.ts";
 import { absentRows, type Workload } from "./workloads.ts";
 
+/**
+ * Milliseconds in which a new workload needs no explanation. `up` polls meanwhile, and the eight
+ * lists of each search for causes would slow down the pods that it waits for.
+ */
+const USUAL_START_TIME = 5000;
+
 /** The causes need etcd, which may be down. */
 async function withCauses(
   rows: ComponentStatus[],
@@ -60,6 +66,7 @@ async function workloadRows(
       message: setup.message,
     }));
   if (!live || rows.every(({ healthy }) => healthy)) return rows;
+  if (Date.now() - Date.parse(live.metadata.creationTimestamp!) < USUAL_START_TIME) return rows;
   const kind = target.resource === daemonSets.resource ? daemonSets : deployments;
   return withCauses(rows, causesOf(api, kind, live, Date.now()));
 }
