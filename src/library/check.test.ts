@@ -484,7 +484,9 @@ describe("an upgrade", () => {
     expect(
       linesOf(await checkOf(release("main:2"), { base: [...release("main:1"), secret] })),
     ).toEqual(["error upgrade Secret db: the upgrade deletes it, although it is still used"]);
-    expect(linesOf(await checkOf(release("main:2"), { base: release("main:1") }))).toEqual([
+    const report = await checkOf(release("main:2"), { base: release("main:1") });
+    expect(report.findings).toMatchObject([{ old: true }, { old: true }]);
+    expect(linesOf(report)).toEqual([
       "warning upgrade Service recreate: loses all of its endpoints during the upgrade",
       "warning upgrade Service eager: loses all of its endpoints during the upgrade",
     ]);

@@ -5,6 +5,7 @@ import { isSameOutput, settingsToReach } from "./effects.ts";
 import { lacksSecondValue } from "./excuses.ts";
 import { reduce } from "./reduce.ts";
 import { argumentOf, nameOf, type Setting } from "./settings.ts";
+import { withFastKeys } from "./templates.ts";
 import { type ChartSource, ChartValues } from "./values.ts";
 
 const FILE = "templates/a.yaml";
@@ -154,4 +155,20 @@ test.each([
 test("random lines and empty fields are no effect of a value", () => {
   expect(isSameOutput("a: 1\nb: x", "a: 1\nb: y", "a: 1\nlabels:\n  {}\nb: z")).toBe(true);
   expect(isSameOutput("a: 1\nb: x", "a: 1\nb: y", "a: 2\nb: z")).toBe(false);
+});
+
+test.each([
+  ['{{ (lookup "v1" "Secret" "a" .Values.existingSecret).data.a }}', true],
+  ["{{ if .Values.existingSecret }}{{ .Values.misspelled.a }}{{ end }}", false],
+])("whether %j fails only for lack of the user's object: %p", (template, lacks) => {
+  const chart = chartOf("existingSecret: ''", template);
+  const problem = { severity: "error", message: "nil pointer evaluating interface {}.a" } as const;
+  expect(lacksSecondValue(chart, [setting("existingSecret", "b")], problem, FILE)).toBe(lacks);
+});
+
+test("only the calls that generate a key are made faster", () => {
+  const others = 'a=genCA {{ .Values.genCA }} {{ print "(genCA" }} {{ 1 | genCA "a" }}';
+  expect(withFastKeys(`{{ $ca := genCA "a" 1 }} ${others}`)).toBe(
+    `{{ $ca := genPrivateKey "ecdsa" | genCAWithKey "a" 1 }} ${others}`,
+  );
 });

@@ -24,6 +24,7 @@ export interface Plan {
 }
 
 const MAX_COMBINED_CASES = 12;
+const MAX_FORMER_CASES = 3;
 
 const overlap = (a: Path, b: Path): boolean => startsWith(a, b) || startsWith(b, a);
 
@@ -153,10 +154,13 @@ function join(chart: ChartValues, settings: Goal, goal: Goal): Goal | undefined 
 const halvesOf = (goals: readonly Goal[], run: number): Goal[] =>
   [0, 1].map((half) => goals.filter((_, index) => Math.floor(index / run) % 2 === half).flat());
 
-export function planCases(chart: ChartValues, base?: ChartValues): Plan {
-  const changesIn = (goal: Goal): Setting[] => goal.filter((each) => chart.isChange(each));
-  const isRename = ({ path }: Setting): boolean => /name(space)?Override$/.test(path.at(-1)!);
-  const goals = goalsOf(chart, base);
+const isRename = ({ path }: Setting): boolean => /name(space)?Override$/.test(path.at(-1)!);
+
+function combine(
+  chart: ChartValues,
+  goals: readonly Goal[],
+  limit: number,
+): { groups: Group[]; omitted: Setting[] } {
   const groups: Group[] = [];
   const omitted: Setting[] = [];
   const place = (goal: Goal): void => {
@@ -168,10 +172,26 @@ export function planCases(chart: ChartValues, base?: ChartValues): Plan {
       group.goals.push(goal);
       return;
     }
-    if (groups.length < MAX_COMBINED_CASES) groups.push({ kind, goals: [goal], settings: goal });
-    else omitted.push(...changesIn(goal));
+    if (groups.length < limit) groups.push({ kind, goals: [goal], settings: goal });
+    else omitted.push(...chart.changesIn(goal));
   };
-  for (const goal of goals) if (!changesIn(goal).some(isRename)) place(goal);
+  for (const goal of goals) if (!chart.changesIn(goal).some(isRename)) place(goal);
+  return { groups, omitted };
+}
+
+/** Existing releases still have the values of the branches that a change renames or removes. */
+function formerCases(base: ChartValues, goals: readonly Goal[]): Setting[][] {
+  const kept = new Set(goals.map(keyOfSettings));
+  const lost = goalsOf(base, undefined).filter((goal) => !kept.has(keyOfSettings(goal)));
+  return combine(base, lost, MAX_FORMER_CASES).groups.map(({ settings }) =>
+    base.changesIn(settings),
+  );
+}
+
+export function planCases(chart: ChartValues, base?: ChartValues): Plan {
+  const changesIn = (goal: Goal): Setting[] => chart.changesIn(goal);
+  const goals = goalsOf(chart, base);
+  const { groups, omitted } = combine(chart, goals, MAX_COMBINED_CASES);
 
   // One branch can supply what another lacks, so they are also tried apart.
   const main = groups.find(({ kind }) => kind === "on")?.goals.map(changesIn) ?? [];
@@ -184,6 +204,7 @@ export function planCases(chart: ChartValues, base?: ChartValues): Plan {
   const isFilled = ({ path }: Setting): number => Number(isBlank(chart.at(path)));
   const cases = [
     ...groups.map(({ settings }) => changesIn(settings)),
+    ...(base ? formerCases(base, goals) : []),
     [...switches.flat(), ...renames],
     ...halvesOf(switches, 1),
     ...halvesOf(switches, 2),

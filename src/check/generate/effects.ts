@@ -1,7 +1,7 @@
 // Finds the declared values that may have no effect.
 import { satisfy } from "./cases.ts";
 import { markOf } from "./samples.ts";
-import { argumentOf, type Setting } from "./settings.ts";
+import { argumentOf, nameOf, type Setting } from "./settings.ts";
 import { allOf, holds } from "./terms.ts";
 import type { ChartValues } from "./values.ts";
 
@@ -10,7 +10,7 @@ export interface Rendering {
   readonly text: string;
 }
 
-/** The samples of declared values that no rendering shows. */
+/** The samples of declared values that no rendering shows, and the switches that nothing reads. */
 export function unseenSamples(chart: ChartValues, renderings: readonly Rendering[]): Setting[] {
   const uses = renderings.flatMap(({ settings, text }) =>
     settings.map((setting) => ({ setting, text })),
@@ -20,6 +20,9 @@ export function unseenSamples(chart: ChartValues, renderings: readonly Rendering
     const mark = markOf(setting.value);
     // Another value may have the same sample.
     const isUnread = chart.readsOf(setting.path).length === 0;
+    // A parent chart reads this one, as the condition of its dependency.
+    if (typeof setting.value === "boolean")
+      return isUnread && nameOf(setting) !== "enabled" ? [setting] : [];
     return mark && (isUnread || !same.some(({ text }) => text.includes(mark))) ? [setting] : [];
   });
 }

@@ -126,6 +126,10 @@ export class ChartValues {
     return !deepEqual(value, this.at(path));
   }
 
+  changesIn(settings: readonly Setting[]): Setting[] {
+    return settings.filter((setting) => this.isChange(setting));
+  }
+
   /** The reads of a value and of its parts. */
   readsOf(path: Path): readonly Read[] {
     return this.#reads.get(keyOfPath(path)) ?? [];

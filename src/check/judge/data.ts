@@ -153,7 +153,7 @@ export function abandonedClaimProblems(
 }
 
 /** Finds the workloads that go on without a PVC, and with no other volume in its place. */
-export function unmountedClaimProblems(before: ClusterState, after: ClusterState): Problem[] {
+function unmountedClaimProblems(before: ClusterState, after: ClusterState): Problem[] {
   const exists = uidsOf([...after.claims, ...podsByWorkload(after).keys()]);
   const mounts = Map.groupBy(mountsOf(after), ({ workload }) => idOf(workload));
   const isReplaced = ({ workload, volume, path, claim }: Mount): boolean | undefined =>
@@ -179,13 +179,40 @@ export function unmountedClaimProblems(before: ClusterState, after: ClusterState
     }));
 }
 
+/** Finds the PVCs that stay behind, because their workload is gone or expects another. */
+function unusedClaimProblems(
+  before: ClusterState,
+  after: ClusterState,
+  standIns: ReadonlySet<string>,
+): Problem[] {
+  const mounts = mountsOf(after);
+  const used = uidsOf(mounts.flatMap(({ claim }) => claim ?? []));
+  const exists = uidsOf([...after.objects, ...after.claims]);
+  return mountsOf(before).flatMap(({ workload, claim, path }): Problem[] => {
+    if (!claim || !exists.has(claim.metadata.uid) || used.has(claim.metadata.uid)) return [];
+    const warn = (message: string): Problem[] => [
+      { severity: "warning", object: refOf(workload), message },
+    ];
+    if (!exists.has(workload.metadata.uid))
+      return warn("the upgrade deletes it, and nothing mounts its PVC any more");
+    const next = mounts.find(
+      (each) => idOf(each.workload) === idOf(workload) && each.path === path,
+    )?.claim;
+    return next && standIns.has(idOf(next))
+      ? warn(
+          `the upgrade leaves the PVC ${claim.metadata.name} for ${next.metadata.name}, which the input does not create`,
+        )
+      : [];
+  });
+}
+
 function directoryOf(subPath = ""): string {
   const names = subPath.split("/").filter((name) => name !== "" && name !== ".");
   return `/${names.join("/")}`;
 }
 
 /** Finds the mount paths that show another directory of their PVC. */
-export function movedSubPathProblems(before: ClusterState, after: ClusterState): Problem[] {
+function movedSubPathProblems(before: ClusterState, after: ClusterState): Problem[] {
   const directoriesOf = (state: ClusterState) =>
     mountsOf(state)
       .filter(({ claim }) => claim)
@@ -212,3 +239,14 @@ export function movedSubPathProblems(before: ClusterState, after: ClusterState):
     ];
   });
 }
+
+/** The warnings about data that an upgrade without errors keeps, and no longer uses. */
+export const strandedDataProblems = (
+  before: ClusterState,
+  after: ClusterState,
+  standIns: ReadonlySet<string>,
+): Problem[] => [
+  ...unmountedClaimProblems(before, after),
+  ...unusedClaimProblems(before, after, standIns),
+  ...movedSubPathProblems(before, after),
+];

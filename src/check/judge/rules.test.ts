@@ -59,6 +59,12 @@ describe("an object that can never work", () => {
       spec: { selector: { matchLabels: { app } }, endpoints: [{ port }] },
     }),
   ];
+  const scraped = (app: string, port: string): object[] => [
+    web({}),
+    object("monitoring.coreos.com/v1/PodMonitor", "web", {
+      spec: { selector: { matchLabels: { app } }, podMetricsEndpoints: [{ port }] },
+    }),
+  ];
   const role = (...apiGroups: string[]) =>
     object("rbac.authorization.k8s.io/v1/Role", "a", {
       rules: [{ apiGroups, resources: ["deployments"] }],
@@ -90,6 +96,12 @@ describe("an object that can never work", () => {
       monitored("api", "metrics"),
       monitored("api", "metrics").slice(1),
     ],
+    [
+      'no selected pod has a port named "metrics"',
+      scraped("web", "metrics"),
+      scraped("web", "http"),
+    ],
+    ["no pod has the labels app=api", scraped("api", "http"), scraped("web", "http")],
     ['in the API group "apps"', [role("")], [role("extensions", "apps")]],
     ["uses $(HOST) before", [web({ env: env.toReversed() })], [web({ env })]],
     ["has %!s(float64),", [web({ args: ["db:%!s(float64=5432)"] })], [web({ args: ["100%!"] })]],
@@ -111,6 +123,20 @@ describe("an object that can never work", () => {
       "warning",
     ]);
     expect(severitiesOf(selectorProblems(graphOf(budget("other", {}))))).toEqual(["assumed"]);
+  });
+
+  test.each([
+    ["patch", "assumed"],
+    ["get", "warning"],
+  ])("may be a leader's Service, unless pods can label themselves: %s, %s", (verb, severity) => {
+    const graph = graphOf(
+      web({}),
+      service("leader", { selector: { app: "web", active: "true" } }),
+      object("rbac.authorization.k8s.io/v1/Role", "a", {
+        rules: [{ apiGroups: [""], resources: ["pods"], verbs: [verb] }],
+      }),
+    );
+    expect(severitiesOf(selectorProblems(graph))).toEqual([severity]);
   });
 
   test("may be an autoscaler whose pods request no CPU", () => {

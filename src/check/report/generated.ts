@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { type Acceptance, resultOf } from "../judge/verdict.ts";
 import type { Manifest } from "../model/manifest.ts";
 import type { Problem } from "../model/problem.ts";
-import type { CheckFinding, CheckReport } from "../model/report.ts";
+import type { CheckCase, CheckFinding, CheckReport } from "../model/report.ts";
 import { unservedApiNote } from "../plan/assumptions.ts";
 import { mergeResults, resultWithoutCluster } from "./merge.ts";
 
@@ -22,6 +22,13 @@ export interface OwnCase {
   readonly acceptances: readonly Acceptance[];
   /** The files that have given it an object. */
   readonly files: ReadonlySet<string>;
+}
+
+/** @param settled the notes that a chart's generated cases have made untrue */
+export function withoutNotes(each: CheckCase, settled: readonly string[]): CheckCase {
+  if (!each.report) return each;
+  const notChecked = each.report.notChecked.filter((note) => !settled.includes(note));
+  return { ...each, report: { ...each.report, notChecked } };
 }
 
 /** @param all the chart's own cases, including `start` */

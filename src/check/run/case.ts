@@ -15,14 +15,13 @@ export interface JudgedCase extends OwnCase {
   readonly inputs: Inputs;
   /** Whether it installs on the newest version, whatever `--strict` makes of its warnings. */
   readonly installs: boolean;
-  readonly upgrades: boolean;
 }
 
 /** Defaults that fail, where a chart has other values and the change is not to blame. */
 export class UnusableDefaults extends Error {}
 
-const hasPassed = (result: VersionResult | undefined, step: "install" | "upgrade"): boolean =>
-  result?.steps.some(({ name, status }) => name === step && status === "passed") === true;
+const hasInstalled = (result: VersionResult | undefined): boolean =>
+  result?.steps.some(({ name, status }) => name === "install" && status === "passed") === true;
 
 const hasBase = ({ base }: Inputs): boolean => base !== undefined && !("fault" in base);
 
@@ -50,7 +49,7 @@ async function judgeUnrendered(
   isOptional: boolean,
 ): Promise<VersionResult[]> {
   const { request, inputs, acceptances } = context;
-  if (!hasPassed(await runBase(request.versions.at(-1)!, context, []), "install")) {
+  if (!hasInstalled(await runBase(request.versions.at(-1)!, context, []))) {
     if (isOptional && (error instanceof ValuesRejected || hasBase(inputs)))
       throw new UnusableDefaults("do not render without values");
     throw error;
@@ -86,7 +85,7 @@ async function runVersions(
   );
   const hasFailed = ({ steps }: VersionResult): boolean =>
     steps.some(({ name, status }) => name === "install" && status === "failed");
-  if (isOptional && results.every(hasFailed) && !ofBase.some((each) => hasPassed(each, "install")))
+  if (isOptional && results.every(hasFailed) && !ofBase.some(hasInstalled))
     throw new UnusableDefaults(`do not install without values, as on ${request.base}`);
   return results.map((result, index) => ({
     ...result,
@@ -121,7 +120,6 @@ export async function runCase(context: ScenarioContext, isOptional: boolean): Pr
     inputs,
     acceptances,
     files: new Set(results.flatMap(({ files }) => files)),
-    installs: hasPassed(results.at(-1), "install"),
-    upgrades: hasPassed(results.at(-1), "upgrade"),
+    installs: hasInstalled(results.at(-1)),
   };
 }

@@ -9,7 +9,7 @@ import { listOf, type Problem, unchecked } from "../model/problem.ts";
 import type { CheckCase, CheckReport } from "../model/report.ts";
 import type { CheckRequest } from "../model/request.ts";
 import { isBreaking } from "../plan/versions.ts";
-import { withGenerated } from "../report/generated.ts";
+import { withGenerated, withoutNotes } from "../report/generated.ts";
 import { mergeCases } from "../report/merge.ts";
 import { type Base, baseAt, GitBase } from "./base.ts";
 import { type JudgedCase, runCase, UnusableDefaults } from "./case.ts";
@@ -248,22 +248,26 @@ class Check {
   }
 
   /** Generates cases from the first of a chart's own that installs. */
-  #finishChart(own: readonly CaseResult[], position: string): Promise<CheckCase[]> {
+  async #finishChart(own: readonly CaseResult[], position: string): Promise<CheckCase[]> {
+    const cases = own.map(
+      ({ judged, ...result }): CheckCase =>
+        judged ? { ...result, report: judged.report } : result,
+    );
+    const index = own.findIndex(({ judged }) => judged?.installs);
+    if (index < 0) return cases;
+    const { judged: start, ...result } = own[index]!;
     const all = own.flatMap(({ judged }) => judged ?? []);
-    const start = all.find(({ installs }) => installs);
-    const finish = async ({ judged, ...result }: CaseResult): Promise<CheckCase> => {
-      if (!judged) return result;
-      if (judged !== start) return { ...result, report: judged.report };
-      try {
-        return {
-          ...result,
-          report: await this.#generateFrom(judged, all, `${position}: ${basename(result.chart)}: `),
-        };
-      } catch (error) {
-        return { ...result, error: this.#failureOf(error) };
-      }
-    };
-    return Promise.all(own.map(finish));
+    try {
+      const report = await this.#generateFrom(
+        start!,
+        all,
+        `${position}: ${basename(result.chart)}: `,
+      );
+      const settled = start!.report.notChecked.filter((note) => !report.notChecked.includes(note));
+      return cases.with(index, { ...result, report }).map((each) => withoutNotes(each, settled));
+    } catch (error) {
+      return cases.with(index, { ...result, error: this.#failureOf(error) });
+    }
   }
 
   /** Returns the report of `start`, with the generated cases if it gets any. */
@@ -272,13 +276,13 @@ class Check {
     all: readonly JudgedCase[],
     label: string,
   ): Promise<CheckReport> {
-    const { inputs, acceptances, installs, upgrades } = start;
+    const { inputs, acceptances, installs } = start;
     const { cwd } = this.#request;
     const chart = "chart" in inputs.head && inputs.head.chart;
     if (!chart || !installs || !generatesCases(resolve(cwd, chart.name), cwd)) return start.report;
     this.#controls.onProgress?.(`${label}generated cases`);
     const context = this.#contextOf(inputs, acceptances, label);
-    return withGenerated(start, all, await runGeneratedCases(chart, context, upgrades), chart);
+    return withGenerated(start, all, await runGeneratedCases(chart, context), chart);
   }
 
   /** @param label precedes each step in the progress */

@@ -26,6 +26,12 @@ interface Admission {
   readonly problems: readonly Problem[];
 }
 
+/** The API server does not find an invalid volume for its mounts either. */
+function withoutConsequences(problems: readonly Problem[]): readonly Problem[] {
+  if (!problems.some(({ field }) => field?.includes("spec.volumes["))) return problems;
+  return problems.filter(({ message }) => !/volumeMounts\[\d+\]\.name: Not found/.test(message));
+}
+
 export class DryRun {
   readonly #trial: Trial;
   /** By each object's JSON. Most objects are the same in most cases. */
@@ -107,6 +113,10 @@ export class DryRun {
     if (status.reason === "AlreadyExists" || status.reason === "Forbidden")
       return { object: sent, problems };
     // A misspelled field also counts as missing.
-    return { problems: hasErrors(problems) ? problems : refusalProblems({ object, status }) };
+    return {
+      problems: hasErrors(problems)
+        ? problems
+        : withoutConsequences(refusalProblems({ object, status })),
+    };
   }
 }

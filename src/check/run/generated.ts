@@ -19,7 +19,7 @@ import { ChartValues } from "../generate/values.ts";
 import type { Manifest } from "../model/manifest.ts";
 import { isError, listOf, type Problem, unchecked } from "../model/problem.ts";
 import type { GeneratedResult } from "../report/generated.ts";
-import { type Chart, withNextVersion } from "./chart.ts";
+import type { Chart } from "./chart.ts";
 import { type Fault, type Probe, Probes } from "./probes.ts";
 import { Site, type SiteContext } from "./site.ts";
 import { readSource, withFastTemplates } from "./source.ts";
@@ -27,7 +27,7 @@ import { readSource, withFastTemplates } from "./source.ts";
 /** The limits are counts and not times, so that the result is the same on every machine. */
 const MAX_RENDERINGS = 200;
 const MAX_DEPLOYED_CASES = 6;
-const MAX_CLUSTERS = 24;
+const MAX_CLUSTERS = 30;
 
 interface Version {
   readonly chart: Chart;
@@ -89,10 +89,10 @@ class Search {
   }
 
   /** Those that have a workload, or a difference from the base, which no earlier one has. */
-  async #casesToDeploy(): Promise<(readonly Setting[])[]> {
+  async #worthDeploying(all: readonly Setting[][]): Promise<Setting[][]> {
     const seen = new Set<string>();
-    const cases: (readonly Setting[])[] = [];
-    for (const { settings } of this.#finished) {
+    const cases: Setting[][] = [];
+    for (const settings of all.filter(({ length }) => length > 0)) {
       const releaseOf = async ({ chart }: Version) => ({
         chart,
         ...(await this.#probes.render(chart, settings)),
@@ -111,35 +111,33 @@ class Search {
     return cases.slice(0, MAX_DEPLOYED_CASES);
   }
 
-  /** @param nextOfBase the base with a higher version, whose upgrade shows what is old */
-  async deploy(nextOfBase: Chart | undefined): Promise<void> {
+  async deploy(): Promise<void> {
     const probes = this.#probes;
     const { chart } = this.#head;
     const base = this.#base;
     const hasBudget = (): boolean => probes.clusters < MAX_CLUSTERS;
-    for (const all of await this.#casesToDeploy()) {
-      // The pods of another scheduler would not start.
-      const settings = all.filter((each) => !/schedulerName$/i.test(nameOf(each)));
-      if (settings.length === 0) continue;
-      const sound = await this.#explore(settings, {
+    // The pods of another scheduler would not start.
+    const cases = this.#finished.map(({ settings }) =>
+      settings.filter((each) => !/schedulerName$/i.test(nameOf(each))),
+    );
+    for (const settings of await this.#worthDeploying(cases))
+      await this.#explore(settings, {
         step: "install",
         ofHead: (some) => probes.deploy(chart, some),
         ofBase: base && ((some) => probes.deploy(base.chart, some)),
         hasBudget,
       });
-      if (!sound || !base || !nextOfBase) continue;
-      // No release of the base has a value that the base does not read.
-      const usable = sound.filter(
-        ({ path }) =>
-          base.values.readsOf(path).length > 0 || typeof base.values.at(path) === "boolean",
-      );
-      await this.#explore(usable, {
+    if (!base) return;
+    // No release of the base has a value that the base does not read.
+    const isUsable = ({ path }: Setting): boolean =>
+      base.values.readsOf(path).length > 0 || typeof base.values.at(path) === "boolean";
+    for (const settings of await this.#worthDeploying(cases.map((each) => each.filter(isUsable))))
+      await this.#explore(settings, {
         step: "upgrade",
         ofHead: (some) => probes.deploy(chart, some, base.chart),
-        ofBase: (some) => probes.deploy(nextOfBase, some, base.chart),
+        ofBase: (some) => probes.deploy(probes.nextOf(base.chart), some, base.chart),
         hasBudget,
       });
-    }
   }
 
   async findIneffectiveValues(): Promise<void> {
@@ -258,11 +256,12 @@ class Search {
       return;
     }
     if (await this.#findOtherForm(fault, settings, method)) return;
+    if (fault.isRefusal) await this.#noteNewRefusal(fault, settings);
     if (isBlocking(fault)) this.#obstacles.push({ settings, replacement: [] });
     else this.#known.add(key);
     // The obstacle keeps later cases from showing the other faults of these settings.
     for (const each of isBlocking(fault) ? faults.filter(isBlocking) : [fault]) {
-      if (this.#isExcused(each, settings)) continue;
+      if (this.#isExcused(each, settings, method)) continue;
       if (each.problem.object) this.#known.add(each.key);
       this.manifests.push(...(await this.#probes.render(this.#head.chart, settings)).manifests);
       this.problems[method.step].push({
@@ -271,6 +270,17 @@ class Search {
         with: settings.map(argumentOf),
       });
     }
+  }
+
+  /** A refusal is no finding, but a reviewer should know if it ends what has worked. */
+  async #noteNewRefusal({ problem }: Fault, settings: readonly Setting[]): Promise<void> {
+    const base = this.#base;
+    if (!base || settings.some(({ path }) => base.values.readsOf(path).length === 0)) return;
+    if ((await this.#probes.dryRun(base.chart, settings)).some(isBlocking)) return;
+    const values = settings.map(argumentOf).join(" ");
+    this.problems.install.push(
+      unchecked(`${values}, which the base accepts and the chart now refuses: ${problem.message}`),
+    );
   }
 
   /** The chart may take a value in another form than the sample's, such as a map for a list. */
@@ -301,7 +311,11 @@ class Search {
     return false;
   }
 
-  #isExcused({ key, file, problem, isRefusal }: Fault, settings: readonly Setting[]): boolean {
+  #isExcused(
+    { key, file, problem, isRefusal }: Fault,
+    settings: readonly Setting[],
+    { step }: Method,
+  ): boolean {
     if (isRefusal || lacksSecondValue(this.#head.values, settings, problem, file)) return true;
     // Such as a ServiceMonitor, which works once the metrics are on too.
     const needsMore =
@@ -309,6 +323,7 @@ class Search {
       /has no port|has no endpoints|Required value/.test(problem.message);
     return (
       needsMore &&
+      step === "install" &&
       this.#finished.some(
         (each) => includesAll(each.settings, settings) && !each.keys.includes(key),
       )
@@ -338,14 +353,10 @@ class Search {
   }
 }
 
-/**
- * Runs on the newest version.
- * @param canUpgrade whether the upgrade from the base works without generated values
- */
+/** Runs on the newest version. */
 export async function runGeneratedCases(
   chart: Chart,
   context: SiteContext,
-  canUpgrade: boolean,
 ): Promise<GeneratedResult> {
   const { inputs, request, workspace } = context;
   const read = async (each: Chart): Promise<Version> => ({
@@ -364,7 +375,7 @@ export async function runGeneratedCases(
   const search = new Search(head, base, new Probes(site, version, context));
   const finished = await search.dryRun(cases);
   await search.findIneffectiveValues();
-  await search.deploy(base && canUpgrade ? withNextVersion(base.chart, workspace) : undefined);
+  await search.deploy();
   const { install, upgrade } = search.problems;
   if (omitted.length > 0)
     install.push(

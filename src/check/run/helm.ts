@@ -71,9 +71,21 @@ export class HelmDeployer implements Deployer {
     return this.#helm(["upgrade", ...chartArguments(this.#chart), "--reset-values", NO_OPENAPI]);
   }
 
-  upgradeReusingValues(): Promise<Outcome> {
+  async upgradeReusingValues(): Promise<Outcome> {
     const chart = { ...this.#chart, values: [], overrides: [] };
-    return this.#helm(["upgrade", ...chartArguments(chart), "--reuse-values", NO_OPENAPI]);
+    const outcome = await this.#helm([
+      "upgrade",
+      ...chartArguments(chart),
+      "--reuse-values",
+      NO_OPENAPI,
+    ]);
+    const details = [
+      "this flag ignores new defaults: write (.Values.a).b, or upgrade with --reset-then-reuse-values",
+    ];
+    const problems = outcome.problems.map((each) =>
+      each.message.includes("nil pointer") ? { ...each, details } : each,
+    );
+    return { ...outcome, problems };
   }
 
   rollBack(): Promise<Outcome> {

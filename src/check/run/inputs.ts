@@ -10,7 +10,16 @@ import type { Base } from "./base.ts";
 import { type Chart, readMetadata, releaseNameOf, unpacked } from "./chart.ts";
 import { Dependencies, type Lender } from "./dependencies.ts";
 import { readDirectory } from "./directory.ts";
-import { isChart, isDirectory, isWithin, type Location, locate, readText, STDIN } from "./files.ts";
+import {
+  ancestorsOf,
+  isChart,
+  isDirectory,
+  isWithin,
+  type Location,
+  locate,
+  readText,
+  STDIN,
+} from "./files.ts";
 import { isKustomization } from "./kustomization.ts";
 import { buildKustomization } from "./kustomize.ts";
 import { readValues, secretValuesOf, type Values } from "./values.ts";
@@ -37,6 +46,14 @@ export interface Case {
 }
 
 const noValues: Values = { values: [], overrides: [] };
+
+/** A chart's templates and values are not manifests. */
+function withChartHint(error: unknown, { path, name }: Location): unknown {
+  const chart = path !== STDIN && ancestorsOf(path).find(isChart);
+  if (!chart || !(error instanceof BrokenInput)) return error;
+  const hint = `To check its chart, name the directory ${join(name, relative(path, chart))}`;
+  return new BrokenInput(`${error.message}. ${hint}`, error.place);
+}
 
 export class InputReader {
   readonly #request: CheckRequest;
@@ -100,7 +117,12 @@ export class InputReader {
     if (values.values.length > 0) throw new InputError("values files need a chart");
     if (values.overrides.length > 0) throw new InputError("--set and its relatives need a chart");
     const manifests: Manifest[][] = [];
-    for (const location of locations) manifests.push(await this.#readManifests(location, notes));
+    for (const location of locations)
+      manifests.push(
+        await this.#readManifests(location, notes).catch((error: unknown) => {
+          throw withChartHint(error, location);
+        }),
+      );
     return { manifests: asDeployed(manifests.flat(), notes) };
   }
 

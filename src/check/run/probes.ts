@@ -2,17 +2,20 @@
 import { relative } from "node:path";
 import type { KubernetesVersion } from "../../api/version.ts";
 import { argumentOf, isApi, keyOfSettings, type Setting } from "../generate/settings.ts";
+import { strandedDataProblems } from "../judge/data.ts";
 import { helmProblems } from "../judge/helm.ts";
 import type { ReleaseGraph } from "../judge/references.ts";
 import { BrokenInput, type Manifest } from "../model/manifest.ts";
-import { isError, type Problem } from "../model/problem.ts";
+import { hasErrors, isError, type Problem } from "../model/problem.ts";
 import { inNamespaces } from "../plan/kinds.ts";
 import { parseRendered } from "../plan/parse.ts";
 import { Sources } from "../report/locate.ts";
-import { type Chart, renderChart, ValuesRejected } from "./chart.ts";
+import { type Chart, renderChart, ValuesRejected, withNextVersion } from "./chart.ts";
+import type { Deployer } from "./deployer.ts";
 import { DryRun } from "./dry-run.ts";
 import { Site, type SiteContext } from "./site.ts";
 import { install, installBase, upgrade } from "./steps.ts";
+import type { Trial } from "./trial.ts";
 
 export interface Fault {
   /** The same for this fault in every case, and on the base. */
@@ -75,6 +78,17 @@ const withSettings = (chart: Chart, settings: readonly Setting[]): Chart => ({
   overrides: [...chart.overrides, ...settings.filter((each) => !isApi(each)).map(argumentOf)],
 });
 
+/** The dry run has judged the templates and the references. */
+const needsCluster = (problem: Problem): boolean =>
+  isError(problem) && problem.object !== undefined && !problem.missing;
+
+async function tryUpgrade(trial: Trial, base: Deployer, head: Deployer): Promise<Problem[]> {
+  if (!(await installBase(trial, base, head)).isComplete) return [];
+  const { problems, before, after } = await upgrade(trial, base, head);
+  const errors = problems.filter((each) => isError(each) && each.object);
+  return errors.length > 0 ? errors : strandedDataProblems(before, after, trial.standIns.created);
+}
+
 export class Probes {
   renderings = 0;
   clusters = 0;
@@ -86,6 +100,7 @@ export class Probes {
   readonly #capabilities: readonly string[];
   readonly #rendered = new Map<string, Rendered>();
   readonly #deployed = new Map<string, Fault[]>();
+  readonly #nextVersions = new Map<Chart, Chart>();
 
   /** @param site the cluster for the dry runs */
   constructor(site: Site, version: KubernetesVersion, context: SiteContext) {
@@ -135,7 +150,32 @@ export class Probes {
     return faultsOf(chart, withoutAssumptions(problems, chart), manifests);
   }
 
-  /** The errors of an install in a new cluster, or of the upgrade from `base`. */
+  nextOf(chart: Chart): Chart {
+    if (!this.#nextVersions.has(chart))
+      this.#nextVersions.set(chart, withNextVersion(chart, this.#context.workspace));
+    return this.#nextVersions.get(chart)!;
+  }
+
+  /** Installs a case, and upgrades it to the chart's next version. */
+  async #tryInstall(
+    site: Site,
+    head: Deployer,
+    chart: Chart,
+    settings: readonly Setting[],
+  ): Promise<Problem[]> {
+    const installed = await install(site.trial, head);
+    if (hasErrors(installed.problems)) return installed.problems.filter(needsCluster);
+    const { manifests, failure } = await this.render(this.nextOf(chart), settings);
+    if (failure) return [];
+    const next = site.helmOf(withSettings(this.nextOf(chart), settings), manifests);
+    const { problems } = await upgrade(site.trial, head, next);
+    return problems.filter(needsCluster).map((problem) => ({
+      ...problem,
+      details: [...(problem.details ?? []), "in the upgrade to the chart's next version"],
+    }));
+  }
+
+  /** The faults of an install in a new cluster, or of the upgrade from `base`. */
   async deploy(chart: Chart, settings: readonly Setting[], base?: Chart): Promise<Fault[]> {
     const next = await this.render(chart, settings);
     const old = base && (await this.render(base, settings));
@@ -146,15 +186,14 @@ export class Probes {
     await using site = await Site.open(this.#version, this.#context);
     const head = site.helmOf(withSettings(chart, settings), next.manifests);
     const from = base && old && site.helmOf(withSettings(base, settings), old.manifests);
-    if (from && !(await installBase(site.trial, from, head)).isComplete) return [];
-    const { problems } = await (from ? upgrade(site.trial, from, head) : install(site.trial, head));
-    // The dry run has judged the templates and the references.
-    const errors = problems.filter((each) => isError(each) && each.object && !each.missing);
+    const problems = await (from
+      ? tryUpgrade(site.trial, from, head)
+      : this.#tryInstall(site, head, chart, settings));
     const formerly = (old?.manifests ?? []).map(({ object, file }) => ({
       object,
       file: `${chart.name}/${relative(base!.name, file)}`,
     }));
-    this.#deployed.set(key, faultsOf(chart, errors, [...formerly, ...next.manifests]));
+    this.#deployed.set(key, faultsOf(chart, problems, [...formerly, ...next.manifests]));
     return this.#deployed.get(key)!;
   }
 }

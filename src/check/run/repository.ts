@@ -40,7 +40,10 @@ function chartsIn(location: Location, cwd: string, notes: string[]): Location[] 
     ({ path }) => directories.includes(path) || directories.includes(dirname(path)),
   );
   const other = named.length === 0 && entries.find(hasManifests);
-  if (other) notes.push(`the manifests outside of the charts, such as ${other.name}`);
+  if (other)
+    notes.push(
+      `the manifests outside of the charts, such as ${other.name}: check them by themselves`,
+    );
   return (named.length > 0 ? named : all)
     .filter(({ path }) => !excluded.includes(basename(path)))
     .filter((chart) => !(excludesDeprecated && unlessBroken(() => readMetadata(chart).deprecated)));

@@ -4,7 +4,7 @@
 import { readFileSync } from "node:fs";
 import type { KubernetesVersion } from "../../api/version.ts";
 import { areAllIn } from "../judge/base.ts";
-import { movedSubPathProblems, unmountedClaimProblems } from "../judge/data.ts";
+import { strandedDataProblems } from "../judge/data.ts";
 import { duplicateSourceProblems } from "../judge/duplicates.ts";
 import { helmProblems, placeInHelmError } from "../judge/helm.ts";
 import { standInProblems } from "../judge/stand-ins.ts";
@@ -328,8 +328,7 @@ class Scenario implements AsyncDisposable {
     this.#add("upgrade", [
       ...ofStandIns,
       ...staleEnvironmentProblems(before, after),
-      ...unmountedClaimProblems(before, after),
-      ...movedSubPathProblems(before, after),
+      ...strandedDataProblems(before, after, standIns.created),
       ...placementProblems(before, after),
       ...driftProblems(state, after, manifests, standIns.created),
     ]);

@@ -11,14 +11,17 @@ import {
   deployment,
   fileOf,
   jobSpec,
+  mounting,
   object,
   reading,
   secret,
   service,
+  statefulSet,
   workload,
 } from "../../../src/check/testing.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { chart, ONE_NAME, Project, printing, refusing, tiered } from "../support/check-project.ts";
+import { helm } from "../support/tools.ts";
 
 const optional = (path: string, objects: object[]) => ({
   ...chart(path, [deployment("main")]),
@@ -84,6 +87,87 @@ Rendered 2 of 2 templates in 2 cases.\n`,
         },
       ],
     ]);
+  });
+
+  const claim = object("v1/PersistentVolumeClaim", "data", { spec: claimSpec() });
+  const keeper = deployment("web", {
+    pod: mounting("mine"),
+    container: { volumeMounts: [{ name: "data", mountPath: "/data" }] },
+  });
+
+  test.each([
+    [1, "the upgrade deletes this PVC", [claim], /metrics/g, "storage"],
+    [1, "although it is still used", reader("db"), /.*"kind":"Secret".*/, ""],
+    [0, "nothing mounts its PVC", [statefulSet("db", "1Gi")], /\.enabled/, ".enable"],
+    [0, "metrics.enabled is declared, but", [secret("a")], /\.enabled/, ".enable"],
+    [0, "leaves the PVC mine for yours", [keeper], /mine/, "yours"],
+    [0, "no longer mounts its PVC", [keeper], /,"volumeMounts":.*?\]/, ""],
+    [0, "the chart now refuses: gone", [secret("a")], /(?=\{\{ end)/, '{{ fail "gone" }}'],
+  ])("keep the values of existing releases: %d, %s", async (code, text, objects, old, next) => {
+    const files = optional("web", objects);
+    using project = new Project(files);
+    await project.commit();
+    for (const [name, content] of Object.entries(files))
+      if (typeof content === "string") project.write({ [name]: content.replace(old, next) });
+    expect(await project.check(["web", "--base=main", ONE_NAME])).toMatchObject(
+      printing(code, text),
+    );
+  });
+
+  test("get the next upgrade", async () => {
+    using project = new Project(optional("web", tiered("{{ .Chart.Version }}")));
+    expect((await project.check(["web", ONE_NAME])).stdout).toMatch(
+      /! with metrics.enabled=true\n.*immutable.*next version/s,
+    );
+  });
+
+  test("find lost data behind an error that a major version accepts", async () => {
+    using project = new Project(optional("web", [claim]));
+    await project.commit();
+    project.write({
+      ...optional("web", []),
+      ...chart("web", tiered("b", "main"), { version: "2.0.0" }),
+    });
+    expect(await project.check([".", "--base=main", ONE_NAME])).toMatchObject(
+      printing(1, "deletes this PVC"),
+    );
+  });
+
+  test("do not blame the mount of a volume that lacks a second value", async () => {
+    const web = deployment("web", {
+      pod: { volumes: [{ name: "a", secret: { secretName: "{{ .Values.source }}" } }] },
+      container: { volumeMounts: [{ name: "a", mountPath: "/a" }] },
+    });
+    using project = new Project({
+      ...optional("web", [web]),
+      "web/values.yaml": "{metrics: {enabled: false}, source: ''}",
+    });
+    expect(JSON.parse((await project.check(["web", "-ojson", ONE_NAME])).stdout).findings).toEqual(
+      [],
+    );
+  });
+
+  test("upgrade a late case that has changed, with certificates, and list what none renders", async () => {
+    const release = (path: string, tier: string) => ({
+      ...chart(
+        path,
+        `{{ $ca := genCA "a" 1 }}{{ $cert := genSignedCert "b" nil nil 1 $ca }}
+{{ if has .Values.mode (list "b" "c" "d" "e") }}{{ else if eq .Values.mode "f" }}
+${fileOf(tiered(tier))}
+{{ end }}
+---
+${fileOf([secret("a")])}`,
+      ),
+      [`${path}/values.yaml`]: "mode: a\n",
+      [`${path}/templates/route.yaml`]: `{{ if .Values.route }}${fileOf([secret("b")])}{{ end }}`,
+    });
+    using project = new Project({ ...release("web", "b"), ...release("old/web", "a") });
+    expect(await project.check(["web", "--base=old/web", ONE_NAME])).toMatchObject({
+      code: 1,
+      stdout: expect.stringMatching(
+        /with mode=f\n.*immutable.*Never rendered: templates.route.yaml/s,
+      ),
+    });
   });
 
   test("report a broken block and a value without effect, but no refusal, second value or other form", async () => {
@@ -322,4 +406,65 @@ test("neither ct.yaml nor a link in an archive leads to a file outside", async (
   expect(await project.check(["."])).toMatchObject(refusing(/must name a file of the repository/));
   const script = `ln -s "$PWD/../outside.yaml" web/templates; tar czf web.tgz web; check web.tgz ${ONE_NAME}`;
   expect(await project.bash(script)).toMatchObject(printing(0, "; 1 object\n"));
+});
+
+test("a directory of a commit is not taken for a bare repository, with its configuration", async () => {
+  using project = new Project({
+    "app/a.yaml": [secret("a")],
+    "app/HEAD": "ref: refs/heads/main\n",
+    "app/objects/empty": "",
+    "app/refs/empty": "",
+    "app/config": "[core]\nrepositoryformatversion = 0\nbare = false\nworktree = .\n",
+  });
+  await project.commit();
+  expect(await project.check(["app", "--base=main"])).toMatchObject(
+    refusing(/cannot use bare repository/),
+  );
+});
+
+test("a part of a chart is refused with the chart's directory", async () => {
+  using project = new Project(optional("web", []));
+  expect(await project.check(["web/values.yaml"])).toMatchObject(
+    refusing(/name the directory web$/m),
+  );
+});
+
+test("a refusal after which Helm goes on gets a warning", async () => {
+  const admission = "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy";
+  const rule = {
+    apiGroups: [""],
+    apiVersions: ["v1"],
+    operations: ["DELETE"],
+    resources: ["configmaps"],
+  };
+  using project = new Project({
+    ...chart("web", [secret("a")]),
+    ...chart("old/web", [secret("a"), object("v1/ConfigMap", "b")]),
+    // Helm 3 only logs a deletion that fails in an upgrade, and the tests have Helm 4.
+    "bin/helm": `#!/bin/sh\n"${helm()}" "$@" || [ "$1" = upgrade ]\n`,
+    "policy.yaml": [
+      object(admission, "keep", {
+        spec: {
+          matchConstraints: { resourceRules: [rule] },
+          validations: [{ expression: "false", message: "ConfigMaps stay" }],
+        },
+      }),
+      object(`${admission}Binding`, "keep", {
+        spec: { policyName: "keep", validationActions: ["Deny"] },
+      }),
+    ],
+  });
+  chmodSync(join(project.path, "bin/helm"), 0o755);
+  const { stdout } = await project.check([
+    "web",
+    "--base=old/web",
+    "--with=policy.yaml",
+    "-ojson",
+    ONE_NAME,
+  ]);
+  expect(JSON.parse(stdout).findings[0]).toMatchObject({
+    severity: "warning",
+    message: expect.stringContaining("ConfigMaps stay"),
+    details: ["Helm goes on after this refusal"],
+  });
 });
