@@ -8,6 +8,7 @@ import { InputError } from "../model/manifest.ts";
 import { listOf, type Problem, unchecked } from "../model/problem.ts";
 import type { CheckCase, CheckReport } from "../model/report.ts";
 import type { CheckRequest } from "../model/request.ts";
+import type { ParsedDocuments } from "../plan/parse.ts";
 import { isBreaking } from "../plan/versions.ts";
 import { withGenerated, withoutNotes } from "../report/generated.ts";
 import { mergeCases } from "../report/merge.ts";
@@ -101,6 +102,8 @@ class Check {
   readonly #reader: InputReader;
   /** What is left out of a repository as a whole. */
   readonly #notes: string[] = [];
+  /** The cases of a chart follow each other, and share most documents, such as large CRDs. */
+  #parsed: { chart: string; documents: ParsedDocuments } | undefined;
 
   constructor(
     request: CheckRequest,
@@ -287,12 +290,14 @@ class Check {
 
   /** @param label precedes each step in the progress */
   #contextOf(inputs: Inputs, acceptances: readonly Acceptance[], label: string): ScenarioContext {
+    const chart = "chart" in inputs.head ? inputs.head.chart.name : "";
+    if (this.#parsed?.chart !== chart) this.#parsed = { chart, documents: new Map() };
     return {
       request: this.#request,
       inputs,
       acceptances,
       workspace: this.#workspace,
-      parsed: new Map(),
+      parsed: this.#parsed.documents,
       startCluster: this.#startCluster,
       onStep: (name, version) =>
         this.#controls.onProgress?.(`${label}${name} on Kubernetes ${version}`),
