@@ -124,21 +124,30 @@ async function overSpdy(
   if (!accepted) return undefined;
   const { protocol, channel } = accepted;
   const hasResize = requested.tty && /^v[34]\./.test(protocol);
-  const missing = new Set(
+  const expected = new Set(
     channelTypes.filter(
       (type) => type === "error" || (type === "resize" ? hasResize : requested[type]),
     ),
   );
+  const opened = new Set<StreamType>();
   const streams: ExecConnection["streams"] = {};
+  // Upstream only counts the streams, and clients rely on that: some request a TTY, but then open
+  // stderr in place of the resize stream.
+  const isComplete = (): boolean =>
+    opened.size >= expected.size &&
+    opened.has("error") &&
+    (opened.has("stdout") || !requested.stdout);
   const complete = Promise.withResolvers<void>();
   const closed = Promise.withResolvers<void>();
   const connection = new SpdyConnection("server", channel, {
     stream(stream: SpdyStream) {
       const type = stream.headers.streamtype as StreamType;
-      if (!missing.delete(type)) return stream.reset();
-      streams[type] = stream;
+      if (!channelTypes.includes(type) || opened.has(type)) return stream.reset();
+      opened.add(type);
       stream.accept();
-      if (missing.size === 0) complete.resolve();
+      if (expected.has(type)) streams[type] = stream;
+      else discard(stream);
+      if (isComplete()) complete.resolve();
     },
     closed() {
       complete.reject(new Error("the client has gone"));
@@ -159,6 +168,12 @@ async function overSpdy(
     clearTimeout(timer);
   }
   return { protocol, streams, closed: closed.promise, close: () => connection.close() };
+}
+
+/** Ends a stream that the request did not ask for, and drops its input. */
+function discard(stream: ByteStream): void {
+  stream.end();
+  void stream.readable[Symbol.asyncIterator]().return?.();
 }
 
 /** Treats a reset as EOF. The session's signal reports the disconnect. */

@@ -58,6 +58,20 @@ describe.skipIf(lacks(...containers))("streaming", () => {
     expect([out, err, exitCode(status)]).toEqual(["from the client\n", "problem\n", 4]);
   });
 
+  test.each([
+    ["stderr in place of the TTY's resize stream", streams("o", true), streams("oe")],
+    ["a resize stream in place of stderr", streams("oe"), streams("o", true)],
+    ["a stderr that it did not request", streams("o"), streams("oe")],
+    ["a stdin that it did not request", streams("o"), streams("io")],
+  ])("exec serves a client that opens %s", async (_, requested, opened) => {
+    const cmd = ["sh", "-c", "printf hello; exit 4"];
+    const { url } = await host.runtime.exec({ containerId, cmd, ...requested });
+    const command = await dialExec({ url }, opened);
+    expect(await all(command.stdout)).toBe("hello");
+    expect(await all(command.stderr)).toBe("");
+    expect(exitCode(await command.status)).toBe(4);
+  });
+
   test("megabytes go through exec both ways unchanged", async () => {
     const command = await exec(["cat"], streams("io"));
     const data = Buffer.alloc(3 << 20, "0123456789abcdef");
