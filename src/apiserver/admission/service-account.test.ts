@@ -82,3 +82,18 @@ test.each<[string, object]>([
   );
   expect(body).toMatchObject({ code: 403, message: expect.stringContaining(message) });
 });
+
+test("a pod in a new namespace waits for the default ServiceAccount", async () => {
+  const path = "/api/v1/namespaces/new";
+  const create = (name: string, spec?: object) =>
+    server.call("POST", `${path}/pods`, {
+      metadata: { name },
+      spec: { containers: [container], ...spec },
+    });
+  await server.call("POST", "/api/v1/namespaces", { metadata: { name: "new" } });
+  const early = create("early");
+  // No controller creates any other ServiceAccount, so this pod is rejected without a wait.
+  expect((await create("other", { serviceAccountName: "other" })).code).toBe(403);
+  await server.call("POST", `${path}/serviceaccounts`, { metadata: { name: "default" } });
+  expect((await early).code).toBe(201);
+});

@@ -9,6 +9,7 @@ import { randomSuffix } from "../../api/rules/generated-names.ts";
 import { secretsOf } from "../../api/rules/pod-references.ts";
 import { initAndRegularContainers, isMirrorPod } from "../../api/rules/pods.ts";
 import { ClientMistakeError, forbidden } from "../../api/status.ts";
+import { pollUntil } from "../../platform/time/wait.ts";
 import {
   type AdmissionPluginFactory,
   type AdmissionSource,
@@ -18,6 +19,11 @@ import { mountableSecretsViolation } from "./mountable-secrets.ts";
 
 const MOUNT_PATH = "/var/run/secrets/kubernetes.io/serviceaccount";
 const NAME_PREFIX = "kube-api-access-";
+/**
+ * Milliseconds that a pod waits for the controller to create a new namespace's default
+ * ServiceAccount. Upstream waits between 0.9 and 1.8 s.
+ */
+const DEFAULT_ACCOUNT_TIMEOUT = 1500;
 
 /** The source of the kube-api-access volume. It is frozen because all pods share this object. */
 const projected: core.ProjectedVolumeSource = deepFreeze({
@@ -74,9 +80,10 @@ async function serviceAccountOf(
   const { namespace } = pod.metadata;
   const name = pod.spec.serviceAccountName;
   if (!name) reject(pod, `no service account specified for pod ${namespace}/${pod.metadata.name}`);
-  const account = (await source.get("", "serviceaccounts", namespace, name)) as
-    | core.ServiceAccount
-    | undefined;
+  const account = (await pollUntil(() => source.get("", "serviceaccounts", namespace, name), {
+    interval: 50,
+    timeout: name === "default" ? DEFAULT_ACCOUNT_TIMEOUT : 0,
+  })) as core.ServiceAccount | undefined;
   return (
     account ??
     reject(
