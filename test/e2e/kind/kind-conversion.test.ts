@@ -90,11 +90,11 @@ for (const isHalfConverted of [false, true])
 
       await eventually(() => sh(reachesOnly("large")));
       expect(await podNames()).toBe(before);
-      for (const address of [
-        "kube-controller-manager 10257",
-        "kube-scheduler 10259",
-        "kube-scheduler 10249",
-      ]) {
+      // 0.4.0 has deleted the Services and moved the ports to loopback, where they stay.
+      const metricsAddresses = isHalfConverted
+        ? ["kubun-kube-controller-manager 10357", "kubun-kube-scheduler 10359"]
+        : ["kube-controller-manager 10257", "kube-scheduler 10259", "kube-scheduler 10249"];
+      for (const address of metricsAddresses) {
         const target = address.replace(" ", ".kube-system.svc.cluster.local ");
         await eventually(() =>
           sh(`kubectl exec deploy/client -- /busybox nc -w 2 ${target} -e /busybox true`),
