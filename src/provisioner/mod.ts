@@ -9,7 +9,7 @@ import type * as core from "../api/gen/core/v1.ts";
 import type * as storage from "../api/gen/storage/v1.ts";
 import { toBytes } from "../api/quantity.ts";
 import { expandedSize, shouldDelete, volumeName } from "../api/rules/local-volumes.ts";
-import { storageClassOf } from "../api/rules/volumes.ts";
+import { isClaimed, storageClassOf } from "../api/rules/volumes.ts";
 import { isAlreadyExists, isNotFound } from "../api/status.ts";
 import { EventRecorder, referenceTo } from "../client/events.ts";
 import { InformerFactory } from "../client/informer.ts";
@@ -107,7 +107,11 @@ export class Provisioner implements Component {
     const volumes = this.#informers.for(persistentVolumes);
     const enqueueClaim = (claim: core.PersistentVolumeClaim) =>
       this.#queue.add(CLAIM_KEY_PREFIX + keyOf(claim));
-    claims.on({ add: enqueueClaim, update: (_, claim) => enqueueClaim(claim) });
+    claims.on({
+      add: enqueueClaim,
+      update: (_, claim) => enqueueClaim(claim),
+      delete: ({ spec }) => this.#queue.add(VOLUME_KEY_PREFIX + (spec.volumeName ?? "")),
+    });
     const enqueueVolume = (volume: core.PersistentVolume) =>
       this.#queue.add(VOLUME_KEY_PREFIX + volume.metadata.name);
     volumes.on({ add: enqueueVolume, update: (_, volume) => enqueueVolume(volume) });
@@ -268,6 +272,7 @@ export class Provisioner implements Component {
       .get<core.PersistentVolume>({ ...persistentVolumes, name })
       .catch(ignoreMissing);
     if (!live || live.metadata.uid !== volume.metadata.uid || !shouldDelete(live)) return;
+    if (isClaimed(live, this.#informers.for(persistentVolumeClaims).lister)) return;
     const path = pathIn(pool, name, volume.spec.claimRef);
     await checkMountResponsive(path);
     if (existsSync(path)) this.#setQuota(pool, name, "0");

@@ -75,7 +75,7 @@ async function cluster() {
       const c = await claims.get(name);
       return c.status?.phase === "Bound" && c;
     });
-  return { root, api, claims, claim, bound, volumes: resource(api, persistentVolumes) };
+  return { root, api, manager, claims, claim, bound, volumes: resource(api, persistentVolumes) };
 }
 
 test("a PVC for this node gets a world-writable directory, which is deleted with it", async () => {
@@ -89,6 +89,23 @@ test("a PVC for this node gets a world-writable directory, which is deleted with
   await claims.delete("data");
   await until("the volume to go", async () => (await volumes.list()).items.length === 0);
   expect(existsSync(directory)).toBe(false);
+});
+
+test("a PV whose status wrongly says Released keeps its data until its PVC is deleted", async () => {
+  const { root, api, manager, claims, claim, bound, volumes } = await cluster();
+  for (const name of ["used", "deleted"]) await claim(name, "one");
+  const used = (await bound("used")).spec.volumeName!;
+  const deleted = (await bound("deleted")).spec.volumeName!;
+  await manager.stop();
+  await claims.delete("deleted");
+  for (const name of [used, deleted])
+    await api.patch({ ...persistentVolumes, name, subresource: "status" }, "merge", {
+      status: { phase: "Released" },
+    });
+  await until("a volume to go", async () => (await volumes.list()).items.length < 2);
+  expect(existsSync(join(root, used))).toBe(true);
+  await claims.delete("used");
+  await until("the data to go", () => !existsSync(join(root, used)));
 });
 
 test("rancher.io/local-path ignores the StorageClass parameters that the original does not read", () => {

@@ -139,3 +139,13 @@ export function findVolume(
   }
   return best;
 }
+
+/** Whether the PV's own PVC exists and uses it. Unlike the phase, no write of a status changes this. */
+export function isClaimed(
+  volume: Volume,
+  claims: { get(key: string): Claim | undefined },
+): boolean {
+  const { namespace, name, uid } = volume.spec.claimRef ?? {};
+  const claim = claims.get(`${namespace}/${name}`);
+  return claim?.metadata.uid === uid && claim?.spec.volumeName === volume.metadata.name;
+}

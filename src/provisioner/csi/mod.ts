@@ -4,7 +4,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
 import { fromValue, toValue } from "../../api/quantity.ts";
 import { timestamp } from "../../api/rules/time.ts";
-import { storageClassOf, volumeAnnotations } from "../../api/rules/volumes.ts";
+import { isClaimed, storageClassOf, volumeAnnotations } from "../../api/rules/volumes.ts";
 import { isAlreadyExists, isNotFound } from "../../api/status.ts";
 import { EventRecorder, type EventType, referenceTo } from "../../client/events.ts";
 import { type Informer, InformerFactory } from "../../client/informer.ts";
@@ -109,6 +109,7 @@ export class CsiController implements Component {
       of.on({ add, update: (_, after) => add(after) });
     };
     watch("claim", this.#claims as never);
+    this.#claims.on({ delete: ({ spec }) => this.#queue.add(`volume ${spec.volumeName ?? ""}`) });
     watch("volume", this.#volumes as never);
     watch("attachment", this.#attachments as never);
     this.#informers.start();
@@ -265,6 +266,7 @@ export class CsiController implements Component {
       .catch(ignoreMissing);
     if (!live || live.metadata.uid !== volume.metadata.uid || !shouldDelete(live, this.#driver))
       return;
+    if (isClaimed(live, this.#claims.lister)) return;
     const attachment = this.#attachments.lister
       .list()
       .find((a) => a.spec.source.persistentVolumeName === name);
