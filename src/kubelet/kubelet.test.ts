@@ -86,6 +86,30 @@ describe("pods on one node", () => {
     },
   );
 
+  test.concurrent.each(["Failed", "Succeeded"] as const)(
+    "a pod that another client marks as %s keeps that phase, and is stopped",
+    async (phase) => {
+      const name = `marked-${phase.toLowerCase()}`;
+      await ready(name);
+      const { metadata } = await node.api.patch(
+        { ...target(name), subresource: "status" },
+        "merge",
+        { status: { phase } },
+      );
+      const options = { resourceVersion: metadata.resourceVersion };
+      for await (const event of node.api.watch(
+        { ...pods, namespace: "default" },
+        options,
+        new AbortController().signal,
+      )) {
+        const pod = event.object as core.Pod;
+        if (pod.metadata.name !== name) continue;
+        expect(pod.status?.phase).toBe(phase);
+        if (container(pod).state?.terminated) break;
+      }
+    },
+  );
+
   test.concurrent("a container restarts at once, then backs off, and keeps its previous log", async () => {
     await ready("crash");
     expect(await node.logs("crash", "?previous=true")).toContain("not found");
@@ -359,6 +383,7 @@ describe("pods on one node", () => {
       ["/run/default/web/other-uid/c?cmd=true", 404, /does not exist/],
       ["/metrics", 200, /kubelet_running_pods/],
       ["/metrics/resource", 200, /node_cpu_usage_seconds_total/],
+      ["/metrics/probes", 200, /^(?!.*kubelet_running_pods)/s],
       ["/metrics/cadvisor", 200, /machine_cpu_cores/],
       ["/metrics/slis", 200, /kubernetes_healthcheck\{name="syncloop".*\} 1/],
       ["/stats/summary", 200, /"fs":/],

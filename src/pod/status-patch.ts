@@ -4,6 +4,7 @@
 import { deepEqual } from "../api/equal.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { resizeEvaluatedCondition } from "../api/rules/deferred-resize.ts";
+import { isTerminalPhase } from "../api/rules/pods.ts";
 import { illegallyRestarted, statusLists } from "../api/rules/restarts.ts";
 import { isKubeletCondition } from "./status.ts";
 
@@ -80,6 +81,17 @@ export function preserveTerminatedStates(
       };
   }
   return status;
+}
+
+/** A pod never leaves a terminal phase, even if another client has set it. */
+export function preserveTerminalPhase(
+  inApi: coreV1.PodStatus | undefined,
+  desired: coreV1.PodStatus,
+): coreV1.PodStatus {
+  const { phase, reason, message } = inApi ?? {};
+  return isTerminalPhase(phase) && !isTerminalPhase(desired.phase)
+    ? { ...desired, phase, reason, message }
+    : desired;
 }
 
 const kubeletFields: ReadonlySet<string> = new Set([

@@ -92,7 +92,7 @@ test.each(["pod", "mirror pod"])(
     const overwrites = [
       { conditions: [{ type: "Ready", status: "False" }] },
       { conditions: null },
-      { phase: "Failed" },
+      { phase: kind === "pod" ? "Pending" : "Failed" },
       { message: "wrong" },
     ];
     for (let round = 0; round < rounds(30); round++) {

@@ -11,7 +11,11 @@ import { Backoff } from "../../platform/time/backoff.ts";
 import { type Clock, realClock, wait } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { isStaticPod } from "../../pod/labels.ts";
-import { preserveTerminatedStates, statusPatch } from "../../pod/status-patch.ts";
+import {
+  preserveTerminalPhase,
+  preserveTerminatedStates,
+  statusPatch,
+} from "../../pod/status-patch.ts";
 
 interface Entry {
   /** The UID in the API. For a static pod, it is that of the mirror pod, if one exists. */
@@ -19,6 +23,7 @@ interface Entry {
   namespace: string;
   name: string;
   spec: coreV1.PodSpec;
+  isStatic: boolean;
   /** The status that the API server is known to have. */
   apiStatus: coreV1.PodStatus;
   /** What the kubelet wrote last. Unlike `apiStatus`, it has no later change of other components. */
@@ -90,6 +95,7 @@ export class StatusManager {
       namespace: pod.metadata.namespace!,
       name: pod.metadata.name!,
       spec: pod.spec,
+      isStatic: isStaticPod(pod),
       apiStatus: inApi?.status ?? {},
       isRemoved: false,
     };
@@ -165,7 +171,11 @@ export class StatusManager {
     try {
       while (entry.pendingStatus && entry.uid && !entry.isRemoved && !this.#stop.signal.aborted) {
         const { uid, pendingStatus } = entry;
-        const allowed = preserveTerminatedStates(entry.spec, entry.apiStatus, pendingStatus);
+        // A mirror pod cannot end its static pod.
+        const desired = entry.isStatic
+          ? pendingStatus
+          : preserveTerminalPhase(entry.apiStatus, pendingStatus);
+        const allowed = preserveTerminatedStates(entry.spec, entry.apiStatus, desired);
         const { clearResizeEvaluation } = entry;
         entry.clearResizeEvaluation = false;
         const patch = statusPatch(entry.apiStatus, allowed, clearResizeEvaluation);

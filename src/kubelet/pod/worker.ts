@@ -21,7 +21,7 @@ import {
 } from "../../pod/lifecycle.ts";
 import { isLive, type RuntimeContainer } from "../../pod/runtime-pod.ts";
 import { isKubeletCondition, podStatus } from "../../pod/status.ts";
-import { nonKubeletFields } from "../../pod/status-patch.ts";
+import { nonKubeletFields, preserveTerminalPhase } from "../../pod/status-patch.ts";
 import { formatPod } from "../../pod/title.ts";
 import { formatRpcError } from "../cri/client.ts";
 import { metrics } from "../model/metrics.ts";
@@ -344,7 +344,7 @@ export class PodWorker {
     );
     const status = {
       ...nonKubeletFields(this.#pod.status),
-      ...this.#status,
+      ...preserveTerminalPhase(this.#pod.status, this.#status),
       conditions: [...own, ...foreign],
     };
     return { ...this.#pod, status };
