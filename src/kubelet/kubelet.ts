@@ -319,6 +319,7 @@ export class Kubelet implements Component {
       podCIDR: o.podCIDR,
       isPodCidrFree: o.isPodCidrFree,
       register: o.registerNode,
+      onRegistered: () => this.#drivers.forgetCsiNode(),
       maxPods: o.maxPods,
       rootDir: o.rootDir,
       port: () => this.#server?.port ?? 10250,

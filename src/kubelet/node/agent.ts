@@ -61,6 +61,7 @@ export interface NodeAgentOptions {
   podCIDR?: string;
   isPodCidrFree?: (() => Promise<boolean>) | undefined;
   register: boolean;
+  onRegistered?(): void;
   maxPods: number;
   rootDir: string;
   port(): number;
@@ -273,6 +274,7 @@ export class NodeAgent {
     while (!this.#stop.signal.aborted) {
       try {
         this.#node = this.#o.register ? await this.#createOrUpdate() : await this.#get();
+        this.#o.onRegistered?.();
         await this.#updatePodCidr();
         const ready = this.#node.status?.conditions?.find((c) => c.type === "Ready");
         this.#lastReport =

@@ -58,6 +58,14 @@ test("a recreated node gets its CSINode back (kubernetes#143771)", async () => {
   });
 });
 
+test("a recreated node without drivers gets its CSINode back", async () => {
+  await drivers.reconcile();
+  await api.delete({ ...csiNodes, name: "n1" });
+  drivers.forgetCsiNode();
+  await drivers.reconcile();
+  expect((await csiNode()).metadata.name).toBe("n1");
+});
+
 test("a registration that failed is retried (kubernetes#133335)", async () => {
   const label = (value: string) =>
     resource(api, nodes).patch("n1", "merge", {

@@ -60,6 +60,11 @@ export class CsiDrivers implements PluginHandler {
     return this.#csiNode;
   }
 
+  /** Makes `reconcile` write the CSINode again. Without drivers, it does not poll for it. */
+  forgetCsiNode(): void {
+    this.#csiNode = undefined;
+  }
+
   /** Throws if the driver is not registered. */
   get(name: string): CsiDriver {
     const found = this.#drivers.get(name);
