@@ -4,7 +4,7 @@ import { expect, test } from "bun:test";
 import * as dns from "dns-packet";
 import { rounds, seeded } from "../testing/seed.ts";
 import { unpack } from "./unpack.ts";
-import { encodeQuestion, encodeReply, parseQuery, WireError } from "./wire.ts";
+import { encodeQuestion, encodeReply, parseQuery, scanResponse, WireError } from "./wire.ts";
 
 const tries = rounds(1000);
 
@@ -87,4 +87,47 @@ test("a corrupted upstream response is rejected, or can be relayed", () => {
     }
   }
   expect(refused).toBeGreaterThan(tries / 10);
+});
+
+const asking = (name: string, more: dns.Packet = {}) =>
+  dns.encode({ questions: [{ name, type: "A" }], ...more });
+const opt = { type: "OPT", name: "." } as dns.Answer;
+
+test("a name has at most 253 characters, and a query one OPT record", () => {
+  const longest = `${"a.".repeat(126)}a`;
+  expect(parseQuery(asking(longest)).name).toBe(longest);
+  expect(() => parseQuery(asking(`${longest}a`))).toThrow("too long");
+  expect(parseQuery(asking("a", { additionals: [opt] })).edns?.hasOptions).toBe(false);
+  expect(() => parseQuery(asking("a", { additionals: [opt, opt] }))).toThrow("more than one OPT");
+});
+
+test("an upstream's message must be a response to one question", () => {
+  expect(() => scanResponse(new Uint8Array(11))).toThrow("shorter than a header");
+  for (const message of [asking("a"), dns.encode({ type: "response" })])
+    expect(() => scanResponse(message)).toThrow("not a response");
+});
+
+test.each([
+  ["answers", true],
+  ["authorities", true],
+  ["additionals", false],
+])("%s beyond 64 KiB are left out, which truncates the reply: %p", (section, isTruncated) => {
+  const records = Array.from({ length: 4000 }, (_, i) => ({
+    name: `n${i >> 1}.a`,
+    ttl: 1,
+    data: { type: "A" as const, address: new Uint8Array(4) },
+  }));
+  const reply = dns.decode(
+    Buffer.from(
+      encodeReply(
+        parseQuery(asking("a")),
+        { rcode: 0, authoritative: true, answers: [], [section]: records },
+        65_535,
+      ),
+    ),
+  );
+  const names = reply[section as "answers"]!.map(({ name }) => name);
+  expect(reply.flag_tc).toBe(isTruncated);
+  expect(names.length).toBeGreaterThan(3000);
+  expect(names).toEqual(records.slice(0, names.length).map(({ name }) => name));
 });

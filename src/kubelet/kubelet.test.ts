@@ -91,7 +91,7 @@ describe("pods on one node", () => {
     async (phase) => {
       const name = `marked-${phase.toLowerCase()}`;
       await ready(name);
-      const { metadata } = await node.api.patch(
+      const { metadata } = await node.api.patch<core.Pod>(
         { ...target(name), subresource: "status" },
         "merge",
         { status: { phase } },

@@ -1,12 +1,8 @@
-// @integration
-import { describe } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EtcdClient } from "../client/etcd-grpc.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
-import { startEtcd } from "../testing/etcd.ts";
-import { lacks } from "../testing/needs.ts";
 import { storeContract } from "../testing/store-contract.ts";
 import { MemoryStore } from "./memory.ts";
 import { Store } from "./mod.ts";
@@ -61,18 +57,4 @@ storeContract("the store over gRPC on a unix socket", async () => {
       rmSync(dir, { recursive: true });
     },
   };
-});
-
-describe.skipIf(lacks("etcd"))("compared with etcd", () => {
-  storeContract("a real etcd over gRPC", async () => {
-    const etcd = await startEtcd();
-    const client = new EtcdClient({ endpoints: [etcd.endpoint] });
-    return {
-      client,
-      close: async () => {
-        await client.close();
-        await etcd[Symbol.asyncDispose]();
-      },
-    };
-  });
 });

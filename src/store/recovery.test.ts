@@ -1,4 +1,4 @@
-// Bugs that etcd has fixed in restarts and membership changes.
+// Restarts and membership changes, most with a bug that etcd has fixed.
 import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -127,4 +127,17 @@ test("/health excludes an alarm that several members have raised (etcd#13476)", 
     503, 200, 200,
   ]);
   expect(await statuses("/livez/non_learner", "/readyz/non_learner/x")).toEqual([404, 404]);
+});
+
+test("a member that lost its data cannot start as a new one, or join without a peer", async () => {
+  await using members = await Members.start(["a", "b"], { unsafeNoFsync: true });
+  const { membership } = members.get("a").member.state;
+  await eventually(() => expect(membership.get(members.id("b"))?.clientUrls).toHaveLength(1));
+  await members.stop("b");
+  rmSync(members.dataDir("b"), { recursive: true });
+  await expect(members.start("b")).rejects.toThrow("has already been bootstrapped");
+  await members.stopAll();
+  await expect(members.start("b", { initialClusterState: "existing" })).rejects.toThrow(
+    "cannot fetch cluster info",
+  );
 });

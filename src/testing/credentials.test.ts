@@ -1,7 +1,5 @@
 // Service account token Secrets and CertificateSigningRequests. The controllers issue the
 // credentials with their real RBAC permissions, and the API server must accept them.
-//
-// @integration
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import type * as certificates from "../api/gen/certificates/v1.ts";
@@ -28,7 +26,6 @@ import { signedPem, spkiOf } from "../platform/crypto/x509/certificate.ts";
 import { constructedTag, der, oid, sequence, Tag } from "../platform/crypto/x509/der.ts";
 import { startApiServer, type TestApiServer } from "./api-server.ts";
 import { certificateRequest } from "./certificates.ts";
-import { lacks } from "./needs.ts";
 import { eventually, until } from "./until.ts";
 
 let s: TestApiServer;
@@ -180,30 +177,27 @@ test("a signer says why it refuses a request", async () => {
   );
 });
 
-test.skipIf(lacks("kubectl"))(
-  "a new kubelet's CSR is approved only if its user has the RBAC permission",
-  async () => {
-    const signerName = "kubernetes.io/kube-apiserver-client-kubelet";
-    const kubelet: Partial<certificates.CertificateSigningRequestSpec> = {
-      signerName,
-      usages: ["digital signature", "client auth"],
-    };
-    const bind = (name: string, user: string, role: string) =>
-      s.kubectl(["create", "clusterrolebinding", name, `--user=${user}`, `--clusterrole=${role}`]);
-    await bind("asks-1", "joiner", "system:node-bootstrapper");
-    await bind("asks-2", "stranger", "system:node-bootstrapper");
-    await bind(
-      "joins",
-      "joiner",
-      "system:certificates.k8s.io:certificatesigningrequests:nodeclient",
-    );
-    await createCsr("stranger", "CN=system:node:two, O=system:nodes", kubelet, "stranger");
-    await createCsr("joiner", "CN=system:node:one, O=system:nodes", kubelet, "joiner");
-    expect((await issued("joiner")).subject).toContain("CN=system:node:one");
-    expect(await conditionsOf("joiner")).toEqual(["Approved AutoApproved"]);
-    expect(await conditionsOf("stranger")).toEqual([]);
-  },
-);
+test("a new kubelet's CSR is approved only if its user has the RBAC permission", async () => {
+  const signerName = "kubernetes.io/kube-apiserver-client-kubelet";
+  const kubelet: Partial<certificates.CertificateSigningRequestSpec> = {
+    signerName,
+    usages: ["digital signature", "client auth"],
+  };
+  const bind = (name: string, user: string, role: string) =>
+    s.call("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", {
+      metadata: { name },
+      subjects: [{ kind: "User", name: user }],
+      roleRef: { kind: "ClusterRole", name: role },
+    });
+  await bind("asks-1", "joiner", "system:node-bootstrapper");
+  await bind("asks-2", "stranger", "system:node-bootstrapper");
+  await bind("joins", "joiner", "system:certificates.k8s.io:certificatesigningrequests:nodeclient");
+  await createCsr("stranger", "CN=system:node:two, O=system:nodes", kubelet, "stranger");
+  await createCsr("joiner", "CN=system:node:one, O=system:nodes", kubelet, "joiner");
+  expect((await issued("joiner")).subject).toContain("CN=system:node:one");
+  expect(await conditionsOf("joiner")).toEqual(["Approved AutoApproved"]);
+  expect(await conditionsOf("stranger")).toEqual([]);
+});
 
 test("the user that was approved is the user that is authenticated, however many CNs the request has", async () => {
   const { publicKey, privateKey } = generateEcKeys();

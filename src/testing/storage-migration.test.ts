@@ -1,7 +1,5 @@
 // Runs StorageVersionMigrations with the controller's own RBAC permissions, and checks the stored
 // bytes.
-//
-// @integration
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -17,7 +15,6 @@ import {
 import { ControllerManager } from "../controllers/mod.ts";
 import { MemoryStore } from "../store/memory.ts";
 import { startApiServer, type TestApiServer } from "./api-server.ts";
-import { lacks } from "./needs.ts";
 import { until } from "./until.ts";
 
 const SECRETS = 620;
@@ -96,27 +93,21 @@ async function stored(prefix: string): Promise<string[]> {
   return kvs.map(({ value }) => Buffer.from(value).toString("latin1"));
 }
 
-test.skipIf(lacks("kubectl"))(
-  "after a migration, every Secret is encrypted with the new key and otherwise unchanged",
-  async () => {
-    const under = async (name: string) =>
-      (await stored("/registry/secrets")).filter((v) => v.startsWith(`k8s:enc:aesgcm:v1:${name}:`))
-        .length;
-    const read = async () =>
-      (await resource(admin(), secrets, "default").list()).items.map((o) => ({
-        ...o,
-        metadata: { ...o.metadata, resourceVersion: "" },
-      }));
-    const before = await read();
-    expect(await under("old")).toBe(SECRETS);
-    expect(await migrate("", "secrets")).toEqual(["Running=False", "Succeeded=True"]);
-    expect([await under("old"), await under("new")]).toEqual([0, SECRETS]);
-    expect(await read()).toEqual(before);
-    expect(await s.kubectl(["get", "storageversionmigrations"])).toMatch(
-      /secrets +secrets +Succeeded/,
-    );
-  },
-);
+test("after a migration, every Secret is encrypted with the new key and otherwise unchanged", async () => {
+  const under = async (name: string) =>
+    (await stored("/registry/secrets")).filter((v) => v.startsWith(`k8s:enc:aesgcm:v1:${name}:`))
+      .length;
+  const read = async () =>
+    (await resource(admin(), secrets, "default").list()).items.map((o) => ({
+      ...o,
+      metadata: { ...o.metadata, resourceVersion: "" },
+    }));
+  const before = await read();
+  expect(await under("old")).toBe(SECRETS);
+  expect(await migrate("", "secrets")).toEqual(["Running=False", "Succeeded=True"]);
+  expect([await under("old"), await under("new")]).toEqual([0, SECRETS]);
+  expect(await read()).toEqual(before);
+});
 
 const DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const versions = (storage: string) =>

@@ -239,6 +239,19 @@ test("networking kinds", () => {
       "spec.healthCheckNodePort",
     ],
     ["Service", service({ externalIPs: ["127.0.0.1"] }), "spec.externalIPs[0]"],
+    [
+      "Service",
+      {
+        ...service({}),
+        metadata: {
+          annotations: {
+            "service.kubernetes.io/topology-mode": "Auto",
+            "service.kubernetes.io/topology-aware-hints": "Disabled",
+          },
+        },
+      },
+      "metadata.annotations[service.kubernetes.io/topology-mode]",
+    ],
     ["Service", service({ trafficDistribution: "Zzz" }), "spec.trafficDistribution"],
     [
       "Service",

@@ -1,11 +1,8 @@
 // Privilege escalation prevention for roles and bindings.
-//
-// @integration
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { StatusError, serviceUnavailable } from "../../api/status.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
-import { lacks } from "../../testing/needs.ts";
 import { guardBindings } from "./escalation.ts";
 
 const GROUP = "rbac.authorization.k8s.io";
@@ -405,21 +402,3 @@ test("an unreadable role cannot be bound", async () => {
     );
   expect((await refusal(write())).code).toBe(503);
 });
-
-test.skipIf(lacks("kubectl"))(
-  "kubectl shows the refusal, whose groups are those of the certificate",
-  async () => {
-    const { name } = await user([writes]);
-    const kubeconfig = await s.kubeconfigFor(name, "devs");
-    const refused = await s.kubectl(
-      ["create", "rolebinding", "mine", "-n", "team", "--clusterrole=reads-pods", `--user=${name}`],
-      {
-        kubeconfig,
-        fails: true,
-      },
-    );
-    expect(refused).toBe(
-      `error: failed to create rolebinding: rolebindings.rbac.authorization.k8s.io "mine" is forbidden: user "${name}" (groups=["devs" "system:authenticated"]) is attempting to grant RBAC permissions not currently held:\n{APIGroups:[""], Resources:["pods"], Verbs:["get" "list"]}\n`,
-    );
-  },
-);

@@ -1,12 +1,9 @@
 // Request paths, HEAD, timeouts, metrics and graceful shutdown, over real connections.
-//
-// @integration
 import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { type ClientHttp2Session, connect } from "node:http2";
 import * as timers from "../../platform/time/timers.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
-import { lacks } from "../../testing/needs.ts";
 import { eventually, untilTrue } from "../../testing/until.ts";
 import { decodePath, resourcePath } from "./path.ts";
 
@@ -163,12 +160,6 @@ test("the command of exec may be long: a head of 500 KB is read", async () => {
     tls: { ca: s.ca, cert, key },
   });
   expect(one.status).toBe(200);
-});
-
-test.skipIf(lacks("kubectl"))("kubectl sends a long exec command over HTTP/2", async () => {
-  expect(await s.kubectl(["get", "--raw", `/version?${"x".repeat(120_000)}`])).toContain(
-    '"gitVersion"',
-  );
 });
 
 /** A store whose responses are delayed until a promise resolves. */

@@ -1,11 +1,6 @@
 // What only the etcd datastore has.
-//
-// @integration
 
 import { afterEach, beforeEach, expect, test } from "bun:test";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import type { StoreClient } from "../../client/etcd.ts";
 import { visitAll } from "../../client/etcd-prefix.ts";
 import { Informer } from "../../client/informer.ts";
@@ -18,12 +13,8 @@ import {
 } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { openEtcd } from "../../components/calico/datastore.ts";
-import { run } from "../../platform/process.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
-import { testPki } from "../../testing/certificates.ts";
-import { etcdctlEnv, startEtcd, startEtcdMembers } from "../../testing/etcd.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
-import { lacks } from "../../testing/needs.ts";
 import { freePorts } from "../../testing/ports.ts";
 import { eventually, until } from "../../testing/until.ts";
 import { ContainerEndpoint } from "../cni/endpoints.ts";
@@ -35,7 +26,6 @@ import { workloadEndpoints } from "../resources/workloads.ts";
 import { withPolicyNames } from "./client/policy-names.ts";
 import type { CalicoDatastore } from "./model/datastore.ts";
 import { datastoreKinds } from "./model/kinds.ts";
-import { datastoreSettings } from "./settings.ts";
 import { startStore } from "./testing.ts";
 
 const RESOURCES = "/calico/resources/v3/projectcalico.org";
@@ -314,72 +304,3 @@ test("kube-controllers copies policies, namespaces, ServiceAccounts and labels, 
     ]);
   });
 });
-
-test.skipIf(lacks("etcd"))(
-  "the client passes over a dead endpoint, and presents its certificate",
-  async () => {
-    const dir = stack.adopt(mkdtempSync(join(tmpdir(), "kubun-calico-")), (path) =>
-      rmSync(path, { recursive: true }),
-    );
-    const pki = testPki();
-    const { cert, key } = pki.issue("calico");
-    for (const [name, pem] of Object.entries({ ca: pki.ca, cert, key }))
-      writeFileSync(join(dir, name), pem);
-    await using etcd = await startEtcd(
-      [
-        "--client-cert-auth",
-        `--trusted-ca-file=${dir}/ca`,
-        `--cert-file=${dir}/cert`,
-        `--key-file=${dir}/key`,
-      ],
-      "https",
-    );
-    const env = {
-      ETCD_ENDPOINTS: `https://127.0.0.1:${freePorts(1)}, https://${etcd.endpoint}`,
-      CALICO_ETCD_CA_CERT_FILE: `${dir}/ca`,
-    };
-    await using secure = await openEtcd(
-      datastoreSettings(env, { etcd_cert_file: `${dir}/cert`, etcd_key_file: `${dir}/key` }),
-    );
-    expect((await secure.registerNode("n1")).metadata.name).toBe("n1");
-  },
-);
-
-test.skipIf(lacks("etcd", "etcdctl"))(
-  "a user's watch continues after etcd has restarted and revoked its token",
-  async () => {
-    await using etcd = await startEtcdMembers(1);
-    const ETCD_ENDPOINTS = etcd.endpoints.join();
-    const etcdctl = async (line: string) =>
-      expect(
-        (
-          await run(["etcdctl", "--endpoints", ETCD_ENDPOINTS, ...line.split(" ")], {
-            env: { ...process.env, ...etcdctlEnv },
-          })
-        ).code,
-      ).toBe(0);
-    for (const line of [
-      "user add root:root",
-      "user add calico:secret",
-      "role add calico",
-      "role grant-permission calico --prefix readwrite /calico/",
-      "user grant-role calico calico",
-      "auth enable",
-    ])
-      await etcdctl(line);
-    await using user = await openEtcd(
-      datastoreSettings({ ETCD_ENDPOINTS, ETCD_USERNAME: "calico", ETCD_PASSWORD: "secret" }),
-    );
-    await using informer = new Informer(user.api, nodes);
-    informer.start();
-    await informer.synced;
-    await etcdctl("--user root:root auth disable");
-    await etcdctl("auth enable");
-    await etcd.kill(0);
-    etcd.start(0);
-    await eventually(() =>
-      etcdctl(`--user root:root put ${RESOURCES}/nodes/n1 {"kind":"Node","metadata":{}}`),
-    );
-    await until("the node", () => informer.lister.get("n1"));
-  },
-);

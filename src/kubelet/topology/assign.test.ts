@@ -230,3 +230,36 @@ test("lists of CPUs are read as the kernel writes them", () => {
   expect([parseCpus("0-2,8\n"), parseCpus("")]).toEqual([[0, 1, 2, 8], []]);
   for (const wrong of ["3-1", "a", "1,,2"]) expect(() => parseCpus(wrong)).toThrow("such as 0-3,8");
 });
+
+const reserving = (given: Partial<ReservationSettings>): ReservationSettings => ({
+  ...withDefaults(topologyOptions, {}),
+  systemReserved: {},
+  kubeReserved: {},
+  totalReservedMemory: 0,
+  ...given,
+});
+
+test("the static CPU policy reserves the named CPUs, or else as many as the reservations need", () => {
+  const reserved = (given: Partial<ReservationSettings>) =>
+    assignableResources(without(), memory, reserving({ cpuManagerPolicy: "static", ...given }))
+      .reserved;
+  const amounts = { systemReserved: { cpu: "600m" }, kubeReserved: { cpu: "500m" } };
+  expect(reserved(amounts)).toEqual([0, 4]);
+  expect(reserved({ ...amounts, reservedSystemCPUs: [7] })).toEqual([7]);
+  expect(reserved({ ...amounts, cpuManagerPolicy: "none" })).toEqual([]);
+  expect(() => reserved({})).toThrow("needs --reserved-cpus");
+  expect(() => reserved({ reservedSystemCPUs: [0, 8] })).toThrow("this machine has no CPU 8");
+});
+
+test("more than eight NUMA nodes are refused only by the policies that align to them", () => {
+  const start = (count: number, given: Partial<ReservationSettings>) => () =>
+    assignableResources(
+      without(),
+      { memory: Object.fromEntries(Array(count).fill(GIB).entries()) },
+      reserving(given),
+    );
+  expect(start(9, {})).not.toThrow();
+  expect(start(8, { topologyManagerPolicy: "restricted" })).not.toThrow();
+  expect(start(9, { topologyManagerPolicy: "restricted" })).toThrow("at most 8 NUMA nodes");
+  expect(start(9, { memoryManagerPolicy: "Static" })).toThrow("at most 8 NUMA nodes");
+});

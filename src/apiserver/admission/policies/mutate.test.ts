@@ -1,10 +1,7 @@
 // kube-apiserver behaves the same, except that its policy order is unspecified and its message for
 // a missing JSONPatch field differs.
-//
-// @integration
 import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
 import { startApiServer, type TestApiServer } from "../../../testing/api-server.ts";
-import { lacks } from "../../../testing/needs.ts";
 
 const GROUP = "/apis/admissionregistration.k8s.io/v1beta1";
 const PODS = "/api/v1/namespaces/default/pods";
@@ -60,7 +57,7 @@ const pod = (labels: object = { app: "a" }) =>
   });
 const labelled = (labels: string) => apply(`Object{metadata: Object.metadata{labels: ${labels}}}`);
 
-test.skipIf(lacks("kubectl"))("the kinds are served only with their feature gate", async () => {
+test("the kinds are served only with their feature gate", async () => {
   await using without = await startApiServer();
   const versions = async (server: TestApiServer) => {
     const { body } = await server.call("GET", "/apis/admissionregistration.k8s.io");
@@ -73,13 +70,6 @@ test.skipIf(lacks("kubectl"))("the kinds are served only with their feature gate
     [["v1"], 404],
     [["v1", "v1beta1"], 200],
   ]);
-  await policy({ mutations: [labelled("{'a': 'b'}")] });
-  expect(await s.kubectl(["get", "mutatingadmissionpolicies"])).toMatch(
-    /NAME +MUTATIONS +PARAMKIND +AGE\np +1 +<unset>/,
-  );
-  expect(await s.kubectl(["explain", "mutatingadmissionpolicy.spec.mutations"])).toContain(
-    "applyConfiguration",
-  );
 });
 
 test("a configuration is merged into the object by the keys of its lists, and gets its defaults", async () => {

@@ -1,4 +1,4 @@
-// What Calico's programs need of a datastore. ../contract.test.ts holds both implementations to it.
+// What Calico's programs need of a datastore. ../testing/contract.ts tests both implementations.
 import type * as coreV1 from "../../../api/gen/core/v1.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
 
