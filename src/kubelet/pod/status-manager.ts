@@ -37,6 +37,8 @@ interface Entry {
   writing?: Promise<void>;
   /** The latest version of the pod that the watch showed during a write. */
   seenWhileWriting?: coreV1.Pod;
+  /** The resourceVersion of the last write, until the watch has shown it. */
+  awaitedVersion?: number;
   isRemoved: boolean;
 }
 
@@ -116,6 +118,8 @@ export class StatusManager {
       entry.seenWhileWriting = pod;
       return;
     }
+    if (Number(pod.metadata.resourceVersion) < (entry.awaitedVersion ?? 0)) return;
+    entry.awaitedVersion = undefined;
     const last = entry.pendingStatus ?? entry.writtenStatus ?? entry.apiStatus;
     entry.apiStatus = pod.status ?? {};
     if (!statusPatch(entry.apiStatus, last)) return;
@@ -167,7 +171,6 @@ export class StatusManager {
       recovery: "Updated status for pod",
       fields: { pod: `${entry.namespace}/${entry.name}` },
     });
-    let writtenVersion = 0;
     try {
       while (entry.pendingStatus && entry.uid && !entry.isRemoved && !this.#stop.signal.aborted) {
         const { uid, pendingStatus } = entry;
@@ -189,7 +192,7 @@ export class StatusManager {
                 status: patch,
               },
             );
-            writtenVersion = Number(written.metadata.resourceVersion);
+            entry.awaitedVersion = Number(written.metadata.resourceVersion);
           } catch (error) {
             if (entry.uid !== uid) continue;
             // The pod was deleted, or replaced by another of the same name.
@@ -217,7 +220,6 @@ export class StatusManager {
     }
     const seen = entry.seenWhileWriting;
     entry.seenWhileWriting = undefined;
-    // After an older version, the watch is yet to show the result of the write.
-    if (seen && Number(seen.metadata.resourceVersion) >= writtenVersion) this.#restore(entry, seen);
+    if (seen) this.#restore(entry, seen);
   }
 }
