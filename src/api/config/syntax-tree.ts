@@ -1,6 +1,6 @@
 // YAML as a syntax tree, for files that are edited in place and for errors that name the line of a
 // key. Import it lazily: the parser is large.
-import { type Document, isScalar, LineCounter, parseDocument } from "yaml";
+import { type Document, isScalar, LineCounter, parseDocument, visit } from "yaml";
 import { parseYamlSyntax } from "../codec/yaml-syntax.ts";
 import { noBreakSpaceHint } from "./no-break-space.ts";
 
@@ -55,5 +55,27 @@ export function parseTree(text: string, scalars: keyof typeof schemas): SyntaxTr
     ...(second && {
       error: { line: lineAt(second.range[0]), message: "expected one document, found a second" },
     }),
+  };
+}
+
+/**
+ * Takes all but the last of each repeated key out of a document, and returns a function that puts
+ * them back. Go's readers use the last, but the document's `get` and `set` use the first.
+ */
+export function hideRepeatedKeys(document: Document): () => void {
+  const restorations: (() => void)[] = [];
+  const nameOf = (key: unknown): unknown => (isScalar(key) ? key.value : key);
+  visit(document, {
+    Map(_, map): void {
+      const lastPairs = new Map(map.items.map((pair) => [nameOf(pair.key), pair]));
+      map.items = map.items.filter((pair, index) => {
+        const isLast = lastPairs.get(nameOf(pair.key)) === pair;
+        if (!isLast) restorations.push(() => map.items.splice(index, 0, pair));
+        return isLast;
+      });
+    },
+  });
+  return () => {
+    for (const restore of restorations) restore();
   };
 }

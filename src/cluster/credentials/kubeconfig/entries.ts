@@ -42,11 +42,13 @@ export class KubeconfigDocument {
   readonly #document: Document;
   readonly #json: boolean;
   readonly #yaml: Yaml;
+  #restoreRepeatedKeys: () => void;
 
   private constructor(document: Document, json: boolean, yaml: Yaml) {
     this.#document = document;
     this.#json = json;
     this.#yaml = yaml;
+    this.#restoreRepeatedKeys = yaml.hideRepeatedKeys(document);
   }
 
   static async read(file: string, text: string): Promise<KubeconfigDocument> {
@@ -144,12 +146,15 @@ export class KubeconfigDocument {
 
   text(): string {
     if (this.#json) return `${JSON.stringify(this.#document, null, 2)}\n`;
+    this.#restoreRepeatedKeys();
     // As kubectl writes them: lists are not indented, and long lines stay whole.
-    return this.#document.toString({
+    const text = this.#document.toString({
       lineWidth: 0,
       indentSeq: false,
       flowCollectionPadding: false,
     });
+    this.#restoreRepeatedKeys = this.#yaml.hideRepeatedKeys(this.#document);
+    return text;
   }
 
   #list(kind: Kind): YAMLMap[] {

@@ -315,3 +315,14 @@ test("an entry from before a rotation is removed with its cluster, and other clu
   expect(readFileSync(file, "utf8")).not.toContain(one.name);
   expect(readFileSync(file, "utf8")).toContain(two.name);
 });
+
+test("of repeated keys, the last is edited as kubectl reads it, and the others are kept", async () => {
+  const shadowed = THEIRS.replaceAll("prod", "work");
+  const file = fresh(shadowed + THEIRS);
+  await writeKubeconfig(file, one);
+  expect(await loadKubeconfig(file)).toMatchObject({ server: one.server });
+  await removeFromKubeconfig(file, one);
+  expect(readFileSync(file, "utf8")).toBe(
+    shadowed + THEIRS.replace("current-context: prod", 'current-context: ""'),
+  );
+});
