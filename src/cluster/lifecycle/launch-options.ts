@@ -58,6 +58,14 @@ export function upCommand(
   );
 }
 
+/** The data directory in the arguments of a detaching `upCommand`. Undefined for other commands. */
+export function detachedUpDirOf(args: readonly string[]): string | undefined {
+  const [command, dataDir, request, detach] = args.slice(args.indexOf("up"));
+  const matches =
+    command === "up" && request?.startsWith("--request=") && detach === "--detach=true";
+  return matches ? dataDir?.slice("--data-dir=".length) : undefined;
+}
+
 /** The command that stops a cluster without waiting for its pods. */
 export const downCommand = (dataDir: string, ...flags: string[]): string[] =>
   selfCommand("down", "--grace-period=0", `--data-dir=${dataDir}`, ...flags);

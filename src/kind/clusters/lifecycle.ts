@@ -3,25 +3,30 @@
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { knownClusters } from "../../cluster/catalog/catalog.ts";
 import { missingDirMessage } from "../../cluster/catalog/missing.ts";
 import { findByName } from "../../cluster/catalog/select.ts";
-import { downCommand, upCommand } from "../../cluster/lifecycle/launch-options.ts";
+import { detachedUpDirOf, downCommand, upCommand } from "../../cluster/lifecycle/launch-options.ts";
 import { environmentVersion } from "../../cluster/model/default-version.ts";
 import { runsAsRoot } from "../../cluster/model/remedy.ts";
 import type { SpecValues } from "../../cluster/model/spec.ts";
 import { namedClusterDir, SYSTEM_STATE_DIR } from "../../cluster/model/state-dir.ts";
 import { isRoot } from "../../cluster/model/user.ts";
-import { type RunResult, run } from "../../platform/process.ts";
+import { findProcesses } from "../../cluster/processes/find.ts";
+import { isProcessAlive, type RunResult, run } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { withSudo } from "../../platform/sudo.mjs";
+import { pollUntil } from "../../platform/time/wait.ts";
 import { type Translation, translate } from "../config/translate.ts";
 import type { KindConfig } from "../config/types.ts";
 import { findKindCluster, type KindCluster, stoppedNotice } from "./clusters.ts";
 import { createHostPaths } from "./host-paths.ts";
 import { canSudo, checkSudo, whyNotRootless } from "./privileges.ts";
+
+/** Milliseconds that a deletion waits for a creation. One that is stuck can be stopped by then. */
+const CREATION_TIMEOUT = 20_000;
 
 export interface CreationPlan extends Translation {
   name: string;
@@ -69,6 +74,9 @@ export async function reserveName(name: string): Promise<Disposable> {
   throw notice ? new UsageError(`${existsError.message}\n${notice}`) : existsError;
 }
 
+const sudoDataDir = (name: string): string =>
+  process.env.KUBUN_HOME ? namedClusterDir(name) : namedClusterDir(name, SYSTEM_STATE_DIR);
+
 /** Translates the configuration, and chooses between this user and sudo. Changes nothing. */
 export async function planCreation(
   config: KindConfig,
@@ -89,10 +97,7 @@ export async function planCreation(
   const reason = await whyNotRootless(userPlan.values);
   if (!reason) return userPlan;
   await checkSudo(reason);
-  return planIn(
-    process.env.KUBUN_HOME ? userPlan.dataDir : namedClusterDir(name, SYSTEM_STATE_DIR),
-    true,
-  );
+  return planIn(sudoDataDir(name), true);
 }
 
 /** Resolves with the output of `up` once the cluster is ready. */
@@ -106,6 +111,23 @@ export async function startCluster(
   return runStep(upCommand(plan.dataDir, request, { detach: true, verbosity }), plan.usesSudo, {
     ...process.env,
     KUBECONFIG: kubeconfig,
+  });
+}
+
+/**
+ * Waits for the `up` of a creation, or of all without a name. It goes on if `kind create` is
+ * killed, and would bring up its cluster after a deletion that found none.
+ */
+export async function waitForCreation(name?: string): Promise<void> {
+  const creations = findProcesses((args) => {
+    const dataDir = detachedUpDirOf(args);
+    if (dataDir === undefined) return undefined;
+    const wanted = name ?? basename(dataDir);
+    return [namedClusterDir(wanted), sudoDataDir(wanted)].includes(dataDir) ? {} : undefined;
+  });
+  await pollUntil(() => !creations.some((found) => isProcessAlive(found.process)), {
+    interval: 50,
+    timeout: CREATION_TIMEOUT,
   });
 }
 

@@ -210,4 +210,12 @@ describe.skipIf(
     );
     await user("kubun status --name kind; kubun down --purge --name kind");
   });
+
+  test("a delete right after a killed create leaves nothing", async () => {
+    const isCreating = "grep -qsa 'clusters/cut.--reques[t]=' /proc/[0-9]*/cmdline";
+    await user(`kind create cluster -n cut & until ${isCreating}; do sleep 0.01; done
+      kill -9 $!; kind delete cluster -n cut`);
+    await failure(isCreating);
+    expect(await user("kind get clusters")).toBe("No kind clusters found.\n");
+  });
 });

@@ -4,7 +4,7 @@ import { readAdminAccess } from "../../../cluster/credentials/kubeconfig/admin.t
 import { removeFromKubeconfig } from "../../../cluster/credentials/kubeconfig/kubeconfig.ts";
 import { userKubeconfigs } from "../../../cluster/credentials/kubeconfig/user-config.ts";
 import { findKindCluster, kindClusters, nodeNames } from "../../../kind/clusters/clusters.ts";
-import { deleteCluster } from "../../../kind/clusters/lifecycle.ts";
+import { deleteCluster, waitForCreation } from "../../../kind/clusters/lifecycle.ts";
 import { bool, UsageError } from "../../model/flags.ts";
 import { clusterName, kubeconfigFlag, nameFlag, subcommand } from "./flags.ts";
 import { log } from "./log.ts";
@@ -14,6 +14,7 @@ const quoted = (names: readonly string[]): string =>
   `[${names.map((name) => `"${name}"`).join(" ")}]`;
 
 export async function deleteIfExists(name: string, kubeconfig: string | undefined): Promise<void> {
+  await waitForCreation(name);
   const found = findKindCluster(name);
   if (!found) return;
   // A cluster that never started has no credentials, and is in no kubeconfig.
@@ -47,6 +48,7 @@ export const clusters = subcommand({
   },
   async run({ all, kubeconfig }, names) {
     if (!all && names.length === 0) throw new UsageError("no cluster names provided");
+    if (all) await waitForCreation();
     const deleted: string[] = [];
     // kind reports a failure, goes on, and exits with 0.
     for (const name of all ? kindClusters().map((each) => each.name) : names)
