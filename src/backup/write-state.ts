@@ -11,7 +11,7 @@ import { type ClusterFile, roleOf } from "../cluster/model/cluster-file.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { cidrsOf, nodeSubnetV6 } from "../cluster/model/dual-stack.ts";
 import { explainFullDisk } from "../cluster/model/full-disk.ts";
-import { isClusterFile } from "../cluster/model/layout.ts";
+import { isClusterFile, RESTORE_MARKER } from "../cluster/model/layout.ts";
 import { nodeName, podCidrOf, RUNTIME_FS } from "../cluster/model/node-layout.ts";
 import { makeDirectories } from "../cluster/model/owner.ts";
 import { remedy } from "../cluster/model/remedy.ts";
@@ -44,12 +44,6 @@ export interface WriteOptions {
   /** Receives progress messages for the user. */
   note(line: string): void;
 }
-
-/**
- * Exists while a cluster is being created in the directory. If cluster.json is missing, the other
- * files are left from a failed attempt.
- */
-const RESTORE_MARKER = ".kubun-restoring";
 
 function checkEmpty(dir: DataDir): void {
   if (existsSync(dir.file("cluster.json")))
@@ -146,6 +140,22 @@ async function removeUnfinished(dir: DataDir): Promise<void> {
   for (const name of [...leftovers, RESTORE_MARKER]) await removeTree(dir.file(name));
 }
 
+function lockForWriting(dir: DataDir): Disposable & { fd: number } {
+  const lock = tryLockDirectory(dir.path);
+  if (lock) return lock;
+  throw new UsageError(`another 'kubun restore' or 'kubun clone' is writing to ${dir.path}`);
+}
+
+/** Deletes what a killed restore or clone left. Returns whether there was anything. */
+export async function purgeUnfinished(dir: DataDir): Promise<boolean> {
+  if (!existsSync(dir.file(RESTORE_MARKER))) return false;
+  using _ = lockForWriting(dir);
+  if (dir.read()) return false;
+  await removeUnfinished(dir);
+  if (readdirSync(dir.path).length === 0) rmdirSync(dir.path);
+  return true;
+}
+
 /**
  * Creates a cluster in `dir`. A failure leaves the directory as it was. If the process is killed,
  * the next attempt removes the leftovers.
@@ -160,9 +170,7 @@ export async function createCluster(
   checkEmpty(dir);
   makeDirectories(dirname(dir.path));
   const isNew = mkdirSync(dir.path, { recursive: true, mode: 0o700 }) !== undefined;
-  using lock = tryLockDirectory(dir.path);
-  if (!lock)
-    throw new UsageError(`another 'kubun restore' or 'kubun clone' is writing to ${dir.path}`);
+  using lock = lockForWriting(dir);
   checkEmpty(dir);
   await removeUnfinished(dir);
   if (isLinux) removeDefaultAcl(dir.path);

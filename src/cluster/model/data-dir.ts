@@ -28,7 +28,7 @@ import { checkAccess } from "../../platform/runtime/access.ts";
 import { isLinux } from "../../platform/system.ts";
 import { type ClusterFile, type RunState, roleOf } from "./cluster-file.ts";
 import { FORMAT, formatOf, migrate } from "./format.ts";
-import { isClusterFile, isNodeDir } from "./layout.ts";
+import { isClusterFile, isNodeDir, RESTORE_MARKER } from "./layout.ts";
 import {
   Access,
   grantAccess,
@@ -182,6 +182,10 @@ export class DataDir {
       const others = this.contents()
         .filter((name) => !this.#onlyLinksKubeletDir(name))
         .filter((name) => roleOf(config) === "first" || !this.#hasOnlyVolumes(name));
+      if (others.includes(RESTORE_MARKER))
+        throw new UsageError(
+          `a restore or clone into ${this.path} has not finished: run it again, or delete its files with ${remedy("down --purge", this)}`,
+        );
       if (others.length > 0)
         throw new UsageError(
           `--data-dir ${this.path} is not empty and holds no cluster (${others.slice(0, 3).join(", ")}): choose another directory`,

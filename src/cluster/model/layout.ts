@@ -10,6 +10,11 @@ interface Entry {
 /** The first node's directory has no number. */
 export const NODE_DIR = "node\\d*";
 export const CONTROL_PLANE_DIR = "control-plane\\d+";
+/**
+ * Exists while a cluster is being created in the directory. If cluster.json is missing, the other
+ * files are left from a failed attempt.
+ */
+export const RESTORE_MARKER = ".kubun-restoring";
 
 /**
  * Each row has a regular expression for each path component, and covers everything below it unless

@@ -85,6 +85,13 @@ export default command({
     const { orphan, missing, inferredSelector } = located;
     if (missing && values.purge && !inferredSelector) return forget(located.dir, missing);
     const cluster = orphan ?? located.dir.read();
+    if (!cluster && values.purge) {
+      const { purgeUnfinished } = await import("../../backup/write-state.ts");
+      if (await purgeUnfinished(located.dir))
+        return void process.stdout.write(
+          `deleted the interrupted restore or clone in ${located.dir.path}\n`,
+        );
+    }
     if (!cluster) return void process.stdout.write(`${missingClusterMessage(located)}\n`);
     if (values.purge && inferredSelector)
       throw new UsageError(

@@ -1,7 +1,7 @@
 // Users' mistakes, and the errors that they get.
 
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { executable } from "../../../src/testing/executable.ts";
@@ -55,6 +55,14 @@ describe("data directories", () => {
     const r = await up(dir);
     expect(r).toMatchObject({ code: 2 });
     expect(r.stderr).toContain("is not empty and holds no cluster (thesis.txt)");
+  });
+
+  test("of a killed clone, which --purge deletes without the user's files", async () => {
+    const dir = fresh();
+    for (const name of [".kubun-restoring", "node", "mine"]) mkdirSync(join(dir, name));
+    expect((await up(dir)).stderr).toContain("has not finished: run it again, or delete its files");
+    expect(await kubun(["down", "--purge", `--data-dir=${dir}`])).toMatchObject({ code: 0 });
+    expect(readdirSync(dir)).toEqual(["mine"]);
   });
 
   test("of a newer version", async () => {
