@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { parseDocument } from "../../api/config/documents.ts";
 import { planCases } from "./cases.ts";
-import { isSameOutput, settingsToReach } from "./effects.ts";
+import { isSameOutput, settingsToReach, unseenSamples } from "./effects.ts";
 import { lacksSecondValue } from "./excuses.ts";
 import { reduce } from "./reduce.ts";
 import { argumentOf, nameOf, type Setting } from "./settings.ts";
@@ -150,6 +150,14 @@ test.each([
 ])("a value can be shown to have no effect in %j with %j", (template, names) => {
   const chart = chartOf("{a: false, b: {labels: {}}}", template);
   expect(settingsToReach(chart, setting("b.labels", { c: "d" }))?.map(nameOf)).toEqual(names);
+});
+
+test.each([
+  ["{{ .Values.replicaCount }}", ["replicas"]],
+  ["{{ .Values.replicas }}", []],
+])("a number of replicas may have no effect in %j: %j", (template, names) => {
+  const renderings = [{ settings: [setting("replicas", 4)], text: "" }];
+  expect(unseenSamples(chartOf("replicas: 2", template), renderings).map(nameOf)).toEqual(names);
 });
 
 test("random lines and empty fields are no effect of a value", () => {

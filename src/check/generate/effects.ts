@@ -10,7 +10,7 @@ export interface Rendering {
   readonly text: string;
 }
 
-/** The samples of declared values that no rendering shows, and the switches that nothing reads. */
+/** The samples of declared values that no rendering shows, and the unread switches and numbers. */
 export function unseenSamples(chart: ChartValues, renderings: readonly Rendering[]): Setting[] {
   const uses = renderings.flatMap(({ settings, text }) =>
     settings.map((setting) => ({ setting, text })),
@@ -23,6 +23,7 @@ export function unseenSamples(chart: ChartValues, renderings: readonly Rendering
     // A parent chart reads this one, as the condition of its dependency.
     if (typeof setting.value === "boolean")
       return isUnread && nameOf(setting) !== "enabled" ? [setting] : [];
+    if (typeof setting.value === "number" && isUnread) return [setting];
     return mark && (isUnread || !same.some(({ text }) => text.includes(mark))) ? [setting] : [];
   });
 }

@@ -21,3 +21,10 @@ test("without a base, another image is new and another count is not", () => {
   expect(traitsOf(release("1.0.0", { spec: { replicas: 2 } }))).toEqual(known);
   expect(traitsOf(release("1.0.0", { container: { image: "other" } }))).not.toEqual(known);
 });
+
+test("a case that deletes an object is new after one that creates it", () => {
+  const whole = release("1.0.0");
+  const part = { ...whole, manifests: whole.manifests.slice(0, 1) };
+  const known = traitsOf(whole, part);
+  expect(traitsOf(part, whole)).toEqual([...known, "a.yaml Secret.kind deleted"]);
+});

@@ -39,7 +39,13 @@ export function traitsOf(head: Release, base?: Release): string[] {
   }
   const before = fieldsOf(base);
   const after = fieldsOf(head);
-  return [...new Set([...before.keys(), ...after.keys()])]
+  // An upgrade that deletes an object is unlike one that creates it.
+  const deletions = [...before.keys()]
+    .filter((field) => / \w+\.kind$/.test(field))
+    .filter((field) => (after.get(field) ?? "").length < before.get(field)!.length)
+    .map((field) => `${field} deleted`);
+  const changes = [...new Set([...before.keys(), ...after.keys()])]
     .filter((field) => before.get(field) !== after.get(field))
     .flatMap((field) => (isImage(field) ? withImages(field, after.get(field)) : field));
+  return [...changes, ...deletions];
 }
