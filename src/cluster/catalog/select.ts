@@ -97,8 +97,16 @@ export function inferClusterToStop(
     : findByContext(known, context);
 }
 
-/** @param missing the start of the message, such as "no cluster in /tmp/x" */
-export function noClusterMessage(missing: string, known: readonly KnownCluster[]): string {
+/**
+ * @param missing the start of the message, such as "no cluster in /tmp/x"
+ * @param deletes whether the command deletes data, so that it must not suggest another cluster
+ */
+export function noClusterMessage(
+  missing: string,
+  known: readonly KnownCluster[],
+  deletes: boolean,
+): string {
   if (known.length === 0) return `${missing}: ${startRemedy()} creates one`;
-  return `${missing}: ${known.length > 3 ? "'kubun list' shows those that exist" : `select another with ${known.map(flagFor).join(" or ")}`}`;
+  if (deletes || known.length > 3) return `${missing}: 'kubun list' shows those that exist`;
+  return `${missing}: select another with ${known.map(flagFor).join(" or ")}`;
 }

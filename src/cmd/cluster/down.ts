@@ -92,7 +92,8 @@ export default command({
           `deleted the interrupted restore or clone in ${located.dir.path}\n`,
         );
     }
-    if (!cluster) return void process.stdout.write(`${missingClusterMessage(located)}\n`);
+    if (!cluster)
+      return void process.stdout.write(`${missingClusterMessage(located, values.purge)}\n`);
     if (values.purge && inferredSelector)
       throw new UsageError(
         `--purge deletes only a cluster that you name; to delete ${clusterTitle(located.dir)}, add ${inferredSelector}`,

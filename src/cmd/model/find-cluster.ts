@@ -277,12 +277,15 @@ export async function runningAlternative(
 }
 
 /** Explains why the located directory has no usable cluster, and what to do. */
-export function missingClusterMessage({ dir, name, orphan, missing }: LocatedCluster): string {
+export function missingClusterMessage(
+  { dir, name, orphan, missing }: LocatedCluster,
+  deletes = false,
+): string {
   if (missing) return missingDirMessage(missing);
   const absent = name ? `no cluster named ${name}` : `no cluster in ${dir.path}`;
   if (!orphan && isLocalDirectory() && dir.path !== realPath(LOCAL_DIR))
     return `${absent}: this directory has a local cluster, which --data-dir ${LOCAL_DIR} selects`;
-  if (!orphan) return noClusterMessage(absent, knownClusters());
+  if (!orphan) return noClusterMessage(absent, knownClusters(), deletes);
   const down = remedy("down");
   return `the data directory ${dir.path} was deleted or moved while its cluster was running: stop the cluster with ${down}`;
 }

@@ -66,7 +66,7 @@ describe.skipIf(lacks(...containers))("with two named clusters", () => {
     );
     // A script may use "kubun-dev" as the name of a cluster of its own.
     expect(await host.sh("kubun down --name kubun-dev --purge")).toStartWith(
-      "no cluster named kubun-dev",
+      "no cluster named kubun-dev: 'kubun list' shows",
     );
   });
 
