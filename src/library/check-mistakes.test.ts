@@ -172,6 +172,14 @@ test("what is accepted and has no effect gets a warning", async () => {
   ]);
 });
 
+test("a Gateway finds the input's GatewayClass without its CRD", async () => {
+  const report = await checkOf([
+    object("gateway.networking.k8s.io/v1/GatewayClass", "own"),
+    object("gateway.networking.k8s.io/v1/Gateway", "web", { spec: { gatewayClassName: "own" } }),
+  ]);
+  expect(report.findings).toEqual([]);
+});
+
 test("a name or a namespace that no URL can have is refused", async () => {
   const report = await checkOf([
     deployment("web-feature/login"),

@@ -73,6 +73,7 @@ describe("generated cases", () => {
     ["extraEnv: {}", "{{ range .Values.extraEnv }}{{ . }}{{ end }}", ['extraEnv={"sample":"a"}']],
     ["extraEnv: []", "{{ range .Values.extraEnv }}{{ .key }}{{ end }}", []],
     ["tier: ''", "priorityClassName: {{ .Values.tier }}", ["tier=sample"]],
+    ["volumeAttributesClassName: ''", "{{ .Values.volumeAttributesClassName }}", []],
     ["greeting: ''", "{{ .Values.greeting }}", []],
   ])("fill %s by its Kubernetes name, in the form that %s takes", (values, template, cases) => {
     expect(casesOf(chartOf(values, template))).toEqual(cases);
@@ -130,6 +131,8 @@ test.each([
   ["{{ .Values.tls.secret }}", "secretName: Required value", true],
   ["{{ .Values.tls.secert }}", "secretName: Required value", false],
   ["{{ .Values.tls.secret }}", 'volumeMounts[0].name: Not found: "tls"', false],
+  ["", "ShareProcessNamespace and HostPID cannot both be enabled", true],
+  ["", 'Invalid value: "IPv6": not configured on this cluster', true],
   ["", "may only be used when `type` is 'LoadBalancer'", true],
 ])("whether a branch with %j and the error %j lacks a second value: %p", (body, message, lacks) => {
   const chart = chartOf(

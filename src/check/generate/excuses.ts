@@ -12,11 +12,11 @@ const EMPTY =
 
 /** A rule about two fields, of which the case has set one. */
 const TWO_FIELDS =
-  /may (only|not) be (used|set|specified)|can only be|cannot (be both|set)|can not be set|may not specify more than|must match `?(container|host)Port|when `?\w+`? is|than or equal to `?[a-z]|non-root policy/;
+  /may (only|not) be (used|set|specified)|can only be|cannot (be both|both be|set)|can not be set|may not specify more than|must match `?(container|host)Port|when `?\w+`? is|than or equal to `?[a-z]|non-root policy/;
 
 /** What the user's own cluster decides. */
 const POLICY =
-  /violates PodSecurity|(failed|exceeded) quota|denied request|nodes are available|cannot be imported/;
+  /violates PodSecurity|(failed|exceeded) quota|denied request|nodes are available|cannot be imported|not configured on this cluster/;
 
 /** Whether a problem is no fault of the chart, whichever setting has caused it. */
 export const isNeverAFault = ({ message, missing = "" }: Problem): boolean =>

@@ -30,6 +30,8 @@ const preferring = (key: string): object => ({
 /** The first match counts. Samples have two lines, because a wrong indent shows in the second. */
 const samples: readonly (readonly [name: RegExp, forms: Forms])[] = [
   [/(selector|match|target)Labels$/i, () => []],
+  // Only a CSI driver can provision such a volume.
+  [/^volumeAttributesClassName$/, () => []],
   [/(annotations|labels|nodeSelector)$/i, (name) => [{ [name]: "a", [`${name}-2`]: "b" }]],
   [/tolerations$/i, (key) => [[{ key, operator: "Exists" }]]],
   [/^affinity$/, (name) => [{ nodeAffinity: preferring(name) }]],

@@ -18,7 +18,7 @@ import {
 } from "../model/manifest.ts";
 import { listOf } from "../model/problem.ts";
 import type { ClusterState } from "../model/state.ts";
-import { definedKinds, isBuiltin, type Kinds } from "./kinds.ts";
+import { assumedScopeOf, definedKinds, isBuiltin, type Kinds } from "./kinds.ts";
 import { isMisspelling } from "./likeness.ts";
 
 export interface Assumption {
@@ -89,7 +89,7 @@ function assumeCrd(resources: readonly KubeObject[]): Assumption {
     spec: {
       group,
       names: { kind, plural },
-      scope: "Namespaced",
+      scope: assumedScopeOf(kind),
       versions: [...versions].map((name, index) => ({
         name,
         served: true,

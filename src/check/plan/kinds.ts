@@ -67,6 +67,10 @@ export function definedKinds(
   return new Map(crds.map((crd) => [`${crd.spec?.group}/${crd.spec?.names?.kind}`, crd]));
 }
 
+/** The scope of a kind whose CRD is missing. It must be the one that references expect. */
+export const assumedScopeOf = (kind: string): "Cluster" | "Namespaced" =>
+  kind === "GatewayClass" ? "Cluster" : "Namespaced";
+
 /** Gives each object the namespace that it will have, and none if it is cluster-scoped. */
 export function inNamespaces(
   manifests: readonly Manifest[],
@@ -79,7 +83,8 @@ export function inNamespaces(
     const group = groupOf(object);
     const isNamespaced =
       kinds.inAnyVersion(group, object.kind!)?.namespaced ??
-      defined.get(`${group}/${object.kind}`)?.spec.scope !== "Cluster";
+      (defined.get(`${group}/${object.kind}`)?.spec.scope ?? assumedScopeOf(object.kind!)) !==
+        "Cluster";
     const { namespace, ...metadata } = object.metadata;
     const placed = isNamespaced
       ? { ...metadata, namespace: namespace || defaultNamespace }
