@@ -70,6 +70,8 @@ afterAll(async () => {
 
 const run = (...args: string[]) =>
   Bun.spawn([process.execPath, main, "controller-manager", ...args], {
+    // Without --kubeconfig, it must not find the developer's cluster.
+    env: { ...process.env, HOME: dir, KUBECONFIG: undefined },
     stdout: "pipe",
     stderr: "pipe",
   });
