@@ -20,18 +20,25 @@ export interface ApplyManifestsOptions {
 /** Removes the common indentation, which template literals usually have. */
 function dedented(text: string): string {
   const indents = text.match(/^ *(?=\S)/gm)?.map(({ length }) => length) ?? [];
-  const indent = Math.min(...indents);
+  const indent = indents.reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY);
   return indent > 0 && indent < Number.POSITIVE_INFINITY
     ? text.replace(new RegExp(`^ {${indent}}`, "gm"), "")
     : text;
 }
 
-/** Parses manifests and flattens Lists. Throws a TypeError for anything but Kubernetes objects. */
-export async function parseManifests(manifests: Manifests): Promise<KubeObject[]> {
+/**
+ * Parses manifests and flattens Lists. Throws a TypeError for anything but Kubernetes objects.
+ * @param onDuplicate receives the path of each repeated key, whose last value applies, as in kubectl
+ */
+export async function parseManifests(
+  manifests: Manifests,
+  onDuplicate?: (path: string) => void,
+): Promise<KubeObject[]> {
   if (typeof manifests !== "string") return objectsIn(manifests);
   // The YAML parser is loaded only for text.
   const { parseManifestDocuments } = await import("../api/config/documents.ts");
-  return parseManifestDocuments(dedented(manifests), { allowDuplicates: true }).flatMap(objectsIn);
+  const options = { allowDuplicates: true, onDuplicate };
+  return parseManifestDocuments(dedented(manifests), options).flatMap(objectsIn);
 }
 
 /**

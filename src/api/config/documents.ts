@@ -9,6 +9,8 @@ import { noBreakSpaceHint } from "./no-break-space.ts";
 export interface ParseOptions {
   /** Accepts duplicate keys and uses the last value. By default, a duplicate key is an error. */
   readonly allowDuplicates?: boolean;
+  /** Receives the path of each duplicate key that was accepted. */
+  readonly onDuplicate?: (path: string) => void;
 }
 
 /**
@@ -17,10 +19,11 @@ export interface ParseOptions {
  */
 const BOUNDARY = /(?<=\n)(?=---(?:\s|$))|(?<=(?:^|\n)\.\.\.(?:[ \t][^\n]*)?\n)/;
 
-function decode(text: string, { allowDuplicates }: ParseOptions): unknown {
+function decode(text: string, { allowDuplicates, onDuplicate }: ParseOptions): unknown {
   const decoded = decodeYaml(text);
   if (decoded.duplicatesMessage !== undefined && !allowDuplicates)
     throw new YamlError(`yaml: ${decoded.duplicatesMessage.split("\n")[1]!.trim()}`);
+  for (const path of decoded.duplicates) onDuplicate?.(path);
   return decoded.value;
 }
 

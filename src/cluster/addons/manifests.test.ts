@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Cluster } from "../../library/mod.ts";
+import { onWarningOrError } from "../../platform/log.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { until } from "../../testing/until.ts";
 import { Manifests } from "./manifests.ts";
@@ -96,4 +97,16 @@ test("errors name the file, do not block other objects, and clear when the cause
   started.write("z.yaml", "");
   await manifests.sync(false);
   expect(manifests.notReady()).toBeUndefined();
+});
+
+test("of two objects without a separator, the last applies, with a warning", async () => {
+  const text = (name: string) =>
+    `apiVersion: v1\nkind: ConfigMap\nmetadata: {name: ${name}}\ndata: {value: ${name}}\n`;
+  await using cluster = await Cluster.start();
+  const warnings: string[] = [];
+  using _ = { [Symbol.dispose]: onWarningOrError((warning) => warnings.push(warning)) };
+  await using started = await start(cluster, { "both.yaml": text("a") + text("b") });
+  expect(started.manifests.notReady()).toBeUndefined();
+  expect(await valueIn(cluster, "b")).toBe("b");
+  expect(warnings).toContainEqual(expect.stringMatching(/separate them .*both\.yaml/));
 });

@@ -55,6 +55,13 @@ interface ManifestFile {
 const isManifest = (name: string): boolean =>
   /\.(ya?ml|json)$/.test(name) && !/(^|\/)\./.test(name);
 
+async function readObjects(file: string): Promise<KubeObject[]> {
+  return parseManifests(decodeText(await readFile(file)), (key) => {
+    if (key === "kind")
+      log.warn('Skipping an object that the next one replaces; separate them with "---"', { file });
+  });
+}
+
 export class Manifests implements Component {
   readonly name = "manifests";
   readonly #dir: string;
@@ -148,7 +155,7 @@ export class Manifests implements Component {
       version = `${stats.ino} ${stats.size} ${stats.ctimeNs}`;
       const known = this.#files.get(path);
       if (known?.version === version) return known;
-      const objects = stats.isFile() ? await parseManifests(decodeText(await readFile(path))) : [];
+      const objects = stats.isFile() ? await readObjects(path) : [];
       log.info("Applying a manifest", { file: path, objects: objects.length });
       return { version, pending: new Map(objects.map((object) => [object, undefined])) };
     } catch (error) {
