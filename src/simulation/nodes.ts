@@ -79,6 +79,24 @@ function newNode(index: number, template: NodeTemplate, now: string): core.Node 
   return { ...node, status: nodeStatus(node, now, template.nextAddress(), version) };
 }
 
+const isCreatedNode = ({ metadata }: core.Node): boolean =>
+  metadata.annotations?.[FAKE_NODE_ANNOTATION] !== undefined &&
+  /^simulated-\d+$/.test(metadata.name!);
+
+/** Gives the existing nodes the taint, and no InternalIP, as new ones have beside real nodes. */
+export async function setNodesApart(api: ApiTransport, taintText: string): Promise<void> {
+  const taint = parseTaint(taintText);
+  const { items } = await api.list<core.Node>(nodes);
+  await inParallel(items.filter(isCreatedNode), async ({ metadata, spec, status }) => {
+    const target = { ...nodes, name: metadata.name! };
+    const taints = spec?.taints ?? [];
+    if (!taints.some(({ key }) => key === taint.key))
+      await api.patch(target, "merge", { spec: { taints: [...taints, taint] } });
+    const addresses = status?.addresses?.filter(({ type }) => type !== "InternalIP");
+    await api.patch({ ...target, subresource: "status" }, "merge", { status: { addresses } });
+  });
+}
+
 /** Creates and deletes simulated nodes until there are `count`. */
 export async function ensureNodes(
   api: ApiTransport,
@@ -91,10 +109,8 @@ export async function ensureNodes(
   const surplus: string[] = [];
   const outdated: string[] = [];
   for (const node of existingNodes) {
-    const { metadata } = node;
-    const name = metadata.name!;
-    if (metadata.annotations?.[FAKE_NODE_ANNOTATION] === undefined || !/^simulated-\d+$/.test(name))
-      continue;
+    if (!isCreatedNode(node)) continue;
+    const name = node.metadata.name!;
     const index = Number(name.slice(PREFIX.length));
     if (index < count) existingIndexes.add(index);
     else surplus.push(name);

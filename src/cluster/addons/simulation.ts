@@ -1,9 +1,11 @@
 // The add-on for simulated nodes. In a cluster that also has real nodes, only pods that opt in are
 // scheduled to them.
+import { setNodesApart } from "../../simulation/mod.ts";
 import { recordUnstartablePods } from "../model/unstartable-pods.ts";
 import type { ControlPlaneContext } from "./addon.ts";
 import { createClasses, createSimulation } from "./simulated-cluster.ts";
 
+const TAINT = "kwok.x-k8s.io/node=fake:NoSchedule";
 const STEP = "simulated nodes";
 
 export async function startSimulation(context: ControlPlaneContext): Promise<void> {
@@ -12,6 +14,8 @@ export async function startSimulation(context: ControlPlaneContext): Promise<voi
   progress.step({ name: STEP, state: "starting", note: "", took: 0 });
   const succeeded = await runSetupTask(STEP, async () => {
     await createClasses(cluster, api);
+    // Only with the first real node, so that a taint that the user has removed stays away.
+    if (previous.runtime === "none" && cluster.runtime !== "none") await setNodesApart(api, TAINT);
     const simulation = createSimulation(cluster, {
       transport: api,
       clock: plane.clock,
@@ -21,7 +25,7 @@ export async function startSimulation(context: ControlPlaneContext): Promise<voi
         cluster.strictNodes || previous.strictNodes ? cluster.strictNodes === true : undefined,
       onStartCheck: cluster.testing ? recordUnstartablePods(dir.path) : undefined,
       installCrds: true,
-      nodeTaints: cluster.runtime === "none" ? [] : ["kwok.x-k8s.io/node=fake:NoSchedule"],
+      nodeTaints: cluster.runtime === "none" ? [] : [TAINT],
     });
     await simulation.start().catch(async (error: unknown) => {
       await simulation.stop();
