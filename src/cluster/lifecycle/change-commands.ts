@@ -112,6 +112,9 @@ export async function withCommands(
   await checkSpec(dir, kept, spec, values);
   if (spec.runtime !== "none" && isRoot()) await checkNetwork(spec);
   const flags = flagsOfValues(await mapSpecPaths(values, (path) => resolve(dir.path, path)));
+  // One node is the default, so it is no difference, but asking for it ends --control-plane-only.
+  if (kept?.runtime === "none" && spec.runtime !== "none" && !values.nodes)
+    flags.push(...flagsOfValues({ nodes: spec.nodes }));
   const verb = isService(stored) ? ["install", "up"] : ["up", "--detach"];
   // Once a cluster is deleted, its name no longer leads to its directory, nor the reverse.
   const identity = deletes ? missingSelector(dir, stored) : [];

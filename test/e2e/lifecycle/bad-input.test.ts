@@ -338,6 +338,9 @@ test("--control-plane-only needs no root, and pods run on simulated nodes, of wh
       "node/simulated-1",
     ]);
     expect((await asUser("status", `--data-dir=${dir}/data`)).stdout).toContain("kube-apiserver");
+    expect((await asUser("up", "--nodes=1", `--data-dir=${dir}/data`)).stderr).toMatch(
+      /These commands apply it.* up --detach --nodes=1 /s,
+    );
     expect((await asUser("down", "--purge", `--data-dir=${dir}/data`)).code).toBe(0);
     const refused = await asUser("up", `--data-dir=${dir}/data`);
     expect(refused).toMatchObject({ code: 2 });
