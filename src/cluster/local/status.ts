@@ -37,6 +37,7 @@ interface StoreState {
 
 /** Milliseconds. */
 const API_TIMEOUT = 10_000;
+const HAS_NO_STATUS = "unknown: kubun 0.5.0 does not report its health";
 const SEE_TERMINAL = "see the component's log in its terminal";
 
 async function storeState(local: LocalCluster): Promise<StoreState> {
@@ -88,7 +89,7 @@ async function rowOf(
   store: StoreState,
 ): Promise<ComponentStatus> {
   const identity = { name: parts[instance.part].component, node: placeOf(local, instance) };
-  const pid = runningProcess(local.dir, instance)?.pid ?? 0;
+  const { pid = 0, version } = runningProcess(local.dir, instance) ?? {};
   const failed = (message: string): ComponentStatus => ({
     ...identity,
     healthy: false,
@@ -99,6 +100,7 @@ async function rowOf(
     memory: 0,
   });
   if (pid === 0) return failed("not running");
+  if (!version) return failed(HAS_NO_STATUS);
   const [reported = failed("waiting to start")] = await fetchComponents(
     socketDirOf(local, instance),
   ).catch(() => [failed("not responding")]);
@@ -146,6 +148,8 @@ export async function localStatus(local: LocalCluster): Promise<ClusterStatus> {
   const unhealthy = instances.flatMap(({ part, index }, i) => {
     const row = components[i]!;
     const start = `run ${commandFor(part, index > 0 ? row.node : undefined)}`;
+    if (row.message === HAS_NO_STATUS)
+      return { ...componentProblem(row), remedy: `stop it, and ${start}` };
     return row.healthy ? [] : { ...componentProblem(row), remedy: row.pid ? SEE_TERMINAL : start };
   });
   const all = [
