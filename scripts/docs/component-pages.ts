@@ -111,6 +111,7 @@ const problemPlaceholders: Readonly<Record<keyof typeof problemKinds, readonly s
     "",
     "an edit of the Corefile, of a Calico policy or of a kind node's manifest has no effect",
   ],
+  TierMissing: ["", "POLICIES"],
   UplinkStopped: ["PID", "slirp4netns or pasta"],
   PodStartFailing: ["NAME", "a container or a volume"],
   Restarting: ["PID"],

@@ -50,7 +50,8 @@ export interface ComponentFinding {
     | "PodSandboxFailing"
     | "PodStartFailing"
     | "UpstreamDnsFailing"
-    | "EditIgnored";
+    | "EditIgnored"
+    | "TierMissing";
   detail: string;
 }
 

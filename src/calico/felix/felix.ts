@@ -173,14 +173,19 @@ export class Felix implements Component {
   /** The stored objects that are not in force as they are written. */
   get findings(): ComponentFinding[] {
     if (!this.#started) return [];
-    const details = Array.from(
-      this.#sources?.invalidObjects ?? [],
-      ([name, reason]) => `${name} is invalid, and is not enforced as written: ${reason}`,
-    );
-    for (const tier of new Set(this.#policies.values().map((policy) => policy.tier)))
-      if (!this.#tiers.has(tier) && !builtinTiers.has(tier))
-        details.push(`the tier ${tier} does not exist, so its policies apply after all others`);
-    return details.map((detail) => ({ code: "EditIgnored", detail }));
+    const findings: ComponentFinding[] = [];
+    for (const [name, reason] of this.#sources?.invalidObjects ?? [])
+      findings.push({
+        code: "EditIgnored",
+        detail: `${name} is invalid, and is not enforced as written: ${reason}`,
+      });
+    for (const [tier, policies] of Map.groupBy(this.#policies.values(), (policy) => policy.tier)) {
+      if (this.#tiers.has(tier) || builtinTiers.has(tier)) continue;
+      const [first, ...others] = policies.map(({ name }) => name).sort();
+      const names = others.length > 0 ? `${first} and ${others.length} more` : first;
+      findings.push({ code: "TierMissing", detail: `${names} in the tier ${tier}` });
+    }
+    return findings;
   }
 
   /** Whether policies apply to the traffic of hosts, too. */

@@ -115,6 +115,8 @@ export async function checkRunningCluster(
       ? kubelets.map(({ address }) => address)
       : []),
   ];
+  // Where no pod could be tested, as when all have network policies, only the rules show a conflict.
+  const suspectsFirewall = silent.length > 0 || observed?.hasDns === false;
   const problems = withoutDuplicates([
     ...namespaceProblems(cluster),
     ...(status.starting ? [] : hostLinkProblems(cluster)),
@@ -123,7 +125,7 @@ export async function checkRunningCluster(
     ...(client?.problems ?? []),
     ...(observed?.problems ?? []),
     ...(await routing),
-    ...(silent.length > 0 ? await firewallProblems(cluster, silent.map(urlPort)) : []),
+    ...(suspectsFirewall ? await firewallProblems(cluster, silent.map(urlPort)) : []),
   ]);
   return { ...status, ready: status.ready && !problems.some(isError), problems };
 }

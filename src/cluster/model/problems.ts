@@ -100,6 +100,12 @@ export const problemKinds = {
     message: (_, edit) => edit,
     remedy: () => "correct the edit, or undo it",
   },
+  TierMissing: {
+    severity: "warning",
+    message: (_, policies) =>
+      `policies whose Calico tier does not exist are enforced after all others: ${policies}`,
+    remedy: () => "create the tier, or delete these policies",
+  },
   UplinkStopped: {
     severity: "warning",
     message: (pid, helper) =>

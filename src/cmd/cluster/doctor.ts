@@ -89,8 +89,16 @@ export default command({
       ...(await clusterProblems(dir)),
       ...(facts ? await conflicts(dir, facts) : []),
     ];
+    // The row for the firewall judges only the chains that a cluster opens.
+    const isContradicted = ({ name, state }: Check): boolean =>
+      name === "firewall" && state === "ok" && problems.some((p) => p.code === "FirewallConflict");
     const checks = [
-      ...(facts ? evaluate(facts) : [notLinux]),
+      ...(facts ? evaluate(facts) : [notLinux]).map(
+        (check): Check =>
+          isContradicted(check)
+            ? { ...check, state: "warning", message: "has a conflicting rule, shown below" }
+            : check,
+      ),
       ...withoutDuplicates(problems).map(asCheck),
     ];
     const ready = canStart(checks);

@@ -21,7 +21,7 @@ import {
   vpn,
   webhook,
 } from "../support/machine-faults.ts";
-import { apply, webServer } from "../support/working-cluster.ts";
+import { apply, denyIngress, webServer } from "../support/working-cluster.ts";
 
 const UP = "kubun up --name test --detach --port 6443 --kubeconfig $KUBECONFIG";
 const KIND = `echo '{kind: Cluster, apiVersion: kind.x-k8s.io/v1alpha4, nodes: [{role: control-plane}, {role: worker}]}' >kind.yaml
@@ -138,6 +138,45 @@ describe.skipIf(lacks(...containers, "slirp4netns", "kubectl", "iptables-legacy"
         await during(nft("input", "udp dport 8472 drop"), async () =>
           expect(await status()).toMatch(/error PodTrafficBlocked.*udp dport 8472 drop/s),
         );
+      } finally {
+        await purge();
+      }
+    });
+
+    test("on Calico, names a missing tier, and a firewall rule where all pods have policies", async () => {
+      const draft = {
+        apiVersion: "crd.projectcalico.org/v1",
+        kind: "NetworkPolicy",
+        metadata: { name: "security.draft", namespace: "default" },
+        spec: { tier: "security", ingress: [{ action: "Deny" }] },
+      };
+      try {
+        await sh(`${UP} --network calico; ${START_CLIENT}; ${apply(denyIngress("default"))}`);
+        await isSound();
+        await during(nft("forward", "ip daddr 10.0.0.0/8 drop"), async () => {
+          expect(await status()).toMatch(/FirewallConflict.*10.0.0.0\/8 drop/);
+          expect(await sh("kubun doctor --name test")).toMatch(/firewall +has a conflicting rule/);
+        });
+        await sh(apply(draft));
+        await eventually(async () =>
+          expect(await status()).toMatch(
+            /TierMissing.*default\/security.draft in the tier security/,
+          ),
+        );
+      } finally {
+        await purge();
+      }
+    });
+
+    test("after the first real node is added, new pods stay off the earlier simulated node", async () => {
+      try {
+        await sh(`${UP} --control-plane-only --simulated-nodes 1; ${UP} --nodes 1`);
+        const fields = "{.spec.taints[*].key} {.status.addresses[*].type}";
+        expect(await sh(`kubectl get node simulated-0 -o jsonpath='${fields}'`)).toBe(
+          "kwok.x-k8s.io/node Hostname",
+        );
+        await sh(START_CLIENT);
+        await works();
       } finally {
         await purge();
       }

@@ -77,6 +77,7 @@ const cases: Record<ProblemCode, Case> = {
   AdmissionFailing: MACHINE_FAULTS,
   ApiServiceUnavailable: MACHINE_FAULTS,
   EditIgnored: MACHINE_FAULTS,
+  TierMissing: MACHINE_FAULTS,
   UplinkStopped: MACHINE_FAULTS,
   PodStartFailing: {},
   Restarting: {},
