@@ -12,4 +12,4 @@ export function probeTun(): string | undefined {
 }
 
 export const tunProblem = (code: string): string =>
-  `cannot open /dev/net/tun (${code}), which 'kubun kind', isolated nodes and rootless nodes need: load the module tun, or start this container with --device /dev/net/tun`;
+  `cannot open /dev/net/tun (${code}), which 'kubun kind', isolated nodes and rootless nodes need: ${code === "EACCES" ? "run 'sudo chmod 666 /dev/net/tun'" : "load the module tun, or start this container with --device /dev/net/tun"}`;

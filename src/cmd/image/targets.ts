@@ -58,7 +58,9 @@ async function openNode(dir: DataDir, cluster: ClusterFile, home: NodeHome): Pro
 
 export function openFirstNode(dir: DataDir, cluster: ClusterFile): Promise<ImageTarget> {
   if (cluster.runtime === "none")
-    throw new UsageError(`${clusterTitle(dir)} has no node, so it has no images`);
+    throw new UsageError(
+      `${clusterTitle(dir)} has no node, so it has no images; simulated nodes need none`,
+    );
   return openNode(dir, cluster, nodeHome(dir, cluster, 0));
 }
 
