@@ -5,7 +5,6 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { services } from "../src/client/resources.ts";
-import { installPackages } from "../src/cluster/doctor/packages.ts";
 import { mustRun } from "../src/platform/process.ts";
 import { startApiServer } from "../src/testing/api-server.ts";
 import { executable } from "../src/testing/executable.ts";
@@ -204,7 +203,6 @@ async function measure(
 }
 
 export default async function dns({ quick }: BenchOptions): Promise<Row[]> {
-  installPackages([{ name: "dnsperf", why: "sends DNS queries", files: ["dnsperf"] }]);
   await using cleanup = new AsyncDisposableStack();
   const dir = mkdtempSync(join(tmpdir(), "kubun-bench-dns-"));
   cleanup.defer(() => rmSync(dir, { recursive: true }));

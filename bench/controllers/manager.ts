@@ -65,6 +65,8 @@ export class Manager implements AsyncDisposable {
       `--secure-port=${port}`,
       "--bind-address=127.0.0.1",
       `--cert-dir=${dir}`,
+      // On a slow machine, the saturated API server would let the Lease expire.
+      "--leader-elect=false",
       CONTROLLERS,
     ];
     const process = Bun.spawn([...command, ...flags], { stdout: "ignore", stderr: "ignore" });

@@ -2,7 +2,6 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { release, tmpdir } from "node:os";
 import { join } from "node:path";
-import { installPackages } from "../../src/cluster/doctor/packages.ts";
 import { connect, dualStack, TestNetwork } from "../../src/flannel/testing.ts";
 import { startBackend } from "../../src/flannel/udp/testing/process.ts";
 import type { Offload } from "../../src/flannel/udp/udp.ts";
@@ -194,7 +193,6 @@ export async function twoHosts(): Promise<TestNetwork> {
  * without offloads.
  */
 export async function disableLinkOffloads(network: TestNetwork): Promise<void> {
-  installPackages([{ name: "ethtool", why: "turns off a link's offloads", files: ["ethtool"] }]);
   const offloads = [
     "rx",
     "tx",

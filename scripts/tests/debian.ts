@@ -19,6 +19,8 @@ const peers: readonly SystemPackage[] = [
   { name: "iperf3", why: "traffic between pods", files: ["iperf3"], services: ["iperf3.service"] },
   { name: "iputils-ping", why: "how long packets take between pods", files: ["ping"] },
   { name: "nghttp2-client", why: "outside HTTP/2 clients", files: ["h2load"] },
+  { name: "dnsperf", why: "sends DNS queries", files: ["dnsperf"] },
+  { name: "ethtool", why: "turns off a link's offloads", files: ["ethtool"] },
 ];
 
 export const benchPackages = [...nodePackages, cniPlugins, ...peers];
