@@ -113,7 +113,8 @@ export class VolumeBinding {
       done.reject(new Error("binding volumes: timed out waiting for the condition")),
     );
     const stopped = () => done.reject(new Error("the scheduler is shutting down"));
-    this.#stop.addEventListener("abort", stopped, { once: true });
+    if (this.#stop.aborted) stopped();
+    else this.#stop.addEventListener("abort", stopped, { once: true });
     return done.promise.finally(() => {
       unsubscribe();
       timer.cancel();

@@ -99,7 +99,8 @@ export function podsService(rest: RestBridge, execThroughProxy: boolean): Servic
     if (container) query.set("container", container);
     for (const word of command) query.append("command", word);
     const running = await rest.exec(context, podPath(given, "exec", query), streams);
-    context.signal.addEventListener("abort", () => running.close(), { once: true });
+    if (context.signal.aborted) running.close();
+    else context.signal.addEventListener("abort", () => running.close(), { once: true });
     return running;
   };
 

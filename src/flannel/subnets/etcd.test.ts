@@ -404,3 +404,11 @@ test("a host without an IPv4 address or a free subnet gets an error", async () =
     "out of subnets",
   );
 });
+
+test("a watch that is stopped during its list ends with that list", async () => {
+  const { manager, own } = await run(1);
+  const stopping = new AbortController();
+  const ended = manager.watchLeases(own, () => {}, stopping.signal).then(() => "stopped");
+  stopping.abort();
+  expect(await Promise.race([ended, settle()])).toBe("stopped");
+});

@@ -266,6 +266,7 @@ export class EtcdSubnetManager implements SubnetManager {
     timeout: number,
     signal: AbortSignal,
   ): Promise<boolean> {
+    if (signal.aborted) return false;
     const done = Promise.withResolvers<Error | undefined>();
     const end = () => done.resolve(undefined);
     const timer = this.#clock.after(timeout, end);

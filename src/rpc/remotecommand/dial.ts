@@ -144,6 +144,7 @@ async function open(
   socket.once("error", reject);
   socket.once("close", () => reject(new Error(`${url.host} closed the connection`)));
   try {
+    if (signal?.aborted) abort();
     await promise;
     socket.setNoDelay(true);
     return socket;

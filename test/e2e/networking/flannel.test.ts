@@ -364,7 +364,9 @@ for (const type of backends)
         // A connection to the store that has lost its address is of no use, and says so late.
         const hasMoved = async () =>
           Object.values(await net.store.leases()).some((lease) => lease.PublicIP === c.address);
-        await until("the lease to have the address", hasMoved);
+        await until("the lease to have the address", hasMoved, {
+          details: () => c.ok(["cat", `${c.dir}/log`]),
+        });
         await allReach(pods);
 
         await c.unplug();
