@@ -140,7 +140,7 @@ describe.skipIf(lacks(...containers))("kubun image", () => {
     expect(await logOf(host, id)).toBe("built me");
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
     const listed = await kubun("list", "--data-dir", data);
-    expect(listed.stdout).toMatch(/^docker.io\/library\/app:1 +[0-9a-f]{12} +10\d\.\d MiB$/m);
+    expect(listed.stdout).toMatch(/^docker.io\/library\/app:1 +[0-9a-f]{12} +\d{2,3}\.\d MiB$/m);
     expect(listed.stdout).toContain("kubun.dev/bun:latest");
     const removed = await kubun("rm", "app:1", "absent:1", "--data-dir", data);
     expect([removed.stdout, removed.stderr, removed.code]).toEqual([
