@@ -47,7 +47,7 @@ async function inTempDir(
 async function compare(
   label: string,
   mebibytes: number,
-  { only, baseline }: BenchOptions,
+  { only, baseline, quick }: BenchOptions,
 ): Promise<Row[]> {
   const isSelected = (program: string): boolean => only.test(`${label} ${program}`);
   if (!["kubun", "baseline", "containerd", "tar"].some(isSelected)) return [];
@@ -55,7 +55,8 @@ async function compare(
   const image = await jobImage(mebibytes);
   const commit = baseline || DEFAULT_BASELINE;
   const peers: [title: string, measure: (dir: string) => Promise<Figures>][] = [];
-  if (isSelected("baseline")) {
+  // Compiling a release takes longer than a whole quick run, and needs the network.
+  if (isSelected("baseline") && (baseline || !quick)) {
     const program = await baselineExecutable(commit);
     peers.push([`kubun at ${commit}`, (dir) => measureKubun(program, image, dir, isSplit)]);
   }
