@@ -252,6 +252,17 @@ test("a port that follows its backends refuses clients while none listens, and s
   }
 });
 
+test("a port that was closed before its backend started carries whole conversations", async () => {
+  const backend = { ip, port: freePort() };
+  const { dial } = await relayTo([backend], { followsBackends: true });
+  const server = createServer((socket) => echo(tracked(socket)));
+  undo.defer(() => void server.close());
+  await once(server.listen(backend.port, ip), "listening");
+  await eventually(async () => expect(await knock(dial())).not.toBe("ECONNREFUSED"));
+  const client = dial();
+  for (const text of ["one", "two", "three"]) expect(await exchange(client, text)).toBe(text);
+});
+
 test("a backend does not see the probes of its port", async () => {
   let accepted = 0;
   const counting = () => tcpServer((socket) => socket.end(String(++accepted)));

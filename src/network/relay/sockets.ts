@@ -138,11 +138,21 @@ export const isAtUrgentByte = (fd: number): boolean =>
   libc().ioctl(fd, SIOCATMARK, ptr(atMark)) === 0 && atMark[0] === 1;
 
 const SHUT_RD = 0;
+const SOL_SOCKET = 1;
+const SO_ACCEPTCONN = 30;
+
+function isListening(fd: number): boolean {
+  const [value, length] = [new Int32Array(1), Uint32Array.of(4)];
+  libc().getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, ptr(value), ptr(length));
+  return value[0] !== 0;
+}
 
 /** Makes the kernel refuse a TCP socket's clients. No other program can take its port meanwhile. */
 export function stopListening(fd: number): void {
   setOption(fd, "reuseAddress", 0);
-  libc().shutdown(fd, SHUT_RD);
+  // Linux marks a socket that does not listen as shut down, and every connection that it accepts
+  // later would inherit the mark, and end at its client's first pause.
+  if (isListening(fd)) libc().shutdown(fd, SHUT_RD);
 }
 
 /** Undoes `stopListening`. Returns false if the kernel refuses. */
