@@ -23,6 +23,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import ourPackage from "../../../package.json" with { type: "json" };
 import { linksOf, resolves } from "../../../scripts/docs/doc-links.ts";
 import { findProcesses } from "../../../src/cluster/processes/find.ts";
 import { noticesOf } from "../../../src/cmd/executable/notices.ts";
@@ -281,7 +282,7 @@ const projects: Record<string, () => { install: string[]; options?: object; test
     test: ["npx", "vitest", "run", "vitest.spec.ts"],
   }),
   bun: () => ({
-    install: [bun, "add", file, `bun-types@${Bun.version}`],
+    install: [bun, "add", file, `bun-types@${ourPackage.devDependencies["bun-types"]}`],
     options: { types: ["bun-types"], lib: ["esnext"], module: "preserve" },
     test: [bun, "test", "./bun.spec.ts"],
   }),
