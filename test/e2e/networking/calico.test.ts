@@ -245,7 +245,7 @@ test("pods of three nodes reach each other and services over BGP, by a mesh and 
     await applyTypo({ selector: "has(none)", tier: "typo" });
     await until("the warning", async () =>
       (await cluster.kubun(["status", `--data-dir=${cluster.dataDir}`])).stdout.includes(
-        "the tier typo does not exist",
+        "enforced after all others: GlobalNetworkPolicy typo in the tier typo",
       ),
     );
 
