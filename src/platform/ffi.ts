@@ -67,7 +67,7 @@ const signatures = {
   getsockname: { args: [T.i32, T.ptr, T.ptr], returns: T.i32 },
   getpeername: { args: [T.i32, T.ptr, T.ptr], returns: T.i32 },
   shutdown: { args: [T.i32, T.i32], returns: T.i32 },
-  getsockopt: { args: ["i32", "i32", "i32", "ptr", "ptr"], returns: "i32" },
+  getsockopt: { args: [T.i32, T.i32, T.i32, T.ptr, T.ptr], returns: T.i32 },
   setsockopt: { args: [T.i32, T.i32, T.i32, T.ptr, T.u32], returns: T.i32 },
   sendmmsg: { args: [T.i32, T.ptr, T.u32, T.i32], returns: T.i32 },
   recvmmsg: { args: [T.i32, T.ptr, T.u32, T.i32, T.ptr], returns: T.i32 },
