@@ -118,13 +118,15 @@ test("envtest's etcd and kube-apiserver serve requests", async () => {
   writeFileSync(join(home, "sa.key"), privatePem(generateEcKeys().privateKey));
   writeFileSync(join(home, "tokens.csv"), "secret,admin,1,system:masters\n");
   const start = (name: string, ...args: string[]) =>
-    Bun.spawn([join(assets, name), ...args], { cwd: home, env, stderr: "ignore" });
+    Bun.spawn([join(assets, name), ...args], { cwd: home, env });
   await using _store = start(
     "etcd",
     "--listen-peer-urls=http://localhost:0",
     `--listen-client-urls=${etcd}`,
     `--advertise-client-urls=${etcd}`,
   );
+  // envtest waits too, which lets the API server run in etcd's process.
+  await until("etcd", () => fetch(`${etcd}/health`).catch(() => undefined));
   await using _server = start(
     "kube-apiserver",
     ...[

@@ -3,6 +3,7 @@
 // and structures. Bun itself still runs on Linux. KUBUN_TEST_SYNCS names a file that gets a line
 // for each fsync, fdatasync and F_FULLFSYNC.
 import type { Pointer } from "bun:ffi";
+import type { StatSyncOptions } from "node:fs";
 
 // These are not imported, because an import would freeze the exports before they are replaced.
 const fs = process.getBuiltinModule("node:fs");
@@ -47,6 +48,7 @@ for (const module of [fs, fs.promises] as unknown as Functions[])
         checkCall(name, args);
       } catch (error) {
         if (name === "existsSync") return false;
+        if ((args[1] as StatSyncOptions | undefined)?.throwIfNoEntry === false) return undefined;
         if ((module as unknown) === fs.promises) return Promise.reject(error);
         throw error;
       }
