@@ -3,6 +3,7 @@ import { afterEach, describe, expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { PersistentVolume } from "../api/gen/core/v1.ts";
 import { protobufSerializer } from "../apiserver/stored-form.ts";
 import type { StoreClient } from "../client/etcd.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
@@ -22,6 +23,7 @@ import { headerOf, readState } from "./read-state.ts";
 import { renumber, swapPodCidrs } from "./renumber.ts";
 import { repairStore } from "./repair.ts";
 import type { BackupPart, FileEntry } from "./state.ts";
+import { Summary } from "./summary.ts";
 import { writeState } from "./write-state.ts";
 
 const dirs: string[] = [];
@@ -416,4 +418,32 @@ describe("with several members", () => {
     ]);
     expect(await repairStore(dir.path, options)).toBeUndefined();
   });
+});
+
+test("the summary names the volumes whose data is elsewhere, but no simulated one", async () => {
+  const volume = (name: string, path: string): StoredObject => ({
+    key: bytes(`/registry/persistentvolumes/${name}`),
+    value: protobufSerializer.encode({
+      apiVersion: "v1",
+      kind: "PersistentVolume",
+      metadata: { name },
+      spec: { hostPath: { path } },
+    } as PersistentVolume)!,
+    createRevision: 1,
+    modRevision: 1,
+    version: 1,
+    isLeased: false,
+  });
+  const objects = [volume("pvc-a", "/simulated-volumes/pvc-a"), volume("photos", "/srv/photos")];
+  const summary = new Summary();
+  await Array.fromAsync(
+    summary.count(
+      stream<BackupPart>(headerOf(settings, true), { type: "objects", revision: 1, objects }),
+    ),
+  );
+  const notes = [
+    expect.stringMatching(/^The data of 1 volume is not in the backup, .*: photos\.$/),
+  ];
+  expect(summary.backupNotes(false)).toEqual(notes);
+  expect(summary.restoreNotes()).toEqual(notes);
 });

@@ -1,8 +1,9 @@
 // Summarizes the contents and omissions of a backup for the user.
 
+import { SIMULATED_VOLUMES_DIR } from "../api/rules/local-volumes.ts";
 import { NODE_DIR } from "../cluster/model/layout.ts";
 import { volumeNameOf } from "../cluster/model/node-layout.ts";
-import { storePrefixOf } from "../cluster/model/stored-object.ts";
+import { relativeKeyOf, type StoredObject, storePrefixOf } from "../cluster/model/stored-object.ts";
 import type { BackupPart } from "./state.ts";
 
 const volumeDir = new RegExp(`^${NODE_DIR}/volumes/([^/]+)$`);
@@ -12,10 +13,14 @@ export const plural = (n: number, noun: string): string => `${n} ${noun}${n === 
 const abbreviateList = (names: readonly string[]): string =>
   `${names.slice(0, 3).join(", ")}${names.length > 3 ? ", …" : ""}`;
 
+/** JSON and protobuf both store the path as plain text. An encrypted volume counts as real. */
+const isSimulatedVolume = ({ value }: StoredObject, name: string): boolean =>
+  Buffer.from(value).includes(SIMULATED_VOLUMES_DIR + name);
+
 export class Summary {
   #objects = 0;
   #hasVolumes = false;
-  /** Names of all PersistentVolumes, and of those with a directory in the data directory. */
+  /** Names of the real PersistentVolumes, and of those with a directory in the data directory. */
   readonly #volumes: string[] = [];
   #hasIsolatedNodes = false;
   readonly #local = new Set<string>();
@@ -35,8 +40,11 @@ export class Summary {
       }
       if (part.type === "objects") {
         this.#objects += part.objects.length;
-        for (const key of part.objects.map(({ key }) => Buffer.from(key).toString()))
-          if (key.startsWith(volumePrefix)) this.#volumes.push(key.slice(volumePrefix.length));
+        for (const object of part.objects) {
+          if (!Buffer.from(object.key).toString().startsWith(volumePrefix)) continue;
+          const name = relativeKeyOf(object, volumePrefix);
+          if (!isSimulatedVolume(object, name)) this.#volumes.push(name);
+        }
       }
       yield part;
     }

@@ -7,6 +7,7 @@ import {
   expandedSize,
   isWaitingForVolume,
   provisionedVolume,
+  SIMULATED_VOLUMES_DIR,
   shouldDelete,
 } from "../api/rules/local-volumes.ts";
 import { storageClassOf, volumeAnnotations } from "../api/rules/volumes.ts";
@@ -25,11 +26,9 @@ import type { Clock } from "../platform/time/clock.ts";
 
 const ZONE_LABEL = "topology.kubernetes.io/zone";
 const HOSTNAME_LABEL = "kubernetes.io/hostname";
-/** No such directory exists, so a real node refuses to mount the volume. */
-const DIRECTORY = "/simulated-volumes/";
 
 const isSimulated = ({ spec }: core.PersistentVolume): boolean =>
-  spec.hostPath?.path.startsWith(DIRECTORY) === true;
+  spec.hostPath?.path.startsWith(SIMULATED_VOLUMES_DIR) === true;
 
 const isAllowed = (
   { allowedTopologies = [] }: storage.StorageClass,
@@ -55,7 +54,7 @@ function volumeFor(
     metadata,
     spec: {
       ...spec,
-      hostPath: { path: DIRECTORY + metadata.name, type: "Directory" },
+      hostPath: { path: SIMULATED_VOLUMES_DIR + metadata.name, type: "Directory" },
       volumeAttributesClassName: claim.spec.volumeAttributesClassName || undefined,
       ...(matchExpressions && {
         nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } },

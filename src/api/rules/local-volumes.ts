@@ -7,6 +7,9 @@ import { storageClassOf, volumeAnnotations } from "./volumes.ts";
 
 export const LOCAL_PROVISIONER = "kubun.dev/local";
 
+/** No such directory exists, so a real node refuses to mount a simulated volume. */
+export const SIMULATED_VOLUMES_DIR = "/simulated-volumes/";
+
 /**
  * The directory of a local PersistentVolume on its node. A PV's spec.local.path is immutable, so it
  * is stale once the cluster's data directory has been moved or restored elsewhere. The stale path
