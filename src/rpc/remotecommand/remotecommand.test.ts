@@ -365,6 +365,14 @@ describe("our client", () => {
   });
 });
 
+test("a dial that is aborted before its socket exists fails with the abort's reason", async () => {
+  using server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response() });
+  const caller = new AbortController();
+  const dialed = dialUpgrade({ url: server.url.href, signal: caller.signal }, []);
+  caller.abort(new Error("the caller left"));
+  await expect(dialed).rejects.toThrow("the caller left");
+});
+
 test("a status is escaped as Go escapes JSON", () => {
   const encoded = encodeStatus("v4.channel.k8s.io", { metadata: {}, message: "echo >&2" });
   expect(Buffer.from(encoded).toString()).toBe('{"metadata":{},"message":"echo \\u003e\\u00262"}');

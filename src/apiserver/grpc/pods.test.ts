@@ -1,0 +1,23 @@
+import { expect, test } from "bun:test";
+import { exitStatus } from "../../rpc/remotecommand/mod.ts";
+import { podsService } from "./pods.ts";
+import type { RestBridge } from "./rest.ts";
+
+type Run = (request: object, context: object) => AsyncIterable<unknown>;
+
+test("a command whose caller leaves while it starts is closed", async () => {
+  const caller = new AbortController();
+  const { promise: status, resolve: exit } = Promise.withResolvers<object>();
+  const rest = {
+    async exec() {
+      caller.abort();
+      return { status, close: () => exit(exitStatus(137)) };
+    },
+  };
+  const run = podsService(rest as unknown as RestBridge, true).impl.run as Run;
+  const command = { namespace: "default", pod: "p", command: ["sleep", "infinity"] };
+  const responses = run({ command, stdin: new Uint8Array() }, { signal: caller.signal });
+  expect(await Array.fromAsync(responses)).toEqual([
+    { response: { case: "exitCode", value: 137 } },
+  ]);
+});
