@@ -99,7 +99,10 @@ async function usesGuessedCluster(request: Request, mayJoin: boolean): Promise<b
   const config = await loadKubeconfig(source.file!).catch(() => undefined);
   if (!config) return false;
   announceServer(`the cluster at ${config.server}`, source.description, say);
-  if ((part !== "controller-manager" && part !== "scheduler") || isExtraScheduler) return true;
+  if ((part !== "controller-manager" && part !== "scheduler") || isExtraScheduler) {
+    if (mayJoin) say(`For a local cluster, stop this and run ${commandFor("apiserver")} first.`);
+    return true;
+  }
   const { waitUntilAlone } = await import("./rivals.ts");
   return waitUntilAlone(part, config, mayJoin);
 }

@@ -98,6 +98,9 @@ test("a command line that names another cluster keeps its meaning", async () => 
       terminal bun run scheduler
       says scheduler 'Using the cluster at https://127.0.0.1:6443'
       kill $!
+      terminal bun run dns
+      says dns "For a local cluster, stop this and run 'bun run apiserver' first"
+      kill $! || true
       refused "port 6443.* the kubun cluster dev: .*down --name dev" bun run apiserver
       bin/kubun down --name dev --purge
       bin/kubun down --data-dir .kubun-local --purge`),
