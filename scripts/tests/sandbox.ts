@@ -15,6 +15,9 @@ import { NETWORK_SETUP } from "../../test/e2e/support/network-setup.ts";
 
 const PREFIX = "tests-";
 
+/** A component under sudo would use the cluster in root's kubeconfig. */
+const NO_ROOT_KUBECONFIG = "[ ! -d ~root/.kube ] || mount -t tmpfs -o mode=700 tmpfs ~root/.kube";
+
 let count = 0;
 
 /**
@@ -108,6 +111,7 @@ export class Sandbox implements AsyncDisposable {
       ...network,
       ...sysfs,
       ...cache,
+      NO_ROOT_KUBECONFIG,
       ...mountCgroups(),
       '"$@" || exit',
     ].join("\n");

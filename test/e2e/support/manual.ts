@@ -61,14 +61,10 @@ mount --bind "$2" /run/tools/helm
 mount -t tmpfs tmpfs /tmp
 [ -d "$1" ] || { mkdir -p "$1" && mount --rbind ${CHECKOUT} "$1"; }`;
 
-/** A component under sudo would use the cluster in root's kubeconfig. */
-const NO_ROOT_KUBECONFIG = "[ ! -d ~root/.kube ] || mount -t tmpfs tmpfs ~root/.kube";
-
 /** For the machine's own /etc. Tests that follow the README at the same time share dpkg's lock. */
 const APT_WAITS = `[ ! -d /etc/apt ] || echo 'DPkg::Lock::Timeout "120";' >/etc/apt/apt.conf.d/wait`;
 
 async function furnish(machine: OwnMachine, clone: Clone): Promise<void> {
-  await machine.ok(["sh", "-ec", NO_ROOT_KUBECONFIG]);
   await machine.ok(["sh", "-ec", OWN_TMP, "sh", root, helm()]);
   await machine.ok(["sh", "-ec", OWN_STATE, "sh", join(clone.dir, "state")]);
   await machine.ok([
