@@ -7,6 +7,7 @@ import { useKinds } from "./client/discover.ts";
 import { Dock } from "./dock.tsx";
 import { Finder } from "./finder.tsx";
 import { backend } from "./model/backend.ts";
+import { clusterTitle } from "./model/cluster-title.ts";
 import { type Kind, titleOf } from "./model/kind.ts";
 import { NamespaceField } from "./namespace-field.tsx";
 import { networkViews, Sidebar } from "./sidebar.tsx";
@@ -121,7 +122,7 @@ export function Frame({
   const viewKey = [route.kind, route.namespace, route.name].join("/");
 
   useEffect(() => {
-    document.title = `${cluster.name} · ${openExtraView?.title ?? pageTitle(kind, route)} · kubun`;
+    document.title = `${clusterTitle(cluster.name)} · ${openExtraView?.title ?? pageTitle(kind, route)} · kubun`;
     setMenuOpen(false);
   }, [kind, route]);
   useLayoutEffect(() => main.current!.scrollTo(0, 0), [viewKey]);
@@ -164,7 +165,7 @@ export function Frame({
             title={`Cluster ${cluster.name}`}
           >
             <Icon name="logo" />
-            <span>{cluster.name}</span>
+            <span>{clusterTitle(cluster.name)}</span>
           </a>
           <NamespaceField value={namespace} onSelect={chooseNamespace} />
           <button type="button" class="find" aria-label="Search" onClick={() => setFinding(true)}>

@@ -15,6 +15,7 @@ import { cluster, loadClusterFacts } from "./client/cluster.ts";
 import { discover } from "./client/discover.ts";
 import { Frame, startLink } from "./frame.tsx";
 import { KindsProvider } from "./kinds-provider.tsx";
+import { clusterTitle } from "./model/cluster-title.ts";
 import type { Kind } from "./model/kind.ts";
 import { SignIn, type SignInProps } from "./sign-in.tsx";
 import { drafts, terminals } from "./ui/open-work.ts";
@@ -86,7 +87,7 @@ function App() {
     if (enteredToken !== undefined) token.set(enteredToken);
     const code = consumeSignInCode();
     await loadClusterFacts();
-    document.title = `${cluster.name} · kubun`;
+    document.title = `${clusterTitle(cluster.name)} · kubun`;
     // An already used link is not an error while its session is still valid.
     const linkProblem =
       code && (await redeemSignInCode(code).catch((error: ApiError) => error.message));
