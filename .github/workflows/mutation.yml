@@ -1,4 +1,5 @@
-# Reports the planted bugs that the quick tests miss, with a new sample each night.
+# Reports the planted bugs that the quick tests miss: all in the critical files, and a new sample of
+# the other code each night. An area of the critical files fails below its floor.
 name: Mutation
 on:
   schedule:
@@ -7,7 +8,12 @@ on:
 permissions:
   contents: read
 jobs:
-  sample:
+  mutants:
+    name: ${{ matrix.area || 'sample' }}
+    strategy:
+      fail-fast: false
+      matrix:
+        area: ["", auth, storage, log, garbage, volumes, policies]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
@@ -15,6 +21,6 @@ jobs:
         with: { persist-credentials: false }
       - uses: ./.github/actions/test-machine
       - run: sudo apt-get update && sudo apt-get install -y bubblewrap
-      - run: sudo env "PATH=$PATH" sh scripts/run exec scripts/mutate.ts | sed 's/^/    /' | tee "$GITHUB_STEP_SUMMARY"
+      - run: sudo env "PATH=$PATH" sh scripts/run exec scripts/mutate.ts ${{ matrix.area }} | sed 's/^/    /' | tee "$GITHUB_STEP_SUMMARY"
         shell: bash
         working-directory: /srv/kubun

@@ -4,22 +4,21 @@ import { relative } from "node:path";
 import { PLAN_VARIABLE, type Plan, planted, TRACER, traced } from "./mutant.ts";
 
 const root = process.cwd();
-const plan = JSON.parse(process.env[PLAN_VARIABLE]!) as Plan;
+const plan = JSON.parse(readFileSync(process.env[PLAN_VARIABLE]!, "utf8")) as Plan;
 const mutants = "plant" in plan ? [plan.plant] : plan.trace;
+const files = new Set(mutants.map(({ file }) => file));
 
-/** For each mutant, the test file that reached it last. */
-const reachedBy: string[] = [];
+const reached = new Set<number>();
 Reflect.set(globalThis, TRACER, (index: number): void => {
-  if (reachedBy[index] === Bun.main) return;
-  reachedBy[index] = Bun.main;
-  writeSync(1, `\n${TRACER} ${index} ${relative(root, Bun.main)}\n`);
+  if (reached.has(index)) return;
+  reached.add(index);
+  writeSync(1, `\n${TRACER} ${index}\n`);
 });
 
 Bun.plugin({
   name: "mutants",
   setup(build) {
-    const filter = new RegExp(`/(${mutants.map(({ file }) => file).join("|")})$`);
-    build.onLoad({ filter }, ({ path }) => {
+    build.onLoad({ filter: new RegExp(`/(${[...files].join("|")})$`) }, ({ path }) => {
       const source = readFileSync(path, "utf8");
       const contents =
         "plant" in plan

@@ -1,0 +1,108 @@
+// The code in which a bug loses data or lets someone in. All of its mutants run each night.
+import { sourceOf } from "./run.ts";
+
+/** The share of an area's mutants with an effect that its tests must notice. */
+export const FLOOR = 0.95;
+
+export interface Area {
+  files: readonly string[];
+  /** Prefixes of the paths of the quick tests that run against its mutants. */
+  tests: readonly string[];
+}
+
+export const areas: Readonly<Record<string, Area>> = {
+  auth: {
+    files: [
+      "src/apiserver/auth/authenticator.ts",
+      "src/apiserver/auth/covers.ts",
+      "src/apiserver/auth/escalation.ts",
+      "src/apiserver/auth/impersonation.ts",
+      "src/apiserver/auth/modes.ts",
+      "src/apiserver/auth/node.ts",
+      "src/apiserver/auth/rbac.ts",
+      "src/apiserver/auth/service-account-tokens.ts",
+      "src/apiserver/auth/tokens/bootstrap.ts",
+      "src/apiserver/auth/tokens/id-token.ts",
+      "src/apiserver/auth/webhooks/webhook.ts",
+      "src/apiserver/filters/authentication.ts",
+    ],
+    tests: [
+      "src/apiserver/auth/",
+      "src/apiserver/filters/auth",
+      "src/apiserver/filters/impersonation",
+    ],
+  },
+  storage: {
+    files: [
+      "src/apiserver/registry/delete.ts",
+      "src/apiserver/storage/consistent-read.ts",
+      "src/apiserver/storage/storage.ts",
+      "src/apiserver/storage/watch-cache.ts",
+    ],
+    tests: ["src/apiserver/storage/", "src/apiserver/registry/"],
+  },
+  log: {
+    files: [
+      "src/store/snapshot/file.ts",
+      "src/store/snapshot/snapshots.ts",
+      "src/store/wal/format.ts",
+      "src/store/wal/scan.ts",
+      "src/store/wal/wal.ts",
+    ],
+    tests: ["src/store/wal/", "src/store/snapshot/"],
+  },
+  garbage: {
+    files: [
+      "src/controllers/garbagecollector/controller.ts",
+      "src/controllers/garbagecollector/decision.ts",
+      "src/controllers/garbagecollector/graph.ts",
+    ],
+    tests: ["src/controllers/garbage"],
+  },
+  volumes: {
+    files: [
+      "src/controllers/persistentvolume/volume.ts",
+      "src/controllers/statefulset/claims.ts",
+      "src/controllers/storageprotection/core.ts",
+      "src/provisioner/core.ts",
+      "src/provisioner/mod.ts",
+    ],
+    tests: [
+      "src/controllers/persistentvolume/",
+      "src/controllers/statefulset/",
+      "src/controllers/storageprotection/",
+      "src/provisioner/",
+    ],
+  },
+  policies: {
+    files: [
+      "src/calico/felix/convert/calico.ts",
+      "src/calico/felix/convert/cluster-policy.ts",
+      "src/calico/felix/convert/kubernetes.ts",
+      "src/calico/kubernetes/policies.ts",
+    ],
+    tests: [
+      "src/calico/felix/convert/",
+      "src/calico/felix/graph/",
+      "src/calico/felix/rules/",
+      "src/calico/kube-controllers/",
+      "src/calico/kubernetes/",
+    ],
+  },
+};
+
+/**
+ * The area's mutants that no correct test can notice, each as `FILE NAME`. In its list, a file's
+ * path is followed by indented names, and a comment before each group gives the reason.
+ */
+export function withoutEffect(area: string): Set<string> {
+  const ids = new Set<string>();
+  let file = "";
+  for (const line of sourceOf(`scripts/mutation/no-effect/${area}.txt`).split("\n")) {
+    // A name can begin with a #, but then no space follows.
+    if (/^\s*(# |$)/.test(line)) continue;
+    if (line.startsWith(" ")) ids.add(`${file} ${line.trim()}`);
+    else file = line;
+  }
+  return ids;
+}
