@@ -1,6 +1,8 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../../api/gen/core/v1.ts";
 import type * as networkingV1 from "../../../api/gen/networking/v1.ts";
+import { format } from "../../../api/rules/calico-selector.ts";
+import { parseNetwork } from "../../../api/rules/ip.ts";
 import type { ClusterNetworkPolicy } from "../../resources/cluster-policy.ts";
 import { evaluateReachability } from "../reach.ts";
 import { clusterNetworkPolicy } from "./cluster-policy.ts";
@@ -91,4 +93,44 @@ test("an unknown kind of peer is an error, and does not match everything", () =>
   expect(() =>
     clusterNetworkPolicy(policy("Admin", 1, { egress: [{ action: "Accept", to: peers }] })),
   ).toThrow('peers by "domainNames" are not supported');
+});
+
+test("a policy has no effect in a direction without rules", () => {
+  const converted = clusterNetworkPolicy(policy("Baseline", 7, { ingress: [], egress: [] }));
+  expect(converted).toStrictEqual({
+    name: "ClusterNetworkPolicy baseline-7",
+    tier: "kube-baseline",
+    order: 7,
+    selector: expect.anything(),
+  });
+});
+
+test("a subject by pods needs both its namespace's labels and its own", () => {
+  const pods = { namespaceSelector: inX, podSelector: { matchLabels: { app: "web" } } };
+  expect(format(clusterNetworkPolicy(policy("Admin", 1, { subject: { pods } })).selector)).toBe(
+    "(projectcalico.org/orchestrator == 'k8s' && pcns.team == 'x' && app == 'web')",
+  );
+});
+
+test("ports limit the destination in both directions, and a protocol alone allows all of them", () => {
+  const peers = [{ networks: ["10.0.0.0/8"] }];
+  const nets = [parseNetwork("10.0.0.0/8")];
+  const protocols = [{ tcp: { destinationPort: { range: { start: 80, end: 90 } } } }, { udp: {} }];
+  const ports = [{ first: 80, last: 90 }];
+  const { ingress, egress } = clusterNetworkPolicy(
+    policy("Admin", 1, {
+      ingress: [{ action: "Deny", from: peers, protocols }],
+      egress: [{ action: "Accept", to: peers, protocols }],
+    }),
+  );
+  const denied = { action: "deny", source: { nets }, path: "spec.ingress[0]" } as const;
+  expect(ingress).toStrictEqual([
+    { ...denied, protocol: 6, destination: { ports } },
+    { ...denied, protocol: 17 },
+  ]);
+  const allowed = { action: "allow", path: "spec.egress[0]" } as const;
+  expect(egress).toStrictEqual([
+    { ...allowed, protocol: 6, destination: { nets, ports } },
+    { ...allowed, protocol: 17, destination: { nets } },
+  ]);
 });
