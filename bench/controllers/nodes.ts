@@ -4,6 +4,7 @@ import { isConflict, isNotFound } from "../../src/api/status.ts";
 import { InformerFactory } from "../../src/client/informer.ts";
 import { nodes, pods } from "../../src/client/resources.ts";
 import type { ApiTransport } from "../../src/client/transport.ts";
+import { until } from "../../src/testing/until.ts";
 
 const CONCURRENCY = 64;
 
@@ -80,5 +81,8 @@ export class SimulatedNodes implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#informers.stop();
+    // The API server stops next, and would refuse the writes that are left.
+    this.#queue.clear();
+    await until("the simulated nodes' last writes", () => this.#busy === 0);
   }
 }
