@@ -101,7 +101,7 @@ jobs:
       - uses: actions/download-artifact@v8
         with: { pattern: images-*, merge-multiple: true, path: dist/images }
       - run: scripts/run install
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with: { node-version: 24, package-manager-cache: false }
       - run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
         env: { TOKEN: "${{ github.token }}" }
