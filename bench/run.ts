@@ -3,7 +3,7 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { buildExecutable, preferredBuild } from "../scripts/bundles/executable.ts";
-import { benchPackages } from "../scripts/tests/debian.ts";
+import { packagesOfBenchmarks } from "../scripts/tests/debian.ts";
 import { buildDenoLauncher } from "../scripts/tests/deno-launcher.ts";
 import { installPackages } from "../src/cluster/doctor/packages.ts";
 import { bool, parseFlags, text, UsageError } from "../src/cmd/model/flags.ts";
@@ -44,11 +44,12 @@ try {
     throw new UsageError(`no benchmark ${JSON.stringify(unknown)}; there are: ${names.join(", ")}`);
   if (values.baseline && args.length > 0 && !args.some((name) => withBaseline.includes(name)))
     throw new UsageError(`--baseline applies only to the benchmarks ${withBaseline.join(", ")}`);
-  installPackages(benchPackages);
+  const chosen = args.length > 0 ? args : names;
+  installPackages(packagesOfBenchmarks(chosen));
   if (isOnDeno) await buildDenoLauncher();
   else await buildExecutable(preferredBuild);
   const rows: Row[] = [];
-  for (const name of args.length > 0 ? args : names) {
+  for (const name of chosen) {
     console.error(`bench ${name} ...`);
     const { default: benchmark } = (await import(
       join(import.meta.dirname, `${name}.bench.ts`)

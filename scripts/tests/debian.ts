@@ -3,7 +3,9 @@ import {
   buildah,
   cniPlugins,
   containerd,
+  iproute,
   nodePackages,
+  packagesByRuntime,
   type SystemPackage,
 } from "../../src/cluster/doctor/packages.ts";
 
@@ -12,18 +14,83 @@ export const fakeClocks = ["x86_64", "aarch64"].map(
   (cpu) => `/usr/lib/${cpu}-linux-gnu/faketime/libfaketime.so.1`,
 );
 
-const peers: readonly SystemPackage[] = [
-  { name: "etcd-server", why: "the store's peer", files: ["etcd"], services: ["etcd.service"] },
-  { name: "etcd-client", why: "the store's outside client", files: ["etcdctl"] },
-  { name: "busybox-static", why: "content of test images", files: ["busybox"] },
-  { name: "iperf3", why: "traffic between pods", files: ["iperf3"], services: ["iperf3.service"] },
-  { name: "iputils-ping", why: "how long packets take between pods", files: ["ping"] },
-  { name: "nghttp2-client", why: "outside HTTP/2 clients", files: ["h2load"] },
-  { name: "dnsperf", why: "sends DNS queries", files: ["dnsperf"] },
-  { name: "ethtool", why: "turns off a link's offloads", files: ["ethtool"] },
-];
+const etcd: SystemPackage = {
+  name: "etcd-server",
+  why: "the store's peer",
+  files: ["etcd"],
+  services: ["etcd.service"],
+};
+const etcdctl: SystemPackage = {
+  name: "etcd-client",
+  why: "the store's outside client",
+  files: ["etcdctl"],
+};
+const busybox: SystemPackage = {
+  name: "busybox-static",
+  why: "content of test images",
+  files: ["busybox"],
+};
+const iperf: SystemPackage = {
+  name: "iperf3",
+  why: "traffic between pods",
+  files: ["iperf3"],
+  services: ["iperf3.service"],
+};
+const ping: SystemPackage = {
+  name: "iputils-ping",
+  why: "how long packets take between pods",
+  files: ["ping"],
+};
+const h2load: SystemPackage = {
+  name: "nghttp2-client",
+  why: "outside HTTP/2 clients",
+  files: ["h2load"],
+};
+const dnsperf: SystemPackage = { name: "dnsperf", why: "sends DNS queries", files: ["dnsperf"] };
+const ethtool: SystemPackage = {
+  name: "ethtool",
+  why: "turns off a link's offloads",
+  files: ["ethtool"],
+};
 
-export const benchPackages = [...nodePackages, cniPlugins, ...peers];
+/** For hosts that are network namespaces, and run no containers. */
+const networkPackages = packagesByRuntime.external;
+
+/** What each benchmark installs, by its name. */
+export const packagesByBenchmark: Readonly<Record<string, readonly SystemPackage[]>> = {
+  api: [etcd],
+  boot: nodePackages,
+  calico: [...networkPackages, iperf],
+  check: [etcd],
+  clone: nodePackages,
+  console: [],
+  controllers: [],
+  dns: [dnsperf],
+  gateway: [iproute, h2load],
+  growth: nodePackages,
+  "grpc-web": [],
+  job: [...nodePackages, busybox],
+  kind: [...nodePackages, cniPlugins, busybox],
+  "kind-costs": [...nodePackages, busybox],
+  kubelet: [...nodePackages, cniPlugins, busybox],
+  offload: [...networkPackages, iperf, ping, ethtool],
+  overlay: [...networkPackages, iperf, ping, ethtool, etcd, etcdctl],
+  playground: [],
+  rpc: [h2load],
+  scale: [],
+  scheduler: [],
+  services: [...networkPackages, iperf, h2load],
+  soak: [...nodePackages, busybox],
+  stalls: nodePackages,
+  store: [etcd, h2load],
+  streams: [...nodePackages, cniPlugins, busybox, etcd],
+  tasks: [...nodePackages, cniPlugins, busybox, etcd],
+  wasm: [],
+};
+
+export const packagesOfBenchmarks = (names: readonly string[]): SystemPackage[] => [
+  ...new Set(names.flatMap((name) => packagesByBenchmark[name] ?? [])),
+];
 
 export const firefox: SystemPackage = {
   name: "firefox-esr",
@@ -47,7 +114,7 @@ export const nodeImagePackages: readonly SystemPackage[] = [
 ];
 
 export const testPackages: readonly SystemPackage[] = [
-  ...benchPackages,
+  ...packagesOfBenchmarks(Object.keys(packagesByBenchmark)),
   ...nodeImagePackages,
   buildah,
   {

@@ -44,7 +44,7 @@ const nftables: SystemPackage = {
   files: ["nft"],
   isForNftables: true,
 };
-const iproute: SystemPackage = {
+export const iproute: SystemPackage = {
   name: "iproute2",
   names: { dnf: "iproute" },
   why: "configures interfaces and routes",
