@@ -10,11 +10,11 @@ import { SnapshotLoader, snapshotOf } from "../snapshot/content.ts";
 import { writeSnapshot } from "../snapshot/file.ts";
 import { StateMachine } from "../state/machine.ts";
 import { ManualTasks } from "../testing/compression.ts";
+import { Model } from "../testing/mvcc-model.ts";
 import { seedsOf } from "../testing/store-pair.ts";
 import { Block, type BlockCodec } from "./block.ts";
 import { type CompressionLimits, ValueCompressor } from "./compressor.ts";
 import { keyBytes as bytes, keyText as text } from "./key.ts";
-import { Model } from "./model.ts";
 import { Mvcc } from "./mvcc.ts";
 import { NO_LEASE, type RangeRequest, type Version } from "./types.ts";
 

@@ -7,10 +7,10 @@ import { decodeCommand, encodeCommand } from "../model/codec.ts";
 import type { Command } from "../model/command.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { keyText } from "../mvcc/key.ts";
-import { Model, type ModelOp } from "../mvcc/model.ts";
 import type { Compare, Event, Op } from "../mvcc/types.ts";
 import { WatchHub } from "../mvcc/watch.ts";
 import { SnapshotLoader, snapshotOf } from "../snapshot/content.ts";
+import { Model, type ModelOp } from "../testing/mvcc-model.ts";
 import { StateMachine } from "./machine.ts";
 
 const bytes = (s: string) => Buffer.from(s, "latin1");
