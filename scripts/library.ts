@@ -1,6 +1,7 @@
 // Compiles what package.json exports: JavaScript for Node.js and Deno into `dist/lib`, the
 // program for Deno into `dist/deno`, and type declarations into `dist/types`. Bun imports the
-// sources. npm runs this as part of `prepare`.
+// sources. npm runs this as part of `prepare`, except in a packed copy, which has the results and
+// lacks this script.
 import {
   existsSync,
   mkdirSync,

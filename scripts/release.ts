@@ -143,7 +143,7 @@ async function buildPackages(
   );
   await mustRun(["npm", "pack", "--pack-destination", scratch], { cwd: root });
   await mustRun(["tar", "-xzf", readdirSync(scratch)[0]!], { cwd: scratch });
-  // `prepare` ignores failures, so that an installation from git goes on.
+  // KUBUN_SKIP_BUNDLES and npm's ignore-scripts both turn `prepare` off.
   for (const built of [
     "dist/lib/library/mod.js",
     "dist/types/library/mod.d.ts",

@@ -7,9 +7,7 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { builtin, Client } from "kubun/client";
-import { DRAPlugin } from "kubun/src/rpc/gen/kubelet/dra_pb.ts";
-import { Registration } from "kubun/src/rpc/gen/kubelet/registration_pb.ts";
-import { createRpcServer, service } from "kubun/src/rpc/server.ts";
+import { createRpcServer, DRAPlugin, Registration, service } from "kubun/devices";
 
 const DRIVER = "files.example.com";
 /** How many pods can use a device file at the same time. */

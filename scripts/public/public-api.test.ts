@@ -34,7 +34,7 @@ test("the documentation and the examples import only public modules", () => {
       (file) =>
         readFileSync(join(cwd, file), "utf8").match(/(?<=from ")kubun(\/[^"]+)?(?=")/g) ?? [],
     );
-  expect(imported).toContain("kubun/src/rpc/server.ts");
+  expect(imported).toContain("kubun/devices");
   expect(imported.filter((module) => !publicModules.includes(module))).toEqual([]);
 });
 

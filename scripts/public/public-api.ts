@@ -18,7 +18,7 @@ const root = join(import.meta.dirname, "../..");
 const recordFile = join(import.meta.dirname, "public-api.txt");
 const columnsFile = join(import.meta.dirname, "public-columns.txt");
 
-/** The examples of a release import these by their paths. */
+/** Drivers that were written before `kubun/devices` import these by their paths. */
 const publicSources = [
   "src/rpc/gen/kubelet/dra_pb.ts",
   "src/rpc/gen/kubelet/registration_pb.ts",
