@@ -175,6 +175,6 @@ export function cidrsForCopy(
 
 /** The provisioners whose volumes each cluster has in its own data directory. */
 export async function ownProvisioners(cluster: ClusterFile): Promise<string[]> {
-  const { nodes } = cluster.isolateNodes ? await distributionOf(cluster) : {};
-  return nodes ? [LOCAL_PROVISIONER, nodes.volumes.provisioner] : [LOCAL_PROVISIONER];
+  const added = cluster.isolateNodes ? (await distributionOf(cluster)).nodes.provisioners : [];
+  return [LOCAL_PROVISIONER, ...added.map(({ name }) => name)];
 }

@@ -61,7 +61,9 @@ async function runSteps(start: StartupContext): Promise<StatusSources> {
   using _ = explainSlowStart({ ...start.cluster, hostCidr }, start.progress);
   preloadFirstNode(start, machine);
   const plane = await startControlPlaneStep(start, machine);
-  const earlyNode = await start.staticPods?.waitForApi(start, machine, plane);
+  const earlyNode = await start.distribution
+    .controlPlane(start.dir)
+    .waitForApi(start, machine, plane);
   saveStorageSettings(start.dir, start.previous, start.cluster);
   const addons = addonContext(start, machine, plane, await machine.publishPorts?.(plane));
   await revokeControlPlaneTokens(start, addons);

@@ -17,7 +17,7 @@ import {
   stateProblems,
 } from "./health/data-dir.ts";
 import { nodeProblems } from "./health/nodes.ts";
-import { examineComponents, fromCache } from "./health/probes.ts";
+import { fromCache } from "./health/probes.ts";
 import {
   componentProblem,
   findingProblems,
@@ -72,7 +72,7 @@ async function examine(
   const observed = { nodes, pods, components: withoutRemovedNodes(await reported, nodes) };
   const [rotation, { components, problems: ofComponents }] = await Promise.all([
     rotationProblems(api),
-    (distribution.examinePods ?? examineComponents)(api, cluster, observed),
+    distribution.examineComponents(api, cluster, observed),
   ]);
   const problems = [...nodeProblems(nodes, pods), ...rotation, ...ofComponents];
   return { components, nodes: nodeRows(nodes, pods), problems };

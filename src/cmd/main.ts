@@ -1,5 +1,6 @@
 // The CLI entry point: parses the arguments, runs the command, and exits with its exit code.
 
+import { kubunDistribution } from "../cluster/distribution.ts";
 import { installPackages, packagesByCommand } from "../cluster/doctor/packages.ts";
 import type { ServiceSettings } from "../cluster/lifecycle/service/start.ts";
 import { isPartName } from "../cluster/local/parts.ts";
@@ -156,7 +157,7 @@ async function runAndReport(invocation: Invocation): Promise<number> {
 export function main(invocation: Invocation): void {
   extendPath();
   chooseDistributionsBy(async (spec) =>
-    spec.kindAddons ? (await import("../kind/mod.ts")).kindDistribution(spec) : {},
+    spec.kindAddons ? (await import("../kind/mod.ts")).kindDistribution(spec) : kubunDistribution,
   );
   const exit = exitWithParent();
   const done = installCrashHandlers();

@@ -2,10 +2,12 @@
 // Every process of a kind cluster loads it, so each member imports its code when it is called.
 
 import { join } from "node:path";
-import { adminSpec } from "../cluster/credentials/api-server.ts";
+import { adminSpec } from "../cluster/credentials/admin-spec.ts";
 import { isKeyAlgorithm } from "../cluster/credentials/key-algorithms.ts";
+import { Pki } from "../cluster/credentials/pki.ts";
+import { kubunDistribution } from "../cluster/distribution.ts";
 import { boundAddress } from "../cluster/model/bind-address.ts";
-import type { Distribution, StaticPods } from "../cluster/model/distribution.ts";
+import type { ControlPlaneConventions, Distribution } from "../cluster/model/distribution.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
 import { LOCAL_PATH_ROOT, localPathVolumes } from "../provisioner/volume-types.ts";
 import { addonTable } from "./contents/addons.ts";
@@ -24,21 +26,38 @@ const loadPlane = () => import("./control-plane/from-manifests.ts");
 const loadWait = () => import("./control-plane/wait-for-api.ts");
 const loadMigration = () => import("./kubeadm/loopback-metrics.ts");
 
-const staticPods: StaticPods = {
+/** A control plane that takes its settings from files on its node. */
+const staticPods: Omit<ControlPlaneConventions, "clientHost" | "pregenerateKeys"> = {
   // Unlike system:masters, kubeadm's group is subject to RBAC, and no policy exempts it.
   adminSpec: { ...adminSpec, organizations: [ADMINS] },
+  readsManifests: true,
   migrate: async (context) => (await loadMigration()).keepMetricsAddresses(context),
   async writeFiles(options, pki, root) {
     const host = controlPlaneHost(options.cluster, options.cluster.port);
     return (await loadFiles()).prepareControlPlaneNode(options, pki, host, root);
   },
-  start: async (instance) => (await loadPlane()).controlPlaneFromManifests(instance),
+  startControlPlane: async (instance) => (await loadPlane()).controlPlaneFromManifests(instance),
   waitForApi: async (...args) => (await loadWait()).waitForStaticPods(...args),
 };
 
+function controlPlaneOf(
+  spec: Partial<ClusterSpec>,
+  dir: { path: string },
+): ControlPlaneConventions {
+  const own = kubunDistribution.controlPlane(dir);
+  const stored = spec.kubeadm?.cluster?.encryptionAlgorithm;
+  // 0.4.0 stored any value, and ignored it.
+  const algorithm = isKeyAlgorithm(stored) ? stored : KUBEADM_KEY_ALGORITHM;
+  return {
+    ...(hasKubeadmFiles(dir, spec) ? staticPods : own),
+    // kind writes its apiServerAddress, so that the pods of another cluster can use the kubeconfig.
+    clientHost: boundAddress(spec) || own.clientHost,
+    pregenerateKeys: (dir) => Pki.open(dir.file("pki")).pregenerateServiceAccountKeys(algorithm),
+  };
+}
+
 export function kindDistribution(spec: Partial<ClusterSpec>): Distribution {
-  const { nodeMounts = [], kubeadm } = spec;
-  const algorithm = kubeadm?.cluster?.encryptionAlgorithm;
+  const { nodeMounts = [] } = spec;
   return {
     settings: {
       isFileOnlyFlag,
@@ -47,22 +66,17 @@ export function kindDistribution(spec: Partial<ClusterSpec>): Distribution {
       isReadInPlace: (file) =>
         nodeMounts.some(({ hostPath }) => `${file}/`.startsWith(join(hostPath, "/"))),
     },
-    controlPlane: {
-      // 0.4.0 stored any value, and ignored it.
-      keyAlgorithm: isKeyAlgorithm(algorithm) ? algorithm : KUBEADM_KEY_ALGORITHM,
-      // kind writes its apiServerAddress, so that the pods of another cluster can use the kubeconfig.
-      clientHost: boundAddress(spec),
-      staticPods: (dir) => (hasKubeadmFiles(dir, spec) ? staticPods : undefined),
-    },
+    controlPlane: (dir) => controlPlaneOf(spec, dir),
     nodes: {
       addons: async (node) => (await import("./node/addons.ts")).kindAddons(node),
       hasNetworkAddon: offersKindnet(spec),
-      volumes: { provisioner: localPathVolumes.provisioner, path: LOCAL_PATH_ROOT },
+      provisioners: [{ name: localPathVolumes.provisioner, path: LOCAL_PATH_ROOT }],
       programs: (index) => nodePrograms(spec, index),
       environment: nodeEnvironment,
     },
     addons: addonTable(),
     hasAddonPods: true,
-    examinePods: async (...args) => (await import("./health/examine.ts")).examinePods(...args),
+    examineComponents: async (...args) =>
+      (await import("./health/examine.ts")).examinePods(...args),
   };
 }

@@ -73,7 +73,7 @@ export async function startControlPlanes(
   { ips, listen }: ControlPlaneAddresses,
   node?: ControlPlaneNode,
 ): Promise<ControlPlane> {
-  const { dir, cluster, previous, staticPods, verbosity, renewal, progress } = options;
+  const { dir, cluster, previous, distribution, verbosity, renewal, progress } = options;
   const indexes = Array.from({ length: cluster.controlPlanes }, (_, i) => i);
   const replicaIps = indexes.map((i) => net.address(FIRST_CONTROL_PLANE_INDEX + i));
   if (cluster.controlPlanes > (previous.controlPlanes ?? 1)) {
@@ -142,7 +142,8 @@ export async function startControlPlanes(
       progress.run(planes.name, () => planes.start()),
     ]);
     const withPort = { ...options, cluster: { ...cluster, port: balancer.port } };
-    const superAdmin = node && (await staticPods?.writeFiles(withPort, credentials.pki, node.root));
+    const { writeFiles } = distribution.controlPlane(dir);
+    const superAdmin = node && (await writeFiles(withPort, credentials.pki, node.root));
     await Promise.all([
       progress.run(
         "balancer",

@@ -5,4 +5,5 @@ export const loadControlPlane = (): Promise<unknown>[] => [
   import("../../apiserver/sockets.ts"),
   import("../../controllers/mod.ts"),
   import("../../scheduler/mod.ts"),
+  import("./from-spec.ts"),
 ];

@@ -19,7 +19,7 @@ export async function startControlPlaneOnNode(
   { ips, listen }: ControlPlaneAddresses,
   { enterCommand, root, clientServer }: ControlPlaneNode,
 ): Promise<ControlPlane> {
-  const { dir, cluster, verbosity, progress } = start;
+  const { dir, cluster, distribution, verbosity, progress } = start;
   const settings: ReplicaSettings = {
     index: 0,
     hosts: [ips[0]!],
@@ -55,7 +55,7 @@ export async function startControlPlaneOnNode(
     stop: () => group.stop(),
   };
   const credentials = await issueCredentials(start, ips);
-  const superAdmin = await start.staticPods?.writeFiles(start, credentials.pki, root);
+  const superAdmin = await distribution.controlPlane(dir).writeFiles(start, credentials.pki, root);
   try {
     await progress.interruptible(component.start());
     const plane = { server, clientServer, components: [component] };

@@ -18,7 +18,7 @@ import { Renewal } from "../credentials/renewal.ts";
 import { hasUnfinishedChange } from "../model/change.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { distributionOf, withFlagRules } from "../model/distribution.ts";
+import { distributionOf } from "../model/distribution.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
 import { hasWal } from "../model/members.ts";
 import type { Progress } from "../processes/progress.ts";
@@ -28,7 +28,7 @@ import {
   fetchHealth,
 } from "../processes/status-socket.ts";
 import { serveStore } from "../processes/store-socket.ts";
-import { type ControlPlaneOptions, controlPlane } from "./control-plane.ts";
+import type { ControlPlaneOptions } from "./control-plane.ts";
 import type { ReplicaSettings } from "./high-availability.ts";
 import { replicaDir, replicaName, replicaRunDir } from "./high-availability.ts";
 import { deleteHostPath } from "./host-path.ts";
@@ -199,19 +199,17 @@ export async function startReplica(
       health: () => fetchHealth(cluster),
       controllerOptions: { deleteHostPath: (path: string) => deleteHostPath(cluster, path) },
     };
-    const staticPods = (await distributionOf(cluster)).controlPlane?.staticPods(dir);
-    if (staticPods)
-      await staticPods.start({
-        cluster: spec,
-        port: plane.port,
-        pki,
-        client,
-        options,
-        replica: plane.index,
-        etcd: builtIn && { store: builtIn, hasPeers: !isAlone(plane) },
-        isNew: dir.read()?.server === undefined,
-      });
-    else await controlPlane(await withFlagRules(spec), pki, client, options);
+    const distribution = await distributionOf(cluster);
+    await distribution.controlPlane(dir).startControlPlane({
+      cluster: spec,
+      port: plane.port,
+      pki,
+      client,
+      options,
+      replica: plane.index,
+      etcd: builtIn && { store: builtIn, hasPeers: !isAlone(plane) },
+      isNew: dir.read()?.server === undefined,
+    });
     if (test) group.adopt(test.saver);
     await Promise.race([membersAdded, stopRequested]);
     return running;

@@ -9,20 +9,15 @@ import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { urlPort } from "../../platform/url-port.ts";
 import type { Store } from "../../store/mod.ts";
-import { ADMIN_GROUP } from "../credentials/api-server.ts";
-import { transportWithCertificate } from "../credentials/client.ts";
 import { maintainKubeconfigs } from "../credentials/kubeconfig/kubeconfig.ts";
-import type { Certificate } from "../credentials/renewal.ts";
 import { hasUnfinishedChange } from "../model/change.ts";
 import { type ClusterFile, roleOf } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { type StaticPods, withFlagRules } from "../model/distribution.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
 import { finishStoreReplacement } from "../model/members.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { fetchHealth, unlistedComponent } from "../processes/status-socket.ts";
 import { serveStore } from "../processes/store-socket.ts";
-import { controlPlane, type RunningControlPlane } from "./control-plane.ts";
 import { deleteHostPath } from "./host-path.ts";
 import { keptTestParts } from "./kept-test-controls.ts";
 import { createFence } from "./machines/fence.ts";
@@ -67,42 +62,12 @@ async function openStore(
   return { component: standalone, standalone };
 }
 
-/** What the main process needs of a control plane that runs in it. */
-interface LocalPlane extends Pick<ControlPlane, "server" | "api" | "addListenAddress"> {
-  enableLeaderElection: RunningControlPlane["enableLeaderElection"];
-}
-
-async function startFromSpec(instance: PlaneInstance, store: StoreClient): Promise<LocalPlane> {
-  const { cluster, pki, options } = instance;
-  const { api, ...plane } = await controlPlane(await withFlagRules(cluster), pki, store, options);
-  return {
-    server: api.address!,
-    api: plane.transport("system:kubun", ADMIN_GROUP),
-    addListenAddress: (host) => api.addListenAddress(host),
-    enableLeaderElection: plane.enableLeaderElection,
-  };
-}
-
-/** The API server may be restarted or replaced, so this process reaches it as any client does. */
-async function startFromFiles(
-  instance: PlaneInstance,
-  staticPods: StaticPods,
-  superAdmin: Certificate,
-): Promise<LocalPlane> {
-  const { pki, port } = instance;
-  await staticPods.start(instance);
-  const server = `https://127.0.0.1:${port}`;
-  const api = transportWithCertificate(superAdmin, server, pki.caBundle ?? pki.ca.cert);
-  // The files decide about leader election.
-  return { server, api, enableLeaderElection: async () => {} };
-}
-
 /** Starts the components in order. After a failure, those that already run are stopped. */
 export async function startControlPlane(
   start: ControlPlaneStartOptions,
   { ips, listen, address }: ControlPlaneAddresses,
 ): Promise<ControlPlane> {
-  const { dir, cluster, previous, staticPods, kubeconfig, renewal, progress } = start;
+  const { dir, cluster, previous, distribution, kubeconfig, renewal, progress } = start;
   const group = new ComponentGroup(progress);
   const membership = readMembership(dir);
   const memberOptions = { dir, name: nodeName(cluster, 0), address, renewal };
@@ -138,17 +103,18 @@ export async function startControlPlane(
       cluster,
       port: cluster.port,
       pki: certificates,
-      client,
+      client: test?.store ?? client,
       options,
       etcd: builtIn && { store: builtIn, hasPeers: membership !== undefined },
       isNew: previous.server === undefined,
     };
-    const starting = staticPods
-      ? startFromFiles(instance, staticPods, await staticPods.writeFiles(start, pki, ""))
-      : startFromSpec(instance, test?.store ?? client);
-    const { server, enableLeaderElection, ...local } = await starting.catch((e: unknown) => {
+    const conventions = distribution.controlPlane(dir);
+    const superAdmin = await conventions.writeFiles(start, pki, "");
+    const started = await conventions.startControlPlane(instance).catch((e: unknown) => {
       throw explainPortInUse(e, cluster.port);
     });
+    const { server, addListenAddress, enableLeaderElection } = started;
+    const api = started.connect(superAdmin);
     if (test) group.adopt(test.saver);
     const kubeconfigsWritten = admin.then((certificate) =>
       maintainKubeconfigs(dir, kubeconfig, { server, caPem: pki.caBundle }, certificate),
@@ -163,7 +129,7 @@ export async function startControlPlane(
       endpoint: ips[0] ?? address,
       ca: pki.caBundle,
       apiCertificate: () => pki.readLeaf("apiserver").cert,
-      api: local.api,
+      api,
       client,
       store,
       fence,
@@ -179,7 +145,8 @@ export async function startControlPlane(
       clock: test?.clock,
       machine,
       kubeconfigsWritten,
-      ...local,
+      api,
+      addListenAddress,
     };
   });
 }

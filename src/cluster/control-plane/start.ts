@@ -6,7 +6,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import type { Store } from "../../store/mod.ts";
-import { adminSpec, issueApiServerCertificates } from "../credentials/api-server.ts";
+import { issueApiServerCertificates } from "../credentials/api-server.ts";
 import { transportWithCertificate } from "../credentials/client.ts";
 import { maintainKubeconfigs } from "../credentials/kubeconfig/kubeconfig.ts";
 import { Pki } from "../credentials/pki.ts";
@@ -14,9 +14,9 @@ import type { PlanePki } from "../credentials/plane-pki.ts";
 import type { Certificate, Renewal } from "../credentials/renewal.ts";
 import type { ClusterFile, ResolvedCluster } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import type { Distribution, StaticPods } from "../model/distribution.ts";
+import type { Distribution } from "../model/distribution.ts";
 import type { Progress } from "../processes/progress.ts";
-import type { ControlPlaneOptions } from "./control-plane.ts";
+import type { ControlPlaneOptions, RunningControlPlane } from "./control-plane.ts";
 import type { ControlPlaneMachine } from "./machines/machine.ts";
 
 export interface ControlPlane {
@@ -48,7 +48,6 @@ export interface ControlPlaneStartOptions {
   dir: DataDir;
   cluster: ResolvedCluster;
   distribution: Distribution;
-  staticPods: StaticPods | undefined;
   /** The content of cluster.json before this start. */
   previous: ClusterFile;
   /** The file that gets the admin kubeconfig. */
@@ -91,6 +90,16 @@ export interface PlaneInstance {
   isNew: boolean;
 }
 
+/** What the main process needs of an instance that runs in it. */
+export interface StartedInstance extends Pick<ControlPlane, "server" | "addListenAddress"> {
+  /**
+   * Returns the API, with administrator credentials.
+   * @param superAdmin what the distribution's `writeFiles` returned
+   */
+  connect(superAdmin: Certificate | undefined): ApiTransport;
+  enableLeaderElection: RunningControlPlane["enableLeaderElection"];
+}
+
 export interface PlaneCredentials {
   pki: Pki;
   certificates: PlanePki;
@@ -99,16 +108,16 @@ export interface PlaneCredentials {
 }
 
 export function issueCredentials(
-  { dir, cluster, distribution, staticPods, renewal, progress }: ControlPlaneStartOptions,
+  { dir, cluster, distribution, renewal, progress }: ControlPlaneStartOptions,
   ips: readonly string[],
 ): Promise<PlaneCredentials> {
   return progress.run("certificates", async () => {
     const pki = Pki.open(dir.file("pki"));
-    const spec = staticPods?.adminSpec ?? adminSpec;
-    const admin = pki.pregenerateRsaLeaf(spec).then(() => renewal.issue(pki, spec));
+    const { adminSpec, pregenerateKeys } = distribution.controlPlane(dir);
+    const admin = pki.pregenerateRsaLeaf(adminSpec).then(() => renewal.issue(pki, adminSpec));
     // A failure is reported where the key is needed.
     admin.catch(() => undefined);
-    await pki.pregenerateServiceAccountKeys(distribution.controlPlane?.keyAlgorithm);
+    await pregenerateKeys(dir);
     const certificates = issueApiServerCertificates(renewal, pki, dir, cluster, ips);
     return { pki, certificates, admin };
   });

@@ -4,21 +4,10 @@ import { hostname } from "node:os";
 import { nthAddressInCidr } from "../../api/rules/ip.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { ADMIN_GROUP } from "./admin-spec.ts";
 import { isCertificateHost, type LeafSpec, Pki } from "./pki.ts";
 import { type PlanePki, PROXY_NAME } from "./plane-pki.ts";
 import type { Renewal } from "./renewal.ts";
-
-export const ADMIN_GROUP = "system:masters";
-/**
- * The admin certificate. It has an RSA key, as in kubeadm, because fabric8 6 cannot load an EC key
- * without BouncyCastle.
- */
-export const adminSpec: LeafSpec = {
-  name: "admin",
-  commonName: "kubernetes-admin",
-  organizations: [ADMIN_GROUP],
-  rsa: true,
-};
 
 /**
  * The front proxy has its own CA, because no other client certificate may assert a user's identity.

@@ -231,8 +231,8 @@ export class Pki {
   }
 
   /** Creates missing service account keys of this type, where the default would be P-256. */
-  async pregenerateServiceAccountKeys(algorithm: KeyAlgorithm | undefined): Promise<void> {
-    if (algorithm && !existsSync(join(this.#dir, "sa.pub")))
+  async pregenerateServiceAccountKeys(algorithm: KeyAlgorithm): Promise<void> {
+    if (!existsSync(join(this.#dir, "sa.pub")))
       this.serviceAccountKeys(await generateSigningKeys(algorithm));
   }
 

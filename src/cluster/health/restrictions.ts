@@ -39,7 +39,7 @@ export async function clusterRestrictionProblems(
   components: readonly ComponentStatus[],
 ): Promise<Problem[]> {
   const edits = await rejectedEditProblems(cluster, dir.path);
-  if (!(await distributionOf(cluster)).controlPlane?.staticPods(dir))
+  if (!(await distributionOf(cluster)).controlPlane(dir).readsManifests)
     return [...edits, ...(await restrictionProblems(cluster, dir.path))];
   const ofNodes = { ...cluster, apiServerArgs: [], controllerManagerArgs: [], schedulerArgs: [] };
   const warnings = components.flatMap(({ name, unenforced = [] }) =>

@@ -32,7 +32,6 @@ import { readMachineRecords } from "../control-plane/machines/records.ts";
 import { PRE_RECOVERY_DIR } from "../control-plane/machines/recover.ts";
 import { SERVERS_FILE } from "../control-plane/machines/server-list.ts";
 import { etcdClientTls } from "../control-plane/machines/store-member.ts";
-import { adminSpec } from "../credentials/api-server.ts";
 import { Pki } from "../credentials/pki.ts";
 import type { JoinToken } from "../credentials/tokens/text.ts";
 import { freePort } from "../machine/choose-port.ts";
@@ -187,8 +186,8 @@ export async function enrollControlPlane(
   const cluster = dir.create(settings);
   try {
     unpack(dir, bundle);
-    const staticPods = (await distributionOf(cluster)).controlPlane?.staticPods(dir);
-    Pki.open(dir.file("pki")).leaf(staticPods?.adminSpec ?? adminSpec);
+    const { adminSpec } = (await distributionOf(cluster)).controlPlane(dir);
+    Pki.open(dir.file("pki")).leaf(adminSpec);
     using api = adminApi(dir, cluster, [server]);
     const membership = await buildMembership(api, server, name, discovery.nodeName === name);
     if (!settings.etcd) await checkEtcd(dir, membership.joining!.endpoints, name);

@@ -43,7 +43,7 @@ export async function pendingChanges(
   options: LaunchOptions,
 ): Promise<string[]> {
   checkTakesEffect(dir, stored, desired, options);
-  await (await distributionOf(stored)).settings?.checkChange(dir, stored, desired);
+  await (await distributionOf(stored)).settings.checkChange(dir, stored, desired);
   const { verbosity } = options;
   // Resolving also fills in what the record of an earlier release lacks.
   const keys = changedKeys({ nodeName: desired.nodeName, ...stored }, desired);

@@ -6,7 +6,8 @@ import { loadKubeconfig, readKubeconfig } from "../../client/kubeconfig.ts";
 import { namespaces } from "../../client/resources.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { urlPort } from "../../platform/url-port.ts";
-import { ADMIN_GROUP, adminSpec, issueApiServerCertificates } from "../credentials/api-server.ts";
+import { ADMIN_GROUP, adminSpec } from "../credentials/admin-spec.ts";
+import { issueApiServerCertificates } from "../credentials/api-server.ts";
 import {
   contextName,
   kubeconfigText,

@@ -32,7 +32,7 @@ export async function machineHost(
       shareMounts();
       // A pod network with its own IPAM may give any address of the node's pod CIDR to a pod on
       // another node.
-      const isShared = network.hasOwnIpam || nodes?.hasNetworkAddon;
+      const isShared = network.hasOwnIpam || nodes.hasNetworkAddon;
       const node = { address, podCidrs: isShared ? [] : podCidrs };
       await ensurePodBridge(cluster, node);
       return [

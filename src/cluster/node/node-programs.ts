@@ -91,7 +91,7 @@ async function programsOf(
       programs.set(`${bin}/systemctl`, systemctl(stoppedFile(cluster, home.index)));
   const log = `${NODE_LOG_VARIABLE}=${dir.file(nodeLogFile(home.index))}`;
   programs.set("/usr/bin/journalctl", wrapper(["env", log, ...selfCommand("journalctl")]));
-  const added = (await distributionOf(cluster)).nodes?.programs(home.index);
+  const added = (await distributionOf(cluster)).nodes.programs(home.index);
   for (const [name, command] of Object.entries({ crictl: selfCommand("crictl"), ...added }))
     if (!machineHas(name)) programs.set(`/usr/local/bin/${name}`, wrapper(command));
   // `service kubelet VERB` runs this where there is no systemd.

@@ -180,15 +180,17 @@ async function mountMachineFiles(
   );
   const ownDirs = new Set([dir.path, cluster.runDir, home.dir, home.runtimeDir, home.runDir]);
   // In the data directory, backups and clones find the volumes of a distribution's provisioner too.
-  const volumes = (await distributionOf(cluster)).nodes?.volumes.path;
-  const hasOwnVolumes = volumes && !userMounts.some(({ nodePath }) => isWithin(volumes, nodePath));
+  const { provisioners } = (await distributionOf(cluster)).nodes;
+  const volumeBinds = provisioners
+    .filter(({ path }) => !userMounts.some(({ nodePath }) => isWithin(path, nodePath)))
+    .map(({ path }): Bind => ({ source: makeDirectory(volumesDirOf(home), 0o700), path }));
   const binds: Bind[] = [
     ...[...programPaths(), ...environmentPaths()].map((path) => ({
       source: path,
       path,
       readOnly: true,
     })),
-    ...(hasOwnVolumes ? [{ source: makeDirectory(volumesDirOf(home), 0o700), path: volumes }] : []),
+    ...volumeBinds,
     ...userBinds,
     ...Array.from(ownDirs, (path): Bind => ({ source: path, path, submounts: "omit" })),
     ...sharedLayerDirs(cluster, home).map(

@@ -24,7 +24,6 @@ import type { NodeAddons } from "./addons.ts";
 import { KUBELET_PORT, kubeletOptionsOf, proxyOptionsOf } from "./component-options.ts";
 import type { NodeContext, NodeDescription } from "./context.ts";
 import type { PolicyAgent } from "./datapath.ts";
-import { defaultAddons } from "./default-addons.ts";
 import { HostDnsRelay } from "./host-dns-relay.ts";
 import { KubeletService, serveKubeletSocket } from "./kubelet-service.ts";
 import { MachineLinks } from "./machine-links.ts";
@@ -60,7 +59,7 @@ export async function startNode(
 ): Promise<RunningNode> {
   const { credentials, host, settings } = node;
   const { nodes } = await distributionOf(settings.cluster);
-  const addons = await (nodes?.addons ?? defaultAddons)(node);
+  const addons = await nodes.addons(node);
   setDefaultUmask();
   for (const dir of new Set([host.dir, host.runtimeDir])) makePrivateDirectory(dir);
   const group = new ComponentGroup(progress);

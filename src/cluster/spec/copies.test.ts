@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { locatePath } from "../../components/model/paths.ts";
 import { kindDistribution } from "../../kind/mod.ts";
+import { kubunDistribution } from "../distribution.ts";
 import { chooseDistributionsBy } from "../model/distribution.ts";
 import type { SpecSettings } from "../model/spec.ts";
 import {
@@ -20,6 +21,9 @@ let file: string;
 let spec: SpecSettings;
 
 beforeEach(() => {
+  chooseDistributionsBy(async (spec) =>
+    spec.kindAddons ? kindDistribution(spec) : kubunDistribution,
+  );
   dir = mkdtempSync(join(tmpdir(), "kubun-test-"));
   file = join(dir, "admission.yaml");
   spec = { apiServerArgs: [`admission-control-config-file=${file}`] };
@@ -76,7 +80,6 @@ test("a new file in a configuration directory is an edit", async () => {
 });
 
 test("a file that a kind node mounts is not deferred", async () => {
-  chooseDistributionsBy(async (spec) => (spec.kindAddons ? kindDistribution(spec) : {}));
   await startThenEdit("old", "new");
   await deferEdits(
     { ...spec, kindAddons: true, nodeMounts: [{ hostPath: dir, nodePath: "/etc/own" }] },

@@ -81,7 +81,7 @@ const isCertificateOrKey = (file: string): boolean =>
   statSync(file).isFile() && /^-----BEGIN /m.test(readFileSync(file, "utf8"));
 
 export const isReadInPlace = async (spec: SpecSettings, file: string): Promise<boolean> =>
-  (await distributionOf(spec)).settings?.isReadInPlace(file) ?? false;
+  (await distributionOf(spec)).settings.isReadInPlace(file);
 
 /** Keeps a restart that no user has asked for, as after a crash, from applying edits. */
 export async function deferEdits(spec: SpecSettings, dataDir: string): Promise<void> {

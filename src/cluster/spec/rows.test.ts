@@ -14,10 +14,12 @@ import { specValuesFromFlags } from "../../cmd/cluster/up/request.ts";
 import { readSpecFile } from "../../cmd/cluster/up/spec-file.ts";
 import { parseFlags } from "../../cmd/model/flags.ts";
 import { Store } from "../../store/mod.ts";
+import { kubunDistribution } from "../distribution.ts";
 import { bundleOf } from "../join/control-plane-token.ts";
 import { resolveLocalSpec } from "../lifecycle/launch.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir } from "../model/data-dir.ts";
+import { chooseDistributionsBy } from "../model/distribution.ts";
 import type { ClusterSpec, SettingKey, SpecValues } from "../model/spec.ts";
 import { settingRows, specSettings } from "../model/spec.ts";
 import {
@@ -32,6 +34,8 @@ import { storePrefixOf } from "../model/stored-object.ts";
 import { flagsOfValues } from "./changes.ts";
 import { saveSpec } from "./save.ts";
 import { sampleSettings } from "./testing/samples.ts";
+
+chooseDistributionsBy(async () => kubunDistribution);
 
 const root = realpathSync(mkdtempSync(join(tmpdir(), "kubun-rows-")));
 process.env.KUBUN_HOME ??= join(root, "home");

@@ -20,8 +20,8 @@ export async function startControlPlaneStep(
   context: StartupContext,
   machine: PreparedMachine,
 ): Promise<ControlPlane> {
-  const { dir, cluster } = context;
-  await context.staticPods?.migrate(context);
+  const { dir, cluster, distribution } = context;
+  await distribution.controlPlane(dir).migrate(context);
   if (cluster.apiServerArgs?.length)
     await (await import("../change/reloads.ts")).guardApiServerFiles(dir, cluster);
   if (!machine.startControlPlane) return startOnMachine(context, machine);

@@ -10,7 +10,6 @@ import { writeAtomic } from "../../platform/files.ts";
 import { splice } from "../../platform/splice.ts";
 import { startControlPlaneOnNode } from "../control-plane/on-node.ts";
 import type { ControlPlane, ControlPlaneNode } from "../control-plane/start.ts";
-import { Pki } from "../credentials/pki.ts";
 import { ensurePodBridge } from "../machine/bridge.ts";
 import { freePort } from "../machine/choose-port.ts";
 import { type HostNetwork, hostNetworkOf } from "../machine/hosts/addresses.ts";
@@ -100,7 +99,7 @@ async function startControlPlane(
   const clientPort = cluster.port || (await freePort("127.0.0.1", 0));
   const port = cluster.firstNodeIp ? API_SERVER_PORT : clientPort;
   if (port !== clientPort) context.group.adopt(await forwardLoopbackPort(clientPort, port));
-  const clientHost = context.distribution.controlPlane?.clientHost || "127.0.0.1";
+  const { clientHost } = context.distribution.controlPlane(context.dir);
   const node: ControlPlaneNode = {
     enterCommand: (netns) => hosts.enterCommand(0, { cgroup: "control-plane", netns }),
     root: nodeRootOf(0),
@@ -133,12 +132,11 @@ export async function prepareIsolatedNodes(context: StartupContext): Promise<Pre
   const nodeAddress = (index: number) => addressOf(cluster, net, index);
   const nodeHosts = new IsolatedHosts(dir, cluster, nodeAddress);
   group.adopt(backgroundComponent("isolated nodes", () => nodeHosts.settled()));
-  const algorithm = context.distribution.controlPlane?.keyAlgorithm;
   await Promise.all([
     connectFirstNode(cluster, net),
     bootFirstNode(context, nodeHosts),
     // An RSA key takes a while, and the control plane cannot start without it.
-    algorithm && Pki.open(dir.file("pki")).pregenerateServiceAccountKeys(algorithm),
+    context.distribution.controlPlane(dir).pregenerateKeys(dir),
   ]);
   return {
     network,

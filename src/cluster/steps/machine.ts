@@ -17,7 +17,7 @@ import type { PreparedMachine, StartupContext } from "./start.ts";
 
 /** A network add-on has the pod CIDR alone, so pods reach the control plane at the node's own IP. */
 const firstNode = ({ cluster, distribution }: StartupContext): BridgedNode =>
-  distribution.nodes?.hasNetworkAddon && cluster.nodeIp
+  distribution.nodes.hasNetworkAddon && cluster.nodeIp
     ? { address: cluster.nodeIp, podCidrs: [] }
     : { address: firstNodeIp(cluster.podCidr), podCidrs: firstPodCidrs(cluster) };
 
@@ -39,7 +39,7 @@ export async function prepareMachine(context: StartupContext): Promise<PreparedM
   // Flannel, Calico and user-installed CNI plugins need the inter-node interface at startup, even
   // with one node.
   const needsNodeNetwork =
-    network !== undefined && cluster.network !== undefined && !distribution.nodes?.hasNetworkAddon;
+    network !== undefined && cluster.network !== undefined && !distribution.nodes.hasNetworkAddon;
   const hosts =
     needsNodeNetwork || (network && cluster.nodes > 1) || cluster.controlPlanes > 1
       ? hostNetworkOf(cluster, hostCidrOf(cluster))

@@ -25,6 +25,6 @@ export function preloadFirstNode(start: StartupContext, machine: PreparedMachine
   // One of several control plane machines may wait for a quorum for a long time.
   if (!machine.nodeIp || readMembership(start.dir)) return;
   preloadProcess(start, "node", 0, machine.nodeHosts.enterCommand(0));
-  if (isAddonEnabled(cluster, "dns") && !distribution.addons?.dns)
+  if (isAddonEnabled(cluster, "dns") && !distribution.addons.dns)
     preloadProcess(start, "addon dns", 0, machine.nodeHosts.enterCommand(0, { cgroup: "addons" }));
 }

@@ -72,11 +72,9 @@ export async function beginStart(
     linkMtu: await prepareLinkMtu(dir, desired),
     joinedControlPlane: await currentAddress(dir, desired),
   });
-  const distribution = await distributionOf(cluster);
   return {
     ...plan,
-    distribution,
-    staticPods: distribution.controlPlane?.staticPods(dir),
+    distribution: await distributionOf(cluster),
     dir,
     cluster,
     previous: withUndoneAddons(dir, previous),

@@ -9,7 +9,8 @@ import { gatesOf } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { StoreClient } from "../../client/etcd/store-client.ts";
-import type { PlaneInstance } from "../../cluster/control-plane/start.ts";
+import type { PlaneInstance, StartedInstance } from "../../cluster/control-plane/start.ts";
+import { transportWithCertificate } from "../../cluster/credentials/client.ts";
 import { componentStatuses } from "../../cluster/processes/status-socket.ts";
 import { clusterFeatures } from "../../components/model/features.ts";
 import { StaticPods } from "../../kubelet/config/static-pods.ts";
@@ -266,10 +267,10 @@ class ManifestPlane {
 }
 
 /**
- * Like `controlPlane`. The node must have kubeadm's files.
+ * Like `controlPlaneFromSpec`. The node must have kubeadm's files.
  * @throws Error if a component of a new cluster cannot start
  */
-export async function controlPlaneFromManifests(instance: PlaneInstance): Promise<void> {
+export async function controlPlaneFromManifests(instance: PlaneInstance): Promise<StartedInstance> {
   const { pki, client: store, options, replica = 0, isNew } = instance;
   const host = controlPlaneHost(instance.cluster, instance.port);
   // A store that is about to get peers leaves its usual ports to the member that it becomes.
@@ -337,4 +338,13 @@ export async function controlPlaneFromManifests(instance: PlaneInstance): Promis
     group.adopt(hidden("static pod manifests", () => plane.stop()));
   }
   plane.follow();
+  const server = `https://127.0.0.1:${instance.port}`;
+  return {
+    server,
+    // The API server may be restarted or replaced, so this process reaches it as any client does.
+    connect: (superAdmin) =>
+      transportWithCertificate(superAdmin!, server, pki.caBundle ?? pki.ca.cert),
+    // The files decide about leader election.
+    enableLeaderElection: async () => {},
+  };
 }

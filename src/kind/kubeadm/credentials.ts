@@ -2,7 +2,7 @@
 // originals, which are renewed, rotated and backed up there. The node gets copies, because a link
 // would lead nowhere in a pod that mounts the directory.
 import { joinHostPort } from "../../api/rules/ip.ts";
-import { ADMIN_GROUP, adminSpec } from "../../cluster/credentials/api-server.ts";
+import { ADMIN_GROUP, adminSpec } from "../../cluster/credentials/admin-spec.ts";
 import { type LeafSpec, Pki } from "../../cluster/credentials/pki.ts";
 import type { Certificate, Renewal } from "../../cluster/credentials/renewal.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";

@@ -85,6 +85,7 @@ export const loadCode = (): Promise<unknown>[] => [
   import("../../../kubelet/mod.ts"),
   import("../../../proxy/mod.ts"),
   import("../../../runtime/mod.ts"),
+  import("../../node/default-addons.ts"),
 ];
 
 export default async function start(context: SubprocessContext): Promise<RunningSubprocess> {

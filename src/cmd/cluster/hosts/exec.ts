@@ -33,8 +33,9 @@ export default command({
       throw new UsageError(`${program[0]}: no such program`);
     const [file, ...args] = [...prefix, ...program] as [string, ...string[]];
     const isIsolatedNode = cluster.isolateNodes && index < (cluster.nodes ?? 1);
-    const { nodes } = isIsolatedNode ? await distributionOf(cluster) : {};
-    const env = nodes?.environment(nodeName(cluster, index), index) ?? process.env;
+    const env = isIsolatedNode
+      ? (await distributionOf(cluster)).nodes.environment(nodeName(cluster, index), index)
+      : process.env;
     const child = spawn(file, args, { stdio: "inherit", env });
     // Ctrl-C is left to the program to handle.
     process.on("SIGINT", () => {});

@@ -2,8 +2,10 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { kubunDistribution } from "../../../cluster/distribution.ts";
 import type { ClusterFile } from "../../../cluster/model/cluster-file.ts";
 import { DataDir } from "../../../cluster/model/data-dir.ts";
+import { chooseDistributionsBy } from "../../../cluster/model/distribution.ts";
 import { settingRows } from "../../../cluster/model/spec.ts";
 import { flagOf } from "../../../cluster/spec/changes.ts";
 import { resolveSpec } from "../../../cluster/spec/resolve.ts";
@@ -17,6 +19,8 @@ import { allFlags } from "./flags.ts";
 import { withSpecValues } from "./request.ts";
 import { checkService, flagsForService } from "./service.ts";
 import { readSpecFile } from "./spec-file.ts";
+
+chooseDistributionsBy(async () => kubunDistribution);
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-spec-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
