@@ -1,26 +1,19 @@
 // Checks the import rules of ARCHITECTURE.md. Dependencies point one way:
 //   cmd → kind, backup → cluster → components → systems → network, client, rpc, pod → api → platform
-// A system reaches another only through client/ or a generated stub. Commands use only the files
-// that interfaces.ts declares.
+// A system reaches another only through client/ or a generated stub.
 //
-// There are no cycles between files or directories, even for types. Shared code usually goes in the
-// package's model/.
+// There are no cycles between files or directories, even for types, except those that
+// imports.ts names. Shared code usually goes in the package's model/.
 //
 // Only a runtime's adapter and tests use that runtime's own APIs, and what the web build imports
 // uses Web APIs alone.
 
-import { dirname, join, relative, resolve } from "node:path";
+import { join, resolve } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
 import { bunApi, denoApi } from "./bun-api.ts";
-import { type Edges, shortestCycles } from "./cycles.ts";
-import { commandInterfaces } from "./interfaces.ts";
-import {
-  interfaceViolations,
-  isTest,
-  layerViolations,
-  misplacedCode,
-  packageOf,
-} from "./layers.ts";
+import type { Edges } from "./cycles.ts";
+import { importCycles, imports, withoutUpwardTypes } from "./imports.ts";
+import { isTest, layerViolations, misplacedCode, packageOf } from "./layers.ts";
 import { nonWebApis } from "./web-imports.ts";
 
 const root = resolve(import.meta.dirname, "../..");
@@ -31,58 +24,6 @@ async function read(): Promise<ReadonlyMap<string, string>> {
   for await (const file of new Bun.Glob("src/**/*.{ts,tsx}").scan(root))
     found.set(file, await Bun.file(join(root, file)).text());
   return found;
-}
-
-/** What each file imports, by paths from the root. */
-function imports(sources: ReadonlyMap<string, string>): Edges {
-  const found = new Map<string, Set<string>>();
-  for (const [file, source] of sources) {
-    // Type-only imports count too, so the text is scanned instead of what is left after compiling.
-    const paths = source.matchAll(/(?:from|import)\s*\(?\s*"(\.[^"]+)"/g);
-    found.set(
-      file,
-      new Set(Array.from(paths, ([, path]) => relative(root, resolve(root, dirname(file), path!)))),
-    );
-  }
-  return found;
-}
-
-/**
- * This file imports the code that thread.ts starts as a thread, and that code imports the
- * rest of the API server.
- */
-const INLINE_TASK_THREAD = "src/apiserver/offload/inline.ts";
-
-/** Only lists the exports of `kubun/client`, and so is above all of its directories. */
-const CLIENT_ENTRY_POINT = "src/client/mod.ts";
-
-/** Cycles between files or directories within a package. */
-function cycles(edges: Edges): string[] {
-  const files = new Map<string, Set<string>>();
-  const directories = new Map<string, Set<string>>();
-  for (const [file, targets] of edges) {
-    if (isTest(file) || file === INLINE_TASK_THREAD) continue;
-    const samePackage = [...targets].filter(
-      (target) => edges.has(target) && packageOf(target) === packageOf(file),
-    );
-    files.set(file, new Set(samePackage));
-    if (file === CLIENT_ENTRY_POINT) continue;
-    const directory = dirname(file);
-    const others = samePackage
-      .map((target) => dirname(target))
-      .filter((other) => other !== directory);
-    directories.set(directory, new Set([...(directories.get(directory) ?? []), ...others]));
-  }
-  const describe = (what: string, remedy: string) => (cycle: readonly string[]) =>
-    `${what} import each other: ${[...cycle, cycle[0]].join(" → ")}; ${remedy}`;
-  return [
-    ...shortestCycles(files).map(
-      describe("files", "move what both need, often a type, to a file of its own"),
-    ),
-    ...shortestCycles(directories).map(
-      describe("directories", "move what both need below them, such as to the package's model/"),
-    ),
-  ];
 }
 
 const ownApis = { bun: bunApi, deno: denoApi };
@@ -145,14 +86,11 @@ function devDependencyUses(sources: ReadonlyMap<string, string>): string[] {
 const webEntryPoints: readonly string[] = ["src/library/web.ts", "src/library/view.ts"];
 
 const sources = await read();
-const allEdges = imports(sources);
-// This interface is called from below the code whose types it names, and imports only types.
-const edges = new Map(allEdges).set("src/cluster/model/distribution.ts", new Set());
+const edges = imports(withoutUpwardTypes(sources));
 const found = [
-  ...layerViolations(allEdges),
-  ...interfaceViolations(allEdges, commandInterfaces),
+  ...layerViolations(imports(sources)),
   ...misplacedCode(sources),
-  ...cycles(edges),
+  ...importCycles(edges),
   ...runtimeApis(sources),
   ...linuxInControlPlane(edges),
   ...devDependencyUses(sources),

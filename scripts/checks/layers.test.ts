@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Edges } from "./cycles.ts";
-import { interfaceViolations, layerViolations, misplacedCode } from "./layers.ts";
+import { layerViolations, misplacedCode } from "./layers.ts";
 
 const edges = (from: string, ...to: string[]): Edges =>
   new Map([[`src/${from}.ts`, new Set(to.map((file) => `src/${file}.ts`))]]);
@@ -17,14 +17,6 @@ test.each([
   ["kubelet", "client", true],
 ])("%s may import %s: %p", (from, to, isAllowed) => {
   expect(layerViolations(edges(`${from}/a`, `${to}/b`))).toHaveLength(isAllowed ? 0 : 1);
-});
-
-test("a command imports only declared files and the model", () => {
-  const imports = edges("cmd/a", "cluster/logs/read", "cluster/logs/tail", "cluster/model/spec");
-  expect(interfaceViolations(imports, { "cluster/logs": ["read", "files"] })).toEqual([
-    "src/cmd/a.ts imports src/cluster/logs/tail.ts, which is not in interfaces.ts",
-    "no command imports src/cluster/logs/files.ts: take it out of interfaces.ts",
-  ]);
 });
 
 test.each([

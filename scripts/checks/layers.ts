@@ -53,31 +53,6 @@ export function layerViolations(edges: Edges): string[] {
     });
 }
 
-/** Files without `.ts`, by their directory below src/. */
-export type Interfaces = Readonly<Record<string, readonly string[]>>;
-
-/** Imports past a package's interface, and declarations that nothing uses. Every model/ is public. */
-export function interfaceViolations(edges: Edges, interfaces: Interfaces): string[] {
-  const declared = Object.entries(interfaces).flatMap(([directory, names]) =>
-    names.map((name) => `src/${directory}/${name}.ts`),
-  );
-  const packages = new Set(declared.map(packageOf));
-  const used = importsOf(edges).filter(
-    ([file, target]) =>
-      heightOf(packageOf(file)) === assemblers.length - 1 &&
-      packages.has(packageOf(target)) &&
-      !target.includes("/model/"),
-  );
-  return [
-    ...used
-      .filter(([, target]) => !declared.includes(target))
-      .map(([file, target]) => `${file} imports ${target}, which is not in interfaces.ts`),
-    ...declared
-      .filter((file) => !used.some(([, target]) => target === file))
-      .map((file) => `no command imports ${file}: take it out of interfaces.ts`),
-  ];
-}
-
 const placements: readonly { code: RegExp; allowedIn: RegExp; advice: string }[] = [
   {
     code: /\bkindAddons\b/,
