@@ -11,8 +11,14 @@ import { clusterMiB, kubun } from "./cluster.ts";
 import { type BenchOptions, type Row, spread } from "./report.ts";
 
 const row = (metric: string, unit: string, values: number[], aim = ""): Row => ({
-  ...{ name: "clone", metric, unit, ours: spread(values) },
-  ...{ peer: null, peerValue: null, ratio: null, aim },
+  name: "clone",
+  metric,
+  unit,
+  ours: spread(values),
+  peer: null,
+  peerValue: null,
+  ratio: null,
+  aim,
 });
 
 /** Seconds for each run. The next begins once the last clone's controllers have settled. */

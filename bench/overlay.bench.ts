@@ -112,14 +112,12 @@ async function compareOn(link: Link, quick: boolean): Promise<Row[]> {
         const [ours, peerValue] = [of(subjects[0]!, key), of(subjects[i + 1]!, key).median];
         const ratio = lowerIsBetter ? peerValue / ours.median : ours.median / peerValue;
         return {
-          ...{
-            name: `overlay, ${link.name}`,
-            metric,
-            unit,
-            ours,
-            peer: peerTitles[peer],
-            peerValue,
-          },
+          name: `overlay, ${link.name}`,
+          metric,
+          unit,
+          ours,
+          peer: peerTitles[peer],
+          peerValue,
           ratio: key === "idle" ? null : ratio,
           aim: aims?.[peer] ?? "-",
         };

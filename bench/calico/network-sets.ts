@@ -78,7 +78,10 @@ async function once(): Promise<Figures> {
   await using node = await TestNode.make(1);
   const api = await cluster(node);
   const felix = new Felix({
-    ...{ transport: api, nodeName: "n1", tableName: "sets-bench", podNetworks: [node.podCidr] },
+    transport: api,
+    nodeName: "n1",
+    tableName: "sets-bench",
+    podNetworks: [node.podCidr],
     commandPrefix: ["nsenter", `--net=/run/netns/${node.netns("node")}`, "--"],
   });
   await felix.start();
@@ -131,14 +134,14 @@ export async function networkSets({ quick }: BenchOptions): Promise<Row[]> {
   for (let i = 0; i < (quick ? 1 : 3); i++) rounds.push(await once());
   const of = (key: keyof Figures) => spread(rounds.map((r) => r[key]));
   const row = (metric: string, ours: Spread, peer: Spread): Row => ({
-    ...{
-      name: "calico",
-      metric,
-      unit: "ms",
-      ours,
-      peer: `${titleWithVersion("nft", ["nft", "--version"])} alone`,
-    },
-    ...{ peerValue: peer.median, ratio: ours.median / peer.median, aim: "at most 2×" },
+    name: "calico",
+    metric,
+    unit: "ms",
+    ours,
+    peer: `${titleWithVersion("nft", ["nft", "--version"])} alone`,
+    peerValue: peer.median,
+    ratio: ours.median / peer.median,
+    aim: "at most 2×",
   });
   return [
     row(`${NETWORKS} networks of a policy to the kernel`, of("all"), of("allPlain")),

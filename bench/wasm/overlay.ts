@@ -33,7 +33,12 @@ const packet = (from: number, to: number, protocol: number, content: Uint8Array)
   v6: false,
   source: Uint8Array.of(10, from >> 16, from >> 8, from),
   destination: Uint8Array.of(10, to >> 16, to >> 8, to),
-  ...{ protocol, hops: 64, fragment: 0x4000, id: 0, options: 0, content },
+  protocol,
+  hops: 64,
+  fragment: 0x4000,
+  id: 0,
+  options: 0,
+  content,
 });
 
 /** Finishes a batch as the worker does. Returns whether there was anything to send. */

@@ -47,15 +47,15 @@ async function* stream<T>(...items: T[]): AsyncGenerator<T> {
 }
 
 const settings: ClusterFile = {
-  ...{
-    format: 1,
-    id: "0000000a",
-    runDir: "/dev/null/run",
-    createdAt: "",
-    runtime: "none",
-    nodeName: "first",
-  },
-  ...{ podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/12", clusterDomain: "cluster.local" },
+  format: 1,
+  id: "0000000a",
+  runDir: "/dev/null/run",
+  createdAt: "",
+  runtime: "none",
+  nodeName: "first",
+  podCidr: "10.244.0.0/16",
+  serviceCidr: "10.96.0.0/12",
+  clusterDomain: "cluster.local",
 };
 
 async function withStore<T>(dataDir: string, use: (client: StoreClient) => Promise<T>): Promise<T> {

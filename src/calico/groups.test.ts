@@ -10,14 +10,13 @@ const [V1, V3] = ["crd.projectcalico.org/v1", "projectcalico.org/v3"];
 
 const ours = (kind: string) => calicoCrds.find(({ spec }) => spec.names.kind === kind)!;
 const theirs = {
-  ...{ apiVersion: "apiextensions.k8s.io/v1", kind: "CustomResourceDefinition" },
+  apiVersion: "apiextensions.k8s.io/v1",
+  kind: "CustomResourceDefinition",
   metadata: { name: "globalnetworksets.crd.projectcalico.org" },
   spec: {
-    ...{
-      group: "crd.projectcalico.org",
-      scope: "Cluster",
-      names: { kind: "GlobalNetworkSet", plural: "globalnetworksets" },
-    },
+    group: "crd.projectcalico.org",
+    scope: "Cluster",
+    names: { kind: "GlobalNetworkSet", plural: "globalnetworksets" },
     versions: [
       {
         name: "v1",
@@ -31,7 +30,9 @@ const theirs = {
   },
 };
 const set = (apiVersion: string, name: string, metadata = {}) => ({
-  ...{ apiVersion, kind: "GlobalNetworkSet", metadata: { name, ...metadata } },
+  apiVersion,
+  kind: "GlobalNetworkSet",
+  metadata: { name, ...metadata },
   spec: { nets: ["10.0.0.0/8"] },
 });
 const sets = (apiVersion: string) => `/apis/${apiVersion}/globalnetworksets`;

@@ -32,8 +32,12 @@ describe.skipIf(lacks(...hosts, "nft"))("flannel on Kubernetes' nodes", () => {
         const has = (version: 4 | 6) => (versions as readonly number[]).includes(version);
         const api = new MemoryApi();
         const netConf = JSON.stringify({
-          ...{ EnableIPv4: has(4), EnableIPv6: has(6), EnableNFTables: true },
-          ...{ Network: "10.244.0.0/16", IPv6Network: "fd44::/16", Backend: { Type: backend } },
+          EnableIPv4: has(4),
+          EnableIPv6: has(6),
+          EnableNFTables: true,
+          Network: "10.244.0.0/16",
+          IPv6Network: "fd44::/16",
+          Backend: { Type: backend },
         });
         const daemons: Flannel[] = [];
         try {

@@ -171,7 +171,11 @@ export class Flannel implements Component {
     );
     this.#log.info("Using interface", { ...external });
     const backend = await makeBackend({
-      ...{ config, external, ip: this.#host.ip, storedAttributes, wireguardKeyFile },
+      config,
+      external,
+      ip: this.#host.ip,
+      storedAttributes,
+      wireguardKeyFile,
       ...(netns === undefined ? {} : { netns }),
       ...(names?.devices ? { names: names.devices } : {}),
     });

@@ -17,11 +17,20 @@ const address = (local: string, overrides: Partial<ListedAddress> = {}): ListedA
   ...overrides,
 });
 const link = (ifindex: number, ifname: string, ...addr_info: ListedAddress[]): ListedInterface => ({
-  ...{ ifindex, ifname, mtu: 1500, flags: ["UP"] },
+  ifindex,
+  ifname,
+  mtu: 1500,
+  flags: ["UP"],
   addr_info,
 });
 const route = (dev: string, family: Family, gateway: string): ListedRoute => ({
-  ...{ type: "unicast", dst: "default", gateway, dev, table: "main", protocol: "boot", flags: [] },
+  type: "unicast",
+  dst: "default",
+  gateway,
+  dev,
+  table: "main",
+  protocol: "boot",
+  flags: [],
   ...(family === "IPv6" ? { metric: 1024, pref: "medium" } : {}),
 });
 

@@ -63,12 +63,10 @@ function containerResources(o: PodResourcesOptions, pod: coreV1.Pod, container: 
       claimNamespace: Namespace,
       claimResources: Object.entries(DriverState).flatMap(([driverName, { Devices: devices }]) =>
         (devices ?? []).map(({ PoolName, DeviceName, ShareID, CDIDeviceIDs }) => ({
-          ...{
-            driverName,
-            poolName: PoolName,
-            deviceName: DeviceName,
-            shareId: ShareID ?? undefined,
-          },
+          driverName,
+          poolName: PoolName,
+          deviceName: DeviceName,
+          shareId: ShareID ?? undefined,
           cdiDevices: (CDIDeviceIDs ?? []).map((name) => ({ name })),
         })),
       ),

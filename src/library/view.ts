@@ -14,14 +14,12 @@ const viewer = { name: "viewer", groups: ["system:masters"] };
 
 const readOnlyError = (method: string): StatusError =>
   new StatusError({
-    ...{
-      kind: "Status",
-      apiVersion: "v1",
-      metadata: {},
-      status: "Failure",
-      reason: "MethodNotAllowed",
-      code: 405,
-    },
+    kind: "Status",
+    apiVersion: "v1",
+    metadata: {},
+    status: "Failure",
+    reason: "MethodNotAllowed",
+    code: 405,
     message: `${method} is not possible: this view of a cluster is read-only`,
   });
 

@@ -33,11 +33,14 @@ const cases: Record<string, Case> = {
     drop: ["fd00::1"],
   },
   pairs: {
-    ...{ family: "ip6", definition: "{ type ipv6_addr . ipv6_addr; }" },
-    ...{ add: { "fd00::1 . fd00::1": "", "fd00::2 . fd00::2": "" }, drop: ["fd00::2 . fd00::2"] },
+    family: "ip6",
+    definition: "{ type ipv6_addr . ipv6_addr; }",
+    add: { "fd00::1 . fd00::1": "", "fd00::2 . fd00::2": "" },
+    drop: ["fd00::2 . fd00::2"],
   },
   "adjacent, single-address and topmost networks": {
-    ...{ family: "ip", definition: "{ type ipv4_addr; flags interval; }" },
+    family: "ip",
+    definition: "{ type ipv4_addr; flags interval; }",
     add: {
       "0.0.0.0/8": "",
       "10.0.0.0/24": "",
@@ -49,11 +52,14 @@ const cases: Record<string, Case> = {
     drop: ["10.0.1.0/24", "192.0.2.7"],
   },
   "IPv6 networks": {
-    ...{ family: "ip6", definition: "{ type ipv6_addr; flags interval; }" },
-    ...{ add: { "fd00::/64": "", "fd00:0:0:1::/64": "", "ff00::/8": "" }, drop: ["ff00::/8"] },
+    family: "ip6",
+    definition: "{ type ipv6_addr; flags interval; }",
+    add: { "fd00::/64": "", "fd00:0:0:1::/64": "", "ff00::/8": "" },
+    drop: ["ff00::/8"],
   },
   verdicts: {
-    ...{ family: "ip", definition: "{ type ipv4_addr . inet_proto . inet_service : verdict; }" },
+    family: "ip",
+    definition: "{ type ipv4_addr . inet_proto . inet_service : verdict; }",
     add: {
       "10.0.0.1 . tcp . 80": "goto there",
       "10.0.0.1 . udp . 53": "drop",
@@ -62,8 +68,10 @@ const cases: Record<string, Case> = {
     drop: ["10.0.0.1 . udp . 53"],
   },
   "ports without an address": {
-    ...{ family: "ip6", definition: "{ type inet_proto . inet_service : verdict; }" },
-    ...{ add: { "tcp . 30080": "goto there", "udp . 30080": "accept" }, drop: [] },
+    family: "ip6",
+    definition: "{ type inet_proto . inet_service : verdict; }",
+    add: { "tcp . 30080": "goto there", "udp . 30080": "accept" },
+    drop: [],
   },
   links: {
     family: "ip",
@@ -85,7 +93,8 @@ const cases: Record<string, Case> = {
     family: "ip6",
     definition:
       "{ typeof ip6 daddr . meta l4proto . th dport . numgen random mod 2 : ip6 daddr . th dport; }",
-    ...{ add: { "fd96::1 . sctp . 80 . 1": "fd00::1 . 8080" }, drop: [] },
+    add: { "fd96::1 . sctp . 80 . 1": "fd00::1 . 8080" },
+    drop: [],
   },
 };
 

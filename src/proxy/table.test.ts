@@ -144,7 +144,9 @@ describe("the table", () => {
 
   test("picks any endpoint for a client whose affinity has expired", () => {
     const sticky = service("s", {
-      ...{ clusterIP: "10.96.0.1", ports: [{ port: 80 }], sessionAffinity: "ClientIP" },
+      clusterIP: "10.96.0.1",
+      ports: [{ port: 80 }],
+      sessionAffinity: "ClientIP",
       sessionAffinityConfig: { clientIP: { timeoutSeconds: 10 } },
     });
     const backends = [{ ip: "10.244.0.1" }, { ip: "10.244.0.2" }];

@@ -169,7 +169,10 @@ describe.skipIf(lacks("kubectl"))("with a real API server", () => {
           name: "system:node:five",
           groups: ["system:nodes", "system:authenticated"],
         }),
-        ...{ nodeName: "five", hosts, certDir: join(dir, "five"), signal: end.signal },
+        nodeName: "five",
+        hosts,
+        certDir: join(dir, "five"),
+        signal: end.signal,
         onCertificate: async (pair) => void used.push(pair),
       });
     async function approved(renewal: Promise<void>): Promise<X509Certificate> {

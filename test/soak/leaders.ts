@@ -34,8 +34,13 @@ export class Leaders {
       const stepDown = new AbortController();
       let timer: ReturnType<typeof setTimeout> | undefined;
       const elector = new LeaderElector(api, {
-        ...{ namespace, name: "soak", identity, log: quiet },
-        ...{ leaseDuration: 5000, renewDeadline: 3500, retryPeriod: 500 },
+        namespace,
+        name: "soak",
+        identity,
+        log: quiet,
+        leaseDuration: 5000,
+        renewDeadline: 3500,
+        retryPeriod: 500,
         onStartedLeading: (leadership) => {
           this.#leading.add(identity);
           this.terms++;

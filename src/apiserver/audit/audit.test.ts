@@ -82,14 +82,12 @@ test("an event has the user, the response and the authorization reason", async (
   for (const time of [requestReceivedTimestamp, stageTimestamp])
     expect(time).toMatch(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z$/);
   expect(rest).toEqual({
-    ...{
-      kind: "Event",
-      apiVersion: "audit.k8s.io/v1",
-      level: "Metadata",
-      stage: "ResponseComplete",
-      requestURI: uri,
-      verb: "create",
-    },
+    kind: "Event",
+    apiVersion: "audit.k8s.io/v1",
+    level: "Metadata",
+    stage: "ResponseComplete",
+    requestURI: uri,
+    verb: "create",
     user: {
       username: "kubernetes-admin",
       groups: ["system:masters", "system:authenticated"],
@@ -129,7 +127,8 @@ test.skipIf(lacks("kubectl"))(
       responseObject: { data: { a: "2" } },
     });
     expect(deleted).toMatchObject({
-      ...{ verb: "delete", requestObject: { propagationPolicy: "Background" } },
+      verb: "delete",
+      requestObject: { propagationPolicy: "Background" },
       responseStatus: { status: "Success", details: { name: "c", kind: "configmaps" }, code: 200 },
     });
     expect(of(`${uri}?limit=500`)[0]).toMatchObject({
@@ -153,11 +152,9 @@ test.skipIf(lacks("kubectl"))("a denial is logged with its reason", async () => 
   const jane = await s.kubeconfigFor("jane");
   await s.kubectl(["get", "secrets", "key", "-n", "default"], { kubeconfig: jane, fails: true });
   expect(of("/api/v1/namespaces/default/secrets/key")[0]).toMatchObject({
-    ...{
-      verb: "get",
-      user: { username: "jane" },
-      annotations: { "authorization.k8s.io/decision": "forbid" },
-    },
+    verb: "get",
+    user: { username: "jane" },
+    annotations: { "authorization.k8s.io/decision": "forbid" },
     responseStatus: { status: "Failure", reason: "Forbidden", code: 403 },
   });
   await fetch(`${s.server}/api/v1/nodes`, {

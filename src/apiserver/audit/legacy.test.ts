@@ -3,18 +3,14 @@ import { legacyLine } from "./legacy.ts";
 
 test("an event is one line of upstream's old format", () => {
   const fields = {
-    ...{
-      auditID: "id",
-      stage: "ResponseComplete",
-      requestURI: "/api/v1/pods",
-      verb: "list",
-      userAgent: "kubectl",
-    },
-    ...{
-      user: { username: "jane", groups: ["a", "b"] },
-      sourceIPs: ["192.0.2.1"],
-      responseStatus: { code: 200 },
-    },
+    auditID: "id",
+    stage: "ResponseComplete",
+    requestURI: "/api/v1/pods",
+    verb: "list",
+    userAgent: "kubectl",
+    user: { username: "jane", groups: ["a", "b"] },
+    sourceIPs: ["192.0.2.1"],
+    responseStatus: { code: 200 },
     requestReceivedTimestamp: "2026-01-31T10:20:30.400000Z",
   };
   expect(legacyLine({ fields, json: "" })).toBe(

@@ -27,16 +27,17 @@ export function legacyLine({ fields }: Event): string {
   const e = fields as unknown as Fields;
   const { user, impersonatedUser: as } = e;
   const parts = {
-    ...{ id: e.auditID, stage: e.stage, ip: e.sourceIPs?.[0] ?? "<unknown>", method: e.verb },
+    id: e.auditID,
+    stage: e.stage,
+    ip: e.sourceIPs?.[0] ?? "<unknown>",
+    method: e.verb,
     user: user.username || "<none>",
     groups: user.username && user.groups?.length ? formatGroups(user.groups) : "<none>",
     as: as ? as.username : "<self>",
     asgroups: as?.groups ? formatGroups(as.groups) : "<lookup>",
-    ...{
-      "user-agent": e.userAgent ?? "",
-      namespace: e.objectRef?.namespace || "<none>",
-      uri: e.requestURI,
-    },
+    "user-agent": e.userAgent ?? "",
+    namespace: e.objectRef?.namespace || "<none>",
+    uri: e.requestURI,
     response: e.responseStatus ? String(e.responseStatus.code ?? 0) : "<deferred>",
   };
   const text = Object.entries(parts).map(([name, value]) => `${name}=${quoted(value)}`);

@@ -52,7 +52,8 @@ test("the policy's omitted stages are added to a rule's", () => {
     defaultGates,
   );
   expect(evaluatePolicy(policy, attributesOf("get pods"))).toEqual({
-    ...{ level: "Metadata", omitManagedFields: false },
+    level: "Metadata",
+    omitManagedFields: false,
     omitStages: ["RequestReceived", "Panic"],
   });
 });

@@ -154,18 +154,14 @@ export class AuditRecord implements AuditContext {
       [...this.#annotations].sort(([a], [b]) => (a < b ? -1 : 1)),
     );
     const fieldsBeforeBodies = {
-      ...{
-        kind: "Event",
-        apiVersion: "audit.k8s.io/v1",
-        level: this.#config.level,
-        auditID: id,
-        stage,
-      },
-      ...{
-        requestURI: uri,
-        verb: attributes.verb,
-        user: isUnauthenticated ? {} : userOf(attributes.user),
-      },
+      kind: "Event",
+      apiVersion: "audit.k8s.io/v1",
+      level: this.#config.level,
+      auditID: id,
+      stage,
+      requestURI: uri,
+      verb: attributes.verb,
+      user: isUnauthenticated ? {} : userOf(attributes.user),
       ...(this.#impersonated && { impersonatedUser: userOf(this.#impersonated) }),
       ...(this.#constraint && {
         authenticationMetadata: { impersonationConstraint: this.#constraint },
@@ -199,18 +195,14 @@ export class AuditRecord implements AuditContext {
   }: NonNullable<Attributes["resource"]>) {
     const object = this.#object;
     const all = {
-      ...{
-        resource,
-        namespace: namespace || object.namespace,
-        name: name || object.name,
-        uid: object.uid,
-      },
-      ...{
-        apiGroup: group,
-        apiVersion: version,
-        resourceVersion: object.resourceVersion,
-        subresource,
-      },
+      resource,
+      namespace: namespace || object.namespace,
+      name: name || object.name,
+      uid: object.uid,
+      apiGroup: group,
+      apiVersion: version,
+      resourceVersion: object.resourceVersion,
+      subresource,
     };
     return Object.fromEntries(Object.entries(all).filter(([, value]) => value));
   }

@@ -151,6 +151,8 @@ async function referencedRules(
   return (await getRole("roles", namespace, name)).rules ?? [];
 }
 
+const emptyRoleRef: rbac.RoleRef = { apiGroup: "", kind: "", name: "" };
+
 /**
  * Returns the privilege escalation check for writes to bindings. @param resource "rolebindings" or
  * "clusterrolebindings"
@@ -163,7 +165,7 @@ export const guardBindings =
   ): Promise<void> => {
     if (isExempt(write)) return;
     const { namespace } = write.object.metadata;
-    const ref: rbac.RoleRef = { ...{ apiGroup: "", kind: "", name: "" }, ...write.object.roleRef };
+    const ref: rbac.RoleRef = { ...emptyRoleRef, ...write.object.roleRef };
     const roleResource = roleResources.get(ref.kind);
     const attributes = { group: ref.apiGroup, name: ref.name, ...(namespace ? { namespace } : {}) };
     if (

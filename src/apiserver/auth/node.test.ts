@@ -87,7 +87,9 @@ function ask(question: string, user = "system:node:one"): string {
     verb: verb!,
     path: "",
     resource: {
-      ...{ group, version: "v1", resource: resource! },
+      group,
+      version: "v1",
+      resource: resource!,
       ...(name && { name }),
       ...(subresource && { subresource }),
       ...(namespace && { namespace }),

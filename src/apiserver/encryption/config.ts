@@ -43,7 +43,10 @@ export interface EncryptionConfig {
 
 const keys: Shape = { keys: [{ name: "string", secret: "string" }] };
 const provider: Shape = {
-  ...{ aesgcm: keys, aescbc: keys, secretbox: keys, identity: {} },
+  aesgcm: keys,
+  aescbc: keys,
+  secretbox: keys,
+  identity: {},
   kms: {
     apiVersion: "string",
     name: "string",

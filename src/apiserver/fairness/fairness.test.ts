@@ -74,14 +74,14 @@ test("the levels share the seats as upstream computes it", () => {
     [...fairness.levels].map((l) => [l.name, [l.nominalSeats, l.lowerBound]]),
   );
   expect(found).toEqual({
-    ...{
-      exempt: [0, 0],
-      "catch-all": [13, 13],
-      system: [74, 50],
-      "node-high": [98, 73],
-      "leader-election": [25, 25],
-    },
-    ...{ "workload-high": [98, 49], "workload-low": [245, 24], "global-default": [49, 24] },
+    exempt: [0, 0],
+    "catch-all": [13, 13],
+    system: [74, 50],
+    "node-high": [98, 73],
+    "leader-election": [25, 25],
+    "workload-high": [98, 49],
+    "workload-low": [245, 24],
+    "global-default": [49, 24],
   });
 });
 

@@ -87,7 +87,9 @@ describe.skipIf(lacks("kubectl"))("streams to a kubelet", () => {
     });
     await new Promise<void>((resolve) => kubelet.listen(0, "127.0.0.1", resolve));
     echo = Bun.serve<string>({
-      ...{ port: 0, hostname: "127.0.0.1", maxRequestBodySize: 2 ** 30 },
+      port: 0,
+      hostname: "127.0.0.1",
+      maxRequestBodySize: 2 ** 30,
       fetch(request, server) {
         const { pathname, search } = new URL(request.url);
         const data = `${pathname}${search} ${request.headers.get("impersonate-user")}`;

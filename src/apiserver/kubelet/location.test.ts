@@ -101,7 +101,9 @@ test("admission sees the options of a stream as upstream's kinds have them", () 
   const options = (kind: "exec" | "attach" | "portforward", query: string) =>
     connectOptions(kind, new URLSearchParams(query));
   expect(options("exec", "command=ls&command=-l&stdout=true&tty=false&container=c")).toEqual({
-    ...{ stdout: true, container: "c", command: ["ls", "-l"] },
+    stdout: true,
+    container: "c",
+    command: ["ls", "-l"],
   });
   expect(options("attach", "stdin=1")).toEqual({ stdin: true });
   expect(options("portforward", "ports=80,81")).toEqual({ ports: [80, 81] });

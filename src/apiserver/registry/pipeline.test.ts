@@ -28,12 +28,10 @@ const storages = new Storages(
 const resources = new ResourceTable(storages, {}, defaultGates);
 const registry: Registry = {
   metrics: new ControllerMetrics(),
-  ...{
-    storage: storages.main,
-    resources,
-    gates: new FeatureGates({}, DEFAULT_VERSION),
-    now: Date.now,
-  },
+  storage: storages.main,
+  resources,
+  gates: new FeatureGates({}, DEFAULT_VERSION),
+  now: Date.now,
   admission: {
     admit: async (request: AdmissionRequest) => recordOutcome(request),
     validate: async () => {},

@@ -35,16 +35,16 @@ function newDir(): DataDir {
 
 const note = (): void => {};
 const settings: ClusterFile = {
-  ...{
-    format: 1,
-    id: "0000000a",
-    runDir: "/dev/null/run",
-    createdAt: "",
-    runtime: "none",
-    port: 6443,
-    kubernetesVersion: "1.36",
-  },
-  ...{ podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/12", clusterDomain: "cluster.local" },
+  format: 1,
+  id: "0000000a",
+  runDir: "/dev/null/run",
+  createdAt: "",
+  runtime: "none",
+  port: 6443,
+  kubernetesVersion: "1.36",
+  podCidr: "10.244.0.0/16",
+  serviceCidr: "10.96.0.0/12",
+  clusterDomain: "cluster.local",
 };
 
 /** Writes an object, or deletes the key if no object is given. */
@@ -261,12 +261,10 @@ test("layers and volumes are copies", async () => {
         "tmp/w-1/x",
       ].map((p) => [`${store}/${p}`, "1"]),
     ),
-    ...{
-      "node/volumes/pvc-1/table": "rows",
-      "node/kubelet/image_manager/pulled/x": "",
-      "node/kubelet/pods/a": "",
-      "node/pki/key": "",
-    },
+    "node/volumes/pvc-1/table": "rows",
+    "node/kubelet/image_manager/pulled/x": "",
+    "node/kubelet/pods/a": "",
+    "node/pki/key": "",
   });
   fs.symlinkSync("/etc", source.file(store, `layers/${aa}/diff/link`));
   fs.chmodSync(source.file(store, `layers/${aa}/diff/bin`), 0o1750);
@@ -301,22 +299,16 @@ test("a clone shares no runtime, etcd, port, log or directory of manifests with 
   const clone = cloneSettings(
     {
       ...settings,
-      ...{
-        runtime: "external",
-        runtimeEndpoint: "/run/x.sock",
-        etcd: { servers: ["http://127.0.0.1:1"], prefix: "/a" },
-        manifests: "/",
-      },
-      ...{
-        registryPort: 5000,
-        ingressHttpPort: 8080,
-        ingressHttpsPort: 0,
-        backupSchedule: "* * * * *",
-      },
-      ...{
-        apiServerArgs: ["audit-log-path=/var/log/audit.log"],
-        kubeletArgs: ["healthz-port=1", "max-pods=9"],
-      },
+      runtime: "external",
+      runtimeEndpoint: "/run/x.sock",
+      etcd: { servers: ["http://127.0.0.1:1"], prefix: "/a" },
+      manifests: "/",
+      registryPort: 5000,
+      ingressHttpPort: 8080,
+      ingressHttpsPort: 0,
+      backupSchedule: "* * * * *",
+      apiServerArgs: ["audit-log-path=/var/log/audit.log"],
+      kubeletArgs: ["healthz-port=1", "max-pods=9"],
     },
     "copy",
     note,

@@ -4,16 +4,17 @@ import { rounds, seeded } from "../../testing/seed.ts";
 import { type ControlPacket, decodePacket, encodePacket, State } from "./packet.ts";
 
 const packet: ControlPacket = {
-  ...{
-    diagnostic: 1,
-    state: State.up,
-    multiplier: 3,
-    myDiscriminator: 7,
-    yourDiscriminator: 9,
-    desiredTx: 300_000,
-    requiredRx: 200_000,
-  },
-  ...{ poll: true, final: false, controlPlaneIndependent: true, demand: false },
+  diagnostic: 1,
+  state: State.up,
+  multiplier: 3,
+  myDiscriminator: 7,
+  yourDiscriminator: 9,
+  desiredTx: 300_000,
+  requiredRx: 200_000,
+  poll: true,
+  final: false,
+  controlPlaneIndependent: true,
+  demand: false,
 };
 
 test("any packet either round-trips or is discarded", () => {

@@ -85,20 +85,16 @@ export function decodePacket(bytes: Uint8Array): ControlPacket | undefined {
   )
     return undefined;
   return {
-    ...{
-      diagnostic: first & 0x1f,
-      state,
-      multiplier,
-      myDiscriminator,
-      yourDiscriminator,
-      desiredTx: view.getUint32(12),
-      requiredRx: view.getUint32(16),
-    },
-    ...{
-      poll: has(Flag.poll),
-      final: has(Flag.final),
-      controlPlaneIndependent: has(Flag.independent),
-      demand: has(Flag.demand),
-    },
+    diagnostic: first & 0x1f,
+    state,
+    multiplier,
+    myDiscriminator,
+    yourDiscriminator,
+    desiredTx: view.getUint32(12),
+    requiredRx: view.getUint32(16),
+    poll: has(Flag.poll),
+    final: has(Flag.final),
+    controlPlaneIndependent: has(Flag.independent),
+    demand: has(Flag.demand),
   };
 }

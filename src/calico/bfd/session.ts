@@ -190,20 +190,17 @@ export class BfdSession {
 
   #packet(final: boolean): ControlPacket {
     return {
-      ...{
-        diagnostic: this.#diagnostic,
-        state: this.#state,
-        poll: this.#isPolling && !final,
-        final,
-        controlPlaneIndependent: false,
-        demand: false,
-      },
-      ...{
-        multiplier: this.#timers.multiplier,
-        myDiscriminator: this.discriminator,
-        yourDiscriminator: this.#remote?.myDiscriminator ?? 0,
-      },
-      ...{ desiredTx: micro(this.#desiredTx), requiredRx: micro(this.#timers.minimumRecvInterval) },
+      diagnostic: this.#diagnostic,
+      state: this.#state,
+      poll: this.#isPolling && !final,
+      final,
+      controlPlaneIndependent: false,
+      demand: false,
+      multiplier: this.#timers.multiplier,
+      myDiscriminator: this.discriminator,
+      yourDiscriminator: this.#remote?.myDiscriminator ?? 0,
+      desiredTx: micro(this.#desiredTx),
+      requiredRx: micro(this.#timers.minimumRecvInterval),
     };
   }
 }

@@ -123,16 +123,17 @@ test("AdminDown is announced, and a restarted peer is detected by its first pack
 
 test("packets that the RFC declares invalid are discarded", () => {
   const packet = {
-    ...{
-      diagnostic: 0,
-      state: State.down,
-      poll: true,
-      final: false,
-      controlPlaneIndependent: true,
-      demand: false,
-      multiplier: 3,
-    },
-    ...{ myDiscriminator: 7, yourDiscriminator: 0, desiredTx: 100_000, requiredRx: 2 ** 32 - 1 },
+    diagnostic: 0,
+    state: State.down,
+    poll: true,
+    final: false,
+    controlPlaneIndependent: true,
+    demand: false,
+    multiplier: 3,
+    myDiscriminator: 7,
+    yourDiscriminator: 0,
+    desiredTx: 100_000,
+    requiredRx: 2 ** 32 - 1,
   };
   const bytes = encodePacket(packet);
   expect(decodePacket(bytes)).toEqual(packet);

@@ -48,15 +48,15 @@ export const speakerConfig = (
   const bytes = address(ip);
   const identifier = Buffer.from(bytes).readUInt32BE(0);
   return {
-    ...{
-      as: 64_512,
-      identifier,
-      clusterId: identifier,
-      addresses: [bytes, undefined],
-      priority: [1024, 1024] as const,
-      maxPaths: 8,
-    },
-    ...{ neighbors: [], routes: [], fibExcludedCidrs: [] },
+    as: 64_512,
+    identifier,
+    clusterId: identifier,
+    addresses: [bytes, undefined],
+    priority: [1024, 1024] as const,
+    maxPaths: 8,
+    neighbors: [],
+    routes: [],
+    fibExcludedCidrs: [],
     ...overrides,
   };
 };

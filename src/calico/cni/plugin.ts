@@ -58,7 +58,8 @@ class Plugins {
     const { K8S_POD_NAMESPACE: namespace, K8S_POD_NAME: pod } = call.args;
     const handle = handleOf(call);
     const owner = {
-      ...{ handle, node: this.#o.nodeName },
+      handle,
+      node: this.#o.nodeName,
       attributes: {
         ...(pod && namespace ? { namespace, pod } : {}),
         timestamp: new Date().toISOString(),
@@ -202,7 +203,12 @@ class Plugins {
         typeof config.mtu === "number" && config.mtu > 0 ? config.mtu : (this.#o.mtu?.() ?? MTU);
       const limits = request.limits ?? {};
       const { mac } = await connect({
-        ...{ host, ifName, netns, addresses, mtu, limits },
+        host,
+        ifName,
+        netns,
+        addresses,
+        mtu,
+        limits,
         ...(request.mac ? { mac: request.mac } : {}),
       });
       isConnected = true;

@@ -86,7 +86,8 @@ export function podRequest(
   const limits = parseBandwidthLimits(pod);
   return {
     ...(limits.ingress || limits.egress ? { limits } : {}),
-    ...{ addresses, families: families as Family[] },
+    addresses,
+    families: families as Family[],
     pools: {
       IPv4: listAnnotation("ipv4pools") ?? ipam.ipv4_pools ?? [],
       IPv6: listAnnotation("ipv6pools") ?? ipam.ipv6_pools ?? [],

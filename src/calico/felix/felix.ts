@@ -248,7 +248,8 @@ export class Felix implements Component {
     const spec = this.#spec();
     const read = (ports: typeof spec.failsafeInboundHostPorts) =>
       ports?.map(({ protocol = "TCP", port, net }) => ({
-        ...{ protocol: protocol.toLowerCase() as FailsafePort["protocol"], port },
+        protocol: protocol.toLowerCase() as FailsafePort["protocol"],
+        port,
         ...(net ? { net: network(net) } : {}),
       }));
     return {

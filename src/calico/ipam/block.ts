@@ -93,11 +93,9 @@ export function allocate(
   }
   return {
     ...block,
-    ...{
-      allocations,
-      sequenceNumberForAllocation: sequences,
-      sequenceNumber: nextSequenceNumber(block.sequenceNumber),
-    },
+    allocations,
+    sequenceNumberForAllocation: sequences,
+    sequenceNumber: nextSequenceNumber(block.sequenceNumber),
     attributes: known < 0 ? [...block.attributes, owner] : block.attributes,
     unallocated: block.unallocated.filter((ordinal) => !taken.has(ordinal)),
   };

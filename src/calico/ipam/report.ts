@@ -49,7 +49,10 @@ export function utilization(
     network: Network,
     used: number,
   ): Utilization => ({
-    ...{ grouping, cidr: formatNetwork(network), total: addressCount(network), used: BigInt(used) },
+    grouping,
+    cidr: formatNetwork(network),
+    total: addressCount(network),
+    used: BigInt(used),
     reserved: coveredBy(network, reserved),
   });
   return pools.flatMap(({ spec }) => {
@@ -123,7 +126,8 @@ export function checkAddresses({
     return address !== undefined && networks.some((network) => contains(network, address));
   };
   return {
-    ...{ allocations: allocations.length, podAddresses: used.size },
+    allocations: allocations.length,
+    podAddresses: used.size,
     leaked: allocations
       .filter(
         ({ attribute: { secondary = {} } }) =>

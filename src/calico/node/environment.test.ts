@@ -3,17 +3,13 @@ import { autodetectAddress, checkEnvironment, felixEnvironment } from "./environ
 
 test("the variables of calico.yaml are accepted, and those of missing features are rejected by name", () => {
   const env = {
-    ...{
-      DATASTORE_TYPE: "kubernetes",
-      CALICO_NETWORKING_BACKEND: "bird",
-      FELIX_IPINIPMTU: "0",
-      FELIX_VXLANMTU: "1400",
-    },
-    ...{
-      FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT",
-      FELIX_HEALTHENABLED: "true",
-      FELIX_FAILSAFEINBOUNDHOSTPORTS: "22,udp:10.0.0.0/8:68",
-    },
+    DATASTORE_TYPE: "kubernetes",
+    CALICO_NETWORKING_BACKEND: "bird",
+    FELIX_IPINIPMTU: "0",
+    FELIX_VXLANMTU: "1400",
+    FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT",
+    FELIX_HEALTHENABLED: "true",
+    FELIX_FAILSAFEINBOUNDHOSTPORTS: "22,udp:10.0.0.0/8:68",
   };
   checkEnvironment(env);
   checkEnvironment({ DATASTORE_TYPE: "etcdv3" });

@@ -76,14 +76,12 @@ export class CalicoNode implements Component {
     const { transport, nodeName, controlSocket, protocol } = options;
     this.#ipam = new Ipam(transport, this.#clock);
     this.#overlay = new Overlay({
-      ...{
-        transport,
-        nodeName,
-        uplink: options.uplink,
-        ipam: this.#ipam,
-        clock: this.#clock,
-        log: this.#log,
-      },
+      transport,
+      nodeName,
+      uplink: options.uplink,
+      ipam: this.#ipam,
+      clock: this.#clock,
+      log: this.#log,
       ...options.overlay,
       onSync: (state) => {
         this.#poolCidrs = state.pools.map(({ spec }) => spec.cidr).join();
@@ -91,7 +89,10 @@ export class CalicoNode implements Component {
       },
     });
     this.#bgp = new BgpNode({
-      ...{ node: nodeName, controlSocket, protocol, podCidrs: false },
+      node: nodeName,
+      controlSocket,
+      protocol,
+      podCidrs: false,
       // Listen only on the node's IPs, because several clusters with different node IPs may run BGP
       // on one machine.
       defaults: { bindMode: "NodeIP" },

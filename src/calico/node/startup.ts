@@ -129,13 +129,11 @@ async function detectPoolCidr(
 }
 
 const modes: Readonly<Record<string, string>> = {
-  ...{
-    always: "Always",
-    crosssubnet: "CrossSubnet",
-    "cross-subnet": "CrossSubnet",
-    never: "Never",
-    off: "Never",
-  },
+  always: "Always",
+  crosssubnet: "CrossSubnet",
+  "cross-subnet": "CrossSubnet",
+  never: "Never",
+  off: "Never",
 };
 
 /**
@@ -171,16 +169,12 @@ export async function createDefaultPools(
     if (!cidr || cidr === "none") continue;
     if (items.some(({ spec }) => spec.cidr.includes(":") === (version === 6))) continue;
     const spec = {
-      ...{
-        cidr,
-        ipipMode: mode("IPIP"),
-        vxlanMode: mode("VXLAN"),
-        nodeSelector: get("NODE_SELECTOR") ?? "all()",
-      },
-      ...{
-        natOutgoing: flag("NAT_OUTGOING", version === 4),
-        disableBGPExport: flag("DISABLE_BGP_EXPORT", false),
-      },
+      cidr,
+      ipipMode: mode("IPIP"),
+      vxlanMode: mode("VXLAN"),
+      nodeSelector: get("NODE_SELECTOR") ?? "all()",
+      natOutgoing: flag("NAT_OUTGOING", version === 4),
+      disableBGPExport: flag("DISABLE_BGP_EXPORT", false),
       blockSize: Number(get("BLOCK_SIZE") ?? (version === 4 ? 26 : 122)),
     };
     const pool = {

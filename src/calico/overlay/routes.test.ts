@@ -6,7 +6,8 @@ import { nodeNetworksOf } from "./overlay.ts";
 import { type OverlayHost, overlayRoutes } from "./routes.ts";
 
 const host = (n: number, address: string, hasVtep = true): OverlayHost => ({
-  ...{ name: `n${n}`, address: parseAddress(address)! },
+  name: `n${n}`,
+  address: parseAddress(address)!,
   ...(hasVtep
     ? { vtep: { address: parseAddress(`10.1.${n}.0`)!, mac: `66:00:00:00:00:0${n}` } }
     : {}),
@@ -23,12 +24,10 @@ const routes = (
   overrides: Partial<Parameters<typeof overlayRoutes>[0]> = {},
 ) =>
   overlayRoutes({
-    ...{
-      family: "IPv4",
-      self: { name: "n1", subnet: parseNetwork("192.0.2.1/24") },
-      hosts,
-      nodeNetworks,
-    },
+    family: "IPv4",
+    self: { name: "n1", subnet: parseNetwork("192.0.2.1/24") },
+    hosts,
+    nodeNetworks,
     pools: [{ network: parseNetwork("10.1.0.0/16"), vxlan: "Never", ipip: "Never", ...modes }],
     links: { uplink: "eth0", vxlan: "vxlan.calico", ipip: "tunl0" },
     ...overrides,
@@ -71,13 +70,11 @@ test("VTEPs are listed, and a node without one is reported", () => {
 
 test("an address that a node has borrowed leads to that node", () => {
   const spec = {
-    ...{
-      cidr: "10.1.2.0/30",
-      affinity: "host:n2",
-      strictAffinity: false,
-      allocations: [0, 1, null, null],
-      unallocated: [2, 3],
-    },
+    cidr: "10.1.2.0/30",
+    affinity: "host:n2",
+    strictAffinity: false,
+    allocations: [0, 1, null, null],
+    unallocated: [2, 3],
     attributes: [
       { handle_id: "a", secondary: { node: "n2" } },
       { handle_id: "b", secondary: { node: "n3" } },

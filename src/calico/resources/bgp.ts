@@ -37,16 +37,12 @@ const needsMesh = (field: string): [string, string] => [
 
 const configuration = object(
   {
-    ...{
-      asNumber: as,
-      bindMode: text({ enum: ["None", "NodeIP"] }),
-      listenPort: number(1, 65_535),
-    },
-    ...{
-      nodeToNodeMeshEnabled: flag,
-      nodeMeshPassword: password,
-      nodeMeshMaxRestartTime: duration,
-    },
+    asNumber: as,
+    bindMode: text({ enum: ["None", "NodeIP"] }),
+    listenPort: number(1, 65_535),
+    nodeToNodeMeshEnabled: flag,
+    nodeMeshPassword: password,
+    nodeMeshMaxRestartTime: duration,
     communities: list(
       object({ name: text({ maxLength: 253 }), value: community }, { required: ["name", "value"] }),
     ),
@@ -56,13 +52,12 @@ const configuration = object(
         { required: ["cidr", "communities"] },
       ),
     ),
-    ...{
-      serviceClusterIPs: networks,
-      serviceExternalIPs: networks,
-      serviceLoadBalancerIPs: networks,
-    },
+    serviceClusterIPs: networks,
+    serviceExternalIPs: networks,
+    serviceLoadBalancerIPs: networks,
     serviceLoadBalancerAggregation: text({ enum: ["Enabled", "Disabled"], default: "Enabled" }),
-    ...{ ipv4NormalRoutePriority: priority, ipv6NormalRoutePriority: priority },
+    ipv4NormalRoutePriority: priority,
+    ipv6NormalRoutePriority: priority,
     programClusterRoutes: text({
       enum: ["Enabled", "Disabled", "EnabledIPIPOnly", "EnabledNoEncapOnly"],
     }),
@@ -76,33 +71,25 @@ const configuration = object(
 
 const peer = object(
   {
-    ...{
-      node: text({ maxLength: 253 }),
-      nodeSelector: selector,
-      peerIP: text({ maxLength: 64 }),
-      peerSelector: selector,
-      asNumber: as,
-    },
+    node: text({ maxLength: 253 }),
+    nodeSelector: selector,
+    peerIP: text({ maxLength: 64 }),
+    peerSelector: selector,
+    asNumber: as,
     localWorkloadSelector: unsupported("BGP peering with pods", text(), ""),
     reachableBy: unsupported("static routes to BGP peers", text(), ""),
     failureDetectionMode: text({ enum: ["None", "BFDIfDirectlyConnected"] }),
-    ...{
-      localASNumber: as,
-      numAllowedLocalASNumbers: number(0, 255),
-      password,
-      filters: list(text({ maxLength: 253 })),
-    },
-    ...{
-      keepOriginalNextHop: flag,
-      nextHopMode: text({ enum: ["Auto", "Self", "Keep"] }),
-      sourceAddress: text({ enum: ["UseNodeIP", "None"] }),
-    },
-    ...{
-      keepaliveTime: duration,
-      maxRestartTime: duration,
-      ttlSecurity: number(1, 255),
-      reversePeering: text({ enum: ["Auto", "Manual"] }),
-    },
+    localASNumber: as,
+    numAllowedLocalASNumbers: number(0, 255),
+    password,
+    filters: list(text({ maxLength: 253 })),
+    keepOriginalNextHop: flag,
+    nextHopMode: text({ enum: ["Auto", "Self", "Keep"] }),
+    sourceAddress: text({ enum: ["UseNodeIP", "None"] }),
+    keepaliveTime: duration,
+    maxRestartTime: duration,
+    ttlSecurity: number(1, 255),
+    reversePeering: text({ enum: ["Auto", "Manual"] }),
   },
   celValidations(
     mutuallyExclusive("node", "nodeSelector"),
@@ -123,18 +110,14 @@ const rules = (bits: 32 | 128) =>
   list(
     object(
       {
-        ...{
-          action: text({ enum: ["Accept", "Reject"] }),
-          cidr: network,
-          matchOperator: text({ enum: ["Equal", "NotEqual", "In", "NotIn"] }),
-        },
+        action: text({ enum: ["Accept", "Reject"] }),
+        cidr: network,
+        matchOperator: text({ enum: ["Equal", "NotEqual", "In", "NotIn"] }),
         prefixLength: object({ min: number(0, bits), max: number(0, bits) }),
-        ...{
-          source: text({ enum: ["RemotePeers"] }),
-          interface: text({ maxLength: 15 }),
-          peerType: text({ enum: ["eBGP", "iBGP"] }),
-          priority,
-        },
+        source: text({ enum: ["RemotePeers"] }),
+        interface: text({ maxLength: 15 }),
+        peerType: text({ enum: ["eBGP", "iBGP"] }),
+        priority,
         communities: object(
           { values: { ...list(community, 1), minItems: 1 } },
           { required: ["values"] },
@@ -191,12 +174,10 @@ const bfd = object({
     object(
       {
         matchPattern: text({ maxLength: 16, pattern: "^[^*]*\\*?$" }),
-        ...{
-          minimumRecvInterval: interval,
-          minimumSendInterval: interval,
-          idleSendInterval: interval,
-          multiplier: number(1, 255),
-        },
+        minimumRecvInterval: interval,
+        minimumSendInterval: interval,
+        idleSendInterval: interval,
+        multiplier: number(1, 255),
       },
       { required: ["matchPattern"] },
     ),

@@ -104,11 +104,9 @@ const rules = (peersField: "from" | "to", peer: Schema) =>
   list(
     object(
       {
-        ...{
-          name: text({ maxLength: 100 }),
-          action: text({ enum: ["Accept", "Deny", "Pass"] }),
-          protocols,
-        },
+        name: text({ maxLength: 100 }),
+        action: text({ enum: ["Accept", "Deny", "Pass"] }),
+        protocols,
         [peersField]: list(object(peer as Record<string, Schema>, exactlyOne), listLimits),
       },
       { required: ["action", peersField] },
@@ -120,25 +118,19 @@ export const clusterPolicyDefinition = clusterScopedCrd(
   "ClusterNetworkPolicy",
   object(
     {
-      ...{
-        tier: text({ enum: ["Admin", "Baseline"] }),
-        priority: integer(0, 1000),
-        subject: object({ namespaces: selector, pods }, exactlyOne),
-      },
-      ...{
-        ingress: rules("from", { namespaces: selector, pods }),
-        egress: rules("to", { namespaces: selector, pods, networks }),
-      },
+      tier: text({ enum: ["Admin", "Baseline"] }),
+      priority: integer(0, 1000),
+      subject: object({ namespaces: selector, pods }, exactlyOne),
+      ingress: rules("from", { namespaces: selector, pods }),
+      egress: rules("to", { namespaces: selector, pods, networks }),
     },
     { required: ["tier", "priority", "subject"] },
   ),
   {
-    ...{
-      plural: "clusternetworkpolicies",
-      group: "policy.networking.k8s.io",
-      version: "v1alpha2",
-      shortNames: ["cnp"],
-    },
+    plural: "clusternetworkpolicies",
+    group: "policy.networking.k8s.io",
+    version: "v1alpha2",
+    shortNames: ["cnp"],
     columns: [
       { name: "Tier", type: "string", jsonPath: ".spec.tier" },
       { name: "Priority", type: "string", jsonPath: ".spec.priority" },

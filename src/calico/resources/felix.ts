@@ -80,25 +80,22 @@ const validators: {
   readonly [K in keyof FelixSpec]?: (value: NonNullable<FelixSpec[K]>) => boolean;
 } = {
   defaultEndpointToHostAction: (action) => /^(drop|accept|return)$/i.test(action),
-  ...{ failsafeInboundHostPorts: arePorts, failsafeOutboundHostPorts: arePorts },
+  failsafeInboundHostPorts: arePorts,
+  failsafeOutboundHostPorts: arePorts,
   externalNodesList: (list) => list.every(isNetwork),
   serviceLoopPrevention: (action) => /^(drop|reject|disabled)$/i.test(action),
   interfacePrefix: (text) => /^([\w.-]{1,14}(,|$))*$/.test(text),
   natOutgoingAddress: (text) => parseAddress(text)?.family === "IPv4",
   natPortRange: (range) => /^\d+(:\d+)?$/.test(range) && range.split(":").map(Number).every(isPort),
-  ...{
-    vxlanPort: isPort,
-    vxlanVNI: isWithin(1, 0xffffff),
-    vxlanMTU: isMtu,
-    vxlanMTUV6: isMtu,
-    ipipMTU: isMtu,
-  },
-  ...{
-    wireguardListeningPort: isPort,
-    wireguardListeningPortV6: isPort,
-    wireguardMTU: isMtu,
-    wireguardMTUV6: isMtu,
-  },
+  vxlanPort: isPort,
+  vxlanVNI: isWithin(1, 0xffffff),
+  vxlanMTU: isMtu,
+  vxlanMTUV6: isMtu,
+  ipipMTU: isMtu,
+  wireguardListeningPort: isPort,
+  wireguardListeningPortV6: isPort,
+  wireguardMTU: isMtu,
+  wireguardMTUV6: isMtu,
   // The rule must come before the kernel's rule for the main routing table, which has
   // priority 32766.
   wireguardRoutingRulePriority: isWithin(1, 32_765),

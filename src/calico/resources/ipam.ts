@@ -30,14 +30,13 @@ const pool = object(
   {
     cidr: { ...cidr, ...immutable("cidr") },
     blockSize: { ...integer(20, 128), ...immutable("blockSize") },
-    ...{
-      ipipMode: mode,
-      vxlanMode: mode,
-      natOutgoing: flag,
-      disabled: flag,
-      disableBGPExport: flag,
-    },
-    ...{ nodeSelector: { ...selector, default: "all()" }, namespaceSelector: selector },
+    ipipMode: mode,
+    vxlanMode: mode,
+    natOutgoing: flag,
+    disabled: flag,
+    disableBGPExport: flag,
+    nodeSelector: { ...selector, default: "all()" },
+    namespaceSelector: selector,
     allowedUses: list(text({ enum: ["Workload", "Tunnel", "LoadBalancer"] }), {
       maxItems: 10,
       "x-kubernetes-list-type": "set",
@@ -87,21 +86,19 @@ const pool = object(
 
 const block = object(
   {
-    ...{
-      cidr,
-      affinity: text({ pattern: "^(host|virtual):[a-zA-Z0-9.\\-_]+$" }),
-      affinityClaimTime: text({ format: "date-time" }),
-    },
-    ...{
-      strictAffinity: flag,
-      deleted: flag,
-      unallocated: list(integer()),
-      allocations: list({ ...integer(), nullable: true }),
-    },
+    cidr,
+    affinity: text({ pattern: "^(host|virtual):[a-zA-Z0-9.\\-_]+$" }),
+    affinityClaimTime: text({ format: "date-time" }),
+    strictAffinity: flag,
+    deleted: flag,
+    unallocated: list(integer()),
+    allocations: list({ ...integer(), nullable: true }),
     attributes: list(
       object({
-        ...{ handle_id: text(), releasedAt: text({ format: "date-time" }) },
-        ...{ secondary: mapOf(text()), alternateOwnerAttrs: mapOf(text()) },
+        handle_id: text(),
+        releasedAt: text({ format: "date-time" }),
+        secondary: mapOf(text()),
+        alternateOwnerAttrs: mapOf(text()),
       }),
     ),
     sequenceNumber: { ...integer(), default: 0 },
@@ -112,7 +109,10 @@ const block = object(
 
 const affinity = object(
   {
-    ...{ cidr, node: text(), type: text(), deleted: { ...flag, default: false } },
+    cidr,
+    node: text(),
+    type: text(),
+    deleted: { ...flag, default: false },
     state: text({ enum: ["", "confirmed", "pending", "pendingDeletion"] }),
   },
   { required: ["cidr", "deleted", "node", "state"] },

@@ -53,23 +53,19 @@ export const calicoNodeStatuses: Collection<CalicoNodeStatus> = collection<Calic
 );
 
 const agent = object({
-  ...{
-    state: text({ enum: ["Ready", "NotReady"] }),
-    version: text(),
-    routerID: text(),
-    lastBootTime: text(),
-    lastReconfigurationTime: text(),
-  },
+  state: text({ enum: ["Ready", "NotReady"] }),
+  version: text(),
+  routerID: text(),
+  lastBootTime: text(),
+  lastReconfigurationTime: text(),
 });
 const peers = list(object({ peerIP: text(), type: text(), state: text(), since: text() }));
 const routes = list(
   object({
-    ...{
-      type: text({ enum: ["FIB", "RIB"] }),
-      destination: text(),
-      gateway: text(),
-      interface: text(),
-    },
+    type: text({ enum: ["FIB", "RIB"] }),
+    destination: text(),
+    gateway: text(),
+    interface: text(),
     learnedFrom: object({ sourceType: text(), peerIP: text() }),
   }),
 );
@@ -95,13 +91,12 @@ export const nodeStatusDefinition = clusterScopedCrd(
       lastUpdated: text({ format: "date-time" }),
       agent: object({ birdV4: agent, birdV6: agent }),
       bgp: object({
-        ...{
-          numberEstablishedV4: count,
-          numberNotEstablishedV4: count,
-          numberEstablishedV6: count,
-          numberNotEstablishedV6: count,
-        },
-        ...{ peersV4: peers, peersV6: peers },
+        numberEstablishedV4: count,
+        numberNotEstablishedV4: count,
+        numberEstablishedV6: count,
+        numberNotEstablishedV6: count,
+        peersV4: peers,
+        peersV6: peers,
       }),
       routes: object({ routesV4: routes, routesV6: routes }),
     }),

@@ -10,7 +10,8 @@ export type Schema = Record<string, unknown>;
 export const text = (overrides: Schema = {}): Schema => ({ type: "string", ...overrides });
 export const flag: Schema = { type: "boolean" };
 export const integer = (minimum?: number, maximum?: number): Schema => ({
-  ...{ type: "integer", format: "int64" },
+  type: "integer",
+  format: "int64",
   ...(minimum === undefined ? {} : { minimum }),
   ...(maximum === undefined ? {} : { maximum }),
 });
@@ -142,26 +143,24 @@ export function clusterScopedCrd(kind: string, spec: Schema, options: CrdOptions
     ...(status ? { status } : {}),
   };
   return {
-    ...{
-      apiVersion: "apiextensions.k8s.io/v1",
-      kind: "CustomResourceDefinition",
-      metadata: { name: `${plural}.${group}`, annotations },
-    },
+    apiVersion: "apiextensions.k8s.io/v1",
+    kind: "CustomResourceDefinition",
+    metadata: { name: `${plural}.${group}`, annotations },
     spec: {
-      ...{
-        group,
-        scope: "Cluster",
-        names: {
-          kind,
-          plural,
-          singular,
-          listKind: `${kind}List`,
-          ...(shortNames ? { shortNames } : {}),
-        },
+      group,
+      scope: "Cluster",
+      names: {
+        kind,
+        plural,
+        singular,
+        listKind: `${kind}List`,
+        ...(shortNames ? { shortNames } : {}),
       },
       versions: [
         {
-          ...{ name: version, served: true, storage: true },
+          name: version,
+          served: true,
+          storage: true,
           schema: {
             openAPIV3Schema: object(properties, optionalSpec ? {} : { required: ["spec"] }),
           },

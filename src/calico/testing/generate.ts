@@ -38,7 +38,9 @@ const namespaceSelectors = [
 ];
 
 const kubernetesPolicy = arbitraryPolicy({
-  ...{ namespaces: teams, teams: teams, apps: ["web", "db"] },
+  namespaces: teams,
+  teams: teams,
+  apps: ["web", "db"],
   blocks: [{ cidr: "0.0.0.0/0", except: ["10.7.0.0/24"] }, { cidr: "198.51.100.0/24" }],
   ports: [{ port: 80 }, { port: "http" }, { port: 80, endPort: 81, protocol: "UDP" }],
 });
@@ -80,7 +82,8 @@ export function generatePolicyObjects(seed: number): GeneratedObject[] {
     return {
       action: pick(["Allow", "Allow", "Allow", "Deny", "Pass"]),
       ...(protocol ? { protocol } : maybe(0.2, () => ({ notProtocol: "UDP" }))),
-      ...{ source: ends.source, destination: { ...ends.destination, ...ports } },
+      source: ends.source,
+      destination: { ...ends.destination, ...ports },
     };
   };
   const tiers = randomList(0, 2, (i) =>
@@ -103,11 +106,9 @@ export function generatePolicyObjects(seed: number): GeneratedObject[] {
     const types = pick([["Ingress"], ["Egress"], ["Ingress", "Egress"]]);
     const name = `${pick(["a", "z"])}${i}`;
     const spec = {
-      ...{
-        tier: pick(["default", ...tiers.map(({ metadata }) => metadata.name)]),
-        selector: pick(selectors),
-        types,
-      },
+      tier: pick(["default", ...tiers.map(({ metadata }) => metadata.name)]),
+      selector: pick(selectors),
+      types,
       ...maybe(0.8, () => ({ order: pick([1, 1, 1000, 2000]) })),
       ...(types.includes("Ingress") ? { ingress: randomList(1, 4, () => rule("source")) } : {}),
       ...(types.includes("Egress") ? { egress: randomList(1, 4, () => rule("destination")) } : {}),
@@ -123,8 +124,10 @@ export function generatePolicyObjects(seed: number): GeneratedObject[] {
   const kubernetes = fc
     .sample(kubernetesPolicy, { seed, numRuns: pick([1, 2]) })
     .map(({ metadata, spec }, i) => ({
-      ...{ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" },
-      ...{ metadata: { name: `k${i}`, namespace: metadata.namespace! }, spec: spec! },
+      apiVersion: "networking.k8s.io/v1",
+      kind: "NetworkPolicy",
+      metadata: { name: `k${i}`, namespace: metadata.namespace! },
+      spec: spec!,
     }));
   return [...tiers, ...sets, ...policies, ...kubernetes];
 }

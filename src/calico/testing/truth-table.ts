@@ -68,7 +68,8 @@ async function startProbe() {
 
 const endpoints = [
   ...workloads.map(({ namespace, name, address }) => ({
-    ...{ name: `${namespace}/${name}`, address },
+    name: `${namespace}/${name}`,
+    address,
     link: `cali${createHash("sha1").update(`${namespace}.${name}`).digest("hex").slice(0, 11)}`,
   })),
   { name: "outside", address: EXTERNAL_IP, link: "uplink" },
@@ -218,29 +219,22 @@ const startUpstream = () =>
     stdout: Bun.file(join(dir, "felix.log")),
     stderr: "ignore",
     env: {
-      ...{
-        PATH: `${process.env.PATH}:/usr/sbin:/sbin`,
-        KUBECONFIG: api.kubeconfig,
-        DATASTORE_TYPE: "kubernetes",
-        CALICO_API_GROUP: CRD_V1,
-      },
-      ...{
-        FELIX_DATASTORETYPE: "kubernetes",
-        FELIX_FELIXHOSTNAME: "n1",
-        FELIX_ENDPOINTSTATUSPATHPREFIX: dir,
-      },
-      ...{
-        FELIX_NFTABLESMODE: "Enabled",
-        FELIX_IPV6SUPPORT: "false",
-        FELIX_USAGEREPORTINGENABLED: "false",
-      },
-      ...{
-        FELIX_LOGFILEPATH: "none",
-        FELIX_LOGSEVERITYFILE: "none",
-        FELIX_LOGSEVERITYSYS: "none",
-        FELIX_LOGSEVERITYSCREEN: "Warning",
-      },
-      ...{ FELIX_DebugSkipCTLBCleanup: "true", FELIX_XDPENABLED: "false" },
+      PATH: `${process.env.PATH}:/usr/sbin:/sbin`,
+      KUBECONFIG: api.kubeconfig,
+      DATASTORE_TYPE: "kubernetes",
+      CALICO_API_GROUP: CRD_V1,
+      FELIX_DATASTORETYPE: "kubernetes",
+      FELIX_FELIXHOSTNAME: "n1",
+      FELIX_ENDPOINTSTATUSPATHPREFIX: dir,
+      FELIX_NFTABLESMODE: "Enabled",
+      FELIX_IPV6SUPPORT: "false",
+      FELIX_USAGEREPORTINGENABLED: "false",
+      FELIX_LOGFILEPATH: "none",
+      FELIX_LOGSEVERITYFILE: "none",
+      FELIX_LOGSEVERITYSYS: "none",
+      FELIX_LOGSEVERITYSCREEN: "Warning",
+      FELIX_DebugSkipCTLBCleanup: "true",
+      FELIX_XDPENABLED: "false",
     },
   });
 const upstream = programs ? startUpstream() : undefined;

@@ -43,23 +43,19 @@ await transport.create(inDefault(serviceAccounts), { metadata: { name: "default"
 
 const plugin = async (command: string, pod: string) => {
   const config = {
-    ...{
-      cniVersion: "1.0.0",
-      name: "k8s",
-      type: "calico",
-      nodename: "n1",
-      kubernetes: { kubeconfig: api.kubeconfig },
-    },
+    cniVersion: "1.0.0",
+    name: "k8s",
+    type: "calico",
+    nodename: "n1",
+    kubernetes: { kubeconfig: api.kubeconfig },
     ipam: { type: "calico-ipam" },
   };
   const env = {
-    ...{
-      PATH: process.env.PATH,
-      CNI_COMMAND: command,
-      CNI_CONTAINERID: `id-${pod}`,
-      CNI_IFNAME: "eth0",
-      CNI_NETNS: join(dir, pod),
-    },
+    PATH: process.env.PATH,
+    CNI_COMMAND: command,
+    CNI_CONTAINERID: `id-${pod}`,
+    CNI_IFNAME: "eth0",
+    CNI_NETNS: join(dir, pod),
     CNI_ARGS: `IgnoreUnknown=1;K8S_POD_NAMESPACE=default;K8S_POD_NAME=${pod}`,
   };
   return (await run([join(dir, "bin/calico")], { input: JSON.stringify(config), env })).stdout;
@@ -85,26 +81,21 @@ const felix = Bun.spawn([join(programs, "calico-felix")], {
   stdout: Bun.file(join(dir, "felix.log")),
   stderr: "ignore",
   env: {
-    ...{
-      ...path,
-      ...datastore,
-      FELIX_DATASTORETYPE: "kubernetes",
-      FELIX_FELIXHOSTNAME: "n1",
-      FELIX_HEALTHENABLED: "true",
-    },
-    ...{
-      FELIX_NFTABLESMODE: "Enabled",
-      FELIX_IPV6SUPPORT: "false",
-      FELIX_USAGEREPORTINGENABLED: "false",
-    },
-    ...{
-      FELIX_LOGFILEPATH: "none",
-      FELIX_LOGSEVERITYFILE: "none",
-      FELIX_LOGSEVERITYSYS: "none",
-      FELIX_LOGSEVERITYSCREEN: "Warning",
-    },
+    ...path,
+    ...datastore,
+    FELIX_DATASTORETYPE: "kubernetes",
+    FELIX_FELIXHOSTNAME: "n1",
+    FELIX_HEALTHENABLED: "true",
+    FELIX_NFTABLESMODE: "Enabled",
+    FELIX_IPV6SUPPORT: "false",
+    FELIX_USAGEREPORTINGENABLED: "false",
+    FELIX_LOGFILEPATH: "none",
+    FELIX_LOGSEVERITYFILE: "none",
+    FELIX_LOGSEVERITYSYS: "none",
+    FELIX_LOGSEVERITYSCREEN: "Warning",
     // A Felix that was built without cgo cannot clean up BPF programs.
-    ...{ FELIX_DebugSkipCTLBCleanup: "true", FELIX_XDPENABLED: "false" },
+    FELIX_DebugSkipCTLBCleanup: "true",
+    FELIX_XDPENABLED: "false",
   },
 });
 

@@ -116,7 +116,9 @@ beforeAll(async () => {
       groups: ["system:authenticated"],
     }),
     controllers: ["csrsigning", "nodeipam", "kubun-node-join-controller"],
-    ...{ signingCaOf: () => s.pki.ca, approvesNodeJoins: true, clusterCidr: settings.podCidr },
+    signingCaOf: () => s.pki.ca,
+    approvesNodeJoins: true,
+    clusterCidr: settings.podCidr,
   });
   undo.defer(() => manager.stop());
   await Promise.all([

@@ -26,14 +26,12 @@ test("the audit log takes a policy and a path, and has upstream's defaults", asy
   expect(
     await read(`--audit-policy-file=${file}`, "--audit-log-path=-", "--audit-log-maxage=2"),
   ).toMatchObject({
-    ...{
-      path: "-",
-      format: "json",
-      maxSize: 100 * 1024 * 1024,
-      maxAge: 2 * 86_400_000,
-      maxBackups: 0,
-      strict: false,
-    },
+    path: "-",
+    format: "json",
+    maxSize: 100 * 1024 * 1024,
+    maxAge: 2 * 86_400_000,
+    maxBackups: 0,
+    strict: false,
     policy: { rules: [{ level: "Metadata" }] },
   });
   expect(await read("--audit-log-path=/x")).toBeUndefined();

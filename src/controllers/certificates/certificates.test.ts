@@ -6,7 +6,10 @@ import { isExpired, signerValidators, signingPolicy } from "./core.ts";
 const node: CsrIdentity = {
   commonName: "system:node:one",
   organizations: ["system:nodes"],
-  ...{ dnsNames: [], emailAddresses: [], ipAddresses: [], uris: [] },
+  dnsNames: [],
+  emailAddresses: [],
+  ipAddresses: [],
+  uris: [],
 };
 const client = ["digital signature", "key encipherment", "client auth"];
 const server = ["digital signature", "key encipherment", "server auth"];

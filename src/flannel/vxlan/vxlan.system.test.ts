@@ -5,16 +5,14 @@ import { Vxlan, type VxlanConfig } from "./vxlan.ts";
 
 const config = (backend: Partial<VxlanConfig> = {}) =>
   dualStack({
-    ...{
-      type: "vxlan" as const,
-      vni: 1,
-      port: 0,
-      mtu: 0,
-      gbp: false,
-      learning: false,
-      directRouting: false,
-      macPrefix: "0E-2A",
-    },
+    type: "vxlan" as const,
+    vni: 1,
+    port: 0,
+    mtu: 0,
+    gbp: false,
+    learning: false,
+    directRouting: false,
+    macPrefix: "0E-2A",
     ...backend,
   });
 

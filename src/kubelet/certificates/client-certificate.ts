@@ -47,7 +47,11 @@ const withPair = (
   { server, ca, insecureSkipTlsVerify, tlsServerName, proxyUrl }: RestConfig,
   pair: KeyPair,
 ): RestConfig => ({
-  ...{ server, ca, insecureSkipTlsVerify, tlsServerName, proxyUrl },
+  server,
+  ca,
+  insecureSkipTlsVerify,
+  tlsServerName,
+  proxyUrl,
   ...pair,
 });
 

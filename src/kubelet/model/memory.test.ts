@@ -6,7 +6,10 @@ import { memoryControls, type NodeMemory, swapLimit } from "./memory.ts";
 const GIB = 2 ** 30;
 const files = { 1: ["memory.memsw.limit_in_bytes"], 2: ["memory.swap.max", "memory.oom.group"] };
 const node = (version: 1 | 2, more: Partial<NodeMemory> = {}): NodeMemory => ({
-  ...{ memory: 8 * GIB, swap: 2 * GIB, hugePages: {}, singleProcessOOMKill: false },
+  memory: 8 * GIB,
+  swap: 2 * GIB,
+  hugePages: {},
+  singleProcessOOMKill: false,
   hasCgroupFile: (name) => files[version].includes(name),
   ...more,
 });

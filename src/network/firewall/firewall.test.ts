@@ -207,7 +207,11 @@ test("networks are let through where packets are forwarded, in the tables of the
     family: "IPv4" | "IPv6",
     rules: FirewallChain["rules"] = [],
   ): FirewallChain => ({
-    ...{ name: hook.toUpperCase(), hook, families: [family], hasDropPolicy: true, rules },
+    name: hook.toUpperCase(),
+    hook,
+    families: [family],
+    hasDropPolicy: true,
+    rules,
   });
   expect(planChange(drops("input", "IPv4"), peers)).toBeUndefined();
   const legacy = iptablesCommands(

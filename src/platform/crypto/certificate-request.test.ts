@@ -60,13 +60,12 @@ test.skipIf(lacks("openssl")).each(keys)(
         `subjectAltName=${NAMES}`,
       );
       expect(parseCsr(request)).toEqual({
-        ...{
-          commonName: "db",
-          organizations: ["système", "people"],
-          dnsNames: ["db.example"],
-          emailAddresses: ["db@example.com"],
-        },
-        ...{ uris: ["spiffe://example/db"], ipAddresses: ["10.0.0.7", "fd00::7"] },
+        commonName: "db",
+        organizations: ["système", "people"],
+        dnsNames: ["db.example"],
+        emailAddresses: ["db@example.com"],
+        uris: ["spiffe://example/db"],
+        ipAddresses: ["10.0.0.7", "fd00::7"],
       });
       const issued = signCsr(request, granted, ca);
       writeFileSync(join(dir, "ca.pem"), ca.cert);

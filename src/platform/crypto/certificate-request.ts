@@ -70,7 +70,11 @@ function parseDer(bytes: Uint8Array) {
     );
   if (duplicate) throw new Error(`duplicate extension ${SUBJECT_ALTERNATIVE_NAME}`);
   return {
-    ...{ info, algorithm, signature, name, publicKey },
+    info,
+    algorithm,
+    signature,
+    name,
+    publicKey,
     names: names
       ? readAltNames(names)
       : { emailAddresses: [], dnsNames: [], uris: [], ipAddresses: [], rawNames: [] },
@@ -151,12 +155,10 @@ export function signCsr(pem: string, options: SigningOptions, issuer: KeyPair): 
   if (parent.notAfter <= new Date())
     throw new Error(`the signer has expired: NotAfter=${parent.notAfter.toISOString()}`);
   const contents = {
-    ...{
-      subject: issuedSubject(name),
-      issuer: parent.name,
-      publicKey: publicKey.fullBytes,
-      notBefore: options.notBefore,
-    },
+    subject: issuedSubject(name),
+    issuer: parent.name,
+    publicKey: publicKey.fullBytes,
+    notBefore: options.notBefore,
     notAfter: new Date(Math.min(options.notAfter.getTime(), parent.notAfter.getTime())),
     extensions: [
       ...(options.keyUsages.length ? [extensions.keyUsage(options.keyUsages)] : []),

@@ -90,7 +90,11 @@ export function issueCertificate(
   const name = encodeSubject({ commonName, organizations, uids });
   const parent = issuer && issuerOf(issuer.cert);
   const contents = {
-    ...{ subject: name, issuer: parent?.name ?? name, notBefore, notAfter, publicKey },
+    subject: name,
+    issuer: parent?.name ?? name,
+    notBefore,
+    notAfter,
+    publicKey,
     extensions: [
       extensions.basicConstraints(isCa),
       extensions.keyUsage([

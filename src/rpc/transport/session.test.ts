@@ -7,7 +7,9 @@ function silent() {
   const seen = { pings: 0, closed: false };
   const pinged = Promise.withResolvers<void>();
   const connection = {
-    ...{ streams: 1, output: { length: 0 }, receive() {} },
+    streams: 1,
+    output: { length: 0 },
+    receive() {},
     ping() {
       seen.pings++;
       pinged.resolve();

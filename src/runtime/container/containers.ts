@@ -209,7 +209,13 @@ export class Containers {
       const cgroupPath = `${this.#options.sandboxes.cgroupParent(sandbox)}/${id}`;
       const spec = await prepareSpec(
         {
-          ...{ id, config, image: imageConfig, user, rootfs, cgroupPath, sandbox },
+          id,
+          config,
+          image: imageConfig,
+          user,
+          rootfs,
+          cgroupPath,
+          sandbox,
           sandboxDir: this.#options.sandboxes.dir(sandbox),
           hostPathOf: this.#options.hostPathOf,
           apparmor: this.#apparmor,

@@ -132,12 +132,11 @@ test.skipIf(lacks(...containers, "containerd"))(
     };
     const dir = join("/run/kubun", host.id, "cni");
     const options = {
-      ...{
-        root: join(host.dir, "root"),
-        state: join("/run/kubun", host.id, "containerd"),
-        socket: host.options.socketPath,
-      },
-      ...{ cniConfDir: host.options.cniConfDir, cniBinDirs: [cniShimDir(dir), "/usr/lib/cni"] },
+      root: join(host.dir, "root"),
+      state: join("/run/kubun", host.id, "containerd"),
+      socket: host.options.socketPath,
+      cniConfDir: host.options.cniConfDir,
+      cniBinDirs: [cniShimDir(dir), "/usr/lib/cni"],
       inProcessPlugins: {
         dir,
         executable: join(host.dir, "cni-shim"),

@@ -46,14 +46,15 @@ const editsShape: Shape = {
   env: ["string"],
   deviceNodes: [
     {
-      ...{ path: "string", hostPath: "string", type: "string", permissions: "string" },
-      ...{
-        major: "integer",
-        minor: "integer",
-        fileMode: "integer",
-        uid: "integer",
-        gid: "integer",
-      },
+      path: "string",
+      hostPath: "string",
+      type: "string",
+      permissions: "string",
+      major: "integer",
+      minor: "integer",
+      fileMode: "integer",
+      uid: "integer",
+      gid: "integer",
     },
   ],
   mounts: [{ hostPath: "string", containerPath: "string", type: "string", options: ["string"] }],

@@ -18,21 +18,17 @@ import { restoreSnapshot } from "./restore.ts";
 function emptyBackend(): Uint8Array {
   const work = layOutBoltFile(
     bucketsOf({
-      ...{
-        index: 1,
-        term: 1,
-        compactRevision: 0,
-        leases: [],
-        alarms: [],
-        members: [],
-        removedMembers: [],
-        versions: [],
-      },
-      ...{
-        auth: { enabled: false, revision: 1, users: [], roles: [] },
-        clusterVersion: "3.6.0",
-        downgradeTarget: "",
-      },
+      index: 1,
+      term: 1,
+      compactRevision: 0,
+      leases: [],
+      alarms: [],
+      members: [],
+      removedMembers: [],
+      versions: [],
+      auth: { enabled: false, revision: 1, users: [], roles: [] },
+      clusterVersion: "3.6.0",
+      downgradeTarget: "",
     }),
   );
   for (;;) {

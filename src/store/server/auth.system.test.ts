@@ -248,12 +248,12 @@ test.skipIf(lacks("etcdctl", "etcd"))(
     }
     const peer = "http://localhost:2380";
     await restoreSnapshot(back, {
-      ...{ dataDir: kubunDir, name: "default", skipHashCheck: false },
-      ...{
-        initialCluster: `default=${peer}`,
-        initialClusterToken: "back",
-        initialAdvertisePeerUrls: [peer],
-      },
+      dataDir: kubunDir,
+      name: "default",
+      skipHashCheck: false,
+      initialCluster: `default=${peer}`,
+      initialClusterToken: "back",
+      initialAdvertisePeerUrls: [peer],
     });
     await using s = await TestServer.start({ dataDir: kubunDir });
     const carol = await s.token("carol", "cpw");

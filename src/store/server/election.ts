@@ -93,12 +93,12 @@ export function electionService(context: ServerContext) {
 }
 
 const message = ({ key, value, createRevision, modRevision, version, lease }: Version) => ({
-  ...{ key, value, lease },
-  ...{
-    createRevision: BigInt(createRevision),
-    modRevision: BigInt(modRevision),
-    version: BigInt(version),
-  },
+  key,
+  value,
+  lease,
+  createRevision: BigInt(createRevision),
+  modRevision: BigInt(modRevision),
+  version: BigInt(version),
 });
 
 function entryOfLeaderKey(

@@ -192,7 +192,13 @@ export class RecordingRuntime {
       createdAt,
       runtimeHandler,
     }: Sandbox) => ({
-      ...{ id, metadata, labels, annotations, state, createdAt, runtimeHandler },
+      id,
+      metadata,
+      labels,
+      annotations,
+      state,
+      createdAt,
+      runtimeHandler,
     });
     return service(pb.RuntimeService, {
       version: () => ({
@@ -276,16 +282,14 @@ export class RecordingRuntime {
         const { metadata, labels, annotations, mounts, image, linux } = config!;
         const { id: imageId, repoTags } = imageOf(image!.image);
         const status = create(pb.ContainerStatusSchema, {
-          ...{
-            id,
-            metadata,
-            labels,
-            annotations,
-            mounts,
-            imageId,
-            imageRef: imageId,
-            createdAt: now(),
-          },
+          id,
+          metadata,
+          labels,
+          annotations,
+          mounts,
+          imageId,
+          imageRef: imageId,
+          createdAt: now(),
           image: { image: repoTags[0], userSpecifiedImage: image!.userSpecifiedImage },
           // Upstream's kubelet deletes all files that start with this.
           logPath: join(sandbox.config.logDirectory, config!.logPath),
@@ -361,18 +365,16 @@ export class RecordingRuntime {
                   annotations,
                 },
               }) => ({
-                ...{
-                  id,
-                  metadata,
-                  image,
-                  imageRef,
-                  imageId,
-                  state,
-                  createdAt,
-                  labels,
-                  annotations,
-                  podSandboxId: sandbox.id,
-                },
+                id,
+                metadata,
+                image,
+                imageRef,
+                imageId,
+                state,
+                createdAt,
+                labels,
+                annotations,
+                podSandboxId: sandbox.id,
               }),
             ),
         };

@@ -124,18 +124,14 @@ function calicoRounds(all: readonly ModelPod[], podCidr: string, seed: number): 
     ports,
   });
   const policy = arbitraryCalicoPolicy({
-    ...{
-      namespaces: Object.keys(teams),
-      tiers: tiers.map(({ name }) => name),
-      teams: ["red", "blue"],
-      apps: ["a", "b"],
-    },
-    ...{
-      accounts: ["default", "other"],
-      levels: ["low"],
-      nets: [podCidr, all[0]!.ip, `${all[1]!.ip}/32`],
-      ports: [80, "80:81", "web", "dns"],
-    },
+    namespaces: Object.keys(teams),
+    tiers: tiers.map(({ name }) => name),
+    teams: ["red", "blue"],
+    apps: ["a", "b"],
+    accounts: ["default", "other"],
+    levels: ["low"],
+    nets: [podCidr, all[0]!.ip, `${all[1]!.ip}/32`],
+    ports: [80, "80:81", "web", "dns"],
   });
   const several = fc.uniqueArray(policy, {
     minLength: 1,

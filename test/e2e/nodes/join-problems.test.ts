@@ -147,7 +147,8 @@ test("the API server calls a webhook behind NAT", async () => {
     rules: [
       { operations: ["CREATE"], apiGroups: [""], apiVersions: ["v1"], resources: ["secrets"] },
     ],
-    ...{ admissionReviewVersions: ["v1"], sideEffects: "None" },
+    admissionReviewVersions: ["v1"],
+    sideEffects: "None",
   };
   await admin.apply(
     webPod("hook", "remote", { runtimeClassName: "bun", containers }),

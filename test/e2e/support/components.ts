@@ -216,7 +216,17 @@ export class ComponentCluster implements AsyncDisposable {
     const { id, dir, runDir, node, ip, table, cgroup, podCidr, serviceCidr, dnsIp, criSocket } =
       this;
     return {
-      ...{ id, dir, runDir, node, ip, table, cgroup, podCidr, serviceCidr, dnsIp, criSocket },
+      id,
+      dir,
+      runDir,
+      node,
+      ip,
+      table,
+      cgroup,
+      podCidr,
+      serviceCidr,
+      dnsIp,
+      criSocket,
       plane: onBun,
       ...this.#options,
       ports: this.#ports,

@@ -200,7 +200,9 @@ test("a policy's status has type checking warnings (kubernetes#135155)", async (
   await store("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
     metadata: { name: "widgets.example.com" },
     spec: {
-      ...{ group: "example.com", scope: "Namespaced", names },
+      group: "example.com",
+      scope: "Namespaced",
+      names,
       versions: [
         {
           name: "v1",

@@ -85,7 +85,9 @@ export function denialError(webhook: string, status: Partial<Status> = {}): Stat
   const by = `admission webhook ${JSON.stringify(webhook)} denied the request`;
   const why = status.message || status.reason;
   return new StatusError({
-    ...{ kind: "Status", apiVersion: "v1", metadata: {} },
+    kind: "Status",
+    apiVersion: "v1",
+    metadata: {},
     ...status,
     status: !status.status || status.status === "Success" ? "Failure" : status.status,
     message: why ? `${by}: ${why}` : `${by} without explanation`,

@@ -94,12 +94,10 @@ const rule = {
   operations: ["CREATE", "UPDATE", "DELETE"] as never,
 };
 const webhook = (path: string, more: More = {}) => ({
-  ...{
-    name: `${path}.example.com`,
-    rules: [rule],
-    sideEffects: "None",
-    admissionReviewVersions: ["v1"],
-  },
+  name: `${path}.example.com`,
+  rules: [rule],
+  sideEffects: "None",
+  admissionReviewVersions: ["v1"],
   clientConfig: { url: `https://127.0.0.1:${hooks.port}/${path}`, caBundle },
   ...more,
 });
@@ -132,11 +130,13 @@ test("a validating webhook receives the request and user, and can deny with a me
     'admission webhook "no.example.com" denied the request: not today',
   ]);
   expect(received[0]!.request).toMatchObject({
-    ...{
-      kind: { group: "", version: "v1", kind: "ConfigMap" },
-      resource: { group: "", version: "v1", resource: "configmaps" },
-    },
-    ...{ name: "a", namespace: "default", operation: "CREATE", dryRun: false, oldObject: null },
+    kind: { group: "", version: "v1", kind: "ConfigMap" },
+    resource: { group: "", version: "v1", resource: "configmaps" },
+    name: "a",
+    namespace: "default",
+    operation: "CREATE",
+    dryRun: false,
+    oldObject: null,
     userInfo: { username: "kubernetes-admin" },
     object: { kind: "ConfigMap", apiVersion: "v1", data: { x: "1" } },
   });
@@ -513,11 +513,9 @@ test("an invalid configuration gets upstream's errors", async () => {
       timeoutSeconds: 31,
       matchConditions: [{ name: "c", expression: "1" }],
     }),
-    ...{
-      sideEffects: "Some",
-      admissionReviewVersions: ["v2"],
-      clientConfig: { url: "http://a.com" },
-    },
+    sideEffects: "Some",
+    admissionReviewVersions: ["v2"],
+    clientConfig: { url: "http://a.com" },
     rules: [{ ...rule, operations: ["*", "CREATE"], resources: ["pods/*", "pods/status"] }],
   };
   const { code, body } = await s.call("POST", `${CONFIGURATIONS}/validatingwebhookconfigurations`, {

@@ -62,13 +62,12 @@ export interface AuthenticationConfig {
 const mapping: Shape = { claim: "string", prefix: "string", expression: "string" };
 const jwt: Shape = {
   issuer: {
-    ...{
-      url: "string",
-      discoveryURL: "string",
-      certificateAuthority: "string",
-      audiences: ["string"],
-    },
-    ...{ audienceMatchPolicy: "string", egressSelectorType: "string" },
+    url: "string",
+    discoveryURL: "string",
+    certificateAuthority: "string",
+    audiences: ["string"],
+    audienceMatchPolicy: "string",
+    egressSelectorType: "string",
   },
   claimValidationRules: [
     { claim: "string", requiredValue: "string", expression: "string", message: "string" },

@@ -29,13 +29,14 @@ export interface AuthorizerConfig {
 }
 
 const webhook: Shape = {
-  ...{ timeout: "duration", authorizedTTL: "duration", unauthorizedTTL: "duration" },
-  ...{ cacheAuthorizedRequests: "boolean", cacheUnauthorizedRequests: "boolean" },
-  ...{
-    subjectAccessReviewVersion: "string",
-    matchConditionSubjectAccessReviewVersion: "string",
-    failurePolicy: "string",
-  },
+  timeout: "duration",
+  authorizedTTL: "duration",
+  unauthorizedTTL: "duration",
+  cacheAuthorizedRequests: "boolean",
+  cacheUnauthorizedRequests: "boolean",
+  subjectAccessReviewVersion: "string",
+  matchConditionSubjectAccessReviewVersion: "string",
+  failurePolicy: "string",
   connectionInfo: { type: "string", kubeConfigFile: "string" },
   matchConditions: [{ expression: "string" }],
 };

@@ -30,17 +30,13 @@ const config = (more: object = {}) =>
         type: "Webhook",
         name: "mine",
         webhook: {
-          ...{
-            timeout: "3s",
-            authorizedTTL: "30s",
-            unauthorizedTTL: "30s",
-            subjectAccessReviewVersion: "v1",
-          },
-          ...{
-            matchConditionSubjectAccessReviewVersion: "v1",
-            failurePolicy: "Deny",
-            connectionInfo: connection(),
-          },
+          timeout: "3s",
+          authorizedTTL: "30s",
+          unauthorizedTTL: "30s",
+          subjectAccessReviewVersion: "v1",
+          matchConditionSubjectAccessReviewVersion: "v1",
+          failurePolicy: "Deny",
+          connectionInfo: connection(),
           matchConditions: [{ expression: "request.user != 'unasked'" }],
           ...more,
         },
@@ -119,14 +115,12 @@ test("a webhook can allow, deny or have no opinion", async () => {
   ]).toEqual([403, 200]);
   expect(reviews.map(({ user }) => user)).not.toContain("unasked");
   expect(reviews.find((a) => a.resourceAttributes?.verb === "get")?.resourceAttributes).toEqual({
-    ...{
-      verb: "get",
-      group: "",
-      version: "v1",
-      resource: "configmaps",
-      namespace: "default",
-      name: "a",
-    },
+    verb: "get",
+    group: "",
+    version: "v1",
+    resource: "configmaps",
+    namespace: "default",
+    name: "a",
   });
 });
 
@@ -166,7 +160,9 @@ test("an upgrade waits for the webhook as other requests do", async () => {
 test("a policy that asks the authorizer does not make admission run again", async () => {
   let calls = 0;
   await using mutating = Bun.serve({
-    ...{ hostname: "127.0.0.1", port: 0, tls: pki.issue("mutating") },
+    hostname: "127.0.0.1",
+    port: 0,
+    tls: pki.issue("mutating"),
     async fetch(request) {
       const { request: review, ...type } = (await request.json()) as { request: { uid: string } };
       calls++;

@@ -140,19 +140,16 @@ export class ClusterSource implements ResourceSource {
       return watchedCollection ? this.#informers.for(watchedCollection).lister.list() : [];
     };
     return {
-      ...{
-        nodes: list("nodes"),
-        services: list("services"),
-        endpointSlices: list("endpointSlices"),
-        ...this.#passwords.resources(),
-      },
-      ...{
-        configurations: list("configurations"),
-        bfdConfigurations: list("bfdConfigurations"),
-        peers: list("peers"),
-        filters: list("filters"),
-      },
-      ...{ pools: list("pools"), affinities: list("affinities") },
+      nodes: list("nodes"),
+      services: list("services"),
+      endpointSlices: list("endpointSlices"),
+      ...this.#passwords.resources(),
+      configurations: list("configurations"),
+      bfdConfigurations: list("bfdConfigurations"),
+      peers: list("peers"),
+      filters: list("filters"),
+      pools: list("pools"),
+      affinities: list("affinities"),
     } as unknown as Resources;
   }
 }

@@ -10,7 +10,8 @@ const node = (
   n: number,
   overrides: { labels?: object; annotations?: object; spec?: object } = {},
 ) => ({
-  ...{ apiVersion: "v1", kind: "Node" },
+  apiVersion: "v1",
+  kind: "Node",
   metadata: {
     name: `n${n}`,
     labels: overrides.labels ?? {},
@@ -196,13 +197,13 @@ describe("routes of a node", () => {
 
   test("are whole Service ranges, and single addresses for Services with local traffic policy", () => {
     const configuration = calico("BGPConfiguration", "default", {
-      ...{
-        serviceClusterIPs: [{ cidr: "10.96.0.0/12" }],
-        serviceExternalIPs: [{ cidr: "192.0.2.0/24" }],
-      },
+      serviceClusterIPs: [{ cidr: "10.96.0.0/12" }],
+      serviceExternalIPs: [{ cidr: "192.0.2.0/24" }],
     });
     const service = {
-      ...{ apiVersion: "v1", kind: "Service", metadata: { namespace: "d", name: "web" } },
+      apiVersion: "v1",
+      kind: "Service",
+      metadata: { namespace: "d", name: "web" },
       spec: {
         clusterIP: "10.96.0.7",
         clusterIPs: ["10.96.0.7"],
@@ -211,7 +212,8 @@ describe("routes of a node", () => {
       },
     };
     const slice = {
-      ...{ apiVersion: "discovery.k8s.io/v1", kind: "EndpointSlice" },
+      apiVersion: "discovery.k8s.io/v1",
+      kind: "EndpointSlice",
       metadata: { namespace: "d", name: "web-1", labels: { "kubernetes.io/service-name": "web" } },
       endpoints: [{ addresses: ["10.1.1.2"], nodeName: "n1", conditions: { ready: true } }],
     };
@@ -232,12 +234,11 @@ describe("routes of a node", () => {
       serviceLoadBalancerIPs: cidrs.map((cidr) => ({ cidr })),
     });
     const service = (ip: string, externalTrafficPolicy: string) => ({
-      ...{
-        apiVersion: "v1",
-        kind: "Service",
-        metadata: { namespace: "d", name: externalTrafficPolicy },
-      },
-      ...{ spec: { externalTrafficPolicy }, status: { loadBalancer: { ingress: [{ ip }] } } },
+      apiVersion: "v1",
+      kind: "Service",
+      metadata: { namespace: "d", name: externalTrafficPolicy },
+      spec: { externalTrafficPolicy },
+      status: { loadBalancer: { ingress: [{ ip }] } },
     });
     const block = calico("BlockAffinity", "b", {
       node: "load-balancer",

@@ -144,15 +144,11 @@ export function compile(
   return {
     speaker: {
       fibExcludedCidrs: poolsRoutedByFelix(resources.pools, spec.programClusterRoutes, problems),
-      ...{
-        as: self.as,
-        identifier,
-        clusterId: self.clusterId ? parseIdentifier(self.clusterId) : identifier,
-      },
-      ...{
-        neighbors: neighbors.map(({ config }) => config),
-        routes,
-      },
+      as: self.as,
+      identifier,
+      clusterId: self.clusterId ? parseIdentifier(self.clusterId) : identifier,
+      neighbors: neighbors.map(({ config }) => config),
+      routes,
       addresses: [ipv4 && bytesOf(ipv4), ipv6 && bytesOf(ipv6)],
       priority: [
         spec.ipv4NormalRoutePriority ?? DEFAULT_PRIORITY,
@@ -161,7 +157,8 @@ export function compile(
       maxPaths: MAX_PATHS,
     },
     transports: new Map(neighbors.map(({ config, transport }) => [config.name, transport])),
-    ...{ port: portOf(self), problems: problems.list },
+    port: portOf(self),
+    problems: problems.list,
     failedPeers: new Map(
       [...problems.skipped]
         .filter(([what]) => /^(Mesh_|Global_|Node_|BGPPeer )/.test(what))
@@ -180,7 +177,8 @@ function transport(
 ): Transport {
   const secret = password && secretOf(password, resources);
   return {
-    ...{ address, port },
+    address,
+    port,
     ...(source ? { source } : {}),
     ...(secret ? { password: secret } : {}),
     ...(peer?.ttlSecurity ? { hops: peer.ttlSecurity } : {}),
@@ -218,20 +216,16 @@ function neighbor(p: Peering, self: BgpNode, spec: NonNullable<BgpConfiguration[
   const restart = p.peer ? peer.maxRestartTime : spec.nodeMeshMaxRestartTime;
   const nextHop = peer.nextHopMode ?? (peer.keepOriginalNextHop ? "Keep" : "Auto");
   return {
-    ...{
-      name: p.name,
-      address: p.address,
-      remoteAs: p.as,
-      families: p.families,
-      passive: p.passive,
-    },
+    name: p.name,
+    address: p.address,
+    remoteAs: p.as,
+    families: p.families,
+    passive: p.passive,
     ...(peer.localASNumber ? { localAs: parseAs(peer.localASNumber) } : {}),
-    ...{
-      holdTime: HOLD_TIME,
-      connectRetryTime: 3 * SECOND,
-      delayOpenTime: 0,
-      idleHoldTime: [SECOND, 60 * SECOND] as const,
-    },
+    holdTime: HOLD_TIME,
+    connectRetryTime: 3 * SECOND,
+    delayOpenTime: 0,
+    idleHoldTime: [SECOND, 60 * SECOND] as const,
     ...(p.isNode && nodeTimers),
     ...(peer.keepaliveTime ? { keepaliveTime: milliseconds(peer.keepaliveTime) } : {}),
     restartTime: restart ? Math.round(milliseconds(restart) / SECOND) : RESTART_TIME,
@@ -239,7 +233,8 @@ function neighbor(p: Peering, self: BgpNode, spec: NonNullable<BgpConfiguration[
     isReflectorClient:
       self.clusterId !== undefined && p.as === self.as && p.clusterId !== self.clusterId,
     nextHop: nextHop.toLowerCase() as "auto" | "self" | "keep",
-    ...{ allowedLocalAs: peer.numAllowedLocalASNumbers ?? 0, addPaths: true },
+    allowedLocalAs: peer.numAllowedLocalASNumbers ?? 0,
+    addPaths: true,
   };
 }
 

@@ -45,7 +45,8 @@ export function bgpNode(node: coreV1.Node, defaultAs: number): BgpNode {
   const as = annotations[`${PREFIX}ASNumber`];
   const clusterId = annotations[`${PREFIX}RouteReflectorClusterID`];
   return {
-    ...{ name, labels },
+    name,
+    labels,
     addresses: [addressOf(IPV4), addressOf(IPV6)],
     as: as ? parseAs(as) : defaultAs,
     ...(clusterId ? { clusterId } : {}),

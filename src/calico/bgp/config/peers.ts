@@ -78,14 +78,12 @@ function peeringsWith(
     if (!localAddress || !other) return [];
     return [
       {
-        ...{
-          name: nameOf(kind, other),
-          families: sessionFamilies(family, self, node),
-          address: bytesOf(other),
-          port,
-          source: bytesOf(localAddress),
-          as: node.as,
-        },
+        name: nameOf(kind, other),
+        families: sessionFamilies(family, self, node),
+        address: bytesOf(other),
+        port,
+        source: bytesOf(localAddress),
+        as: node.as,
         ...(node.clusterId ? { clusterId: node.clusterId } : {}),
         passive: other.value > localAddress.value,
         isNode: true,
@@ -135,16 +133,15 @@ function fromPeer(peer: BgpPeer, cluster: PeeringContext): Peering[] {
   const node = nodes.find((n) => n.addresses[family]?.value === address.value);
   return [
     {
-      ...{
-        name: nameOf(kind, address, port),
-        families: sessionFamilies(family, self, node),
-        address: bytesOf(address),
-        port: port ?? (node ? portOf(node) : 179),
-      },
+      name: nameOf(kind, address, port),
+      families: sessionFamilies(family, self, node),
+      address: bytesOf(address),
+      port: port ?? (node ? portOf(node) : 179),
       ...(localAddress && spec.sourceAddress !== "None" ? { source: bytesOf(localAddress) } : {}),
       as: spec.asNumber ? parseAs(spec.asNumber) : (node?.as ?? self.as),
       ...(node?.clusterId ? { clusterId: node.clusterId } : {}),
-      ...{ passive: false, ...peerSettings },
+      passive: false,
+      ...peerSettings,
     },
   ];
 }

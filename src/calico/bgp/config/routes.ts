@@ -138,7 +138,9 @@ export function originatedRoutes(
     found.set(formatNetwork(network), {
       network,
       attributes: {
-        ...{ origin: Origin.igp, asPath: [], nextHop: new Uint8Array(0) },
+        origin: Origin.igp,
+        asPath: [],
+        nextHop: new Uint8Array(0),
         ...(standard.length > 0 ? { communities: standard } : {}),
         ...(large.length > 0 ? { largeCommunities: large } : {}),
         ...(priority === undefined ? {} : { priority }),

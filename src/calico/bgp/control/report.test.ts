@@ -26,7 +26,9 @@ test("a node reports the requested classes: agent, peers and routes", () => {
     lastBootTime: "2026-01-01T00:00:00Z",
   });
   expect(all.bgp).toMatchObject({
-    ...{ numberEstablishedV4: 1, numberNotEstablishedV4: 0, numberEstablishedV6: 0 },
+    numberEstablishedV4: 1,
+    numberNotEstablishedV4: 0,
+    numberEstablishedV6: 0,
     peersV4: [{ peerIP: "10.0.0.2", type: "NodeMesh", state: "Established" }],
   });
   expect(all.routes?.routesV4).toEqual([

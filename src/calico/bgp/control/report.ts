@@ -21,11 +21,9 @@ const peersOf = ({ speaker, timeOrigin }: ControlContext, width: 4 | 16): PeerSt
   [...speaker.neighbors]
     .filter(({ config }) => config.address.length === width)
     .map((neighbor) => ({
-      ...{
-        peerIP: addressText(neighbor.config.address),
-        type: typeOf(neighbor),
-        state: neighbor.peer.state,
-      },
+      peerIP: addressText(neighbor.config.address),
+      type: typeOf(neighbor),
+      state: neighbor.peer.state,
       since: timeOf(timeOrigin + neighbor.since),
     }));
 
@@ -67,22 +65,17 @@ export function nodeReport(context: ControlContext, classes: readonly ReportClas
   // One speaker holds the routes of both IP families.
   const agent: AgentStatus = {
     state: speaker.isRestarting ? "NotReady" : "Ready",
-    ...{
-      version: `kubun ${VERSION}`,
-      routerID: identifierText(speaker.identifier),
-      lastBootTime: timeOf(timeOrigin),
-    },
+    version: `kubun ${VERSION}`,
+    routerID: identifierText(speaker.identifier),
+    lastBootTime: timeOf(timeOrigin),
   };
   const bgp = {
-    ...{
-      numberEstablishedV4: established(peersV4),
-      numberNotEstablishedV4: peersV4.length - established(peersV4),
-    },
-    ...{
-      numberEstablishedV6: established(peersV6),
-      numberNotEstablishedV6: peersV6.length - established(peersV6),
-    },
-    ...{ peersV4, peersV6 },
+    numberEstablishedV4: established(peersV4),
+    numberNotEstablishedV4: peersV4.length - established(peersV4),
+    numberEstablishedV6: established(peersV6),
+    numberNotEstablishedV6: peersV6.length - established(peersV6),
+    peersV4,
+    peersV6,
   };
   const [routesV4, routesV6] = families.map((family) =>
     classes.includes("Routes") ? routesOf(context, family) : [],

@@ -36,11 +36,9 @@ describe.skipIf(lacks("root", "ip", "nsenter", "birdc", "ping"))(
         ),
         calico("BGPConfiguration", "default", { nodeToNodeMeshEnabled: false }),
         calico("BGPPeer", "reflectors", {
-          ...{
-            nodeSelector: "all()",
-            peerSelector: "has(rr)",
-            failureDetectionMode: "BFDIfDirectlyConnected",
-          },
+          nodeSelector: "all()",
+          peerSelector: "has(rr)",
+          failureDetectionMode: "BFDIfDirectlyConnected",
         }),
       );
       for (const host of lab.hosts) host.kubun(resources);

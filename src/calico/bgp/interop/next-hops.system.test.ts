@@ -21,7 +21,9 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping"))("next h
       calico("BGPPeer", `n${b.n}`, { peerIP: b.addressV6, asNumber: 65_000 + b.n }),
     );
     const node = {
-      ...{ apiVersion: "v1", kind: "Node", spec: { podCIDRs: ["10.1.0.0/24"] } },
+      apiVersion: "v1",
+      kind: "Node",
+      spec: { podCIDRs: ["10.1.0.0/24"] },
       metadata: {
         name: "n1",
         annotations: { "projectcalico.org/IPv6Address": `${ours.addressV6}/64` },

@@ -308,9 +308,11 @@ export const node = (
   labels = {},
 ): string =>
   JSON.stringify({
-    ...{ apiVersion: "v1", kind: "Node" },
+    apiVersion: "v1",
+    kind: "Node",
     metadata: {
-      ...{ name: `n${host.n}`, labels },
+      name: `n${host.n}`,
+      labels,
       annotations: {
         "projectcalico.org/IPv4Address": `${host.address}/24`,
         "projectcalico.org/IPv6Address": `${host.addressV6}/64`,

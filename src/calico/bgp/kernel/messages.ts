@@ -136,15 +136,15 @@ export function decodeRoute(body: Buffer): KernelRoute | undefined {
   const family = families.find((f) => af[f] === body[0]);
   if (family === undefined) return undefined;
   const route: KernelRoute = {
-    ...{
-      family,
-      address: new Uint8Array(familyAddressBits[family] / 8),
-      length: body[1]!,
-      protocol: body[5]!,
-      isUnicast: body[7] === RTN_UNICAST,
-      isBlackhole: body[7] === RTN_BLACKHOLE,
-    },
-    ...{ priority: 0, table: body[4]!, gateways: [] },
+    family,
+    address: new Uint8Array(familyAddressBits[family] / 8),
+    length: body[1]!,
+    protocol: body[5]!,
+    isUnicast: body[7] === RTN_UNICAST,
+    isBlackhole: body[7] === RTN_BLACKHOLE,
+    priority: 0,
+    table: body[4]!,
+    gateways: [],
   };
   const hop = { gateway: undefined as Uint8Array | undefined, link: 0 };
   for (const { type, value } of attributes(body.subarray(12))) {

@@ -55,16 +55,16 @@ test("dirty IDs are visited in order, including those added meanwhile", () => {
 });
 
 const source = (kind: Source["kind"], ip: string, overrides: Partial<Source> = {}): Source => ({
-  ...{
-    kind,
-    identifier: Buffer.from(address(ip)).readUInt32BE(0),
-    address: address(ip),
-    isReflectorClient: false,
-  },
+  kind,
+  identifier: Buffer.from(address(ip)).readUInt32BE(0),
+  address: address(ip),
+  isReflectorClient: false,
   ...overrides,
 });
 const attributes = (overrides: Partial<Attributes> = {}): Attributes => ({
-  ...{ origin: 0, asPath: [{ type: 2, ases: [100] }], nextHop: address("10.0.0.1") },
+  origin: 0,
+  asPath: [{ type: 2, ases: [100] }],
+  nextHop: address("10.0.0.1"),
   ...overrides,
 });
 
@@ -79,11 +79,9 @@ describe("the decision process", () => {
     from: Partial<Source> = {},
     cost = 10,
   ): Candidate => ({
-    ...{
-      attributes: { ...base.attributes, ...overrides },
-      source: { ...base.source, ...from },
-      cost,
-    },
+    attributes: { ...base.attributes, ...overrides },
+    source: { ...base.source, ...from },
+    cost,
   });
   const path = (...ases: number[]) => [{ type: 2, ases }];
 

@@ -53,13 +53,11 @@ function simulate(from: number, { isGraceful, breaks = false, until }: Scenario)
     schedule(end.latest - now, act);
   };
   const capabilities: Capabilities = {
-    ...{
-      families: new Set([0 as const]),
-      fourOctetAs: true,
-      routeRefresh: true,
-      extendedNextHop: false,
-      addPath: new Map(),
-    },
+    families: new Set([0 as const]),
+    fourOctetAs: true,
+    routeRefresh: true,
+    extendedNextHop: false,
+    addPath: new Map(),
     ...(isGraceful
       ? { gracefulRestart: { restarted: false, time: 120, families: new Map() } }
       : {}),
@@ -67,8 +65,14 @@ function simulate(from: number, { isGraceful, breaks = false, until }: Scenario)
   const sides = [1, 2].map((identifier) => {
     const side: Side = { peer: undefined as never, ends: new Map(), log: [] };
     const settings = {
-      ...{ localAs: 64_512, remoteAs: 64_512, identifier, idleHoldTime: [250, 30_000] as const },
-      ...{ holdTime: 90_000, connectRetryTime: 5000, delayOpenTime: 0, passive: false },
+      localAs: 64_512,
+      remoteAs: 64_512,
+      identifier,
+      idleHoldTime: [250, 30_000] as const,
+      holdTime: 90_000,
+      connectRetryTime: 5000,
+      delayOpenTime: 0,
+      passive: false,
     };
     const effects = {
       connect: () => connect(side),
@@ -87,7 +91,9 @@ function simulate(from: number, { isGraceful, breaks = false, until }: Scenario)
             end.other.side.peer.onClosed(end.other.id, now),
         );
       },
-      ...{ capabilities: () => capabilities, update() {}, refresh() {} },
+      capabilities: () => capabilities,
+      update() {},
+      refresh() {},
       established: () => void side.log.push("up"),
       down: () => void side.log.push("down"),
     };

@@ -9,16 +9,12 @@ function run(events: readonly Event[], settings: Partial<FsmSettings> = {}): str
   const done: string[] = [];
   const record = (what: string) => () => void done.push(what);
   const effects = {
-    ...{
-      connect: record("connect"),
-      disconnect: record("disconnect"),
-      sendOpen: record("OPEN"),
-      sendKeepalive: record("KEEPALIVE"),
-    },
-    ...{
-      sendNotification: (n: Parameters<typeof describe>[0]) => done.push(describe(n)),
-      established: record("up"),
-    },
+    connect: record("connect"),
+    disconnect: record("disconnect"),
+    sendOpen: record("OPEN"),
+    sendKeepalive: record("KEEPALIVE"),
+    sendNotification: (n: Parameters<typeof describe>[0]) => done.push(describe(n)),
+    established: record("up"),
     down: (notified: boolean) => done.push(notified ? "down" : "lost"),
   };
   const all = {

@@ -41,13 +41,11 @@ export class ImportBatch {
       return 0;
     if (filter.isEmpty) return received;
     const verdict = filter.evaluate({
-      ...{
-        network: network(),
-        attributes,
-        internal: from.internal,
-        fromPeer: true,
-        priority: this.#o.priority,
-      },
+      network: network(),
+      attributes,
+      internal: from.internal,
+      fromPeer: true,
+      priority: this.#o.priority,
       links: (shared.nextHopOf(received).gateways ?? []).map(({ name }) => name),
     });
     if (verdict === null) return 0;

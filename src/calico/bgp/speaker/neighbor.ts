@@ -309,7 +309,9 @@ export class Neighbor implements Source {
     this.#outboxes = families.map((family) =>
       session.families.has(family)
         ? new Outbox({
-            ...{ rib: ribs[family], attributes, session },
+            rib: ribs[family],
+            attributes,
+            session,
             exportPath: (path, memo) => this.#exportPath(family, path, memo),
           })
         : undefined,
@@ -440,12 +442,11 @@ export class Neighbor implements Source {
     const filter = this.config.export[family];
     if (!filter.isEmpty) {
       const verdict = filter.evaluate({
-        ...{
-          network: prefixes.networkOf(paths.prefix[path]!),
-          attributes,
-          priority: priority[family],
-        },
-        ...{ internal: this.session!.internal, fromPeer: source.kind !== "local" },
+        network: prefixes.networkOf(paths.prefix[path]!),
+        attributes,
+        priority: priority[family],
+        internal: this.session!.internal,
+        fromPeer: source.kind !== "local",
         links: (shared.nextHopOf(accepted).gateways ?? []).map(({ name }) => name),
       });
       if (verdict === null) return undefined;

@@ -305,12 +305,10 @@ test("a reflector sends its clients' routes to all, with ORIGINATOR_ID and CLUST
   // Clients learn all routes. Non-clients only learn those of clients.
   expect(clients.map((c) => c.routes().size)).toEqual([4, 4, 3, 3]);
   expect(attributesAt(clients[1]!, "10.1.0.0/26")).toMatchObject({
-    ...{
-      nextHop: address("10.0.0.1"),
-      originatorId: 0x0a000001,
-      clusterList: [0x0a000009],
-      localPref: 100,
-    },
+    nextHop: address("10.0.0.1"),
+    originatorId: 0x0a000001,
+    clusterList: [0x0a000009],
+    localPref: 100,
   });
 });
 

@@ -329,12 +329,10 @@ export class Speaker {
 
   #neighborHost(): NeighborHost {
     return {
-      ...{
-        self: this.#self,
-        priority: this.#config.priority,
-        ribs: this.ribs,
-        attributes: this.attributes,
-      },
+      self: this.#self,
+      priority: this.#config.priority,
+      ribs: this.ribs,
+      attributes: this.attributes,
       ...this.#o,
       sourceOf: (sourceId) => this.sourceOf(sourceId),
       isRestarting: () => this.isRestarting,

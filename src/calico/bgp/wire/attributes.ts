@@ -100,15 +100,21 @@ const copy = (value: Uint8Array) => value.slice();
 
 const attributeSpecs: Readonly<Record<number, AttributeSpec>> = {
   [AttributeType.origin]: {
-    ...{ name: "ORIGIN", flags: transitive, fault: "withdraw" },
+    name: "ORIGIN",
+    flags: transitive,
+    fault: "withdraw",
     read: into("origin", (v) => (v.length === 1 && v[0]! <= 2 ? v[0] : undefined)),
   },
   [AttributeType.asPath]: {
-    ...{ name: "AS_PATH", flags: transitive, fault: "withdraw" },
+    name: "AS_PATH",
+    flags: transitive,
+    fault: "withdraw",
     read: into("asPath", (v, { fourOctetAs }) => readPath(v, fourOctetAs ? 4 : 2)),
   },
   [AttributeType.nextHop]: {
-    ...{ name: "NEXT_HOP", flags: transitive, fault: "withdraw" },
+    name: "NEXT_HOP",
+    flags: transitive,
+    fault: "withdraw",
     read: into("nextHop", (v) => (v.length === 4 ? copy(v) : undefined)),
   },
   [AttributeType.med]: {
@@ -125,23 +131,35 @@ const attributeSpecs: Readonly<Record<number, AttributeSpec>> = {
     internal: true,
   },
   [AttributeType.atomicAggregate]: {
-    ...{ name: "ATOMIC_AGGREGATE", flags: transitive, fault: "discard" },
+    name: "ATOMIC_AGGREGATE",
+    flags: transitive,
+    fault: "discard",
     read: into("atomicAggregate", (v) => (v.length === 0 ? true : undefined)),
   },
   [AttributeType.aggregator]: {
-    ...{ name: "AGGREGATOR", flags: optionalTransitive, fault: "discard" },
+    name: "AGGREGATOR",
+    flags: optionalTransitive,
+    fault: "discard",
     read: into("aggregator", (v, { fourOctetAs }) => aggregator(v, fourOctetAs ? 4 : 2)),
   },
   [AttributeType.communities]: {
-    ...{ name: "COMMUNITIES", flags: optionalTransitive, fault: "withdraw" },
+    name: "COMMUNITIES",
+    flags: optionalTransitive,
+    fault: "withdraw",
     read: into("communities", (v) => (isList(v, 4) ? numbers(v) : undefined)),
   },
   [AttributeType.originatorId]: {
-    ...{ name: "ORIGINATOR_ID", flags: optional, fault: "withdraw", internal: true },
+    name: "ORIGINATOR_ID",
+    flags: optional,
+    fault: "withdraw",
+    internal: true,
     read: into("originatorId", number),
   },
   [AttributeType.clusterList]: {
-    ...{ name: "CLUSTER_LIST", flags: optional, fault: "withdraw", internal: true },
+    name: "CLUSTER_LIST",
+    flags: optional,
+    fault: "withdraw",
+    internal: true,
     read: into("clusterList", (v) => (isList(v, 4) ? numbers(v) : undefined)),
   },
   [AttributeType.mpReach]: {
@@ -157,7 +175,9 @@ const attributeSpecs: Readonly<Record<number, AttributeSpec>> = {
     read: into("mpUnreach", (v) => v),
   },
   [AttributeType.extendedCommunities]: {
-    ...{ name: "EXTENDED_COMMUNITIES", flags: optionalTransitive, fault: "withdraw" },
+    name: "EXTENDED_COMMUNITIES",
+    flags: optionalTransitive,
+    fault: "withdraw",
     read: into("extendedCommunities", (v) => (isList(v, 8) ? copy(v) : undefined)),
   },
   [AttributeType.as4Path]: {
@@ -173,7 +193,9 @@ const attributeSpecs: Readonly<Record<number, AttributeSpec>> = {
     read: into("as4Aggregator", (v) => aggregator(v, 4)),
   },
   [AttributeType.largeCommunities]: {
-    ...{ name: "LARGE_COMMUNITY", flags: optionalTransitive, fault: "withdraw" },
+    name: "LARGE_COMMUNITY",
+    flags: optionalTransitive,
+    fault: "withdraw",
     read: into("largeCommunities", (v) => (isList(v, 12) ? numbers(v) : undefined)),
   },
 };

@@ -33,14 +33,14 @@ const samples = [
   ...encodeWithdrawals(1, prefixes(["fd00::/64"])),
   encodeRouteRefresh(0),
   encodeOpen({
-    ...{ as: 64_512, holdTime: 90, identifier: 1 },
+    as: 64_512,
+    holdTime: 90,
+    identifier: 1,
     capabilities: {
-      ...{
-        families: new Set([0, 1]),
-        fourOctetAs: true,
-        routeRefresh: true,
-        extendedNextHop: true,
-      },
+      families: new Set([0, 1]),
+      fourOctetAs: true,
+      routeRefresh: true,
+      extendedNextHop: true,
       gracefulRestart: { restarted: false, time: 9, families: new Map([[0, true]]) },
       addPath: new Map([[0, { send: true, receive: true }]]),
     },

@@ -58,10 +58,14 @@ test("headers that are wrong end the session with the codes of RFC 4271 section 
 });
 
 const plain: OpenMessage = {
-  ...{ as: 4_200_000_000, holdTime: 90, identifier: 0x0a000001 },
+  as: 4_200_000_000,
+  holdTime: 90,
+  identifier: 0x0a000001,
   capabilities: {
     families: new Set([0, 1]),
-    ...{ fourOctetAs: true, routeRefresh: true, extendedNextHop: true },
+    fourOctetAs: true,
+    routeRefresh: true,
+    extendedNextHop: true,
     gracefulRestart: { restarted: true, time: 120, families: new Map([[0, true]]) },
     addPath: new Map([[1, { send: true, receive: false }]]),
   },

@@ -6,8 +6,12 @@ import type { Session } from "./session.ts";
 import type { Prefixes } from "./writer.ts";
 
 export const session = (overrides: Partial<Session> = {}): Session => ({
-  ...{ internal: true, fourOctetAs: true, extendedNextHop: false, families: new Set([IPV4, IPV6]) },
-  ...{ addPathReceive: new Set(), addPathSend: new Set() },
+  internal: true,
+  fourOctetAs: true,
+  extendedNextHop: false,
+  families: new Set([IPV4, IPV6]),
+  addPathReceive: new Set(),
+  addPathSend: new Set(),
   ...overrides,
 });
 

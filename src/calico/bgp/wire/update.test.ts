@@ -8,24 +8,20 @@ import { decodeUpdate } from "./update.ts";
 import { encodeAnnouncements, encodeWithdrawals, endOfRib } from "./writer.ts";
 
 const full: Attributes = {
-  ...{
-    origin: 1,
-    nextHop: Uint8Array.of(10, 0, 0, 1),
-    med: 5,
-    localPref: 200,
-    atomicAggregate: true,
-  },
+  origin: 1,
+  nextHop: Uint8Array.of(10, 0, 0, 1),
+  med: 5,
+  localPref: 200,
+  atomicAggregate: true,
   asPath: [
     { type: 2, ases: [4_200_000_000, 64_512] },
     { type: 1, ases: [1, 2] },
   ],
   aggregator: { as: 4_200_000_001, address: 0x0a000009 },
-  ...{
-    communities: [0xfc000001, 0xffffff01],
-    largeCommunities: [4_200_000_000, 1, 2],
-    originatorId: 9,
-    clusterList: [7, 8],
-  },
+  communities: [0xfc000001, 0xffffff01],
+  largeCommunities: [4_200_000_000, 1, 2],
+  originatorId: 9,
+  clusterList: [7, 8],
   extendedCommunities: hex("0002 fc00 00000001"),
   unrecognized: [{ flags: 0xe0, type: 200, value: hex("0102") }],
 };

@@ -54,26 +54,23 @@ const plugin = async (
   sandbox = `id-${pod}`,
 ) => {
   const config = {
-    ...{
-      cniVersion: "1.0.0",
-      name: "k8s",
-      type,
-      nodename: "n1",
-      kubernetes: { kubeconfig: api.kubeconfig },
-      mtu: 1400,
-    },
-    ...{ ipam: { type: "calico-ipam", assign_ipv6: "true" }, ...overrides },
+    cniVersion: "1.0.0",
+    name: "k8s",
+    type,
+    nodename: "n1",
+    kubernetes: { kubeconfig: api.kubeconfig },
+    mtu: 1400,
+    ipam: { type: "calico-ipam", assign_ipv6: "true" },
+    ...overrides,
   };
   const { code, stdout } = await run([join(dir, "bin", type)], {
     input: JSON.stringify(config),
     env: {
-      ...{
-        PATH: process.env.PATH,
-        CNI_COMMAND: command,
-        CNI_CONTAINERID: sandbox,
-        CNI_IFNAME: "eth0",
-        CNI_NETNS: join(dir, pod),
-      },
+      PATH: process.env.PATH,
+      CNI_COMMAND: command,
+      CNI_CONTAINERID: sandbox,
+      CNI_IFNAME: "eth0",
+      CNI_NETNS: join(dir, pod),
       CNI_ARGS: `IgnoreUnknown=1;K8S_POD_NAMESPACE=default;K8S_POD_NAME=${pod}`,
     },
   });

@@ -18,11 +18,9 @@ const namespaces = { x: { team: "red" }, y: { team: "blue" }, z: {} };
 const accounts = { robot: { level: "low" }, person: { level: "high" }, default: {} };
 const pods: ModelEndpoint[] = Object.keys(namespaces).flatMap((namespace, i) =>
   ["web", "db", ""].map((app, j) => ({
-    ...{
-      namespace,
-      labels: (app === "" ? {} : { app }) as Record<string, string>,
-      account: Object.keys(accounts)[(i + j) % 3]!,
-    },
+    namespace,
+    labels: (app === "" ? {} : { app }) as Record<string, string>,
+    account: Object.keys(accounts)[(i + j) % 3]!,
     nets: [`10.244.0.${10 + i * 3 + j}`],
     ports: { http: `TCP/${80 + j}`, dns: "UDP/81" },
   })),
@@ -40,13 +38,12 @@ const tiers: ModelTier[] = [
 
 const policies = fc.uniqueArray(
   arbitraryCalicoPolicy({
-    ...{
-      namespaces: Object.keys(namespaces),
-      tiers: tiers.map(({ name }) => name),
-      teams: ["red", "blue"],
-      apps: ["web", "db"],
-    },
-    ...{ accounts: Object.keys(accounts), levels: ["low", "high"] },
+    namespaces: Object.keys(namespaces),
+    tiers: tiers.map(({ name }) => name),
+    teams: ["red", "blue"],
+    apps: ["web", "db"],
+    accounts: Object.keys(accounts),
+    levels: ["low", "high"],
     nets: ["10.244.0.0/24", "10.244.0.10/31", "192.0.2.0/25", "192.0.2.7", "0.0.0.0/0"],
     ports: [80, "81:82", "http", "dns", 40_000],
   }),
@@ -98,7 +95,10 @@ test("packets pass exactly where Calico's policies allow it, through tiers, orde
         else refused++;
         if (passes !== expected || verdict !== expected)
           expect({ packet, policies: planned.map(resourceOf), passes, verdict }).toEqual({
-            ...{ packet, policies: planned.map(resourceOf), passes: expected, verdict: expected },
+            packet,
+            policies: planned.map(resourceOf),
+            passes: expected,
+            verdict: expected,
           });
       }
     }),

@@ -42,18 +42,14 @@ const stage = fc.constantFrom<ModelPolicy["stage"][]>(
 const policy = fc
   .tuple(
     arbitraryCalicoPolicy({
-      ...{
-        namespaces: [],
-        tiers: tiers.map(({ name }) => name),
-        teams: ["red"],
-        apps: ["edge", "office"],
-        accounts: ["a"],
-        levels: ["low"],
-      },
-      ...{
-        nets: ["198.51.100.0/24", "203.0.113.9", "0.0.0.0/0", HOST],
-        ports: [22, 53, "80:90", 40_000],
-      },
+      namespaces: [],
+      tiers: tiers.map(({ name }) => name),
+      teams: ["red"],
+      apps: ["edge", "office"],
+      accounts: ["a"],
+      levels: ["low"],
+      nets: ["198.51.100.0/24", "203.0.113.9", "0.0.0.0/0", HOST],
+      ports: [22, 53, "80:90", 40_000],
     }),
     stage,
   )

@@ -92,18 +92,14 @@ function entity(v: CalicoVocabulary, withPorts: boolean): fc.Arbitrary<ModelEnti
   const ports = withPorts ? maybe(some(v.ports), 1) : fc.constant(undefined);
   return fc
     .record({
-      ...{
-        nets: maybe(some(v.nets), 1),
-        notNets: maybe(some(v.nets), 1),
-        selector: maybe(app, 1),
-        notSelector: maybe(app, 1),
-      },
-      ...{
-        namespaceSelector: maybe(namespaceSelectors, 1),
-        accounts: maybe(accounts, 1),
-        ports,
-        notPorts: ports,
-      },
+      nets: maybe(some(v.nets), 1),
+      notNets: maybe(some(v.nets), 1),
+      selector: maybe(app, 1),
+      notSelector: maybe(app, 1),
+      namespaceSelector: maybe(namespaceSelectors, 1),
+      accounts: maybe(accounts, 1),
+      ports,
+      notPorts: ports,
       kept: fc.integer({ min: 0, max: 7 }),
     })
     .map(({ kept, ...fields }) => {
@@ -164,17 +160,17 @@ export function arbitraryCalicoPolicy(v: CalicoVocabulary): fc.Arbitrary<ModelPo
   const rules = maybe(fc.array(rule(v), { maxLength: 3 }));
   return fc
     .record({
-      ...{
-        name: fc.constantFrom("p", "q", "r", "s"),
-        namespace:
-          v.namespaces.length > 0
-            ? maybe(fc.constantFrom(...v.namespaces), 1)
-            : fc.constant(undefined),
-      },
-      ...{ tier: fc.constantFrom(...v.tiers), order: maybe(fc.constantFrom(1, 2, 2.5, 3000), 3) },
+      name: fc.constantFrom("p", "q", "r", "s"),
+      namespace:
+        v.namespaces.length > 0
+          ? maybe(fc.constantFrom(...v.namespaces), 1)
+          : fc.constant(undefined),
+      tier: fc.constantFrom(...v.tiers),
+      order: maybe(fc.constantFrom(1, 2, 2.5, 3000), 3),
       selector: fc.oneof(expression("app", v.apps), fc.constant(everything)),
       accountSelector: maybe(expression("level", v.levels), 1),
-      ...{ ingress: rules, egress: rules },
+      ingress: rules,
+      egress: rules,
     })
     .filter(({ ingress, egress }) => ingress !== undefined || egress !== undefined)
     .map((p): ModelPolicy => omitUndefined(p));

@@ -278,12 +278,10 @@ const omitUndefined = <T extends object>(fields: T): T =>
 const entityOf = (entity: ModelEntity | undefined) =>
   entity &&
   omitUndefined({
-    ...{
-      nets: entity.nets,
-      notNets: entity.notNets,
-      ports: entity.ports,
-      notPorts: entity.notPorts,
-    },
+    nets: entity.nets,
+    notNets: entity.notNets,
+    ports: entity.ports,
+    notPorts: entity.notPorts,
     selector: textOf(entity.selector),
     notSelector: textOf(entity.notSelector),
     namespaceSelector: textOf(entity.namespaceSelector),
@@ -299,15 +297,14 @@ export function resourceOf({ name, namespace, stage, ...plan }: ModelPolicy): Ca
       omitUndefined({ ...rest, source: entityOf(source), destination: entityOf(destination) }),
     );
   const spec = omitUndefined({
-    ...{
-      tier: plan.tier,
-      order: plan.order,
-      selector: plan.selector.text,
-      serviceAccountSelector: textOf(plan.accountSelector),
-    },
+    tier: plan.tier,
+    order: plan.order,
+    selector: plan.selector.text,
+    serviceAccountSelector: textOf(plan.accountSelector),
     ...(stage ? { applyOnForward: true, [stage]: true } : {}),
     types: [...(plan.ingress ? ["Ingress"] : []), ...(plan.egress ? ["Egress"] : [])],
-    ...{ ingress: rules(plan.ingress), egress: rules(plan.egress) },
+    ingress: rules(plan.ingress),
+    egress: rules(plan.egress),
   });
   return { metadata: { name, ...(namespace ? { namespace } : {}) }, spec } as CalicoPolicy;
 }

@@ -74,7 +74,9 @@ const child = Bun.spawn([executable, "calico", "node", `--kubeconfig=${server.ku
     IP_AUTODETECTION_METHOD: "can-reach=192.0.2.2",
     FELIX_DEFAULTENDPOINTTOHOSTACTION: "DROP",
   },
-  ...{ stdin: "ignore", stdout: "ignore", stderr: "inherit" },
+  stdin: "ignore",
+  stdout: "ignore",
+  stderr: "inherit",
 });
 /** Polls until the result is not empty. */
 const untilOutput = (poll: () => Promise<string>): Promise<string> =>

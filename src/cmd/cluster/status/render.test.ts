@@ -8,8 +8,15 @@ const MIB = 2 ** 20;
 const cluster = { id: "0badcafe", name: "dev", kubernetesVersion: "1.37" } as ClusterFile;
 
 const component = (name: string, node: string, pid: number, mib: number): ComponentStatus => ({
-  ...{ name, node, pid, healthy: true, message: "", version: "0.2.0", address: "" },
-  ...{ memory: 3 * mib * MIB, proportionalMemory: mib * MIB },
+  name,
+  node,
+  pid,
+  healthy: true,
+  message: "",
+  version: "0.2.0",
+  address: "",
+  memory: 3 * mib * MIB,
+  proportionalMemory: mib * MIB,
 });
 const node = (name: string, ready: boolean): NodeStatus => ({
   name,

@@ -146,23 +146,19 @@ test("a flag file is recognized even with the word kind in a comment or a value"
 });
 
 const cluster: ClusterFile = {
-  ...{
-    format: 1,
-    id: "0",
-    runDir: "/run",
-    createdAt: "",
-    podCidr: "10.1.0.0/16",
-    serviceCidr: "10.2.0.0/16",
-    clusterDomain: "a.test",
-  },
-  ...{
-    runtime: "embedded",
-    nodes: 2,
-    port: 7443,
-    nodeName: "box",
-    nodeLabels: ["a=", "b=1"],
-    nodeTaints: ["c:NoSchedule"],
-  },
+  format: 1,
+  id: "0",
+  runDir: "/run",
+  createdAt: "",
+  podCidr: "10.1.0.0/16",
+  serviceCidr: "10.2.0.0/16",
+  clusterDomain: "a.test",
+  runtime: "embedded",
+  nodes: 2,
+  port: 7443,
+  nodeName: "box",
+  nodeLabels: ["a=", "b=1"],
+  nodeTaints: ["c:NoSchedule"],
   ipv6: { podCidr: "fd00:1::/56", serviceCidr: "fd00:2::/112" },
   network: { name: "flannel", backend: "udp" },
   apiServerArgs: [

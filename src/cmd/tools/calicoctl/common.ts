@@ -173,7 +173,10 @@ export const targetOf = (
   name: string,
   namespace: string,
 ): Target & { name: string } => ({
-  ...{ group: collection.group, version: collection.version, resource: collection.resource, name },
+  group: collection.group,
+  version: collection.version,
+  resource: collection.resource,
+  name,
   ...(collection.namespaced ? { namespace } : {}),
 });
 

@@ -4,8 +4,12 @@ import { create } from "../../../rpc/model/protobuf.ts";
 import { suggestPolicies } from "./suggest.ts";
 
 const pod = (workload: string, labels: Record<string, string>, namespace = "shop") => ({
-  ...{ kind: FlowEnd_Kind.POD, ip: `ip of ${JSON.stringify(labels)}` },
-  ...{ namespace, name: workload, workload, labels },
+  kind: FlowEnd_Kind.POD,
+  ip: `ip of ${JSON.stringify(labels)}`,
+  namespace,
+  name: workload,
+  workload,
+  labels,
 });
 const flow = (
   source: object,

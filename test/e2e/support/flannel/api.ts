@@ -108,7 +108,10 @@ export class LabApi {
       { apiVersion: "v1", kind: "ServiceAccount", metadata: { ...metadata, namespace: NAMESPACE } },
       { apiVersion: `${rbac}/v1`, kind: "ClusterRole", metadata, rules: role },
       {
-        ...{ apiVersion: `${rbac}/v1`, kind: "ClusterRoleBinding", metadata, subjects: [subject] },
+        apiVersion: `${rbac}/v1`,
+        kind: "ClusterRoleBinding",
+        metadata,
+        subjects: [subject],
         roleRef: { apiGroup: rbac, kind: "ClusterRole", name: "flannel" },
       },
       ...Object.entries(nodes).flatMap(nodeWithPod),
@@ -150,7 +153,9 @@ const podOf = (node: string) => `kube-flannel-ds-${node}`;
 const nodeWithPod = ([name, podCIDRs]: [string, readonly string[]]) => [
   { apiVersion: "v1", kind: "Node", metadata: { name }, spec: { podCIDR: podCIDRs[0], podCIDRs } },
   {
-    ...{ apiVersion: "v1", kind: "Pod", metadata: { name: podOf(name), namespace: NAMESPACE } },
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name: podOf(name), namespace: NAMESPACE },
     spec: {
       nodeName: name,
       serviceAccountName: "flannel",

@@ -25,18 +25,14 @@ const KEEPALIVES_TO_ACCEPT = 3;
 
 const open = (from: string) =>
   encodeOpen({
-    ...{
-      as: 64_512,
-      holdTime: HOLD,
-      identifier: from.split(".").reduce((n, part) => n * 256 + Number(part), 0),
-    },
+    as: 64_512,
+    holdTime: HOLD,
+    identifier: from.split(".").reduce((n, part) => n * 256 + Number(part), 0),
     capabilities: {
-      ...{
-        families: new Set([0, 1]),
-        fourOctetAs: true,
-        routeRefresh: true,
-        extendedNextHop: false,
-      },
+      families: new Set([0, 1]),
+      fourOctetAs: true,
+      routeRefresh: true,
+      extendedNextHop: false,
       addPath: new Map(),
     },
   });
