@@ -2,5 +2,5 @@
 //
 // Start with lifecycle/up.ts. start.ts and cluster.ts run the stages in steps/, which assemble
 // control-plane/ and node/. model/ has the ClusterSpec and the saved state.
-// Import the files that scripts/checks/interfaces.ts declares: re-exports would load all of them.
+// Import each file by itself: re-exports would make every command load all of them.
 export {};
