@@ -67,7 +67,7 @@ export const serviceAccountLabelsOf = (
 /** Returns a pod's IP addresses. Host-network and terminated pods have none. */
 export function podAddresses(pod: coreV1.Pod): string[] {
   if (pod.spec.hostNetwork || isTerminal(pod)) return [];
-  const { podIP, podIPs = podIP ? [{ ip: podIP }] : [] } = pod.status ?? {};
+  const { podIP, podIPs = [{ ip: podIP }] } = pod.status ?? {};
   return podIPs.flatMap(({ ip }) => {
     const address = ip ? parseAddress(ip) : undefined;
     return address ? [formatAddress(address)] : [];
