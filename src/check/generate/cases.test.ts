@@ -2,10 +2,11 @@ import { describe, expect, test } from "bun:test";
 import { parseDocument } from "../../api/config/documents.ts";
 import { planCases } from "./cases.ts";
 import { isSameOutput, settingsToReach, unseenSamples } from "./effects.ts";
-import { lacksSecondValue } from "./excuses.ts";
+import { excuseOf } from "./excuses.ts";
 import { reduce } from "./reduce.ts";
 import { argumentOf, nameOf, type Setting } from "./settings.ts";
 import { withFastKeys } from "./templates.ts";
+import { unfilledValues } from "./unfilled.ts";
 import { type ChartSource, ChartValues } from "./values.ts";
 
 const FILE = "templates/a.yaml";
@@ -18,6 +19,7 @@ const chartOf = (valuesText: string, template: string, more: Partial<ChartSource
     fixed: [],
     schema: undefined,
     subcharts: [],
+    crds: [],
     ...more,
   });
 
@@ -127,21 +129,32 @@ test.each([[[7]], [[0, 199]], [[3, 50, 51]]])(
   },
 );
 
+const evidenceFor = (chart: ChartValues, settings: Setting[], message: string) =>
+  excuseOf(chart, { settings, problem: { severity: "error", message }, file: FILE, objects: [] })
+    ?.evidence;
+
 test.each([
-  ["{{ .Values.tls.secret }}", "secretName: Required value", true],
-  ["{{ .Values.tls.secert }}", "secretName: Required value", false],
-  ["{{ .Values.tls.secret }}", 'volumeMounts[0].name: Not found: "tls"', false],
-  ["", "ShareProcessNamespace and HostPID cannot both be enabled", true],
-  ["", 'Invalid value: "IPv6": not configured on this cluster', true],
-  ["", "may only be used when `type` is 'LoadBalancer'", true],
-])("whether a branch with %j and the error %j lacks a second value: %p", (body, message, lacks) => {
+  ["{{ .Values.tls.secret }}", "secretName: Required value", "chart"],
+  ["{{ .Values.tls.secret }}", "image: Required value", "wording"],
+  ["{{ .Values.tls.secert }}", "secretName: Required value", undefined],
+  ["{{ .Values.tls.secret }}", 'volumeMounts[0].name: Not found: "tls"', undefined],
+  ["", 'Invalid value: "IPv6": not configured on this cluster', "wording"],
+  ["", "ShareProcessNamespace and HostPID cannot both be enabled", undefined],
+  ["", "may only be used when `type` is 'LoadBalancer'", undefined],
+])("a branch with %j and the error %j has an excuse by: %p", (body, message, evidence) => {
   const chart = chartOf(
     "tls: {enabled: false, secret: ''}",
     `{{ if .Values.tls.enabled }}${body}{{ end }}`,
   );
-  expect(
-    lacksSecondValue(chart, [setting("tls.enabled", true)], { severity: "error", message }, FILE),
-  ).toBe(lacks);
+  expect<unknown>(evidenceFor(chart, [setting("tls.enabled", true)], message)).toBe(evidence);
+});
+
+test("the empty values that no case fills are named once, without their parts", () => {
+  const chart = chartOf(
+    "{a: '', b: {}, c: [], d: x, e: '', unread: ''}",
+    "{{ .Values.a }}{{ if .Values.b }}{{ .Values.b.x }}{{ end }}{{ range .Values.c }}{{ .y }}{{ end }}{{ .Values.d }}{{ .Values.e }}",
+  );
+  expect(unfilledValues(chart, [setting("e", "x")])).toEqual(["a", "b", "c"]);
 });
 
 test.each([
@@ -173,8 +186,8 @@ test.each([
   ["{{ if .Values.existingSecret }}{{ .Values.misspelled.a }}{{ end }}", false],
 ])("whether %j fails only for lack of the user's object: %p", (template, lacks) => {
   const chart = chartOf("existingSecret: ''", template);
-  const problem = { severity: "error", message: "nil pointer evaluating interface {}.a" } as const;
-  expect(lacksSecondValue(chart, [setting("existingSecret", "b")], problem, FILE)).toBe(lacks);
+  const message = "nil pointer evaluating interface {}.a";
+  expect(evidenceFor(chart, [setting("existingSecret", "b")], message) === "chart").toBe(lacks);
 });
 
 test("only the calls that generate a key are made faster", () => {

@@ -11,7 +11,7 @@ import {
   startsWith,
   type Term,
 } from "./terms.ts";
-import { type ChartValues, SWITCH } from "./values.ts";
+import { type ChartValues, RENAME, SWITCH } from "./values.ts";
 
 /** A change, with the values that its branch needs. Some of those may only have to stay. */
 type Goal = readonly Setting[];
@@ -154,7 +154,7 @@ function join(chart: ChartValues, settings: Goal, goal: Goal): Goal | undefined 
 const halvesOf = (goals: readonly Goal[], run: number): Goal[] =>
   [0, 1].map((half) => goals.filter((_, index) => Math.floor(index / run) % 2 === half).flat());
 
-const isRename = ({ path }: Setting): boolean => /name(space)?Override$/.test(path.at(-1)!);
+const isRename = ({ path }: Setting): boolean => RENAME.test(path.at(-1)!);
 
 function combine(
   chart: ChartValues,

@@ -1,4 +1,5 @@
-// Valid samples for the values that have the name of a Kubernetes field.
+// Samples by the name of a Kubernetes field. They work in a cluster, which a schema does not
+// ensure, and they also serve for a value whose field is not known.
 import { createHash } from "node:crypto";
 import { keyOfPath, type Path } from "./terms.ts";
 
@@ -9,7 +10,7 @@ const hashOf = (text: string): string =>
   createHash("sha256").update(text).digest("hex").slice(0, 4);
 
 /** Each value has its own, so that two lists can be joined. A mount has that of its volume. */
-const sampleNameOf = (path: Path): string =>
+export const sampleNameOf = (path: Path): string =>
   `sample-${hashOf(keyOfPath(path).replace(/Mounts$/, "s"))}`;
 
 /** Above the usual ports of applications, and below the node ports. */
@@ -86,7 +87,9 @@ const samples: readonly (readonly [name: RegExp, forms: Forms])[] = [
     },
   ],
   [/^tls$/, (name) => [[{ secretName: name, hosts: [hostOf(name)] }]]],
-  [/^host(name)?$/i, (name) => [hostOf(name)]],
+  [/^host$/i, (name) => [hostOf(name), name]],
+  // That of a pod may have no dots.
+  [/^hostname$/i, (name) => [name, hostOf(name)]],
   [
     /(^h|H)ost(name)?s$/,
     (name) => [

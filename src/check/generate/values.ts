@@ -1,9 +1,11 @@
 // What a chart's files say about each of its values, and which other values are worth a try.
 import { encodeYaml } from "../../api/codec/yaml.ts";
 import { deepEqual, isObject } from "../../api/equal.ts";
+import type { CustomResourceDefinition } from "../../api/gen/apiextensions/v1.ts";
+import { samplesOfField, samplesOfParts } from "./field-samples.ts";
 import { samplePortOf, samplesFor } from "./samples.ts";
 import type { Setting } from "./settings.ts";
-import { type Read, type Scan, scanTemplates, type Templates } from "./templates.ts";
+import { KEEPS_VALUE, type Read, type Scan, scanTemplates, type Templates } from "./templates.ts";
 import {
   isBlank,
   isSettable,
@@ -29,10 +31,22 @@ export interface ChartSource {
   readonly schema: unknown;
   /** The keys of the values that go to dependencies. */
   readonly subcharts: readonly string[];
+  /** Those of the chart and of its cluster. */
+  readonly crds: readonly CustomResourceDefinition[];
 }
 
+interface Samples {
+  readonly forms: unknown[];
+  /** "field" is for a sample of samples.ts, where the fields that get the value are known. */
+  readonly origin: "name" | "field" | "schema";
+}
+
+export const RENAME = /name(space)?Override$/;
 export const SWITCH = /^(enabled?|create)$/;
 export const PORT = /(^|\.)port(Number)?$|Port$|[pP]orts\.\w+$/;
+/** The functions that work with any sample, besides those that keep it. */
+const TAKES_ANY =
+  /^(and|or|not|empty|eq|ne|gt|len|(kind|type)(Is|Of)|contains|hasKey|printf?|lower|upper|replace|join|dict|list|sha256sum)$/;
 const COUNT = /^replica(s|Count)$/;
 const serviceTypes = ["LoadBalancer", "NodePort", "ClusterIP"];
 const MAX_ENUM_VALUES = 6;
@@ -41,6 +55,8 @@ function typeOf(value: unknown): string {
   if (Array.isArray(value)) return "array";
   return Number.isInteger(value) ? "integer" : typeof value;
 }
+
+const isStructured = (sample: unknown): boolean => isObject([sample].flat()[0]);
 
 function leavesOf(value: unknown, path: Path): Setting[] {
   if (!isObject(value) || isBlank(value)) return [{ path, value }];
@@ -94,6 +110,7 @@ export class ChartValues {
   readonly #reads = new Map<string, Read[]>();
   readonly #comparisons: Map<string, Set<string>>;
   readonly #alternatives = new Map<string, unknown[]>();
+  readonly #samples = new Map<string, Samples>();
   readonly #keysInComments: Set<string>;
 
   constructor(source: ChartSource) {
@@ -157,22 +174,82 @@ export class ChartValues {
 
   /** The samples for an empty value, with the form that the chart most likely takes first. */
   formsOf(path: Path): unknown[] {
-    const current = this.at(path);
-    if (!isBlank(current)) return [];
+    return this.#samplesOf(path).forms;
+  }
+
+  /** Whether the chart may take a value in a form that is not among its samples. */
+  isFormGuessed(path: Path): boolean {
+    const { forms, origin } = this.#samplesOf(path);
+    if (origin === "name") return forms.length > 1;
+    const isLost = ({ use, landing }: Read): boolean =>
+      use === "pass" || (use === "print" && !landing);
+    return origin === "schema" && forms.length > 0 && this.readsOf(path).some(isLost);
+  }
+
+  /** Whether samples.ts has a sample for a value. */
+  isWellKnown(path: Path): boolean {
+    const { forms, origin } = this.#samplesOf(path);
+    return origin !== "schema" && forms.length > 0;
+  }
+
+  /** Whether a sample comes from a schema alone, so that a pod may not start with it. */
+  isDerived({ path, value }: Setting): boolean {
+    const { forms, origin } = this.#samplesOf(path);
+    return origin === "schema" && forms.some((form) => deepEqual(form, value));
+  }
+
+  #samplesOf(path: Path): Samples {
+    const key = keyOfPath(path);
+    if (!this.#samples.has(key)) this.#samples.set(key, this.#chooseSamples(path));
+    return this.#samples.get(key)!;
+  }
+
+  #chooseSamples(path: Path): Samples {
+    const none: Samples = { forms: [], origin: "name" };
+    if (!isBlank(this.at(path))) return none;
+    const { crds } = this.source;
     const reads = this.readsOf(path);
     const whole = reads.filter((read) => read.path.length === path.length && read.use === "print");
-    const fields = whole.flatMap(({ field, via }) => (via.includes("printf") ? [] : (field ?? [])));
-    const forms = [path.at(-1)!, ...fields].map((name) => samplesFor(name, path)).find(Boolean);
-    if (!forms?.length) return [];
+    const keys = whole.flatMap(({ field, via }) => (via.includes("printf") ? [] : (field ?? [])));
+    const listed = [path.at(-1)!, ...keys].map((name) => samplesFor(name, path)).find(Boolean);
+    if (listed?.length === 0) return none;
+    const byName = this.#usable(listed ?? [], path, whole);
+    // A wrong indentation can move a block into a field that would take other samples.
+    const landings = whole
+      .flatMap(({ landing }) => landing ?? [])
+      .filter(({ isAppended }) => !(isAppended && isStructured(byName[0])));
+    // A template that parses or compares a text expects more than its field does.
+    const isInterpreted =
+      this.#comparisons.has(keyOfPath(path)) ||
+      reads.some(({ via }) => via.some((call) => !KEEPS_VALUE.test(call) && !TAKES_ANY.test(call)));
+    const ofFields = landings.flatMap((landing) => samplesOfField(landing, path, crds));
+    const byField = this.#usable(ofFields, path, whole);
+    if (byField.length > 0 && !RENAME.test(path.at(-1)!)) {
+      const names = [path.at(-1)!, ...landings.map(({ slot }) => slot.key)];
+      const known = names.flatMap((name) => samplesFor(name, path) ?? []);
+      const isListed = known.some((form) => deepEqual(form, ofFields[0]));
+      if (isListed) return { forms: byField, origin: "field" };
+      if (!isInterpreted) return { forms: byField, origin: "schema" };
+    }
+    const ofParts = isInterpreted ? [] : samplesOfParts(reads, path, crds);
+    const byParts = this.#usable(ofParts, path, whole);
+    if (byName.length === 0) return { forms: byParts, origin: "schema" };
+    return { forms: [...byName, ...byParts], origin: byParts.length > 0 ? "field" : "name" };
+  }
+
+  /** @param whole the reads that print all of the value */
+  #usable(samples: readonly unknown[], path: Path, whole: readonly Read[]): unknown[] {
+    const current = this.at(path);
+    const forms = [...new Map(samples.map((form) => [JSON.stringify(form), form])).values()];
     const takesText = whole.some(
       ({ via }) => via.some((name) => name.endsWith("indent")) && !/Yaml|Json/.test(via.join()),
     );
     if (takesText && !current && typeof forms[0] === "object")
       forms.unshift(encodeYaml(forms[0]).trimEnd());
     const hasType = (form: unknown): boolean =>
-      typeOf(form) === typeOf(current ?? form) || (current === "" && typeof form === "number");
+      typeOf(form) === typeOf(current ?? form) || (current === "" && typeof form !== "object");
     const likely = forms.filter(
-      (form) => hasType(form) && reads.every((read) => suits(form, read, path.length)),
+      (form) => hasType(form) && this.readsOf(path).every((read) => suits(form, read, path.length)),
     );
     const schema = schemaAt(this.source.schema, path);
     if (!likely.some((form) => isAllowed(schema, form))) return [];

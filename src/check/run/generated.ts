@@ -2,25 +2,29 @@
 import { join } from "node:path";
 import { deepEqual } from "../../api/equal.ts";
 import { planCases } from "../generate/cases.ts";
+import { pathOfField } from "../generate/conflicts.ts";
 import {
   isSameOutput,
   type Rendering,
   settingsToReach,
   unseenSamples,
 } from "../generate/effects.ts";
-import { isNeverAFault, lacksSecondValue } from "../generate/excuses.ts";
+import { missesSample } from "../generate/excuses.ts";
 import { traitsOf } from "../generate/novelty.ts";
 import { reduce } from "../generate/reduce.ts";
 import { markOf } from "../generate/samples.ts";
 import { argumentOf, includesAll, nameOf, type Setting } from "../generate/settings.ts";
 import { isPartial, type Read } from "../generate/templates.ts";
 import { pathsIn } from "../generate/terms.ts";
+import { unfilledValues } from "../generate/unfilled.ts";
 import { ChartValues } from "../generate/values.ts";
 import type { Manifest } from "../model/manifest.ts";
-import { isError, listOf, type Problem, unchecked } from "../model/problem.ts";
+import { listOf, type Problem, unchecked } from "../model/problem.ts";
+import { definedKinds } from "../plan/kinds.ts";
 import type { GeneratedResult } from "../report/generated.ts";
+import { Blame, type Method, type Version } from "./blame.ts";
 import type { Chart } from "./chart.ts";
-import { type Fault, type Probe, Probes } from "./probes.ts";
+import { type Fault, isBlocking, Probes } from "./probes.ts";
 import { Site, type SiteContext } from "./site.ts";
 import { readSource, withFastTemplates } from "./source.ts";
 
@@ -29,28 +33,23 @@ const MAX_RENDERINGS = 200;
 const MAX_DEPLOYED_CASES = 6;
 const MAX_CLUSTERS = 30;
 
-interface Version {
-  readonly chart: Chart;
-  readonly values: ChartValues;
-}
-
-/** One way to try a case, and the same for the base. */
-interface Method {
-  readonly step: "install" | "upgrade";
-  readonly ofHead: Probe;
-  readonly ofBase: Probe | undefined;
-  hasBudget(): boolean;
-}
-
-/** Whether it hides the rest of its case. */
-const isBlocking = ({ problem }: Fault): boolean => isError(problem);
+/** Whether a fault of the base is one of the chart, perhaps in another template, or could hide it. */
+const mayHide = ({ problem }: Fault, fault: Fault): boolean =>
+  !problem.object || pathOfField(problem.field).at(-1) === pathOfField(fault.problem.field).at(-1);
 
 class Search {
   readonly problems: Record<Method["step"], Problem[]> = { install: [], upgrade: [] };
   readonly manifests: Manifest[] = [];
+  /** The settings of the cases that were judged, also of those that failed. */
+  readonly tried: Setting[] = [];
+  /** The values that the chart refuses on purpose, as the base does if there is one. */
+  readonly refused: string[] = [];
+  /** The values whose sample names an object that the chart does not have. */
+  readonly assumed: string[] = [];
   readonly #head: Version;
   readonly #base: Version | undefined;
   readonly #probes: Probes;
+  readonly #blame: Blame;
   /** The keys of the faults that were reported or excused, or that need no generated value. */
   readonly #known = new Set<string>();
   /** Settings that fail together, and what to use in place of the last. */
@@ -62,6 +61,7 @@ class Search {
     this.#head = head;
     this.#base = base;
     this.#probes = probes;
+    this.#blame = new Blame(head, base, probes);
   }
 
   /** Returns the number of cases that were judged to their end. */
@@ -71,6 +71,7 @@ class Search {
     const base = this.#base?.chart;
     const method: Method = {
       step: "install",
+      isDryRun: true,
       ofHead: (settings) => probes.dryRun(chart, settings),
       ofBase: base && ((settings) => probes.dryRun(base, settings)),
       hasBudget: () => probes.renderings < MAX_RENDERINGS,
@@ -83,6 +84,7 @@ class Search {
       if (!settings) continue;
       const { text } = await probes.render(chart, settings);
       const keys = (await method.ofHead(settings)).map(({ key }) => key);
+      this.tried.push(...settings);
       this.#finished.push({ settings, text, keys });
     }
     return this.#finished.length;
@@ -111,18 +113,28 @@ class Search {
     return cases.slice(0, MAX_DEPLOYED_CASES);
   }
 
+  /** Leaves out the samples with which a healthy chart's pods may not start, if the case can. */
+  async #withoutHazards(all: readonly Setting[]): Promise<Setting[]> {
+    const { chart, values } = this.#head;
+    const settings = all.filter((each) => !/schedulerName$/i.test(nameOf(each)));
+    const proven = settings.filter((each) => !values.isDerived(each));
+    const faults = await this.#probes.dryRun(chart, proven);
+    return faults.some((each) => isBlocking(each) && !this.#known.has(each.key))
+      ? settings
+      : proven;
+  }
+
   async deploy(): Promise<void> {
     const probes = this.#probes;
     const { chart } = this.#head;
     const base = this.#base;
     const hasBudget = (): boolean => probes.clusters < MAX_CLUSTERS;
-    // The pods of another scheduler would not start.
-    const cases = this.#finished.map(({ settings }) =>
-      settings.filter((each) => !/schedulerName$/i.test(nameOf(each))),
-    );
+    const cases: Setting[][] = [];
+    for (const { settings } of this.#finished) cases.push(await this.#withoutHazards(settings));
     for (const settings of await this.#worthDeploying(cases))
       await this.#explore(settings, {
         step: "install",
+        isDryRun: false,
         ofHead: (some) => probes.deploy(chart, some),
         ofBase: base && ((some) => probes.deploy(base.chart, some)),
         hasBudget,
@@ -134,6 +146,7 @@ class Search {
     for (const settings of await this.#worthDeploying(cases.map((each) => each.filter(isUsable))))
       await this.#explore(settings, {
         step: "upgrade",
+        isDryRun: false,
         ofHead: (some) => probes.deploy(chart, some, base.chart),
         ofBase: (some) => probes.deploy(probes.nextOf(base.chart), some, base.chart),
         hasBudget,
@@ -190,9 +203,11 @@ class Search {
       const faults = (await method.ofHead(settings)).filter(
         (each) => each === failure || !this.#known.has(each.key),
       );
-      const fault =
-        faults.find(isBlocking) ?? faults.find(({ problem }) => !isNeverAFault(problem));
-      if (!fault) return settings;
+      const fault = faults.find(isBlocking) ?? faults.find(({ problem }) => !missesSample(problem));
+      if (!fault) {
+        for (const each of faults) this.#noteMissingSample(each, settings);
+        return settings;
+      }
       if (!method.hasBudget()) {
         this.problems.install.push(
           unchecked(
@@ -201,11 +216,34 @@ class Search {
         );
         return undefined;
       }
-      // No finding needs its exact cause, so the value that it names is only left out.
-      const named = isNeverAFault(fault.problem) ? this.#namedBy(fault, settings) : [];
-      if (named.length === 1) settings = settings.filter((each) => each !== named[0]);
-      else await this.#judge(fault.key, await this.#reduce(settings, fault, method.ofHead), method);
+      await this.#judge(fault.key, await this.#causeOf(fault, settings, method), method);
     }
+  }
+
+  #noteMissingSample({ problem }: Fault, settings: readonly Setting[]): void {
+    const named = settings.filter(({ value }) => problem.missing?.includes(markOf(value) ?? "\0"));
+    this.assumed.push(...named.map(nameOf));
+  }
+
+  /**
+   * The fewest settings that cause a fault. If the base fails with those too, the reduction may have
+   * dropped a second value that only the base still uses, so that one is sought as well.
+   */
+  async #causeOf(fault: Fault, all: readonly Setting[], method: Method): Promise<Setting[]> {
+    const { ofHead, ofBase, isDryRun } = method;
+    const fails = async (some: readonly Setting[]): Promise<boolean> =>
+      (await ofHead(some)).some(({ key }) => key === fault.key);
+    const fewest = await this.#reduce(all, fault, fails);
+    if (!ofBase || !isDryRun || !isBlocking(fault) || fault.isRefusal) return fewest;
+    const basePasses = async (some: readonly Setting[]): Promise<boolean> =>
+      !(await ofBase(some)).some((each) => isBlocking(each) && mayHide(each, fault));
+    if ((await basePasses(fewest)) || !(await basePasses(all))) return fewest;
+    const isNew = async (some: readonly Setting[]): Promise<boolean> =>
+      (await fails(some)) && (await basePasses(some));
+    const needed = await this.#reduce(all, fault, isNew);
+    // The obstacle drops the last setting from later cases, and that must end the fault.
+    const isCause = (each: Setting): number => Number(fewest.includes(each));
+    return needed.sort((a, b) => isCause(a) - isCause(b));
   }
 
   #readsIn(file: string, { path }: Setting): Read[] {
@@ -224,9 +262,11 @@ class Search {
     );
   }
 
-  async #reduce(settings: readonly Setting[], fault: Fault, probe: Probe): Promise<Setting[]> {
-    const fails = async (some: readonly Setting[]): Promise<boolean> =>
-      (await probe(some)).some(({ key }) => key === fault.key);
+  async #reduce(
+    settings: readonly Setting[],
+    fault: Fault,
+    fails: (some: readonly Setting[]) => Promise<boolean>,
+  ): Promise<Setting[]> {
     const encloses = (outer: Setting, inner: Setting): boolean =>
       this.#readsIn(fault.file, inner).some(({ guards }) =>
         guards.flatMap(pathsIn).some((path) => deepEqual(path, outer.path)),
@@ -256,31 +296,35 @@ class Search {
       return;
     }
     if (await this.#findOtherForm(fault, settings, method)) return;
-    if (fault.isRefusal) await this.#noteNewRefusal(fault, settings);
     if (isBlocking(fault)) this.#obstacles.push({ settings, replacement: [] });
     else this.#known.add(key);
+    this.tried.push(...settings);
     // The obstacle keeps later cases from showing the other faults of these settings.
     for (const each of isBlocking(fault) ? faults.filter(isBlocking) : [fault]) {
-      if (this.#isExcused(each, settings, method)) continue;
-      if (each.problem.object) this.#known.add(each.key);
-      this.manifests.push(...(await this.#probes.render(this.#head.chart, settings)).manifests);
-      this.problems[method.step].push({
-        ...(await this.#againstBase(each, settings, method)),
-        place: { ...each.problem.place, file: join(this.#head.chart.name, each.file) },
-        with: settings.map(argumentOf),
-      });
+      const passesWithMore = this.#finished.some(
+        (other) => includesAll(other.settings, settings) && !other.keys.includes(each.key),
+      );
+      const verdict = await this.#blame.judge(each, settings, method, passesWithMore);
+      if (verdict === "refused") this.refused.push(settings.map(argumentOf).join(" "));
+      else if (verdict.severity === "unchecked") this.problems[method.step].push(verdict);
+      else await this.#report(each, verdict, settings, method);
     }
   }
 
-  /** A refusal is no finding, but a reviewer should know if it ends what has worked. */
-  async #noteNewRefusal({ problem }: Fault, settings: readonly Setting[]): Promise<void> {
-    const base = this.#base;
-    if (!base || settings.some(({ path }) => base.values.readsOf(path).length === 0)) return;
-    if ((await this.#probes.dryRun(base.chart, settings)).some(isBlocking)) return;
-    const values = settings.map(argumentOf).join(" ");
-    this.problems.install.push(
-      unchecked(`${values}, which the base accepts and the chart now refuses: ${problem.message}`),
-    );
+  async #report(
+    { key, file }: Fault,
+    problem: Problem,
+    settings: readonly Setting[],
+    { step }: Method,
+  ): Promise<void> {
+    const { chart } = this.#head;
+    if (problem.object) this.#known.add(key);
+    this.manifests.push(...(await this.#probes.render(chart, settings)).manifests);
+    this.problems[step].push({
+      ...problem,
+      place: { ...problem.place, file: join(chart.name, file) },
+      with: settings.map(argumentOf),
+    });
   }
 
   /** The chart may take a value in another form than the sample's, such as a map for a list. */
@@ -310,48 +354,11 @@ class Search {
     }
     return false;
   }
-
-  #isExcused(
-    { key, file, problem, isRefusal }: Fault,
-    settings: readonly Setting[],
-    { step }: Method,
-  ): boolean {
-    if (isRefusal || lacksSecondValue(this.#head.values, settings, problem, file)) return true;
-    // Such as a ServiceMonitor, which works once the metrics are on too.
-    const needsMore =
-      problem.missing !== undefined ||
-      /has no port|has no endpoints|Required value/.test(problem.message);
-    return (
-      needsMore &&
-      step === "install" &&
-      this.#finished.some(
-        (each) => includesAll(each.settings, settings) && !each.keys.includes(key),
-      )
-    );
-  }
-
-  async #againstBase(
-    { key, problem }: Fault,
-    settings: readonly Setting[],
-    { ofBase }: Method,
-  ): Promise<Problem> {
-    const warning: Problem = { ...problem, severity: "warning" };
-    if (!ofBase) return warning;
-    const base = this.#base!.chart;
-    const old = [...(await this.#probes.dryRun(base, settings)), ...(await ofBase(settings))];
-    if (old.some((each) => each.key === key)) return { ...warning, isOld: true };
-    if (old.some(isBlocking)) return warning;
-    // For a new value, the base shows neither the form that it takes nor where it should lead.
-    const added = settings.filter(({ path }) => this.#base!.values.readsOf(path).length === 0);
-    if (added.some(({ path }) => this.#head.values.formsOf(path).length > 1)) return warning;
-    if (added.length > 0) return problem;
-    const compared = await this.#probes.dryRun(this.#head.chart, settings, base);
-    const broken = compared.find(
-      (each) => problem.missing && each.problem.missing === problem.missing,
-    );
-    return broken && isBlocking(broken) ? { ...problem, severity: "error" } : problem;
-  }
 }
+
+/** A note that names all its items, because no other part of the report has them. */
+const noteOn = (subject: string, items: readonly string[]): Problem[] =>
+  items.length > 0 ? [unchecked(`${subject}: ${[...new Set(items)].join(", ")}`)] : [];
 
 /** Runs on the newest version. */
 export async function runGeneratedCases(
@@ -359,21 +366,23 @@ export async function runGeneratedCases(
   context: SiteContext,
 ): Promise<GeneratedResult> {
   const { inputs, request, workspace } = context;
-  const read = async (each: Chart): Promise<Version> => ({
-    chart: withFastTemplates(each, workspace),
-    values: new ChartValues(await readSource(each, workspace)),
-  });
+  const version = request.versions.at(-1)!;
+  await using site = await Site.open(version, context);
+  const probes = new Probes(site, version, context);
+  const read = async (each: Chart): Promise<Version> => {
+    const fast = withFastTemplates(each, workspace);
+    const { manifests } = await probes.render(fast, []);
+    const crds = [...definedKinds([...site.rendered.flat(), ...manifests]).values()];
+    return { chart: fast, values: new ChartValues(await readSource(each, crds, workspace)) };
+  };
   const head = await read(chart);
   const base = inputs.base && "chart" in inputs.base ? await read(inputs.base.chart) : undefined;
   const { cases, omitted } = planCases(head.values, base?.values);
   const templates = [...head.values.source.templates.keys()].filter(
     (file) => !isPartial(file) && /\.(ya?ml|json)$/i.test(file),
   );
-  if (cases.length === 0) return { cases: 0, templates, manifests: [], install: [], upgrade: [] };
-  const version = request.versions.at(-1)!;
-  await using site = await Site.open(version, context);
-  const search = new Search(head, base, new Probes(site, version, context));
-  const finished = await search.dryRun(cases);
+  const search = new Search(head, base, probes);
+  const finished = cases.length > 0 ? await search.dryRun(cases) : 0;
   await search.findIneffectiveValues();
   await search.deploy();
   const { install, upgrade } = search.problems;
@@ -383,7 +392,12 @@ export async function runGeneratedCases(
         `other values of ${listOf(omitted.map(nameOf))}, for which no generated case had room`,
       ),
     );
-  if (search.manifests.length === 0 && finished === 0)
+  if (cases.length > 0 && search.manifests.length === 0 && finished === 0)
     install.push(unchecked("generated cases, because the chart renders only in a cluster"));
+  install.push(
+    ...noteOn("values that the chart refuses", search.refused),
+    ...noteOn("the objects that these values name", search.assumed),
+    ...noteOn("empty values that no case has filled", unfilledValues(head.values, search.tried)),
+  );
   return { cases: finished, templates, manifests: search.manifests, install, upgrade };
 }

@@ -27,6 +27,9 @@ export interface Fault {
   readonly isRefusal?: boolean;
 }
 
+/** Whether it hides the rest of its case. */
+export const isBlocking = ({ problem }: Fault): boolean => isError(problem);
+
 export interface Rendered {
   readonly text: string;
   readonly manifests: readonly Manifest[];

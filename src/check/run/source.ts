@@ -49,7 +49,11 @@ export const apiConditionsOf = (chart: Location): { file: string; api: string }[
       })),
     );
 
-export async function readSource(chart: Chart, workspace: Workspace): Promise<ChartSource> {
+export async function readSource(
+  chart: Chart,
+  crds: ChartSource["crds"],
+  workspace: Workspace,
+): Promise<ChartSource> {
   const helpers = new Map<string, string>();
   const subcharts = dependenciesOf(chart).flatMap(({ alias }) => alias ?? []);
   for (const location of subchartLocationsOf(chart)) {
@@ -65,5 +69,6 @@ export async function readSource(chart: Chart, workspace: Workspace): Promise<Ch
     valuesText: textIn(chart, "values.yaml"),
     schema: orNothing(() => JSON.parse(textIn(chart, "values.schema.json"))),
     subcharts,
+    crds,
   };
 }
