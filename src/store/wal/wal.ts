@@ -241,16 +241,6 @@ export class Wal {
   }
 
   /**
-   * Reserves disk space for entries of this total size. Must not be called during an append.
-   *
-   * @throws WalError
-   */
-  reserve(entries: number, bytes: number): void {
-    if (this.#fatalError) throw this.#fatalError;
-    this.#ensureSpace(frameBytes(64 + bytes + entries * 32));
-  }
-
-  /**
    * Resets the log to empty after a snapshot. Must not be called during an append. Throws WalError.
    */
   resetToSnapshot(index: number, hardState: HardState): void {
@@ -278,7 +268,6 @@ export class Wal {
     if (this.#usesFsync) await this.#syncData();
     this.#end += bytes.length;
     this.bytesWritten += bytes.length;
-    this.#reserved = Math.max(this.#reserved, this.#end);
     this.#nextFrame++;
     if (hardState) this.#hardState = hardState;
     const last = entries.at(-1);
