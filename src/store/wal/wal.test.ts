@@ -1,5 +1,4 @@
-// @integration
-import { afterEach, expect, test } from "bun:test";
+import { afterEach, beforeEach, expect, test } from "bun:test";
 import {
   mkdtempSync,
   readdirSync,
@@ -9,70 +8,31 @@ import {
   truncateSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
 import { nextTurn } from "../../platform/time/timers.ts";
 import { until } from "../../testing/until.ts";
-import { EntryType } from "../raft/entry.ts";
+import { TestDisk } from "../testing/disk.ts";
 import { crc32c } from "./crc32c.ts";
 import { CorruptFile, type Entry, FRAME_HEADER_SIZE, SEGMENT_HEADER_SIZE } from "./format.ts";
 import { DirectoryLocked, lockDirectory } from "./lock.ts";
 import { SpareSegment } from "./spare.ts";
-import { Wal, type WalError, type WalOptions } from "./wal.ts";
+import { entry, filled, identity, MIB, open, writeBatches } from "./testing.ts";
+import type { Wal, WalError } from "./wal.ts";
 
-const directories: string[] = [];
-const tempDirectory = () => {
-  const dir = mkdtempSync(join(tmpdir(), "kubun-wal-"));
-  directories.push(dir);
-  return dir;
-};
-afterEach(() => {
-  for (const dir of directories.splice(0)) rmSync(dir, { recursive: true, force: true });
+let disk: TestDisk;
+beforeEach(() => {
+  disk = new TestDisk();
 });
+afterEach(() => disk[Symbol.dispose]());
 
-const identity = { clusterId: 11n, memberId: 22n };
-
-function open(dir: string, options: Partial<WalOptions> = {}): { wal: Wal; entries: Entry[] } {
-  const entries: Entry[] = [];
-  const truncate = (from: number) => {
-    while (entries.length > 0 && entries.at(-1)!.index >= from) entries.pop();
-  };
-  const wal = Wal.open(dir, {
-    snapshotIndex: 0,
-    create: () => identity,
-    visit: {
-      entry: (e) => {
-        truncate(e.index);
-        entries.push({ ...e, data: e.data.slice() });
-      },
-      hardState() {},
-      truncate,
-    },
-    ...options,
-  });
-  return { wal, entries };
-}
-
-const entry = (index: number, data: Uint8Array, term = 1): Entry => ({
-  index,
-  term,
-  type: EntryType.normal,
-  data,
-});
+const tempDirectory = () => mkdtempSync(join(disk.dir, "wal-"));
 const files = (dir: string) => readdirSync(dir).sort();
-const filled = (length: number, byte = 0xa5) => new Uint8Array(length).fill(byte);
 
 /** Writes batches of 1 KB entries, and returns the log's directory. */
 async function written(batches: readonly number[], segmentBytes?: number): Promise<string> {
   const dir = tempDirectory();
-  const { wal } = open(dir, { segmentBytes });
-  let index = 1;
-  for (const n of batches)
-    await wal.append(
-      Array.from({ length: n }, () => entry(index, filled(1000, index++ % 255 || 1))),
-    );
-  wal.close();
+  await writeBatches(dir, batches, { segmentBytes });
   return dir;
 }
 
@@ -388,7 +348,6 @@ test("a frame's hard state is visited after its entries", async () => {
   ]);
 });
 
-const MIB = 1024 * 1024;
 const spares = (dir: string) => files(dir).filter((name) => name.endsWith(".spare.tmp"));
 
 /** Appends until the log has this many more segments. */
