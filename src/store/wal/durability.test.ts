@@ -230,6 +230,7 @@ test.each([
   ["open 2-2.wal.tmp", "EIO", /^new segment .*2\.wal: EIO$/, large],
   ["sync 2-2.wal.tmp", "EIO", /^new segment .*2\.wal: EIO$/, large],
   ["sync wal", "EIO", /^new segment .*2\.wal: EIO$/, large],
+  ["sync wal", "ENOSPC", /^new segment .*2\.wal: ENOSPC$/, large],
 ])("after %s fails with %s, the log is not touched again", async (call, code, message, next) => {
   const wal = await openWithEntry();
   disk.failOnce(call, code);

@@ -401,6 +401,7 @@ export class Wal {
     const temporary = spare ?? `${path}.tmp`;
     let reserved = this.#segmentBytes;
     let fd = -1;
+    let isRenamed = false;
     try {
       fd = openSync(temporary, spare ? "r+" : "w+", 0o600);
       if (!spare) reserved = this.#reserveFirst(fd, path);
@@ -408,11 +409,14 @@ export class Wal {
       writeSync(fd, state, 0, state.length, header.length);
       if (this.#usesFsync) fsyncSync(fd);
       renameSync(temporary, path);
+      isRenamed = true;
       if (this.#usesFsync) syncDirectory(this.#dir);
     } catch (error) {
       if (fd >= 0) closeSync(fd);
       rmSync(temporary, { force: true });
-      throw error instanceof WalError ? error : this.#recordFailure(`new segment ${path}`, error);
+      if (error instanceof WalError) throw error;
+      // A restart may find the renamed segment, so the previous one must not take another frame.
+      throw this.#recordFailure(`new segment ${path}`, error, isRenamed || !isNoSpace(error));
     }
     this.#fd = fd;
     this.#segments.push(segment);
@@ -421,10 +425,10 @@ export class Wal {
     this.#nextFrame++;
   }
 
-  /** Any error other than a full disk marks the log as broken. */
-  #recordFailure(what: string, error: unknown): WalError {
-    const failure = new WalError(`${what}: ${(error as Error).message}`, !isNoSpace(error), error);
-    if (failure.isFatal) this.#fatalError = failure;
+  /** By default, any error other than a full disk marks the log as broken. */
+  #recordFailure(what: string, error: unknown, isFatal = !isNoSpace(error)): WalError {
+    const failure = new WalError(`${what}: ${(error as Error).message}`, isFatal, error);
+    if (isFatal) this.#fatalError = failure;
     return failure;
   }
 
