@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { desiredClaimOwners, isClaimStale } from "./claims.ts";
+import { claimsOf, desiredClaimOwners, isClaimStale } from "./claims.ts";
 
 type Policy = appsV1.StatefulSetPersistentVolumeClaimRetentionPolicy;
 
@@ -79,4 +79,91 @@ test("a PVC of another controller or of an earlier pod is not adopted", () => {
     isClaimStale(all, left, pod),
     isClaimStale(set(), left, pod),
   ]).toEqual([{ hasUnexpectedController: false }, true, false]);
+});
+
+const deleteAlways = set({ whenDeleted: "Delete", whenScaled: "Delete" });
+const newSetOwner = { ...bySet, blockOwnerDeletion: true };
+
+test("a pod's PVCs have its name, the set's namespace and selector, and no status", () => {
+  const spec = { storageClassName: "fast" };
+  const annotations = { note: "kept" };
+  const db = set();
+  expect(claimsOf(db, "db-1")).toEqual([]);
+  db.spec.selector = { matchLabels: { app: "db" } };
+  db.spec.volumeClaimTemplates = [
+    {
+      metadata: { name: "data", namespace: "x", labels: { app: "x", tier: "1" }, annotations },
+      spec,
+      status: { phase: "Bound" },
+    },
+  ];
+  expect(claimsOf(db, "db-1")).toEqual([
+    {
+      apiVersion: "v1",
+      kind: "PersistentVolumeClaim",
+      metadata: {
+        name: "data-db-1",
+        namespace: "n",
+        labels: { app: "db", tier: "1" },
+        annotations,
+      },
+      spec,
+    },
+  ]);
+});
+
+test.each([{ apiVersion: "example.com/v1" }, { kind: "Backup" }, { name: "other" }])(
+  "an owner that differs from the set or the pod in %p is another controller",
+  (difference) => {
+    for (const own of [bySet, byPod]) {
+      const pvc = claim({ ...own, ...difference, uid: "other" });
+      expect(desiredClaimOwners(deleteAlways, pvc, pod, true)).toEqual({
+        hasUnexpectedController: true,
+      });
+      expect(isClaimStale(deleteAlways, pvc, pod)).toBe(false);
+    }
+  },
+);
+
+test.each<[Policy, boolean]>([
+  [{ whenDeleted: "Retain", whenScaled: "Retain" }, false],
+  [{ whenDeleted: "Delete", whenScaled: "Retain" }, true],
+  [{ whenDeleted: "Retain", whenScaled: "Delete" }, true],
+])("with %j, another controller is unexpected: %p", (policy, hasUnexpectedController) => {
+  const pvc = claim({ ...byOther, uid: "A", controller: false }, byOther);
+  expect(desiredClaimOwners(set(policy), pvc, pod, false)).toEqual({ hasUnexpectedController });
+});
+
+test("owners that are no controllers are kept, and their order causes no update", () => {
+  const backup = { ...byOther, controller: false };
+  expect(desiredClaimOwners(deleteAlways, claim(backup), pod, true)).toEqual({
+    hasUnexpectedController: false,
+    owners: [backup, newSetOwner],
+  });
+  expect(desiredClaimOwners(deleteAlways, claim(bySet, backup), pod, true).owners).toBeUndefined();
+});
+
+test("a set that owns a PVC without controlling it becomes its controller", () => {
+  const pvc = claim({ ...bySet, controller: undefined });
+  expect(desiredClaimOwners(deleteAlways, pvc, pod, true).owners).toEqual([newSetOwner]);
+});
+
+test("a policy's missing half is Retain", () => {
+  const ownersWith = (policy: Policy, isInRange: boolean) =>
+    desiredClaimOwners(set(policy), claim(), pod, isInRange).owners;
+  expect(ownersWith({ whenDeleted: "Delete" }, false)).toEqual([newSetOwner]);
+  expect(ownersWith({ whenScaled: "Delete" }, true)).toBeUndefined();
+});
+
+test("a PVC of an earlier set of this name is left to the garbage collector", () => {
+  const pvc = claim({ ...byOther, controller: false }, { ...bySet, uid: "before" });
+  expect(desiredClaimOwners(deleteAlways, pvc, pod, true)).toEqual({
+    hasUnexpectedController: false,
+  });
+  expect(isClaimStale(deleteAlways, pvc, pod)).toBe(false);
+});
+
+test("a PVC without owners, or of the pod itself, is not stale", () => {
+  for (const pvc of [{ metadata: {}, spec: {} }, claim(byPod)])
+    expect(isClaimStale(deleteAlways, pvc, pod)).toBe(false);
 });
