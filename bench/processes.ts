@@ -7,11 +7,22 @@ export interface MemoryUse {
   pss: number;
 }
 
+/** Undefined for a process that has exited since it was listed. */
+function rollupOf(pid: number): string | undefined {
+  try {
+    return readFileSync(`/proc/${pid}/smaps_rollup`, "utf8");
+  } catch (error) {
+    if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code!)) return undefined;
+    throw error;
+  }
+}
+
 /** The total memory of the processes. */
 export function memoryOf(pids: readonly number[]): MemoryUse {
   const sum = { rss: 0, pss: 0 };
   for (const pid of pids) {
-    const rollup = readFileSync(`/proc/${pid}/smaps_rollup`, "utf8");
+    const rollup = rollupOf(pid);
+    if (rollup === undefined) continue;
     sum.rss += Number(/^Rss:\s+(\d+)/m.exec(rollup)![1]) / 1024;
     sum.pss += Number(/^Pss:\s+(\d+)/m.exec(rollup)![1]) / 1024;
   }
