@@ -56,6 +56,10 @@ const POLICY =
 /** Whether a reference leads nowhere because it has a sample, in place of the user's object. */
 export const missesSample = ({ missing = "" }: Problem): boolean => SAMPLE_NAME.test(missing);
 
+/** Whether a sample names a volume, a key or the like that the case does not have. */
+export const refersToSample = ({ message }: Problem): boolean =>
+  SAMPLE_NAME.test(message) && /Not found|already bound|has no (key|port)/.test(message);
+
 const overlap = (a: Path, b: Path): boolean => startsWith(a, b) || startsWith(b, a);
 
 const isInside = (a: Path, b: Path): boolean => a.length > b.length && startsWith(a, b);
@@ -186,7 +190,6 @@ export function excuseOf(chart: ChartValues, failure: Failure): Excuse | undefin
   const evidence = secondValueEvidence(chart, failure);
   if (evidence) return { reason: SECOND_VALUE, evidence };
   if (POLICY.test(message)) return { reason: "the cluster does not allow", evidence: "wording" };
-  if (SAMPLE_NAME.test(message) && /Not found|already bound|has no (key|port)/.test(message))
-    return { reason: BAD_SAMPLE, evidence: "wording" };
+  if (refersToSample(problem)) return { reason: BAD_SAMPLE, evidence: "wording" };
   return undefined;
 }

@@ -6,6 +6,7 @@ import {
   excuseOf,
   isAboutSample,
   missesSample,
+  refersToSample,
   SECOND_VALUE,
 } from "../generate/excuses.ts";
 import { fieldsOf } from "../generate/outline.ts";
@@ -70,7 +71,10 @@ export class Blame {
     const finding = await this.#findingOf(fault, settings, onBase);
     if (isError(finding) && (await this.#hasWorked(fault, settings))) return finding;
     const excuse = await this.#excuseOf(fault, settings, method, passesWithMore);
-    if (excuse?.evidence === "wording" && onBase === "passes")
+    // The base has ignored one of the two values, so its releases can have both.
+    const isNewConflict =
+      isConflict(problem) && this.#base && this.#newAmong(settings).length === 0;
+    if (excuse && onBase === "passes" && (excuse.evidence === "wording" || isNewConflict))
       return { ...finding, severity: "warning" };
     if (excuse) return noteOf(settings, excuse.reason, problem);
     if (onBase === "fails" && isConflict(problem))
@@ -90,14 +94,17 @@ export class Blame {
     return settings.filter(({ path }) => this.#base!.values.readsOf(path).length === 0);
   }
 
-  async #onBase({ key }: Fault, settings: readonly Setting[], { ofBase }: Method): Promise<OnBase> {
+  async #onBase(fault: Fault, settings: readonly Setting[], { ofBase }: Method): Promise<OnBase> {
     if (!ofBase) return "unknown";
     const faults = [
       ...(await this.#probes.dryRun(this.#base!.chart, settings)),
       ...(await ofBase(settings)),
     ];
-    if (faults.some((each) => each.key === key)) return "fails";
-    return faults.some(isBlocking) ? "unknown" : "passes";
+    if (faults.some(({ key }) => key === fault.key)) return "fails";
+    // A user would supply what the sample refers to, and the chart would still not render.
+    const matters = ({ problem }: Fault): boolean =>
+      fault.problem.object !== undefined || !refersToSample(problem);
+    return faults.filter(isBlocking).some(matters) ? "unknown" : "passes";
   }
 
   async #findingOf(

@@ -120,6 +120,21 @@ ${ending}`),
     );
   });
 
+  test("is a warning if the base has ignored one of the values", async () => {
+    const headless = (condition: string): Files => ({
+      values: "{type: ClusterIP, headless: false}",
+      template: service(
+        `type: {{ .Values.type }}\n{{- if ${condition} }}\nclusterIP: None\n{{- end }}`,
+      ),
+    });
+    const guarded = headless('and .Values.headless (eq .Values.type "ClusterIP")');
+    const { findings } = await check(headless(".Values.headless"), guarded);
+    expect(findings[0]).toMatchObject({
+      severity: "warning",
+      message: expect.stringContaining("may not be set to 'None'"),
+    });
+  });
+
   test("is listed if the case has set both fields", async () => {
     const template = deployment("hostPID: {{ .Values.a }}\nshareProcessNamespace: {{ .Values.b }}");
     expect(await check({ values: "{a: false, b: false}", template }, withoutValues)).toMatchObject(
@@ -141,6 +156,21 @@ describe("a failure that the base does not have is an error", () => {
       finding("error", "Required value"),
     );
     expect(await check(asking, withoutValues)).toMatchObject(excused(/needs a second value/));
+  });
+
+  test("if the chart no longer renders, although the sample mounts a volume that it lacks", async () => {
+    const mounting = (indent: number): Files => ({
+      values: "extraVolumeMounts: []",
+      template: deployment(
+        "volumes: [{name: data, emptyDir: {}}]",
+        `volumeMounts:
+- {name: data, mountPath: /data}
+{{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent ${indent} }}{{ end }}`,
+      ),
+    });
+    expect(await check(mounting(4), mounting(8))).toMatchObject(
+      finding("error", "YAML parse error"),
+    );
   });
 
   test("if a policy refuses it", async () => {
