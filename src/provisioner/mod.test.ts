@@ -43,7 +43,7 @@ let api: MemoryApi;
 let provisioner: Provisioner;
 let ownType: VolumeType;
 let setQuota: Mock<typeof projectQuota.setDirectoryQuota>;
-/** The errors of failed reconciles. A test removes those that it expects. */
+/** The logged failures. A test removes those that it expects. */
 let errors: unknown[];
 
 beforeEach(async () => {
@@ -73,7 +73,11 @@ async function start(type?: VolumeType): Promise<void> {
     nodeName: "one",
     root,
     type,
-    log: { info: (message, fields) => record(message, fields?.err), warn() {}, error: record },
+    log: {
+      info: (message, fields) => record(message, fields?.err),
+      warn: (message) => errors.push(message),
+      error: record,
+    },
   });
   await provisioner.start();
 }
@@ -150,9 +154,9 @@ function failOnce(verb: string, error: Error): void {
 }
 
 test.each([
-  [localVolumes.provisioner, 0o700, localVolumes],
-  [localPathVolumes.provisioner, 0o755, localPathVolumes],
-])("%s leaves its directory with the mode %o", async (_, mode, type) => {
+  ["makes its own directory private", 0o700, localVolumes],
+  ["leaves the mode of local-path's directory", 0o755, localPathVolumes],
+])("the provisioner %s", async (_, mode, type) => {
   mkdirSync(root, { recursive: true });
   chmodSync(root, 0o755);
   await start(type);
@@ -203,6 +207,7 @@ test.each([new Error("no quotas"), "no quotas"])(
       expect.stringContaining("ProvisioningSucceeded"),
       "Normal SizeNotEnforced: The volume's size is not enforced, so it can fill the disk: no quotas",
     ]);
+    expect(errors.splice(0)).toEqual(["Failed to set the volume's disk quota"]);
   },
 );
 
@@ -306,6 +311,16 @@ test("a PV that another client has just deleted is no failure", async () => {
   expect([existsSync(path), errors]).toEqual([false, []]);
 });
 
+/** Makes the provisioner's cache stale: only a GET returns this PV. */
+function setLiveVolume(live: Volume | undefined): void {
+  const get = api.get.bind(api);
+  api.get = async <T>(target: Parameters<typeof get>[0]) => {
+    if (target.name !== "pvc-1") return get<T>(target);
+    if (!live) throw notFound(persistentVolumes, "pvc-1");
+    return live as T;
+  };
+}
+
 test.each<[string, (cached: Volume) => Volume | undefined]>([
   ["is gone", () => undefined],
   ["was recreated", (pv) => ({ ...pv, metadata: { ...pv.metadata, uid: "new" } })],
@@ -324,16 +339,30 @@ test.each<[string, (cached: Volume) => Volume | undefined]>([
 ])("a PV that is released in the cache keeps its data if it %s", async (_, liveOf) => {
   await createClaim("heir", localVolumes, { volumeName: "pvc-1" });
   const path = await createVolume("Released");
-  const live = liveOf(volumes()[0]!);
-  const get = api.get.bind(api);
-  api.get = async <T>(target: Parameters<typeof get>[0]) => {
-    if (target.name !== "pvc-1") return get<T>(target);
-    if (!live) throw notFound(persistentVolumes, "pvc-1");
-    return live as T;
-  };
+  setLiveVolume(liveOf(volumes()[0]!));
   await start();
   await settle();
   expect([existsSync(path), volumes().length]).toEqual([true, 1]);
+});
+
+test("a claimRef that has just changed does not redirect the deletion", async () => {
+  const path = await createVolume("Released", { type: localPathVolumes });
+  const theirs = join(dir, "node/theirs");
+  mkdirSync(theirs);
+  const cached = volumes()[0]!;
+  const claimRef = { ...cached.spec.claimRef, name: "x/../../theirs" };
+  setLiveVolume({ ...cached, spec: { ...cached.spec, claimRef } });
+  await start(localPathVolumes);
+  await settle();
+  expect([existsSync(path), existsSync(theirs)]).toEqual([false, true]);
+});
+
+test("another provisioner's PV is left alone, also before the node has registered", async () => {
+  await api.delete({ ...nodes, name: "one" });
+  const path = await createVolume("Released", { type: localPathVolumes });
+  await start();
+  await settle();
+  expect([existsSync(path), errors]).toEqual([true, []]);
 });
 
 test("a volume on a mount that does not respond is not touched", async () => {
@@ -349,21 +378,39 @@ test("a volume on a mount that does not respond is not touched", async () => {
   expect([existsSync(path), volumes().length]).toEqual([true, 1]);
 });
 
+/** Delays the lists of a resource until the returned function is called. */
+function holdList(resource: string): () => void {
+  const listed = Promise.withResolvers<void>();
+  const list = api.list.bind(api);
+  api.list = async (target, options) => {
+    if (target.resource === resource) await listed.promise;
+    return list(target, options);
+  };
+  return listed.resolve;
+}
+
+test("a PVC that is deleted before its turn gets no volume", async () => {
+  await createClaim("data", localVolumes);
+  const releaseList = holdList(persistentVolumes.resource);
+  await start();
+  await api.idle();
+  await api.delete({ ...claims, name: "data" });
+  await api.idle();
+  releaseList();
+  await settle();
+  expect([volumes(), errors]).toEqual([[], []]);
+});
+
 test("the provisioner is not ready, and deletes nothing, until it knows all PVCs", async () => {
   const path = await createBoundClaim("1Gi");
   await api.patch({ ...persistentVolumes, name: "pvc-1", subresource: "status" }, "merge", {
     status: { phase: "Released" },
   });
-  const listed = Promise.withResolvers<void>();
-  const list = api.list.bind(api);
-  api.list = async (target, options) => {
-    if (target.resource === claims.resource) await listed.promise;
-    return list(target, options);
-  };
+  const releaseList = holdList(claims.resource);
   await start();
   await api.idle();
   const reason = provisioner.notReady();
-  listed.resolve();
+  releaseList();
   await settle();
   expect([reason, provisioner.notReady()]).toEqual([
     "waiting for the PVC cache to sync",

@@ -97,9 +97,12 @@ test("a restart loads the saved state, and gives its leases their whole TTL", as
 
 test("a damaged or missing snapshot is not readable, and a damaged one stops the start", async () => {
   const saved = await snapshots.save();
+  const logged = mock();
+  using _ = { [Symbol.dispose]: onWarningOrError(logged) };
   expect(await isReadable(saved)).toBe(true);
   truncateSync(saved.path, statSync(saved.path).size - 1);
   expect(await isReadable(saved)).toBe(false);
+  expect(logged.mock.calls).toEqual([[expect.stringContaining("a chunk is cut short")]]);
   await expect(load(new StateMachine())).rejects.toThrow(CorruptFile);
   rmSync(saved.path);
   expect(await isReadable(saved)).toBe(false);

@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, expect, mock, spyOn, test } from "bun:test";
 import { renameSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { onWarningOrError } from "../../platform/log.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
 import { TestDisk } from "../testing/disk.ts";
 import { readEndMark } from "./end-mark.ts";
@@ -211,6 +212,10 @@ test.each(["ENOSPC", "EDQUOT"])(
   },
 );
 
+test("an error with another cause does not pass for a full disk", () => {
+  expect(new WalError("write", false, { code: "EIO" }).noSpace).toBe(false);
+});
+
 test("a failed write that cannot be cut off breaks the log", async () => {
   const wal = await openWithEntry();
   disk.failOnce("write 1-1.wal", "ENOSPC");
@@ -281,4 +286,11 @@ test("an end mark that cannot be written or synced fails no append, and stays tr
   wal.close();
   expect(disk.openFiles).toEqual([]);
   expect(storedIndexes(dir, { endMark })).toEqual([1, 2]);
+});
+
+test("a log without an end mark does not try to write one", () => {
+  const logged = mock();
+  using _ = { [Symbol.dispose]: onWarningOrError(logged) };
+  open(dir).wal.close();
+  expect(logged).not.toHaveBeenCalled();
 });

@@ -45,6 +45,11 @@ test("a scan starts at the given offset, and never ends past the file", () => {
   expect(scan(bytes, true, 200)).toEqual({ visited: [], end: 192, nextFrame: 5, torn: false });
 });
 
+test("a segment can be a view at an odd offset of its buffer", () => {
+  const bytes = new Uint8Array([0xff, ...segment(frame(5, 64), zeros(45))]).subarray(1);
+  expect(scan(bytes)).toEqual({ visited: [5], end: 128, nextFrame: 6, torn: false });
+});
+
 test("a single byte anywhere in the zeros after an earlier segment is damage", () => {
   const bytes = segment(frame(5, 64), zeros(45));
   for (let at = 128; at < bytes.length; at++)
