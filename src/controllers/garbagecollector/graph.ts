@@ -46,33 +46,34 @@ export class Graph {
   readonly absentOwners = new AbsentOwnerCache();
   readonly #nodes = new Map<string, GraphNode>();
 
-  get size(): number {
-    return this.#nodes.size;
-  }
-
   get(uid: string): GraphNode | undefined {
     return this.#nodes.get(uid);
   }
 
   /** Handles an add or update event. */
   upsert(collection: Collection, object: KubeObject, effects: Effects): void {
-    const m = object.metadata;
     const identity = identityOf(collection, object);
     this.absentOwners.delete(identity);
     let node = this.#nodes.get(identity.uid);
-    const isNew = !node || node.virtual;
     if (!node) node = this.#insertNode(identity);
     else if (node.virtual) this.#markObserved(node, identity, effects);
     node.identity = identity;
-    this.#updateOwners(node, m.ownerReferences ?? [], effects);
-    if (!m.deletionTimestamp) return;
-    node.beingDeleted = true;
-    const finalizers = m.finalizers ?? [];
-    if (finalizers.includes(ORPHAN_FINALIZER)) {
-      if (!node.orphaning) effects.attemptToOrphan.add(node);
-      node.orphaning = true;
-    } else if (finalizers.includes(FOREGROUND_FINALIZER) && (!node.deletingDependents || isNew)) {
-      node.deletingDependents = true;
+    this.#updateOwners(node, object.metadata.ownerReferences ?? [], effects);
+    this.#updateDeletion(node, object.metadata, effects);
+  }
+
+  /**
+   * The flags follow the finalizers in both directions, because another delete request brings back
+   * a finalizer that the collector has removed.
+   */
+  #updateDeletion(node: GraphNode, metadata: metaV1.ObjectMeta, effects: Effects): void {
+    const { orphaning: wasOrphaning, deletingDependents: wasDeletingDependents } = node;
+    node.beingDeleted = Boolean(metadata.deletionTimestamp);
+    const finalizers = node.beingDeleted ? (metadata.finalizers ?? []) : [];
+    node.orphaning = finalizers.includes(ORPHAN_FINALIZER);
+    node.deletingDependents = !node.orphaning && finalizers.includes(FOREGROUND_FINALIZER);
+    if (node.orphaning && !wasOrphaning) effects.attemptToOrphan.add(node);
+    if (node.deletingDependents && !wasDeletingDependents) {
       for (const d of node.dependents) effects.attemptToDelete.add(d);
       effects.attemptToDelete.add(node);
     }
