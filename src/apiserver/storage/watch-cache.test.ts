@@ -1,10 +1,12 @@
-import { describe, expect, test } from "bun:test";
+import { describe, expect, jest, test } from "bun:test";
 import fc from "fast-check";
 import type { KubeObject } from "../../api/object.ts";
 import { messageSchema } from "../../api/schema.ts";
+import type { KeyValue } from "../../client/etcd/store-client.ts";
 import { Entry, type WatchCacheEvent } from "./entry.ts";
 import type { IndexTerm } from "./indexes.ts";
 import type { ChangeFilter } from "./listeners.ts";
+import type { KeySpan } from "./rows.ts";
 import { type CacheRange, namespaceKeySpan, WatchCache } from "./watch-cache.ts";
 
 const pod = (namespace: string, name: string, node: string, rv: number) =>
@@ -15,6 +17,36 @@ const pod = (namespace: string, name: string, node: string, rv: number) =>
 const nodeOf = (e: Entry) => (e.object as unknown as { spec: { nodeName: string } }).spec.nodeName;
 const on = (node: string): IndexTerm => ({ name: "spec.nodeName", indexFunc: nodeOf, value: node });
 const watchCache = () => new WatchCache("pods", { "spec.nodeName": nodeOf });
+
+const visited = (b: WatchCache, part: CacheRange) => {
+  const found: Entry[] = [];
+  b.visit(part, (e) => void found.push(e));
+  return found;
+};
+
+const keysOf = (entries: Entry[]): string[] => entries.map((entry) => entry.key);
+
+/** Puts a pod at the next revision after `cache`'s history, or deletes it if it has no node. */
+function write(cache: WatchCache, key: string, node?: string, time = 0, bytes = 0) {
+  const latest = cache.changesAfter(cache.oldestRevision)!.at(-1)?.revision;
+  const revision = (latest ?? cache.oldestRevision) + 1;
+  const [namespace = "", name = ""] = key.split("/");
+  const object = node === undefined ? undefined : pod(namespace, name, node, revision);
+  return cache.apply(key, revision, object, time, bytes)!;
+}
+
+const history = (cache: WatchCache): number[] =>
+  cache.changesAfter(cache.oldestRevision)!.map((change) => change.revision);
+
+const undecrypted = (key: string): KeyValue => ({
+  key: Buffer.from(`/registry/pods/${key}`),
+  value: Buffer.from("k8s:enc:"),
+  createRevision: 1,
+  modRevision: 1,
+  version: 1,
+  lease: 0n,
+  decryptionError: "KMS is down",
+});
 
 const schema = messageSchema("k8s.io.api.core.v1.ConfigMap");
 
@@ -52,6 +84,98 @@ test("a deletion carries the last state under its own revision", () => {
   expect(b.apply("a/x", 8, undefined, 0)).toBeUndefined();
 });
 
+test("each change has its type and the state before it, and updates size and generation", () => {
+  const b = watchCache();
+  const steps = ["n1", "n2", undefined, "n3"].map((node) => {
+    const { generation } = b;
+    const { type, before } = write(b, "a/x", node);
+    expect(b.generation).toBeGreaterThan(generation);
+    return [type, before && nodeOf(before), b.size, b.count({ from: "" })];
+  });
+  expect(steps).toEqual([
+    ["ADDED", undefined, 1, 1],
+    ["MODIFIED", "n1", 1, 1],
+    ["DELETED", "n2", 0, 0],
+    ["ADDED", undefined, 1, 1],
+  ]);
+});
+
+test("reset leaves nothing of the contents and the history before it", () => {
+  const b = watchCache();
+  for (let i = 0; i < 101; i++) write(b, "a/old", "n1");
+  write(b, "a/kept", "n1");
+  write(b, "a/old", undefined, 80_000);
+  b.undecrypted.set("a/secret", undecrypted("a/secret"));
+  b.reset([new Entry("a/kept", 150, pod("a", "kept", "n2", 150))], 200);
+  expect([keysOf(b.all()), b.size, b.count({ from: "" })]).toEqual([["a/kept"], 1, 1]);
+  expect([b.byIndex("spec.nodeName", "n1"), b.undecrypted.size]).toEqual([[], 0]);
+  expect([b.changesAfter(199), b.changesAfter(200)]).toEqual([undefined, []]);
+  write(b, "a/new", "n1");
+  expect(history(b)).toEqual([201]);
+  const { generation } = b;
+  b.reset([], 300);
+  expect([b.generation > generation, b.get("a/kept")]).toEqual([true, undefined]);
+});
+
+test.each<[KeySpan | undefined, boolean]>([
+  [undefined, true],
+  [{ from: "b/x" }, true],
+  [{ from: "b/y" }, false],
+  [{ from: "", end: "b/x" }, false],
+  [namespaceKeySpan("a"), false],
+  [namespaceKeySpan("b"), true],
+])("with b/x undecrypted, a read of %j fails: %p", (span, fails) => {
+  const b = watchCache();
+  b.checkDecrypted(span);
+  b.undecrypted.set("b/x", undecrypted("b/x"));
+  const check = expect(() => b.checkDecrypted(span));
+  if (fails) check.toThrow('unable to transform key "/registry/pods/b/x": KMS is down');
+  else check.not.toThrow();
+});
+
+describe("visit", () => {
+  function filled(): WatchCache {
+    const b = watchCache();
+    for (const key of ["a/1", "a/2", "a/3", "b/1", "b/2"]) write(b, key, "n1");
+    write(b, "b/3", "n2");
+    write(b, "c/1", "n2");
+    return b;
+  }
+
+  test("passes over deleted objects, and ends when the visitor returns false", () => {
+    const b = filled();
+    write(b, "a/1");
+    const keys: string[] = [];
+    b.visit({ from: "" }, ({ key }) => keys.push(key) < 2);
+    expect([keys, b.scannedCount]).toEqual([["a/2", "a/3"], 3]);
+  });
+
+  test.each<[string | undefined, string[], string[]]>([
+    [undefined, ["n2"], ["b/3", "c/1"]],
+    [undefined, ["n1", "n2"], ["b/3", "c/1"]],
+    [undefined, ["n2", "n1"], ["b/3", "c/1"]],
+    ["a", ["n1", "n2"], []],
+    ["b", ["n1"], ["b/1", "b/2"]],
+  ])("in the namespace %p scans the smallest index among %j", (namespace, nodes, keys) => {
+    const b = filled();
+    const range = { ...namespaceKeySpan(namespace), indexTerms: nodes.map(on) };
+    expect([keysOf(visited(b, range)), b.scannedCount]).toEqual([keys, keys.length]);
+  });
+
+  test("keeps an index that it has built until that is unused for five minutes", () => {
+    const b = filled();
+    const indexFunc = jest.fn(nodeOf);
+    const isRebuiltAt = (now: number): boolean => {
+      indexFunc.mockClear();
+      b.expire(now);
+      b.dropCaches(now);
+      visited(b, { from: "", indexTerms: [{ name: "made", indexFunc, value: "n1" }] });
+      return indexFunc.mock.calls.length > 0;
+    };
+    expect([0, 300_000, 600_000, 900_001].map(isRebuiltAt)).toEqual([true, false, false, true]);
+  });
+});
+
 describe("history", () => {
   test("returns the changes after a revision, and reports when they have been evicted", () => {
     const b = watchCache();
@@ -72,6 +196,84 @@ describe("history", () => {
     expect(b.oldestRevision).toBe(201);
     expect(b.changesAfter(201)).toHaveLength(100);
     expect(b.changesAfter(200)).toBeUndefined();
+  });
+
+  test("keeps a change for exactly 75 s", () => {
+    const b = watchCache();
+    for (let i = 0; i < 101; i++) write(b, "a/x", "n", 1000);
+    b.expire(76_000);
+    expect(b.oldestRevision).toBe(0);
+    b.expire(76_001);
+    expect(b.oldestRevision).toBe(1);
+  });
+
+  test("keeps at most 50,000 changes", () => {
+    const b = new WatchCache("pods");
+    const object = pod("a", "x", "n", 1);
+    for (let rv = 1; rv <= 50_001; rv++) b.apply("a/x", rv, object, 0);
+    expect(b.oldestRevision).toBe(1);
+  });
+
+  test("stays whole while thousands of changes pass through it", () => {
+    const b = new WatchCache("pods");
+    const object = pod("a", "x", "n", 1);
+    for (let rv = 1; rv <= 2500; rv++) b.apply("a/x", rv, object, rv * 1000);
+    expect(history(b)).toEqual(Array.from({ length: 100 }, (_, i) => 2401 + i));
+  });
+
+  test("keeps within its limit of bytes, but never drops the last change", () => {
+    const b = new WatchCache("pods", {}, 100);
+    const histories = [60, 40, 1, 500, 50, 50].map((bytes) => {
+      write(b, "a/x", "n", 0, bytes);
+      return history(b);
+    });
+    expect(histories).toEqual([[1], [1, 2], [2, 3], [4], [5], [5, 6]]);
+  });
+
+  test.each<[string, (cache: WatchCache) => void]>([
+    ["reset", (cache) => cache.reset([], 10)],
+    ["dropHistory", (cache) => cache.dropHistory(10)],
+  ])("starts again after %s, with its whole limit of bytes", (_, discard) => {
+    const b = new WatchCache("pods", {}, 100);
+    for (let i = 0; i < 3; i++) write(b, "a/x", "n", 0, 50);
+    discard(b);
+    expect([b.changesAfter(9), b.changesAfter(10)]).toEqual([undefined, []]);
+    for (let i = 0; i < 2; i++) write(b, "a/x", "n", 0, 50);
+    expect(history(b)).toEqual([11, 12]);
+  });
+
+  test("never starts earlier after dropHistory", () => {
+    const b = watchCache();
+    b.reset([], 10);
+    b.dropHistory(5);
+    expect(b.oldestRevision).toBe(10);
+  });
+
+  test("frees a deleted object, and an old index value, with their last change", () => {
+    const b = watchCache();
+    write(b, "a/deleted", "n1");
+    write(b, "a/deleted");
+    write(b, "a/moved", "n1");
+    write(b, "a/moved", "n2");
+    write(b, "a/moved", "n3");
+    write(b, "b/other", "n3");
+    b.dropHistory(6);
+    for (const node of ["n1", "n2"]) visited(b, { from: "", indexTerms: [on(node)] });
+    expect(b.scannedCount).toBe(0);
+    expect(keysOf(visited(b, { from: "" }))).toEqual(["a/moved", "b/other"]);
+    expect([b.scannedCount, b.count({ from: "" })]).toEqual([2, 2]);
+    write(b, "a/deleted", "n1");
+    expect(keysOf(b.all())).toEqual(["a/deleted", "a/moved", "b/other"]);
+  });
+
+  test("frees an old index value while the object has later changes", () => {
+    const b = new WatchCache("pods", { "spec.nodeName": nodeOf }, 1);
+    for (const node of ["n1", "n2", "n3", "n4"]) write(b, "a/x", node, 0, 1);
+    write(b, "a/y", "n5");
+    const scanned = ["n1", "n2", "n3", "n4"].map((node) =>
+      keysOf(visited(b, { from: "", indexTerms: [on(node)] })),
+    );
+    expect(scanned).toEqual([[], [], ["a/x"], ["a/x"]]);
   });
 });
 
@@ -147,6 +349,19 @@ test("old revisions drop their cached encodings, and the current one keeps them"
   expect(current.json(schema)).toBe(second);
 });
 
+test("a deleted object and its last state drop their encodings after 75 s", () => {
+  const b = watchCache();
+  b.reset([new Entry("a/x", 1, pod("a", "x", "n", 1))], 1);
+  const { entry, before } = write(b, "a/x", undefined, 1000);
+  const states = [entry, before!];
+  const encodings = states.map((state) => state.json(schema));
+  const kept = () => states.map((state, i) => state.json(schema) === encodings[i]);
+  b.dropCaches(76_000);
+  expect(kept()).toEqual([true, true]);
+  b.dropCaches(76_001);
+  expect(kept()).toEqual([false, false]);
+});
+
 test("a current state keeps its encoded forms only while they are read", () => {
   const b = watchCache();
   b.reset([], 0);
@@ -166,12 +381,6 @@ test("a current state keeps its encoded forms only while they are read", () => {
   expect(formsOf(unread)).toEqual(dropped);
   formsOf(unread).forEach((form, i) => expect(form).not.toBe(dropped[i]!));
 });
-
-const visited = (b: WatchCache, part: CacheRange) => {
-  const found: Entry[] = [];
-  b.visit(part, (e) => void found.push(e));
-  return found;
-};
 
 test("every retained revision can be listed, from any key and by index", () => {
   const step = fc.record({

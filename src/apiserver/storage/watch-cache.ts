@@ -62,6 +62,7 @@ export class WatchCache {
   readonly #deleted = new SortedRows();
   readonly #indexer: Indexer;
   readonly #listeners = new Listeners();
+  readonly #maxHistoryBytes: number;
   #size = 0;
   #ring: HistoryEvent[] = [];
   #historyBytes = 0;
@@ -74,8 +75,13 @@ export class WatchCache {
   #lastEncodingSweep = 0;
 
   /** @param indexes the permanent indexes */
-  constructor(prefix: string, indexes: Record<string, IndexFunc> = {}) {
+  constructor(
+    prefix: string,
+    indexes: Record<string, IndexFunc> = {},
+    maxHistoryBytes: number = MAX_HISTORY_BYTES,
+  ) {
     this.prefix = prefix;
+    this.#maxHistoryBytes = maxHistoryBytes;
     this.#indexer = new Indexer(indexes);
   }
 
@@ -183,6 +189,7 @@ export class WatchCache {
     this.#deleted.clear();
     this.#indexer.clear();
     this.#ring = [];
+    this.#historyBytes = 0;
     this.#head = 0;
     this.#oldestRevision = revision;
     this.#size = 0;
@@ -314,7 +321,7 @@ export class WatchCache {
 
   /** @param age of the oldest change, in milliseconds */
   #isOverLimit(changes: number, age: number): boolean {
-    if (changes > 1 && this.#historyBytes > MAX_HISTORY_BYTES) return true;
+    if (changes > 1 && this.#historyBytes > this.#maxHistoryBytes) return true;
     return changes > MIN_HISTORY && (age > HISTORY_RETENTION_MS || changes > MAX_HISTORY);
   }
 
