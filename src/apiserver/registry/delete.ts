@@ -145,7 +145,7 @@ function deletionStep(
   if (
     meta.deletionTimestamp &&
     period === meta.deletionGracePeriodSeconds &&
-    finalizers === (meta.finalizers ?? finalizers)
+    finalizers === meta.finalizers
   )
     return "unchanged";
   const next: MutableObject = { ...object, metadata: { ...meta } } as MutableObject;
