@@ -149,6 +149,11 @@ test("a busy Deployment gets the pods that bring it to its target", async () => 
   });
 });
 
+test("one step at most doubles the current replicas, however many the metrics ask for", async () => {
+  const { api, status } = await cluster(3, ["150m", "150m", "150m"], {});
+  expect([api.scaledTo, conditions(status).ScalingLimited]).toEqual([[6], "True ScaleUpLimit"]);
+});
+
 test("an HPA does not scale within the tolerance, and a pod without metrics dampens scaling", async () => {
   expect((await cluster(2, ["53m", "53m"], {})).api.scaledTo).toEqual([]);
   // The two idle pods alone would scale to one, but the third is assumed to use its whole request.
