@@ -42,7 +42,7 @@ export class WalWriteQueue {
   #running: Promise<void> | undefined;
   #writing = false;
   #failed = false;
-  /** The hard state of discarded writes. It is added to the next write. */
+  /** The hard state of discarded writes. It is added to each write, until one succeeds. */
   #unsavedHardState: HardState | undefined;
 
   constructor(wal: Wal, clock: Clock, events: WalWriteCallbacks) {
@@ -83,7 +83,7 @@ export class WalWriteQueue {
 
   /** Drops the failed entries, and all queued after them. */
   discard(): void {
-    this.#unsavedHardState = this.#takeHardState(this.#queue);
+    this.#unsavedHardState = this.#hardStateOf(this.#queue);
     this.#queue = [];
     this.#failed = false;
   }
@@ -114,6 +114,7 @@ export class WalWriteQueue {
       this.#writing = true;
       try {
         await this.#persist(writes);
+        this.#unsavedHardState = undefined;
         this.#endWrite(false);
       } catch (error) {
         this.#endWrite(true);
@@ -144,20 +145,18 @@ export class WalWriteQueue {
     const { snapshot } = writes[0]!;
     if (snapshot) {
       await this.#events.installSnapshot(snapshot);
-      this.#wal.resetToSnapshot(snapshot.index, this.#takeHardState(writes) ?? this.#wal.hardState);
+      this.#wal.resetToSnapshot(snapshot.index, this.#hardStateOf(writes) ?? this.#wal.hardState);
       this.#appendingSince = this.#clock.elapsed();
       if (writes[0]!.entries.length > 0) await this.#wal.append(writes[0]!.entries);
       return;
     }
     const entries = writes.length === 1 ? writes[0]!.entries : writes.flatMap((w) => w.entries);
-    const hardState = this.#takeHardState(writes);
+    const hardState = this.#hardStateOf(writes);
     this.#appendingSince = this.#clock.elapsed();
     if (entries.length > 0 || hardState) await this.#wal.append(entries, hardState);
   }
 
-  #takeHardState(writes: readonly WalWrite[]): HardState | undefined {
-    const state = writes.findLast((w) => w.hardState)?.hardState ?? this.#unsavedHardState;
-    this.#unsavedHardState = undefined;
-    return state;
+  #hardStateOf(writes: readonly WalWrite[]): HardState | undefined {
+    return writes.findLast((w) => w.hardState)?.hardState ?? this.#unsavedHardState;
   }
 }
