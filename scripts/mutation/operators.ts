@@ -8,7 +8,7 @@ import { lookalikes } from "./variables.ts";
 const MAX_QUOTE_LENGTH = 70;
 const COMPARISON = /^([<>]=?|[=!]==?|in|instanceof)$/;
 /** No program relies on a log line. */
-const LOG_CALL = /^(this\.)?([#\w]+\.)*#?(log|logger)\??\./;
+const LOG_CALL = /^(this\.)?([#\w]+\.)*#?(log|logger)(\([^)]*\))?\??\./;
 
 const otherOperator: Readonly<Record<string, string>> = {
   "<": "<=",
