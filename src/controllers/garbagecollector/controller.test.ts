@@ -68,6 +68,7 @@ describe("a dependent without a live owner", () => {
     await owner.delete();
     await gc.settle();
     expect(successor.metadata).toBeDefined();
+    expect(gc.clock.nextTimerDelay).toBe(RECHECK);
   });
 
   test("is left alone if it is terminating already", async () => {
@@ -86,6 +87,16 @@ describe("a dependent without a live owner", () => {
     expect(child.metadata).toBeDefined();
     await gc.settle(RETRY);
     expect(child.metadata).toBeUndefined();
+  });
+
+  test("is no longer retried once it is gone", async () => {
+    await using gc = new TestCollector();
+    const child = await gc.create("child", ownedBy(missingOwner()));
+    gc.once("delete configmaps/child", fail);
+    await gc.start();
+    await child.delete();
+    await gc.settle(RETRY);
+    expect(gc.clock.nextTimerDelay).toBe(RECHECK - RETRY);
   });
 
   test("causes no retry if someone else deletes it first", async () => {
@@ -114,7 +125,7 @@ describe("an owner", () => {
     const child = await gc.create("child", ownedBy(owner.ref, missingOwner()));
     await owner.delete();
     await gc.start();
-    expect(child.owners).toEqual(["owner"]);
+    expect([child.owners, gc.count("delete configmaps/child")]).toEqual([["owner"], 0]);
     await owner.patch({ finalizers: [] });
     await gc.settle();
     expect(child.metadata).toBeUndefined();
@@ -196,6 +207,18 @@ describe("an owner", () => {
     expect([first, second, third].filter((child) => child.metadata)).toEqual([]);
     expect(gc.count(`get ${of.resource}/missing`)).toBe(1);
     expect(gc.count(`get ${of.resource}/typo`)).toBe(1);
+  });
+
+  test("that is cluster-scoped is not looked up for each namespace of its dependents", async () => {
+    await using gc = new TestCollector();
+    for (const namespace of ["a", "b"]) {
+      // A terminating dependent causes no lookup of its own.
+      const metadata = { ...ownedBy(missingOwner(nodes)), namespace, finalizers: [HOLD] };
+      const child = await gc.create("child", metadata);
+      await child.delete();
+    }
+    await gc.start();
+    expect(gc.count("get nodes/missing")).toBe(1);
   });
 
   test("that is absent from one namespace still counts in its own", async () => {

@@ -1,6 +1,6 @@
 // Which resources the garbage collector watches, and when it starts and stops.
 import { describe, expect, test } from "bun:test";
-import { internalError } from "../../api/status.ts";
+import { internalError, notFound } from "../../api/status.ts";
 import { type Collection, collection, coreEvents } from "../../client/resources.ts";
 import { missingOwner, TestCollector, widgets } from "./testing.ts";
 
@@ -213,15 +213,14 @@ describe("a change of a CRD", () => {
 
   test("does not retry an owner that has been found since", async () => {
     await using gc = await started();
-    gc.lagging.add("gadgets");
-    const owner = await gc.create("owner", {}, gadgets);
+    gc.lagging.add("widgets");
+    const owner = await gc.create("owner", {}, widgets);
+    gc.once("get widgets/owner", () => Promise.reject(notFound(widgets, "")));
     await gc.create("child", { ownerReferences: [owner.ref] });
-    await gc.settle();
+    await gc.settle(PERIOD);
     gc.api.resources.push(gadgets);
     await define(gc, "gadgets");
-    gc.api.resources.push({ ...gadgets, resource: "gizmos", kind: "Gizmo" });
-    await define(gc, "gizmos");
-    expect(gc.count("get gadgets/owner")).toBe(1);
+    expect(gc.count("get widgets/owner")).toBe(2);
   });
 });
 

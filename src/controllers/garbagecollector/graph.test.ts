@@ -89,7 +89,12 @@ describe("a new reference", () => {
 
 describe.each(["before", "after"])("with the owner observed %s its dependent", (order) => {
   test.each<[string, Collection, metaV1.ObjectMeta, string[]]>([
-    ["a right reference is not checked", configMaps, ownedBy(ref("owner")), []],
+    [
+      "a right reference is not checked",
+      configMaps,
+      ownedBy(ref("node", { kind: "Node" }), ref("owner")),
+      [],
+    ],
     [
       "a wrong name is checked",
       configMaps,
@@ -211,6 +216,13 @@ describe("an identity that turns out to be absent", () => {
     expect(markAbsent(owner())).toEqual(["check child"]);
     expect(graph.get("owner")).toBeUndefined();
     expect(graph.absentOwners.has(owner())).toBe(true);
+  });
+
+  test("takes no room in the cache of absent owners once its dependents are gone", () => {
+    upsert("child", ownedBy(ref("owner")));
+    remove("child");
+    expect(markAbsent(owner())).toEqual([]);
+    expect([graph.get("owner"), graph.absentOwners.has(owner())]).toEqual([undefined, false]);
   });
 
   test("removes an observed node, whatever other names its dependents have for it", () => {
