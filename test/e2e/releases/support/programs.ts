@@ -69,6 +69,14 @@ function useTodaysPackage(dir: string): void {
   rmSync(join(dir, "node_modules/kubun"), { force: true });
   symlinkSync(tools.root, join(dir, "node_modules/kubun"));
   shareHono(dir);
+  // Some of its tests make a project of their own, and link the package there.
+  for (const file of new Bun.Glob("test/e2e/**/*.test.ts").scanSync(dir))
+    edit(join(dir, file), (text) =>
+      text.replaceAll(
+        /(?<=symlinkSync\()root(?=, join\(\w+, "node_modules\/kubun"\)\))/g,
+        JSON.stringify(tools.root),
+      ),
+    );
 }
 
 /** The version number is the one output that has to differ. */
