@@ -91,6 +91,15 @@ const MAX_SECONDS = 2 ** 32;
 const EXTENDED_SECONDS = 365 * 86_400;
 /** The number of verified tokens that are cached. */
 const MAX_CACHED = 1000;
+/** Milliseconds for which a token outlives the deletionTimestamp of an object that it is bound to. */
+const DELETION_LEEWAY = 60_000;
+
+/** Whether a token's object still exists. A finalizer must not keep the token valid. */
+function stillExists({ uid }: Reference, found: KubeObject | undefined): boolean {
+  if (!found || found.metadata.uid !== uid) return false;
+  const { deletionTimestamp } = found.metadata;
+  return !deletionTimestamp || Date.now() <= Date.parse(deletionTimestamp) + DELETION_LEEWAY;
+}
 
 const accountInfo = ({ namespace, name, uid }: { namespace: string } & Reference): UserInfo => ({
   name: serviceAccountUsername(namespace, name),
@@ -212,8 +221,6 @@ export class ServiceAccountTokens {
     const k = claims["kubernetes.io"];
     if (!k) return undefined;
     const { lookup } = this.#options;
-    const stillExists = (ref: Reference | undefined, found: KubeObject | undefined) =>
-      ref === undefined || found?.metadata.uid === ref.uid;
     if (!stillExists(k.serviceaccount, lookup.serviceAccount(k.namespace, k.serviceaccount.name)))
       return undefined;
     if (k.pod && !stillExists(k.pod, lookup.pod(k.namespace, k.pod.name))) return undefined;
