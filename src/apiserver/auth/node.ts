@@ -35,12 +35,10 @@ export interface NodeSource {
   ): certificates.PodCertificateRequest | undefined;
 }
 
-type ResourceAttributes = NonNullable<Attributes["resource"]>;
-
 /** True if the request is allowed, or else the reason for the denial. */
 type Verdict = true | string;
 
-interface NodeRequest extends Omit<ResourceAttributes, "version" | "fieldSelector"> {
+interface NodeRequest {
   readonly node: string;
   readonly verb: string;
   /**
@@ -134,7 +132,6 @@ export class NodeAuthorizer {
     const selectsOwnNodeBy = (field: string) =>
       fieldSelector.some((f) => f.field === field && f.operator === "=" && f.value === node);
     const verdict = authorizeResource({
-      ...r,
       node,
       verb: a.verb,
       namespace,
