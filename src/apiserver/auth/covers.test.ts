@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
-import { breakdown, uncoveredRules } from "./covers.ts";
+import { breakdown, countAtomicRules, uncoveredRules } from "./covers.ts";
 import { formatRules } from "./rule-text.ts";
 
 type Rule = rbac.PolicyRule;
@@ -55,6 +55,7 @@ describe("held rules cover granted rules", () => {
     ["but not all names by one", ["get core pods a"], ["get core pods"], ["get core pods"]],
     ["but not another name", ["get core pods a"], ["get core pods a,b"], ["get core pods b"]],
     ["a subresource of everything", ["get core */log"], ["get core pods/log"], []],
+    ["a subresource without a resource too", ["get core */log"], ["get core /log"], []],
     ["that wildcard by itself", ["get core */log"], ["get core */log"], []],
     [
       "but not another subresource",
@@ -62,6 +63,7 @@ describe("held rules cover granted rules", () => {
       ["get core pods/exec"],
       ["get core pods/exec"],
     ],
+    ["but not a resource by a pattern", ["get core *s"], ["get core pods"], ["get core pods"]],
     ["but not the resource", ["get core */log"], ["get core pods"], ["get core pods"]],
     [
       "but not a subresource by its resource",
@@ -90,6 +92,8 @@ describe("held rules cover granted rules", () => {
       ["get /apis/apps"],
       ["get /apis/apps"],
     ],
+    ["but not a path outside a beginning", ["get /apis/*"], ["get /api"], ["get /api"]],
+    ["a path by one of several", ["get /livez,/healthz"], ["get /healthz"], []],
     ["but not every path by a beginning", ["get /apis/*"], ["get *"], ["get *"]],
     ["but not a path's other verb", ["get /healthz"], ["post /healthz"], ["post /healthz"]],
     ["but not paths by resources", ["* * *"], ["get /healthz"], ["get /healthz"]],
@@ -126,4 +130,15 @@ test("missing rules are listed by resource with their verbs together, sorted and
     '{APIGroups:["apps"], Resources:["deployments"], Verbs:["get"]}',
     '{NonResourceURLs:["/healthz"], Verbs:["get"]}',
   ]);
+});
+
+test.each<Rule>([
+  rule("get,list,watch core,apps a,b,c,d,e"),
+  rule("get,list,watch core,apps a,b,c,d,e f,g"),
+  rule("get,post /a,/b,/c"),
+  { ...rule("get,list core a,b,c"), resourceNames: [], nonResourceURLs: ["/a"] },
+  { ...rule("get core pods"), verbs: [] },
+  { verbs: ["get"], resources: ["pods"] },
+])("the atomic rules of %j are counted without building them", (given) => {
+  expect(countAtomicRules(given)).toBe(breakdown(given).length);
 });

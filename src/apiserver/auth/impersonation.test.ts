@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import type { Attributes, UserInfo } from "../model/request.ts";
 import { Impersonation } from "./impersonation.ts";
 import { forbiddenFor } from "./rbac.ts";
@@ -111,4 +111,201 @@ test("associated-node allows a pod only the node that it runs on", async () => {
   expect(await attempt({ ...agent, name: "ann" }, { name: "system:node:n1" }, asOwnNode)).toContain(
     "cannot",
   );
+});
+
+const listPods = (user: UserInfo): Attributes => ({
+  user,
+  verb: "list",
+  path: "/api/v1/pods",
+  resource: { group: "", version: "v1", resource: "pods" },
+});
+
+/** An authorizer that records its checks, and allows those that `allows` accepts. */
+function recording(allows: (text: string) => boolean, isConstrained = true) {
+  const checks: Attributes[] = [];
+  const impersonation = new Impersonation(async (attributes) => {
+    checks.push(attributes);
+    if (!allows(textOf(attributes))) throw forbiddenFor(attributes);
+  }, isConstrained);
+  return { checks, impersonation };
+}
+
+describe("the authorizer", () => {
+  const AUTHENTICATION = "authentication.k8s.io";
+  const bob = { name: "bob", uid: "7", groups: ["a", "b"], extra: { "acme.io/k": ["x", "y"] } };
+  const check = (verb: string, group: string, resource: string, name: string, more = {}) => ({
+    user: ann,
+    verb,
+    path: "",
+    resource: { group, version: "v1", resource, name, ...more },
+  });
+  const checksOfBob = (verb: string, userGroup: string) => [
+    check(verb, userGroup, "users", "bob"),
+    check(verb, AUTHENTICATION, "uids", "7"),
+    check(verb, userGroup, "groups", "a"),
+    check(verb, userGroup, "groups", "b"),
+    check(verb, AUTHENTICATION, "userextras", "x", { subresource: "acme.io/k" }),
+    check(verb, AUTHENTICATION, "userextras", "y", { subresource: "acme.io/k" }),
+  ];
+
+  test("is asked for each part of the identity", async () => {
+    const { checks, impersonation } = recording(() => true, false);
+    expect(await impersonation.authorize(listPods(ann), bob)).toEqual({
+      user: { ...bob, groups: ["a", "b", "system:authenticated"] },
+    });
+    expect(checks).toEqual(checksOfBob("impersonate", ""));
+  });
+
+  test("is also asked for the request, if the impersonation is constrained", async () => {
+    const { checks, impersonation } = recording(() => true);
+    await impersonation.authorize(listPods(ann), bob);
+    expect(checks).toEqual([
+      { ...listPods(ann), verb: "impersonate-on:user-info:list" },
+      ...checksOfBob("impersonate:user-info", AUTHENTICATION),
+    ]);
+  });
+
+  test.each(["users bob", "uids 7", "groups b", "userextras acme.io/k y"])(
+    "refuses the whole identity by refusing %s",
+    async (refused) => {
+      const { impersonation } = recording((text) => !text.endsWith(refused));
+      await expect(impersonation.authorize(listPods(ann), bob)).rejects.toThrow("is forbidden");
+    },
+  );
+
+  test.each([
+    ["system:serviceaccount:ns:app", "serviceaccounts", "app", { namespace: "ns" }],
+    ["system:serviceaccount:n.s:app", "users", "system:serviceaccount:n.s:app", {}],
+    ["system:serviceaccount:ns:App", "users", "system:serviceaccount:ns:App", {}],
+    ["system:serviceaccount:Ns:App", "users", "system:serviceaccount:Ns:App", {}],
+    ["system:serviceaccount:ns:app:x", "users", "system:serviceaccount:ns:app:x", {}],
+    ["system:node:n1", "users", "system:node:n1", {}],
+  ])("is asked for %s as one of the %s", async (username, resource, name, more) => {
+    const { checks, impersonation } = recording(() => true, false);
+    await impersonation.authorize(listPods(ann), { name: username, groups: [] });
+    expect(checks).toEqual([check("impersonate", "", resource, name, more)]);
+  });
+
+  test("sees only the sorted keys of a pod's extras for associated-node", async () => {
+    const { checks, impersonation } = recording(() => true);
+    const requester = { ...agent, extra: { ...agent.extra, "acme.io/k": ["x"] } };
+    await impersonation.authorize(listPods(requester), { name: "system:node:n1", groups: [] });
+    const keys = ["acme.io/k", "authentication.kubernetes.io/node-name"];
+    const user = { ...agent, extra: { "authentication.kubernetes.io/associated-node-keys": keys } };
+    expect(checks.map((attributes) => attributes.user)).toEqual([user, user]);
+  });
+
+  test("is asked first in the mode that last allowed the same user", async () => {
+    const { checks, impersonation } = recording((text) => text.startsWith("impersonate "));
+    for (const user of [ann, ann, agent])
+      await impersonation.authorize(listPods(user), { name: "bob", groups: [] });
+    const both = ["impersonate-on:user-info:list", "impersonate"];
+    expect(checks.map(({ verb }) => verb)).toEqual([...both, "impersonate", ...both]);
+  });
+
+  test("is asked again for each request, and in the other modes too", async () => {
+    let allowed = ["impersonate users bob"];
+    const { impersonation } = recording((text) => allowed.includes(text));
+    const authorize = () => impersonation.authorize(listPods(ann), { name: "bob", groups: [] });
+    await authorize();
+    allowed = asBob;
+    expect((await authorize()).constraint).toBe("impersonate:user-info");
+    allowed = [];
+    await expect(authorize()).rejects.toThrow("is forbidden");
+  });
+
+  test.each(["impersonate:user-info users bob", "impersonate:user-info groups *"])(
+    "ends the attempt by failing at %j",
+    async (failing) => {
+      const { impersonation } = recording((text) => {
+        if (text === failing) throw new Error("broken");
+        return true;
+      });
+      const wanted = { name: "bob", groups: ["a", "b", "c", "d"] };
+      await expect(impersonation.authorize(listPods(ann), wanted)).rejects.toThrow("broken");
+    },
+  );
+});
+
+describe("the mode", () => {
+  const node = { name: "system:node:n1" };
+  const account = { name: "system:serviceaccount:ns:app" };
+  const onTwoNodes = {
+    ...agent,
+    extra: { "authentication.kubernetes.io/node-name": ["n1", "n2"] },
+  };
+
+  test.each<[Partial<UserInfo>, UserInfo, string[]]>([
+    [node, agent, ["associated-node", "arbitrary-node"]],
+    [node, onTwoNodes, ["arbitrary-node"]],
+    [node, { ...agent, extra: undefined }, ["arbitrary-node"]],
+    [node, { ...agent, name: "ann" }, ["arbitrary-node"]],
+    [{ ...node, uid: "7" }, agent, []],
+    [{ ...node, groups: ["a"] }, agent, []],
+    [{ ...node, extra: { "acme.io/k": ["x"] } }, agent, []],
+    [account, agent, ["serviceaccount"]],
+    [{ ...account, uid: "7" }, agent, []],
+    [{ name: "bob" }, agent, ["user-info"]],
+    [{ name: "system:node:N1" }, agent, ["user-info"]],
+    [{ name: "system-node-n1" }, agent, ["user-info"]],
+  ])("for %j and the requester %j is one of %j, or unconstrained", async (wanted, user, modes) => {
+    const { checks, impersonation } = recording((text) => text.startsWith("impersonate "));
+    await impersonation.authorize(listPods(user), { name: "", groups: [], ...wanted });
+    expect(checks.map(({ verb }) => verb).filter((verb) => verb !== "impersonate")).toEqual(
+      modes.map((mode) => `impersonate-on:${mode}:list`),
+    );
+  });
+});
+
+test.each([
+  ["system:anonymous", [], ["system:unauthenticated"]],
+  ["bob", ["system:unauthenticated"], ["system:unauthenticated"]],
+  ["bob", ["system:authenticated", "a"], ["system:authenticated", "a"]],
+  ["system:node:n1", [], ["system:authenticated"]],
+  ["system:serviceaccount:ns:app", ["a"], ["a", "system:authenticated"]],
+])("the unconstrained user %s with the groups %j gets %j", async (name, groups, expected) => {
+  const { impersonation } = recording(() => true, false);
+  const { user } = await impersonation.authorize(listPods(ann), { name, groups });
+  expect(user.groups).toEqual(expected);
+});
+
+describe("a wildcard check", () => {
+  const four = ["a", "b", "c", "d"];
+  async function groupChecks(groups: string[], refused = "", isConstrained = true) {
+    const { checks, impersonation } = recording((text) => text !== refused, isConstrained);
+    const { constraint } = await impersonation.authorize(listPods(ann), { name: "bob", groups });
+    expect(constraint).toBe(isConstrained ? "impersonate:user-info" : undefined);
+    return checks.flatMap(({ resource }) => (resource?.resource === "groups" ? resource.name : []));
+  }
+
+  test("replaces the checks of four or more groups", async () => {
+    expect(await groupChecks(four)).toEqual(["*"]);
+    expect(await groupChecks(["a", "b", "c"])).toEqual(["a", "b", "c"]);
+  });
+
+  test("that is refused is followed by a check of each group", async () => {
+    expect(await groupChecks(four, "impersonate:user-info groups *")).toEqual(["*", ...four]);
+  });
+
+  test("is not made for the unconstrained verb", async () => {
+    expect(await groupChecks(four, "", false)).toEqual(four);
+  });
+});
+
+test.each<[Partial<UserInfo>, string]>([
+  [{ groups: ["a", ""] }, "the empty string group"],
+  [{ extra: { "": ["x"] } }, "the empty string key in extra"],
+  [{ extra: { "acme.io/k": ["x"], scopes: ["x"] } }, "an invalid key in extra"],
+  [{ extra: { "acme_io/k": ["x"] } }, "an invalid key in extra"],
+  [{ extra: { "acme.io/a b": ["x"] } }, "an invalid key in extra"],
+  [{ extra: { "acme.io/K": ["x"] } }, "a non-lowercase key in extra"],
+  [{ extra: { "acme.io/k": ["x", ""] } }, "the empty string value in extra"],
+])("only the unconstrained verb allows %j", async (identity, what) => {
+  const wanted = { name: "bob", groups: [], ...identity };
+  const constrained = recording((text) => !text.startsWith("impersonate ")).impersonation;
+  await expect(constrained.authorize(listPods(ann), wanted)).rejects.toThrow(
+    `impersonating ${what} is not allowed`,
+  );
+  const result = await recording(() => true).impersonation.authorize(listPods(ann), wanted);
+  expect(result.constraint).toBeUndefined();
 });

@@ -362,6 +362,18 @@ describe("with an external signer", () => {
     expect(findKeys.mock.calls).toEqual([["a"], ["a"], [""]]);
   });
 
+  test("an unexpected error is not mistaken for an invalid token", async () => {
+    const key = {
+      get asymmetricKeyType(): never {
+        throw new Error("broken");
+      },
+    } as Partial<KeyObject> as KeyObject;
+    const { tokens } = setUp({
+      signer: signerOf(async () => [{ id: "", key, isPublished: true }]),
+    });
+    await expect(tokens.verify(await sign(validClaims))).rejects.toThrow("broken");
+  });
+
   test("a token that is no JWT causes no lookup of keys", async () => {
     const findKeys = mock<Signer["keys"]>(async () => []);
     expect(await setUp({ signer: signerOf(findKeys) }).tokens.verify("opaque")).toBeUndefined();

@@ -2,8 +2,9 @@
 import type { Filter } from "../filters/context.ts";
 import { withPanicRecovery } from "../filters/panic-recovery.ts";
 import { withRequestInfo } from "../filters/request-info.ts";
-import { Incoming } from "../http/incoming.ts";
+import { type ApiPeer, Incoming } from "../http/incoming.ts";
 import { type Reply, textReply } from "../http/reply.ts";
+import type { Purpose } from "../http/request-state.ts";
 import { Router } from "../routes/router.ts";
 import type { RouteHandler } from "../routes/routes.ts";
 
@@ -16,6 +17,7 @@ const connect = { handles: ({ subresource }: { subresource?: string }) => subres
 export function chainOf(
   filters: readonly Filter[],
   handler: RouteHandler = () => textReply(200, "ok"),
+  purpose: Purpose = "response",
 ): (request: Incoming) => Promise<Reply> {
   const router = new Router(connect);
   const app = router.routes;
@@ -25,12 +27,20 @@ export function chainOf(
   app.all("*", handler);
   return (request) => {
     request.state.user = { name: "alice", groups: ["system:authenticated"] };
-    return router.dispatch(request, "response") as Promise<Reply>;
+    return router.dispatch(request, purpose) as Promise<Reply>;
   };
 }
 
 /** @param line such as "GET /api" */
-export function requestOf(line: string, headers: Record<string, string> = {}): Incoming {
+export function requestOf(
+  line: string,
+  headers: Record<string, string> = {},
+  peer?: ApiPeer,
+): Incoming {
   const [method, path] = line.split(" ") as [string, string];
-  return new Incoming([":method", method, ":path", path, ...Object.entries(headers).flat()], true);
+  return new Incoming(
+    [":method", method, ":path", path, ...Object.entries(headers).flat()],
+    true,
+    peer,
+  );
 }
