@@ -1,4 +1,6 @@
-import { afterEach, expect, setSystemTime, test } from "bun:test";
+import { afterEach, expect, jest, setSystemTime, spyOn, test } from "bun:test";
+import { StoreError } from "../../client/etcd/store-client.ts";
+import { nextTurn } from "../../platform/time/timers.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { Compactor } from "./compactor.ts";
 
@@ -35,7 +37,10 @@ test("only one of two servers compacts in each round", async () => {
 });
 
 const INTERVAL = 300_000;
-afterEach(() => setSystemTime());
+afterEach(() => {
+  jest.useRealTimers();
+  setSystemTime();
+});
 
 /**
  * A server that runs at this minute, and stops before its first interval is over. Resolves to the
@@ -87,4 +92,53 @@ test("a clock that was set back does not delay compaction", async () => {
   const first = await shortRun(store, 600);
   await shortRun(store, 0);
   expect(await has(store, first)).toBe(false);
+});
+
+test("rounds run 20 s after the start and then each interval, also after a failure, until stop", async () => {
+  jest.useFakeTimers();
+  const store = new MemoryStore();
+  const rounds = spyOn(store, "txn").mockRejectedValueOnce(new StoreError("timeout", "no leader"));
+  const compactor = new Compactor(store);
+  const roundsAfter = async (ms: number): Promise<number> => {
+    jest.advanceTimersByTime(ms);
+    await nextTurn();
+    return rounds.mock.calls.length;
+  };
+  compactor.start(INTERVAL);
+  const counts: number[] = [];
+  for (const ms of [19_999, 1, INTERVAL - 1, 1, INTERVAL]) counts.push(await roundsAfter(ms));
+  expect(counts).toEqual([0, 1, 1, 2, 3]);
+  compactor.stop();
+  expect(await roundsAfter(INTERVAL)).toBe(3);
+});
+
+test("a round keeps every change since the round before", async () => {
+  const store = new MemoryStore();
+  const compactor = new Compactor(store);
+  await compactor.run();
+  const { revision } = await store.range(key);
+  await put(store);
+  await compactor.run();
+  expect([await has(store, revision - 1), await has(store, revision)]).toEqual([false, true]);
+});
+
+test("a server that has lost a round takes over when the other is gone", async () => {
+  const store = new MemoryStore();
+  const first = (await put(store)).revision;
+  await new Compactor(store).run();
+  const survivor = new Compactor(store);
+  await survivor.run();
+  expect(await has(store, first)).toBe(true);
+  await survivor.run();
+  expect(await has(store, first)).toBe(false);
+});
+
+test("a round accepts that etcd has compacted further, but no other error", async () => {
+  const store = new MemoryStore();
+  const compactor = new Compactor(store);
+  await compactor.run();
+  await store.compact((await put(store)).revision);
+  await compactor.run();
+  spyOn(store, "compact").mockRejectedValueOnce(new StoreError("timeout", "no leader"));
+  await expect(compactor.run()).rejects.toThrow("no leader");
 });

@@ -1,0 +1,91 @@
+// How keys and events reach their collections, also while the collections are being loaded.
+import { afterEach, expect, jest, spyOn, test } from "bun:test";
+import { nextTurn } from "../../platform/time/timers.ts";
+import { newStorage, startStorage, type TestStore } from "./testing.ts";
+import type { WatchCache } from "./watch-cache.ts";
+
+afterEach(() => void jest.useRealTimers());
+
+const keysOf = (watchCache: WatchCache): string[] => watchCache.all().map((entry) => entry.key);
+
+/** Delays the response to the next range request until the returned function is called. */
+function delayRange(store: TestStore): () => void {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  spyOn(store, "range").mockImplementationOnce(async (...request) => {
+    const result = await store.range(...request);
+    await promise;
+    return result;
+  });
+  return resolve;
+}
+
+test.each(["loaded", "watched"])(
+  "a key that is %s reaches only its own collection",
+  async (how) => {
+    using s = newStorage();
+    const widgets = s.storage.addWatchCache("example.com/widgets");
+    if (how === "watched") await s.storage.start();
+    for (const path of [
+      "things/ns/a",
+      "things2/b",
+      "things",
+      "example.com/widgets/ns/c",
+      "example.com/widgets2/d",
+      "example.com/widgets",
+    ])
+      await s.store.put(`/registry/${path}`);
+    await (how === "watched" ? s.storage.waitUntilFresh() : s.storage.start());
+    expect([s.keys(), keysOf(widgets)]).toEqual([["ns/a"], ["ns/c"]]);
+  },
+);
+
+test("two versions of a kind share a cache, and dropping an old one spares its successor", async () => {
+  using s = await startStorage();
+  expect(s.storage.addWatchCache("things")).toBe(s.watchCache);
+  s.storage.dropWatchCache(s.watchCache);
+  const successor = s.storage.addWatchCache("things");
+  await s.storage.whenLoaded(successor);
+  s.storage.dropWatchCache(s.watchCache);
+  await s.storage.waitForRevision(await s.store.put("a"));
+  expect(keysOf(successor)).toEqual(["a"]);
+});
+
+test("a collection that is added during the first load gets its objects", async () => {
+  using s = newStorage();
+  await s.store.put("/registry/others/a");
+  const respond = delayRange(s.store);
+  const starting = s.storage.start();
+  await nextTurn();
+  const others = s.storage.addWatchCache("others");
+  await s.store.put("/registry/others/b");
+  respond();
+  await starting;
+  await s.storage.whenLoaded(others);
+  expect(keysOf(others)).toEqual(["a", "b"]);
+});
+
+test("a collection's slow load does not undo a reload that has overtaken it", async () => {
+  jest.useFakeTimers();
+  using s = await startStorage();
+  await s.store.put("/registry/others/old");
+  const respond = delayRange(s.store);
+  const others = s.storage.addWatchCache("others");
+  await nextTurn();
+  s.store.breakWatch({ compacted: 1 });
+  await s.store.delete("/registry/others/old");
+  await s.store.put("/registry/others/new");
+  jest.advanceTimersByTime(150);
+  await nextTurn();
+  respond();
+  await nextTurn();
+  await s.storage.waitForRevision(await s.store.put("/registry/others/newer"));
+  expect(keysOf(others)).toEqual(["new", "newer"]);
+});
+
+test("a corrupt value is listed as undecodable until it is rewritten", async () => {
+  using s = await startStorage();
+  await s.storage.waitForRevision(await s.store.put("a", "{"));
+  expect([...s.watchCache.undecodableKeys]).toEqual(["a"]);
+  await s.storage.waitForRevision(await s.store.put("a"));
+  expect([...s.watchCache.undecodableKeys]).toEqual([]);
+});
