@@ -159,6 +159,16 @@ describe("finalizers", () => {
     expect((await s.stored())?.finalizers).toEqual(expected);
   });
 
+  test.each<[string | undefined, string[]]>([
+    [undefined, ["orphan", "cleanup"]],
+    ["Orphan", ["orphan", "cleanup"]],
+    ["Background", ["cleanup"]],
+  ])("a cleanup finalizer joins orphan under the policy %p as %j", async (policy, expected) => {
+    using s = await start({ finalizers: ["orphan"] }, { cleanupFinalizer: "cleanup" });
+    await s.remove({ propagationPolicy: policy });
+    expect((await s.stored())?.finalizers).toEqual(expected);
+  });
+
   test("outside metadata block the deletion, and later requests change nothing", async () => {
     using s = await start({}, { blocksDeletion: () => true });
     await s.remove();
@@ -220,6 +230,12 @@ describe("gracePeriodSeconds", () => {
       uid: "uid",
       ...terminating(period, period),
     });
+  });
+
+  test("in the metadata of a live object does not keep it from being marked", async () => {
+    using s = await start({ deletionGracePeriodSeconds: 30, finalizers: [HOLD] }, graceful);
+    await s.remove();
+    expect(await s.stored()).toMatchObject(terminating(30, 30));
   });
 
   test("is limited to an int64", async () => {

@@ -196,6 +196,17 @@ describe("rangeAt", () => {
     expect(entries.map((entry) => entry.object.metadata.name)).toEqual(keys);
     expect(page).toEqual({ count, more: count > keys.length, revision: latest });
   });
+
+  test("reads the latest state at revision 0, also with a limit", async () => {
+    using s = await startStorage();
+    await s.store.put("b");
+    const revision = await s.store.put("a");
+    expect(await s.storage.rangeAt(s.watchCache, "", "", 0, 1)).toMatchObject({
+      entries: [{ key: "a", revision }],
+      more: true,
+      revision,
+    });
+  });
 });
 
 test("checkRevision rejects a compacted revision with 410, and a future one", async () => {

@@ -78,7 +78,7 @@ test("a deletion carries the last state under its own revision", () => {
   const b = watchCache();
   b.reset([new Entry("a/x", 1, pod("a", "x", "n", 1))], 1);
   const change = b.apply("a/x", 7, undefined, 0)!;
-  expect(change.type).toBe("DELETED");
+  expect([change.type, change.revision, change.entry.revision]).toEqual(["DELETED", 7, 7]);
   expect(change.entry.object.metadata).toEqual({ namespace: "a", name: "x", resourceVersion: "7" });
   expect(b.size).toBe(0);
   expect(b.apply("a/x", 8, undefined, 0)).toBeUndefined();
@@ -240,6 +240,8 @@ describe("history", () => {
     expect([b.changesAfter(9), b.changesAfter(10)]).toEqual([undefined, []]);
     for (let i = 0; i < 2; i++) write(b, "a/x", "n", 0, 50);
     expect(history(b)).toEqual([11, 12]);
+    write(b, "a/x", "n", 0, 50);
+    expect(history(b)).toEqual([12, 13]);
   });
 
   test("never starts earlier after dropHistory", () => {
