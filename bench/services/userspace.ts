@@ -38,7 +38,9 @@ async function measureStreams({ node }: Machine, target: string): Promise<Figure
     const server = Bun.spawn([...node.prefix(0), "iperf3", "-s1", `-p${PORT}`, "--forceflush"]);
     await server.stdout.getReader().read();
     const options = ["-c", ip, "-p", port, "-t", String(SECONDS), "-P", String(streams), "-J"];
-    const { end } = JSON.parse(await node.in(1, "iperf3", ...options));
+    const { end, error } = JSON.parse(await node.in(1, "iperf3", ...options));
+    // With -J, iperf3 exits with 0 also after a failure.
+    if (error) throw new Error(`iperf3 to ${target}: ${error}`);
     await server.exited;
     const rate = end.sum_received.bits_per_second / 1e9;
     figures.push([rate, `throughput of ${streams} TCP streams`, "Gbit/s", AIM]);
