@@ -44,7 +44,9 @@ test("a restarted member follows a leader that it does not know", async () => {
 });
 
 test("a member follows the leader after installing a snapshot from before the leader joined", async () => {
-  await using members = await Members.start(["a", "b"], { snapshotCount: 10 });
+  // By default, as in etcd, a new leader adds no learner until it has heard from its followers.
+  const options = { snapshotCount: 10, strictReconfigCheck: false };
+  await using members = await Members.start(["a", "b"], options);
   for (let i = 0; i < 30; i++) await put(members.get("a").client(), `k${i}`);
   await addLeader(members, "c");
   const leader = members.get("c").member;
