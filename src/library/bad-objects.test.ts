@@ -2,6 +2,8 @@
 // twin of each object, and further objects are valid but cannot work. The other components have
 // their cases in kubelet/kubelet.test.ts, proxy/resync.test.ts, dns/handler.test.ts,
 // flannel/backend.test.ts and calico/felix/sources.test.ts.
+//
+// @integration
 import { expect, test } from "bun:test";
 import { seeded } from "../testing/seed.ts";
 import { Cluster } from "./mod.ts";

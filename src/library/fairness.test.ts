@@ -1,4 +1,6 @@
 // No workload can take the thread. These tests count pods, writes and turns of the event loop.
+//
+// @integration
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { setLogWriter } from "../platform/log.ts";
 import { nextTurn } from "../platform/time/timers.ts";

@@ -1,5 +1,7 @@
 // Bugs that Kubernetes has fixed in its controllers and scheduler since the version of the
 // differential tests.
+//
+// @integration
 import { expect, test } from "bun:test";
 import type { KubernetesVersion } from "../api/version.ts";
 import { Cluster } from "./mod.ts";

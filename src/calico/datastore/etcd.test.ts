@@ -1,4 +1,6 @@
 // What only the etcd datastore has.
+//
+// @integration
 
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { visitAll } from "../../client/etcd/prefix.ts";
