@@ -28,21 +28,37 @@ const flagsWithValue = [
 ];
 
 /** process.argv has only the current test file. */
-function readCommandLine(): { hasPaths: boolean; hasTimeout: boolean } {
+function readCommandLine(): { isBare: boolean; hasPaths: boolean; hasTimeout: boolean } {
   const own = commandLineOf(process.pid)!;
   const words = own.includes("--test-worker") ? commandLineOf(process.ppid)! : own;
+  const args = words.slice(words.indexOf("test") + 1).filter((word) => word !== "");
   const { values, positionals } = parseArgs({
-    args: words.slice(words.indexOf("test") + 1).filter((word) => word !== ""),
+    args,
     strict: false,
     options: {
       ...Object.fromEntries(flagsWithValue.map((name) => [name, { type: "string" }])),
       "test-name-pattern": { type: "string", short: "t" },
     },
   });
-  return { hasPaths: positionals.length > 0, hasTimeout: "timeout" in values };
+  return {
+    isBare: args.length === 0,
+    hasPaths: positionals.length > 0,
+    hasTimeout: "timeout" in values,
+  };
 }
 
-const { hasPaths, hasTimeout } = readCommandLine();
+const { isBare, hasPaths, hasTimeout } = readCommandLine();
+
+// In one process, the quick tests take twice as long as in the runner, and bunfig.toml cannot ask
+// for more. The runner knows few of Bun's flags, so a command with any stays here.
+if (isBare) {
+  const runner = Bun.spawn([process.execPath, join(root, "scripts/test.ts")], {
+    stdio: ["inherit", "inherit", "inherit"],
+  });
+  for (const signal of ["SIGINT", "SIGTERM"] as const)
+    process.on(signal, () => runner.kill(signal));
+  process.exit(await runner.exited);
+}
 
 function load({ path }: Bun.OnLoadArgs): Bun.OnLoadResult {
   const file = relative(root, path);
