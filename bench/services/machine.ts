@@ -36,6 +36,16 @@ export const kubeProxy: ProxyProgram | undefined = upstream
   ? { name: upstream.title, command: [upstream.path, "--proxy-mode=nftables", ...unlimited] }
   : undefined;
 
+/** A proxy records its sysctls in /run, where the machine's clusters would take them for theirs. */
+const withOwnRun = [
+  "unshare",
+  "--mount",
+  "sh",
+  "-c",
+  'mount -t tmpfs tmpfs /run && exec "$@"',
+  "sh",
+];
+
 const nameOf = (i: number) => `s${i}`;
 type Protocol = "TCP" | "UDP";
 
@@ -149,7 +159,7 @@ export class Machine implements AsyncDisposable {
       "--hostname-override=n1",
       `--cluster-cidr=${this.node.podCidr}`,
     ];
-    const child = this.spawn(...command, ...flags);
+    const child = this.spawn(...withOwnRun, ...command, ...flags);
     const healthy = () =>
       this.node.in("node", "curl", "-sf", "--max-time", "1", "http://127.0.0.1:10256/healthz").then(
         () => true,
