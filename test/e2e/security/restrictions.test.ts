@@ -39,6 +39,8 @@ describe.skipIf(lacks("root", "openssl", "curl"))("a hardened cluster", () => {
   beforeAll(async () => {
     network = await TestNetwork.create();
     host = await network.host("hard");
+    // A new network namespace inherits this from the machine, where a cluster may have set it.
+    await host.sh("echo 0 >/proc/sys/net/ipv4/conf/all/route_localnet");
     await host.sh("cat >kubelet.json", { stdin: JSON.stringify(kubeletConfig) });
     const other = testPki();
     await host.sh("cat >other.crt", { stdin: other.ca });
