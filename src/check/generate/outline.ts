@@ -51,7 +51,7 @@ export const fieldsOf = ({ key, parent }: Slot): string[] =>
 
 export class Outline {
   position: Position;
-  /** A helper's indentation starts anew, so its text cannot leave the slot of its caller. */
+  /** A helper has its own indentation, so its text cannot leave the slot of its caller. */
   readonly #top: Slot;
   /** The current line, unless its keys have been entered. */
   #line: string | undefined = "";
