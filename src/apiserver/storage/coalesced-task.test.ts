@@ -13,6 +13,7 @@ test("calls that come while the work runs share one run that begins after them",
   runs[0]!.resolve(1);
   expect(await first).toBe(1);
   expect(runs).toHaveLength(2);
+  expect(shared.isIdle).toBe(false);
   // The second run has begun, so a new call needs a third.
   const last = shared.call();
   runs[1]!.reject(new Error("no"));
@@ -21,4 +22,5 @@ test("calls that come while the work runs share one run that begins after them",
   runs[2]!.resolve(3);
   expect(await last).toBe(3);
   expect(runs).toHaveLength(3);
+  expect(shared.isIdle).toBe(true);
 });

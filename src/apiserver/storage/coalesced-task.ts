@@ -8,6 +8,11 @@ export class CoalescedTask<T> {
     this.#work = work;
   }
 
+  /** Whether no run is in progress or waiting. */
+  get isIdle(): boolean {
+    return !this.#running && !this.#next;
+  }
+
   /**
    * Returns the result of a run that starts after this call, never of a run that is already in
    * progress.

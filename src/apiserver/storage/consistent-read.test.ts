@@ -294,6 +294,41 @@ describe("without progress notifications", () => {
       ["a/", query],
     ]);
   });
+
+  test("a read that begins after a query has ended shares the next with the reads that wait", async () => {
+    const pair = new Pair();
+    pair.write("b/1");
+    const reads = [pair.read(), pair.read()];
+    await turn();
+    pair.answer(); // The revision.
+    await turn();
+    pair.answer(); // The first read's changes.
+    await turn();
+    reads.push(pair.read());
+    await turn();
+    pair.pendingRanges.pop()!(); // The revision, for the third read.
+    await turn();
+    expect(pair.pendingRanges).toHaveLength(1);
+    await pair.answerAll();
+    pair.freshness.advance(pair.revision);
+    expect(await Promise.all(reads)).toEqual(["[]", "[]", "[]"]);
+  });
+
+  test("reads of many namespaces leave nothing behind", async () => {
+    const { reader } = readerAt(7, 9, false);
+    const ranges: WeakRef<object>[] = [];
+    for (let i = 0; i < 200; i++) {
+      const range = { ...part, key: Buffer.from(`a/${i}/`) };
+      ranges.push(new WeakRef(range));
+      await reader.consistentRead(range, () => {});
+    }
+    // A weak reference holds its target until the turn ends.
+    await turn();
+    Bun.gc(true);
+    // Conservative stack scanning may keep a few objects alive.
+    expect(ranges.filter((range) => range.deref()).length).toBeLessThan(20);
+    expect(reader.revision).toBe(7);
+  });
 });
 
 describe.each<[string, (reader: ConsistentReader) => Promise<unknown>, progressRequests: number]>([

@@ -171,7 +171,7 @@ export class ConsistentReader {
   }
 
   /** Queries the keys that changed since the cache's revision. Concurrent callers share a query. */
-  #changes(range: CachedRange): Promise<RangeResult> {
+  async #changes(range: CachedRange): Promise<RangeResult> {
     const name = Buffer.from(range.key).toString("latin1");
     let query = this.#changeQueries.get(name);
     if (!query) {
@@ -184,7 +184,12 @@ export class ConsistentReader {
       );
       this.#changeQueries.set(name, query);
     }
-    return query.call();
+    try {
+      return await query.call();
+    } finally {
+      // Clients choose the ranges, so their number has no limit.
+      if (query.isIdle) this.#changeQueries.delete(name);
+    }
   }
 
   async #wait(revision: number, isDone: () => boolean, onDone?: () => void): Promise<void> {
