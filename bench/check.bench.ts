@@ -10,7 +10,7 @@ import { type Case, cases, NAMESPACE } from "./check/cases.ts";
 import { type OpenApi, writeSchemas } from "./check/schemas.ts";
 import { startSite } from "./check/upstream.ts";
 import { findPeer } from "./peers.ts";
-import { type BenchOptions, type Row, runGroups, spread } from "./report.ts";
+import { type BenchOptions, NO_PEER, type Row, runGroups, spread } from "./report.ts";
 import { Upstream } from "./tasks/upstream.ts";
 
 const ONE_VERSION = "--kubernetes-version=1.35";
@@ -23,9 +23,7 @@ const row = (metric: string, seconds: number[], aim = ""): Row => ({
   metric,
   unit: "s",
   ours: spread(seconds),
-  peer: null,
-  peerValue: null,
-  ratio: null,
+  ...NO_PEER,
   aim,
 });
 

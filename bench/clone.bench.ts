@@ -8,16 +8,14 @@ import { loadKubeconfig } from "../src/client/kubeconfig.ts";
 import { Cluster } from "../src/library/mod.ts";
 import { fillCluster } from "../src/testing/many-objects.ts";
 import { clusterMiB, kubun } from "./cluster.ts";
-import { type BenchOptions, type Row, spread } from "./report.ts";
+import { type BenchOptions, NO_PEER, type Row, spread } from "./report.ts";
 
 const row = (metric: string, unit: string, values: number[], aim = ""): Row => ({
   name: "clone",
   metric,
   unit,
   ours: spread(values),
-  peer: null,
-  peerValue: null,
-  ratio: null,
+  ...NO_PEER,
   aim,
 });
 

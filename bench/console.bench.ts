@@ -5,7 +5,7 @@ import { startApiServer } from "../src/testing/api-server.ts";
 import { openPage } from "../src/testing/chromium.ts";
 import { unmet } from "../src/testing/needs.ts";
 import { applications } from "./console/applications.ts";
-import { type Benchmark, type Row, runGroups, spread } from "./report.ts";
+import { type Benchmark, NO_PEER, type Row, runGroups, spread } from "./report.ts";
 
 const FRAMES = 100;
 /** The scroll speeds, in pixels per frame. */
@@ -67,9 +67,7 @@ const scrolling: Benchmark = async ({ quick }) => {
     const row = {
       name: "console",
       metric: `${count} pods, ${name}`,
-      peer: null,
-      peerValue: null,
-      ratio: null,
+      ...NO_PEER,
     };
     rows.push(
       { ...row, unit: "pictures/s", ours: spread(runs.map((run) => run.rate)), aim: "50" },

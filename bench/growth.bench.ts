@@ -5,7 +5,7 @@ import { measureInLibrary } from "./growth/library.ts";
 import type { Cost } from "./growth/meter.ts";
 import { objectWorkloads } from "./growth/object-workloads.ts";
 import { podWorkloads } from "./growth/pod-workloads.ts";
-import { type BenchOptions, type Row, spread } from "./report.ts";
+import { type BenchOptions, NO_PEER, type Row, spread } from "./report.ts";
 
 const figures: [key: keyof Cost, label: string, unit: string, aim: string][] = [
   ["cpu", "CPU time", "ms", "at most 12 times as much at 10 N"],
@@ -23,9 +23,7 @@ const rowsOf = (name: string, size: number, cost: Cost): Row[] =>
       metric: `${name} (${size}): ${label}`,
       unit,
       ours: spread([cost[key]!]),
-      peer: null,
-      peerValue: null,
-      ratio: null,
+      ...NO_PEER,
       aim,
     }));
 

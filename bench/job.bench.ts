@@ -11,7 +11,7 @@ import { ok } from "./cluster.ts";
 import { jobImage } from "./job/image.ts";
 import { type Figures, measureContainerd, measureKubun, measureTar } from "./job/programs.ts";
 import { titleWithVersion } from "./peers.ts";
-import { type BenchOptions, type Row, spread } from "./report.ts";
+import { type BenchOptions, NO_PEER, type Row, spread } from "./report.ts";
 
 /** The release that shared layers by hard links. */
 const DEFAULT_BASELINE = "e3175e433";
@@ -95,7 +95,7 @@ async function compare(
     const compared = results.flatMap(({ peer, figures: { [figure]: peerValue } }) =>
       peerValue === undefined ? [] : { ...row, peer, peerValue, ratio: peerValue / value },
     );
-    return compared.length > 0 ? compared : [{ ...row, peer: null, peerValue: null, ratio: null }];
+    return compared.length > 0 ? compared : [{ ...row, ...NO_PEER }];
   });
 }
 

@@ -3,7 +3,7 @@
 import { buildPlayground, type SiteFiles, serveSite } from "../scripts/bundles/playground-site.ts";
 import { openPage } from "../src/testing/chromium.ts";
 import { unmet } from "../src/testing/needs.ts";
-import { type Benchmark, spread } from "./report.ts";
+import { type Benchmark, NO_PEER, spread } from "./report.ts";
 
 /**
  * Runs before the page's scripts. `readyNode` resolves with the milliseconds since the navigation
@@ -49,7 +49,7 @@ const benchmark: Benchmark = async ({ quick }) => {
   const files = await buildPlayground();
   const visits = [];
   for (let i = 0; i < (quick ? 1 : 5); i++) visits.push(await measureVisit(files));
-  const row = { name: "playground", peer: null, peerValue: null, ratio: null };
+  const row = { name: "playground", ...NO_PEER };
   return [
     {
       ...row,

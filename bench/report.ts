@@ -23,6 +23,9 @@ export interface Row {
   aim: string;
 }
 
+/** The fields of a row that is compared with no other program. */
+export const NO_PEER = { peer: null, peerValue: null, ratio: null } as const;
+
 export interface BenchOptions {
   /** End within a minute. */
   quick: boolean;

@@ -1,6 +1,6 @@
 // The cost of a growing cluster, and whether it meets upstream's SLOs for API and pod startup
 // latency under churn. KUBUN_SCALE=NODES,PODS overrides the default of 5000,150000.
-import { type BenchOptions, type Row, spread } from "./report.ts";
+import { type BenchOptions, NO_PEER, type Row, spread } from "./report.ts";
 import { ScaledCluster } from "./scale/cluster.ts";
 
 /** The fractions of the pod count at which the cluster is measured. */
@@ -29,7 +29,7 @@ export default async function scale({ quick }: BenchOptions): Promise<Row[]> {
         ours: spread([value]),
         aim,
       };
-      rows.push({ ...row, peer: null, peerValue: null, ratio: null });
+      rows.push({ ...row, ...NO_PEER });
       // Print each result early, because a long run may be interrupted.
       console.error(`${row.metric}: ${value.toFixed(2)} ${unit}`);
     };

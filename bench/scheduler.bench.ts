@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { executable } from "../src/testing/executable.ts";
 import { Lines } from "./lines.ts";
 import { findPeer, withoutRateLimit } from "./peers.ts";
-import { type BenchOptions, quantile, type Row, spread } from "./report.ts";
+import { type BenchOptions, NO_PEER, quantile, type Row, spread } from "./report.ts";
 import { bind } from "./scheduler/whole.ts";
 import { type Workload, workloads } from "./scheduler/workloads.ts";
 
@@ -95,9 +95,7 @@ export default async function scheduler({ quick, only }: BenchOptions): Promise<
       metric: `${workload.name}, ${metric}`,
       unit,
       ours: spread(values),
-      peer: null,
-      peerValue: null,
-      ratio: null,
+      ...NO_PEER,
       aim,
     });
     const of = (key: keyof Run) => runs.map((r) => r[key]);

@@ -9,7 +9,7 @@ import { HttpTransport } from "../src/client/http.ts";
 import { loadKubeconfig } from "../src/client/kubeconfig.ts";
 import type { Target } from "../src/client/transport.ts";
 import { clusterMiB, kubun, ok } from "./cluster.ts";
-import { type BenchOptions, type Row, spread } from "./report.ts";
+import { type BenchOptions, NO_PEER, type Row, spread } from "./report.ts";
 
 async function until(what: string, done: () => Promise<boolean>): Promise<void> {
   const deadline = Date.now() + 120_000;
@@ -189,9 +189,7 @@ export default async function soak({ quick }: BenchOptions): Promise<Row[]> {
       metric,
       unit,
       ours: spread(values),
-      peer: null,
-      peerValue: null,
-      ratio: null,
+      ...NO_PEER,
       aim,
     });
     return [

@@ -8,7 +8,7 @@ import { send } from "../src/apiserver/testing/raw-requests.ts";
 import { loadKubeconfig } from "../src/client/kubeconfig.ts";
 import { unmet } from "../src/testing/needs.ts";
 import { clusterMiB, kubun } from "./cluster.ts";
-import { type Benchmark, type Row, spread } from "./report.ts";
+import { type Benchmark, NO_PEER, type Row, spread } from "./report.ts";
 import { cases, type Target } from "./stalls/cases.ts";
 
 /** Milliseconds between two probes, and between two readings of memory. */
@@ -95,7 +95,7 @@ const benchmark: Benchmark = async ({ quick }) => {
         ...others.map((probe) => sample(work, PROBE_INTERVAL, probe)),
       ]);
       await work;
-      const row = { name: "stalls", metric, peer: null, peerValue: null, ratio: null };
+      const row = { name: "stalls", metric, ...NO_PEER };
       rows.push(
         { ...row, unit: "ms", ours: spread(waits.flat()), aim: "at most 250" },
         { ...row, unit: "MiB", ours: spread(memory), aim: "below 512" },

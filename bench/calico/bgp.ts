@@ -6,7 +6,7 @@ import { calico, documents, type Host, Lab, node } from "../../src/calico/bgp/in
 import { neighbor, ownRoute, Simulation } from "../../src/calico/bgp/testing.ts";
 import { titleWithVersion } from "../peers.ts";
 import { until as pollUntil } from "../processes.ts";
-import { type BenchOptions, type Row, type Spread, spread } from "../report.ts";
+import { type BenchOptions, NO_PEER, type Row, type Spread, spread } from "../report.ts";
 
 /** Polls at a fixed interval, which is the resolution of the measured times. */
 const until = <T>(
@@ -213,7 +213,7 @@ export async function bgp({ quick }: BenchOptions): Promise<Row[]> {
     ["two reflectors", 2],
   ] as const) {
     const { simulated, cpu } = converge(quick ? 30 : 100, reflectors);
-    const common = { name: "calico", peer: null, peerValue: null, ratio: null, aim: "-" };
+    const common = { name: "calico", ...NO_PEER, aim: "-" };
     rows.push({
       ...common,
       metric: `${quick ? 30 : 100} nodes agree, ${what} (simulated)`,

@@ -9,7 +9,7 @@ import { nftablesGeneration } from "../../src/platform/linux/nft-generation.ts";
 import { TestNode } from "../../src/proxy/testing.ts";
 import { MemoryApi } from "../../src/testing/memory-api.ts";
 import { unmet } from "../../src/testing/needs.ts";
-import { type BenchOptions, type Row, spread } from "../report.ts";
+import { type BenchOptions, NO_PEER, type Row, spread } from "../report.ts";
 
 const POLICIES = 1000;
 const ENDPOINTS = 10_000;
@@ -120,9 +120,7 @@ async function latency(rounds: number): Promise<Row[]> {
     metric,
     unit: "ms",
     ours: spread(times),
-    peer: null,
-    peerValue: null,
-    ratio: null,
+    ...NO_PEER,
     aim: "at most 50",
   });
   return [

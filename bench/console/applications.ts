@@ -1,7 +1,7 @@
 // The time from opening the applications to their first picture, and the size of the first load.
 import { startApiServer, type TestApiServer } from "../../src/testing/api-server.ts";
 import { type BrowserPage, openPage } from "../../src/testing/chromium.ts";
-import { type Benchmark, type Row, spread } from "../report.ts";
+import { type Benchmark, NO_PEER, type Row, spread } from "../report.ts";
 
 const WORKLOADS = 100;
 const REPLICAS = 10;
@@ -102,7 +102,7 @@ export const applications: Benchmark = async ({ quick }) => {
   ]);
   await page.until("document.querySelector('#token')");
   await page.evaluate("sessionStorage.setItem('kubun-token', 'bench')");
-  const common = { name: "console", peer: null, peerValue: null, ratio: null };
+  const common = { name: "console", ...NO_PEER };
   const rows: Row[] = [
     {
       ...common,
