@@ -1,6 +1,7 @@
 // The mistakes that no request is refused for: references, lost data, and other deployers' rules.
 //
-// @integration
+// @long
+// @reads src/check/
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are Flux's variables
 import { describe, expect, test } from "bun:test";
 import {

@@ -1,5 +1,7 @@
 // The operators in examples/, installed as their users do.
 //
+// @long
+// @reads examples/ docs/operators.md src/client/operator/
 // @peers helm
 // @slow-variants containerd
 import { afterAll, beforeAll, expect, test } from "bun:test";

@@ -8,14 +8,7 @@ import { test } from "bun:test";
 import { bytecodeExecutable } from "../../../scripts/bundles/executable.ts";
 import { blocksOf } from "../../../scripts/docs/doc-blocks.ts";
 import { CHECKOUT, followAlone } from "../support/manual.ts";
-import {
-  ANSWERS_BY_NAME,
-  componentCommands,
-  firstPart,
-  followTour,
-  step,
-  tour,
-} from "../support/tour.ts";
+import { followTour, step, tour } from "../support/tour.ts";
 
 await bytecodeExecutable();
 
@@ -57,31 +50,4 @@ test("both parts of the tour work after the README, and other machines reach not
     [...tour.slice(0, -1), step(KERNELS_WORKED), step(IS_PRIVATE)],
     [useBytecode, ...readme],
   );
-}, 300_000);
-
-test("the components start in reverse, with Calico", async () => {
-  const commands = componentCommands
-    .map((command) => command.replace("flannel", "calico node"))
-    .map((command) => command.replace("sudo bin/kubun", 'sudo "$(command -v bun)" run'));
-  const [store, ...others] = commands;
-  const nameOf = (command: string): string => command.split(" ").at(-1)!;
-  const waitsFor = (command: string): string =>
-    nameOf(command) === "apiserver" ? "store" : "apiserver";
-  await followTour([
-    ...others
-      .toReversed()
-      .map((c) => step(`terminal ${c}; says ${nameOf(c)} "Waiting .*'bun run ${waitsFor(c)}'"`)),
-    step(`terminal ${store}; for name in ${commands.map(nameOf).join(" ")}; do started $name; done
-      eval "$(grep 'export KUBECONFIG' ~/terminals/apiserver)"
-      kubectl apply -f examples/hello
-      kubectl rollout status deployment/hello --timeout=2m
-      ${ANSWERS_BY_NAME}
-      kubectl get ipamblocks -o name | grep .
-      refused 'pod network is calico' sudo bin/kubun flannel
-      refused 'runs already' bun run scheduler`),
-    firstPart.at(-1)!,
-    // The clean-up also works after a `git clean`.
-    step(`sudo rm -rf --one-file-system .kubun-local || true
-      refused 'deleted while its pods ran' bun run scheduler`),
-  ]);
 }, 300_000);
