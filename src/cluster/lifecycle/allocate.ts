@@ -17,7 +17,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import { alreadyStartingError, type DataDir, isRunning } from "../model/data-dir.ts";
 import { podCidrOf } from "../model/node-layout.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
-import { apiServerPortOf, pickSpec } from "../model/spec-values.ts";
+import { apiServerPortOf, encodeValues, pickSpec } from "../model/spec-values.ts";
 import { otherClusterTitle } from "../model/title.ts";
 import type { Owner } from "../model/user.ts";
 import { isSupervised } from "../processes/supervisor.ts";
@@ -110,7 +110,7 @@ export function allocateCidrsAndPort(
 
 /**
  * Allocates the CIDRs and port, and records them so that other clusters avoid them. A new cluster's
- * record gets only its fixed settings.
+ * record gets only its fixed settings, and the request in case the start is interrupted.
  * @param newOwner undefined keeps the cluster's owner, and root removes it
  */
 export function reserveCidrsAndPort(
@@ -124,8 +124,8 @@ export function reserveCidrsAndPort(
   if (!stored && dir.read()) throw alreadyStartingError(dir);
   const { spec, notes } = allocateCidrsAndPort(dir, stored, desired, request);
   const owner = newOwner?.uid === 0 ? undefined : (newOwner ?? stored?.owner);
-  const cluster =
-    stored ?? dir.create({ ...pickSpec(spec, ({ change }) => change !== "restart"), owner });
+  const fixed = pickSpec(spec, ({ change }) => change !== "restart");
+  const cluster = stored ?? dir.create({ ...fixed, owner, firstRequest: encodeValues(request) });
   if (!isDeepStrictEqual(owner, cluster.owner)) dir.write({ ...dir.read()!, owner });
   if (spec.runtime !== "none") recordClusterAllocation(dir.path, { ...cluster, ...spec });
   for (const note of notes) process.stdout.write(`${note}\n`);

@@ -26,6 +26,7 @@ import { changedKeys } from "../spec/changes.ts";
 import { checkEncryption } from "../spec/encryption.ts";
 import { resolveSpec } from "../spec/resolve.ts";
 import type { StartPlan } from "../steps/start.ts";
+import { forgetFirstRequest } from "./first-start.ts";
 
 /** @param runState set if the main process runs and responds */
 export function resolveLocalSpec(
@@ -145,7 +146,11 @@ export async function launch(
   try {
     return await (detaches ? detach(main, preloaded?.child) : runInForeground(main));
   } catch (error) {
-    if (!stored?.server || error instanceof ConcurrentStartError) throw error;
+    if (error instanceof ConcurrentStartError) throw error;
+    if (!stored?.server) {
+      forgetFirstRequest(dir);
+      throw error;
+    }
     if (wasRunning) {
       process.stdout.write("the start failed; going back to the earlier settings\n");
       await startWithSavedSpec(main.command, dir, plan.verbosity).catch(reportUndoFailure);

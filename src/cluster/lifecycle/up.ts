@@ -51,6 +51,7 @@ import {
   checkSpec,
   checkSpecForAnyMachine,
 } from "./checks.ts";
+import { resumedRequest } from "./first-start.ts";
 import { changesKubelet } from "./kubelet-settings.ts";
 import { lastKubeconfig, launch, resolveLocalSpec } from "./launch.ts";
 import { type LaunchOptions, upCommand } from "./launch-options.ts";
@@ -108,16 +109,17 @@ async function useRunning(
  * Creates, starts, changes or upgrades the cluster in `dir`. Resolves with the exit code once it is ready,
  * or in the foreground once it has stopped.
  *
- * @param request the requested settings, whose file paths must be absolute
+ * @param given the requested settings, whose file paths must be absolute
  * @param spawned a process that the caller has preloaded for this directory
  */
 export async function up(
   dir: DataDir,
-  request: SpecValues,
+  given: SpecValues,
   options: LaunchOptions,
   report: Reporter,
   spawned?: PreloadedProcess,
 ): Promise<number> {
+  const request = resumedRequest(dir, given);
   try {
     return await upWithFiles(dir, request, options, report, spawned);
   } catch (error) {
@@ -258,7 +260,7 @@ async function tryUp(
     ? !before.errors.some(preventsPods)
     : stored?.server !== undefined && (await changesKubelet(dir, stored, desired));
 
-  const spec = reserveCidrsAndPort(dir, stored, desired, changes, options.owner ?? sudoUser());
+  const spec = reserveCidrsAndPort(dir, stored, desired, request, options.owner ?? sudoUser());
   if (facts?.overlay) enableRuntimeFs(dir);
   if (facts) await recordProxyMode(dir, spec, facts);
   if (upgrade)

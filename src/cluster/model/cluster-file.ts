@@ -60,6 +60,11 @@ export interface ClusterConfig extends ClusterSpec {
    * pods may have those ports on the node's IP.
    */
   hasLoopbackMetrics?: true;
+  /**
+   * The settings of the `up` that created the cluster, from `encodeValues`. They are dropped when
+   * that start succeeds or fails, so a stopped cluster that has them was interrupted.
+   */
+  firstRequest?: string | undefined;
   createdAt: string;
 }
 

@@ -42,6 +42,7 @@ export function saveStorageSettings(dir: DataDir, saved: ClusterSpec, spec: Clus
 
 /** Saves the spec to cluster.json after a successful start, and deletes the pending spec. */
 export function saveSpec(dir: DataDir, cluster: ClusterFile, state: Partial<ClusterFile>): void {
-  dir.write({ ...withSpec(dir.read()!, pickSpec(cluster)), ...state, format: FORMAT });
+  const saved = withSpec(dir.read()!, pickSpec(cluster));
+  dir.write({ ...saved, ...state, firstRequest: undefined, format: FORMAT });
   rmSync(pendingSpecFile(cluster.runDir), { force: true });
 }

@@ -44,8 +44,9 @@ async function openNode(dir: DataDir, cluster: ClusterFile, home: NodeHome): Pro
     }
   }
   // Only root can open the image store directly, and a separate image file system is mounted only
-  // while the cluster runs.
+  // while the cluster runs. Before the first start has ended, the other nodes are not known.
   const isStoreClosed =
+    cluster.firstRequest !== undefined ||
     home.runtimeDir !== home.dir ||
     cluster.rootless !== undefined ||
     (cluster.owner !== undefined && process.getuid?.() !== 0);

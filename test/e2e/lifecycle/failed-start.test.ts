@@ -6,6 +6,9 @@ import { mkdtempSync, readFileSync, rmdirSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { MACHINE_LABEL } from "../../../src/api/rules/node-join.ts";
+import { reserveCidrsAndPort } from "../../../src/cluster/lifecycle/allocate.ts";
+import { resolveLocalSpec } from "../../../src/cluster/lifecycle/launch.ts";
+import { DataDir } from "../../../src/cluster/model/data-dir.ts";
 import { exhaustive, lacks } from "../../../src/testing/needs.ts";
 import { ok, TestCluster } from "../support/cluster.ts";
 import { BOX, buildBox } from "../support/images.ts";
@@ -52,6 +55,35 @@ test("a failed upgrade leaves a running cluster running, and a stopped one's rec
     /is stopped, and keeps its earlier settings\. '(.*)' starts it/.exec(stderr)![1]!,
   ]);
   expect(await versionOf(cluster)).toBe("35");
+});
+
+/** Starts a cluster whose first start has not finished, and returns its configuration. */
+async function configAfterUp(cluster: TestCluster): Promise<string> {
+  expect(JSON.parse(record(cluster))).not.toHaveProperty("server");
+  expect(await up(cluster)).toMatchObject({ code: 0, stderr: "" });
+  expect(JSON.parse(record(cluster))).not.toHaveProperty("firstRequest");
+  return (await cluster.kubun(["config", `--data-dir=${cluster.dataDir}`])).stdout;
+}
+
+test("up keeps the settings of a first start that was killed, but not of one that failed", async () => {
+  await using cluster = await TestCluster.up(["--control-plane-only"]);
+  const purge = () => cluster.kubun(["down", "--purge", `--data-dir=${cluster.dataDir}`]);
+  await purge();
+  // This is all that a command has done if it is killed before its main process runs.
+  const dir = new DataDir(cluster.dataDir);
+  const request = { controlPlaneOnly: true, port: 0, apiServerArgs: ["max-requests-inflight=77"] };
+  reserveCidrsAndPort(dir, undefined, resolveLocalSpec(dir, undefined, request), request);
+  expect(await configAfterUp(cluster)).toContain("max-requests-inflight");
+
+  await purge();
+  const failed = await up(
+    cluster,
+    "--control-plane-only",
+    "--port=0",
+    ...unwritableAuditLog(cluster),
+  );
+  expect(failed.code).not.toBe(0);
+  expect(await configAfterUp(cluster)).not.toContain("audit-log-path");
 });
 
 test("a full disk, a busy port or a missing file is found before anything stops", async () => {
