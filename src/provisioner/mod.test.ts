@@ -311,6 +311,55 @@ test("a PV that another client has just deleted is no failure", async () => {
   expect([existsSync(path), errors]).toEqual([false, []]);
 });
 
+/** Releases and deletes the PV in one step, as happens to one that was deleted before its PVC. */
+async function deleteOnRelease(patch: object = {}): Promise<void> {
+  const target = { ...persistentVolumes, name: "pvc-1" };
+  await Promise.all([
+    api.patch({ ...target, subresource: "status" }, "merge", { status: { phase: "Released" } }),
+    api.patch(target, "merge", patch),
+    api.delete(target),
+  ]);
+}
+
+test("the data of a PV that vanishes on its release is deleted, also if a new PVC has the name", async () => {
+  const path = await createVolume("Bound");
+  await start();
+  await api.create(claims, { metadata: { name: "data" }, spec: { volumeName: "pvc-2" } });
+  await settle();
+  await deleteOnRelease();
+  await settle();
+  expect(existsSync(path)).toBe(false);
+  expect(setQuota.mock.calls).toEqual([[path, quotaProjectId("pvc-1"), 0]]);
+});
+
+test.each<[string, () => Promise<unknown>]>([
+  ["was still bound", () => api.delete({ ...persistentVolumes, name: "pvc-1" })],
+  ["was retained", () => deleteOnRelease({ spec: { persistentVolumeReclaimPolicy: "Retain" } })],
+  ["was another provisioner's", () => deleteOnRelease({ metadata: { annotations: null } })],
+  [
+    "has been created again",
+    () => {
+      const [bound] = volumes();
+      setLiveVolume(bound);
+      return deleteOnRelease();
+    },
+  ],
+  [
+    "is named by its PVC",
+    async () => {
+      await api.create(claims, { metadata: { name: "data" }, spec: { volumeName: "pvc-1" } });
+      await deleteOnRelease();
+    },
+  ],
+])("a deleted PV keeps its data if it %s", async (_, remove) => {
+  const path = await createVolume("Bound");
+  await start();
+  await settle();
+  await remove();
+  await settle();
+  expect([existsSync(path), volumes()]).toEqual([true, []]);
+});
+
 /** Makes the provisioner's cache stale: only a GET returns this PV. */
 function setLiveVolume(live: Volume | undefined): void {
   const get = api.get.bind(api);

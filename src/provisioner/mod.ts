@@ -68,6 +68,7 @@ const pathIn = ({ type, root }: Pool, name: string, claim?: core.ObjectReference
 const PATH_ANNOTATION = "kubun.dev/path";
 const CLAIM_KEY_PREFIX = "claim ";
 const VOLUME_KEY_PREFIX = "volume ";
+const DELETED_KEY_PREFIX = "deleted ";
 
 export class Provisioner implements Component {
   readonly name = "kubun-provisioner";
@@ -81,6 +82,8 @@ export class Provisioner implements Component {
   readonly #informers: InformerFactory;
   readonly #events: EventRecorder;
   readonly #queue: WorkQueue;
+  /** The last state of released PVs that are gone, until their data is gone too. */
+  readonly #deletedVolumes = new Map<string, core.PersistentVolume>();
   #synced = false;
   /** Read once, for its hostname label. */
   #node: core.Node | undefined;
@@ -114,7 +117,16 @@ export class Provisioner implements Component {
     });
     const enqueueVolume = (volume: core.PersistentVolume) =>
       this.#queue.add(VOLUME_KEY_PREFIX + volume.metadata.name);
-    volumes.on({ add: enqueueVolume, update: (_, volume) => enqueueVolume(volume) });
+    volumes.on({
+      add: enqueueVolume,
+      update: (_, volume) => enqueueVolume(volume),
+      delete: (last, { stale }) => {
+        // A stale copy may lack a change of the policy to Retain.
+        if (stale || !shouldDelete(last)) return;
+        this.#deletedVolumes.set(last.metadata.name!, last);
+        this.#queue.add(DELETED_KEY_PREFIX + last.metadata.name);
+      },
+    });
     this.#informers.start();
     // Do not block other components: the node registers later, and the API server may be down.
     void this.#informers.synced().then(() => {
@@ -155,6 +167,8 @@ export class Provisioner implements Component {
   }
 
   async #reconcile(key: string): Promise<void> {
+    if (key.startsWith(DELETED_KEY_PREFIX))
+      return this.#deleteLeftData(key.slice(DELETED_KEY_PREFIX.length));
     if (key.startsWith(VOLUME_KEY_PREFIX)) {
       const volume = this.#informers
         .for(persistentVolumes)
@@ -268,20 +282,50 @@ export class Provisioner implements Component {
     const { transport } = this.#options;
     const name = volume.metadata.name!;
     // Check the live PV, because deleting data on a stale cache cannot be undone.
-    const live = await transport
-      .get<core.PersistentVolume>({ ...persistentVolumes, name })
-      .catch(ignoreMissing);
+    const live = await this.#liveVolume(name);
     if (!live || live.metadata.uid !== volume.metadata.uid || !shouldDelete(live)) return;
     if (isClaimed(live, this.#informers.for(persistentVolumeClaims).lister)) return;
-    const path = pathIn(pool, name, volume.spec.claimRef);
-    await checkMountResponsive(path);
-    if (existsSync(path)) this.#setQuota(pool, name, "0");
-    await removeTree(path);
+    await this.#removeDirectory(pool, volume);
     if (this.#hasOnlyDirectories(pool) && !volume.spec.nodeAffinity) return;
     await transport
       .delete({ ...persistentVolumes, name }, { preconditions: { uid: live.metadata.uid } })
       .catch(ignoreMissing);
     this.#log.info("Deleted volume", { volume: name });
+  }
+
+  /**
+   * A PV that was deleted before its PVC vanishes as soon as it is released, often before `#delete`
+   * gets to it. A finalizer would prevent that, but would hold the PV forever once its node is gone.
+   */
+  async #deleteLeftData(name: string): Promise<void> {
+    const last = this.#deletedVolumes.get(name);
+    const pool = last && (await this.#poolOf(last));
+    if (pool && !(await this.#isInUse(last))) await this.#removeDirectory(pool, last);
+    this.#deletedVolumes.delete(name);
+  }
+
+  /** Asks the API server, because the cache may still have the PVC that was just deleted. */
+  async #isInUse({ metadata, spec }: core.PersistentVolume): Promise<boolean> {
+    if (await this.#liveVolume(metadata.name!)) return true;
+    const { namespace, name } = spec.claimRef ?? {};
+    if (!name) return false;
+    const claim = await this.#options.transport
+      .get<core.PersistentVolumeClaim>({ ...persistentVolumeClaims, namespace, name })
+      .catch(ignoreMissing);
+    return claim?.spec.volumeName === metadata.name;
+  }
+
+  #liveVolume(name: string): Promise<core.PersistentVolume | undefined> {
+    return this.#options.transport
+      .get<core.PersistentVolume>({ ...persistentVolumes, name })
+      .catch(ignoreMissing);
+  }
+
+  async #removeDirectory(pool: Pool, { metadata, spec }: core.PersistentVolume): Promise<void> {
+    const path = pathIn(pool, metadata.name!, spec.claimRef);
+    await checkMountResponsive(path);
+    if (existsSync(path)) this.#setQuota(pool, metadata.name!, "0");
+    await removeTree(path);
   }
 
   /** Raises the quota of an expanded PVC, then updates the PV and the PVC's status. */
