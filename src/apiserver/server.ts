@@ -68,6 +68,7 @@ export class ApiServer implements Component {
     );
     if (this.#hasPeers) peerLeases(this.#components.registry);
     const health = healthChecks(options, this.#components.storages, () => this.#notReadyReason);
+    options.testing?.faults.useResources(this.#components.registry.resources);
     this.#serving = new SecureServing(options, this.#components, health, () =>
       this.transport(loopbackUser),
     );

@@ -95,6 +95,15 @@ describe.each<[string, () => ApiTransport, (rule: FaultRule) => Promise<unknown>
     expect(await codeOf(api().list(configMaps))).toBe(200);
   });
 
+  test("takes kubectl's names of a resource, and keeps one that it does not know", async () => {
+    const given = ["cm", "pod/status", "deploy.apps", "jobs.v1.batch/*", "events", "widgets"];
+    await add({ type: "error", code: 503, resources: given });
+    expect(await codeOf(api().get(settings))).toBe(503);
+    expect((await cluster.faults.list()).map(({ rule }) => rule.resources)).toEqual([
+      ["configmaps", "pods/status", "deployments.apps", "jobs.batch/*", "events", "widgets"],
+    ]);
+  });
+
   test("conflicts with every second write, twice", async () => {
     await add({ type: "conflict", every: 2, times: 2 });
     const codes: number[] = [];

@@ -20,6 +20,7 @@ import {
 } from "../history/query.ts";
 import type { HistoryRecorder } from "../history/recorder.ts";
 import type { Resources } from "../registry/registry.ts";
+import { resourceNamed } from "../registry/resource-names.ts";
 import { invalidArgument } from "./errors.ts";
 import { pathOf } from "./paths.ts";
 import type { RestBridge } from "./rest.ts";
@@ -45,11 +46,7 @@ function targetOf(
   if (!text) return { group: "", resource: "", namespace, name };
   const [resourceName = "", ...rest] = text.toLowerCase().split(".");
   const group = rest.join(".");
-  const isRequested = (kind: Kind): boolean =>
-    [kind.plural, kind.singular, kind.kind.toLowerCase(), ...kind.shortNames].includes(
-      resourceName,
-    ) && ["", kind.group, `${kind.version}.${kind.group}`].includes(group);
-  const found = [...resources.all()].find(({ info }) => isRequested(info))?.storageKind;
+  const found = resourceNamed(resources, text)?.storageKind;
   if (!found && group.includes(".")) return { group, resource: resourceName, namespace, name };
   if (!found)
     throw new RpcError(
