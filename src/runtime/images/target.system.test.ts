@@ -63,3 +63,10 @@ test.skipIf(lacks("root"))(
     );
   },
 );
+
+test.skipIf(lacks("root"))("kubun.dev/bun is a base before the runtime's first start", async () => {
+  await using target = await localTarget(join(dir, "restored"));
+  await target.pull("kubun.dev/bun");
+  const { files } = await target.base("kubun.dev/bun", dir);
+  expect(files?.find("/usr/local/bin/bun")).toBeDefined();
+});

@@ -3,7 +3,7 @@
 import { mkdirSync } from "node:fs";
 import { struct } from "../../api/codec/go-types.ts";
 import { decodeReply } from "../../api/codec/reply.ts";
-import { KEEP_IMAGE_ANNOTATION } from "../../api/rules/image-reference.ts";
+import { KEEP_IMAGE_ANNOTATION, normalizeReference } from "../../api/rules/image-reference.ts";
 import { tryLockFile } from "../../platform/file-lock.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { connect, createClient } from "../../rpc/client.ts";
@@ -213,6 +213,10 @@ export async function localTarget(root: string, sharing?: SharingOptions): Promi
       const present = store.find(name);
       if (present?.pulledByKubelet) await store.keep(present);
       if (present !== undefined) return;
+      // The runtime adds this image when it starts, and no registry has it.
+      const { BUN_IMAGE, ensureBunImage } = await import("../images/bun.ts");
+      if (normalizeReference(name) === BUN_IMAGE)
+        return void (await ensureBunImage(store, () => new Set()));
       const { Puller } = await import("../images/registry.ts");
       try {
         await new Puller(store).pull(name, login && { ...login, auth: "" }, true);
