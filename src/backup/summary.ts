@@ -10,7 +10,7 @@ const volumeDir = new RegExp(`^${NODE_DIR}/volumes/([^/]+)$`);
 
 export const plural = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? "" : "s"}`;
 
-const abbreviateList = (names: readonly string[]): string =>
+export const abbreviateList = (names: readonly string[]): string =>
   `${names.slice(0, 3).join(", ")}${names.length > 3 ? ", …" : ""}`;
 
 /** JSON and protobuf both store the path as plain text. An encrypted volume counts as real. */
@@ -58,7 +58,7 @@ export class Summary {
     const names = this.#volumes.filter((name) => !this.#local.has(name));
     const where = this.#hasIsolatedNodes
       ? "it is outside the provisioner's default directory. Unless it is in a mount of the machine, 'down --purge' deletes it, and a restored volume is empty"
-      : "it is outside this data directory, such as on a joined machine or with a CSI driver";
+      : "it is outside this data directory, such as on a joined machine or with a CSI driver, or has been lost";
     return names.length > 0
       ? [
           `The data of ${plural(names.length, "volume")} is not in the backup, because ${where}: ${abbreviateList(names)}.`,

@@ -420,6 +420,26 @@ describe.each([
   });
 });
 
+test("a clone names the network policies that allow the source's API port", async () => {
+  const source = newDir();
+  const rules = (port: number): object[] => [{ ports: [{ port: 53 }, { port }] }, {}];
+  await run(
+    source,
+    settings,
+    async (put) => {
+      await put("networkpolicies/shop/api", { spec: { egress: rules(6443) } });
+      await put("networkpolicies/shop/web", { spec: { egress: rules(80), ingress: rules(6443) } });
+      await put("networkpolicies/shop/deny", { spec: {} });
+    },
+    false,
+  );
+  const notes: string[] = [];
+  await cloneOf(source, settings, { note: (line) => void notes.push(line) });
+  expect(notes.filter((line) => line.includes("6443"))).toEqual([
+    expect.stringMatching(/network policies.*: shop\/api\.$/),
+  ]);
+});
+
 test("each restore is a newer generation than the one before, and a clone is another cluster", async () => {
   const source = newDir();
   await run(source, settings, (put) => put("configmaps/default/a", {}), false);

@@ -22,6 +22,7 @@ import { openClusterEncryption } from "../encryption.ts";
 import { disconnectMachines, retainSharedData } from "../separate.ts";
 import { plural } from "../summary.ts";
 import { asFirstMachine, createCluster } from "../write-state.ts";
+import { notePoliciesWithApiPort } from "./api-port.ts";
 import { withoutIdentity } from "./identity.ts";
 import { copyManifestEdits } from "./manifest-edits.ts";
 import { copyImages, copyVolumes } from "./node-files.ts";
@@ -55,7 +56,7 @@ function noteOutsideVolumes(
   const outside = names.filter((name) => !copied.has(name));
   const outcome = cluster.isolateNodes
     ? "is outside the provisioner's default directory and was not copied; a volume on a node starts empty, and one on a server is shared by both clusters"
-    : "is not in the source's directory and was not copied; pods of both clusters may write to it";
+    : "is not in the source's directory and was not copied; unless it has been deleted, pods of both clusters may write to it";
   if (outside.length > 0)
     note(`The data of ${plural(outside.length, "volume")} ${outcome}: ${outside.join(", ")}.`);
 }
@@ -127,6 +128,7 @@ export async function cloneCluster(
     copyManifestEdits(source.path, dir.path, note);
     const files = await copyNodeFiles(source, original, dir, note);
     noteOutsideVolumes(snapshot, dir, cluster, note);
+    notePoliciesWithApiPort(snapshot, original, note);
     const ownNodes = new Set(
       nodeHomes(source, original).map(({ index }) => nodeName(original, index)),
     );
