@@ -264,8 +264,7 @@ describe("a control plane alone", () => {
       const etcd = [...program, "etcd", `--data-dir=${file("etcd")}`, ...urls, ...tls];
       await machine.serve(["sh", "-c", '"$@" 2>&1 | grep --line-buffered Ready', "sh", ...etcd]);
     });
-    testRows("refused", "etcdServers+etcdCafile");
-    testRows("applied", "etcdCertfile+etcdKeyfile");
+    testRows("applied", "etcdServers+etcdCafile etcdCertfile+etcdKeyfile");
   });
 });
 

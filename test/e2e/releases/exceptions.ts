@@ -11,24 +11,33 @@ export interface Exception {
   today: string;
 }
 
-const movesStore = (release: string, file: string): Exception[] =>
-  [
-    {
-      released: `expect(back.stderr).toContain(
+type Replacement = Pick<Exception, "released" | "today">;
+
+const moveOutcomes: readonly Replacement[] = [
+  {
+    released: `expect(back.stderr).toContain(
       \`\${data} keeps its objects in the etcd at http://\${etcd.endpoint}, not in the built-in etcd\`,
     );`,
-      today: "expect((await up(data, servers())).code).toBe(0);",
-    },
-    {
-      released: `expect(away.stderr).toContain(
+    today: "expect((await up(data, servers())).code).toBe(0);",
+  },
+  {
+    released: `expect(away.stderr).toContain(
       \`\${own} keeps its objects in the built-in etcd, and they would be missing there\`,
     );`,
-      today:
-        'expect((await kubun(["down", "--data-dir", own])).stdout).toContain("stay in the etcd");',
-    },
-    { released: "away.code]).toEqual([2, 2, 2]);", today: "away.code]).toEqual([0, 2, 0]);" },
-  ].map((texts) => ({
-    ...texts,
+    today:
+      'expect((await kubun(["down", "--data-dir", own])).stdout).toContain("stay in the etcd");',
+  },
+  { released: "away.code]).toEqual([2, 2, 2]);", today: "away.code]).toEqual([0, 2, 0]);" },
+];
+
+const moveAsSetting: Replacement = {
+  released: 'testRows("refused", "etcdServers+etcdCafile");',
+  today: 'testRows("applied", "etcdServers+etcdCafile");',
+};
+
+const movesStore = (release: string, file: string, texts: readonly Replacement[]): Exception[] =>
+  texts.map((each) => ({
+    ...each,
     release,
     file,
     kind: "lifted refusal",
@@ -37,8 +46,10 @@ const movesStore = (release: string, file: string): Exception[] =>
 
 /** Any failure is a break, whatever the changelog says. */
 export const exceptions: readonly Exception[] = [
-  ...movesStore("4da5e0d53", "test/e2e/outside-store.test.ts"),
-  ...movesStore("eda5ec37f", "test/e2e/components/outside-store.test.ts"),
+  ...movesStore("4da5e0d53", "test/e2e/outside-store.test.ts", moveOutcomes),
+  ...movesStore("4da5e0d53", "test/e2e/settings.test.ts", [moveAsSetting]),
+  ...movesStore("eda5ec37f", "test/e2e/components/outside-store.test.ts", moveOutcomes),
+  ...movesStore("eda5ec37f", "test/e2e/lifecycle/settings.test.ts", [moveAsSetting]),
 ];
 
 /** The files of test/e2e/ that use more than commands and the API, and what that is. */
