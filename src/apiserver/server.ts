@@ -24,6 +24,7 @@ import { SystemObjects } from "./own-objects.ts";
 import { createServerComponents, type ServerComponents } from "./parts.ts";
 import { identityOf } from "./post-start/identity.ts";
 import type { Resources } from "./registry/registry.ts";
+import { withPluralName } from "./registry/resource-names.ts";
 import { EndpointLeases } from "./services/endpoint-leases.ts";
 import { SecureServing } from "./serving.ts";
 import { Codec } from "./storage/codec.ts";
@@ -68,7 +69,9 @@ export class ApiServer implements Component {
     );
     if (this.#hasPeers) peerLeases(this.#components.registry);
     const health = healthChecks(options, this.#components.storages, () => this.#notReadyReason);
-    options.testing?.faults.useResources(this.#components.registry.resources);
+    if (options.testing)
+      options.testing.faults.withPluralName = (text) =>
+        withPluralName(this.#components.registry.resources, text);
     this.#serving = new SecureServing(options, this.#components, health, () =>
       this.transport(loopbackUser),
     );

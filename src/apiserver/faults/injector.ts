@@ -4,9 +4,8 @@
 import type { StatusError } from "../../api/status.ts";
 import { checkFaultRule, type FaultRule, type InjectedFault } from "../../client/fault-rule.ts";
 import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
-import type { Resources } from "../registry/registry.ts";
 import { DelayedReader } from "./delayed-reader.ts";
-import { errorOf, type FaultTarget, matches, withPluralName } from "./rules.ts";
+import { errorOf, type FaultTarget, matches } from "./rules.ts";
 
 interface ActiveFault {
   readonly id: number;
@@ -64,32 +63,23 @@ function shouldInject(fault: ActiveFault, request: FaultTarget): boolean {
 }
 
 export class FaultInjector {
+  /** The API server sets this, so that rules can name resources as kubectl does. */
+  withPluralName = (resource: string): string => resource;
   readonly #faults = new Map<number, ActiveFault>();
   readonly #watches = new Set<OpenWatch>();
   readonly #clock: Clock;
   #lastId = 0;
-  #resources: Resources | undefined;
 
   /** @param clock measures delays */
   constructor(clock: Clock = realClock) {
     this.#clock = clock;
   }
 
-  /** Lets rules name these resources as kubectl does. */
-  useResources(resources: Resources): void {
-    this.#resources = resources;
-  }
-
-  #withPluralNames(rule: FaultRule): FaultRule {
-    const known = this.#resources;
-    if (!known || !rule.resources) return rule;
-    return { ...rule, resources: rule.resources.map((each) => withPluralName(each, known)) };
-  }
-
   /** Throws a RangeError for a rule that is not valid. */
   add(given: FaultRule): InjectedFault {
     checkFaultRule(given);
-    const rule = this.#withPluralNames(given);
+    const resources = given.resources?.map(this.withPluralName);
+    const rule = resources ? { ...given, resources } : given;
     const fault: ActiveFault = {
       id: ++this.#lastId,
       rule: structuredClone(rule),

@@ -2,8 +2,6 @@
 import { conflict, gone, StatusError, tooManyRequests } from "../../api/status.ts";
 import { type FaultRule, type FaultVerb, verbsByFaultType } from "../../client/fault-rule.ts";
 import type { Target } from "../../client/transport.ts";
-import type { Resources } from "../registry/registry.ts";
-import { resourceNamed } from "../registry/resource-names.ts";
 
 /** The attributes of a resource request that fault rules match on. */
 export interface FaultTarget extends Target {
@@ -40,18 +38,6 @@ export const isComponent = (user: string): boolean =>
 
 const allows = (values: readonly string[] | undefined, value = ""): boolean =>
   !values?.length || values.includes(value);
-
-/**
- * Replaces a singular or a short name, such as "po/status", which no request has. An unknown name
- * stays, because its CRD may come later.
- */
-export function withPluralName(pattern: string, resources: Resources): string {
-  const [name = "", ...subresource] = pattern.split("/");
-  const kind = resourceNamed(resources, name)?.info;
-  if (!kind) return pattern;
-  const qualified = name.includes(".") ? `${kind.plural}.${kind.group}` : kind.plural;
-  return [qualified, ...subresource].join("/");
-}
 
 function isResource(pattern: string, { group, resource, subresource = "" }: Target): boolean {
   const [name, sub = ""] = pattern.split("/");

@@ -11,3 +11,15 @@ export function resourceNamed(resources: Resources, text: string): Resource | un
     ["", kind.group, `${kind.version}.${kind.group}`].includes(group);
   return [...resources.all()].find(({ info }) => isNamed(info));
 }
+
+/**
+ * Replaces a singular or a short name, as in "po/status", which no request has. An unknown name
+ * stays, because its CRD may come later.
+ */
+export function withPluralName(resources: Resources, text: string): string {
+  const [name = "", ...subresource] = text.split("/");
+  const kind = resourceNamed(resources, name)?.info;
+  if (!kind) return text;
+  const qualified = name.includes(".") ? `${kind.plural}.${kind.group}` : kind.plural;
+  return [qualified, ...subresource].join("/");
+}
