@@ -130,6 +130,7 @@ describe.skipIf(
     };
     const packages = {
       kubun: { access: "$all", publish: "$all" },
+      "kubun-client": { access: "$all", publish: "$all" },
       "**": { access: "$all", proxy: "outside" },
     };
     const config = {
