@@ -33,5 +33,5 @@ export const timeouts: Readonly<Record<Tier, { test: number; job: number }>> = {
   unit: { test: 120, job: 900 },
   system: { test: 120, job: 900 },
   e2e: { test: 300, job: 1500 },
-  machine: { test: 3600, job: 7200 },
+  machine: { test: 3600, job: 14_400 },
 };
