@@ -5,6 +5,7 @@
 // @reads src/cluster/local/ src/store/server/ src/rpc/server.ts src/platform/socket-owner.ts
 // @reads src/cmd/components/store.ts
 import { test } from "bun:test";
+import { headlessChromium } from "../../../src/testing/chromium.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { followTour, start, step } from "../support/tour.ts";
 
@@ -21,7 +22,7 @@ const SET_UP = step(`${start("bin/kubun")}
   terminal bun -e 'Bun.serve({ hostname: "127.0.0.1", port: 5173, fetch: () => new Response(Bun.file(process.env.HOME + "/page.html")) }); console.log("listens on")' page
   page=$!; started page
   visit() {
-    TMPDIR=/tmp "$CHROMIUM" --headless --no-sandbox --disable-gpu --disable-background-networking --disable-component-update \\
+    TMPDIR=/tmp "${headlessChromium()}" --headless --no-sandbox --disable-gpu --disable-background-networking --disable-component-update \\
       --user-data-dir=/tmp/browser --virtual-time-budget=10000 --dump-dom http://localhost:5173 2>/dev/null
   }
   stranger() { sudo -u nobody "$(readlink -f "$(type -P $1)")" "\${@:2}"; }`);
