@@ -18,6 +18,7 @@ import {
 } from "./health/data-dir.ts";
 import { nodeProblems } from "./health/nodes.ts";
 import { fromCache } from "./health/probes.ts";
+import { repairOf } from "./health/repairs.ts";
 import {
   componentProblem,
   findingProblems,
@@ -86,6 +87,11 @@ async function reportedComponents(s: StatusSources): Promise<ComponentStatus[]> 
   return rows.flat();
 }
 
+function withRepair(component: ComponentStatus, { etcd }: ClusterFile): Problem {
+  const found = componentProblem(component);
+  return { ...found, remedy: repairOf(component, etcd) ?? found.remedy };
+}
+
 function fileProblems({ dir, cluster, server, certificates }: StatusSources): Problem[] {
   const now = Date.now();
   // A worker node's process renews all its certificates together, so it is enough to check the
@@ -135,7 +141,9 @@ export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
       ...(machines?.problems ?? []),
       ...fileProblems(s),
       ...(await clusterRestrictionProblems(s.dir, s.cluster, components)),
-      ...components.filter((c) => !c.healthy || c.absence === "removed").map(componentProblem),
+      ...components
+        .filter((c) => !c.healthy || c.absence === "removed")
+        .map((c) => withRepair(c, s.cluster)),
       ...components.flatMap(({ crashLoop }) =>
         crashLoop ? [problem("CrashLoop", crashLoop)] : [],
       ),

@@ -22,6 +22,7 @@ import type { ClusterSpec } from "../model/spec.ts";
 import { pickSpec } from "../model/spec-values.ts";
 import { ProcessGroup } from "../processes/process-group.ts";
 import { BalancerProcess } from "./balancer-process.ts";
+import { waitForMajority } from "./majority.ts";
 import {
   type ControlPlane,
   type ControlPlaneAddresses,
@@ -30,7 +31,10 @@ import {
   connectToPlane,
   issueCredentials,
 } from "./start.ts";
-import { markEtcdScalingUp, moveEtcdDataToFirstReplica } from "./store-growth.ts";
+import { isEtcdScalingUp, markEtcdScalingUp, moveEtcdDataToFirstReplica } from "./store-growth.ts";
+
+/** Milliseconds that a start waits for the other replicas once a majority serves. */
+const SLOW_REPLICA_TIMEOUT = 30_000;
 
 export const replicaName = (index: number) => `control-plane-${index + 1}`;
 /** A replica's directory, relative to the data directory. */
@@ -76,7 +80,8 @@ export async function startControlPlanes(
   const { dir, cluster, previous, distribution, verbosity, renewal, progress } = options;
   const indexes = Array.from({ length: cluster.controlPlanes }, (_, i) => i);
   const replicaIps = indexes.map((i) => net.address(FIRST_CONTROL_PLANE_INDEX + i));
-  if (cluster.controlPlanes > (previous.controlPlanes ?? 1)) {
+  const isGrowing = cluster.controlPlanes > (previous.controlPlanes ?? 1);
+  if (isGrowing) {
     if (!cluster.etcd) markEtcdScalingUp(dir, replicaDir(0));
     // Save the new replica count now, because the added etcd members remain even if this start
     // fails.
@@ -144,25 +149,29 @@ export async function startControlPlanes(
     const withPort = { ...options, cluster: { ...cluster, port: balancer.port } };
     const { writeFiles } = distribution.controlPlane(dir);
     const superAdmin = node && (await writeFiles(withPort, credentials.pki, node.root));
-    await Promise.all([
+    const balancing = progress.run(
+      "balancer",
+      () => balancer.group.start(0),
+      () => balancer.address,
+    );
+    const starts = indexes.map((i) =>
       progress.run(
-        "balancer",
-        () => balancer.group.start(0),
-        () => balancer.address,
+        replicaName(i),
+        async () => {
+          await group.start(i);
+          return group.components([i]);
+        },
+        (rows) => {
+          const memory = rows[0]?.memory ?? 0;
+          return `https://${replicaIps[i]}:${balancer.port}  ${Math.round(memory / 1024 / 1024)} MiB`;
+        },
       ),
-      ...indexes.map((i) =>
-        progress.run(
-          replicaName(i),
-          async () => {
-            await group.start(i);
-            return group.components([i]);
-          },
-          (rows) => {
-            const memory = rows[0]?.memory ?? 0;
-            return `https://${replicaIps[i]}:${balancer.port}  ${Math.round(memory / 1024 / 1024)} MiB`;
-          },
-        ),
-      ),
+    );
+    // A replica that has never worked is more likely misconfigured than damaged.
+    const hasNewReplicas = previous.server === undefined || isGrowing || isEtcdScalingUp(dir);
+    await Promise.all([
+      balancing,
+      hasNewReplicas ? Promise.all(starts) : waitForMajority(starts, SLOW_REPLICA_TIMEOUT),
     ]);
     const server = balancer.address;
     const plane = { server, clientServer: node?.clientServer ?? server, components: [planes] };

@@ -19,6 +19,7 @@ import { hasUnfinishedChange } from "../model/change.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { distributionOf } from "../model/distribution.ts";
+import { storeQuotaBytes } from "../model/etcd-settings.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
 import { hasWal } from "../model/members.ts";
 import type { Progress } from "../processes/progress.ts";
@@ -68,8 +69,9 @@ async function openMember(
     await store.start();
     return { store };
   }
+  const quotaBackendBytes = storeQuotaBytes(plane.spec);
   if (isAlone(plane)) {
-    const store = await standaloneStore(dir);
+    const store = await standaloneStore(dir, quotaBackendBytes);
     await store.start();
     return { store, builtIn: store };
   }
@@ -87,6 +89,7 @@ async function openMember(
       ...memberNetwork({ name, address }, ports, { ...certificate.current, ca: pki.caBundle }),
       dataDir,
       autoMaintenance: true,
+      quotaBackendBytes,
       initialCluster: hosts.map((h, i) => `${replicaName(i)}=${memberUrl(h)}`).join(","),
       initialClusterToken: cluster.id,
       ...(isJoining ? { initialClusterState: "existing" as const } : {}),

@@ -13,6 +13,7 @@ import { maintainKubeconfigs } from "../credentials/kubeconfig/kubeconfig.ts";
 import { hasUnfinishedChange } from "../model/change.ts";
 import { type ClusterFile, roleOf } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { storeQuotaBytes } from "../model/etcd-settings.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
 import { finishStoreReplacement } from "../model/members.ts";
 import { nodeName } from "../model/node-layout.ts";
@@ -42,9 +43,14 @@ export function explainPortInUse(e: unknown, port: number): unknown {
 type OpenStore = MachineOptions["store"] & { component: Component & { client(): StoreClient } };
 
 /** An etcd without peers or ports. */
-export async function standaloneStore(dir: DataDir): Promise<Store> {
+export async function standaloneStore(dir: DataDir, quotaBackendBytes?: number): Promise<Store> {
   finishStoreReplacement(dir.file("etcd"));
-  return openEtcd({ dataDir: dir.file("etcd"), name: "kubun", autoMaintenance: true });
+  return openEtcd({
+    dataDir: dir.file("etcd"),
+    name: "kubun",
+    autoMaintenance: true,
+    quotaBackendBytes,
+  });
 }
 
 async function openStore(
@@ -58,7 +64,7 @@ async function openStore(
     const member = new (await import("./machines/store-member.ts")).StoreMember(memberOptions);
     return { component: member, member };
   }
-  const standalone = await standaloneStore(memberOptions.dir);
+  const standalone = await standaloneStore(memberOptions.dir, memberOptions.quotaBackendBytes);
   return { component: standalone, standalone };
 }
 
@@ -70,7 +76,13 @@ export async function startControlPlane(
   const { dir, cluster, previous, distribution, kubeconfig, renewal, progress } = start;
   const group = new ComponentGroup(progress);
   const membership = readMembership(dir);
-  const memberOptions = { dir, name: nodeName(cluster, 0), address, renewal };
+  const memberOptions = {
+    dir,
+    name: nodeName(cluster, 0),
+    address,
+    renewal,
+    quotaBackendBytes: storeQuotaBytes(cluster),
+  };
   return group.rollBackOnError(async () => {
     const fence = createFence(dir, cluster);
     group.adopt(fence);

@@ -47,3 +47,14 @@ export function withoutRemovedNodes(
   };
   return rows.filter(({ message }) => !message.split("; ").every(isOfRemoved));
 }
+
+/**
+ * A row of `status -o json`. What does not run has no PID, because `kill 0` would end the script that
+ * reads it.
+ */
+export function publishedRow(
+  row: ComponentStatus,
+): Omit<ComponentStatus, "pid"> & { pid: number | null } {
+  const isRunning = row.pid > 0 || (row.healthy && !row.absence);
+  return isRunning ? row : { ...row, pid: null };
+}

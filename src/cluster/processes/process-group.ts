@@ -128,9 +128,19 @@ export class ProcessGroup {
    * Starts a process that was not adopted. Resolves once it is serving, and rejects if it fails.
    */
   async start(index: number, progress?: StepReceiver): Promise<void> {
-    const child = this.#children.get(index) ?? this.#spawn(index);
+    const child = this.#children.get(index) ?? this.#spawnFirst(index);
     child.progress = progress;
     await child.serving.promise;
+  }
+
+  /** The caller may go on without this process, so a failure is retried like an exit. */
+  #spawnFirst(index: number): Child {
+    try {
+      return this.#spawn(index);
+    } catch (error) {
+      this.#scheduleRestart(index, performance.now(), (error as Error).message);
+      throw error;
+    }
   }
 
   /** The components of a process as it last reported them. */
@@ -240,7 +250,7 @@ export class ProcessGroup {
       const child = this.#children.get(index);
       const message = child?.isReady
         ? `does not answer: ${(e as Error).message}`
-        : (this.#stoppedHosts.get(index) ?? "restarting");
+        : (this.#stoppedHosts.get(index) ?? this.#startFailure(index) ?? "restarting");
       const known = this.#lastStatuses.get(index) ?? [
         { name: command, node: "", version: "", address: "" },
       ];
@@ -256,6 +266,12 @@ export class ProcessGroup {
         proportionalMemory: 0,
       }));
     }
+  }
+
+  /** Undefined once the process has been ready. */
+  #startFailure(index: number): string | undefined {
+    const why = this.#lastStatuses.has(index) ? undefined : this.#exits.get(index)?.why;
+    return why && `could not start: ${why}`;
   }
 
   #title(index: number): string {

@@ -12,6 +12,7 @@ import { retryWithLogging } from "../control-plane/store-growth.ts";
 import { Renewal } from "../credentials/renewal.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { storeQuotaBytes } from "../model/etcd-settings.ts";
 import { nodeName } from "../model/node-layout.ts";
 
 /** Milliseconds. */
@@ -37,7 +38,13 @@ export async function checkOthersAreStopped(dir: DataDir): Promise<void> {
 export async function removeOtherMembers(dir: DataDir, cluster: ClusterFile): Promise<void> {
   const renewal = new Renewal();
   const address = controlPlaneAddress(cluster);
-  const local = new StoreMember({ dir, name: nodeName(cluster, 0), address, renewal });
+  const local = new StoreMember({
+    dir,
+    name: nodeName(cluster, 0),
+    address,
+    renewal,
+    quotaBackendBytes: storeQuotaBytes(cluster),
+  });
   const noQuorum = () =>
     new UsageError(
       "etcd has no quorum, so nothing was moved: start the other control plane machines",

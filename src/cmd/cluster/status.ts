@@ -7,6 +7,7 @@ import {
   checkRunningCluster,
   notResponding,
 } from "../../cluster/health/examine.ts";
+import { publishedRow } from "../../cluster/health/report.ts";
 import { isRunning } from "../../cluster/model/data-dir.ts";
 import { type Problem, preventsStart, problem } from "../../cluster/model/problems.ts";
 import { remedy, startRemedy } from "../../cluster/model/remedy.ts";
@@ -49,7 +50,7 @@ export default command({
     const print = (status: ClusterStatus): number => {
       process.stdout.write(
         values.output === "json"
-          ? json({ name: cluster.name, ...status })
+          ? json({ name: cluster.name, ...status, components: status.components.map(publishedRow) })
           : renderStatus(status, cluster),
       );
       return status.ready ? 0 : 1;

@@ -51,3 +51,25 @@ test.skipIf(lacks(...containers, ...hosts, "strace")).each(Object.entries(cluste
   },
   600_000,
 );
+
+test.skipIf(lacks(...containers, ...hosts))(
+  "up goes on with two of three replicas, and the third starts once it is repaired",
+  async () => {
+    await using network = await TestNetwork.create();
+    const host = await network.host("first");
+    await host.sh("kubun up --detach --control-planes 3 --control-plane-only && kubun down");
+    const data = ".kubun/control-plane1/etcd";
+    await host.sh(`mv ${data} saved && touch ${data}`);
+    const output = await host.sh("kubun up --detach 2>&1");
+    expect(output).toContain("control-plane-1 is not healthy: could not start");
+    expect(output).toContain("fix that cause");
+    await host.sh("kubectl --kubeconfig .kubun/admin.kubeconfig create configmap meanwhile");
+    const { components } = JSON.parse(await host.sh("kubun status -o json || true"));
+    expect(components).toContainEqual(
+      expect.objectContaining({ node: "control-plane-1", pid: null }),
+    );
+    await host.sh(`ln -s "$PWD/saved" link && mv -T link ${data}`);
+    await eventually(() => memberPid(host));
+  },
+  600_000,
+);

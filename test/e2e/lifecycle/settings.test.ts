@@ -196,7 +196,7 @@ describe("a cluster with a pod", () => {
     serviceLoadBalancing manifests disable ingressClass ingressAddress ingressHttpPort
     ingressHttpsPort ingressAccessLog ingressIgnoreRestrictions ingressTrustedProxies
     ingressMaxHeaderBytes ingressClientTimeout historySize backupTo backupKeep backupVolumes
-    backupS3Config backupSchedule registry registryPort systemPods gatewayApi nodes controlPlanes`,
+    storeQuota backupS3Config backupSchedule registry registryPort systemPods gatewayApi nodes controlPlanes`,
   );
 });
 

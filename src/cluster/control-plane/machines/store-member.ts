@@ -45,6 +45,7 @@ export interface StoreMemberOptions {
   /** The address at which other machines reach this one. */
   address: string;
   renewal: Renewal;
+  quotaBackendBytes?: number;
   progress?: Progress;
   /** Overrides etcd's default timing. */
   timing?: Pick<StoreOptions, "heartbeatInterval" | "electionTimeout">;
@@ -168,10 +169,16 @@ export class StoreMember implements Component {
   }
 
   async #open(): Promise<void> {
-    const { dir, name, timing } = this.#options;
+    const { dir, name, timing, quotaBackendBytes } = this.#options;
     const { joining } = readMembership(dir)!;
     const dataDir = dir.file("etcd");
-    const options: StoreOptions = { ...timing, ...this.#network, dataDir, autoMaintenance: true };
+    const options: StoreOptions = {
+      ...timing,
+      ...this.#network,
+      dataDir,
+      autoMaintenance: true,
+      quotaBackendBytes,
+    };
     if (joining) {
       const members = this.#membersClient(joining.endpoints);
       const peerUrl = this.#network.peerUrls[0]!;

@@ -33,6 +33,7 @@ export const sampleSettings = (root: string, pem: string): Record<SettingKey, st
   etcdCertfile: pem,
   etcdKeyfile: pem,
   etcdPrefix: "/prod",
+  storeQuota: "3Gi",
   storageMediaType: "application/vnd.kubernetes.protobuf",
   port: "7443",
   bindAddress: "0.0.0.0",
