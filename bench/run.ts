@@ -10,7 +10,7 @@ import { bool, parseFlags, text, UsageError } from "../src/cmd/model/flags.ts";
 import { isOnDeno } from "../src/testing/executable.ts";
 import { type Benchmark, type Row, table } from "./report.ts";
 
-const withBaseline = ["boot", "gateway", "job", "kind", "kind-costs", "streams"];
+const withBaseline = ["boot", "gateway", "job", "kind", "kind-costs", "scale", "streams"];
 
 const flags = {
   quick: bool(false, "end within a minute"),

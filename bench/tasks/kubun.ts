@@ -20,11 +20,11 @@ export class Kubun implements Side {
   }
 
   async simulated(parts: AsyncDisposableStack, nodes: number): Promise<Cluster> {
-    return clusterIn(await this.#up(parts, ["--control-plane-only", `--simulated-nodes=${nodes}`]));
+    return clusterIn(await this.up(parts, ["--control-plane-only", `--simulated-nodes=${nodes}`]));
   }
 
   async withNode(parts: AsyncDisposableStack): Promise<Cluster> {
-    const data = await this.#up(parts, ["--runtime=embedded"]);
+    const data = await this.up(parts, ["--runtime=embedded"]);
     const archive = join(scratchDirectory(parts), "busybox.tar");
     await Bun.write(archive, await busyboxArchive([IMAGE]));
     await mustRun([this.#program, "image", "import", `--data-dir=${data}`, archive]);
@@ -32,7 +32,7 @@ export class Kubun implements Side {
   }
 
   /** Returns the data directory. */
-  async #up(parts: AsyncDisposableStack, flags: readonly string[]): Promise<string> {
+  async up(parts: AsyncDisposableStack, flags: readonly string[]): Promise<string> {
     const data = join(scratchDirectory(parts), "data");
     parts.defer(
       async () => void (await mustRun([this.#program, "down", "--purge", `--data-dir=${data}`])),

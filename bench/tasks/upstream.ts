@@ -39,7 +39,7 @@ const withOwnPaths = [
 ];
 
 /** Returns its process ID. */
-function spawn(parts: AsyncDisposableStack, command: string[]): number {
+export function spawn(parts: AsyncDisposableStack, command: string[]): number {
   const child = Bun.spawn(command, {
     stdout: "ignore",
     stderr: process.env.KUBUN_DEBUG ? "inherit" : "ignore",
@@ -85,7 +85,7 @@ export class Upstream implements Side {
 
   /** The simulator is not among the cluster's processes, though it is in kubun's. */
   async simulated(parts: AsyncDisposableStack, count: number): Promise<Cluster> {
-    const cluster = await this.#controlPlane(parts);
+    const cluster = await this.controlPlane(parts);
     spawn(parts, [
       this.#kubun,
       "simulate",
@@ -115,7 +115,7 @@ export class Upstream implements Side {
       `--kubelet-client-key=${dir}/client/apiserver.key`,
     ];
     const starting = [
-      this.#controlPlane(parts, kubeletClient),
+      this.controlPlane(parts, kubeletClient),
       startContainerd({ hostPorts: false }).then((runtime) => parts.use(runtime)),
     ] as const;
     // Wait for both, so that if one fails, the other is still disposed.
@@ -157,7 +157,7 @@ export class Upstream implements Side {
     return { ...cluster, pids: [...cluster.pids, kubelet, containerd] };
   }
 
-  async #controlPlane(
+  async controlPlane(
     parts: AsyncDisposableStack,
     apiServerFlags: readonly string[] = [],
   ): Promise<Cluster> {
