@@ -15,7 +15,8 @@ const messageOf = (error: unknown): string =>
 function adviceForRealPods(): string {
   const command = isDeno ? 'sudo "$(command -v deno)" task start' : "sudo scripts/run start";
   if (process.platform !== "linux") return `run '${command}' in a Linux virtual machine.`;
-  if (process.getuid?.() !== 0) return `run '${command}', or see docs/rootless.md.`;
+  if (process.getuid?.() !== 0)
+    return `run '${command}', or see docs/install.md#run-pods-without-root.`;
   return "fix that and run this again. A container needs 'docker run --privileged'.";
 }
 

@@ -37,7 +37,7 @@ test.skipIf(lacks("kubectl"))("every documented example passes", async () => {
       "docs/library.md",
       "docs/client.md",
       "docs/web-apps.md",
-      "docs/clone.md",
+      "docs/backup.md",
       "src/library/cluster.ts",
       "src/client/informer.ts",
       "src/client/operator/operate.ts",

@@ -200,7 +200,7 @@ describe("an error names the line of", () => {
 });
 
 test("the Corefile in the documentation is valid", () => {
-  const page = readFileSync(join(import.meta.dirname, "../../../docs/dns.md"), "utf8");
+  const page = readFileSync(join(import.meta.dirname, "../../../docs/services.md"), "utf8");
   const text = /^ {2}Corefile: \|\n((?: {4}.*\n)+)/m.exec(page)![1]!;
   expect(read(text.replaceAll(/^ {4}/gm, ""))).toBeDefined();
 });

@@ -5,7 +5,7 @@ export type Warn = (fieldPath: string, message: string) => void;
 
 /** The remedy for what needs nodes that are Docker containers. */
 export const USE_NODE_IMAGE =
-  "use the real kind with kubun's node image for that (docs/node-image.md)";
+  "use the real kind with kubun's node image for that (docs/coming-from-kind-or-k3s.md)";
 
 /** A setting of kind's file that is invalid, or that kubun has no equivalent of. */
 export class FieldError extends UsageError {

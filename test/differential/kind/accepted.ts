@@ -49,7 +49,7 @@ export const differences: Differences = {
   "CSI migration": [/^missing field: CSINode .*migrated-plugins /],
 };
 
-/** Those of `kubun kind` alone, by their rows in docs/coming-from-kind-or-k3s.md. */
+/** Those of `kubun kind` alone, by their rows in the same page. */
 export const differencesWithoutDocker: Differences = {
   "Programs of a node": [/^missing program: \S+ (?!crictl|kubeadm|systemctl)/],
   "Container runtime": [

@@ -42,15 +42,10 @@ async function expectSame(
 }
 
 test("each accepted difference has a row in the manual, and there are at most ten", () => {
-  const rows = {
-    "reference/kind-nodes": differences,
-    "coming-from-kind-or-k3s": differencesWithoutDocker,
-  };
-  for (const [page, table] of Object.entries(rows)) {
-    const manual = readFileSync(join(root, `docs/${page}.md`), "utf8");
-    for (const row of Object.keys(table)) expect(manual).toContain(`\n| ${row} |`);
-  }
-  expect(Object.keys({ ...differences, ...differencesWithoutDocker }).length).toBeLessThan(11);
+  const rows = Object.keys({ ...differences, ...differencesWithoutDocker });
+  const manual = readFileSync(join(root, "docs/reference/kind-nodes.md"), "utf8");
+  for (const row of rows) expect(manual).toContain(`\n| ${row} |`);
+  expect(rows.length).toBeLessThan(11);
 });
 
 test.skipIf(lacks(...containers, "slirp4netns", "kubectl"))(

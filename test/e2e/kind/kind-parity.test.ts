@@ -193,7 +193,7 @@ describe.skipIf(lacks(exhaustive, ...containers, "containerd", "mmdebstrap", "sl
     });
 
     test("each listed difference exists, and has a row in the manual", () => {
-      const manual = readFileSync(join(root, "docs/coming-from-kind-or-k3s.md"), "utf8");
+      const manual = readFileSync(join(root, "docs/reference/kind-nodes.md"), "utf8");
       for (const [row, pattern] of Object.entries(differences))
         expect([
           row,

@@ -13,5 +13,5 @@ await describeRelease(
     "test/e2e/lifecycle/run.test.ts",
     "test/e2e/lifecycle/named.test.ts",
   ],
-  ["README.md", "docs/library.md", "docs/clone.md"],
+  ["README.md", "docs/library.md", "docs/backup.md"],
 );
