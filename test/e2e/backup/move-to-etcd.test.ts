@@ -1,5 +1,5 @@
 // A used cluster moves to three members of a real etcd and back, as
-// docs/high-availability.md#migrate-a-cluster-to-etcd says.
+// docs/reference/nodes.md#migrate-a-cluster-to-etcd says.
 //
 // @long
 // @needs cpu
