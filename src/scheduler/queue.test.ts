@@ -24,6 +24,35 @@ describe("SchedulingQueue", () => {
     ]);
   });
 
+  describe("after an event that may help pods in their backoff", () => {
+    const event = { resource: "pod", change: "removed", pod: pod("gone") } as const;
+    const reject = (q: SchedulingQueue, now: number) =>
+      q.requeueUnschedulable(q.pop(now)!.key, rejectedBy("NodeResourcesFit"), now);
+
+    test.each([200, 1050])("pops them by priority at %d ms, whichever backoff is over", (now) => {
+      const q = new SchedulingQueue({ maxUnschedulableDuration: 300_000 });
+      q.add(info("failed", 1000), 0);
+      q.requeueAfterError(q.pop(0)!.key, 90);
+      q.add(info("low"), 0);
+      reject(q, 0);
+      q.add(info("high", 900), 100);
+      reject(q, 100);
+      q.onClusterEvent(event, now);
+      expect([q.pop(now)?.key, q.pop(now)?.key]).toEqual(["default/high", "default/low"]);
+    });
+
+    test("a pod that never fits goes before one of lower priority only once", () => {
+      const q = new SchedulingQueue({ maxUnschedulableDuration: 300_000 });
+      q.add(info("high", 900), 0);
+      reject(q, 0);
+      q.add(info("low"), 1);
+      q.onClusterEvent(event, 2);
+      reject(q, 2);
+      q.onClusterEvent(event, 3);
+      expect(q.pop(3)?.key).toBe("default/low");
+    });
+  });
+
   test("doubles the backoff of a failing pod from one second to ten", () => {
     const q = new SchedulingQueue({ maxUnschedulableDuration: 300_000 });
     q.add(info("p"), 0);

@@ -15,6 +15,8 @@ export interface QueuedPodInfo {
   enqueuedAt: number;
   readonly firstSeen: number;
   attempts: number;
+  /** When the last attempt began. */
+  poppedAt: number;
   /** The plugins that rejected the pod in its last attempt. */
   unschedulablePlugins: ReadonlySet<string>;
   /** Whether the last attempt ended in an error. Such a pod always waits out its backoff. */
@@ -78,6 +80,8 @@ export class SchedulingQueue {
   readonly #pods = new Map<string, QueuedPodInfo>();
   readonly #activeQ: Heap<QueuedPodInfo>;
   readonly #backoffQ = new Heap<QueuedPodInfo>((a, b) => a.backoffUntil < b.backoffUntil);
+  /** The pods of backoffQ that may be popped early, by priority. */
+  readonly #earlyQ: Heap<QueuedPodInfo>;
   readonly #unschedulablePods = new Set<QueuedPodInfo>();
   readonly #gated = new Set<QueuedPodInfo>();
   readonly #inFlight = new Set<QueuedPodInfo>();
@@ -90,12 +94,15 @@ export class SchedulingQueue {
   /** How many of the current candidates were requeued. */
   #offers = 0;
   readonly #less: NonNullable<QueueOptions["less"]>;
+  readonly #outranks: NonNullable<QueueOptions["less"]>;
 
   constructor(options: QueueOptions) {
     this.#initialBackoff = options.initialBackoff ?? 1000;
     this.#maxBackoff = options.maxBackoff ?? 10_000;
     this.#maxUnschedulable = options.maxUnschedulableDuration;
     this.#less = options.less ?? byPriorityThenArrival;
+    this.#outranks = options.less ?? ((a, b) => a.info.priority > b.info.priority);
+    this.#earlyQ = new Heap<QueuedPodInfo>(this.#less);
     this.#activeQ = new Heap<QueuedPodInfo>(options.less ?? byPriority);
   }
 
@@ -126,6 +133,7 @@ export class SchedulingQueue {
       enqueuedAt: now,
       firstSeen: now,
       attempts: 0,
+      poppedAt: now,
       unschedulablePlugins: new Set(),
       lastAttemptErrored: false,
       backoffUntil: 0,
@@ -145,7 +153,9 @@ export class SchedulingQueue {
     const before = queued.info;
     const { queueName } = queued;
     if (queueName === "active") this.#activeQ.delete(queued);
+    const isEarly = this.#earlyQ.delete(queued);
     queued.info = info;
+    if (isEarly) this.#earlyQ.push(queued);
     if (queueName === "active") this.#activeQ.push(queued);
     else if (queueName === "gated") {
       if (!isGated(info)) this.#move(queued, "active", now, GATES_REMOVED);
@@ -164,16 +174,16 @@ export class SchedulingQueue {
   }
 
   /**
-   * Pops the next pod. If activeQ is empty, it pops from backoffQ early (KEP-5142), unless that
-   * pod's last attempt ended in an error.
+   * Pops the next pod. It pops from backoffQ early (KEP-5142), unless that pod's last attempt ended
+   * in an error.
    */
   pop(now: number): QueuedPodInfo | undefined {
     this.flush(now);
     let queued = this.#activeQ.peek();
-    if (!queued) {
-      const early = this.#backoffQ.peek();
-      if (early && !early.lastAttemptErrored) queued = early;
-      if (queued) this.#count("active", "PopFromBackoffQ");
+    const early = this.#earlyQ.peek();
+    if (early && (!queued || this.#goesBefore(early, queued))) {
+      queued = early;
+      this.#count("active", "PopFromBackoffQ");
     }
     if (!queued) return undefined;
     this.#removeFromCurrentQueue(queued);
@@ -182,7 +192,16 @@ export class SchedulingQueue {
     queued.firstInFlightEvent = this.#firstEvent + this.#inFlightEvents.length;
     queued.isAttemptOutdated = false;
     queued.attempts++;
+    queued.poppedAt = now;
     return queued;
+  }
+
+  /**
+   * A backoff must not give the room to a pod of lower priority. But a pod goes before another only
+   * once, so that pods that never fit cannot starve it.
+   */
+  #goesBefore(early: QueuedPodInfo, active: QueuedPodInfo): boolean {
+    return early.poppedAt <= active.enqueuedAt && this.#outranks(early, active);
   }
 
   /** Call this when a popped pod is bound. */
@@ -299,10 +318,8 @@ export class SchedulingQueue {
 
   /** When `pop` or `flush` next has work: 0 for now, or undefined if no pod is waiting. */
   nextDeadline(): number | undefined {
-    if (this.#activeQ.size + this.#candidates.size > 0) return 0;
-    const backoff = this.#backoffQ.peek();
-    if (backoff && !backoff.lastAttemptErrored) return 0;
-    let due = backoff?.backoffUntil;
+    if (this.#activeQ.size + this.#earlyQ.size + this.#candidates.size > 0) return 0;
+    let due = this.#backoffQ.peek()?.backoffUntil;
     for (const queued of this.#unschedulablePods) {
       due = Math.min(due ?? Number.POSITIVE_INFINITY, queued.enqueuedAt + this.#maxUnschedulable);
       break;
@@ -321,8 +338,10 @@ export class SchedulingQueue {
   #removeFromCurrentQueue(queued: QueuedPodInfo): void {
     const { queueName } = queued;
     if (queueName === "active") this.#activeQ.delete(queued);
-    else if (queueName === "backoff") this.#backoffQ.delete(queued);
-    else if (queueName === "unschedulable") {
+    else if (queueName === "backoff") {
+      this.#backoffQ.delete(queued);
+      this.#earlyQ.delete(queued);
+    } else if (queueName === "unschedulable") {
       this.#unschedulablePods.delete(queued);
       this.#candidates.delete(queued);
     } else if (queueName === "gated") this.#gated.delete(queued);
@@ -354,8 +373,10 @@ export class SchedulingQueue {
     // Upstream keeps gated pods among the unschedulable ones.
     this.#count(queueName === "gated" ? "unschedulable" : queueName, event);
     if (queueName === "active") this.#activeQ.push(queued);
-    else if (queueName === "backoff") this.#backoffQ.push(queued);
-    else if (queueName === "gated") this.#gated.add(queued);
+    else if (queueName === "backoff") {
+      this.#backoffQ.push(queued);
+      if (!queued.lastAttemptErrored) this.#earlyQ.push(queued);
+    } else if (queueName === "gated") this.#gated.add(queued);
     else this.#unschedulablePods.add(queued);
   }
 }
