@@ -70,15 +70,21 @@ export function warnOnce(message: string): void {
   warnings.add(message);
 }
 
-/** JSON turns NaN and Infinity into null, and a promise or a Map into {}. Both remove fields. */
+/**
+ * JSON turns NaN and Infinity into null, and a promise or a Map into {}. Both remove fields.
+ * @throws TypeError for these, except for a number in `create`, where no stored value is lost
+ */
 export function checkBody(caller: string, value: unknown, field = "the object"): void {
   if (typeof value !== "object" || value === null || "toJSON" in value) return;
   if (isPromise(value)) throw new TypeError(`${caller}: ${field} is a promise: await it first`);
   if (value instanceof Map && value.size > 0)
     throw new TypeError(`${caller}: ${field} is a Map: convert it with Object.fromEntries`);
   for (const [name, member] of Object.entries(value)) {
-    if (typeof member === "number" && !Number.isFinite(member))
-      warnOnce(`${caller}: ${name} is ${member}, and is sent as null, which removes the field`);
+    if (typeof member === "number" && !Number.isFinite(member)) {
+      if (caller !== "create")
+        throw new TypeError(`${caller}: ${name} must be a finite number: got ${member}`);
+      warnOnce(`${caller}: ${name} is ${member}, and is sent as null, which omits the field`);
+    }
     checkBody(caller, member, name);
   }
 }

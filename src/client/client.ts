@@ -17,7 +17,7 @@ import type { Selection } from "./informer.ts";
 import { type ConnectOptions, openConnection } from "./kubeconfig-connection.ts";
 import { clusterLimits, connectionOptions, writeLimits } from "./limits.ts";
 import type { KindOrCollection, ObjectOf, PartialObject, Stored } from "./object-types.ts";
-import { checkHandover, ownerReferencesWith } from "./owners.ts";
+import { Handovers, ownerReferencesWith } from "./owners.ts";
 import type { PodAccess } from "./pod-access.ts";
 import { builtin, type Collection, keyOf } from "./resources.ts";
 import { resultOf } from "./results.ts";
@@ -129,6 +129,7 @@ export class Client implements Disposable {
   readonly dependents = new Map<Lister<KubeObject>, Collection>();
   /** @internal */
   podAccess: PodAccess | undefined;
+  readonly #handovers = new Handovers();
   readonly #close: () => void;
 
   constructor(
@@ -242,7 +243,8 @@ export class Client implements Disposable {
       throw new TypeError(`apply: the object is a ${object.kind}, not a ${of.kind}`);
     if (owner) checkArgument("apply", "owner.metadata", owner.metadata, "object");
     const existing = owner && this.#cachedDependent(of, keyOf({ metadata: { name, namespace } }));
-    if (existing) checkHandover({ ...existing, kind: of.kind }, owner, force);
+    const isTakeover =
+      existing && this.#handovers.check({ ...existing, kind: of.kind }, owner, force);
     const metadata = owner
       ? { ...object.metadata, ownerReferences: ownerReferencesWith(owner, object, namespace) }
       : object.metadata;
@@ -256,7 +258,12 @@ export class Client implements Disposable {
     };
     const manifest = { ...object, apiVersion: apiVersion(of), kind: of.kind, metadata };
     const writeOptions = { fieldManager: this.name, force, dryRun };
-    return resultOf(target, this.transport.patch(target, "apply", manifest, writeOptions));
+    const request = this.transport.patch<KubeObject>(target, "apply", manifest, writeOptions);
+    if (!isTakeover || dryRun) return resultOf(target, request);
+    return resultOf(target, request).then((stored) => {
+      this.#handovers.record(stored, owner, this.environment.clock.elapsed());
+      return stored;
+    });
   }
 
   #cachedDependent({ group, resource }: Collection, key: string): KubeObject | undefined {

@@ -1,7 +1,7 @@
 // What the client's calls return, on each transport.
 //
 // @integration
-import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { HttpTransport } from "../client/http.ts";
 import { loadKubeconfig } from "../client/kubeconfig.ts";
 import { Client, Cluster } from "./mod.ts";
@@ -108,13 +108,22 @@ describe.each(["direct", "rest", "grpc-web"])("%s", (name) => {
     expect(metadata.ownerReferences).toMatchObject([{ name: "default", controller: true }, other]);
   });
 
-  test("NaN removes a field, and an option may repeat the call's namespace", async () => {
-    using _ = spyOn(console, "warn").mockImplementation(() => {});
-    const leases = clients[name]!.in("coordination.k8s.io/v1/Lease", "default");
-    await leases.create({ metadata: { name }, spec: { leaseTransitions: 1 } });
-    await leases.patch(name, { spec: { holderIdentity: "a", leaseTransitions: Number.NaN } });
+  test("NaN cannot remove a field, and an option may repeat the call's namespace", async () => {
+    const client = clients[name]!;
+    const kind = "coordination.k8s.io/v1/Lease";
+    const leases = client.in(kind, "default");
+    const stored = await leases.create({ metadata: { name }, spec: { leaseTransitions: 1 } });
+    const spec = { leaseTransitions: Number.NaN };
+    const writes = [
+      () => leases.patch(name, { spec }),
+      () => leases.patch(name, "strategic", { spec }),
+      () => leases.update({ ...stored, spec }),
+      async () => client.apply(kind, { metadata: { name }, spec }),
+    ];
+    for (const write of writes)
+      await expect(write()).rejects.toThrow("leaseTransitions must be a finite number: got NaN");
     const deleted = await leases.delete(name, { namespace: "default", timeout: 5 } as never);
-    expect(deleted.spec).toEqual({ holderIdentity: "a" });
+    expect(deleted.spec).toEqual({ leaseTransitions: 1 });
   });
 });
 

@@ -401,6 +401,51 @@ test("the newest owner takes over a dependent, with a warning", async () => {
   expect(warn.mock.calls.join()).toContain("already owned by the Counter a, and is handed over");
 });
 
+test("of two owners that keep applying a dependent, the first keeps it", async () => {
+  using _ = spyOn(console, "warn").mockImplementation(() => {});
+  await addCounter();
+  void operate(cluster.client, {
+    of: counters,
+    owns: [configMaps],
+    async reconcile(owner, { client }) {
+      const data = { by: owner.metadata.name };
+      await client.apply(configMaps, { metadata: { name: "shared" }, data }, { owner });
+    },
+  });
+  await cluster.waitFor(configMaps, "shared", () => true);
+  await cluster.in(counters).create({ metadata: { name: "b" }, spec: { step: 1 } });
+  await expectLog(/already owned by the Counter a, which has taken it back/);
+  const settled = await cluster.in(configMaps).get("shared");
+  await cluster.clock.advance(100_000);
+  await cluster.in(counters).delete("b");
+  await cluster.clock.advance(1000);
+  expect(await cluster.in(configMaps).get("shared")).toEqual(settled);
+  expect(settled.data).toEqual({ by: "a" });
+});
+
+test("edits of its owners can hand a dependent back and forth", async () => {
+  using _ = spyOn(console, "warn").mockImplementation(() => {});
+  await addCounter();
+  await cluster.in(counters).create({ metadata: { name: "b" }, spec: { step: 0 } });
+  void operate(cluster.client, {
+    of: counters,
+    owns: [configMaps],
+    watches: [{ of: counters, wakes: (_, all) => all.list() }],
+    async reconcile(owner, { client, all }) {
+      if (all.list().some(({ spec }) => spec.step > owner.spec.step)) return;
+      await client.apply(configMaps, { metadata: { name: "live" } }, { owner });
+    },
+  });
+  for (const step of [0, 2, 0, 2, 0, 2]) {
+    await cluster.in(counters).patch("b", { spec: { step } });
+    await cluster.waitFor(
+      configMaps,
+      "live",
+      ({ metadata }) => metadata.ownerReferences?.[0]?.name === (step === 0 ? "a" : "b"),
+    );
+  }
+});
+
 test("without a status subresource, waitFor ignores observedGeneration, with a warning", async () => {
   using warn = spyOn(console, "warn").mockImplementation(() => {});
   await addCounter([], {});
