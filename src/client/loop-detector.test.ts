@@ -1,8 +1,7 @@
 // The work queue's handling of keys that wake themselves.
 import { expect, test } from "bun:test";
 import { SimulatedClock } from "../platform/time/clock.ts";
-import { LOOP_LENGTH, type LoopOptions } from "./loop-detector.ts";
-import { WorkQueue } from "./workqueue.ts";
+import { type LoopOptions, WorkQueue } from "./workqueue.ts";
 
 /** Starts a queue whose key wakes itself until it has had `limit` reconciles. */
 async function startLoop(limit: number, loops?: LoopOptions) {
@@ -14,8 +13,8 @@ async function startLoop(limit: number, loops?: LoopOptions) {
   };
   const queue: WorkQueue = new WorkQueue("test", reconcile, { clock, log, loops });
   const pass = async (ms: number): Promise<void> => {
-    for (let passed = 0; passed < ms; passed += 100) {
-      clock.advance(100);
+    for (let passed = 0; passed < ms; passed += 5) {
+      clock.advance(5);
       await queue.idle();
     }
   };
@@ -25,45 +24,35 @@ async function startLoop(limit: number, loops?: LoopOptions) {
   };
   queue.start();
   await wake();
-  return { counts, queue, pass, wake };
+  return { counts, pass, wake };
 }
 
-test("a loop is slowed down to five reconciles a second, and logged once", async () => {
+test("a controller's loop is limited to twice upstream's request rate, and logged once", async () => {
   const { counts, pass } = await startLoop(1e6);
-  expect(counts.reconciles).toBe(LOOP_LENGTH);
-  await pass(60_000);
-  const before = counts.reconciles;
-  await pass(60_000);
-  expect(counts).toEqual({ reconciles: before + 300, warnings: 1 });
+  expect(counts.reconciles).toBe(1000);
+  await pass(10_000);
+  expect(counts).toEqual({ reconciles: 1400, warnings: 1 });
 });
 
-test("a change by someone else ends the pause, and so does a deadline", async () => {
-  const { counts, queue, pass, wake } = await startLoop(1e6);
-  await pass(15_000);
-  const before = counts.reconciles;
-  await wake();
-  expect(counts.reconciles).toBe(before + LOOP_LENGTH);
-  queue.addAfter("a", 100);
-  await pass(100);
-  expect(counts.reconciles).toBe(before + LOOP_LENGTH + 1);
-});
-
-test("new states are progress, and states that come back are not", async () => {
-  let state = 0;
-  const advancing = await startLoop(2000, { progressOf: () => String(state++) });
-  expect(advancing.counts).toEqual({ reconciles: 2000, warnings: 0 });
-  const cycling = await startLoop(2000, { progressOf: () => String(state++ % 3) });
-  expect(cycling.counts.reconciles).toBeLessThan(2 * LOOP_LENGTH);
+test("without a pause, a loop needs no time, and is logged once", async () => {
+  const { counts } = await startLoop(2000, { length: 50, pause: 0, echoTime: 0 });
+  expect(counts).toEqual({ reconciles: 2000, warnings: 1 });
 });
 
 test("a key that settles after each change is never paused", async () => {
   const { counts, wake } = await startLoop(0);
-  for (let i = 0; i < 500; i++) await wake();
-  expect(counts.reconciles).toBe(501);
+  for (let i = 0; i < 1500; i++) await wake();
+  expect(counts).toEqual({ reconciles: 1501, warnings: 0 });
 });
 
-test("with echoTime, a change right after a reconcile continues the loop", async () => {
-  const { counts, wake } = await startLoop(0, { echoTime: 250 });
-  for (let i = 0; i < 500; i++) await wake();
-  expect(counts.reconciles).toBe(LOOP_LENGTH);
+test.each([
+  [0, 1],
+  [300, 0],
+])("with echoTime, changes %d ms after each reconcile cause %d warnings", async (gap, warnings) => {
+  const { counts, pass, wake } = await startLoop(0, { length: 50, pause: 0, echoTime: 250 });
+  for (let i = 0; i < 200; i++) {
+    await pass(gap);
+    await wake();
+  }
+  expect(counts).toEqual({ reconciles: 201, warnings });
 });

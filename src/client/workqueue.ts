@@ -1,6 +1,6 @@
 // The rate-limited work queue of controllers (k8s.io/client-go/util/workqueue). Keys are
 // deduplicated, never processed concurrently, and retried after a failure. Unlike client-go's, it
-// shares its thread: it works in time slices, and pauses a key that keeps waking itself.
+// shares its thread: it works in time slices, and limits the rate of a key that keeps waking itself.
 import { isConflict, isNamespaceTerminating, isNotFound } from "../api/status.ts";
 import { FailureLog } from "../platform/failure-log.ts";
 import { type Logger, logger } from "../platform/log.ts";
@@ -8,7 +8,7 @@ import { backoffDelay } from "../platform/time/backoff.ts";
 import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
 import { type TimeSlicer, timeSlicerOf } from "../platform/time/time-slicer.ts";
 import { TokenBucket } from "../platform/time/token-bucket.ts";
-import { LoopDetector, type LoopOptions } from "./loop-detector.ts";
+import { LoopDetector } from "./loop-detector.ts";
 
 export interface RateLimiter {
   /** Milliseconds that this key should wait now. */
@@ -91,6 +91,24 @@ export interface QueueMetrics {
   retry?(queue: string): void;
 }
 
+/** What a queue does about a key whose reconciles keep waking it. */
+export interface LoopOptions {
+  /** The number of such reconciles in a row after which a loop is suspected. */
+  length: number;
+  /** Milliseconds that each further reconcile waits. */
+  pause: number;
+  /** Milliseconds after a reconcile in which a change still counts as its own. */
+  echoTime: number;
+  /** Replaces the warning, which is logged once for each such series. */
+  onSuspected?(key: string): void;
+}
+
+/**
+ * A reconcile that wakes itself has made a request, and upstream's controllers make one every 50 ms.
+ * So long work that gets this pause is still faster than upstream.
+ */
+const controllerLoops: LoopOptions = { length: 1000, pause: 25, echoTime: 0 };
+
 export interface QueueOptions {
   /** The maximum number of keys that are processed concurrently. */
   workers?: number;
@@ -136,7 +154,8 @@ export class WorkQueue {
   readonly #delayed = new Map<string, { due: number; timer: Timer; cause: DelayCause }>();
   readonly #failureLogs = new Map<string, FailureLog>();
   readonly #slicer: TimeSlicer;
-  readonly #loops: LoopDetector;
+  readonly #loops: LoopOptions;
+  readonly #loopDetector: LoopDetector;
   /** Dirty keys that are held back because they loop. */
   readonly #paused = new Map<string, Timer>();
   #queue: string[] = [];
@@ -160,14 +179,8 @@ export class WorkQueue {
     this.#log = options.log ?? logger(name);
     this.#isPeriodic = options.isPeriodic ?? false;
     this.#slicer = timeSlicerOf(this.#clock);
-    this.#loops = new LoopDetector({
-      onLoop: (key) =>
-        this.#log.warn("Reconcile keeps waking itself without progress; slowing it down", {
-          queue: name,
-          key,
-        }),
-      ...options.loops,
-    });
+    this.#loops = options.loops ?? controllerLoops;
+    this.#loopDetector = new LoopDetector(this.#loops.echoTime);
   }
 
   /** The number of queued keys, excluding active and delayed keys. */
@@ -185,8 +198,6 @@ export class WorkQueue {
   }
 
   add(key: string): void {
-    if (this.#paused.has(key) && this.#loops.wokenInPause(key, this.#clock.elapsed()))
-      this.#resume(key);
     if (this.#stopped || this.#dirty.has(key)) return;
     this.#dirty.add(key);
     this.#metrics.add?.(this.name);
@@ -215,9 +226,8 @@ export class WorkQueue {
     this.#delayed.get(key)?.timer.cancel();
     const add = (): void => {
       this.#delayed.delete(key);
-      this.#loops.wokenByTimer(key);
-      if (this.#paused.has(key)) this.#resume(key);
-      else this.add(key);
+      this.#loopDetector.wokenByTimer(key);
+      this.add(key);
     };
     const timer = this.#clock.after(due - this.#clock.elapsed(), add, {
       isDeadline: !this.#isPeriodic && cause !== "retry",
@@ -267,19 +277,20 @@ export class WorkQueue {
   }
 
   #enqueueOrPause(key: string): void {
-    const pause = this.#loops.woken(key, this.#clock.elapsed());
-    if (pause === 0) return this.#enqueue(key);
+    const { length, pause } = this.#loops;
+    const streak = this.#loopDetector.woken(key, this.#clock.elapsed());
+    if (streak === length) this.#reportLoop(key);
+    if (streak < length || pause === 0) return this.#enqueue(key);
     const timer = this.#clock.after(pause, () => {
-      this.#loops.pauseElapsed(key);
-      this.#resume(key);
+      this.#paused.delete(key);
+      this.#enqueue(key);
     });
     this.#paused.set(key, timer);
   }
 
-  #resume(key: string): void {
-    this.#paused.get(key)?.cancel();
-    this.#paused.delete(key);
-    this.#enqueue(key);
+  #reportLoop(key: string): void {
+    if (this.#loops.onSuspected) return this.#loops.onSuspected(key);
+    this.#log.warn("Reconcile keeps waking itself; limiting its rate", { queue: this.name, key });
   }
 
   #enqueue(key: string): void {
@@ -345,7 +356,7 @@ export class WorkQueue {
       this.#metrics.duration?.(this.name, this.#clock.elapsed() - startedAt);
       this.#active.delete(key);
       const isWoken = this.#dirty.has(key) && !this.#stopped;
-      this.#loops.reconciled(key, isWoken, this.#clock.elapsed());
+      this.#loopDetector.reconciled(key, isWoken, this.#clock.elapsed());
       if (isWoken) this.#enqueueOrPause(key);
       if (this.#queue.length > 0) this.#schedule();
       if (this.#queue.length === 0 && this.#active.size === 0)

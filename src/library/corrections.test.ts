@@ -1,5 +1,5 @@
 // Controllers act when the object that blocked another one is corrected.
-import { expect, test } from "bun:test";
+import { describe, expect, test } from "bun:test";
 import { Cluster } from "./mod.ts";
 
 const labels = { app: "web" };
@@ -38,7 +38,7 @@ test("an autoscaler that gets a missing target no longer blocks the one of its o
   expect(await nextReasons()).not.toContain("AmbiguousSelector");
 });
 
-test("refused workloads are retried as soon as each cause is corrected", async () => {
+test("refused workloads are retried soon after each cause is corrected", async () => {
   await using cluster = await Cluster.start({ nodes: 1, simulated: true });
   const setQuota = (pods: string) =>
     cluster.apply({
@@ -70,4 +70,67 @@ test("refused workloads are retried as soon as each cause is corrected", async (
   await expectRetryAfter(() => setQuota("10"));
   await enforce("restricted");
   await expectRetryAfter(() => enforce("baseline"));
+});
+
+describe("a change of several steps is complete before controllers act on it", () => {
+  const refuse = async (cluster: Cluster, spec: object): Promise<void> => {
+    await cluster.apply(workload("Deployment", spec));
+    // The next retry by the backoff is then over a minute away.
+    await cluster.clock.advance(90_000);
+  };
+  const podsSoon = async (cluster: Cluster) => {
+    await cluster.clock.advance(3000);
+    return (await cluster.in("v1/Pod", "default").list()).items;
+  };
+
+  test("pods get the imagePullSecrets that follow their ServiceAccount", async () => {
+    await using cluster = await Cluster.start();
+    await refuse(cluster, { serviceAccountName: "app" });
+    const imagePullSecrets = [{ name: "registry" }];
+    await cluster.in("v1/ServiceAccount").create({ metadata: { name: "app" } });
+    await cluster.clock.advance(200);
+    await cluster.in("v1/ServiceAccount").patch("app", { imagePullSecrets });
+    expect(await podsSoon(cluster)).toMatchObject([{ spec: { imagePullSecrets } }]);
+  });
+
+  test("a ResourceQuota that is replaced admits no pod in between", async () => {
+    await using cluster = await Cluster.start();
+    const quotas = cluster.in("v1/ResourceQuota");
+    const quota = { metadata: { name: "q" }, spec: { hard: { pods: "0" } } };
+    await quotas.create(quota);
+    await cluster.clock.advance(0);
+    await refuse(cluster, {});
+    await quotas.delete("q");
+    await cluster.clock.advance(200);
+    await quotas.create(quota);
+    expect(await podsSoon(cluster)).toEqual([]);
+  });
+
+  test("waiting PVCs choose among all new PVs, but a named PV is bound at once", async () => {
+    await using cluster = await Cluster.start();
+    const claims = cluster.in("v1/PersistentVolumeClaim");
+    const common = { storageClassName: "manual", accessModes: ["ReadWriteOnce" as const] };
+    for (const [name, storage, volumeName] of [
+      ["cache", "1Gi"],
+      ["db", "100Gi"],
+      ["named", "1Gi", "own"],
+    ])
+      await claims.create({
+        metadata: { name },
+        spec: { ...common, volumeName, resources: { requests: { storage: storage! } } },
+      });
+    const bindings = async () =>
+      (await claims.list()).items.map(({ spec, status }) => `${status?.phase} ${spec.volumeName}`);
+    await cluster.clock.advance(0);
+    for (const [name, storage] of Object.entries({ own: "1Gi", large: "100Gi", small: "1Gi" })) {
+      await cluster.in("v1/PersistentVolume").create({
+        metadata: { name },
+        spec: { ...common, capacity: { storage }, hostPath: { path: `/${name}` } },
+      });
+      await cluster.clock.advance(100);
+      expect(await bindings()).toContain("Bound own");
+    }
+    await cluster.clock.advance(3000);
+    expect(await bindings()).toEqual(["Bound small", "Bound large", "Bound own"]);
+  });
 });

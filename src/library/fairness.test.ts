@@ -4,6 +4,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { setLogWriter } from "../platform/log.ts";
 import { nextTurn } from "../platform/time/timers.ts";
+import { eventually } from "../testing/until.ts";
 import { builtin, Cluster, InformerFactory, type KubeObject, operate, type Stage } from "./mod.ts";
 
 let cluster: Cluster;
@@ -33,8 +34,6 @@ const containers = [{ name: "main", image: "app:1" }];
 const podsNow = () => informers.for(builtin("v1/Pod")).lister.list();
 const runningPods = (): number =>
   podsNow().filter(({ status }) => status?.phase === "Running").length;
-const revision = async (): Promise<number> =>
-  Number((await cluster.in("v1/LimitRange").list()).metadata.resourceVersion);
 
 interface Trouble {
   annotations?: object;
@@ -87,26 +86,40 @@ const setTaint = (isSet: boolean): Promise<unknown> =>
 describe.each(Object.entries(troubles))("a pod that %s", (_, trouble) => {
   beforeEach(() => setTaint(trouble.isEvicted === true));
 
-  test.each(["Deployment", "ReplicaSet", "ReplicationController", "StatefulSet", "DaemonSet"])(
-    "is replaced with a backoff by a %s, and at once when corrected",
+  // A DaemonSet has a backoff for failed pods, but not for evicted ones.
+  const daemonSet = {
+    limited: trouble.isEvicted ? ["DaemonSet"] : [],
+    backedOff: trouble.isEvicted ? [] : ["DaemonSet"],
+  };
+
+  test.each([
+    "Deployment",
+    "ReplicaSet",
+    "ReplicationController",
+    "StatefulSet",
+    ...daemonSet.limited,
+  ])("is replaced at upstream's rate by a %s, until it is corrected", async (kind) => {
+    const startedAt = cluster.clock.elapsed();
+    await apply(kind, trouble);
+    await eventually(async () => {
+      await cluster.clock.advance(trouble.annotations ? 10_000 : 0);
+      expect(log).toContain("Pods keep ending");
+    });
+    const seconds = (cluster.clock.elapsed() - startedAt) / 1000;
+    expect(createdPods).toBeLessThan(36 + 20 * seconds);
+    expect(log.match(/Pods keep ending/g)).toHaveLength(1);
+    await (trouble.isEvicted ? setTaint(false) : apply(kind, {}));
+    await eventually(() => expect(runningPods()).toBe(1));
+  });
+
+  test.each(["Job", "CronJob", ...daemonSet.backedOff])(
+    "is replaced with a backoff by a %s",
     async (kind) => {
-      const start = await revision();
-      await apply(kind, trouble);
-      await cluster.clock.advance(40_000);
-      expect(createdPods).toBeWithin(5, 13);
-      expect((await revision()) - start).toBeLessThan(300);
-      expect(log.match(/Pods keep ending/g)).toHaveLength(1);
-      await (trouble.isEvicted ? setTaint(false) : apply(kind, {}));
-      for (let i = 0; i < 5; i++) await cluster.clock.advance(300);
-      expect(runningPods()).toBe(1);
+      await apply(kind, { annotations: { "kubun.dev/simulate": "run-for=1h" }, ...trouble });
+      await cluster.clock.advance(80_000);
+      expect(createdPods).toBeWithin(2, kind === "DaemonSet" ? 10 : 6);
     },
   );
-
-  test.each(["Job", "CronJob"])("is replaced with a backoff by a %s", async (kind) => {
-    await apply(kind, { annotations: { "kubun.dev/simulate": "run-for=1h" }, ...trouble });
-    await cluster.clock.advance(80_000);
-    expect(createdPods).toBeWithin(2, 6);
-  });
 });
 
 test("a long rollout returns to the event loop, and is not taken for a loop", async () => {
@@ -124,7 +137,7 @@ test("advancing the clock waits for work that takes many turns", async () => {
   expect(runningPods()).toBe(40);
 });
 
-test("an operator that wakes itself is slowed down", async () => {
+test("looping workloads and operators stop no timer, request or other workload", async () => {
   let reconciles = 0;
   await cluster.in("v1/Secret").create({ metadata: { name: "a" } });
   void operate(cluster.client, {
@@ -134,8 +147,20 @@ test("an operator that wakes itself is slowed down", async () => {
       await cluster.in("v1/Secret").patch("a", { stringData: { count: String(++reconciles) } });
     },
   });
-  await cluster.clock.advance(30_000);
-  expect(reconciles).toBeWithin(100, 700);
+  await apply("Deployment", troubles["is rejected"]!, { replicas: 5 });
+  // Each poll needs a timer.
+  await eventually(() => expect(log).toMatch(/may be waking itself/));
+  await eventually(() => expect(log).toMatch(/Pods keep ending/));
+  const before = { reconciles, createdPods };
+  const matchLabels = { app: "other" };
+  const template = { metadata: { labels: matchLabels }, spec: { containers } };
+  await cluster.in("apps/v1/StatefulSet").create({
+    metadata: { name: "other" },
+    spec: { replicas: 10, selector: { matchLabels }, template },
+  });
+  await eventually(() => expect(runningPods()).toBe(10));
+  expect(reconciles).toBeGreaterThan(before.reconciles);
+  await eventually(() => expect(createdPods).toBeGreaterThan(before.createdPods + 10));
 });
 
 test("a Pending pod is tried again only when a deletion ends its shortage", async () => {
@@ -175,8 +200,12 @@ test("Stages that undo each other are slowed down, and logged once", async () =>
   const stages = [stage("Pending", "Running"), stage("Running", "Pending")];
   await using looping = await Cluster.start({ nodes: 1, simulated: true, stages });
   await looping.in("v1/Pod").create({ metadata: { name: "a" }, spec: { containers } });
-  for (let i = 0; i < 4; i++) await looping.clock.advance(400);
-  const { metadata } = await looping.in("v1/Pod").get("a");
-  expect(Number(metadata.resourceVersion)).toBeWithin(150, 1000);
+  await eventually(() => expect(log).toMatch(/keeps waking itself/));
+  const revision = async (): Promise<number> =>
+    Number((await looping.in("v1/Pod").get("a")).metadata.resourceVersion);
+  const startedAt = looping.clock.elapsed();
+  const before = await revision();
+  await looping.clock.advance(1000);
+  expect((await revision()) - before).toBeWithin(10, (looping.clock.elapsed() - startedAt) / 10);
   expect(log.match(/keeps waking itself/g)).toHaveLength(1);
 });

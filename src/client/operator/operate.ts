@@ -8,10 +8,9 @@ import { type Client, checkClient } from "../client.ts";
 import { EventRecorder, referenceTo } from "../events.ts";
 import { missingApiOf, qualifiedResource } from "../failed-requests.ts";
 import { type Informer, InformerFactory } from "../informer.ts";
-import { LOOP_LENGTH, type LoopOptions } from "../loop-detector.ts";
 import type { Stored } from "../object-types.ts";
 import { type Collection, keyOf } from "../resources.ts";
-import { type Outcome, type QueueMetrics, WorkQueue } from "../workqueue.ts";
+import { type LoopOptions, type Outcome, type QueueMetrics, WorkQueue } from "../workqueue.ts";
 import { type CacheLimits, checkOperator, type Operator, type Tools } from "./definition.ts";
 import { Finalizer } from "./finalizer.ts";
 import type { OperatorHealth, ReconcileStatistics } from "./health.ts";
@@ -78,6 +77,8 @@ export async function operate<T extends KubeObject>(
 const HELD_WARNING_DELAY = 3000;
 /** A change within this many milliseconds after a reconcile may be its own write. */
 const ECHO_TIME = 250;
+/** The number of reconciles in a row after which the operator is warned about a loop. */
+const LOOP_LENGTH = 50;
 
 /** Operators that share a client need different labels in their metrics. */
 const queueNameOf = (
@@ -253,18 +254,13 @@ class Controller<T extends KubeObject> {
   }
 
   #loopOptions(): LoopOptions {
-    const { of, owns = [] } = this.#operator;
+    const { of } = this.#operator;
     return {
+      length: LOOP_LENGTH,
+      // Only the operator knows whether it makes progress.
+      pause: 0,
       echoTime: ECHO_TIME,
-      progressOf: (key) => {
-        const { uid, generation, deletionTimestamp } =
-          this.#objects.lister.get(key)?.metadata ?? {};
-        const dependents = owns.map((owned) => this.#informerFor(owned).lister.size);
-        return [uid, generation, deletionTimestamp, dependents].join();
-      },
-      // The warning does not wait for a certain loop: endless new dependents look like progress.
-      onLoop: undefined,
-      onLongStreak: (key) => {
+      onSuspected: (key) => {
         if (!this.#handled.has(key)) return;
         this.#log.warn(
           `An object was reconciled ${LOOP_LENGTH} times without a pause, so the operator may be waking itself; look for a value that changes in each write, or a requeueAfter that is not positive`,

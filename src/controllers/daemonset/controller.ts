@@ -12,7 +12,7 @@ import {
   type ControllerContext,
   execute,
   executeAll,
-  workloadQueueOptions,
+  queueOptions,
 } from "../framework/context.ts";
 import { RECHECK_INTERVAL } from "../framework/expectations.ts";
 import { hashOf, REVISION_LABEL, syncHistory, truncateHistory } from "../framework/history.ts";
@@ -22,7 +22,10 @@ import { Replacements } from "../framework/replacements.ts";
 import { Revisions } from "../framework/revisions.ts";
 import { updateStatus } from "../framework/write.ts";
 import { reconcileDaemonSet } from "./core.ts";
-import { getTargetNodeName, nodeShouldRunDaemonPod } from "./placement.ts";
+import { nodeShouldRunDaemonPod } from "./placement.ts";
+
+/** How many pods one sync creates, and how many it deletes. Their watch events trigger the next. */
+const BURST_REPLICAS = 250;
 
 export function daemonSetController(ctx: ControllerContext, workers: number): Controller {
   return new DaemonSetController(ctx, workers);
@@ -46,7 +49,7 @@ class DaemonSetController implements Controller {
     this.#queue = new WorkQueue(
       "daemonset",
       (key) => this.#reconcile(key),
-      workloadQueueOptions(ctx, daemonSets, workers),
+      queueOptions(ctx, workers),
     );
     this.#control = new PodControl(ctx, {
       ownerCollection: daemonSets,
@@ -54,12 +57,7 @@ class DaemonSetController implements Controller {
       matcher: (ds) => labelMatcher(ds.spec.selector),
       enqueue: (key) => this.#queue.add(key),
     });
-    this.#replacements = new Replacements(
-      ctx,
-      this.#control,
-      this.#queue,
-      (pod) => getTargetNodeName(pod) ?? "",
-    );
+    this.#replacements = new Replacements(ctx, this.#control, this.#queue);
     this.#revisions = new Revisions(ctx, this.#events, daemonSets, (ds) =>
       labelMatcher(ds.spec.selector),
     );
@@ -77,8 +75,9 @@ class DaemonSetController implements Controller {
     this.#queue.start();
   }
 
-  stop(): Promise<void> {
-    return this.#queue.stop();
+  async stop(): Promise<void> {
+    await this.#queue.stop();
+    this.#control.refusals.stop();
   }
 
   #enqueueForNode(node: coreV1.Node, before?: coreV1.Node): void {
@@ -143,8 +142,15 @@ class DaemonSetController implements Controller {
     if (satisfied) {
       for (const pod of plan.terminated)
         this.#recordTerminatedPod(set, pod, backoffKey(pod.spec.nodeName ?? ""));
-      const toCreate = this.#replacements.due(key, plan.create);
-      const failed = await this.#control.createAndRemove(key, set, toCreate, plan.remove);
+      const mayCreate =
+        plan.create.length > 0 &&
+        this.#replacements.mayCreate(set, plan.status.desiredNumberScheduled);
+      const failed = await this.#control.createAndRemove(
+        key,
+        set,
+        mayCreate ? plan.create.slice(0, BURST_REPLICAS) : [],
+        plan.remove.slice(0, BURST_REPLICAS),
+      );
       if (failed) throw failed.error;
     }
     const { conditions: _, ...currentStatus } = set.status ?? {};

@@ -13,8 +13,8 @@ import {
   type Controller,
   type ControllerContext,
   execute,
+  queueOptions,
   recheckDeletionTimestamp,
-  workloadQueueOptions,
 } from "../framework/context.ts";
 import {
   byController,
@@ -48,7 +48,7 @@ class DeploymentController implements Controller {
     this.#queue = new WorkQueue(
       "deployment",
       (key) => this.#reconcile(key),
-      workloadQueueOptions(ctx, deployments, workers),
+      queueOptions(ctx, workers),
     );
     this.#deployments = ctx.informers.for(deployments);
     this.#sets = ctx.informers.for(replicaSets).addIndex(byController.name, byController.values);

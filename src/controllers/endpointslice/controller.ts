@@ -28,6 +28,11 @@ import { hintsEnabled, zoneCpuRatios } from "./topology.ts";
 import { TriggerTimeTracker } from "./trigger-time.ts";
 
 const SERVICE_INDEX = "service";
+/**
+ * Milliseconds until a slice that someone else has changed is restored, as upstream. The user may be
+ * about to remove the Service's selector.
+ */
+const RESTORE_DELAY = 1000;
 
 export function endpointSliceController(
   ctx: ControllerContext,
@@ -49,6 +54,8 @@ class EndpointSliceController implements Controller {
   readonly #expectations: Expectations;
   readonly #triggerTimes = new TriggerTimeTracker();
   readonly #throttle: SyncThrottle;
+  /** The Services whose last sync wrote slices, and which wait for those events. */
+  readonly #writing = new Set<string>();
   /** The event messages of each Service's last sync, which are not repeated. */
   readonly #lastEvents = new Map<string, readonly string[]>();
   /** Caches `zoneCpuRatios`. Undefined after a node has changed. */
@@ -78,10 +85,12 @@ class EndpointSliceController implements Controller {
     this.#components = watchComponents(ctx, components, (key) => this.#queue.add(key));
     const enqueueSlice = (slice: discoveryV1.EndpointSlice) => {
       const key = serviceKey(slice);
-      if (key) this.#queue.add(key);
+      if (key) this.#queue.addAfter(key, this.#writing.has(key) ? 0 : RESTORE_DELAY);
     };
     this.#slices.on({
-      add: enqueueSlice,
+      add: (slice, initial) => {
+        if (!initial) enqueueSlice(slice);
+      },
       update: (before, after) => {
         enqueueSlice(before);
         enqueueSlice(after);
@@ -134,6 +143,7 @@ class EndpointSliceController implements Controller {
       this.#triggerTimes.forget(key);
       this.#throttle.forget(key);
       this.#lastEvents.delete(key);
+      this.#writing.delete(key);
       return; // The garbage collector deletes the Service's slices.
     }
     const selector = service.spec?.selector;
@@ -170,6 +180,8 @@ class EndpointSliceController implements Controller {
       });
     });
     const messages = writes.flatMap((w) => (w.op === "event" ? [w.message] : []));
+    if (writes.length > messages.length) this.#writing.add(key);
+    else this.#writing.delete(key);
     const before = this.#lastEvents.get(key) ?? [];
     this.#lastEvents.set(key, messages);
     if (messages.length === 0 && before.some((m) => m.startsWith(HINTS_ENABLED)))

@@ -48,27 +48,6 @@ export const queueOptions = (
   metrics,
 });
 
-/**
- * The queue of a workload kind. A rollout wakes itself for each step, and new counts in its status
- * tell it from a loop.
- */
-export function workloadQueueOptions<T extends KubeObject>(
-  ctx: ControllerContext,
-  of: Collection<T>,
-  workers: number,
-  maxRetryDelay?: number,
-): QueueOptions {
-  const { lister } = ctx.informers.for(of);
-  const progressOf = (key: string): string => {
-    const workload = lister.get(key) as (KubeObject & { status?: object }) | undefined;
-    const counts = Object.entries(workload?.status ?? {}).filter(
-      ([name, value]) => typeof value === "number" && name !== "collisionCount",
-    );
-    return [workload?.metadata.uid, workload?.metadata.generation, counts].join();
-  };
-  return { ...queueOptions(ctx, workers, maxRetryDelay), loops: { progressOf } };
-}
-
 /** The field manager that is recorded in managedFields for the controllers' writes. */
 export const FIELD_MANAGER = "kube-controller-manager";
 const writeOptions = { fieldManager: FIELD_MANAGER };

@@ -1,5 +1,6 @@
-// Wakes the workloads whose pods were refused by admission when the cause may be gone. Their retry
-// delay grows to 1000 s, which upstream waits out.
+// Wakes the workloads whose pods were refused by admission, after a change that may have removed the
+// cause. Their retry delay grows to 1000 s, which upstream waits out. Admission runs once for each
+// pod, so the change has to be complete.
 import { deepEqual } from "../../api/equal.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { isForbidden } from "../../api/status.ts";
@@ -14,59 +15,90 @@ import {
   serviceAccounts,
 } from "../../client/resources.ts";
 import type { ControllerContext } from "./context.ts";
+import { QuietPeriod } from "./quiet-period.ts";
+
+/** The refused workloads of one namespace. */
+interface Waiting {
+  /** By the workload's key. */
+  readonly retries: Map<string, () => void>;
+  readonly quiet: QuietPeriod;
+}
 
 export class Refusals {
   readonly #ctx: ControllerContext;
-  /** The namespace and the retry of each refused workload, by its key. */
-  readonly #waiting = new Map<string, { namespace: string | undefined; retry(): void }>();
+  /** By namespace. */
+  readonly #waiting = new Map<string | undefined, Waiting>();
   #isWatching = false;
 
   constructor(ctx: ControllerContext) {
     this.#ctx = ctx;
   }
 
-  /** If `error` is a refusal, calls `retry` once, at the next change that may lift it. */
+  /** If `error` is a refusal, calls `retry` once, after the next change that may lift it. */
   record(owner: KubeObject, error: unknown, retry: () => void): void {
     if (!isForbidden(error)) return;
-    this.#waiting.set(keyOf(owner), { namespace: owner.metadata.namespace, retry });
-    if (this.#isWatching) return;
-    this.#isWatching = true;
-    const { informers } = this.#ctx;
-    const add = ({ metadata }: KubeObject): void => this.#retryIn(metadata.namespace);
-    informers.for(serviceAccounts).on({ add });
-    informers.for(priorityClasses).on({ add });
-    informers.for(runtimeClasses).on({ add });
-    // A quota's usage is left out: each deleted pod would retry all workloads of its namespace.
-    this.#watchLimits(resourceQuotas, ({ status }) => status?.hard);
-    this.#watchLimits(builtin("v1/LimitRange"), ({ spec }) => spec);
-    informers.for(namespaces).on({
-      update: (before, { metadata }) => {
-        if (!deepEqual(before.metadata.labels, metadata.labels)) this.#retryIn(metadata.name);
-      },
-    });
+    const { namespace } = owner.metadata;
+    const waiting = this.#waiting.get(namespace) ?? {
+      retries: new Map(),
+      quiet: new QuietPeriod(this.#ctx.clock, () => this.#retryIn(namespace)),
+    };
+    this.#waiting.set(namespace, waiting);
+    waiting.retries.set(keyOf(owner), retry);
+    if (!this.#isWatching) this.#watchCauses();
   }
 
   forget(key: string): void {
-    this.#waiting.delete(key);
+    const [namespace] = key.split("/");
+    const waiting = this.#waiting.get(namespace);
+    waiting?.retries.delete(key);
+    if (waiting?.retries.size !== 0) return;
+    waiting.quiet.cancel();
+    this.#waiting.delete(namespace);
   }
 
-  #watchLimits<T extends KubeObject>(of: Collection<T>, limitsOf: (object: T) => unknown): void {
-    const retry = ({ metadata }: T): void => this.#retryIn(metadata.namespace);
-    this.#ctx.informers.for(of).on({
-      add: retry,
-      update: (before, after) => {
-        if (!deepEqual(limitsOf(before), limitsOf(after))) retry(after);
+  stop(): void {
+    for (const { quiet } of this.#waiting.values()) quiet.cancel();
+    this.#waiting.clear();
+  }
+
+  #watchCauses(): void {
+    this.#isWatching = true;
+    this.#watch(serviceAccounts);
+    this.#watch(priorityClasses);
+    this.#watch(runtimeClasses);
+    this.#watch(builtin("v1/LimitRange"));
+    // A quota's usage is left out: each deleted pod would retry all workloads of its namespace.
+    this.#watch(resourceQuotas, ({ spec, status }) => [spec, status?.hard]);
+    this.#ctx.informers.for(namespaces).on({
+      update: (before, { metadata }) => {
+        if (!deepEqual(before.metadata.labels, metadata.labels)) this.#changedIn(metadata.name);
       },
-      delete: retry,
     });
   }
 
-  /** @param changed a namespace, or undefined for all */
-  #retryIn(changed: string | undefined): void {
-    for (const [key, { namespace, retry }] of this.#waiting) {
-      if (changed && changed !== namespace) continue;
-      this.#waiting.delete(key);
-      retry();
-    }
+  #watch<T extends KubeObject>(
+    of: Collection<T>,
+    inputsOf: (object: T) => unknown = (object) => object,
+  ): void {
+    const onChange = ({ metadata }: T): void => this.#changedIn(metadata.namespace);
+    this.#ctx.informers.for(of).on({
+      add: onChange,
+      update: (before, after) => {
+        if (!deepEqual(inputsOf(before), inputsOf(after))) onChange(after);
+      },
+      delete: onChange,
+    });
+  }
+
+  /** @param namespace undefined for all */
+  #changedIn(namespace: string | undefined): void {
+    if (namespace) this.#waiting.get(namespace)?.quiet.changed();
+    else for (const { quiet } of this.#waiting.values()) quiet.changed();
+  }
+
+  #retryIn(namespace: string | undefined): void {
+    const retries = this.#waiting.get(namespace)?.retries.values() ?? [];
+    this.#waiting.delete(namespace);
+    for (const retry of retries) retry();
   }
 }

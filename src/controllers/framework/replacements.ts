@@ -1,108 +1,88 @@
-// Feeds each workload's ReplacementBackoff from the informers, and wakes the workload when its pods
-// are due or the cause may be gone.
-import { deepEqual } from "../../api/equal.ts";
+// Limits how fast a workload replaces its pods. Pods that end as soon as they exist would otherwise
+// fill the store as fast as the CPU allows. The limit is the request rate of upstream's controllers.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { isActive } from "../../api/rules/pods.ts";
-import { keyOf, nodes } from "../../client/resources.ts";
+import { keyOf } from "../../client/resources.ts";
 import type { WorkQueue } from "../../client/workqueue.ts";
+import { TokenBucket } from "../../platform/time/token-bucket.ts";
 import type { ControllerContext } from "./context.ts";
 import type { PodControl } from "./pod-control.ts";
-import { ReplacementBackoff } from "./replacement-backoff.ts";
 
-const admissionInputs = ({ metadata, spec, status }: coreV1.Node): unknown[] => [
-  metadata.labels,
-  spec?.taints,
-  status?.allocatable,
-];
+/** The defaults of upstream's --kube-api-qps and --kube-api-burst. */
+const PODS_PER_SECOND = 20;
+const BURST = 30;
+/** Added to the burst, so that a large workload starts, and survives a few failures, at once. */
+const PODS_PER_REPLICA = 4;
+/** A loop is reported if pods last fewer seconds than this, on average. */
+const STABLE_AGE = 10;
+
+interface Limit {
+  /** A workload whose spec or size has changed starts again. */
+  readonly version: string;
+  readonly bucket: TokenBucket;
+  /** Runs out sooner than `bucket`. Undefined after the report. */
+  unreported: TokenBucket | undefined;
+  lastEnded?: { pod: string | undefined; reason: string | undefined };
+}
 
 export class Replacements<T extends KubeObject> {
   readonly #ctx: ControllerContext;
   readonly #queue: WorkQueue;
-  readonly #slotOf: (pod: coreV1.Pod) => string;
-  readonly #backoffs = new Map<string, ReplacementBackoff>();
-  /** The workloads that have had to wait since a node last changed. */
-  readonly #delayed = new Set<string>();
+  readonly #limits = new Map<string | undefined, Limit>();
 
-  /** @param slotOf what a pod has in common with its replacement; by default, all pods are alike */
-  constructor(
-    ctx: ControllerContext,
-    control: PodControl<T>,
-    queue: WorkQueue,
-    slotOf: (pod: coreV1.Pod) => string = () => "",
-  ) {
+  constructor(ctx: ControllerContext, control: PodControl<T>, queue: WorkQueue) {
     this.#ctx = ctx;
     this.#queue = queue;
-    this.#slotOf = slotOf;
-    control.owners.on({
-      update: (before, owner) => {
-        if (before.metadata.generation !== owner.metadata.generation) this.#forget(keyOf(owner));
-      },
-      delete: (owner) => this.#forget(keyOf(owner)),
-    });
+    const onEnded = (pod: coreV1.Pod): void => {
+      const limit = this.#limits.get(control.ownerKey(pod));
+      const reason = pod.status?.message ?? condition(pod, "DisruptionTarget")?.message;
+      if (limit) limit.lastEnded = { pod: pod.metadata.name, reason };
+    };
+    control.owners.on({ delete: (owner) => void this.#limits.delete(keyOf(owner)) });
     control.pods.on({
-      add: (pod) => {
-        if (this.#backoffs.size > 0 && isActive(pod))
-          this.#backoffs.get(control.ownerKey(pod) ?? "")?.added(pod, ctx.clock.elapsed());
-      },
+      // A pod is paid for once it exists, so a refused one costs nothing.
+      add: (pod) => this.#onCreated(control.ownerKey(pod)),
       update: (before, pod) => {
-        const key = isActive(before) && control.ownerKey(before);
-        // A pod is released at once if admission changes the labels that its owner selects.
-        if (key && (!isActive(pod) || control.ownerKey(pod) !== key))
-          this.#ended(key, pod, pod.metadata.deletionTimestamp !== undefined);
+        if (isActive(before) && !isActive(pod)) onEnded(pod);
       },
-      delete: (pod) => {
-        const key = isActive(pod) && control.ownerKey(pod);
-        if (key) this.#ended(key, pod, true);
-      },
-    });
-    ctx.informers.for(nodes).on({
-      add: () => this.#retryAll(),
-      update: (before, node) => {
-        if (this.#delayed.size > 0 && !deepEqual(admissionInputs(before), admissionInputs(node)))
-          this.#retryAll();
-      },
+      delete: onEnded,
     });
   }
 
-  /** Returns the pods that need not wait, and requeues the workload for the others. */
-  due(key: string, pods: readonly coreV1.Pod[]): readonly coreV1.Pod[] {
-    const backoff = this.#backoffs.get(key);
-    if (!backoff) return pods;
-    const { due, delay } = backoff.admit(pods, this.#ctx.clock.elapsed());
-    if (due.length < pods.length) {
-      this.#delayed.add(key);
-      this.#queue.addAfter(key, delay);
+  /**
+   * Whether the workload may create its missing pods now. If not, it is requeued.
+   * @param replicas how many pods it should have
+   */
+  mayCreate(owner: T, replicas: number): boolean {
+    const key = keyOf(owner);
+    const version = [owner.metadata.uid, owner.metadata.generation, replicas].join();
+    let limit = this.#limits.get(key);
+    if (limit?.version !== version) {
+      const burst = BURST + PODS_PER_REPLICA * replicas;
+      limit = {
+        version,
+        bucket: new TokenBucket(PODS_PER_SECOND, burst),
+        unreported: new TokenBucket(replicas / STABLE_AGE, burst),
+      };
+      this.#limits.set(key, limit);
     }
-    return due;
+    const delay = Math.ceil(limit.bucket.delay(this.#ctx.clock.elapsed()));
+    if (delay > 0) this.#queue.addAfter(key, delay);
+    return delay === 0;
   }
 
-  #ended(key: string, pod: coreV1.Pod, isDeleted: boolean): void {
-    const backoff = this.#backoffs.get(key) ?? new ReplacementBackoff(this.#slotOf);
-    this.#backoffs.set(key, backoff);
-    if (!backoff.ended(pod, isDeleted, this.#ctx.clock.elapsed())) return;
+  #onCreated(key: string | undefined): void {
+    const limit = this.#limits.get(key);
+    if (!limit) return;
+    const now = this.#ctx.clock.elapsed();
+    limit.bucket.reserve(now);
+    if (!limit.unreported || limit.unreported.tryTake(now)) return;
+    limit.unreported = undefined;
     this.#ctx.log.warn(
-      "Pods keep ending right after their creation; replacing them with a backoff",
-      {
-        queue: this.#queue.name,
-        key,
-        pod: pod.metadata.name,
-        reason: pod.status?.message ?? condition(pod, "DisruptionTarget")?.message,
-      },
+      `Pods keep ending right after their creation; replacing at most ${PODS_PER_SECOND} per second`,
+      { queue: this.#queue.name, key, ...limit.lastEnded },
     );
-  }
-
-  #retryAll(): void {
-    for (const key of this.#delayed) {
-      this.#backoffs.get(key)?.retryNow();
-      this.#queue.add(key);
-    }
-    this.#delayed.clear();
-  }
-
-  #forget(key: string): void {
-    this.#backoffs.delete(key);
-    this.#delayed.delete(key);
   }
 }

@@ -9,13 +9,12 @@ import { isActive, isTerminal } from "../../api/rules/pods.ts";
 import { isNotFound } from "../../api/status.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import { jobs, keyOf, pods } from "../../client/resources.ts";
-import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
+import { ExponentialLimiter, type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import {
   type Controller,
   type ControllerContext,
   execute,
   queueOptions,
-  workloadQueueOptions,
 } from "../framework/context.ts";
 import { byController, controllerOf } from "../framework/controller-ref-manager.ts";
 import { Expectations, RECHECK_INTERVAL } from "../framework/expectations.ts";
@@ -44,6 +43,11 @@ const BATCH_PERIOD = 1000;
  * (upstream's MaxJobApiBackOff).
  */
 const MAX_RETRY_DELAY = 60_000;
+/**
+ * Upstream's DefaultJobApiBackOff. Sooner retries would create the pods of a refused Job while the
+ * rest of its file is still being applied.
+ */
+const FIRST_RETRY_DELAY = 1000;
 
 class JobController implements Controller {
   readonly #ctx: ControllerContext;
@@ -61,11 +65,10 @@ class JobController implements Controller {
     this.#ctx = ctx;
     this.#expectations = new Expectations(ctx.clock);
     this.#events = ctx.events("job-controller");
-    this.#queue = new WorkQueue(
-      "job",
-      (key) => this.#reconcile(key),
-      workloadQueueOptions(ctx, jobs, workers, MAX_RETRY_DELAY),
-    );
+    this.#queue = new WorkQueue("job", (key) => this.#reconcile(key), {
+      ...queueOptions(ctx, workers),
+      limiter: new ExponentialLimiter(FIRST_RETRY_DELAY, MAX_RETRY_DELAY),
+    });
     this.#orphans = new WorkQueue(
       "job_orphan_pod",
       (key) => this.#syncOrphanPod(key),
@@ -116,6 +119,7 @@ class JobController implements Controller {
 
   async stop(): Promise<void> {
     await Promise.all([this.#queue.stop(), this.#orphans.stop()]);
+    this.#control.refusals.stop();
   }
 
   #forget(key: string): void {

@@ -3,7 +3,7 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { pvcNamesOf } from "../../api/rules/pod-references.ts";
-import { candidateVolumes, storageClassOf, volumeIndexes } from "../../api/rules/volumes.ts";
+import { candidateVolumes, volumeIndexes } from "../../api/rules/volumes.ts";
 import { isNotFound } from "../../api/status.ts";
 import {
   keyOf,
@@ -20,6 +20,7 @@ import {
   queueOptions,
 } from "../framework/context.ts";
 import { Expectations } from "../framework/expectations.ts";
+import { QuietPeriod } from "../framework/quiet-period.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { remove, type Write } from "../framework/write.ts";
 import { syncClaim } from "./claim.ts";
@@ -49,9 +50,7 @@ export function persistentVolumeBinder(
   const classes = ctx.informers.for(storageClasses);
   const allPods = ctx.informers.for(pods);
   for (const [name, values] of Object.entries(volumeIndexes)) volumes.addIndex(name, values);
-  claims.addIndex("waiting by class", (c) =>
-    c.status?.phase === "Bound" || c.status?.phase === "Lost" ? [] : [storageClassOf(c)],
-  );
+  claims.addIndex("requested volume", ({ spec }) => [spec.volumeName ?? ""]);
   allPods.addIndex("claims without a node", (p) =>
     p.spec.nodeName ? [] : Array.from(pvcNamesOf(p), (name) => `${p.metadata.namespace}/${name}`),
   );
@@ -137,12 +136,18 @@ export function persistentVolumeBinder(
     queue.add(CLAIM + keyOf(c));
     if (c.spec.volumeName) queue.add(VOLUME + c.spec.volumeName);
   };
+  const enqueueClaimsOf = (volumeName: string): void => {
+    for (const c of claims.lister.byIndex("requested volume", volumeName))
+      queue.add(CLAIM + keyOf(c));
+  };
+  // A binding is permanent, so the PVCs that name no PV choose only when all new PVs and
+  // StorageClasses are there. Upstream retries them every 15 s.
+  const quiet = new QuietPeriod(ctx.clock, () => enqueueClaimsOf(""));
   const enqueueVolume = (v: core.PersistentVolume) => {
     queue.add(VOLUME + v.metadata.name);
-    if (v.spec.claimRef) queue.add(CLAIM + claimKey(v));
-    else
-      for (const c of claims.lister.byIndex("waiting by class", storageClassOf(v)))
-        queue.add(CLAIM + keyOf(c));
+    if (v.spec.claimRef) return queue.add(CLAIM + claimKey(v));
+    enqueueClaimsOf(v.metadata.name!);
+    quiet.changed();
   };
   claims.on({
     add: enqueueClaim,
@@ -165,10 +170,12 @@ export function persistentVolumeBinder(
       if (v.spec.claimRef) queue.add(CLAIM + claimKey(v));
     },
   });
-  const enqueueUnboundClaims = () => {
-    // A PVC without a StorageClass may have a default now.
-    for (const c of claims.lister.list()) if (!c.spec.volumeName) queue.add(CLAIM + keyOf(c));
+  classes.on({ add: () => quiet.changed(), update: () => quiet.changed() });
+  return {
+    start: () => queue.start(),
+    async stop() {
+      await queue.stop();
+      quiet.cancel();
+    },
   };
-  classes.on({ add: enqueueUnboundClaims, update: enqueueUnboundClaims });
-  return { start: () => queue.start(), stop: () => queue.stop() };
 }

@@ -16,7 +16,7 @@ import {
   type Controller,
   type ControllerContext,
   execute,
-  workloadQueueOptions,
+  queueOptions,
 } from "../framework/context.ts";
 import { byController, controllerOf } from "../framework/controller-ref-manager.ts";
 import { RECHECK_INTERVAL } from "../framework/expectations.ts";
@@ -97,7 +97,7 @@ class ReplicaController<T extends KubeObject> implements Controller {
     this.#queue = new WorkQueue(
       adapter.collection.resource.slice(0, -1),
       (key) => this.#reconcile(key),
-      workloadQueueOptions(ctx, adapter.collection, workers),
+      queueOptions(ctx, workers),
     );
     this.#control = new PodControl(ctx, {
       ownerCollection: adapter.collection,
@@ -114,8 +114,9 @@ class ReplicaController<T extends KubeObject> implements Controller {
     this.#queue.start();
   }
 
-  stop(): Promise<void> {
-    return this.#queue.stop();
+  async stop(): Promise<void> {
+    await this.#queue.stop();
+    this.#control.refusals.stop();
   }
 
   async #reconcile(key: string): Promise<Outcome> {
@@ -171,10 +172,10 @@ class ReplicaController<T extends KubeObject> implements Controller {
     if (!action) return undefined;
     if ("remove" in action) return this.#control.remove(key, owner, action.remove);
     const template = this.#adapter.template(owner);
-    if (!template) return undefined;
+    if (!template || !this.#replacements.mayCreate(owner, spec.replicas)) return undefined;
     const pod = podFromTemplate(this.#adapter.collection, owner, template);
     const missing = Array<coreV1.Pod>(action.create).fill(pod);
-    return this.#control.create(key, owner, this.#replacements.due(key, missing));
+    return this.#control.create(key, owner, missing);
   }
 
   /**

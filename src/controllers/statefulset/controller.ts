@@ -14,7 +14,7 @@ import {
   type ControllerContext,
   execute,
   executeAll,
-  workloadQueueOptions,
+  queueOptions,
 } from "../framework/context.ts";
 import {
   HASH_LABEL,
@@ -59,7 +59,7 @@ class StatefulSetController implements Controller {
     this.#queue = new WorkQueue(
       "statefulset",
       (key) => this.#reconcile(key),
-      workloadQueueOptions(ctx, statefulSets, workers),
+      queueOptions(ctx, workers),
     );
     const enqueue = (s: appsV1.StatefulSet) => this.#queue.add(keyOf(s));
     this.#control = new PodControl(ctx, {
@@ -68,12 +68,7 @@ class StatefulSetController implements Controller {
       matcher: (s) => labelMatcher(s.spec.selector),
       enqueue: (key) => this.#queue.add(key),
     });
-    this.#replacements = new Replacements(
-      ctx,
-      this.#control,
-      this.#queue,
-      (pod) => pod.metadata.name ?? "",
-    );
+    this.#replacements = new Replacements(ctx, this.#control, this.#queue);
     this.#claims = ctx.informers.for(persistentVolumeClaims);
     this.#claims.on({
       add: (claim) => this.#recheckPodOf(claim),
@@ -100,8 +95,9 @@ class StatefulSetController implements Controller {
     this.#queue.start();
   }
 
-  stop(): Promise<void> {
-    return this.#queue.stop();
+  async stop(): Promise<void> {
+    await this.#queue.stop();
+    this.#control.refusals.stop();
   }
 
   /** A PVC is named TEMPLATE-POD, and both parts may have hyphens. */
@@ -194,21 +190,15 @@ class StatefulSetController implements Controller {
       (pod) => this.#checked.get(pod) !== (set.metadata.generation ?? 0),
     );
     await Promise.all(unchecked.map((pod) => this.#updateStatefulPod(set, pod)));
-    // A failed pod stays until its replacement is due, so that users can see why it failed.
-    const isDue = (pod: coreV1.Pod): boolean =>
-      this.#replacements.due(keyOf(set), [pod]).length > 0;
+    const mayCreate =
+      plan.create.length > 0 && this.#replacements.mayCreate(set, set.spec.replicas ?? 1);
     const attempts = [
-      this.#createStatefulPods(
-        set,
-        plan.create.filter(({ pod }) => isDue(pod)),
-      ),
-      ...plan.remove
-        .filter(isDue)
-        .map((pod) =>
-          this.#withEvent(set, "Delete", `Pod ${pod.metadata.name}`, () =>
-            execute(transport, this.#events, remove(pods, pod)),
-          ),
+      this.#createStatefulPods(set, mayCreate ? plan.create : []),
+      ...plan.remove.map((pod) =>
+        this.#withEvent(set, "Delete", `Pod ${pod.metadata.name}`, () =>
+          execute(transport, this.#events, remove(pods, pod)),
         ),
+      ),
     ];
     const failed = (await Promise.allSettled(attempts)).find((r) => r.status === "rejected");
     if (failed) throw failed.reason;
