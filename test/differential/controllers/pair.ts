@@ -76,16 +76,21 @@ function schedulerConfigOf(versions: Versions): object {
 
 const onSince135 = ["DeploymentReplicaSetTerminatingReplicas", "NominatedNodeNameForExpectation"];
 
-/** Without the node lifecycle controller, nothing would remove the taint of a new node. */
-const apiServerArgs = ["disable-admission-plugins=TaintNodesByCondition,ServiceAccount"];
-
 export class Pair implements AsyncDisposable {
   readonly #resources = new AsyncDisposableStack();
   readonly #clusters: { cluster: Cluster; sides: Map<string, Side>; nominates: boolean }[] = [];
+  readonly #apiServerArgs: string[];
   #scopes = 0;
 
-  static async start(versions: Versions): Promise<Pair> {
-    const pair = new Pair();
+  private constructor(disabledPlugins: readonly string[]) {
+    // Without the node lifecycle controller, nothing would remove the taint of a new node.
+    const plugins = ["TaintNodesByCondition", ...disabledPlugins];
+    this.#apiServerArgs = [`disable-admission-plugins=${plugins.join()}`];
+  }
+
+  /** @param disabledPlugins admission plugins to turn off */
+  static async start(versions: Versions, disabledPlugins: readonly string[] = []): Promise<Pair> {
+    const pair = new Pair(disabledPlugins);
     try {
       await pair.#addCluster(versions, controllers, schedulerConfigOf(versions));
       await pair.#runUpstream(
@@ -97,6 +102,11 @@ export class Pair implements AsyncDisposable {
       throw error;
     }
     return pair;
+  }
+
+  /** Ours, then upstream's. */
+  get clusters(): Cluster[] {
+    return this.#clusters.map(({ cluster }) => cluster);
   }
 
   /** A new namespace in each cluster. */
@@ -125,6 +135,7 @@ export class Pair implements AsyncDisposable {
       kubernetesVersion: versions.kubun,
       featureGates: gatesBeside(versions, onSince135),
     };
+    const apiServerArgs = this.#apiServerArgs;
     const cluster = this.#resources.use(
       await Cluster.start({ ...features, apiServerArgs, controllerManagerArgs, schedulerConfig }),
     );

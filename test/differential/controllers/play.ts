@@ -188,7 +188,7 @@ export interface Outcome {
 export async function playAll(seeds: readonly number[], versions: Versions): Promise<Outcome> {
   const outcome: Outcome = { failures: new Findings(), races: new Findings() };
   for (let first = 0; first < seeds.length; first += SCENARIOS_PER_PAIR) {
-    await using pair = await Pair.start(versions);
+    await using pair = await Pair.start(versions, ["ServiceAccount"]);
     const queue = seeds.slice(first, first + SCENARIOS_PER_PAIR).values();
     const work = async (): Promise<void> => {
       for (const seed of queue) {

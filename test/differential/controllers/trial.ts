@@ -1,0 +1,103 @@
+// One run of a user's change in one cluster, with a namespace of its own.
+import type * as appsV1 from "../../../src/api/gen/apps/v1.ts";
+import type * as coreV1 from "../../../src/api/gen/core/v1.ts";
+import type { KubeObject } from "../../../src/api/object.ts";
+import { builtin, type Collection, resource } from "../../../src/client/resources.ts";
+import type { Cluster } from "../../../src/library/cluster.ts";
+import { until } from "../../../src/testing/until.ts";
+
+type Kind = Parameters<typeof builtin>[0] | Collection;
+
+/** The steps of a change, by name, and how to tell what came of it. */
+export interface Prepared {
+  steps: Record<string, () => Promise<unknown>>;
+  /** Waits until the outcome is final, and describes it. */
+  outcome(): Promise<string>;
+}
+
+export interface Change {
+  name: string;
+  /** Each has the names of the steps, separated by spaces. */
+  orders: readonly string[];
+  /** Creates what exists before the change. */
+  prepare(trial: Trial): Promise<Prepared>;
+  /** How often the steps are taken. The default is once. */
+  rounds?: number;
+  /**
+   * Milliseconds across which the trials start, if upstream has a periodic sync. One sync could
+   * otherwise fall into all of them.
+   */
+  spread?: number;
+}
+
+/** Milliseconds by which a busy machine may lengthen a pause. */
+const MAX_LATENESS = 400;
+
+export class Trial {
+  readonly #cluster: Cluster;
+  /** The namespace, and the prefix of cluster-scoped names. */
+  readonly scope: string;
+
+  constructor(cluster: Cluster, scope: string) {
+    this.#cluster = cluster;
+    this.scope = scope;
+  }
+
+  /**
+   * Returns the outcome, or undefined if the machine was too busy to keep the pauses.
+   * @param pause milliseconds between two steps
+   */
+  async run(change: Change, order: string, pause: number): Promise<string | undefined> {
+    await this.create("v1/Namespace", this.scope);
+    await until("the default ServiceAccount", () => this.get("v1/ServiceAccount", "default"));
+    const { steps, outcome } = await change.prepare(this);
+    const { rounds = 1 } = change;
+    let isLate = false;
+    for (let round = 0; round < rounds; round++)
+      for (const name of order.split(" ")) {
+        const startedAt = performance.now();
+        await steps[name]!();
+        if (pause > 0) await Bun.sleep(pause);
+        isLate ||= performance.now() - startedAt > pause + MAX_LATENESS;
+      }
+    // The rounds of a drill wait for their results, however long that takes.
+    return isLate && rounds === 1 ? undefined : outcome();
+  }
+
+  create(kind: Kind, name: string, body: { metadata?: object; [field: string]: unknown } = {}) {
+    return this.#in(kind).create({ ...body, metadata: { ...body.metadata, name } });
+  }
+
+  patch(kind: Kind, name: string, patch: object, subresource?: string): Promise<KubeObject> {
+    return this.#in(kind).patch(name, "merge", patch, { subresource });
+  }
+
+  delete(kind: Kind, name: string): Promise<unknown> {
+    return this.#in(kind).delete(name);
+  }
+
+  async get<T extends KubeObject>(kind: Kind, name: string): Promise<T> {
+    return (await this.#in(kind).get(name)) as T;
+  }
+
+  async list<T extends KubeObject>(kind: Kind): Promise<T[]> {
+    return (await this.#in(kind).list()).items as T[];
+  }
+
+  pods(): Promise<coreV1.Pod[]> {
+    return this.list("v1/Pod");
+  }
+
+  /** Has the controller sync the ReplicaSet "app", as the end of its backoff would. */
+  async syncReplicaSet(): Promise<void> {
+    const current = () => this.get<appsV1.ReplicaSet>("apps/v1/ReplicaSet", "app");
+    const spec = { minReadySeconds: (await current()).metadata.generation };
+    const { generation } = (await this.patch("apps/v1/ReplicaSet", "app", { spec })).metadata;
+    await until("a sync", async () => (await current()).status?.observedGeneration === generation);
+  }
+
+  #in(kind: Kind) {
+    const of = (typeof kind === "string" ? builtin(kind) : kind) as Collection<KubeObject>;
+    return resource(this.#cluster.client.transport, of, of.namespaced ? this.scope : undefined);
+  }
+}
