@@ -19,8 +19,6 @@ const pauses = [0, 100, 200, 300, 400, 500];
 const trials = pauses.length * cases(2, 5);
 /** Milliseconds across which trials start, so that they do not keep the controllers busy. */
 const DEFAULT_SPREAD = 4000;
-/** How often a trial is started before the machine counts as too busy. */
-const MAX_STARTS = 10;
 /**
  * By how much an outcome's share may differ. Both sides race with the shortest pauses, the more so
  * on a busy machine. A controller that acts too soon changes nearly every trial.
@@ -42,17 +40,17 @@ const shareOf = (outcome: string, outcomes: readonly string[]): number =>
 const tally = (outcomes: readonly string[]): string =>
   Array.from(Map.groupBy(outcomes, String), ([name, all]) => `${name}: ${all.length}`).join(", ");
 
+/** A trial that could not keep its pauses says nothing about them, so another takes its place. */
 async function outcomeIn(
   cluster: Cluster,
   change: Change,
   order: string,
   pause: number,
 ): Promise<string> {
-  for (let i = 0; i < MAX_STARTS; i++) {
+  for (;;) {
     const outcome = await new Trial(cluster, `trial${scopes++}`).run(change, order, pause);
     if (outcome !== undefined) return outcome;
   }
-  throw new Error(`the machine is too busy to keep pauses of ${pause} ms`);
 }
 
 /** @param offset from 0 to 1, so that the trials of different orders do not start together */

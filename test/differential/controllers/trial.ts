@@ -21,7 +21,7 @@ export interface Change {
   orders: readonly string[];
   /** Creates what exists before the change. */
   prepare(trial: Trial): Promise<Prepared>;
-  /** How often the steps are taken. The default is once. */
+  /** For a drill, which repeats its steps, and waits for their results however long that takes. */
   rounds?: number;
   /**
    * Milliseconds across which the trials start, if upstream has a periodic sync. One sync could
@@ -32,6 +32,15 @@ export interface Change {
 
 /** Milliseconds by which a busy machine may lengthen a pause. */
 const MAX_LATENESS = 400;
+
+/** Only this many trials take their steps at once, so that they do not make each other late. */
+const lanes: Promise<unknown>[] = Array.from({ length: 4 }, () => Promise.resolve());
+
+function inNextLane<T>(work: () => Promise<T>): Promise<T> {
+  const result = lanes.shift()!.then(work);
+  lanes.push(Promise.allSettled([result]));
+  return result;
+}
 
 export class Trial {
   readonly #cluster: Cluster;
@@ -51,17 +60,18 @@ export class Trial {
     await this.create("v1/Namespace", this.scope);
     await until("the default ServiceAccount", () => this.get("v1/ServiceAccount", "default"));
     const { steps, outcome } = await change.prepare(this);
-    const { rounds = 1 } = change;
-    let isLate = false;
-    for (let round = 0; round < rounds; round++)
+    const keepsPauses = async (): Promise<boolean> => {
       for (const name of order.split(" ")) {
         const startedAt = performance.now();
         await steps[name]!();
         if (pause > 0) await Bun.sleep(pause);
-        isLate ||= performance.now() - startedAt > pause + MAX_LATENESS;
+        if (!change.rounds && performance.now() - startedAt > pause + MAX_LATENESS) return false;
       }
-    // The rounds of a drill wait for their results, however long that takes.
-    return isLate && rounds === 1 ? undefined : outcome();
+      return true;
+    };
+    if (!change.rounds) return (await inNextLane(keepsPauses)) ? outcome() : undefined;
+    for (let round = 0; round < change.rounds; round++) await keepsPauses();
+    return outcome();
   }
 
   create(kind: Kind, name: string, body: { metadata?: object; [field: string]: unknown } = {}) {
