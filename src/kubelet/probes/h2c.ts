@@ -3,6 +3,7 @@
 import { Readable } from "node:stream";
 import { dial } from "../../rpc/transport/client.ts";
 import { headerValue } from "../../rpc/web/base.ts";
+import type { ProbeRequest, ProbeResponse } from "./http1.ts";
 
 /**
  * Headers that are not sent: HTTP/2 forbids connection-specific headers (RFC 9113, section 8.2.2),
@@ -10,26 +11,7 @@ import { headerValue } from "../../rpc/web/base.ts";
  */
 const omitted = new Set(["connection", "host", "keep-alive", "proxy-connection", "upgrade"]);
 
-export interface H2cRequest {
-  host: string;
-  port: number;
-  /** The :authority to use without a Host header. */
-  authority: string;
-  path: string;
-  headers: Readonly<Record<string, string | string[]>>;
-  signal: AbortSignal | undefined;
-}
-
-/**
- * The response, as a stream of its body. The connection is closed when the stream is fully read or
- * destroyed.
- */
-export type H2cResponse = Readable & {
-  statusCode: number;
-  headers: { location: string | undefined };
-};
-
-function fieldsOf({ authority, path, headers }: H2cRequest): string[] {
+function fieldsOf({ authority, path, headers }: ProbeRequest): string[] {
   const named = Object.entries(headers).flatMap(([name, values]) =>
     omitted.has(name.toLowerCase())
       ? []
@@ -48,9 +30,9 @@ function fieldsOf({ authority, path, headers }: H2cRequest): string[] {
   ];
 }
 
-export function h2cGet(request: H2cRequest): Promise<H2cResponse> {
+export function h2cGet(request: ProbeRequest): Promise<ProbeResponse> {
   const { host, port, signal } = request;
-  const { promise, resolve, reject } = Promise.withResolvers<H2cResponse>();
+  const { promise, resolve, reject } = Promise.withResolvers<ProbeResponse>();
   // The flow control window is never replenished, because a probe reads less than one window.
   const body = new Readable({ read() {}, signal }).on("error", reject);
   const send = async (): Promise<void> => {
@@ -60,14 +42,14 @@ export function h2cGet(request: H2cRequest): Promise<H2cResponse> {
     connection.request(fieldsOf(request), true, {
       headers(fields, end) {
         // Trailers have no status.
-        const statusCode = Number(headerValue(fields, ":status"));
-        if (statusCode >= 200)
-          resolve(
-            Object.assign(body, {
-              statusCode,
-              headers: { location: headerValue(fields, "location") },
-            }),
-          );
+        const status = Number(headerValue(fields, ":status"));
+        if (status >= 200)
+          resolve({
+            status,
+            location: headerValue(fields, "location"),
+            body,
+            [Symbol.dispose]: () => void body.destroy(),
+          });
         if (end) body.push(null);
       },
       data(data, end) {

@@ -85,6 +85,12 @@ describe("the request", () => {
     expect(headers).toEqual(["Connection: close", "Host: web.test", "X-Key: 1", "X-Key: 2"]);
   });
 
+  test("is not sent with a line break in a header", async () => {
+    await expect(sent({ httpHeaders: [{ name: "A", value: "1\r\nB: 2" }] })).rejects.toThrow(
+      'net/http: invalid header field value for "A"',
+    );
+  });
+
   test.each([
     [undefined, "/"],
     ["healthz", "/healthz"],
@@ -99,6 +105,43 @@ describe("the response", () => {
   test("is read up to 10 KiB", async () => {
     const { port } = await raw(`HTTP/1.1 200 OK\r\n\r\n${"x".repeat(50_000)}`, "hangs");
     expect((await ask(port)).body).toHaveLength(10_240);
+  });
+
+  const CHUNKED = "Transfer-Encoding: chunked\r\n\r\n2;x=y\r\nok\r\n0\r\n\r\n";
+  test.each([
+    ["HTTP/1.1 200 OK\n\nok\n", "ok\n"],
+    ["HTTP/1.0   200\n\n", ""],
+    ["HTTP/3.7 200 \x01\r\n\r\nok", "ok"],
+    ["HTTP/1.1 200 OK\r\nA B : 1\r\n\tfolded\r\nC:\r\n\r\nok", "ok"],
+    ["HTTP/1.1 200 OK\r\nContent-Length: 2\r\ncontent-length: 2 \r\n\r\nok, and more", "ok"],
+    [`HTTP/1.1 200 OK\r\nContent-Length: 9\r\n${CHUNKED}`, "ok"],
+    ["HTTP/1.0 200 OK\r\nTransfer-Encoding: gzip\r\n\r\nok", "ok"],
+    ["HTTP/1.1 100 Continue\n\nHTTP/1.1 103 Hints\n\nHTTP/1.1 200 OK\n\nok", "ok"],
+    [
+      "HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\nUpgrade: h2\r\nConnection: upgrade\r\n\r\nok",
+      "ok",
+    ],
+  ])("%j is accepted, as by Go", async (answer, body) => {
+    expect(await ask((await raw(answer)).port)).toEqual({ status: 200, body });
+  });
+
+  test("may have large headers, and has no body with the status 204", async () => {
+    const answer = `HTTP/1.1 204\r\nA: ${"x".repeat(200_000)}\r\nContent-Length: 5\r\n\r\n`;
+    expect(await ask((await raw(answer, "hangs")).port)).toEqual({ status: 204, body: "" });
+  });
+
+  test.each([
+    ["ok\n", 'malformed HTTP response "ok"'],
+    ["HTTP/1.1 OK\n\n", 'malformed HTTP status code "OK"'],
+    ["HTTP/2 200 OK\n\n", 'malformed HTTP version "HTTP/2"'],
+    ["HTTP/1.1 200 OK\n", "unexpected EOF"],
+    ["HTTP/1.1 200 OK\nok\n\n", 'malformed MIME header: missing colon: "ok"'],
+    ["HTTP/1.1 200 OK\nContent-Length: x\n\n", 'bad Content-Length "x"'],
+    ["HTTP/1.1 200 OK\nTransfer-Encoding: gzip\n\n", 'unsupported transfer encoding: "gzip"'],
+  ])("%j is refused, as by Go", async (answer, message) => {
+    await expect(ask((await raw(answer)).port)).rejects.toThrow(
+      `net/http: HTTP/1.x transport connection broken: ${message}`,
+    );
   });
 
   test("is an error if it is incomplete", async () => {

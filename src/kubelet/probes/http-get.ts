@@ -1,11 +1,10 @@
 // Sends httpGet requests (upstream's pkg/probe/http) on a new connection with only upstream's
-// headers. `agent: false` also bypasses proxies, which cannot reach pods.
+// headers. Proxies are not used: they cannot reach pods.
 
-import type { Readable } from "node:stream";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
-import { lookup } from "../../platform/runtime/lookup.ts";
 import { urlPort } from "../../platform/url-port.ts";
+import { http1Get, type ProbeResponse } from "./http1.ts";
 
 /** The maximum bytes read from a body. */
 const MAX_BODY = 10_240;
@@ -102,33 +101,15 @@ function reason(error: unknown, { host, port }: Address): string {
   return code === "ECONNRESET" ? "EOF" : message;
 }
 
-type Response = Readable & {
-  statusCode?: number | undefined;
-  headers: { location?: string | undefined };
-};
-
 async function send(
   address: Address,
   headers: Record<string, string | string[]>,
   { signal, h2c }: HttpGet,
-): Promise<Response> {
+): Promise<ProbeResponse> {
   const { tls, host, port, path } = address;
-  const options = { host, port, path, headers, agent: false, signal, lookup };
+  const request = { tls, host, port, path, headers, signal, authority: hostPort(host, port) };
   try {
-    if (h2c && !tls)
-      return await (await import("./h2c.ts")).h2cGet({
-        ...options,
-        authority: hostPort(host, port),
-      });
-    return await new Promise<Response>((resolve, reject) => {
-      const request = tls
-        ? process
-            .getBuiltinModule("node:https")
-            .request({ ...options, rejectUnauthorized: false }, resolve)
-        : process.getBuiltinModule("node:http").request(options, resolve);
-      request.on("error", reject);
-      request.end();
-    });
+    return await (h2c && !tls ? (await import("./h2c.ts")).h2cGet(request) : http1Get(request));
   } catch (error) {
     throw new HttpRequestError(
       `Get ${JSON.stringify(urlOf(address))}: ${reason(error, address)}`,
@@ -137,20 +118,19 @@ async function send(
   }
 }
 
-async function read(response: Response, signal: AbortSignal | undefined): Promise<string> {
+async function read(response: ProbeResponse, signal: AbortSignal | undefined): Promise<string> {
   const chunks: Buffer[] = [];
   let size = 0;
   try {
-    for await (const chunk of response as AsyncIterable<Buffer>) {
+    for await (const chunk of response.body) {
       chunks.push(chunk);
       size += chunk.length;
-      // Leaving the loop ends the connection.
       if (size >= MAX_BODY) break;
     }
   } catch (error) {
     const timeoutMessage =
       "context deadline exceeded (Client.Timeout or context cancellation while reading body)";
-    throw new HttpBodyReadError(signal?.aborted ? timeoutMessage : "unexpected EOF", {
+    throw new HttpBodyReadError(signal?.aborted ? timeoutMessage : (error as Error).message, {
       cause: error,
     });
   }
@@ -200,12 +180,11 @@ export async function httpGet(request: HttpGet): Promise<HttpResult> {
     path: target(action.path ?? ""),
   };
   for (let i = 1; ; i++) {
-    const response = await send(address, headers, request);
-    const status = response.statusCode ?? 0;
-    const location = redirects.has(status) ? response.headers.location : undefined;
-    const next = location === undefined ? undefined : follow(location, address);
+    using response = await send(address, headers, request);
+    const { status } = response;
+    const location = redirects.has(status) ? response.location : undefined;
+    const next = location ? follow(location, address) : undefined;
     if (next === undefined) return { status, body: await read(response, signal) };
-    response.destroy();
     if (i >= MAX_REDIRECTS)
       throw new HttpRequestError(`Get ${JSON.stringify(urlOf(next))}: stopped after 10 redirects`);
     headers.Referer = urlOf(address);
