@@ -30,3 +30,28 @@ test("the termination message is read only from a regular file", async () => {
     rmSync(dir, { recursive: true, force: true });
   }
 });
+
+test("FallbackToLogsOnError gives the last 80 whole lines", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "last-words-"));
+  const logPath = join(dir, "0.log");
+  const record = (text: string): string => `2026-01-01T00:00:00Z ${text}\n`;
+  const log = [
+    record("stdout F old").repeat(100),
+    record("stdout P .").repeat(200),
+    record("stderr F warning"),
+    record("stdout P  failed"),
+  ];
+  const annotations = {
+    "io.kubernetes.container.terminationMessagePolicy": "FallbackToLogsOnError",
+  };
+  try {
+    writeFileSync(logPath, log.join(""));
+    expect(
+      await terminationMessage(
+        create(ContainerStatusSchema, { annotations, logPath, exitCode: 1 }),
+      ),
+    ).toBe(`${"old\n".repeat(78)}warning\n${".".repeat(200)} failed`);
+  } finally {
+    rmSync(dir, { recursive: true, force: true });
+  }
+});

@@ -2,13 +2,14 @@
 // documentation, "Determine the Reason for Pod Failure").
 
 import { constants } from "node:fs";
-import { open } from "node:fs/promises";
+import { type FileHandle, open } from "node:fs/promises";
 import { resolve } from "node:path";
 import { checkMountResponsive } from "../../platform/linux/remote-mounts.ts";
 import { containerInfo } from "../../pod/labels.ts";
 import type * as pb from "../../rpc/gen/cri/runtime_pb.ts";
 import { openLog } from "./log-file.ts";
-import { parseLogLine } from "./log-format.ts";
+import { printedText } from "./log-lines.ts";
+import { findLogStart } from "./log-tail.ts";
 
 const MAX_FILE_BYTES = 4096;
 const MAX_LOG_BYTES = 2048;
@@ -21,29 +22,36 @@ const MAX_LOG_LINES = 80;
 const openMessageFile = (path: string) =>
   open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
 
-async function tail(path: string, size: number, openFile = openMessageFile): Promise<string> {
+/** Returns the message that `read` finds in a file, or why the file cannot be read. */
+async function readMessage(
+  path: string,
+  openFile: (path: string) => Promise<FileHandle>,
+  read: (file: FileHandle, path: string) => Promise<Buffer>,
+): Promise<string> {
   try {
     await checkMountResponsive(path);
     await using file = await openFile(path);
-    const { size: length } = await file.stat();
-    const buffer = Buffer.alloc(Math.min(size, length));
-    const { bytesRead } = await file.read(buffer, 0, buffer.length, Math.max(0, length - size));
-    return buffer.subarray(0, bytesRead).toString("utf8");
+    return (await read(file, path)).toString("utf8");
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return "";
     return `Error on reading termination log ${path}: ${(error as Error).message}`;
   }
 }
 
-async function logTail(path: string): Promise<string> {
-  // Each line carries a prefix of some 40 bytes.
-  const text = await tail(path, MAX_LOG_BYTES + MAX_LOG_LINES * 48, openLog);
-  const lines = text.split("\n").filter((l) => l !== "");
-  const parsed = lines.map((l) => parseLogLine(Buffer.from(l))).filter((l) => l !== undefined);
-  const content = parsed
-    .slice(-MAX_LOG_LINES)
-    .flatMap((l) => (l.partial ? [l.content] : [l.content, Buffer.from("\n")]));
-  return Buffer.concat(content).subarray(-MAX_LOG_BYTES).toString("utf8");
+async function fileTail(file: FileHandle): Promise<Buffer> {
+  const { size } = await file.stat();
+  const buffer = Buffer.alloc(Math.min(MAX_FILE_BYTES, size));
+  const { bytesRead } = await file.read(buffer, 0, buffer.length, size - buffer.length);
+  return buffer.subarray(0, bytesRead);
+}
+
+async function logTail(file: FileHandle, path: string): Promise<Buffer> {
+  const { offset, unfinished } = await findLogStart(file, path, MAX_LOG_LINES, true);
+  const log = file.createReadStream({ start: offset, autoClose: false });
+  let tail: Buffer = Buffer.alloc(0);
+  for await (const text of printedText(log, unfinished))
+    tail = Buffer.concat([tail, text]).subarray(-MAX_LOG_BYTES);
+  return tail;
 }
 
 async function containerMessage(status: pb.ContainerStatus): Promise<string> {
@@ -52,14 +60,14 @@ async function containerMessage(status: pb.ContainerStatus): Promise<string> {
     const mount = status.mounts.find(
       (m) => resolve("/", m.containerPath) === resolve("/", info.terminationMessagePath),
     );
-    const text = mount ? await tail(mount.hostPath, MAX_FILE_BYTES) : "";
+    const text = mount ? await readMessage(mount.hostPath, openMessageFile, fileTail) : "";
     if (text !== "") return text;
   }
   const fallsBackToLogs =
     info.terminationMessagePolicy === "FallbackToLogsOnError" &&
     status.exitCode !== 0 &&
     status.logPath !== "";
-  return fallsBackToLogs ? await logTail(status.logPath) : "";
+  return fallsBackToLogs ? await readMessage(status.logPath, openLog, logTail) : "";
 }
 
 /** Returns the runtime's message for an exited container, followed by the container's. */

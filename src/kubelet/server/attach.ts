@@ -5,12 +5,12 @@ import type { Timer } from "../../platform/time/clock.ts";
 import type { RuntimeContainer } from "../../pod/runtime-pod.ts";
 import type { ExecSession, RemoteCommand, Sink, Upgrade } from "../../rpc/remotecommand/mod.ts";
 import { formatRpcError } from "../cri/client.ts";
-import { parseLogLines } from "../cri/log-format.ts";
+import type { LogLine } from "../cri/log-format.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { PodManager } from "../pod/manager.ts";
 import { AttachedOutput } from "./attached-output.ts";
 import { HttpError } from "./http.ts";
-import { logLines } from "./log-reader.ts";
+import { logRecords } from "./log-reader.ts";
 
 /**
  * Milliseconds to wait for the attach stream to confirm a held-back newline. A line written before
@@ -138,7 +138,7 @@ class Attachment {
         };
       },
     };
-    for await (const lines of logLines(source, { follow: true }, signal)) {
+    for await (const lines of logRecords(source, { follow: true }, signal)) {
       this.#idle = lines === undefined;
       if (lines) await this.#sendLines(lines);
       else this.#flushNewlines();
@@ -155,9 +155,9 @@ class Attachment {
     ];
   }
 
-  async #sendLines(lines: Buffer): Promise<void> {
+  async #sendLines(lines: Iterable<LogLine>): Promise<void> {
     const parts: Record<"stdout" | "stderr", Buffer[]> = { stdout: [], stderr: [] };
-    for (const line of parseLogLines(lines))
+    for (const line of lines)
       parts[line.stream].push(this.#outputs[line.stream].appendLogLine(line));
     for (const stream of ["stdout", "stderr"] as const) {
       const data = Buffer.concat(parts[stream]);

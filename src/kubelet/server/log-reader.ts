@@ -5,7 +5,9 @@ import { dirname } from "node:path";
 import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
 import { watchDirectory } from "../../platform/watch-directory.ts";
 import { openLog } from "../cri/log-file.ts";
-import { parseLogLines } from "../cri/log-format.ts";
+import { type LogLine, parseLogLines } from "../cri/log-format.ts";
+import { LineJoiner } from "../cri/log-lines.ts";
+import { findLogStart } from "../cri/log-tail.ts";
 
 export interface LogOptions {
   follow?: boolean;
@@ -29,25 +31,6 @@ export interface LogSource {
 
 const BLOCK = 65_536;
 const NEWLINE = 0x0a;
-
-/** The offset of the last `lines` lines of a file. */
-export async function tailOffset(file: FileHandle, lines: number): Promise<number> {
-  const { size } = await file.stat();
-  if (lines <= 0) return size;
-  const buffer = Buffer.alloc(BLOCK);
-  let left = lines;
-  for (let end = size; end > 0; ) {
-    const start = Math.max(0, end - BLOCK);
-    const { bytesRead } = await file.read(buffer, 0, end - start, start);
-    for (let i = bytesRead - 1; i >= 0; i--) {
-      // A trailing newline does not start another line.
-      if (buffer[i] !== NEWLINE || start + i === size - 1) continue;
-      if (--left === 0) return start + i + 1;
-    }
-    end = start;
-  }
-  return 0;
-}
 
 /**
  * Bun's watcher drops events that closely follow another for the same file, so readers poll briefly
@@ -108,7 +91,6 @@ export async function* readLog(
   if (budget <= 0) return;
   const format = new Formatter(options);
   for await (const lines of logLines(source, options, signal)) {
-    if (!lines) continue;
     const out = format.lines(lines).subarray(0, budget);
     budget -= out.length;
     if (out.length > 0) yield out;
@@ -116,39 +98,51 @@ export async function* readLog(
   }
 }
 
-/**
- * Yields batches of raw log lines, and undefined whenever it catches up with a followed log. Throws
- * as readLog.
- */
+type Range = Pick<LogOptions, "follow" | "tail">;
+
+/** Yields batches of whole lines. Throws as readLog. */
 export async function* logLines(
   source: LogSource,
-  options: Pick<LogOptions, "follow" | "tail">,
+  options: Range,
   signal: AbortSignal,
-): AsyncGenerator<Buffer | undefined> {
+): AsyncGenerator<LogLine[]> {
+  const joiner = new LineJoiner();
+  const hadExited = !source.running();
+  for await (const records of logRecords(source, options, signal))
+    yield records ? joiner.push(records) : joiner.flush(false);
+  yield joiner.flush(options.follow ? !signal.aborted : hadExited);
+}
+
+/**
+ * Yields batches of records as the runtime wrote them, and undefined whenever it catches up with a
+ * followed log. Throws as readLog.
+ */
+export async function* logRecords(
+  source: LogSource,
+  { follow, tail }: Range,
+  signal: AbortSignal,
+): AsyncGenerator<Iterable<LogLine> | undefined> {
   let file = await openLog(source.path);
-  const waker = options.follow ? new Waker(source, signal) : undefined;
+  const waker = follow ? new Waker(source, signal) : undefined;
   try {
-    let offset = options.tail === undefined ? 0 : await tailOffset(file, options.tail);
-    // Limit the lines, because the container may keep writing while the tail is read.
-    let remainingLines = options.follow
-      ? Number.POSITIVE_INFINITY
-      : (options.tail ?? Number.POSITIVE_INFINITY);
+    const start = await findLogStart(file, source.path, tail, !source.running());
+    yield start.unfinished;
+    let { offset } = start;
+    // The container may keep writing while the tail is read.
+    const limit = follow || tail === undefined ? Number.POSITIVE_INFINITY : start.size;
     let rest: Buffer = Buffer.alloc(0);
     /** Whether the file has been rotated. */
     let isRotated = false;
     const buffer = Buffer.alloc(BLOCK);
-    while (!signal.aborted && remainingLines > 0) {
+    while (!signal.aborted && offset < limit) {
       // Check before reading, so that output written just before the exit is not missed.
       const running = source.running();
-      const { bytesRead } = await file.read(buffer, 0, BLOCK, offset);
+      const { bytesRead } = await file.read(buffer, 0, Math.min(BLOCK, limit - offset), offset);
       if (bytesRead > 0) {
         offset += bytesRead;
         const data = Buffer.concat([rest, buffer.subarray(0, bytesRead)]);
-        const end = data.lastIndexOf(NEWLINE);
-        rest = Buffer.from(data.subarray(end + 1));
-        const lines = firstLines(data.subarray(0, end + 1), remainingLines);
-        remainingLines -= lines.count;
-        if (end >= 0) yield lines.data;
+        rest = data.subarray(data.lastIndexOf(NEWLINE) + 1);
+        yield parseLogLines(data);
         continue;
       }
       if (!waker) return;
@@ -171,15 +165,6 @@ export async function* logLines(
   }
 }
 
-/** Returns the first `maxLines` lines. Without a limit, lines are not counted. */
-function firstLines(data: Buffer, maxLines: number): { data: Buffer; count: number } {
-  if (maxLines === Number.POSITIVE_INFINITY) return { data, count: 0 };
-  let count = 0;
-  let end = 0;
-  for (; count < maxLines && end < data.length; count++) end = data.indexOf(NEWLINE, end) + 1;
-  return { data: data.subarray(0, end), count };
-}
-
 async function rotated(file: FileHandle, path: string): Promise<boolean> {
   const [opened, current] = await Promise.all([file.stat(), stat(path).catch(() => undefined)]);
   return current !== undefined && current.ino !== opened.ino;
@@ -194,10 +179,10 @@ class Formatter {
     this.#options = options;
   }
 
-  lines(data: Buffer): Buffer {
+  lines(lines: readonly LogLine[]): Buffer {
     const { since, stream, timestamps } = this.#options;
     const parts: Buffer[] = [];
-    for (const line of parseLogLines(data)) {
+    for (const line of lines) {
       if (stream && line.stream !== stream) continue;
       if (since !== undefined && Date.parse(line.time) < since) continue;
       if (timestamps && this.#atStart) parts.push(Buffer.from(`${line.time} `));

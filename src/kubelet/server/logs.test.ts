@@ -10,6 +10,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { seeded } from "../../testing/seed.ts";
 import { openLog } from "../cri/log-file.ts";
 import { type LogOptions, readLog } from "./log-reader.ts";
 import { logOptions } from "./logs.ts";
@@ -26,9 +27,10 @@ const line = (second: number, text: string, stream = "stdout", tag = "F") =>
   `2026-01-01T00:00:0${second}.123456789Z ${stream} ${tag} ${text}\n`;
 const idle = { running: () => false, onChange: () => () => {} };
 
-async function read(options: LogOptions): Promise<string> {
+async function read(options: LogOptions, isRunning = false): Promise<string> {
   let text = "";
-  for await (const chunk of readLog({ path, ...idle }, options, new AbortController().signal))
+  const source = { path, ...idle, running: () => isRunning };
+  for await (const chunk of readLog(source, options, new AbortController().signal))
     text += chunk.toString();
   return text;
 }
@@ -47,7 +49,7 @@ describe("readLog", () => {
 
   const cases: [title: string, options: LogOptions, expected: string][] = [
     ["gives what the application wrote, lines in parts joined", {}, "zero\none\ntwo parts\n\n"],
-    ["gives the last lines", { tail: 2 }, "parts\n\n"],
+    ["gives the last lines", { tail: 2 }, "two parts\n\n"],
     ["gives nothing for a tail of none", { tail: 0 }, ""],
     ["gives all for a tail longer than the file", { tail: 99 }, "zero\none\ntwo parts\n\n"],
     ["leaves out what is older", { since: Date.UTC(2026, 0, 1, 0, 0, 2) }, "two parts\n\n"],
@@ -69,14 +71,74 @@ describe("readLog", () => {
   });
 });
 
+describe("the partial records of conmon", () => {
+  const part = (text: string, stream = "stdout") => line(0, text, stream, "P");
+
+  test("are joined by stream, with the time of the last", async () => {
+    writeFileSync(path, part("saved ") + line(1, "warning", "stderr") + line(2, "order"));
+    expect(await read({})).toBe("warning\nsaved order\n");
+    expect(await read({ tail: 1, timestamps: true })).toBe(
+      "2026-01-01T00:00:02.123456789Z saved order\n",
+    );
+  });
+
+  test("show an unfinished line only if it is long, or the container has exited", async () => {
+    writeFileSync(path, line(0, "first") + part("waiting") + part("."));
+    expect(await read({}, true)).toBe("first\n");
+    expect(await read({ tail: 1 }, true)).toBe("first\n");
+    expect(await read({ follow: true })).toBe("first\nwaiting.");
+    expect(await read({ tail: 1 })).toBe("waiting.");
+    expect(await read({ tail: 0 })).toBe("");
+    appendFileSync(path, part("x".repeat(16_384)));
+    expect(await read({}, true)).toEndWith("xxx");
+  });
+
+  test("are joined over a rotation", async () => {
+    writeFileSync(`${path}.20260101-000000`, line(0, "old") + part("be"));
+    writeFileSync(path, part("gun") + line(1, " and ended"));
+    expect(await read({})).toBe("begun and ended\n");
+    expect(await read({ tail: 5 })).toBe("begun and ended\n");
+  });
+
+  test("give a follower the whole line that was unfinished when it came", async () => {
+    writeFileSync(path, part("be") + line(0, "old", "stderr") + line(0, "last", "stderr"));
+    const source = { path, running: () => true, onChange: () => () => {} };
+    let text = "";
+    for await (const chunk of readLog(source, { follow: true, tail: 1 }, AbortSignal.any([]))) {
+      text += chunk.toString();
+      if (text !== "last\n") break;
+      appendFileSync(path, line(1, "gun"));
+    }
+    expect(text).toBe("last\nbegun\n");
+  });
+
+  test("give the last lines for any tail, wherever the reads of two streams end", async () => {
+    const random = seeded();
+    const unfinished = { stdout: "", stderr: "" };
+    const lines: string[] = [];
+    let log = "";
+    for (let i = 0; i < 3000; i++) {
+      const stream = random() < 0.02 ? "stderr" : "stdout";
+      const text = `${i} stderr F `.repeat(random() * 8);
+      const isPartial = random() < 0.5;
+      log += line(0, text, stream, isPartial ? "P" : "F");
+      if (!isPartial) lines.push(`${unfinished[stream]}${text}\n`);
+      unfinished[stream] = isPartial ? unfinished[stream] + text : "";
+    }
+    writeFileSync(path, log);
+    for (const tail of [1, 2, 7, 60, 700, 1400, 9999])
+      expect(await read({ tail }, true)).toBe(lines.slice(-tail).join(""));
+  });
+});
+
 test("tail returns the requested lines while the container writes, and follow adds the new ones", async () => {
   const collect = async (options: LogOptions) => {
     writeFileSync(path, line(0, "first") + line(1, "second") + line(2, "third"));
     const gone = new AbortController();
     let accesses = 0;
-    // Called after the tail is located and before it is read.
+    // The third call comes after the tail is located and before it is read.
     const running = () => {
-      if (accesses++ === 0) appendFileSync(path, line(3, "more"));
+      if (++accesses === 3) appendFileSync(path, line(3, "more"));
       return true;
     };
     let text = "";

@@ -2,7 +2,6 @@
 import { dirname, join } from "node:path";
 import { parseDuration } from "../../../api/codec/time.ts";
 import type { Cri } from "../../../kubelet/cri/client.ts";
-import { parseLogLines } from "../../../kubelet/cri/log-format.ts";
 import { type LogSource, logLines } from "../../../kubelet/server/log-reader.ts";
 import { ContainerState, type ContainerStatus } from "../../../rpc/gen/cri/runtime_pb.ts";
 import { dialExec, type RemoteCommand } from "../../../rpc/remotecommand/exec-client.ts";
@@ -67,7 +66,7 @@ const logs = subcommand({
     const options = tail < 0 ? { follow } : { follow, tail };
     let isAtLineStart = true;
     for await (const lines of logLines(source, options, new AbortController().signal))
-      for (const { time, stream, content, partial } of parseLogLines(lines ?? Buffer.alloc(0))) {
+      for (const { time, stream, content, partial } of lines) {
         if (Date.parse(time) < start) continue;
         const prefix = Buffer.from(timestamps && isAtLineStart ? `${time} ` : "");
         process[stream].write(Buffer.concat([prefix, content, Buffer.from(partial ? "" : "\n")]));
