@@ -93,8 +93,6 @@ export class ImageManager {
   readonly #aroundPull: PullWrapper;
   readonly #backoff = new Backoff(INITIAL_BACKOFF, MAX_BACKOFF);
   readonly #errors = new Map<string, string>();
-  /** Pulls under way, so that two pods don't pull the same image twice. */
-  readonly #pulls = new Map<string, Promise<Pulled>>();
   /** The pull records, which say which credentials may use which image. */
   readonly pullRecords: PullRecords;
   /** When each image was last used by a container, for the garbage collector. */
@@ -180,7 +178,7 @@ export class ImageManager {
     record("Normal", "Pulling", `Pulling image ${quoted}`);
     const startedAt = this.#clock.elapsed();
     try {
-      const ref = await this.#pullOnce(name, credentials, request);
+      const ref = await this.#recordedPull(name, credentials, request);
       const found = (await this.#status(ref, request)) ?? (await this.#status(name, request));
       if (!found) throw new Error(`image ${quoted} not found after it was pulled`);
       const took = goDuration(this.#clock.elapsed() - startedAt);
@@ -205,24 +203,20 @@ export class ImageManager {
     }
   }
 
-  async #pullOnce(
+  async #recordedPull(
     name: string,
     credentials: readonly Credential[],
     request: ImageRequest,
   ): Promise<string> {
-    const key = `${name} ${JSON.stringify(credentials.map((c) => c.auth))}`;
     let pulled: Pulled | undefined;
     try {
       // If the pull intent cannot be recorded, the pull does not start.
       this.pullRecords.recordPullIntent(name);
-      let pull = this.#pulls.get(key);
-      if (!pull) {
-        pull = this.#withRoom(() =>
-          this.#aroundPull(name, () => this.#pullWithCredentials(name, credentials, request)),
-        ).finally(() => this.#pulls.delete(key));
-        this.#pulls.set(key, pull);
-      }
-      pulled = await pull;
+      // Joining a running pull would give the image that the tag had before this request. The
+      // runtime shares the layers.
+      pulled = await this.#withRoom(() =>
+        this.#aroundPull(name, () => this.#pullWithCredentials(name, credentials, request)),
+      );
       return pulled.ref;
     } finally {
       this.pullRecords.recordPullResult(

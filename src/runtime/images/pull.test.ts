@@ -495,3 +495,23 @@ describe("TLS", () => {
     await expect(pull({ name })).rejects.toThrow("x509: certificate signed by unknown authority");
   });
 });
+
+test("a pull gets the build that its tag has now, while an older build is still being pulled", async () => {
+  const puller = new Puller(store, (domain) => hostsOf(domain, []), clock);
+  const name = `${registry.host}/team/app:v1`;
+  const blobs = Promise.withResolvers<undefined>();
+  const count = (request: string): number =>
+    registry.requests.filter(({ method, kind }) => `${method} ${kind}` === request).length;
+  registry.intercept = ({ kind }) => (kind === "blobs" ? blobs.promise : undefined);
+  const slow = [puller.pull(name), puller.pull(name)];
+  await until("both have resolved", () => count("HEAD manifests") === 2 && count("GET blobs") > 0);
+  registry.intercept = () => undefined;
+  await registry.putImage("fix", "v1");
+  const fixed = await puller.pull(name);
+  expect(readFileSync(join(store.lowerDirs(fixed)[0]!, "name"), "utf8")).toBe("fix");
+  blobs.resolve(undefined);
+  for (const old of await Promise.all(slow)) expect(old.id).not.toBe(fixed.id);
+  expect(store.list().filter(({ tags }) => tags.includes(name))).toMatchObject([{ id: fixed.id }]);
+  // A config and a layer for each build.
+  expect(count("GET blobs")).toBe(4);
+});

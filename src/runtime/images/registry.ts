@@ -82,11 +82,10 @@ export class Puller {
   readonly #store: ImageStore;
   readonly #hosts: typeof hostsOf;
   readonly #clock: Clock;
-  /**
-   * In-flight pulls, keyed by reference and credentials, so that concurrent identical pulls are
-   * deduplicated.
-   */
+  /** Running pulls, by reference, resolved digest and credentials. */
   readonly #running = new Map<string, Promise<ImageRecord>>();
+  /** The digest that each reference was last resolved to, while any pull is running. */
+  readonly #latest = new Map<string, string>();
   readonly #downloads: Downloads;
 
   /** @param hosts returns the mirrors and the server to try for a registry domain */
@@ -101,35 +100,43 @@ export class Puller {
    * Pulls and unpacks an image. Rejects with containerd's error messages.
    * @param isByUser false for a kubelet's pull
    */
-  pull(name: string, credentials?: Credentials, isByUser = false): Promise<ImageRecord> {
+  async pull(name: string, credentials?: Credentials, isByUser = false): Promise<ImageRecord> {
     const reference = parseReference(name);
+    const fullName = formatReference(reference);
+    let session: Session;
+    let resolved: ResolvedReference;
+    try {
+      session = new Session(reference, this.#hosts(reference.domain), credentials, this.#clock);
+      resolved = await session.resolve(reference.digest ?? reference.tag!, fullName);
+    } catch (error) {
+      throw resolveError(fullName, error);
+    }
+    // Each pull resolves the tag itself, because it may have moved since a running pull did.
+    this.#latest.set(fullName, resolved.digest);
     const key = JSON.stringify([
-      formatReference(reference),
+      fullName,
+      resolved.digest,
       credentials && Object.values(credentials),
       isByUser,
     ]);
     let work = this.#running.get(key);
     if (work === undefined) {
-      work = this.#pull(reference, credentials, isByUser).finally(() => this.#running.delete(key));
+      work = this.#pull(reference, session, resolved, isByUser).finally(() => {
+        this.#running.delete(key);
+        if (this.#running.size === 0) this.#latest.clear();
+      });
       this.#running.set(key, work);
     }
-    return work;
+    return await work;
   }
 
   async #pull(
     reference: Reference,
-    credentials: Credentials | undefined,
+    session: Session,
+    resolved: ResolvedReference,
     isByUser: boolean,
   ): Promise<ImageRecord> {
     const name = formatReference(reference);
-    let session: Session;
-    let resolved: ResolvedReference;
-    try {
-      session = new Session(reference, this.#hosts(reference.domain), credentials, this.#clock);
-      resolved = await session.resolve(reference.digest ?? reference.tag!, name);
-    } catch (error) {
-      throw resolveError(name, error);
-    }
     const top = resolved.bytes ?? (await this.#manifest(session, resolved.digest));
     const { manifest, nested } = await this.#selectManifest(session, top);
     const configBytes = await this.#config(session, manifest.config, reference.domain);
@@ -145,16 +152,19 @@ export class Puller {
       );
     using lease = this.#store.lease(ids);
     const isUsers = isByUser || this.#store.wasAddedByUser(digestOf(configBytes));
+    const layerNames = await this.#layers(reference, session, ids, layers, lease, isUsers);
+    // A slow pull must not take the tag back from a newer build.
+    const getsTag = reference.digest === undefined && this.#latest.get(name) === resolved.digest;
     return this.#store.add({
       config,
       configBytes,
       // The repo digest is the digest of the top-level manifest, which may be an index.
       manifestBytes: top,
       nestedManifests: nested,
-      names: reference.digest === undefined ? [name] : [],
+      names: getsTag ? [name] : [],
       repositories: [repository(reference)],
       pulledByKubelet: !isUsers,
-      layers: await this.#layers(reference, session, ids, layers, lease, isUsers),
+      layers: layerNames,
     });
   }
 
