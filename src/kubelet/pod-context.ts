@@ -158,7 +158,7 @@ export function podContext(
       rootDir: o.rootDir,
       paths: o.paths,
       localVolumesDir: o.localVolumesDir,
-      objects,
+      objects: objects.forVolumes,
       tokens,
       trustBundles: gates.enabled("ClusterTrustBundleProjection")
         ? (pod) => objects.trustBundles(pod, trustBundlesIn(gates))

@@ -14,16 +14,26 @@ import {
 } from "../../client/resources.ts";
 import type { Lister } from "../../client/store.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { type Clock, realClock } from "../../platform/time/clock.ts";
+import { type Clock, realClock, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { withTimeout } from "../../platform/time/wait.ts";
 
 interface Entry {
   informer: Informer<KubeObject>;
   users: Set<string>;
+  /** The object that was just deleted, and the pods whose volumes still show it. */
+  deleted?: { object: KubeObject; users: ReadonlySet<string>; timer: Timer } | undefined;
 }
 
 /** Timeout of a watch's initial sync, in milliseconds. */
 const SYNC_TIMEOUT = 30_000;
+/**
+ * Milliseconds for which volumes keep a deleted object. Upstream refreshes them about once a minute,
+ * so it usually misses a deletion that is undone sooner, as by `kubectl replace --force`.
+ */
+const DELETION_DELAY = 30_000;
+
+const keyOf = ({ resource }: { resource: string }, selection: Selection): string =>
+  `${resource}/${selection.namespace}/${selection.fieldSelector}`;
 
 export class ObjectCache {
   readonly #clock: Clock;
@@ -51,6 +61,12 @@ export class ObjectCache {
     return this.#get(secrets, pod, name);
   }
 
+  /** The same for volumes, where a deletion takes effect later. */
+  readonly forVolumes: Pick<ObjectCache, "configMap" | "secret"> = {
+    configMap: (pod, name) => this.#get(configMaps, pod, name, true),
+    secret: (pod, name) => this.#get(secrets, pod, name, true),
+  };
+
   async trustBundles(
     pod: coreV1.Pod,
     collection = clusterTrustBundles,
@@ -77,11 +93,15 @@ export class ObjectCache {
     collection: Collection<T>,
     pod: coreV1.Pod,
     name: string,
+    mayBeDeleted = false,
   ): Promise<T> {
     const namespace = pod.metadata.namespace ?? "";
-    const object = (
-      await this.#watch(collection, pod, { namespace, fieldSelector: `metadata.name=${name}` })
-    ).get(`${namespace}/${name}`);
+    const selection = { namespace, fieldSelector: `metadata.name=${name}` };
+    const lister = await this.#watch(collection, pod, selection);
+    const object = lister.get(`${namespace}/${name}`);
+    const deleted = this.#entries.get(keyOf(collection, selection))?.deleted;
+    if (!object && mayBeDeleted && deleted?.users.has(pod.metadata.uid ?? ""))
+      return deleted.object as T;
     // Upstream's kubelet uses the singular resource name in this message: secret "foo" not found.
     if (!object)
       throw notFound(
@@ -96,18 +116,11 @@ export class ObjectCache {
     pod: coreV1.Pod,
     selection: Selection,
   ): Promise<Lister<T>> {
-    const key = `${collection.resource}/${selection.namespace}/${selection.fieldSelector}`;
+    const key = keyOf(collection, selection);
     let entry = this.#entries.get(key);
     if (!entry) {
-      const users = new Set<string>();
-      const informer = new Informer<KubeObject>(this.#transport, collection, selection);
-      entry = { informer, users };
+      entry = this.#startWatch(collection, selection);
       this.#entries.set(key, entry);
-      const notify = () => {
-        for (const uid of users) this.#changed(uid);
-      };
-      informer.on({ add: (_, initial) => initial || notify(), update: notify, delete: notify });
-      informer.start();
     }
     entry.users.add(pod.metadata.uid ?? "");
     if (!entry.informer.hasSynced) {
@@ -120,16 +133,38 @@ export class ObjectCache {
     return entry.informer.lister as Lister<T>;
   }
 
+  #startWatch<T extends KubeObject>(collection: Collection<T>, selection: Selection): Entry {
+    const informer = new Informer<KubeObject>(this.#transport, collection, selection);
+    const entry: Entry = { informer, users: new Set() };
+    const notify = (deleted?: Entry["deleted"]): void => {
+      entry.deleted?.timer.cancel();
+      entry.deleted = deleted;
+      for (const uid of entry.users) this.#changed(uid);
+    };
+    informer.on({
+      add: (_, initial) => initial || notify(),
+      update: () => notify(),
+      delete: (object) => {
+        const timer = this.#clock.after(DELETION_DELAY, () => notify(), UNREF);
+        notify({ object, users: new Set(entry.users), timer });
+      },
+    });
+    informer.start();
+    return entry;
+  }
+
   /** Stops the watches that only this pod used. */
   release(podUid: string): void {
     for (const [key, entry] of this.#entries) {
       if (!entry.users.delete(podUid) || entry.users.size > 0) continue;
       this.#entries.delete(key);
+      entry.deleted?.timer.cancel();
       void entry.informer.stop();
     }
   }
 
   async stop(): Promise<void> {
+    for (const { deleted } of this.#entries.values()) deleted?.timer.cancel();
     await Promise.all([...this.#entries.values()].map((e) => e.informer.stop()));
     this.#entries.clear();
   }

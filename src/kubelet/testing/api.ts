@@ -1,10 +1,10 @@
 // An in-memory API server with the extras that a kubelet needs: strategic merge patches, service
-// account tokens, access reviews and grace periods.
+// account tokens, access reviews and watches of one object.
 import type * as authenticationV1 from "../../api/gen/authentication/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { applyStrategicMergePatch } from "../../api/patch/strategic.ts";
 import { type MessageSchema, messageSchema } from "../../api/schema.ts";
-import type { PatchType, Target } from "../../client/transport.ts";
+import type { PatchType, Target, WatchEvent, WatchOptions } from "../../client/transport.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 
 const schemas: Record<string, MessageSchema> = {
@@ -27,6 +27,16 @@ export class KubeletTestApi extends MemoryApi {
     if (type !== "strategic" || !schema) return super.patch(target, type, patch);
     const present = await this.get<KubeObject>(target);
     return super.update<T>(target, applyStrategicMergePatch(present, patch, schema) as object);
+  }
+
+  override async *watch<T>(
+    target: Target,
+    options: WatchOptions,
+    signal: AbortSignal,
+  ): AsyncIterable<WatchEvent<T>> {
+    const [, name] = /^metadata\.name=([^,]+)$/.exec(options.fieldSelector ?? "") ?? [];
+    for await (const event of super.watch<T>(target, options, signal))
+      if (name === undefined || (event.object as KubeObject).metadata.name === name) yield event;
   }
 
   override async create<T>(target: Target, object: object): Promise<T> {
