@@ -242,10 +242,10 @@ describe("pods on one node", () => {
     });
     const lifecycle = { preStop: { sleep: { seconds: 8 } } };
     await ready("probed", { lifecycle }, { ...GRACE, initContainers: [side] });
+    await until("a liveness probe", () => runtime.commands.includes("sidecar live"));
     await node.delete("probed");
     await node.waitForDeletion("probed");
     const commands = runtime.commands.filter((command) => command.startsWith("sidecar "));
-    expect(commands).toContain("sidecar live");
     expect(commands.slice(-3)).toEqual(Array(3).fill("sidecar ready"));
   });
 

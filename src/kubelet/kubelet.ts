@@ -276,7 +276,7 @@ export class Kubelet implements Component {
       csiDrivers: this.#drivers,
       deviceDrivers: this.#deviceDrivers,
       devices: this.#devices,
-      onProbeResultChanged: (uid) => this.#pods?.runtimeChanged(uid),
+      onProbeResultChanged: (uid) => this.#pods?.probeResultChanged(uid),
       volumesChanged: () => void this.#node?.update(),
       cri,
       runtimeName: version.runtimeName,

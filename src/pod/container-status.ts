@@ -30,11 +30,6 @@ export interface ContainerView {
    * do not exist yet.
    */
   supportsRecursiveReadOnly?: boolean | undefined;
-  /**
-   * The names of containers that are being stopped so that new ones can take their place, whatever
-   * their restart policy is.
-   */
-  containersBeingReplaced?: readonly string[];
   deviceHealth?(container: coreV1.Container): coreV1.ResourceStatus[];
 }
 
@@ -168,20 +163,13 @@ function containerStatus(
     }
   }
 
-  // Report a replaced container as waiting: the API server does not let it run again once it was
-  // reported as terminated.
-  const isReplaced =
-    current?.state === "exited" &&
-    view.containersBeingReplaced?.includes(c.name) &&
-    !shouldRestartAfterExit(c, pod.spec, current.exitCode);
-  const reason = view.reasons.get(c.name) ?? (isRestarting || isReplaced ? waitDefault : undefined);
+  const reason = view.reasons.get(c.name) ?? (isRestarting ? waitDefault : undefined);
   const dead = !current || current.state === "exited" || current.state === "created";
   if (
     reason &&
     dead &&
     !isPodTerminating &&
     (!current ||
-      isReplaced ||
       newest?.state === "created" ||
       shouldRestartAfterExit(c, pod.spec, current.exitCode))
   ) {
@@ -343,7 +331,8 @@ export function finalStatuses(
     !s.state?.waiting || s.lastState?.terminated !== undefined;
   const asTerminated = (s: coreV1.ContainerStatus) =>
     s.state?.terminated ? s : { ...s, state: { terminated: notLocated } };
-  const last = init.at(-1);
+  // An init container that exits with 0 on its stop signal has not initialized the pod.
+  const last = pod.status?.initContainerStatuses?.at(-1) ?? init.at(-1);
   const isInitialized =
     wasInitialized ||
     !last ||

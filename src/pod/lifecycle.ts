@@ -1,7 +1,9 @@
 // The state machine of a pod worker. Pure: the worker executes the effects.
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { isTerminalPhase } from "../api/rules/pods.ts";
+import { isTerminalPhase, sidecarsOf } from "../api/rules/pods.ts";
+import type { PodActions } from "./actions.ts";
 import { isStaticPod } from "./labels.ts";
+import { findContainer, type RuntimePod } from "./runtime-pod.ts";
 
 /**
  * - running: the runtime is synced with the spec.
@@ -17,6 +19,8 @@ export interface TerminationCause {
   readonly reason: string;
   readonly message: string;
   readonly rejected?: boolean;
+  /** Whether the pod is unready while its containers stop. Upstream keeps an evicted pod ready. */
+  readonly unready?: boolean;
   /** Overrides the grace period, in seconds. */
   readonly grace?: number;
   /** Sets the DisruptionTarget condition. */
@@ -94,4 +98,30 @@ export function timeUntilActiveDeadline(
   if (seconds === undefined || status?.startTime === undefined || isTerminalPhase(status.phase))
     return undefined;
   return Date.parse(status.startTime) + seconds * 1000 - now;
+}
+
+/**
+ * Milliseconds from the start of a sidecar without a startup probe to that of the next container.
+ * Upstream waits for a relist there, and applications have come to expect their sidecar to listen.
+ */
+const HEAD_START = 1000;
+
+/** Returns the milliseconds for which the actions have to wait for a sidecar, or 0. */
+export function headStartLeft(
+  pod: coreV1.Pod,
+  rt: RuntimePod,
+  { initContainers, containers, sandboxId }: PodActions,
+  now: number,
+): number {
+  const isFirstRun = ({ name }: coreV1.Container): boolean =>
+    findContainer(rt, name)?.sandboxId !== sandboxId;
+  if (![...initContainers, ...containers].some(isFirstRun)) return 0;
+  const waits = sidecarsOf(pod.spec).map(({ name, startupProbe }) => {
+    const sidecar = findContainer(rt, name);
+    if (startupProbe || sidecar?.state !== "running") return 0;
+    // A start in the future means that the clock was set back.
+    const age = now - sidecar.startedAt;
+    return age < -HEAD_START ? 0 : HEAD_START - age;
+  });
+  return Math.max(0, ...waits);
 }

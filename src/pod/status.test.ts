@@ -480,13 +480,6 @@ describe("the last status of a pod", () => {
   });
 });
 
-test("a pod that never restarts does not fail while its container is replaced for a new image", () => {
-  const pod = { ...makePod({ restartPolicy: "Never" }), status: { phase: "Running" as const } };
-  const phaseIf = (containersBeingReplaced: string[]) =>
-    podStatus(pod, runtimePod(up, [exited("a", 143)]), input({ containersBeingReplaced })).phase;
-  expect([phaseIf(["a"]), phaseIf([])]).toEqual(["Running", "Failed"]);
-});
-
 test("a pod that has ended keeps its status when its containers are removed", () => {
   const pod = makePod({ restartPolicy: "Never" });
   const user = { uid: 1000, gid: 0, supplementalGroups: [] };
@@ -516,21 +509,6 @@ test("a recursive read-only mount with a relative path is reported as enabled", 
     input(),
   );
   expect(status.containerStatuses?.[0]?.volumeMounts?.[0]?.recursiveReadOnly).toBe("Enabled");
-});
-
-test("a container that never restarts is waiting, not terminated, while it is replaced", () => {
-  const { containerStatuses } = podStatus(
-    makePod({ ...two, restartPolicy: "Never" }),
-    runtimePod(up, [exited("a", 143), exited("b", 1)]),
-    input({ containersBeingReplaced: ["a"] }),
-  );
-  expect(containerStatuses).toMatchObject([
-    {
-      state: { waiting: { reason: "ContainerCreating" } },
-      lastState: { terminated: { exitCode: 143 } },
-    },
-    { state: { terminated: { exitCode: 1 } } },
-  ]);
 });
 
 test("a pod whose sidecars had started stays initialized, and its containers that never ran end with it", () => {

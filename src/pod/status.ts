@@ -314,8 +314,7 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
   let phase = podPhase(pod, statuses.init, statuses.regular, input.terminal, initialized);
   const isRestarting = !isPodTerminating && containersToRemove(pod, rt).length > 0;
   // Containers that are killed for a restart look as if they had terminated permanently.
-  if ((isRestarting || input.containersBeingReplaced?.length) && isTerminalPhase(phase))
-    phase = old.phase ?? "Pending";
+  if (isRestarting && isTerminalPhase(phase)) phase = old.phase ?? "Pending";
   // A terminal phase never changes.
   if (isTerminalPhase(old.phase)) phase = old.phase;
   if (input.termination) phase = "Failed";
@@ -391,4 +390,50 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
         )
       : {}),
   };
+}
+
+/**
+ * Applies new probe results to `pod.status`, and nothing else that has happened since (upstream's
+ * SetContainerReadiness and SetContainerStartup).
+ */
+export function withProbeResults(
+  pod: coreV1.Pod,
+  probes: Pick<ContainerView, "started" | "ready">,
+  now: number,
+): coreV1.PodStatus {
+  const old = pod.status!;
+  const probed = new Set(longRunningContainers(pod.spec).map(({ name }) => name));
+  const update = (s: coreV1.ContainerStatus): coreV1.ContainerStatus => {
+    if (!s.state?.running || !probed.has(s.name)) return s;
+    const id = s.containerID!.replace(/^.*:\/\//, "");
+    const started = probes.started(id);
+    return { ...s, started, ready: started && probes.ready(id) };
+  };
+  const init = old.initContainerStatuses?.map(update);
+  const regular = old.containerStatuses?.map(update) ?? [];
+  const containers = containersReady(pod, [...(init ?? []), ...regular], old.phase ?? "");
+  const drafts = [containers, readyCondition(pod, containers)];
+  return {
+    ...old,
+    conditions: old.conditions?.map((before) => {
+      const draft = drafts.find(({ type }) => type === before.type);
+      return draft ? withTransitionTime(draft, before, pod, now) : before;
+    }),
+    ...(init && { initContainerStatuses: init }),
+    containerStatuses: regular,
+  };
+}
+
+/**
+ * Keeps the previous phase in place of a terminal one, for a pod that may still have containers
+ * (upstream's mergePodStatus). Controllers replace a terminal pod, and its resources are free. Its
+ * conditions already say that it is not ready.
+ */
+export function withoutTerminalPhase(
+  status: coreV1.PodStatus,
+  previous: coreV1.PodStatus | undefined,
+): coreV1.PodStatus {
+  if (!isTerminalPhase(status.phase) || isTerminalPhase(previous?.phase)) return status;
+  const { reason: _reason, message: _message, ...rest } = status;
+  return { ...rest, phase: previous?.phase ?? "Pending" };
 }

@@ -335,11 +335,15 @@ export class PodManager {
     this.#workers.get(uid)?.objectChanged();
   }
 
+  probeResultChanged(uid: string): void {
+    this.#workers.get(uid)?.probeResultChanged();
+  }
+
   runtimeChanged(uid: string): void {
     for (const fn of this.#listeners.get(uid) ?? []) fn();
     const worker = this.#workers.get(uid);
     if (worker) {
-      worker.runtimeChanged();
+      worker.requestSync();
       if (!worker.active) this.#retryResizes(uid);
     } else if (this.#synced) void this.#removeOrphan(this.#o.context.pleg.get(uid));
   }

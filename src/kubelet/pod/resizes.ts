@@ -19,11 +19,6 @@ import { unenforcedLimitEvents } from "./unenforced.ts";
 type ResizeContext = Pick<PodContext, "cri" | "cgroups" | "node" | "events">;
 
 export class ResizeActuator extends ActuatedResources {
-  /**
-   * True while the containers may already have their new resources, but the pod's cgroup does not.
-   */
-  #isApplying = false;
-
   readonly #volumes: Pick<MemoryVolumes, "pendingResizes" | "resize"> | undefined;
 
   /** Without `volumes`, memory-backed volumes keep their size. */
@@ -34,11 +29,7 @@ export class ResizeActuator extends ActuatedResources {
 
   /** Whether a container or a volume does not yet have the resources that the pod was granted. */
   override isResizeInProgress(pod: coreV1.Pod, rt: RuntimePod): boolean {
-    return (
-      Boolean(this.#volumes?.pendingResizes(pod).length) ||
-      this.#isApplying ||
-      super.isResizeInProgress(pod, rt)
-    );
+    return Boolean(this.#volumes?.pendingResizes(pod).length) || super.isResizeInProgress(pod, rt);
   }
 
   /** The error of the last attempt, if it failed. */
@@ -63,8 +54,6 @@ export class ResizeActuator extends ActuatedResources {
           resizeMessage("error", pod, this.failure, ctx.node.gates),
         );
       return true;
-    } finally {
-      this.#isApplying = false;
     }
   }
 
@@ -108,7 +97,6 @@ export class ResizeActuator extends ActuatedResources {
     const volumes = this.#volumes?.pendingResizes(pod) ?? [];
     const isResize = resizes.length > 0 || isPodLevel || volumes.length > 0;
     if (!isResize && !this.needsPodCgroupUpdate(pod)) return false;
-    this.#isApplying = resizes.length > 0;
     await this.#checkMemory(ctx, pod, resizes);
     // Shrink volumes before the cgroups are resized and grow them afterwards, so that a volume
     // never exceeds the pod's memory limit.

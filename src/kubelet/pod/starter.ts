@@ -21,9 +21,9 @@ import { containerMounts } from "../volumes/mount-list.ts";
 import { containerConfig, containerLogPath, podLogDirectory, sandboxConfig } from "./config.ts";
 import { type PodContext, recorder } from "./context.ts";
 import { podDns, withinDnsLimits } from "./dns.ts";
-import { GracePeriod } from "./grace.ts";
+import type { GracePeriod } from "./grace.ts";
 import { hostsFile } from "./hosts-file.ts";
-import { gracePeriod, killContainer } from "./killer.ts";
+import { killContainer } from "./killer.ts";
 import { HookError, runHook } from "./lifecycle-hooks.ts";
 import { serviceEnv } from "./service-env.ts";
 import { unenforcedSettingEvents } from "./unenforced.ts";
@@ -248,13 +248,20 @@ export interface StartInput {
   sandbox: Sandbox;
   image: ResolvedImage;
   rt: RuntimePod;
-  /** Ends the wait for the postStart hook. */
+  /** Aborted when the pod terminates. */
   signal: AbortSignal;
+  /** Runs `work` with the pod's grace period, which a later deletion can shorten. */
+  withGrace<T>(work: (grace: GracePeriod) => Promise<T>): Promise<T>;
+}
+
+/** A terminating pod's grace period has passed, and a postStart hook is still running. */
+export class UnfinishedHookError extends Error {
+  override name = "UnfinishedHookError";
 }
 
 /**
  * Creates and starts a container and runs its postStart hook. Throws WaitError with the reason to
- * show.
+ * show, or UnfinishedHookError.
  */
 export async function startContainer(ctx: PodContext, input: StartInput): Promise<void> {
   const { pod, container, sandbox, image, rt } = input;
@@ -447,10 +454,22 @@ async function buildConfig(
   return config;
 }
 
+/**
+ * A terminating pod waits for its hook, as upstream, so that preStop and the stop signal come after
+ * it. Unlike upstream, it waits for at most the grace period.
+ */
+async function waitForHook(hook: Promise<void>, { signal, withGrace }: StartInput): Promise<void> {
+  await unlessAborted(hook, signal).catch(async (error: unknown) => {
+    if (!signal.aborted) throw error;
+    if (!(await withGrace((grace) => grace.waitFor(hook)))) throw new UnfinishedHookError();
+  });
+}
+
 async function postStart(ctx: PodContext, input: StartInput, id: string): Promise<void> {
   const { pod, container, sandbox } = input;
   const podIP = sandbox.ips[0] ?? ctx.hostIPs[0] ?? "";
   const record = recorder(ctx, pod, container);
+  const hookAbort = new AbortController();
   try {
     const hook = runHook(container.lifecycle!.postStart!, {
       clock: ctx.clock,
@@ -460,25 +479,21 @@ async function postStart(ctx: PodContext, input: StartInput, id: string): Promis
       podIP,
       version: ctx.version,
       record,
-      signal: input.signal,
+      signal: hookAbort.signal,
     });
-    await unlessAborted(hook, input.signal);
+    await waitForHook(hook, input);
   } catch (error) {
-    // A hook that pod termination interrupts has not failed.
-    if (!(error instanceof HookError) || input.signal.aborted) throw error;
-    record("Warning", "FailedPostStartHook", "PostStartHook failed");
+    if (!(error instanceof HookError)) throw error;
+    const message = "FailedPostStartHook";
+    record("Warning", message, "PostStartHook failed");
     const rt = await ctx.pleg.refresh(pod.metadata.uid!);
     const running = rt.containers.find((c) => c.id === id);
-    if (running) {
-      const grace = new GracePeriod(gracePeriod(pod), ctx.clock);
-      await killContainer(ctx, {
-        pod,
-        container: running,
-        grace,
-        message: "FailedPostStartHook",
-        podIP,
-      });
-    }
+    if (running)
+      await input.withGrace((grace) =>
+        killContainer(ctx, { pod, container: running, grace, message, podIP }),
+      );
     throw new WaitError("PostStartHookError", error.message, { cause: error });
+  } finally {
+    hookAbort.abort();
   }
 }

@@ -14,7 +14,9 @@ import {
   makeSandboxConfig,
   prepareClaims,
   type Sandbox,
+  type StartInput,
   startContainer,
+  UnfinishedHookError,
   writeHosts,
 } from "./starter.ts";
 import type { PodVolumes } from "./volumes.ts";
@@ -23,8 +25,9 @@ export interface PodStarterOptions {
   ctx: PodContext;
   attempts: StartAttempts;
   volumes: PodVolumes;
-  /** Called when the status may have changed. */
-  publishStatus(): void;
+  /** Called when a new sandbox has its IPs, before any container starts in it. */
+  onSandboxCreated(): void;
+  withGrace: StartInput["withGrace"];
   /** Schedules another sync. */
   scheduleSync(ms: number): void;
   /** Schedules a sync for the next volume refresh. */
@@ -41,6 +44,8 @@ const imageFailures: ReadonlySet<string> = new Set([
 ]);
 
 export class PodStarter {
+  /** The name of the container whose postStart hook outlasted the pod's grace period. */
+  unfinishedHook: string | undefined;
   readonly #o: PodStarterOptions;
 
   constructor(options: PodStarterOptions) {
@@ -58,7 +63,7 @@ export class PodStarter {
     rt: RuntimePod,
     signal: AbortSignal,
   ): Promise<boolean> {
-    const { ctx, attempts, volumes } = this.#o;
+    const { ctx, attempts, volumes, withGrace } = this.#o;
     await unlessAborted(volumes.setUp(pod, signal), signal);
     this.#o.scheduleVolumeRefresh();
     const candidates = toStart.filter((c) => !this.#isBackingOff(c));
@@ -75,7 +80,7 @@ export class PodStarter {
     );
     const sandbox = await this.#sandbox(pod, actions, config, rt);
     if (signal.aborted) return true;
-    if (actions.createSandbox) this.#o.publishStatus();
+    if (actions.createSandbox) this.#o.onSandboxCreated();
     // checkCrashLoop advances the restart backoff, so it runs only now: a volume or sandbox failure
     // must not lengthen the backoff.
     const startable = candidates.filter((c) =>
@@ -88,11 +93,12 @@ export class PodStarter {
       if (signal.aborted) return true;
       try {
         const image = await unlessAborted(images.get(container.name)!, signal);
-        await startContainer(ctx, { pod, container, sandbox, image, rt, signal });
+        await startContainer(ctx, { pod, container, sandbox, image, rt, signal, withGrace });
         attempts.recordSuccess(container);
         ctx.startFailures.succeeded(pod, `container ${container.name}`);
         started = true;
       } catch (error) {
+        if (error instanceof UnfinishedHookError) this.unfinishedHook = container.name;
         if (signal.aborted) return true;
         this.#recordFailure(pod, container, error);
         if (actions.createSandbox && pod.spec.hostUsers === false)

@@ -2,18 +2,10 @@ import { afterEach, beforeEach, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { logger } from "../../platform/log.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
-import {
-  container,
-  exited,
-  makePod,
-  probeResults,
-  runtimePod,
-  sandbox,
-} from "../../pod/testing.ts";
+import { container, makePod, probeResults, runtimePod, sandbox } from "../../pod/testing.ts";
 import { defaultGates } from "../../testing/default-version.ts";
 import { RunningClock } from "../../testing/running-clock.ts";
 import { StartFailures } from "../model/start-failures.ts";
@@ -123,42 +115,6 @@ test("tokens that expired during a suspend are renewed within a minute of the re
     expect(renewed).toHaveLength(1);
   } finally {
     worker.stop();
-  }
-});
-
-test("a container that is being replaced is shown as ended only if that takes longer than a second", async () => {
-  const { context, clock } = flakyNode();
-  let rt = runtimePod([sandbox()], [container("a")]);
-  const ready: (string | undefined)[] = [];
-  const stopping = Promise.withResolvers<void>();
-  Object.assign(context, { pleg: { get: () => rt, refresh: async () => rt } });
-  Object.assign(context.cri.runtime, {
-    stopContainer: () => {
-      stopping.resolve();
-      return new Promise(() => {});
-    },
-  });
-  Object.assign(context.statuses, {
-    set: (_: unknown, status: coreV1.PodStatus) =>
-      ready.push(status.conditions?.find((c) => c.type === "Ready")?.status),
-  });
-  Object.assign(context.probes, probeResults(), { ready: () => true });
-  const worker = new PodWorker(
-    context,
-    makePod({ containers: [{ name: "a", image: "img:2" }] }),
-    () => {},
-  );
-  try {
-    worker.requestSync();
-    await stopping.promise;
-    rt = runtimePod([sandbox()], [exited("a", 0)]);
-    worker.runtimeChanged();
-    clock.advance(999);
-    expect(new Set(ready)).toEqual(new Set(["True"]));
-    clock.advance(1);
-    expect(ready.at(-1)).toBe("False");
-  } finally {
-    void worker.stop();
   }
 });
 

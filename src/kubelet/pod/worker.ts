@@ -1,5 +1,8 @@
 // The pod worker syncs the runtime with one pod's spec (upstream's SyncPod) and publishes its
 // status. It is driven by events rather than by a periodic sync.
+//
+// As upstream, the status shows the containers as they are between two syncs. Only probe results
+// change it while a hook runs or containers are being stopped.
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -18,14 +21,20 @@ import type { PendingResize } from "../../pod/allocations.ts";
 import { requestsRecursiveReadOnly } from "../../pod/container-status.ts";
 import {
   type Effect,
+  headStartLeft,
   nextStep,
   type Stage,
   type Step,
   type TerminationCause,
   timeUntilActiveDeadline,
 } from "../../pod/lifecycle.ts";
-import { isLive, type RuntimeContainer } from "../../pod/runtime-pod.ts";
-import { isKubeletCondition, podStatus } from "../../pod/status.ts";
+import { isLive, type RuntimeContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
+import {
+  isKubeletCondition,
+  podStatus,
+  withoutTerminalPhase,
+  withProbeResults,
+} from "../../pod/status.ts";
 import { nonKubeletFields, preserveTerminalPhase } from "../../pod/status-patch.ts";
 import { formatPod } from "../../pod/title.ts";
 import { formatRpcError } from "../cri/client.ts";
@@ -54,11 +63,6 @@ import { PodVolumes, VolumesNotReady } from "./volumes.ts";
  */
 const retryBackoff = { initial: 500, max: 10_000 };
 /**
- * Milliseconds to delay the status while a container is replaced. This matches upstream's relist
- * period.
- */
-const REPLACEMENT_STATUS_DELAY = 1000;
-/**
  * The minimum milliseconds between restarts of all containers, which have no backoff. Upstream's
  * relist period has the same effect.
  */
@@ -86,6 +90,8 @@ export class PodWorker {
   readonly #cleaned = Promise.withResolvers<void>();
   #pod: coreV1.Pod;
   #status: coreV1.PodStatus | undefined;
+  /** The phase that the containers amount to. The status lacks a terminal one until all have ended. */
+  #phase: coreV1.PodStatus["phase"];
   #termination: TerminationCause | undefined;
   #stage: Stage = "running";
   /** Whether the final status has been published. */
@@ -106,15 +112,8 @@ export class PodWorker {
   readonly #firstSeen: number;
   /** Why the next sync runs, for metrics. */
   #syncType: "create" | "update" | "sync" = "create";
-  #isReplacing = false;
-  /**
-   * The names of the containers being killed and restarted. Unlike #isReplacing, this stays set
-   * until the whole sync has finished.
-   */
-  #replacingContainers: readonly string[] = [];
   #supportsRecursiveReadOnly: boolean | undefined;
   #lastReset = Number.NEGATIVE_INFINITY;
-  #replacingTimer: Timer | undefined;
 
   /** Why a resize is pending. */
   pendingResize: PendingResize | undefined;
@@ -143,7 +142,9 @@ export class PodWorker {
       ctx,
       attempts: this.#attempts,
       volumes: this.#volumes,
-      publishStatus: () => this.publishStatus(),
+      // Other nodes need the pod's IP for their network policies before its hooks can connect.
+      onSandboxCreated: () => this.#publishStatus(),
+      withGrace: (work) => this.#withGrace(this.#stopped ? 0 : this.#graceSeconds(), work),
       scheduleSync: (ms) => this.#scheduleSync(ms),
       scheduleVolumeRefresh: () => this.#scheduleVolumeRefresh(),
     });
@@ -187,10 +188,11 @@ export class PodWorker {
 
   /** Terminates the pod on the kubelet's initiative. Its phase becomes Failed. */
   terminate(why: TerminationCause): void {
-    this.#termination ??= why;
+    // A pod that has finished keeps its result.
+    if (!isTerminalPhase(this.#phase)) this.#termination ??= why;
     this.#abort.abort();
-    if (this.#termination.grace !== undefined)
-      for (const grace of this.#gracePeriods) grace.shorten(this.#termination.grace);
+    const seconds = (this.#termination ?? why).grace;
+    if (seconds !== undefined) for (const grace of this.#gracePeriods) grace.shorten(seconds);
     this.requestSync();
   }
 
@@ -249,39 +251,39 @@ export class PodWorker {
     this.#stopped = true;
     this.#dirty = false;
     this.#timer?.cancel();
-    this.#replacingTimer?.cancel();
     this.#abort.abort();
     await waitAtMost(this.#running, 200, this.#ctx.clock);
   }
 
-  /** Publishes a runtime change immediately, even during a long sync. */
-  runtimeChanged(): void {
-    // Publish no status while the pod awaits admission, because a startTime in the status marks a
-    // pod as admitted.
-    if (this.#isPaused) return;
-    if (this.#isReplacing)
-      this.#replacingTimer ??= this.#ctx.clock.after(REPLACEMENT_STATUS_DELAY, () =>
-        this.#finishReplacement(),
-      );
-    else this.publishStatus();
+  /** Publishes a new probe result, even during a long sync. */
+  probeResultChanged(): void {
+    const { probes, clock } = this.#ctx;
+    if (this.#status && !isTerminalPhase(this.#phase))
+      this.#setStatus(withProbeResults(this.#withStatus(), probes, clock.now()));
     this.requestSync();
   }
 
-  #finishReplacement(): void {
-    this.#replacingTimer?.cancel();
-    this.#replacingTimer = undefined;
-    this.#isReplacing = false;
-    if (!this.#stopped) this.publishStatus();
+  /** The runtime's state, in which a container is not running before its hook has ended. */
+  #observe(): RuntimePod {
+    const rt = this.#ctx.pleg.get(this.uid);
+    const { unfinishedHook } = this.#starter;
+    if (unfinishedHook === undefined) return rt;
+    const containers = rt.containers.map(
+      (c): RuntimeContainer =>
+        c.name === unfinishedHook && c.state === "running" ? { ...c, state: "created" } : c,
+    );
+    return { ...rt, containers };
   }
 
   /** Computes the pod's status from the current runtime state, and queues it for the API server. */
-  publishStatus(): coreV1.PodStatus {
-    if (this.#isFinal) return this.#status!;
-    const { probes, pleg, statuses } = this.#ctx;
-    const rt = pleg.get(this.uid);
+  #publishStatus(): void {
+    if (this.#isFinal || this.#stopped) return;
+    const { probes } = this.#ctx;
+    const rt = this.#observe();
     const pod = this.#withStatus();
+    const termination = this.#termination;
     const isActive = this.#stage === "running" || this.#stage === "terminating";
-    if (isActive) probes.sync(pod, rt, this.#stage === "terminating");
+    if (isActive) probes.sync(pod, rt, this.#next().stage === "terminating");
     const status = podStatus(pod, rt, {
       runtimeName: this.#ctx.runtimeName,
       reasons: this.#attempts.reasons,
@@ -303,29 +305,26 @@ export class PodWorker {
             failedResize: this.#resizes.failure,
           }
         : {}),
-      // A terminal status frees the pod's resources, so it is withheld while containers may run.
-      ...(this.#termination && (!isActive || this.#termination.rejected)
-        ? { termination: this.#termination }
-        : {}),
-      terminating: this.#termination !== undefined,
+      ...(!isActive || termination?.rejected || termination?.unready ? { termination } : {}),
+      terminating: termination !== undefined,
       statusAtDeletion: this.#statusAtDeletion,
-      containersBeingReplaced: this.#replacingContainers,
     });
-    // The phase must not become terminal while the pod is still terminating.
-    if (
-      this.#stage === "terminating" &&
-      isTerminalPhase(status.phase) &&
-      !isTerminalPhase(pod.status?.phase)
-    )
-      status.phase = pod.status?.phase ?? "Running";
+    this.#phase = status.phase;
+    if (isActive && isTerminalPhase(status.phase)) probes.remove(this.uid);
     if (pod.status?.phase === "Pending" && status.phase === "Running")
       metrics.podStart.observe((this.#ctx.clock.elapsed() - this.#firstSeen) / 1000);
+    const mayHaveContainers = isActive && !termination?.rejected;
+    this.#setStatus(
+      mayHaveContainers ? withoutTerminalPhase(status, pod.status) : status,
+      this.#shouldClearResizeEvaluation(isActive),
+    );
+    this.needsResizeReevaluation = false;
+  }
+
+  #setStatus(status: coreV1.PodStatus, clearResizeEvaluation = false): void {
     this.#status = status;
     this.#onStatusPublished?.();
-    if (!this.#removed)
-      statuses.set(this.#pod, status, this.#shouldClearResizeEvaluation(isActive));
-    this.needsResizeReevaluation = false;
-    return status;
+    if (!this.#removed) this.#ctx.statuses.set(this.#pod, status, clearResizeEvaluation);
   }
 
   #shouldClearResizeEvaluation(isActive: boolean): boolean {
@@ -410,7 +409,7 @@ export class PodWorker {
       pod: this.#pod,
       removed: this.#removed,
       termination: this.#termination,
-      phase: this.#status?.phase,
+      phase: this.#phase,
     });
   }
 
@@ -429,7 +428,7 @@ export class PodWorker {
       ).catch(() => undefined);
     if (this.#stage === "running" || this.#stage === "terminating") {
       this.#checkDeadline();
-      this.publishStatus();
+      this.#publishStatus();
     }
     for (;;) {
       const { stage, effects, next } = this.#next();
@@ -449,22 +448,11 @@ export class PodWorker {
     const [ctx, pod] = [this.#ctx, this.#pod];
     switch (effect) {
       case "sync":
-        if (this.#abort.signal.aborted) this.#abort = new AbortController();
-        try {
-          await ctx.cgroups.updateQosShares(pod);
-          const labels = { operation_type: this.#syncType };
-          this.#syncType = "sync";
-          return await metrics.podWorker.time(labels, () => this.#execute(this.#actions()));
-        } finally {
-          this.#replacingContainers = [];
-          if (this.#isReplacing) this.#finishReplacement();
-        }
+        return this.#syncPod();
       case "killPod":
-        // The next status may be a whole grace period away.
-        ctx.probes.sync(this.#withStatus(), ctx.pleg.get(this.uid), true);
         return this.#stopContainers();
       case "publishFinalStatus":
-        this.publishStatus();
+        this.#publishStatus();
         this.#isFinal = true;
         return ctx.probes.remove(this.uid);
       case "cleanUp":
@@ -477,27 +465,31 @@ export class PodWorker {
     }
   }
 
-  #actions(): PodActions {
-    const [pod, rt] = [this.#withStatus(), this.#ctx.pleg.get(this.uid)];
+  /** Acts on the state that was just published, so that no exit is missing from the status. */
+  async #syncPod(): Promise<void> {
+    if (this.#abort.signal.aborted) this.#abort = new AbortController();
+    const pod = this.#withStatus();
+    const rt = this.#ctx.pleg.get(this.uid);
     const actions = computePodActions(pod, rt, this.#ctx.probes);
     this.#resizes.addRestarts(actions, pod, rt);
-    return actions;
+    await this.#ctx.cgroups.updateQosShares(pod);
+    const labels = { operation_type: this.#syncType };
+    this.#syncType = "sync";
+    await metrics.podWorker.time(labels, () => this.#execute(pod, rt, actions));
   }
 
   #checkDeadline(): void {
     const left = timeUntilActiveDeadline(this.#pod, this.status, this.#ctx.clock.now());
-    if (left === undefined) return;
+    if (left === undefined || isTerminalPhase(this.#phase)) return;
     if (left > 0) return this.#scheduleSyncForDeadline(left);
     const message = "Pod was active on the node longer than the specified deadline";
     if (!this.#termination) recorder(this.#ctx, this.#pod)("Normal", "DeadlineExceeded", message);
-    this.#termination ??= { reason: "DeadlineExceeded", message };
+    this.#termination ??= { reason: "DeadlineExceeded", message, unready: true };
   }
 
-  async #execute(actions: PodActions): Promise<void> {
+  async #execute(pod: coreV1.Pod, rt: RuntimePod, actions: PodActions): Promise<void> {
     const ctx = this.#ctx;
-    const pod = this.#withStatus();
     const { signal } = this.#abort;
-    let rt = ctx.pleg.get(this.uid);
     let acted = false;
 
     if (actions.containersToReset) return this.#reset(pod, actions.containersToReset);
@@ -510,34 +502,33 @@ export class PodWorker {
             "Pod sandbox changed, it will be killed and re-created.",
           );
         acted = rt.sandboxes.some((s) => s.ready) || rt.containers.some(isLive);
-        await this.#kill(gracePeriod(pod), (grace) => killPod(ctx, pod, rt, grace));
+        await this.#withGrace(gracePeriod(pod), (grace) => killPod(ctx, pod, rt, grace));
         rt = await ctx.pleg.refresh(this.uid);
       }
       if (!actions.createSandbox) {
-        this.publishStatus();
+        this.#publishStatus();
         // A container that never got its turn would keep the pod Pending forever.
         if (cannotResume(pod, rt)) this.#stage = "terminating";
         if (acted || this.#next().stage === "terminating") this.#dirty = true;
         return;
       }
     } else if (actions.containersToKill.length > 0) {
-      this.#isReplacing = true;
-      this.#replacingContainers = actions.containers
-        .map(({ name }) => name)
-        .filter((name) => actions.containersToKill.some((k) => k.container.name === name));
       await allSettledOrThrow(actions.containersToKill.map((k) => this.#killOne(pod, k)));
       rt = await ctx.pleg.refresh(this.uid);
       acted = true;
     }
 
-    if (!actions.killPod && (await this.#resizes.actuate(ctx, pod, rt))) this.publishStatus();
+    const isResized = !actions.killPod && (await this.#resizes.actuate(ctx, pod, rt));
     if (this.#resizes.failure) this.#scheduleSync(retryBackoff.max);
     const toStart: coreV1.Container[] = [
       ...(actions.ephemeralContainers as coreV1.Container[]),
       ...actions.initContainers,
       ...actions.containers,
     ];
-    if (toStart.length === 0 && !actions.createSandbox) {
+    const headStart = headStartLeft(pod, rt, actions, ctx.clock.now());
+    if (headStart > 0) this.#scheduleSync(headStart);
+    if (headStart > 0 || (toStart.length === 0 && !actions.createSandbox)) {
+      if (isResized) this.#publishStatus();
       await this.#volumes.refresh(pod);
       this.#scheduleVolumeRefresh();
       collectGarbage(ctx, rt);
@@ -550,7 +541,8 @@ export class PodWorker {
     if (expectsExit(pod, toStart)) ctx.pleg.pollForExit(this.uid);
     // Sync again to see containers that exited meanwhile.
     if (acted) this.#dirty = true;
-    this.publishStatus();
+    this.#publishStatus();
+    if (isTerminalPhase(this.#phase)) this.#dirty = true;
     collectGarbage(ctx, ctx.pleg.get(this.uid));
   }
 
@@ -563,12 +555,18 @@ export class PodWorker {
     this.#dirty = true;
   }
 
-  /** Tracks the grace period while `kill` runs, so that a deletion can shorten it. */
-  async #kill(seconds: number, kill: (grace: GracePeriod) => Promise<void>): Promise<void> {
+  #graceSeconds(): number {
+    // The hook has used up the grace period.
+    if (this.#starter.unfinishedHook !== undefined) return 0;
+    return Math.min(gracePeriod(this.#pod), this.#termination?.grace ?? Number.POSITIVE_INFINITY);
+  }
+
+  /** Tracks the grace period while `work` runs, so that a deletion can shorten it. */
+  async #withGrace<T>(seconds: number, work: (grace: GracePeriod) => Promise<T>): Promise<T> {
     const grace = new GracePeriod(seconds, this.#ctx.clock);
     this.#gracePeriods.add(grace);
     try {
-      await kill(grace);
+      return await work(grace);
     } finally {
       this.#gracePeriods.delete(grace);
     }
@@ -583,7 +581,7 @@ export class PodWorker {
           : undefined;
     const seconds = probe?.terminationGracePeriodSeconds ?? gracePeriod(pod);
     const podIP = this.#ctx.pleg.get(this.uid).sandboxes[0]?.ips[0];
-    return this.#kill(seconds, (grace) =>
+    return this.#withGrace(seconds, (grace) =>
       killContainer(this.#ctx, { pod, container: k.container, grace, message: k.message, podIP }),
     );
   }
@@ -600,11 +598,8 @@ export class PodWorker {
   async #stopContainers(): Promise<void> {
     const ctx = this.#ctx;
     const before = await ctx.pleg.refresh(this.uid);
-    const seconds = Math.min(
-      gracePeriod(this.#pod),
-      this.#termination?.grace ?? Number.POSITIVE_INFINITY,
-    );
-    await this.#kill(seconds, (grace) => killPod(ctx, this.#pod, before, grace)).catch(
+    const seconds = this.#graceSeconds();
+    await this.#withGrace(seconds, (grace) => killPod(ctx, this.#pod, before, grace)).catch(
       (error: unknown) => {
         recorder(ctx, this.#pod)(
           "Warning",

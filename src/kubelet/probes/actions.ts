@@ -5,6 +5,7 @@ import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { lookup } from "../../platform/runtime/lookup.ts";
 import { type Clock, MAX_TIMER_DELAY, withDeadline } from "../../platform/time/clock.ts";
+import { expand } from "../../pod/expand.ts";
 import { findPort, probePortError } from "../../pod/ports.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { type Cri, formatRpcError } from "../cri/client.ts";
@@ -92,6 +93,15 @@ function tcp(host: string, port: number, timeout: number, clock: Clock): Promise
   });
 }
 
+/**
+ * Expands $(NAME) from the literal values in `env` (upstream's ExpandContainerCommandOnlyStatic).
+ * A variable with `valueFrom` is empty.
+ */
+function expandCommand({ command = [] }: coreV1.ExecAction, { env }: coreV1.Container): string[] {
+  const values = new Map(env?.map(({ name, value }) => [name, value ?? ""]));
+  return command.map((word) => expand(word, (name) => values.get(name)));
+}
+
 async function exec(
   cri: Cri,
   containerId: string,
@@ -131,8 +141,10 @@ async function runOnce(probe: coreV1.Probe, target: ProbeTarget): Promise<ProbeO
   const portError = probePortError(probe, target.container, target.gates);
   if (portError) return { ok: false, output: portError, errored: "unknown" };
   try {
-    if (probe.exec)
-      return await exec(target.cri, target.containerId, probe.exec.command ?? [], timeout);
+    if (probe.exec) {
+      const command = expandCommand(probe.exec, target.container);
+      return await exec(target.cri, target.containerId, command, timeout);
+    }
     if (probe.httpGet) return await http(probe.httpGet, target, timeout);
     if (probe.tcpSocket)
       return await tcp(

@@ -1,6 +1,7 @@
 // The probe manager runs the probes of running containers and keeps their results by container
 // (upstream's pkg/kubelet/prober).
 
+import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { longRunningContainers } from "../../api/rules/pods.ts";
 import { defaultBuckets, Series } from "../../platform/metrics.ts";
@@ -11,8 +12,7 @@ import { findContainer, type RuntimeContainer, type RuntimePod } from "../../pod
 import type { ProbeTarget } from "./actions.ts";
 import { ProbeCounter, type ProbeResult } from "./counter.ts";
 import type { ProbeOutcome } from "./outcome.ts";
-
-export type ProbeType = "Startup" | "Readiness" | "Liveness";
+import { type ContainerTimes, ProbeSchedule, type ProbeType } from "./schedule.ts";
 
 export interface ProbeManagerOptions {
   run(
@@ -33,13 +33,6 @@ export interface ProbeManagerOptions {
   clock: Clock;
 }
 
-/**
- * The first retry delay, in milliseconds, of a readiness or startup probe whose connection is
- * refused. It backs off to the probe's period. Refusals are normal while a server starts, and the
- * application cannot observe them.
- */
-const REFUSED_RETRY_DELAY = 10;
-
 const specs: Record<ProbeType, (c: coreV1.Container) => coreV1.Probe | undefined> = {
   Startup: (c) => c.startupProbe,
   Readiness: (c) => c.readinessProbe,
@@ -53,6 +46,14 @@ interface ProbedContainer {
   podIP: string;
 }
 
+interface Entry {
+  subject: ProbedContainer;
+  times: ContainerTimes;
+  /** The state of the pod at its last sync, as far as a change of it makes upstream sync. */
+  syncState: unknown;
+  workers: Map<ProbeType, Worker>;
+}
+
 /** Runs one probe of one container periodically, while the container is running. */
 class Worker {
   readonly counter: ProbeCounter;
@@ -60,56 +61,49 @@ class Worker {
   /** Counts by result. */
   readonly results = { successful: 0, failed: 0, unknown: 0 };
   readonly duration = new Series(defaultBuckets);
-  readonly #manager: ProbeManagerOptions;
+  /** Set once a liveness or startup probe has reached its failure threshold. */
+  failed = false;
+  readonly #options: ProbeManagerOptions;
   readonly #probe: coreV1.Probe;
-  readonly #mayRun: () => boolean;
-  #subject: ProbedContainer;
+  readonly #entry: Entry;
+  readonly #schedule: ProbeSchedule;
+  readonly #onResultChanged: (dueAt: number) => void;
   #timer: Timer | undefined;
   #stopped = false;
   #busy = false;
-  #refusedRetryDelay = REFUSED_RETRY_DELAY;
-  #nextRunAt = 0;
 
+  /** @param onResultChanged gets the time at which upstream would have had the result */
   constructor(
     type: ProbeType,
-    probe: coreV1.Probe,
-    subject: ProbedContainer,
+    entry: Entry,
     initial: ProbeResult,
-    manager: ProbeManagerOptions,
-    mayRun: () => boolean,
+    options: ProbeManagerOptions,
+    onResultChanged: (dueAt: number) => void,
   ) {
+    const probe = specs[type](entry.subject.container)!;
     this.type = type;
     this.#probe = probe;
-    this.#subject = subject;
-    this.#manager = manager;
-    this.#mayRun = mayRun;
-    if (manager.nativeHistograms) this.duration.native = new NativeBuckets();
+    this.#entry = entry;
+    this.#options = options;
+    this.#onResultChanged = onResultChanged;
+    if (options.nativeHistograms) this.duration.native = new NativeBuckets();
     this.counter = new ProbeCounter(
       { success: probe.successThreshold || 1, failure: probe.failureThreshold || 3 },
       initial,
     );
-    this.#lastCountedAt = manager.clock.elapsed();
-    const age = Math.max(0, manager.clock.now() - subject.runtime.startedAt);
-    this.#nextRunAt = manager.clock.elapsed() - age + (probe.initialDelaySeconds ?? 0) * 1000;
-    this.schedule();
+    this.#schedule = new ProbeSchedule(type, probe, entry.times);
+    this.#setTimer();
   }
 
   get subject(): ProbedContainer {
-    return this.#subject;
+    return this.#entry.subject;
   }
 
-  set subject(subject: ProbedContainer) {
-    this.#subject = subject;
-  }
-
-  /** Runs the probe as soon as possible. */
-  schedule(): void {
-    if (this.#busy || this.#stopped) return;
-    this.#timer?.cancel();
-    this.#timer = this.#manager.clock.after(
-      this.#nextRunAt - this.#manager.clock.elapsed(),
-      () => void this.#run(),
-    );
+  /** Runs an extra probe, unless the result is a success. */
+  retry(): void {
+    if (this.counter.result === "success") return;
+    this.#schedule.addProbe(this.#options.clock.elapsed());
+    this.#setTimer();
   }
 
   stop(): void {
@@ -117,78 +111,59 @@ class Worker {
     this.#timer?.cancel();
   }
 
-  get #period(): number {
-    return (this.#probe.periodSeconds || 10) * 1000;
+  #setTimer(): void {
+    if (this.#busy || this.#stopped) return;
+    const { clock } = this.#options;
+    this.#timer?.cancel();
+    const delay = Math.max(0, this.#schedule.nextAt - clock.elapsed());
+    this.#timer = clock.after(delay, () => void this.#run());
   }
 
   async #run(): Promise<void> {
-    // This worker is scheduled again when the startup probe succeeds.
-    if (!this.#mayRun()) return;
-    const startedAt = this.#manager.clock.elapsed();
+    const { clock } = this.#options;
+    const startedAt = clock.elapsed();
+    const isEarly = this.#schedule.begin(startedAt);
+    const { container, runtime, podIP } = this.subject;
     this.#busy = true;
-    const { pod, container, runtime, podIP } = this.#subject;
-    const outcome = await this.#manager.run(this.#probe, {
+    const outcome = await this.#options.run(this.#probe, {
       container,
       containerId: runtime.id,
       podIP,
     });
     this.#busy = false;
     if (this.#stopped) return;
-    const isRefusedDuringStartup =
-      outcome.refused === true &&
-      this.type !== "Liveness" &&
-      this.counter.result === "failure" &&
-      startedAt < this.#lastCountedAt + this.#period;
-    if (isRefusedDuringStartup && this.#refusedRetryDelay < this.#period) {
-      this.#nextRunAt = this.#manager.clock.elapsed() + this.#refusedRetryDelay;
-      this.#refusedRetryDelay = Math.min(this.#refusedRetryDelay * 1.3, 250);
-      return this.schedule();
+    const now = clock.elapsed();
+    let hasChanged = false;
+    if (outcome.ok || !isEarly) {
+      this.#report(outcome, now - startedAt);
+      hasChanged = !outcome.errored && this.#count(outcome);
     }
-    this.#lastCountedAt = startedAt;
-    this.#refusedRetryDelay = REFUSED_RETRY_DELAY;
-    this.#nextRunAt = startedAt + this.#period;
-    this.duration.observe((this.#manager.clock.elapsed() - startedAt) / 1000);
-    this.results[outcome.errored ? "unknown" : outcome.ok ? "successful" : "failed"]++;
-    if (outcome.errored) {
-      const message = `${this.type} probe errored and resulted in ${outcome.errored} state: ${outcome.output}`;
-      this.#manager.warn(pod, container, "Unhealthy", message);
-      return this.schedule();
-    }
-    if (outcome.warning)
-      this.#manager.warn(
-        pod,
-        container,
-        "ProbeWarning",
-        `${this.type} probe warning: ${outcome.output}`,
-      );
-    if (!outcome.ok)
-      this.#manager.warn(
-        pod,
-        container,
-        "Unhealthy",
-        `${this.type} probe failed: ${outcome.output}`,
-      );
-    const before = this.counter.result;
-    const reachedThreshold = this.counter.record(outcome.ok ? "success" : "failure");
-    const failed = reachedThreshold && !outcome.ok && this.type !== "Readiness";
-    // Stop probing a container that is about to be killed.
-    if (failed || (this.type === "Startup" && reachedThreshold && outcome.ok)) this.stop();
-    if (failed) this.failed = true;
-    if (reachedThreshold && (before !== this.counter.result || failed))
-      this.#manager.onResultChanged(pod.metadata.uid!);
-    this.schedule();
+    this.#schedule.end(now, outcome, this.counter.result === "success");
+    this.#setTimer();
+    if (hasChanged) this.#onResultChanged(isEarly ? this.#schedule.dueAt : now);
   }
 
-  /** The start time of the last probe that counted toward the thresholds. */
-  #lastCountedAt: number;
-  /** Set once a liveness or startup probe has reached its failure threshold. */
-  failed = false;
-}
+  /** Records the metrics and Events of a probe that took `ms`. */
+  #report({ ok, errored, warning, output }: ProbeOutcome, ms: number): void {
+    const { pod, container } = this.subject;
+    const warn = (reason: "Unhealthy" | "ProbeWarning", what: string): void =>
+      this.#options.warn(pod, container, reason, `${this.type} probe ${what}: ${output}`);
+    this.duration.observe(ms / 1000);
+    this.results[errored ? "unknown" : ok ? "successful" : "failed"]++;
+    if (errored) warn("Unhealthy", `errored and resulted in ${errored} state`);
+    else if (!ok) warn("Unhealthy", "failed");
+    else if (warning) warn("ProbeWarning", "warning");
+  }
 
-interface Entry {
-  podUid: string;
-  name: string;
-  workers: Map<ProbeType, Worker>;
+  /** Counts an outcome toward its threshold, and returns whether the result has changed. */
+  #count({ ok }: ProbeOutcome): boolean {
+    const before = this.counter.result;
+    if (!this.counter.record(ok ? "success" : "failure")) return false;
+    this.failed = !ok && this.type !== "Readiness";
+    // A container that is about to be killed is not probed again.
+    if (this.failed || this.type === "Startup") this.stop();
+    return this.failed || before !== this.counter.result;
+  }
 }
 
 export class ProbeManager implements ProbeResults {
@@ -206,7 +181,7 @@ export class ProbeManager implements ProbeResults {
 
   ready(id: string): boolean {
     const worker = this.#entries.get(id)?.workers.get("Readiness");
-    return worker === undefined || worker.counter.result === "success";
+    return this.started(id) && (worker === undefined || worker.counter.result === "success");
   }
 
   livenessFailed(id: string): boolean {
@@ -223,40 +198,57 @@ export class ProbeManager implements ProbeResults {
   }
 
   /**
-   * Starts and stops probe workers to match the running containers. With `isTerminating`, only
-   * readiness probes run.
+   * Starts and stops probe workers to match the containers that the pod's status is about to show
+   * as running. With `isTerminating`, only readiness probes run.
    */
   sync(pod: coreV1.Pod, rt: RuntimePod, isTerminating: boolean): void {
-    const uid = pod.metadata.uid!;
     const podIP = rt.sandboxes[0]?.ips[0] ?? pod.status?.hostIP ?? "";
-    const running = new Set<string>();
-    const probed = longRunningContainers(pod.spec);
-    for (const container of probed) {
+    const running = new Map<string, Entry>();
+    for (const container of longRunningContainers(pod.spec)) {
       if (!container.startupProbe && !container.readinessProbe && !container.livenessProbe)
         continue;
       const runtime = findContainer(rt, container.name);
       if (runtime?.state !== "running") continue;
-      running.add(runtime.id);
-      this.#ensure({ pod, container, runtime, podIP });
+      const subject = { pod, container, runtime, podIP };
+      const entry = this.#entries.get(runtime.id) ?? this.#add(subject);
+      entry.subject = subject;
+      running.set(runtime.id, entry);
     }
-    for (const [id, entry] of this.#entries) {
-      if (entry.podUid !== uid) continue;
-      if (!running.has(id)) {
-        for (const w of entry.workers.values()) w.stop();
-        this.#entries.delete(id);
-      } else if (isTerminating)
+    this.#removeWhere(pod.metadata.uid!, (id) => !running.has(id));
+    if (running.size === 0) return;
+    const syncState = this.#syncState(pod, rt);
+    for (const entry of running.values()) {
+      if (isTerminating)
         for (const w of entry.workers.values()) if (w.type !== "Readiness") w.stop();
+      if (entry.syncState && !deepEqual(entry.syncState, syncState))
+        entry.workers.get("Readiness")?.retry();
+      entry.syncState = syncState;
     }
   }
 
-  #ensure(subject: ProbedContainer): void {
+  /** Our pod worker also syncs after its own status updates, which must not cause probes. */
+  #syncState({ metadata }: coreV1.Pod, rt: RuntimePod): unknown {
+    const running = rt.containers.filter(({ state }) => state === "running");
+    return [
+      metadata.generation,
+      metadata.labels,
+      metadata.annotations,
+      metadata.deletionTimestamp,
+      running.map(({ id }) => `${id} ${this.ready(id)}`).sort(),
+    ];
+  }
+
+  #add(subject: ProbedContainer): Entry {
     const { pod, container, runtime } = subject;
-    const known = this.#entries.get(runtime.id);
-    if (known) {
-      for (const w of known.workers.values()) w.subject = subject;
-      return;
-    }
-    const entry: Entry = { podUid: pod.metadata.uid!, name: container.name, workers: new Map() };
+    const { clock } = this.#options;
+    const reportedAt = clock.elapsed();
+    const startedAt = reportedAt - Math.max(0, clock.now() - runtime.startedAt);
+    const entry: Entry = {
+      subject,
+      times: { startedAt, reportedAt },
+      syncState: undefined,
+      workers: new Map(),
+    };
     this.#entries.set(runtime.id, entry);
     // After a kubelet restart, a container keeps its started and ready state until a probe changes
     // it.
@@ -264,43 +256,38 @@ export class ProbeManager implements ProbeResults {
       ...(pod.status?.containerStatuses ?? []),
       ...(pod.status?.initContainerStatuses ?? []),
     ].find((s) => s.containerID?.endsWith(`://${runtime.id}`));
-    const initial: Record<ProbeType, ProbeResult> = {
-      Startup: before?.started ? "success" : "failure",
-      Readiness: before?.ready ? "success" : "failure",
-      Liveness: "success",
-    };
-    for (const type of Object.keys(specs) as ProbeType[]) {
-      const probe = specs[type](container);
-      if (!probe || (type === "Startup" && initial.Startup === "success")) continue;
-      const mayRun = () => type === "Startup" || this.started(runtime.id);
-      entry.workers.set(
-        type,
-        new Worker(type, probe, subject, initial[type], this.#workerOptions(runtime.id), mayRun),
-      );
-    }
+    if (container.startupProbe && !before?.started) this.#addWorker(entry, "Startup", "failure");
+    else this.#addWorkersAfterStartup(entry, before?.ready === true);
+    return entry;
   }
 
-  /**
-   * Returns worker options whose `onResultChanged` also wakes the container's workers, so that they
-   * run once the startup probe succeeds.
-   */
-  #workerOptions(id: string): ProbeManagerOptions {
-    return {
-      ...this.#options,
-      run: (probe, target) => this.#options.run(probe, target),
-      onResultChanged: (uid) => {
-        for (const w of this.#entries.get(id)?.workers.values() ?? []) w.schedule();
-        this.#options.onResultChanged(uid);
-      },
-    };
+  #addWorkersAfterStartup(entry: Entry, isReady: boolean): void {
+    this.#addWorker(entry, "Readiness", isReady ? "success" : "failure");
+    this.#addWorker(entry, "Liveness", "success");
   }
 
-  remove(podUid: string): void {
+  #addWorker(entry: Entry, type: ProbeType, initial: ProbeResult): void {
+    if (!specs[type](entry.subject.container)) return;
+    const worker: Worker = new Worker(type, entry, initial, this.#options, (dueAt) => {
+      if (type === "Startup" && !worker.failed) {
+        entry.times.startupDueAt = dueAt;
+        this.#addWorkersAfterStartup(entry, false);
+      }
+      this.#options.onResultChanged(entry.subject.pod.metadata.uid!);
+    });
+    entry.workers.set(type, worker);
+  }
+
+  #removeWhere(podUid: string, matches: (containerId: string) => boolean): void {
     for (const [id, entry] of this.#entries) {
-      if (entry.podUid !== podUid) continue;
+      if (entry.subject.pod.metadata.uid !== podUid || !matches(id)) continue;
       for (const w of entry.workers.values()) w.stop();
       this.#entries.delete(id);
     }
+  }
+
+  remove(podUid: string): void {
+    this.#removeWhere(podUid, () => true);
   }
 
   stop(): void {

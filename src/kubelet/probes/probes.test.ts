@@ -165,6 +165,31 @@ describe("probe actions", () => {
     );
   });
 
+  test("exec expands the literal values of env", async () => {
+    const execSync = mock(async (_: { cmd: string[] }) => ({
+      exitCode: 0,
+      stdout: Buffer.alloc(0),
+      stderr: Buffer.alloc(0),
+    }));
+    const env = [
+      { name: "DIR", value: "/www" },
+      { name: "SUB", value: "$(DIR)/a" },
+      { name: "IP", valueFrom: { fieldRef: { fieldPath: "status.podIP" } } },
+    ];
+    await runProbe(
+      { exec: { command: ["$(DIR)/x", "$(SUB)", "$(IP)", "$$(DIR)", "$(date)"] } },
+      {
+        cri: { runtime: { execSync } } as unknown as Cri,
+        gates,
+        clock: new SimulatedClock(),
+        container: { name: "c", env },
+        containerId: "c1",
+        podIP: "",
+      },
+    );
+    expect(execSync.mock.calls[0]![0].cmd).toEqual(["/www/x", "$(DIR)/a", "", "$(DIR)", "$(date)"]);
+  });
+
   test("a probe error counts as neither success nor failure", async () => {
     const output = 'strconv.Atoi: parsing "none": invalid syntax';
     expect(await probe({ tcpSocket: { port: "none" } })).toEqual({
@@ -280,7 +305,7 @@ describe("the probe manager", () => {
       },
       () => ({ ok: up, output: "not yet" }),
     );
-    await t.advance(0);
+    for (const ms of [0, 1000, 1000]) await t.advance(ms);
     expect([t.manager.started("a-0"), t.manager.livenessFailed("a-0"), t.unhealthy[0]]).toEqual([
       false,
       false,
@@ -301,7 +326,7 @@ describe("the probe manager", () => {
       { startupProbe: { ...probe, failureThreshold: 10 }, readinessProbe: probe },
       () => ({ ok: up, output: "not yet" }),
     );
-    await t.advance(0);
+    for (const ms of [0, 1000, 1000]) await t.advance(ms);
     expect(t.unhealthy).toHaveLength(1);
     t.clock.stepWallClock(-3_600_000);
     up = true;
@@ -316,7 +341,7 @@ describe("the probe manager", () => {
       ok: false,
       output: "x",
     }));
-    await t.advance(0);
+    await t.advance(2000);
     expect(t.manager.livenessFailed("a-0")).toBe(true);
     expect(t.changes()).toBe(1);
     t.manager.sync(
@@ -338,7 +363,7 @@ describe("the probe manager", () => {
       output: "x",
       errored: "unknown",
     }));
-    await t.advance(0);
+    for (const ms of [0, 1000, 1000, 298_000]) await t.advance(ms);
     expect(t.unhealthy).toHaveLength(2);
     expect(t.unhealthy).toContain(
       "Unhealthy: Liveness probe errored and resulted in unknown state: x",

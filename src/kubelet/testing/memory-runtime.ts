@@ -49,8 +49,9 @@ class MemoryRuntime {
   readonly calls: string[] = [];
   /** What probes and hooks have run. */
   readonly commands: string[] = [];
-  /** Calls that fail: those above, "list", "status POD/CONTAINER" and "pull IMAGE". */
+  /** Calls that fail: those above, "list", "status POD/CONTAINER", "pull IMAGE" and commands. */
   readonly failing = new Set<string>();
+  readonly #held = new Map<string, Promise<void>>();
   readonly #sandboxes = new Map<string, cri.PodSandboxStatus>();
   readonly #containers = new Map<string, Container>();
   readonly #images = new Set([IMAGE]);
@@ -69,6 +70,19 @@ class MemoryRuntime {
   exit(name: string, exitCode: number): void {
     for (const container of this.#containers.values())
       if (nameOf(container) === name) this.#exit(container, exitCode);
+  }
+
+  /** When a container was last started, in milliseconds. */
+  startedAt(name: string): number {
+    const { status } = [...this.#containers.values()].findLast((c) => nameOf(c) === name)!;
+    return Number(status.startedAt / 1_000_000n);
+  }
+
+  /** Keeps a command, "stop POD/CONTAINER" or "pull IMAGE" from ending, until the result is called. */
+  hold(call: string): () => void {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#held.set(call, promise);
+    return resolve;
   }
 
   breakSandbox(name: string): void {
@@ -175,9 +189,10 @@ class MemoryRuntime {
       Object.assign(container.status, { state: CONTAINER_RUNNING, startedAt: this.#now() });
       return {};
     },
-    stopContainer: ({ containerId, timeout }) => {
+    stopContainer: async ({ containerId, timeout }) => {
       const container = find(this.#containers, containerId);
       this.#record(`stop ${nameOf(container)} ${timeout}`);
+      await this.#held.get(`stop ${nameOf(container)}`);
       this.#exit(container, 143);
       return {};
     },
@@ -201,17 +216,21 @@ class MemoryRuntime {
     }),
     containerStats: () => ({}),
     listContainerStats: () => ({}),
-    execSync: ({ cmd }) => {
-      this.commands.push(cmd.join(" "));
-      return { exitCode: cmd[0] === "false" ? 1 : 0, stdout: Buffer.from(cmd.join()) };
+    execSync: async ({ cmd }) => {
+      const command = cmd.join(" ");
+      this.commands.push(command);
+      await this.#held.get(command);
+      const fails = cmd[0] === "false" || this.failing.has(command);
+      return { exitCode: fails ? 1 : 0, stdout: Buffer.from(cmd.join()) };
     },
   });
 
   readonly imageService = service(cri.ImageService, {
     imageStatus: ({ image }) =>
       this.#images.has(image!.image) ? { image: { id: image!.image, size: 1n } } : {},
-    pullImage: ({ image }) => {
+    pullImage: async ({ image }) => {
       this.#record(`pull ${image!.image}`);
+      await this.#held.get(`pull ${image!.image}`);
       this.#images.add(image!.image);
       return { imageRef: image!.image };
     },

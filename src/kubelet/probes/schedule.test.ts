@@ -1,0 +1,121 @@
+// When probes run, and what becomes of containers that are slow to start.
+import { expect, test } from "bun:test";
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
+import { nextTurn } from "../../platform/time/timers.ts";
+import { container, makePod, runtimePod, sandbox } from "../../pod/testing.ts";
+import { ProbeManager } from "./manager.ts";
+
+type Probes = Partial<Record<"startup" | "readiness" | "liveness", coreV1.Probe>>;
+
+/**
+ * Probes a container that is first reported `hookSeconds` after its start. Times are seconds since
+ * the start.
+ * @param answer "refused" while nothing listens
+ */
+function probed(
+  probes: Probes,
+  answer: (second: number, type: string) => boolean | "refused",
+  hookSeconds = 0,
+) {
+  const clock = new SimulatedClock();
+  const startedAt = clock.now();
+  const second = (): number => (clock.now() - startedAt) / 1000;
+  const runs: Record<string, number[]> = { startup: [], readiness: [], liveness: [] };
+  const changes: string[] = [];
+  const events: number[] = [];
+  const manager = new ProbeManager({
+    clock,
+    async run({ exec }) {
+      const type = exec!.command![0]!;
+      runs[type]!.push(second());
+      const result = answer(second(), type);
+      return { ok: result === true, output: "", refused: result === "refused" };
+    },
+    onResultChanged() {
+      const isKilled = manager.livenessFailed("a-0") || manager.startupFailed("a-0");
+      const state = isKilled ? "killed" : manager.ready("a-0") ? "ready" : "unready";
+      changes.push(`${state} at ${Math.floor(second())}`);
+    },
+    warn: () => events.push(second()),
+  });
+  const fields = Object.entries(probes).map(([type, probe]) => [
+    `${type}Probe`,
+    { ...probe, exec: { command: [type] } },
+  ]);
+  const pod = makePod({ containers: [{ name: "a", ...Object.fromEntries(fields) }] });
+  const rt = runtimePod([sandbox()], [container("a", { startedAt })]);
+  const sync = (labels?: Record<string, string>): void =>
+    manager.sync({ ...pod, metadata: { ...pod.metadata, labels } }, rt, false);
+  clock.advance(hookSeconds * 1000);
+  sync();
+  async function until(end: number) {
+    while (second() + (clock.nextTimerDelay ?? Number.POSITIVE_INFINITY) / 1000 <= end) {
+      clock.advance(clock.nextTimerDelay!);
+      await nextTurn();
+    }
+    clock.advance((end - second()) * 1000);
+    return { runs, changes, events };
+  }
+  return { until, sync };
+}
+
+const listensAt = (start: number) => (second: number) => second >= start || "refused";
+
+test.each<[Probes, number, string[]]>([
+  [{ liveness: {} }, 25, []],
+  [{ liveness: {} }, 31, ["killed at 30"]],
+  [{ liveness: { failureThreshold: 1, periodSeconds: 60 } }, 59, []],
+  [{ liveness: { initialDelaySeconds: 10 } }, 99, ["killed at 40"]],
+  [{ liveness: { initialDelaySeconds: 15 } }, 99, ["killed at 40"]],
+  [{ startup: {} }, 25, ["ready at 30"]],
+  [{ startup: {} }, 31, ["killed at 30"]],
+  [{ startup: {} }, 0.5, ["ready at 0"]],
+  [{ readiness: {} }, 0, ["ready at 0"]],
+  [{ readiness: {} }, 1.5, ["ready at 1"]],
+  [{ readiness: {} }, 3, ["ready at 12"]],
+  [{ readiness: { initialDelaySeconds: 5 } }, 0, ["ready at 5"]],
+  [{ readiness: { initialDelaySeconds: 5 } }, 6, ["ready at 12"]],
+  [{ readiness: { successThreshold: 3 } }, 0, ["ready at 12"]],
+  [{ readiness: { periodSeconds: 300 } }, 3, ["ready at 77"]],
+])("with %j, a server that listens after %d s becomes %j", async (probes, start, expected) => {
+  expect((await probed(probes, listensAt(start)).until(100)).changes).toEqual(expected);
+});
+
+test.each(["readiness", "startup"])(
+  "a %s probe misses a server that crashes within its first period",
+  async (type) => {
+    const t = probed({ [type]: {} }, (second) => (second > 3 && second < 8) || "refused");
+    expect((await t.until(15)).changes).toEqual([]);
+  },
+);
+
+test("a readiness probe that the container sees is repeated twice, and early failures have no Event", async () => {
+  const { runs, events } = await probed({ readiness: {} }, () => false).until(25);
+  expect(runs.readiness).toEqual([0, 1, 2, 12, 22]);
+  expect(events).toEqual([2, 12, 22]);
+});
+
+test("a container that is ready early is next probed a period later", async () => {
+  const t = probed({ readiness: { failureThreshold: 1 } }, (second) => second < 1);
+  expect((await t.until(15)).changes).toEqual(["ready at 0", "unready at 12"]);
+});
+
+test("an early startup probe does not bring the other probes' failures forward", async () => {
+  const probes = { startup: {}, readiness: { periodSeconds: 60 }, liveness: {} };
+  const { runs } = await probed(probes, (_, type) => type === "startup").until(25);
+  expect(runs).toEqual({ startup: [0], readiness: [0, 1, 10], liveness: [20] });
+});
+
+test("the first liveness probe after a postStart hook is the next tick of its timer", async () => {
+  expect((await probed({ liveness: {} }, () => true, 19.5).until(35)).runs.liveness).toEqual([30]);
+});
+
+test("a change of the pod probes an unready container, but a sync without one does not", async () => {
+  const t = probed({ readiness: {} }, listensAt(3));
+  await t.until(4);
+  t.sync();
+  await t.until(5);
+  t.sync({ changed: "yes" });
+  expect((await t.until(6)).changes).toEqual(["ready at 5"]);
+});
