@@ -41,6 +41,26 @@ export function serverTests(subject: () => KubeletFixture): void {
     command.close();
   });
 
+  test("serves whole lines of each stream, also for tailLines and in the termination message", async () => {
+    const { node } = subject();
+    const burst = 'for i in `seq 2000`; do echo "{\\"n\\": $i}" >&$((i % 10 ? 1 : 2)); done';
+    const split = 'printf "saved "; sleep 0.1; echo warning >&2; sleep 0.1; echo order';
+    const policy = { terminationMessagePolicy: "FallbackToLogsOnError" } as const;
+    await node.run("lines", `${burst}; ${split}; exit 1`, policy, { restartPolicy: "Never" });
+    const pod = await node.waitForCompletion("lines");
+    const lines = (await node.logs("lines")).trimEnd().split("\n");
+    expect(lines.filter((line) => !/^\{"n": \d+\}$/.test(line)).sort()).toEqual([
+      "saved order",
+      "warning",
+    ]);
+    expect(lines).toHaveLength(2002);
+    expect(await node.logs("lines", "?tailLines=2")).toBe(`${lines.slice(-2).join("\n")}\n`);
+    expect(pod.status?.containerStatuses?.[0]?.state?.terminated?.message).toBe(
+      `${lines.slice(-80).join("\n")}\n`,
+    );
+    await node.delete("lines");
+  });
+
   test("fails an exec in an exited container with an error that client-go can parse", async () => {
     const { node } = subject();
     await node.run("over", "exit 3", {}, { restartPolicy: "Never" });
