@@ -171,7 +171,10 @@ export class Replay implements LogVisitor {
       return state.advance(index, term);
     }
     try {
-      state.apply(index, term, decodeCommand(data, commandOffset(data)), this.#now);
+      const command = decodeCommand(data, commandOffset(data));
+      state.apply(index, term, command, this.#now);
+      // A start must not hold more history than the running member did.
+      if (command.type === "compact") state.mvcc.prune();
     } catch (error) {
       // The command failed the same way when it was first applied.
       if (!(error instanceof Refused)) throw error;

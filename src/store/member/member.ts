@@ -5,6 +5,7 @@ import type { StoreMember } from "../../client/etcd/store-client.ts";
 import { type Logger, logger } from "../../platform/log.ts";
 import { collectGarbage } from "../../platform/runtime/memory.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
+import { nextTurn } from "../../platform/time/timers.ts";
 import type { AuthInfo } from "../auth/types.ts";
 import type { RaftConsensus } from "../consensus/driver.ts";
 import { ENVELOPE_SIZE } from "../consensus/envelope.ts";
@@ -41,10 +42,7 @@ import { memberStatuses } from "./status.ts";
 import { VersionMonitor } from "./version-monitor.ts";
 import { Watches } from "./watches.ts";
 
-/**
- * The number of revisions to prune, or to read for unsynced watchers, before yielding to the event
- * loop.
- */
+/** The number of revisions to read for unsynced watchers before yielding to the event loop. */
 const REVISIONS_PER_YIELD = 512;
 const VERSION_TIMEOUT = 2000;
 
@@ -124,13 +122,7 @@ export class Member implements ConsensusHost {
       },
       setClusterVersion: (version) => this.propose({ type: "clusterVersion", version }),
     });
-    this.snapshots = new Snapshots(
-      `${options.dataDir}/snap`,
-      this.state,
-      REVISIONS_PER_YIELD,
-      this.metrics,
-      this.clock,
-    );
+    this.snapshots = new Snapshots(`${options.dataDir}/snap`, this.state, this.metrics, this.clock);
   }
 
   /**
@@ -225,7 +217,6 @@ export class Member implements ConsensusHost {
       this.#log.warn("Truncated an incomplete WAL record left by a crash", {
         ...opened.wal.truncated,
       });
-    this.state.mvcc.prune();
     this.watches.open();
     try {
       this.#consensus = opened.startRaft(this);
@@ -332,7 +323,11 @@ export class Member implements ConsensusHost {
   async snapshot(): Promise<void> {
     this.snapshotTrigger.reset(this.state.index);
     const { meta } = await this.snapshots.save();
-    this.#wal.removeSegmentsUpTo(meta.index);
+    // Removing a segment blocks for milliseconds, and a large store releases dozens.
+    while (this.#wal.removeSegmentsUpTo(meta.index, 1)) {
+      await nextTurn();
+      if (!this.running) return;
+    }
   }
 
   /** Releases the memory and the WAL segments of compacted history. */

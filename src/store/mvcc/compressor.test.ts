@@ -261,3 +261,11 @@ test("incompressible values are only sampled, and compression resumes when the v
   write(1000, () => "x".repeat(1000));
   expect(store.blockCount).toBeGreaterThan(450);
 });
+
+test("a load that never returns to the event loop holds at most 17 batches uncompressed", () => {
+  const store = new CompressedStore(smallLimits);
+  for (let i = 0; i < 20_000; i++) store.put(`key-${i}`, String(i).padEnd(100));
+  const plain = store.list().filter(({ source }) => !(source instanceof Block));
+  expect(100 * plain.length).toBeLessThanOrEqual(17 * smallLimits.batchBytes + 100);
+  expect(valuesOf(store.list({ key: bytes("key-7"), end: undefined }))).toEqual(["7".padEnd(100)]);
+});

@@ -47,6 +47,11 @@ const BLOCKS_PER_YIELD = 12;
 /** A block is discarded if it is larger than this fraction of its values. */
 const MAX_COMPRESSED_FRACTION = 0.6;
 const MAX_BACKOFF_BATCHES = 32;
+/**
+ * Beyond this many waiting batches, each write compresses a block itself. A start loads the whole
+ * store without returning to the event loop, and would otherwise hold all of it uncompressed.
+ */
+const MAX_QUEUED_BATCHES = 16;
 
 export class ValueCompressor {
   readonly #codec: BlockCodec;
@@ -87,6 +92,7 @@ export class ValueCompressor {
     this.#cache.capacity = 2 * Math.ceil(batchBytes / blockBytes + storeBytes / batchBytes);
     if (this.#backoffBytes > 0) this.#backoffBytes -= valueLength;
     else this.#enqueue(version);
+    if (this.#queuedBytes > MAX_QUEUED_BATCHES * batchBytes) this.#step();
     this.#scheduleWork();
   }
 
@@ -123,12 +129,14 @@ export class ValueCompressor {
 
   #work(): void {
     this.#isScheduled = false;
-    for (let i = 0; i < BLOCKS_PER_YIELD && this.#hasWork; i++) {
-      if (this.#batch.size > 0) this.#compressBlock();
-      else if (this.#queuedBytes >= this.#limits.batchBytes) this.#startBatch();
-      else this.#unpackSparseBlock();
-    }
+    for (let i = 0; i < BLOCKS_PER_YIELD && this.#hasWork; i++) this.#step();
     this.#scheduleWork();
+  }
+
+  #step(): void {
+    if (this.#batch.size > 0) this.#compressBlock();
+    else if (this.#queuedBytes >= this.#limits.batchBytes) this.#startBatch();
+    else this.#unpackSparseBlock();
   }
 
   #startBatch(): void {

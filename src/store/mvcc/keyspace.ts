@@ -3,36 +3,59 @@
 import type { Span } from "./key.ts";
 import type { Version } from "./types.ts";
 
-/** A key's history. */
+/** A key's history. No operation walks it, because one key may be written with every revision. */
 export class KeyRecord {
   latest: Version;
-  /** Versions before the latest that are not compacted away, oldest first. */
-  older: Version[] | undefined;
+  /** Versions before the latest, oldest first. The slots before `#first` are pruned. */
+  #older: (Version | undefined)[] | undefined;
+  #first = 0;
+
   constructor(latest: Version) {
     this.latest = latest;
   }
 
   /** Makes a version the latest. */
   push(version: Version): void {
-    if (this.older) this.older.push(this.latest);
-    else this.older = [this.latest];
+    if (this.#older) this.#older.push(this.latest);
+    else this.#older = [this.latest];
     this.latest = version;
   }
 
   /** Returns the version as of a revision, or undefined if the key did not exist. */
   at(revision: number): Version | undefined {
-    let found: Version | undefined = this.latest;
-    if (found.modRevision > revision) {
-      found = undefined;
-      const older = this.older;
-      for (let i = (older?.length ?? 0) - 1; i >= 0; i--) {
-        if (older![i]!.modRevision <= revision) {
-          found = older![i];
-          break;
-        }
-      }
-    }
+    const found =
+      this.latest.modRevision <= revision
+        ? this.latest
+        : this.#older?.[this.#positionAfter(revision) - 1];
     return found === undefined || found.version === 0 ? undefined : found;
+  }
+
+  /** Drops the versions, other than the latest, that no read at `revision` or later needs. */
+  prune(revision: number, free: (version: Version) => void): void {
+    const older = this.#older;
+    if (!older) return;
+    const visible = this.at(revision);
+    const end = this.#positionAfter(revision);
+    for (; this.#first < end && older[this.#first] !== visible; this.#first++) {
+      free(older[this.#first]!);
+      older[this.#first] = undefined;
+    }
+    if (2 * this.#first < older.length) return;
+    this.#older = this.#first === older.length ? undefined : older.slice(this.#first);
+    this.#first = 0;
+  }
+
+  /** The position of the first older version that was written after `revision`. */
+  #positionAfter(revision: number): number {
+    const older = this.#older!;
+    let low = this.#first;
+    let high = older.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (older[middle]!.modRevision <= revision) low = middle + 1;
+      else high = middle;
+    }
+    return low;
   }
 }
 

@@ -4,14 +4,17 @@ import type { Event } from "./types.ts";
 
 export class EventLog {
   /** The revision of the first slot. */
+  #base: number;
+  /** The oldest revision. The slots before it are empty. */
   #first: number;
   /**
    * One slot per revision. Most revisions have a single event, which is stored directly to avoid
    * allocating an array.
    */
-  #slots: (Event | readonly Event[])[] = [];
+  #slots: (Event | readonly Event[] | undefined)[] = [];
 
   constructor(first: number) {
+    this.#base = first;
     this.#first = first;
   }
 
@@ -22,7 +25,7 @@ export class EventLog {
 
   /** The revision after the newest. */
   get nextRevision(): number {
-    return this.#first + this.#slots.length;
+    return this.#base + this.#slots.length;
   }
 
   push(events: readonly Event[]): void {
@@ -31,7 +34,7 @@ export class EventLog {
 
   /** Visits the events of one revision in order. */
   visit(revision: number, visit: (event: Event) => void): void {
-    const slot = this.#slots[revision - this.#first];
+    const slot = this.#slots[revision - this.#base];
     if (slot === undefined) return;
     if (isMany(slot)) for (const event of slot) visit(event);
     else visit(slot);
@@ -39,10 +42,13 @@ export class EventLog {
 
   /** Discards the events before `revision`. */
   trim(revision: number): void {
-    const drop = Math.min(revision - this.#first, this.#slots.length);
-    if (drop <= 0) return;
-    this.#slots.splice(0, drop);
-    this.#first += drop;
+    const end = Math.min(revision, this.nextRevision);
+    for (; this.#first < end; this.#first++) this.#slots[this.#first - this.#base] = undefined;
+    // Moving the rest after each step of a compaction would cost the square of the log's length.
+    const empty = this.#first - this.#base;
+    if (2 * empty < this.#slots.length) return;
+    this.#slots = this.#slots.slice(empty);
+    this.#base = this.#first;
   }
 }
 

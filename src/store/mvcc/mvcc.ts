@@ -208,7 +208,7 @@ export class Mvcc {
     const from = Math.max(this.#pruned + 1, this.log.firstRevision);
     const to = Math.min(this.#compacted, from + revisions - 1);
     for (let r = from; r <= to; r++)
-      this.log.visit(r, (event) => this.#pruneKey(event.kv.keyString));
+      this.log.visit(r, (event) => this.#pruneKey(event.kv.keyString, r));
     if (to >= from) this.#pruned = to;
     // The compacted revision itself can still be watched from.
     this.log.trim(this.#pruned);
@@ -304,34 +304,21 @@ export class Mvcc {
     });
   }
 
-  #pruneKey(key: string): void {
+  #pruneKey(key: string, revision: number): void {
     const record = this.keys.find(key);
     if (!record) return;
-    const latest = record.latest;
-    const older = record.older;
-    if (latest.modRevision <= this.#compacted) {
-      for (const v of older ?? []) this.#free(v);
-      record.older = undefined;
-      if (latest.version === 0) {
-        this.#free(latest);
-        this.keys.remove(key);
-      }
-      return;
-    }
-    if (!older) return;
-    let firstKept = older.length - 1;
-    while (firstKept >= 0 && older[firstKept]!.modRevision > this.#compacted) firstKept--;
-    if (firstKept >= 0 && older[firstKept]!.version === 0) firstKept++;
-    if (firstKept <= 0) return;
-    for (let i = 0; i < firstKept; i++) this.#free(older[i]!);
-    record.older = firstKept === older.length ? undefined : older.slice(firstKept);
+    record.prune(revision, this.#free);
+    const { latest } = record;
+    if (latest.version !== 0 || latest.modRevision > revision) return;
+    this.#free(latest);
+    this.keys.remove(key);
   }
 
-  #free(v: Version): void {
+  readonly #free = (v: Version): void => {
     const bytes = sizeOf(v);
     this.#size -= bytes;
     this.compressor?.release(v);
     this.counts.pruned++;
     this.counts.prunedBytes += bytes;
-  }
+  };
 }

@@ -86,6 +86,11 @@ test("a snapshot is synced, then renamed, and then its directory is synced", asy
   expect(disk.openFiles).toEqual([]);
 });
 
+test("a large snapshot is synced every 8 MiB, so that the WAL's syncs never wait for more", async () => {
+  await writeSnapshot(dir, id, Array(5).fill({ a: new Uint8Array(4 * 2 ** 20) }));
+  expect(disk.takeCalls(["sync"])).toEqual([...Array(3).fill("sync 2-1a.snap.tmp"), "sync snap"]);
+});
+
 test.each(["write", "sync"])("a failed %s leaves only the earlier file", async (call) => {
   writeFileSync(path, "earlier");
   disk.failOnce(`${call} 2-1a.snap.tmp`, "ENOSPC");

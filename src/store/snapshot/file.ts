@@ -24,6 +24,11 @@ const magic = new TextEncoder().encode("kubunsnp");
 const FORMAT_VERSION = 3;
 export const FILE_HEADER_SIZE = 16;
 export const CHUNK_HEADER_SIZE = 8;
+/**
+ * A snapshot is synced after this many bytes. On a journaling file system, one large sync at the
+ * end would hold up those of the WAL for as long as it takes.
+ */
+const SYNC_BYTES = 8 * 2 ** 20;
 const NAME = /^([0-9a-f]{16})-([0-9a-f]{16})\.snap$/;
 const NAME_OR_RECEIVED = /^[0-9a-f]{16}-([0-9a-f]{16})\.(?:received\.snap\.tmp|snap)$/;
 
@@ -113,6 +118,7 @@ export async function writeSnapshot(
     headerView.setUint32(12, crc32c(header, 0, 12), true);
     writeAll(fd, header);
     let count = 0;
+    let unsyncedBytes = 0;
     let encoding = 0;
     let since = performance.now();
     const put = (value: unknown) => {
@@ -125,10 +131,14 @@ export async function writeSnapshot(
       writeAll(fd, head);
       writeAll(fd, body);
       count++;
+      unsyncedBytes += body.length;
     };
     for (const chunk of chunks) {
       put(chunk);
-      await new Promise((resolve) => setImmediate(resolve));
+      if (unsyncedBytes >= SYNC_BYTES) {
+        unsyncedBytes = 0;
+        await fdatasync(fd);
+      } else await new Promise((resolve) => setImmediate(resolve));
       since = performance.now();
     }
     put({ end: count });

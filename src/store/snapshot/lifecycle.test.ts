@@ -15,7 +15,6 @@ import { CorruptFile } from "../wal/format.ts";
 import { receivedPath, snapshotPath } from "./file.ts";
 import { isReadable, Snapshots } from "./snapshots.ts";
 
-const REVISIONS_PER_YIELD = 2;
 const configuration = { ...noMembers.configuration, voters: [22n] };
 
 let disk: TestDisk;
@@ -37,7 +36,7 @@ afterEach(async () => {
 });
 
 async function load(into: StateMachine, name = "snap"): Promise<Snapshots> {
-  const loaded = new Snapshots(join(disk.dir, name), into, REVISIONS_PER_YIELD, metrics, clock);
+  const loaded = new Snapshots(join(disk.dir, name), into, metrics, clock);
   await loaded.load();
   return loaded;
 }
@@ -213,7 +212,7 @@ test("a save waits for an installation, and writes the new state", async () => {
   expect(saved.meta).toEqual(meta);
 });
 
-test("pruning starts in the next turn, and frees a few revisions in each", async () => {
+test("pruning starts in the next turn, and yields by time", async () => {
   compactHistory();
   let time = 1000;
   using _ = spyOn(performance, "now").mockImplementation(() => time);
@@ -227,11 +226,11 @@ test("pruning starts in the next turn, and frees a few revisions in each", async
   expect(slices).not.toHaveBeenCalled();
   time += 100;
   await nextTurn();
-  expect(slices.mock.calls).toEqual([[REVISIONS_PER_YIELD]]);
+  expect(slices.mock.calls).toEqual([[1], [1]]);
   await snapshots.waitForPruning();
   expect(isPruned()).toBe(true);
   expect([metrics.compactionPause.series().sum, metrics.compaction.series().sum]).toEqual([
-    30, 130,
+    60, 160,
   ]);
 });
 

@@ -70,13 +70,12 @@ test("the old state is served, without blocking the event loop, until a received
     const { path, meta } = await new Snapshots(
       mkdirIn(dir, "leader"),
       leader,
-      512,
       new MemberMetrics(),
     ).save();
 
     const own = new StateMachine();
     own.mvcc.write(() => own.mvcc.put("before", bytes("x"), 0n));
-    const snapshots = new Snapshots(mkdirIn(dir, "own"), own, 512, new MemberMetrics());
+    const snapshots = new Snapshots(mkdirIn(dir, "own"), own, new MemberMetrics());
     copyFileSync(path, receivedPath(snapshots.dir, meta));
     const seen = new Set<string>();
     let ticks = 0;
@@ -109,9 +108,9 @@ test("a snapshot that arrives while an older one is being installed stays intact
   try {
     const leader = new StateMachine();
     leader.term = 1;
-    const written = new Snapshots(mkdirIn(dir, "leader"), leader, 512, new MemberMetrics());
+    const written = new Snapshots(mkdirIn(dir, "leader"), leader, new MemberMetrics());
     const own = new StateMachine();
-    const snapshots = new Snapshots(mkdirIn(dir, "own"), own, 512, new MemberMetrics());
+    const snapshots = new Snapshots(mkdirIn(dir, "own"), own, new MemberMetrics());
     const receive = async () => {
       leader.mvcc.write(() => leader.mvcc.put("k", bytes(String(++leader.index)), 0n));
       const { path, meta } = await written.save();

@@ -19,6 +19,9 @@ import {
   writeSnapshot,
 } from "./file.ts";
 
+/** Milliseconds of pruning in one turn of the event loop. */
+const PRUNE_SLICE = 5;
+
 export interface SavedSnapshot {
   readonly path: string;
   readonly meta: SnapshotMeta;
@@ -39,8 +42,6 @@ export class Snapshots {
   readonly #clock: Clock;
   readonly dir: string;
   readonly #state: StateMachine;
-  /** The number of revisions to prune before yielding to the event loop. */
-  readonly #revisionsPerYield: number;
   #newest: SavedSnapshot | undefined;
   #saving: Promise<SavedSnapshot> | undefined;
   #pruning: Promise<void> | undefined;
@@ -49,17 +50,10 @@ export class Snapshots {
 
   readonly #metrics: MemberMetrics;
 
-  constructor(
-    dir: string,
-    state: StateMachine,
-    revisionsPerYield: number,
-    metrics: MemberMetrics,
-    clock: Clock = realClock,
-  ) {
+  constructor(dir: string, state: StateMachine, metrics: MemberMetrics, clock: Clock = realClock) {
     this.#clock = clock;
     this.dir = dir;
     this.#state = state;
-    this.#revisionsPerYield = revisionsPerYield;
     this.#metrics = metrics;
   }
 
@@ -136,7 +130,8 @@ export class Snapshots {
       // with the compaction.
       await nextTurn();
       const sliceStart = performance.now();
-      done = this.#state.mvcc.prune(this.#revisionsPerYield);
+      do done = this.#state.mvcc.prune(1);
+      while (!done && performance.now() - sliceStart < PRUNE_SLICE);
       compactionPause.observe(performance.now() - sliceStart);
     }
     compaction.observe(performance.now() - start);

@@ -128,6 +128,17 @@ test("the directory is synced after segments are released, and only then", async
   expect(disk.takeCalls()).toEqual(["remove 1-1.wal", "sync wal"]);
 });
 
+test("segments can be released one at a time", async () => {
+  const wal = await openWithEntry();
+  await wal.append([large]);
+  await wal.append([{ ...large, index: 3 }]);
+  disk.takeCalls();
+  expect(wal.removeSegmentsUpTo(2, 1)).toBe(true);
+  expect(disk.takeCalls()).toEqual(["remove 1-1.wal", "sync wal"]);
+  expect(wal.removeSegmentsUpTo(2, 1)).toBe(false);
+  expect(disk.takeCalls()).toEqual(["remove 2-2.wal", "sync wal"]);
+});
+
 test("closing syncs the end mark and closes all files, once", async () => {
   const wal = await openWithEntry();
   wal.close();

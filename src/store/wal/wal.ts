@@ -281,12 +281,16 @@ export class Wal {
       this.#spare.prepare();
   }
 
-  /** Removes the segments that hold nothing but entries up to this index. */
-  removeSegmentsUpTo(index: number): void {
+  /**
+   * Removes the segments that hold nothing but entries up to this index, but at most `limit`.
+   * Returns whether such segments remain.
+   */
+  removeSegmentsUpTo(index: number, limit: number = Number.POSITIVE_INFINITY): boolean {
     const kept = this.#segments.findIndex(
       (_, i) => (this.#segments[i + 1]?.firstIndex ?? Number.POSITIVE_INFINITY) > index + 1,
     );
-    this.#remove(kept);
+    this.#remove(Math.min(kept, limit));
+    return kept > limit;
   }
 
   /** Removes the oldest segments. */
