@@ -1,12 +1,15 @@
 // The Internet checksum (RFC 1071). Words are summed in memory order, which needs no byte swaps. An
 // odd last byte is padded with zero.
+//
+// The native build's compiler stores every assigned local to the stack, so the sums are long
+// expressions of inlined functions.
 
-/** Folds the carries into 16 bits. */
+const IPV4_HEADER_BYTES = 20;
+
+/** Folds the carries into 16 bits. Adding a number to itself rotated sums its halves, with carry. */
 export function fold(total: u64): u32 {
-  total = (total & 0xffffffff) + (total >> 32);
-  total = (total & 0xffff) + (total >> 16);
-  total = (total & 0xffff) + (total >> 16);
-  return <u32>((total & 0xffff) + (total >> 16));
+  const half = <u32>((total + rotr<u64>(total, 32)) >> 32);
+  return (half + rotr<u32>(half, 16)) >> 16;
 }
 
 /** The sum of lanes. No packet is long enough for one to overflow. */
@@ -20,32 +23,52 @@ function pairs(words: v128): v128 {
   return i32x4.extadd_pairwise_i16x8_u(words);
 }
 
+function lanesOf32Bytes(at: i32): v128 {
+  return i32x4.add(pairs(v128.load(at)), pairs(v128.load(at, 16)));
+}
+
+function lanesOf64Bytes(at: i32): v128 {
+  return i32x4.add(lanesOf32Bytes(at), lanesOf32Bytes(at + 32));
+}
+
+function lanesOf128Bytes(at: i32): v128 {
+  return i32x4.add(lanesOf64Bytes(at), lanesOf64Bytes(at + 64));
+}
+
+function sumOf8Bytes(at: i32): u64 {
+  return <u64>load<u32>(at) + <u64>load<u32>(at, 4);
+}
+
+/** Adds up the whole blocks of 16 bytes in a range. */
+function sumOfBlocks(at: i32, length: i32): u64 {
+  let lanes = i32x4.splat(0);
+  const end = at + (length & ~255);
+  for (; at < end; at += 256)
+    lanes = i32x4.add(lanes, i32x4.add(lanesOf128Bytes(at), lanesOf128Bytes(at + 128)));
+  if (length & 128) lanes = i32x4.add(lanes, lanesOf128Bytes(end));
+  if (length & 64) lanes = i32x4.add(lanes, lanesOf64Bytes(end + (length & 128)));
+  if (length & 32) lanes = i32x4.add(lanes, lanesOf32Bytes(end + (length & 192)));
+  if (length & 16) lanes = i32x4.add(lanes, pairs(v128.load(end + (length & 224))));
+  return total(lanes);
+}
+
 /** Adds up the words of a range. */
 export function sum(at: i32, length: i32): u32 {
+  if (length === IPV4_HEADER_BYTES)
+    return fold(sumOf8Bytes(at) + sumOf8Bytes(at + 8) + <u64>load<u32>(at, 16));
   let added: u64 = 0;
   if (ASC_FEATURE_SIMD && length >= 32) {
-    let lanes = i32x4.splat(0);
-    let others = i32x4.splat(0);
-    for (const end = at + (length & ~63); at < end; at += 64) {
-      lanes = i32x4.add(lanes, i32x4.add(pairs(v128.load(at)), pairs(v128.load(at, 16))));
-      others = i32x4.add(others, i32x4.add(pairs(v128.load(at, 32)), pairs(v128.load(at, 48))));
-    }
-    for (const end = at + (length & 48); at < end; at += 16)
-      lanes = i32x4.add(lanes, pairs(v128.load(at)));
-    added = total(i32x4.add(lanes, others));
+    added = sumOfBlocks(at, length);
+    at += length & ~15;
     length &= 15;
   }
-  while (length >= 4) {
-    added += load<u32>(at);
-    at += 4;
-    length -= 4;
+  for (; length >= 8; length -= 8) {
+    added += sumOf8Bytes(at);
+    at += 8;
   }
-  if (length >= 2) {
-    added += load<u16>(at);
-    at += 2;
-    length -= 2;
-  }
-  if (length > 0) added += load<u8>(at);
+  if (length & 4) added += load<u32>(at);
+  if (length & 2) added += load<u16>(at + (length & 4));
+  if (length & 1) added += load<u8>(at + (length & 6));
   return fold(added);
 }
 

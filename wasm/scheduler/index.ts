@@ -48,17 +48,13 @@ import {
   VERDICT_UNSCHEDULABLE,
 } from "./layout";
 import { baseScore, filter } from "./scalar";
+import { addToFeasible, bestScore, countFeasible, countScore, findScore, largest } from "./scans";
 import { addPlaced, applyTopology } from "./topology";
 import { put, word } from "./words";
 
 /** Lanes of two f64 masks as one i32 mask of four rows. */
 function narrow(low: v128, high: v128): v128 {
   return v128.shuffle<i32>(low, high, 0, 2, 4, 6);
-}
-
-function largest(lanes: v128): i32 {
-  const pairs = i32x4.max_s(lanes, v128.shuffle<i32>(lanes, lanes, 2, 3, 0, 1));
-  return max(i32x4.extract_lane(pairs, 0), i32x4.extract_lane(pairs, 1));
 }
 
 /** 100 × free / capacity, rounded down; 0 if the request does not fit. */
@@ -300,31 +296,30 @@ function addNormalizedScores(header: usize, pod: usize, from: i32, to: i32): voi
   const preferred = <usize>word(pod, POD_PREFERRED);
   const taintWeight = <i32>word(pod, POD_WEIGHT_TAINTS);
   const affinityWeight = <i32>word(pod, POD_WEIGHT_AFFINITY);
-  const plain = maxTaints === 0 && maxPreferred === 0;
-  for (let i = from; i < to; i++) {
-    const at = (<usize>i) << 2;
-    let score = load<i32>(scores + at);
-    if (score < 0) continue;
-    if (plain) score += 100 * taintWeight;
-    else {
+  if (maxTaints === 0 && maxPreferred === 0) addToFeasible(scores, from, to, 100 * taintWeight);
+  else
+    for (let i = from; i < to; i++) {
+      const at = (<usize>i) << 2;
+      const score = load<i32>(scores + at);
+      if (score < 0) continue;
       let taint = 100;
       if (maxTaints > 0)
         taint =
           100 - (100 * load<i32>(taintTable + ((<usize>load<i32>(taints + at)) << 2))) / maxTaints;
       let affinity = 0;
       if (maxPreferred > 0) affinity = (100 * load<i32>(preferred + at)) / maxPreferred;
-      score += taint * taintWeight + affinity * affinityWeight;
+      store<i32>(scores + at, score + taint * taintWeight + affinity * affinityWeight);
     }
-    store<i32>(scores + at, score);
-    trackBest(score);
-  }
+  trackBest(scores, from, to);
 }
 
-function trackBest(score: i32): void {
-  if (score > best) {
-    best = score;
-    ties = 1;
-  } else if (score === best) ties++;
+/** Adds rows to the running best score and its ties. */
+function trackBest(scores: usize, from: i32, to: i32): void {
+  const score = bestScore(scores, from, to);
+  if (score < 0 || score < best) return;
+  if (score > best) ties = 0;
+  best = score;
+  ties += countScore(scores, from, to, score);
 }
 
 /** Whether the pod's inputs equal the previous pod's. */
@@ -351,19 +346,12 @@ function rescoreChosen(header: usize, pod: usize, rows: i32): bool {
   filterAndScore(header, pod, from, from + 4, scores);
   if (load<i32>(scores + ((<usize>chosen) << 2)) < 0 && (maxTaints > 0 || maxPreferred > 0))
     return false;
-  if (ties > 0) {
-    addNormalizedScores(header, pod, from, from + 4);
-    return true;
-  }
-  // No other row had the best score, so search for the new best.
-  best = -1;
+  const hasOtherTies = ties > 0;
   addNormalizedScores(header, pod, from, from + 4);
+  if (hasOtherTies) return true;
   best = -1;
   ties = 0;
-  for (let i = 0; i < rows; i++) {
-    const score = load<i32>(scores + ((<usize>i) << 2));
-    if (score >= 0) trackBest(score);
-  }
+  trackBest(scores, 0, rows);
   return true;
 }
 
@@ -382,10 +370,11 @@ function findMaxima(header: usize, pod: usize, from: i32, to: i32, scores: usize
   const taints = <usize>word(header, HEADER_TAINTS);
   const taintTable = <usize>word(pod, POD_TAINTS);
   const preferred = <usize>word(pod, POD_PREFERRED);
+  feasible += countFeasible(scores, from, to);
+  if (taintTable === 0 && preferred === 0) return;
   for (let i = from; i < to; i++) {
     const at = (<usize>i) << 2;
     if (load<i32>(scores + at) < 0) continue;
-    feasible++;
     if (taintTable !== 0)
       maxTaints = max(maxTaints, load<i32>(taintTable + ((<usize>load<i32>(taints + at)) << 2)));
     if (preferred !== 0) maxPreferred = max(maxPreferred, load<i32>(preferred + at));
@@ -425,18 +414,7 @@ function scheduleOne(header: usize, pod: usize, commit: bool, isRepeat: bool): v
     addNormalizedScores(header, pod, from, rows);
   }
 
-  chosen = -1;
-  if (ties > 0) {
-    let skip = word(pod, POD_RANDOM) % <u32>ties;
-    for (let i = from; i < rows; i++) {
-      if (load<i32>(scores + ((<usize>i) << 2)) !== best) continue;
-      if (skip === 0) {
-        chosen = i;
-        break;
-      }
-      skip--;
-    }
-  }
+  chosen = ties > 0 ? findScore(scores, from, rows, best, word(pod, POD_RANDOM) % <u32>ties) : -1;
   put(pod, POD_ROW, chosen);
   put(pod, POD_FEASIBLE, feasible);
   put(pod, POD_TIES, ties);
