@@ -2,7 +2,7 @@
 import { apiVersion, type KubeList, type KubeObject } from "../../../api/object.ts";
 import { type Kind, pathOf } from "../model/kind.ts";
 import { ApiError, getJson, jsonLines, pause, stream } from "./api.ts";
-import { METADATA_LIST } from "./objects.ts";
+import { METADATA_LIST, pauseFor, untilVisible } from "./objects.ts";
 
 export interface Source {
   readonly kind: Kind;
@@ -81,6 +81,8 @@ export async function followListing(
     // The next list reports the error, if it lasts.
     if (mayWatch && !listing.problem) await watch(listing, signal, onChange).catch(() => undefined);
     await pause(listing.problem?.code === 403 ? 15 * RELIST_DELAY : RELIST_DELAY);
+    await pauseFor(listing.objects.size);
+    await untilVisible(signal);
     listing = await listSource(source, signal);
   }
 }

@@ -43,5 +43,10 @@ export function useUsage(
   const isMeasured = kind === "pods" || kind === "nodes";
   const poll = async (signal: AbortSignal) =>
     isMeasured ? load(kind, namespace, query, signal) : undefined;
-  return usePolled(poll, [kind, namespace, JSON.stringify(query)], PERIOD).value;
+  return usePolled(
+    poll,
+    [kind, namespace, JSON.stringify(query)],
+    PERIOD,
+    (usage) => usage?.size ?? 0,
+  ).value;
 }

@@ -96,11 +96,18 @@ export async function untilVisible(signal: AbortSignal): Promise<void> {
     );
 }
 
+/** The objects per second that a repeated list reads at most, on average. */
+const RELIST_RATE = 500;
+
+/** Waits before a list of this many objects is repeated, so that a large one is repeated rarely. */
+export const pauseFor = (objects: number): Promise<void> => pause((1000 * objects) / RELIST_RATE);
+
 /** Like useLoaded, but reloads `period` milliseconds after each result while the tab is visible. */
 export function usePolled<T>(
   load: (signal: AbortSignal) => Promise<T>,
   inputs: readonly unknown[],
   period: number,
+  sizeOf: (value: T) => number = () => 0,
 ): LoadResult<T> {
   const [state, setState] = useState<LoadResult<T>>({});
   useEffect(() => {
@@ -108,11 +115,15 @@ export function usePolled<T>(
     const { signal } = controller;
     const poll = async () => {
       while (!signal.aborted) {
+        let size = 0;
         await load(signal).then(
-          (value) => signal.aborted || setState({ value }),
+          (value) => {
+            size = sizeOf(value);
+            if (!signal.aborted) setState({ value });
+          },
           (problem) => signal.aborted || setState((before) => ({ ...before, problem })),
         );
-        await pause(period);
+        await Promise.all([pause(period), pauseFor(size)]);
         await untilVisible(signal);
       }
     };
@@ -168,5 +179,10 @@ export function useList<T>(
   const kind = useKinds().find((one) => one.id === id);
   const load = async (signal: AbortSignal) =>
     kind && query ? list<T>(pathOf(kind, namespace), query, signal) : [];
-  return usePolled(load, [kind, namespace, JSON.stringify(query)], RELATED_PERIOD);
+  return usePolled(
+    load,
+    [kind, namespace, JSON.stringify(query)],
+    RELATED_PERIOD,
+    (items) => items.length,
+  );
 }

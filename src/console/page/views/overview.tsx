@@ -1,15 +1,12 @@
 /** @jsxImportSource preact */
 // The health of the cluster, or of one namespace.
 
-import { useMemo } from "preact/hooks";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { idOf, refOf } from "../../../api/rules/references/objects.ts";
-import { getJson, pause } from "../client/api.ts";
-import { diagnoseListings, type KeyCache, sourcesOf } from "../client/applications.ts";
-import { useKinds } from "../client/discover.ts";
-import { type Listing, listSource } from "../client/listing.ts";
-import { useLoaded, usePolled } from "../client/objects.ts";
-import { SocketReader } from "../client/sockets.ts";
+import { getJson } from "../client/api.ts";
+import type { Listing } from "../client/listing.ts";
+import { useLiveDiagnosis } from "../client/live-diagnosis.ts";
+import { useLoaded } from "../client/objects.ts";
 import { type Cause, causesOf } from "../model/applications/diagram.ts";
 import { objectsOf } from "../model/applications/snapshot.ts";
 import { backend } from "../model/backend.ts";
@@ -18,7 +15,7 @@ import { titleOf } from "../model/kind.ts";
 import { reasonOf } from "../model/reasons.ts";
 import { EventTable } from "../ui/events.tsx";
 import { lazy } from "../ui/lazy.tsx";
-import { Alert, Card } from "../ui/parts.tsx";
+import { Card } from "../ui/parts.tsx";
 import { linkTo, useNamespace } from "../ui/route.ts";
 import { Attention, Unread } from "./attention.tsx";
 import { ApiHealth, ClusterErrors, StoreMembers } from "./store.tsx";
@@ -26,9 +23,6 @@ import { MachineTable, UsageTiles, useMachines } from "./usage.tsx";
 
 const LastHour = lazy(async () => (await import("./last-hour.tsx")).LastHour);
 
-/** Milliseconds. */
-const SOCKETS_WAIT_MS = 500;
-const POLL_INTERVAL_MS = 10_000;
 const MAX_WARNINGS = 10;
 
 const tileKinds = ["nodes", "pods", "deployments.apps"];
@@ -65,28 +59,8 @@ function causesOfNode(node: core.Node): Cause[] {
 }
 
 export function Overview() {
-  const kinds = useKinds();
   const namespace = useNamespace();
-  const keys = useMemo((): KeyCache => new Map(), []);
-  const reader = useMemo(() => new SocketReader(), [namespace]);
-  const sources = [
-    ...kinds.filter(({ id }) => id === "nodes").map((kind) => ({ kind, namespace })),
-    ...sourcesOf(kinds, namespace),
-  ];
-  const { value: diagnosis, problem } = usePolled(
-    async (signal) => {
-      const listings = await Promise.all(sources.map((source) => listSource(source, signal)));
-      const found = await diagnoseListings(listings, namespace, keys, signal, reader.sockets);
-      // The answer of a slower node shows at the next poll.
-      const isNew = await Promise.race([
-        reader.refresh(found.snapshot, signal),
-        pause(SOCKETS_WAIT_MS),
-      ]);
-      return isNew ? diagnoseListings(listings, namespace, keys, signal, reader.sockets) : found;
-    },
-    [namespace, sources.length],
-    POLL_INTERVAL_MS,
-  );
+  const diagnosis = useLiveDiagnosis(namespace, ["nodes"]);
   const { value: version } = useLoaded(
     (signal) => getJson<{ gitVersion: string }>("/version", { signal }),
     [],
@@ -106,7 +80,6 @@ export function Overview() {
         </div>
       </div>
       <ClusterErrors />
-      <Alert of={problem} />
       {diagnosis && <Unread of={diagnosis} />}
       <ul class="tiles">
         {diagnosis?.listings.map(

@@ -7,6 +7,8 @@ import { usageKey, useUsage } from "../client/metrics.ts";
 import { pluralize } from "../model/text.ts";
 import { Meter, objectLink, onePerLine, TableCard } from "../ui/parts.tsx";
 
+const MAX_MACHINES = 50;
+
 const resources = [
   { title: "CPU", name: "cpu", format: (cores: number) => cores.toFixed(1), unit: " cores" },
   { title: "Memory", name: "memory", format: formatBytes, unit: "" },
@@ -44,17 +46,23 @@ export const MachineTable = ({ machines }: { machines: readonly Machine[] }) => 
   <TableCard
     title="Machines"
     aside={
-      machines.some(({ nodes }) => nodes.length > 1) && (
-        <small>Nodes that share a machine are counted once.</small>
+      machines.length > MAX_MACHINES ? (
+        <a href="#/nodes?sort=-CPU">{`${MAX_MACHINES} of ${machines.length}`}</a>
+      ) : (
+        machines.some(({ nodes }) => nodes.length > 1) && (
+          <small>Nodes that share a machine are counted once.</small>
+        )
       )
     }
     columns={["Nodes", "CPU", "Memory"]}
-    rows={machines.map(({ nodes, used, capacity }) => [
-      onePerLine(nodes.map(({ metadata }) => objectLink("Node", metadata.name))),
-      ...resources.map(({ title, name, format, unit }) => [
-        <Meter used={used[name]} of={capacity[name]} label={title} />,
-        `${format(used[name])} of ${format(capacity[name])}${unit}`,
-      ]),
-    ])}
+    rows={machines
+      .slice(0, MAX_MACHINES)
+      .map(({ nodes, used, capacity }) => [
+        onePerLine(nodes.map(({ metadata }) => objectLink("Node", metadata.name))),
+        ...resources.map(({ title, name, format, unit }) => [
+          <Meter used={used[name]} of={capacity[name]} label={title} />,
+          `${format(used[name])} of ${format(capacity[name])}${unit}`,
+        ]),
+      ])}
   />
 );

@@ -1,6 +1,7 @@
 /** @jsxImportSource preact */
 // The applications of a namespace, from the Ingress to the pods, with their broken links.
 import { useMemo } from "preact/hooks";
+import { useLiveDiagnosis } from "../../client/live-diagnosis.ts";
 import { causesOf, problemsAt } from "../../model/applications/diagram.ts";
 import { type Application, applicationsOf } from "../../model/applications/split.ts";
 import { pluralize } from "../../model/text.ts";
@@ -8,7 +9,6 @@ import { FilterField } from "../../ui/parts.tsx";
 import { setQuery, useNamespace } from "../../ui/route.ts";
 import { Attention, Unread } from "../attention.tsx";
 import { Drawing } from "./drawing.tsx";
-import { useLiveDiagnosis } from "./live.ts";
 
 const MAX_APPLICATIONS = 200;
 

@@ -1,16 +1,11 @@
 // Keeps the diagnosis of a namespace up to date.
 import { useLayoutEffect, useState } from "preact/hooks";
-import { maxStreams, pause } from "../../client/api.ts";
-import {
-  type Diagnosis,
-  diagnoseListings,
-  type KeyCache,
-  sourcesOf,
-} from "../../client/applications.ts";
-import { useKinds } from "../../client/discover.ts";
-import { followListing, listSource, type Source } from "../../client/listing.ts";
-import { untilVisible } from "../../client/objects.ts";
-import { SocketReader } from "../../client/sockets.ts";
+import { maxStreams, pause } from "./api.ts";
+import { type Diagnosis, diagnoseListings, type KeyCache, sourcesOf } from "./applications.ts";
+import { useKinds } from "./discover.ts";
+import { followListing, listSource, type Source } from "./listing.ts";
+import { untilVisible } from "./objects.ts";
+import { SocketReader } from "./sockets.ts";
 
 /** Milliseconds in which changes are gathered. */
 const BATCH_DELAY = 200;
@@ -61,8 +56,16 @@ async function follow(
   }
 }
 
-export function useLiveDiagnosis(namespace: string): Diagnosis | undefined {
-  const sources = sourcesOf(useKinds(), namespace);
+/** @param further the IDs of more kinds for the snapshot, such as "nodes" */
+export function useLiveDiagnosis(
+  namespace: string,
+  further: readonly string[] = [],
+): Diagnosis | undefined {
+  const kinds = useKinds();
+  const sources = [
+    ...kinds.filter(({ id }) => further.includes(id)).map((kind) => ({ kind, namespace })),
+    ...sourcesOf(kinds, namespace),
+  ];
   const [state, setState] = useState<Diagnosis | Error>();
   useLayoutEffect(() => {
     const controller = new AbortController();
