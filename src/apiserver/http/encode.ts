@@ -17,7 +17,7 @@ import { notAcceptableWithMessage } from "../../api/status.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
-import { nextTurn } from "../../platform/time/timers.ts";
+import { forEachInSlices } from "../../platform/time/slices.ts";
 import { isLarge } from "../offload/weight.ts";
 import type { ListResult } from "../registry/read.ts";
 import type { WatchItem } from "../registry/watch.ts";
@@ -308,36 +308,51 @@ export function encodeEntry(info: Kind, entry: Entry, form: ResponseFormat): Uin
   return encoder.wrapItem(info, itemOf(info, entry, form));
 }
 
-/**
- * Bounds of the time that encoding a list runs before it yields. Each slice is as long as the
- * preceding pause, so that a busy server does not starve the list.
- */
-const MIN_SLICE_MS = 1;
-const MAX_SLICE_MS = 50;
+/** Returns the function that encodes an entry's table row, up to the place of its object. */
+function rowEncoderOf(
+  info: Kind,
+  entries: readonly Entry[],
+  form: ResponseFormat,
+): (entry: Entry) => Uint8Array {
+  const printer = printerOf(info, form);
+  const listed = entries.map(objectToPrint);
+  const bare: ResponseFormat = { ...form, include: "None" };
+  return (entry) =>
+    form.encoder.object(row(printer, entry, bare, listed)).subarray(0, -"null}".length);
+}
 
-/** Fills the entries' encoding caches in time slices, so that `encodeList` only concatenates. */
+/**
+ * Fills the entries' encoding caches in time slices, so that `encodeList` only concatenates.
+ * Returns a table's rows, which depend on the time and are not cached.
+ */
 export async function encodeItems(
   info: Kind,
   { entries }: ListResult,
   form: ResponseFormat,
   markActive?: () => void,
-): Promise<void> {
+): Promise<Uint8Array[] | undefined> {
   const shared = sharedBytesOf(info, form);
-  if (!shared) return;
-  let end = performance.now() + MIN_SLICE_MS;
-  for (const entry of entries) {
+  if (!shared) return undefined;
+  const encodeRow = isTable(form.negotiated) ? rowEncoderOf(info, entries, form) : undefined;
+  const rows: Uint8Array[] = [];
+  const encode = (entry: Entry): void => {
     shared(entry);
-    const paused = performance.now();
-    if (paused < end) continue;
-    await nextTurn();
-    markActive?.();
-    const now = performance.now();
-    end = now + Math.min(Math.max(now - paused, MIN_SLICE_MS), MAX_SLICE_MS);
-  }
+    if (encodeRow) rows.push(encodeRow(entry));
+  };
+  await forEachInSlices(entries, encode, markActive);
+  return encodeRow && rows;
 }
 
-/** Encodes a list from its entries' cached encodings. */
-export function encodeList(info: Kind, list: ListResult, form: ResponseFormat): Uint8Array[] {
+/**
+ * Encodes a list from its entries' cached encodings.
+ * @param tableRows the result of `encodeItems`
+ */
+export function encodeList(
+  info: Kind,
+  list: ListResult,
+  form: ResponseFormat,
+  tableRows?: readonly Uint8Array[],
+): Uint8Array[] {
   const { negotiated: n, encoder } = form;
   if (n.as?.kind === "PartialObjectMetadata")
     throw notAcceptableWithMessage(
@@ -355,13 +370,9 @@ export function encodeList(info: Kind, list: ListResult, form: ResponseFormat): 
   const shared = sharedBytesOf(info, form);
   if (isTable(n)) {
     if (!shared) return [encoder.object(table(info, form, metadata, entries))];
-    const bare = table(info, { ...form, include: "None" }, metadata, entries);
-    const rows = bare.rows.map((row, i) => [
-      encoder.object(row).subarray(0, -"null}".length),
-      shared(entries[i]!),
-      closeBrace,
-    ]);
-    return withElements({ ...bare, rows: [] }, rows);
+    const heads = tableRows ?? entries.map(rowEncoderOf(info, entries, form));
+    const rows = heads.map((head, i) => [head, shared(entries[i]!), closeBrace]);
+    return withElements(table(info, form, metadata, []), rows);
   }
   if (isPartial(n)) {
     const type = { kind: "PartialObjectMetadataList", apiVersion: metaVersion(form) };

@@ -136,8 +136,8 @@ async function respondWithList(
   form: ResponseFormat,
 ): Promise<Reply> {
   const itemForm = form.negotiated.format === "yaml" ? asCompactJson(form) : form;
-  await encodeItems(info, list, itemForm, request.incoming.state.markActive);
-  const reply = await respond(request, 200, form, (f) => encodeList(info, list, f));
+  const rows = await encodeItems(info, list, itemForm, request.incoming.state.markActive);
+  const reply = await respond(request, 200, form, (f) => encodeList(info, list, f, rows));
   reply.splitList = () => splitList(info, list, form);
   return reply;
 }

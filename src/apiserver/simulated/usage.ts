@@ -87,7 +87,6 @@ const includes = (names: readonly string[] | undefined, name = ""): boolean =>
 export class SimulatedUsage {
   readonly #resources: Resources;
   readonly #span: Pick<Usage, "time" | "window">;
-  #podsByNode: ReadonlyMap<string | undefined, core.Pod[]> | undefined;
   readonly #podUsages: ReadonlyMap<string, UsageObject>;
   readonly #clusterUsages: readonly UsageObject[];
   readonly #functions: Functions;
@@ -118,17 +117,11 @@ export class SimulatedUsage {
    */
   nodeUsage(name: string): Usage | undefined {
     if (!this.#node(name)) return undefined;
-    const all = () => this.#resources.mustFind("", "v1", "pods").watchCache.all();
-    this.#podsByNode ??= Map.groupBy(
-      all().map(({ object }) => object as core.Pod),
-      ({ spec }) => spec.nodeName,
-    );
-    return {
-      ...totalOf(
-        (this.#podsByNode.get(name) ?? []).flatMap((pod) => [...this.podUsage(pod).values()]),
-      ),
-      ...this.#span,
-    };
+    const pods = this.#resources
+      .mustFind("", "v1", "pods")
+      .watchCache.byIndex("spec.nodeName", name);
+    const usages = pods.flatMap(({ object }) => [...this.podUsage(object as core.Pod).values()]);
+    return { ...totalOf(usages), ...this.#span };
   }
 
   /**

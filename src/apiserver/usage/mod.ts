@@ -12,6 +12,7 @@ import { notFound } from "../../api/status.ts";
 import type { ListOptions, Target } from "../../client/transport.ts";
 import { FailureLog } from "../../platform/failure-log.ts";
 import { logger } from "../../platform/log.ts";
+import { forEachInSlices } from "../../platform/time/slices.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import { kubeletOrigin } from "../kubelet/location.ts";
 import { get, list } from "../registry/read.ts";
@@ -130,27 +131,38 @@ export function metricsApiResources(
       ? new (await import("../simulated/usage.ts")).SimulatedUsage(resources, now())
       : undefined;
 
+  /** Scrapes those of the nodes that have a kubelet. */
+  const historiesOf = async (nodes: readonly string[]) =>
+    new Map(
+      await Promise.all(
+        nodes
+          .filter((name) => !isSimulated(name))
+          .map(async (name) => [name, await scraper().historyOf(name)] as const),
+      ),
+    );
+
   const nodeMetricsOf = async (
     entries: readonly Entry[],
     apiVersion: ApiVersion,
   ): Promise<Entry[]> => {
-    const simulated = await simulatedUsage(entries.map(({ key }) => key));
-    const found = await Promise.all(
-      entries.map(async ({ key, object }) => {
-        const samples = isSimulated(key) ? undefined : (await scraper().historyOf(key))?.get("");
-        const used = samples ? usageOf(samples) : simulated?.nodeUsage(key);
-        if (!used) return [];
-        const node: InAnyVersion<metrics.NodeMetrics> = {
-          apiVersion,
-          kind: "NodeMetrics",
-          metadata: metadataOf(object),
-          ...timeWindowOf(used),
-          usage: resourcesOf(used),
-        };
-        return [new Entry(key, 0, node)];
-      }),
-    );
-    return found.flat();
+    const names = entries.map(({ key }) => key);
+    const simulated = await simulatedUsage(names);
+    const histories = await historiesOf(names);
+    const found: Entry[] = [];
+    await forEachInSlices(entries, ({ key, object }) => {
+      const samples = histories.get(key)?.get("");
+      const used = samples ? usageOf(samples) : simulated?.nodeUsage(key);
+      if (!used) return;
+      const node: InAnyVersion<metrics.NodeMetrics> = {
+        apiVersion,
+        kind: "NodeMetrics",
+        metadata: metadataOf(object),
+        ...timeWindowOf(used),
+        usage: resourcesOf(used),
+      };
+      found.push(new Entry(key, 0, node));
+    });
+    return found;
   };
 
   const podMetricsOf = async (
@@ -162,19 +174,20 @@ export function metricsApiResources(
       (name) => name !== undefined && name !== "",
     ) as string[];
     const simulated = await simulatedUsage(nodes);
-    const real = nodes.filter((name) => !isSimulated(name));
     const usageByNode = new Map(
-      await Promise.all(
-        real.map(async (n) => [n, podUsages((await scraper().historyOf(n)) ?? new Map())] as const),
-      ),
+      Array.from(await historiesOf(nodes), ([name, history]) => [
+        name,
+        podUsages(history ?? new Map()),
+      ]),
     );
-    return entries.flatMap((entry) => {
+    const found: Entry[] = [];
+    await forEachInSlices(entries, (entry) => {
       const containers = [
         ...(usageByNode.get(nodeOf(entry) ?? "")?.get(entry.key) ??
           simulated?.podUsage(entry.object as core.Pod) ??
           []),
       ];
-      if (containers.length === 0) return [];
+      if (containers.length === 0) return;
       const earliest = containers.map(([, u]) => u).reduce((a, b) => (b.time < a.time ? b : a));
       const pod: InAnyVersion<metrics.PodMetrics> = {
         apiVersion,
@@ -183,8 +196,9 @@ export function metricsApiResources(
         ...timeWindowOf(earliest),
         containers: containers.map(([name, u]) => ({ name, usage: resourcesOf(u) })),
       };
-      return [new Entry(entry.key, 0, pod)];
+      found.push(new Entry(entry.key, 0, pod));
     });
+    return found;
   };
 
   const resource = (
