@@ -11,6 +11,7 @@ import { isNamespaceTerminating } from "../../api/status.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
 import { endpointSlices, keyOf, nodes, pods, resource, services } from "../../client/resources.ts";
+import { servicesSelecting } from "../../client/service-index.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import {
   type Controller,
@@ -19,6 +20,7 @@ import {
   queueOptions,
 } from "../framework/context.ts";
 import { Expectations, RECHECK_INTERVAL } from "../framework/expectations.ts";
+import { podsByNode } from "../framework/pods-by-node.ts";
 import { SyncThrottle } from "../framework/sync-throttle.ts";
 import { type ComponentEndpoints, watchComponents } from "./components.ts";
 import { HINTS_ENABLED, reconcileSlices } from "./core.ts";
@@ -27,6 +29,7 @@ import { enqueueServicesOnPodChange } from "./pod-events.ts";
 import { hintsEnabled, zoneCpuRatios } from "./topology.ts";
 import { TriggerTimeTracker } from "./trigger-time.ts";
 
+const HINTS_INDEX = "hints";
 const SERVICE_INDEX = "service";
 /**
  * Milliseconds until a slice that someone else has changed is restored, as upstream. The user may be
@@ -97,23 +100,26 @@ class EndpointSliceController implements Controller {
       },
       delete: enqueueSlice,
     });
-    const enqueueAll = () => {
-      for (const s of this.#services.lister.list()) enqueue(s);
+    allPods.addIndex(podsByNode.name, podsByNode.values);
+    const enqueueServicesOn = ({ metadata }: coreV1.Node) => {
+      for (const pod of allPods.lister.byIndex(podsByNode.name, metadata.name!))
+        for (const s of servicesSelecting(this.#services.lister, pod)) enqueue(s);
     };
+    this.#services.addIndex(HINTS_INDEX, (s) => (hintsEnabled(s) ? [""] : []));
     const enqueueHinted = () => {
       this.#cachedCpuRatios = undefined;
-      for (const s of this.#services.lister.list()) if (hintsEnabled(s)) enqueue(s);
+      for (const s of this.#services.lister.byIndex(HINTS_INDEX, "")) enqueue(s);
     };
     this.#nodes.on({
       // A pod may reach the cache before its node, and may outlive it.
-      add: (_, initial) => {
+      add: (node, initial) => {
         enqueueHinted();
-        if (!initial) enqueueAll();
+        if (!initial) enqueueServicesOn(node);
       },
       update: (before, after) => {
         if (before.metadata.labels?.[labels.zone] !== after.metadata.labels?.[labels.zone]) {
-          this.#cachedCpuRatios = undefined;
-          enqueueAll();
+          enqueueHinted();
+          enqueueServicesOn(after);
         }
         if (
           isReady(before) !== isReady(after) ||
@@ -121,9 +127,9 @@ class EndpointSliceController implements Controller {
         )
           enqueueHinted();
       },
-      delete: () => {
-        this.#cachedCpuRatios = undefined;
-        enqueueAll();
+      delete: (node) => {
+        enqueueHinted();
+        enqueueServicesOn(node);
       },
     });
   }

@@ -41,3 +41,32 @@ test.each([
     }
   },
 );
+
+test("a pause of the controller manager's process marks no node NotReady", async () => {
+  const cluster = new Cluster(["node-lifecycle-controller"]);
+  const { api, clock } = cluster;
+  await resource(api, nodes).create({
+    metadata: { name: "n" },
+    spec: {},
+    status: { conditions: [{ type: "Ready", status: "True" }] },
+  });
+  let paused = 0;
+  const elapsed = clock.elapsed.bind(clock);
+  clock.elapsed = () => elapsed() + paused;
+  await cluster.start();
+  const readyAfter = async (seconds: number) => {
+    clock.advance(1000 * seconds);
+    await cluster.runMacrotasks(5);
+    return condition(cluster.list(nodes)[0]!, "Ready")!.status;
+  };
+  try {
+    expect(await readyAfter(20)).toBe("True");
+    paused = 300_000;
+    await resource(api, nodes).patch("n", "merge", { metadata: { labels: { synced: "early" } } });
+    expect(await readyAfter(0)).toBe("True");
+    expect(await readyAfter(20)).toBe("True");
+    expect(await readyAfter(20)).toBe("Unknown");
+  } finally {
+    await cluster.stop();
+  }
+});

@@ -15,8 +15,16 @@ import {
 import { podsByNode } from "../framework/pods-by-node.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { event, type Write } from "../framework/write.ts";
-import { readiness, updateNodeHealth, zoneOf } from "./core.ts";
-import { type EvictionLimiter, monitorNodeHealth, type NodeMonitorState } from "./monitor.ts";
+import { type NodeHealth, readiness, updateNodeHealth, zoneOf } from "./core.ts";
+import {
+  countNode,
+  type EvictionLimiter,
+  isOverdue,
+  monitorNodeHealth,
+  type NodeMonitorState,
+  type Zones,
+} from "./monitor.ts";
+import { MonitorTime } from "./time.ts";
 
 export function nodeLifecycleController(
   ctx: ControllerContext,
@@ -32,9 +40,10 @@ export function nodeLifecycleController(
   /** The eviction rate limiters, by zone. */
   const zoneLimiters = new Map<string, EvictionLimiter>();
 
-  // Use monotonic time, so that neither a suspend nor a clock change counts as missed heartbeats.
-  const startedAt = ctx.clock.now() - ctx.clock.elapsed();
-  const now = () => startedAt + ctx.clock.elapsed();
+  const zones: Zones = new Map();
+
+  const time = new MonitorTime(ctx.clock);
+  const now = () => time.now();
   const renewTime = (name: string) =>
     nodeLeases.lister.get(`kube-node-lease/${name}`)?.spec.renewTime;
 
@@ -42,13 +51,12 @@ export function nodeLifecycleController(
    * Records a heartbeat immediately, so that time spent in the work queue does not affect the
    * heartbeat's timestamp.
    */
-  const recordHeartbeat = (node: coreV1.Node) => {
+  const recordHeartbeat = (node: coreV1.Node): NodeHealth => {
     const name = node.metadata.name ?? "";
     const before = states.get(name);
-    states.set(name, {
-      evictionAllowed: before?.evictionAllowed ?? false,
-      health: updateNodeHealth(before?.health, node, renewTime(name), now()),
-    });
+    const health = updateNodeHealth(before?.health, node, renewTime(name), now());
+    states.set(name, { evictionAllowed: before?.evictionAllowed ?? false, health });
+    return health;
   };
 
   /**
@@ -91,7 +99,7 @@ export function nodeLifecycleController(
         renewTime: renewTime(name),
         monotonicTime: now(),
         wallTime: ctx.clock.now(),
-        allNodes: () => all.lister.list(),
+        zones,
         podsOfNode: () => allPods.lister.byIndex(podsByNode.name, name),
       },
       settings,
@@ -99,8 +107,7 @@ export function nodeLifecycleController(
     const { limiter, ...state } = next.state;
     states.set(name, state);
     if (limiter) zoneLimiters.set(zone, limiter);
-    if (next.marksUnreachable && (await isLeaseStale(name)))
-      return { requeueAfter: settings.nodeMonitorPeriod };
+    if (next.marksUnreachable && (await isLeaseStale(name))) return;
     try {
       await executeAll(ctx.transport, sink, next.writes);
     } catch (error) {
@@ -121,18 +128,19 @@ export function nodeLifecycleController(
     }
   }
 
-  const queue = new WorkQueue(
-    "node_lifecycle_controller",
-    async (key) => {
-      if (key !== "") return reconcile(key);
-      for (const node of all.lister.list()) {
-        recordHeartbeat(node);
+  const queue = new WorkQueue("node_lifecycle_controller", reconcile, {
+    ...queueOptions(ctx, 8),
+    isPeriodic: true,
+  });
+
+  /** A ready node that sends heartbeats needs a sync only when it changes. */
+  function checkNodes(): void {
+    for (const node of all.lister.list()) {
+      const health = recordHeartbeat(node);
+      if (readiness(node) !== "True" || isOverdue(health, now(), settings))
         queue.add(node.metadata.name ?? "");
-      }
-      return { requeueAfter: settings.nodeMonitorPeriod };
-    },
-    { ...queueOptions(ctx, 8), isPeriodic: true },
-  );
+    }
+  }
 
   const recordEvent = (node: coreV1.Node, reason: string, message: string) =>
     void execute(
@@ -143,12 +151,15 @@ export function nodeLifecycleController(
   all.on({
     add: (node) => {
       const name = node.metadata.name ?? "";
+      countNode(zones, node, 1);
       recordHeartbeat(node);
       queue.add(name);
       ctx.controllerMetrics?.nodeEvictions.inc(0, { zone: zoneOf(node) });
       recordEvent(node, "RegisteredNode", `event: Registered Node ${name} in Controller`);
     },
     update: (before, after) => {
+      countNode(zones, before, -1);
+      countNode(zones, after, 1);
       recordHeartbeat(after);
       if (readiness(before) === "True" && readiness(after) === "Unknown")
         recordEvent(after, "NodeNotReady", "status is now: NodeNotReady");
@@ -156,6 +167,7 @@ export function nodeLifecycleController(
     },
     delete: (node) => {
       const name = node.metadata.name ?? "";
+      countNode(zones, node, -1);
       queue.add(name);
       recordEvent(node, "RemovingNode", `event: Removing Node ${name} from Controller`);
     },
@@ -163,9 +175,12 @@ export function nodeLifecycleController(
 
   return {
     start() {
-      queue.add("");
+      time.every(settings.nodeMonitorPeriod, checkNodes);
       queue.start();
     },
-    stop: () => queue.stop(),
+    stop() {
+      time.stop();
+      return queue.stop();
+    },
   };
 }

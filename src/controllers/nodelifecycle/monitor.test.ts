@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { monitorNodeHealth, type NodeMonitorState } from "./monitor.ts";
+import { countNode, monitorNodeHealth, type NodeMonitorState, type Zones } from "./monitor.ts";
 
 const now = Date.UTC(2026, 0, 1);
 const settings = {
@@ -42,6 +42,8 @@ const sync = (
 ) => {
   const { at = 0, others = [], pods = [] } = overrides;
   const wallTime = now + at * 1000;
+  const zones: Zones = new Map();
+  for (const each of [n, ...others]) countNode(zones, each, 1);
   return monitorNodeHealth(
     state,
     {
@@ -49,7 +51,7 @@ const sync = (
       renewTime: "r",
       monotonicTime: wallTime,
       wallTime,
-      allNodes: () => [n, ...others],
+      zones,
       podsOfNode: () => pods,
     },
     settings,

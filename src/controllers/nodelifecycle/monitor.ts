@@ -41,7 +41,7 @@ export interface NodeMonitorState {
   readonly limiter: EvictionLimiter | undefined;
 }
 
-/** `allNodes` and `podsOfNode` are called only if the node is not ready. */
+/** `podsOfNode` is called only if the node is not ready. */
 export interface NodeInput {
   readonly node: coreV1.Node;
   /** From the node's Lease. */
@@ -50,7 +50,7 @@ export interface NodeInput {
   readonly monotonicTime: number;
   /** Wall-clock time for timestamps, in milliseconds since the epoch. */
   readonly wallTime: number;
-  readonly allNodes: () => readonly coreV1.Node[];
+  readonly zones: Zones;
   readonly podsOfNode: () => readonly coreV1.Pod[];
 }
 
@@ -69,19 +69,17 @@ type Settings = Pick<
   "nodeMonitorGracePeriod" | "nodeStartupGracePeriod" | "nodeEvictionRate"
 >;
 
-/** Counts each zone's ready and unready nodes. */
-function countZones(
-  all: readonly coreV1.Node[],
-): ReadonlyMap<string, { ready: number; notReady: number }> {
-  const zones = new Map<string, { ready: number; notReady: number }>();
-  for (const node of all) {
-    if (node.metadata.labels?.["node.kubernetes.io/exclude-disruption"] !== undefined) continue;
-    const zone = zoneOf(node);
-    const counts = zones.get(zone) ?? { ready: 0, notReady: 0 };
-    counts[readiness(node) === "True" ? "ready" : "notReady"]++;
-    zones.set(zone, counts);
-  }
-  return zones;
+/** The number of ready and unready nodes in each zone that has nodes. */
+export type Zones = Map<string, { ready: number; notReady: number }>;
+
+/** Adds a node to its zone's counts, or with -1 takes it out. */
+export function countNode(zones: Zones, node: coreV1.Node, change: 1 | -1): void {
+  if (node.metadata.labels?.["node.kubernetes.io/exclude-disruption"] !== undefined) return;
+  const zone = zoneOf(node);
+  const counts = zones.get(zone) ?? { ready: 0, notReady: 0 };
+  counts[readiness(node) === "True" ? "ready" : "notReady"] += change;
+  if (counts.ready + counts.notReady > 0) zones.set(zone, counts);
+  else zones.delete(zone);
 }
 
 /**
@@ -109,7 +107,7 @@ function mayEvict(
 ): { evict: "now" | "later" | "never"; state: NodeMonitorState } {
   const never = { evict: "never", state: { ...state, evictionAllowed: false } } as const;
   if (readiness(input.node) === "True") return never;
-  const zones = countZones(input.allNodes());
+  const { zones } = input;
   // If no node is ready, the control plane is probably partitioned, and evicted pods could not be
   // rescheduled.
   if ([...zones.values()].every((z) => computeZoneState(z.ready, z.notReady) === "FullDisruption"))
@@ -143,6 +141,14 @@ function markPodNotReady(pod: coreV1.Pod, time: number): Write[] {
 const evictionTaints = (taints: readonly coreV1.Taint[] = []): number =>
   taints.filter(({ effect }) => effect === "NoExecute").length;
 
+/** Whether a node's grace period has passed without a heartbeat. */
+export function isOverdue(health: NodeHealth, now: number, settings: Settings): boolean {
+  const gracePeriod = hasReported(health)
+    ? settings.nodeMonitorGracePeriod
+    : settings.nodeStartupGracePeriod;
+  return now - health.lastHeartbeatAt > gracePeriod;
+}
+
 export function monitorNodeHealth(
   before: NodeMonitorState,
   input: NodeInput,
@@ -150,13 +156,9 @@ export function monitorNodeHealth(
 ): NodePlan {
   const { node, monotonicTime, wallTime } = input;
   const health = updateNodeHealth(before.health, node, input.renewTime, monotonicTime);
-  const gracePeriod = hasReported(health)
-    ? settings.nodeMonitorGracePeriod
-    : settings.nodeStartupGracePeriod;
-  const conditions =
-    monotonicTime - health.lastHeartbeatAt > gracePeriod
-      ? unknownConditions(node, wallTime)
-      : undefined;
+  const conditions = isOverdue(health, monotonicTime, settings)
+    ? unknownConditions(node, wallTime)
+    : undefined;
   // The status update triggers another sync, which sets the taints.
   if (conditions)
     return {
