@@ -3,6 +3,7 @@
 import { deepFreeze } from "../../api/equal.ts";
 import { apiVersion, type KubeList, type KubeObject } from "../../api/object.ts";
 import { gone, StatusError, serviceUnavailable } from "../../api/status.ts";
+import { isHeartbeat } from "../../client/heartbeat.ts";
 import { logTarget } from "../../client/path.ts";
 import type {
   ApiTransport,
@@ -62,20 +63,24 @@ export class DirectTransport implements ApiTransport {
     };
   }
 
+  #admit(target: Target): Promise<void> | undefined {
+    return this.#api.registry.slicer.admit(isHeartbeat(target));
+  }
+
   async get<T = KubeObject>(
     target: NamedTarget,
     options: { resourceVersion?: string } = {},
   ): Promise<T> {
     const aggregated = this.#aggregatedTransport(target);
     if (aggregated) return aggregated.get<T>(target, options);
-    await this.#api.registry.slicer.admit();
+    await this.#admit(target);
     return (await this.#api.get(this.#context(), target, options.resourceVersion)).object as T;
   }
 
   async list<T = KubeObject>(target: Target, options: ListOptions = {}): Promise<KubeList<T>> {
     const aggregated = this.#aggregatedTransport(target);
     if (aggregated) return aggregated.list<T>(target, options);
-    await this.#api.registry.slicer.admit();
+    await this.#admit(target);
     const found = await this.#api.list(this.#context(), target, options);
     const { listKind } = this.#api.listKind(target);
     return Object.freeze({
@@ -95,7 +100,7 @@ export class DirectTransport implements ApiTransport {
   async create<T = KubeObject>(target: Target, object: object, options?: WriteOptions): Promise<T> {
     const aggregated = this.#aggregatedTransport(target);
     if (aggregated) return aggregated.create<T>(target, object, options);
-    await this.#api.registry.slicer.admit();
+    await this.#admit(target);
     return deepFreeze(
       (await this.#api.create(this.#context(options), target, { value: object })).entry.object,
     ) as T;
@@ -108,7 +113,7 @@ export class DirectTransport implements ApiTransport {
   ): Promise<T> {
     const aggregated = this.#aggregatedTransport(target);
     if (aggregated) return aggregated.update<T>(target, object, options);
-    await this.#api.registry.slicer.admit();
+    await this.#admit(target);
     return deepFreeze(
       (await this.#api.update(this.#context(options), target, { value: object })).entry.object,
     ) as T;
@@ -122,7 +127,7 @@ export class DirectTransport implements ApiTransport {
   ): Promise<T> {
     const aggregated = this.#aggregatedTransport(target);
     if (aggregated) return aggregated.patch<T>(target, type, patch, options);
-    await this.#api.registry.slicer.admit();
+    await this.#admit(target);
     return deepFreeze(
       (await this.#api.patch(this.#context(options), target, type, { value: patch })).entry.object,
     ) as T;
@@ -131,14 +136,14 @@ export class DirectTransport implements ApiTransport {
   async delete<T = KubeObject>(target: NamedTarget, options: DeleteOptions = {}): Promise<T> {
     const aggregated = this.#aggregatedTransport(target);
     if (aggregated) return aggregated.delete<T>(target, options);
-    await this.#api.registry.slicer.admit();
+    await this.#admit(target);
     return (await this.#api.delete(this.#context(), target, options)).entry.object as T;
   }
 
   async deleteCollection(target: Target, options: DeleteOptions & ListOptions = {}): Promise<void> {
     const aggregated = this.#aggregatedTransport(target);
     if (aggregated) return aggregated.deleteCollection(target, options);
-    await this.#api.registry.slicer.admit();
+    await this.#admit(target);
     await this.#api.deleteCollection(this.#context(), target, options, options);
   }
 

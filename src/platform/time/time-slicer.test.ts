@@ -41,3 +41,21 @@ test("endless work lets other work finish", async () => {
   await Promise.all([work(() => clock.advance(10)), work(() => steps++)]);
   expect(steps).toBe(100);
 });
+
+test("an urgent step passes the backlog, and endless urgent work lets other work finish", async () => {
+  const clock = new SimulatedClock();
+  const slicer = new TimeSlicer(clock);
+  let done = 0;
+  const bulk = Array.from({ length: 500 }, async () => {
+    await slicer.admit();
+    clock.advance(2);
+    done++;
+  });
+  await slicer.admit(true);
+  expect(done).toBeLessThanOrEqual(MAX_STEPS + 1);
+  const loop = async (): Promise<void> => {
+    while (done < 500) await slicer.admit(true);
+  };
+  await Promise.all([...bulk, loop(), loop()]);
+  expect(done).toBe(500);
+});

@@ -16,6 +16,8 @@ const MAX_RESUMED = 64;
 export class TimeSlicer {
   readonly #clock: Clock;
   readonly #waiting: (() => void)[] = [];
+  readonly #urgent: (() => void)[] = [];
+  #wasUrgent = false;
   #turn = 0;
   /** Undefined until this turn has a step. */
   #sliceEnd: number | undefined;
@@ -29,16 +31,23 @@ export class TimeSlicer {
 
   /** Whether work waits for a later turn. */
   get hasBacklog(): boolean {
-    return this.#waiting.length > 0;
+    return this.#backlog > 0;
   }
 
-  /** Call this before each step of work. Returns a promise to wait for if the slice is used up. */
-  admit(): Promise<void> | undefined {
+  get #backlog(): number {
+    return this.#waiting.length + this.#urgent.length;
+  }
+
+  /**
+   * Call this before each step of work. Returns a promise to wait for if the slice is used up.
+   * @param isUrgent whether the step passes those that wait
+   */
+  admit(isUrgent = false): Promise<void> | undefined {
     if (this.#sliceEnd === undefined) this.#startSlice();
     if (++this.#steps <= MAX_STEPS && this.#hasTime()) return undefined;
     // One task may be pending already, but workerd drops those of a request that has ended.
     this.#scheduleTask();
-    return new Promise((resume) => this.#waiting.push(resume));
+    return new Promise((resume) => (isUrgent ? this.#urgent : this.#waiting).push(resume));
   }
 
   #hasTime(): boolean {
@@ -46,7 +55,7 @@ export class TimeSlicer {
   }
 
   #startSlice(): void {
-    const tasks = Math.min(this.#waiting.length + 1, MAX_RESUMED);
+    const tasks = Math.min(this.#backlog + 1, MAX_RESUMED);
     for (let i = 0; i < tasks; i++) this.#scheduleTask();
     this.#sliceEnd = this.#clock.elapsed() + TIME_SLICE;
   }
@@ -58,15 +67,21 @@ export class TimeSlicer {
       const isFirst = turn === this.#turn;
       if (isFirst) {
         this.#turn++;
-        this.#resumable = this.#waiting.length;
+        this.#resumable = this.#backlog;
         this.#sliceEnd = undefined;
         if (this.hasBacklog) this.#startSlice();
       }
       this.#steps = 0;
       if (this.#resumable === 0 || !(isFirst || this.#hasTime())) return;
       this.#resumable--;
-      this.#waiting.shift()?.();
+      this.#takeNext()?.();
     });
+  }
+
+  /** The two lanes take turns, so that endless urgent work stops nothing else. */
+  #takeNext(): (() => void) | undefined {
+    this.#wasUrgent = this.#urgent.length > 0 && (!this.#wasUrgent || this.#waiting.length === 0);
+    return (this.#wasUrgent ? this.#urgent : this.#waiting).shift();
   }
 }
 
