@@ -29,7 +29,7 @@ import { EndpointLeases } from "./services/endpoint-leases.ts";
 import { SecureServing } from "./serving.ts";
 import { Codec } from "./storage/codec.ts";
 import { Compactor } from "./storage/compactor.ts";
-import type { StorageSizes } from "./storage/sizes.ts";
+import { EarlyCompactor } from "./storage/early-compactor.ts";
 import { protobufSerializer } from "./stored-form.ts";
 import { DirectTransport } from "./verbs/direct.ts";
 
@@ -167,12 +167,18 @@ export class ApiServer implements Component {
   #etcdMaintenance(): Member[] {
     const { storages, storageSizes } = this.#components;
     const { compactionInterval, sizeInterval } = this.#options;
-    const periodic = (interval: number, name: string, part: Compactor | StorageSizes): Member[] =>
+    type Part = Pick<Compactor, "start" | "stop">;
+    const periodic = (interval: number, name: string, part: Part): Member[] =>
       interval === 0 ? [] : [{ name, start: () => part.start(interval), stop: () => part.stop() }];
     return [
       ...storages.all.flatMap(({ client }) =>
         periodic(compactionInterval, "compaction", new Compactor(client)),
       ),
+      ...storages.all
+        .filter(({ client }) => client.space)
+        .flatMap((storage) =>
+          periodic(compactionInterval, "early compaction", new EarlyCompactor(storage)),
+        ),
       ...periodic(sizeInterval, "etcd size", storageSizes),
     ];
   }

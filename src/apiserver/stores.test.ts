@@ -6,7 +6,7 @@ import { EtcdClient } from "../client/etcd/grpc.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { MemoryStore } from "../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
-import { startEtcdMembers } from "../testing/etcd.ts";
+import { startEtcd, startEtcdMembers } from "../testing/etcd.ts";
 import { lacks } from "../testing/needs.ts";
 import { DEADLINE, eventually } from "../testing/until.ts";
 
@@ -166,5 +166,25 @@ test.skipIf(lacks("etcd"))(
     } finally {
       await store.close();
     }
+  },
+);
+
+test.skipIf(lacks("etcd"))(
+  "an external etcd is compacted before old versions reach its --quota-backend-bytes",
+  async () => {
+    const MIB = 2 ** 20;
+    await using etcd = await startEtcd([`--quota-backend-bytes=${16 * MIB}`]);
+    const store = etcd.client();
+    expect((await store.space()).quota).toBe(16 * MIB);
+    await using s = await startApiServer({ store });
+    const api = admin(s);
+    await api.create(maps, configMap("a"));
+    const write = (data: object) => api.patch({ ...maps, name: "a" }, "merge", { data });
+    for (let i = 0; i < 40; i++) await write({ large: String(i).padEnd(MIB / 4, "x") });
+    await write({ large: null });
+    await eventually(async () => {
+      await store.txn([], [{ type: "put", key: Buffer.from("/registry/x"), value: Buffer.of() }]);
+      expect((await store.space()).used).toBeLessThan(4 * MIB);
+    });
   },
 );

@@ -210,5 +210,6 @@ export class EncryptedStore implements TransformingStore {
   leaseRevoke: StoreClient["leaseRevoke"] = (id) => this.#store.leaseRevoke(id);
   compact: StoreClient["compact"] = (revision, options) => this.#store.compact(revision, options);
   status: StoreClient["status"] = () => this.#store.status();
+  space: StoreClient["space"] = async () => this.#store.space?.();
   close: StoreClient["close"] = () => this.#store.close();
 }

@@ -28,6 +28,7 @@ import {
   type StoreClient,
   StoreError,
   type StoreMember,
+  type StoreSpace,
   type TxnResult,
   type Watch,
   type WatchHandler,
@@ -36,6 +37,8 @@ import {
 
 /** The timeout of a Status request to one member, in milliseconds. */
 const STATUS_TIMEOUT = 2000;
+/** Milliseconds after which the quota is read again, as a member may restart with another. */
+const QUOTA_MAX_AGE = 60_000;
 
 export interface EtcdClientOptions {
   /** Each endpoint is host:port, or a URL with the scheme http, https or unix. */
@@ -58,9 +61,12 @@ export class EtcdClient implements StoreClient {
   readonly #timeout: number;
   readonly #watches: WatchMux;
   readonly #keepAlives: KeepAlives;
+  readonly #options: EtcdClientOptions;
+  #quota: { readAt: number; bytes: number } | undefined;
 
   /** Throws StoreError "invalid" for a malformed endpoint. Connects on first use. */
   constructor(options: EtcdClientOptions) {
+    this.#options = options;
     this.#endpoints = new Endpoints(
       options.endpoints,
       options.tls,
@@ -139,6 +145,24 @@ export class EtcdClient implements StoreClient {
       version: r.version,
       errors: r.errors,
     };
+  }
+
+  async space(): Promise<StoreSpace> {
+    const { dbSizeInUse, dbSizeQuota } = await this.#call(true, (channel, timeout) =>
+      createClient(Maintenance, channel).status({}, { timeout }),
+    );
+    const quota = dbSizeQuota > 0n ? Number(dbSizeQuota) : await this.#quotaFromMetrics();
+    return { used: Number(dbSizeInUse), quota };
+  }
+
+  async #quotaFromMetrics(): Promise<number> {
+    const now = performance.now();
+    if (!this.#quota || now - this.#quota.readAt > QUOTA_MAX_AGE) {
+      const { quotaFromMetrics } = await import("./quota.ts");
+      const { endpoints, tls } = this.#options;
+      this.#quota = { readAt: now, bytes: await quotaFromMetrics(endpoints, tls) };
+    }
+    return this.#quota.bytes;
   }
 
   async clusterId(): Promise<bigint> {

@@ -11,6 +11,7 @@ import {
   type StoreClient,
   StoreError,
   type StoreMember,
+  type StoreSpace,
   type TxnResult,
   type Watch,
   type WatchHandler,
@@ -91,6 +92,10 @@ export class ShiftedStore implements StoreClient {
   async status(): ReturnType<StoreClient["status"]> {
     const status = await this.#store.status();
     return { ...status, revision: this.#shift(status.revision) };
+  }
+
+  async space(): Promise<StoreSpace | undefined> {
+    return this.#store.space?.();
   }
 
   async members(): Promise<StoreMember[]> {

@@ -184,6 +184,8 @@ export interface StoreClient {
   compact(revision: number, options?: { physical?: boolean }): Promise<void>;
   /** The current revision, database size in bytes, version and health errors. */
   status(): Promise<{ revision: number; dbSize: number; version: string; errors: string[] }>;
+  /** The bytes in use and the quota. Absent or undefined for a store in this process. */
+  space?(): Promise<StoreSpace | undefined>;
   /** Absent or empty for a store without members. */
   members?(): Promise<StoreMember[]>;
   close(): Promise<void>;
@@ -194,4 +196,10 @@ export interface TransformingStore extends StoreClient {
   isOutdated(key: Uint8Array): Promise<boolean>;
   /** Retries decrypting the pairs that have a `decryptionError`. */
   decrypt(kvs: readonly KeyValue[]): Promise<KeyValue[]>;
+}
+
+/** In bytes. */
+export interface StoreSpace {
+  used: number;
+  quota: number;
 }

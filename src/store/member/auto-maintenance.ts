@@ -1,6 +1,7 @@
 // Compacts, defragments and disarms the NOSPACE alarm automatically when etcd fills up. Otherwise
 // the alarm would persist, even across restarts.
 
+import { isCompactionDue } from "../../client/etcd/compaction.ts";
 import { FailureLog } from "../../platform/failure-log.ts";
 import { logger } from "../../platform/log.ts";
 import { type Timer, UNREF } from "../../platform/time/clock.ts";
@@ -67,21 +68,14 @@ export class AutoMaintenance {
     });
   }
 
-  /**
-   * Compacts once the database has grown halfway from its size after the last compaction to the
-   * quota.
-   */
   async #compact(): Promise<void> {
     const { state, quota, consensus } = this.#member;
     const revision = this.#previousRevision;
     this.#previousRevision = state.mvcc.revision;
     this.#baselineSize = Math.min(this.#baselineSize, state.sizeInUse);
     const isDue =
-      state.sizeInUse >
-      Math.min(
-        (this.#baselineSize + quota) / 2,
-        state.hasNoSpaceAlarm ? DISARM_THRESHOLD * quota : quota,
-      );
+      isCompactionDue(state.sizeInUse, this.#baselineSize, quota) ||
+      state.sizeInUse > (state.hasNoSpaceAlarm ? DISARM_THRESHOLD * quota : quota);
     if (!isDue || !consensus.isLeader || revision <= state.mvcc.compactRevision) return;
     await this.#member.compact(revision, true);
     this.#baselineSize = state.sizeInUse;
