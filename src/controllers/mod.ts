@@ -12,6 +12,7 @@ import { withDefaults } from "../api/options/settings.ts";
 import type { KubernetesVersion } from "../api/version.ts";
 import { EventRecorder, type EventSink } from "../client/events.ts";
 import { type Informer, InformerFactory } from "../client/informer.ts";
+import { rateLimited } from "../client/rate-limit.ts";
 import { nodes, pods } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
@@ -95,7 +96,8 @@ export class ControllerManager implements Component {
   /** Resolves once the caches have synced and the controllers are running. */
   async start(): Promise<void> {
     this.#state = "syncing";
-    const { transport, transportAs } = this.#options;
+    const { transportAs } = this.#options;
+    const transport = this.#limited(this.#options.transport);
     const informers = new InformerFactory(transport, {
       clock: this.#clock,
       log: this.#log,
@@ -135,9 +137,11 @@ export class ControllerManager implements Component {
       const descriptor = controllerDescriptors[name]!;
       const usedInformers: UsedInformers = new Set();
       const connect = (): typeof transport =>
-        descriptor.serviceAccount && transportAs
-          ? this.metrics.requests.wrap(transportAs(descriptor.serviceAccount))
-          : transport;
+        this.#limited(
+          descriptor.serviceAccount && transportAs
+            ? this.metrics.requests.wrap(transportAs(descriptor.serviceAccount))
+            : this.#options.transport,
+        );
       let controllerTransport: typeof transport | undefined;
       const controller = await descriptor.create(
         {
@@ -193,10 +197,16 @@ export class ControllerManager implements Component {
     this.#state = "stopped";
   }
 
+  /** As upstream, each controller has a rate limit of its own. */
+  #limited(transport: ApiTransport): ApiTransport {
+    const settings = withDefaults(managerOptions, this.#options);
+    return rateLimited(transport, settings, this.#clock, this.#stop.signal);
+  }
+
   #recorder(component: string): EventSink {
     let recorder = this.#recorders.get(component);
     if (!recorder) {
-      recorder = new EventRecorder(this.#options.transport, {
+      recorder = new EventRecorder(this.#limited(this.#options.transport), {
         component,
         clock: this.#clock,
         log: this.#log,

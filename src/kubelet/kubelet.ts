@@ -13,6 +13,7 @@ import { declaredFeatures } from "../api/rules/declared-features.ts";
 import { isMirrorPod } from "../api/rules/pods.ts";
 import { EventRecorder } from "../client/events.ts";
 import { Informer } from "../client/informer.ts";
+import { rateLimited } from "../client/rate-limit.ts";
 import { RestClientMetrics } from "../client/request-metrics.ts";
 import { pods, services } from "../client/resources.ts";
 import type { Component, ComponentFinding } from "../platform/component.ts";
@@ -103,17 +104,14 @@ export class Kubelet implements Component {
   #shutdown: NodeShutdown | undefined;
   #runtimeError: string | undefined = "the container runtime has not responded yet";
   readonly #background: { stop(): void }[] = [];
-  #stopped = false;
+  readonly #stop = new AbortController();
 
   constructor(options: KubeletOptions) {
-    const transport = this.#requests.wrap(options.transport);
-    this.#options = {
-      ...options,
-      ...withDefaults(kubeletOptions, options),
-      transport,
-      rootDir: realPath(options.rootDir),
-    };
     this.#clock = options.clock ?? realClock;
+    const settings = withDefaults(kubeletOptions, options);
+    const measured = this.#requests.wrap(options.transport);
+    const transport = rateLimited(measured, settings, this.#clock, this.#stop.signal);
+    this.#options = { ...options, ...settings, transport, rootDir: realPath(options.rootDir) };
     this.#nativeHistograms = enableNativeHistograms(
       gatesOf(this.#options),
       { histograms },
@@ -383,7 +381,7 @@ export class Kubelet implements Component {
     const registered = node.start();
     // Admission needs the registered Node.
     void Promise.all([informer.synced, registered]).then(() => {
-      if (this.#stopped) return;
+      if (this.#stop.signal.aborted) return;
       staticPods?.markSynced();
       manager.markSynced();
     });
@@ -450,7 +448,7 @@ export class Kubelet implements Component {
       this.#clock,
     );
     this.#background.push(plugins, volumeReconciler);
-    if (this.#stopped) return;
+    if (this.#stop.signal.aborted) return;
     volumeReconciler.start();
     this.#drivers
       .ensureCsiNode()
@@ -545,7 +543,7 @@ export class Kubelet implements Component {
     const { StaticPodSource } = await import("./static-pod-source.ts");
     const source = new StaticPodSource({ path, kubelet: this.#options, context, manager, node });
     await source.start();
-    if (this.#stopped) source.stop();
+    if (this.#stop.signal.aborted) source.stop();
     else this.#background.push(source);
     return source;
   }
@@ -575,7 +573,7 @@ export class Kubelet implements Component {
       interval: DIAL_PERIOD,
       timeout: DIAL_TIMEOUT,
       clock: this.#clock,
-      isRetriable: () => !this.#stopped,
+      isRetriable: () => !this.#stop.signal.aborted,
     });
     failures.succeeded();
     return [cri, answer] as const;
@@ -646,8 +644,8 @@ export class Kubelet implements Component {
 
   /** Stops the kubelet. Containers keep running. */
   async stop(): Promise<void> {
-    if (this.#stopped) return;
-    this.#stopped = true;
+    if (this.#stop.signal.aborted) return;
+    this.#stop.abort();
     await Promise.all([this.#podInformer?.stop(), this.#services?.stop(), this.#objects?.stop()]);
     for (const work of this.#background) work.stop();
     this.#deviceDrivers.stop();

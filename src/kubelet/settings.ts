@@ -18,6 +18,7 @@ import {
 import type { Settings } from "../api/options/settings.ts";
 import { compareQuantity, toBytes } from "../api/quantity.ts";
 import { kubernetesVersions } from "../api/version.ts";
+import { rateLimitOptions } from "../client/rate-limit.ts";
 import { parseDefaultSysctls, SysctlAllowlist } from "../pod/sysctls.ts";
 import { cgroupDrivers } from "./model/cgroup-names.ts";
 import { type ThresholdSettings, thresholdsOf } from "./model/thresholds.ts";
@@ -191,6 +192,7 @@ const quotaPeriod: Option<number> = {
 export const kubeletOptions = {
   kubernetesVersion,
   featureGates: nodeGatesOption,
+  ...rateLimitOptions("the kubelet", 100),
   nodeIP: optionalText(
     "IP",
     "IP address of the node; for dual-stack, one IPv4 and one IPv6 address separated by a comma (default: that of the default route)",

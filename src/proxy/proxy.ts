@@ -11,6 +11,7 @@ import { ZONE_LABEL } from "../api/rules/well-known.ts";
 import type { KubernetesVersion } from "../api/version.ts";
 import { EventRecorder, referenceTo } from "../client/events.ts";
 import { InformerFactory } from "../client/informer.ts";
+import { rateLimited } from "../client/rate-limit.ts";
 import { endpointSlices, keyOf, nodes, serviceCidrs, services } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { Firewall } from "../network/firewall/firewall.ts";
@@ -121,7 +122,7 @@ export class KubeProxy implements Component, ProxyStatus {
   #pollTimer: Timer | undefined;
   #networksDirty = false;
   #started = false;
-  #stopped = false;
+  readonly #stop = new AbortController();
   readonly #failureLog: FailureLog;
 
   constructor(options: ProxyOptions) {
@@ -131,9 +132,11 @@ export class KubeProxy implements Component, ProxyStatus {
       "/proxyMode",
     ]);
     this.metrics = new Metrics(this.componentInfo.gates);
-    const transport = this.metrics.requests.wrap(options.transport);
-    this.#options = { ...options, ...withDefaults(proxyOptions, options), transport };
     this.#clock = options.clock ?? realClock;
+    const settings = withDefaults(proxyOptions, options);
+    const measured = this.metrics.requests.wrap(options.transport);
+    const transport = rateLimited(measured, settings, this.#clock, this.#stop.signal);
+    this.#options = { ...options, ...settings, transport };
     this.#syncLimit = new TokenBucket(1000 / this.#options.nftablesMinSyncPeriod, BURST);
     this.#log = options.log ?? logger("kube-proxy");
     this.#informers =
@@ -223,19 +226,21 @@ export class KubeProxy implements Component, ProxyStatus {
       nodeInformer.synced,
       this.#proxier.prepare(),
     ]);
-    if (this.#stopped) return;
+    if (this.#stop.signal.aborted) return;
     this.#poll();
     this.#started = true;
     if (this.#options.status) this.#status = serveStatus(this, this.#options.status, this.#log);
     await this.#run();
     if (this.#notReadyReason) throw new Error(this.#notReadyReason);
-    if (this.#stopped) return;
+    if (this.#stop.signal.aborted) return;
     this.#proxier.start();
     this.#scheduleResync();
   }
 
   notReady(): string | undefined {
-    return this.#stopped ? "stopped" : (this.#notReadyReason ?? this.#informers.trouble);
+    return this.#stop.signal.aborted
+      ? "stopped"
+      : (this.#notReadyReason ?? this.#informers.trouble);
   }
 
   get isNodeTerminating(): boolean {
@@ -244,8 +249,8 @@ export class KubeProxy implements Component, ProxyStatus {
 
   /** The nftables mode leaves its rules until `cleanup`. The userspace mode ends its connections. */
   async stop(): Promise<void> {
-    if (this.#stopped) return;
-    this.#stopped = true;
+    if (this.#stop.signal.aborted) return;
+    this.#stop.abort();
     this.#timer?.cancel();
     this.#resync?.cancel();
     this.#pollTimer?.cancel();
@@ -331,7 +336,7 @@ export class KubeProxy implements Component, ProxyStatus {
 
   /** Schedules a sync, subject to the rate limit and to the backoff after failures. */
   #schedule(): void {
-    if (this.#timer || this.#runningSync || this.#stopped) return;
+    if (this.#timer || this.#runningSync || this.#stop.signal.aborted) return;
     const backoff = this.#failures === 0 ? 0 : backoffDelay(retryBackoff, this.#failures);
     // Use monotonic time, so that setting the clock back does not delay the sync.
     const delay = Math.max(backoff, this.#syncLimit.delay(this.#clock.elapsed()) || DEBOUNCE);
@@ -456,7 +461,7 @@ export class KubeProxy implements Component, ProxyStatus {
   }
 
   #scheduleResync(): void {
-    if (this.#stopped) return;
+    if (this.#stop.signal.aborted) return;
     this.#resync = this.#clock.after(this.#options.nftablesSyncPeriod, () => {
       void this.resync().finally(() => this.#scheduleResync());
     });

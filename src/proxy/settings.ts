@@ -1,6 +1,7 @@
 // The options of kube-proxy, with upstream's names and defaults.
 import { kubernetesVersion, nodeGatesOption } from "../api/features/option.ts";
 import { choice, duration, list } from "../api/options/option.ts";
+import { rateLimitOptions } from "../client/rate-limit.ts";
 import { parseNodePortAddresses } from "./node-port-addresses.ts";
 
 export const LOAD_BALANCING_ANNOTATION = "kubun.dev/load-balancing";
@@ -16,6 +17,7 @@ export const serviceLoadBalancing = choice(
 export const proxyOptions = {
   kubernetesVersion,
   featureGates: nodeGatesOption,
+  ...rateLimitOptions("kube-proxy", 10),
   nftablesSyncPeriod: duration(
     30_000,
     "interval between checks for changes to the nftables table by other programs",

@@ -5,6 +5,7 @@ import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { DEFAULT_VERSION, type KubernetesVersion } from "../api/version.ts";
 import { type EventSink, referenceTo, SeriesRecorder } from "../client/events.ts";
 import { InformerFactory } from "../client/informer.ts";
+import { rateLimited } from "../client/rate-limit.ts";
 import { nodes, pods } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
@@ -124,8 +125,10 @@ export class Scheduler implements Component {
       queue: () => this.#queue,
       pods: () => this.#sources.pods.lister.list(),
     });
-    const transport = this.metrics.requests.wrap(options.transport);
     this.#clock = options.clock ?? realClock;
+    const measured = this.metrics.requests.wrap(options.transport);
+    const tuning = withDefaults(schedulerOptions, options);
+    const transport = rateLimited(measured, tuning, this.#clock, this.#stopController.signal);
     const { random = Math.random } = options;
     this.#log = options.log ?? logger("kube-scheduler");
     const nodesOf = () => this.#cache.nodes();
@@ -152,8 +155,7 @@ export class Scheduler implements Component {
       initialBackoff: 1000 * initialBackoff,
       maxBackoff: 1000 * maxBackoff,
       ...options.backoff,
-      maxUnschedulableDuration: withDefaults(schedulerOptions, options)
-        .podMaxInUnschedulablePodsDuration,
+      maxUnschedulableDuration: tuning.podMaxInUnschedulablePodsDuration,
       less: sort && ((a, b) => sort.queueSort!(toSortable(a), toSortable(b))),
     });
     const { pvcs, defaultSelectorListers, storage } = this.#sources;

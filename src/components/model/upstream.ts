@@ -8,7 +8,6 @@ import {
 } from "./unused-flags.ts";
 
 const NO_PROFILES = "there is no Go runtime to profile";
-const NO_LIMIT = "requests to the API server are not throttled";
 
 export const unusedCommonFlags: UnusedFlags = {
   "logging-format": ignoredFlag("logs are always in klog's text format", "text"),
@@ -67,7 +66,6 @@ export const unusedDelegatedAuthFlags: UnusedFlags = {
 
 /** API client flags. */
 export const unusedClientFlags: UnusedFlags = {
-  ...forFlags("kube-api-burst kube-api-qps", ignoredFlag(NO_LIMIT)),
   "kube-api-content-type": ignoredFlag("requests are in JSON", "application/json"),
 };
 

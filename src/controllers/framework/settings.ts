@@ -6,6 +6,7 @@ import { bool, duration, integer, type Option } from "../../api/options/option.t
 import type { Settings } from "../../api/options/settings.ts";
 import { parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import type { MonitoredComponent } from "../../api/rules/metrics-ports.ts";
+import { rateLimitOptions } from "../../client/rate-limit.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 
 /** Comma-separated CIDRs, at most one per IP family. */
@@ -52,6 +53,7 @@ const syncs = (fallback: number, what: string) =>
 export const managerOptions = {
   kubernetesVersion,
   featureGates: controlPlaneGatesOption,
+  ...rateLimitOptions("each controller", 30),
   clusterCidr: cidrs(
     "pod CIDR of the cluster; for dual-stack, one IPv4 and one IPv6 CIDR separated by a comma",
   ),

@@ -184,11 +184,11 @@ describe("kubeadm patches", () => {
 
   test("tuning is left out with a warning", async () => {
     const { values, warnings } = await translated(
-      patches("kind: ClusterConfiguration, scheduler: {extraArgs: {v: '3', kube-api-qps: '9'}}"),
+      patches("kind: ClusterConfiguration, scheduler: {extraArgs: {v: '3', vmodule: 'a=1'}}"),
     );
     expect(values.schedulerArgs).toBeUndefined();
     expect(warnings.map((warning) => warning.split(": ")[1])).toEqual([
-      "scheduler.extraArgs.kube-api-qps",
+      "scheduler.extraArgs.vmodule",
     ]);
   });
 });
