@@ -2,6 +2,7 @@
 // server has yet to confirm.
 
 import { FLAG_PRESENT, FLAG_UNSCHEDULABLE } from "../../wasm/scheduler/layout.ts";
+import { deepEqual } from "../api/equal.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { isTerminal } from "../api/rules/pods.ts";
 import { resourceAmount } from "../api/rules/resources.ts";
@@ -38,6 +39,8 @@ export class Cache {
    * Invalidates derived data.
    */
   generation = 0;
+  /** Like `generation`, but stays when a node changes only its taints or features. */
+  labelGeneration = 0;
 
   constructor(columns = new Columns()) {
     this.columns = columns;
@@ -66,6 +69,8 @@ export class Cache {
     if (!info.node) this.#nodeCount++;
     this.#setImages(info, node);
     if (!info.node || nodeFingerprint(info.node) !== nodeFingerprint(node)) this.generation++;
+    if (!info.node || !deepEqual(info.node.metadata.labels, node.metadata.labels))
+      this.labelGeneration++;
     info.node = node;
     const slots = new Map<number, number>();
     const slotless = new Map<string, number>();
@@ -87,6 +92,7 @@ export class Cache {
     this.#setImages(info, undefined);
     info.node = undefined;
     this.generation++;
+    this.labelGeneration++;
     this.columns.setNode(info.row, new Map(), 0, []);
     this.#removeIfEmpty(info);
   }
@@ -192,6 +198,7 @@ export class Cache {
       this.#nodes.set(name, info);
       this.#byRow[info.row] = info;
       this.generation++;
+      this.labelGeneration++;
     }
     return info;
   }

@@ -9,6 +9,7 @@ const MAX_CACHED_SCOPES = 256;
 export class Domains {
   readonly #cache: Cache;
   #generation = -1;
+  #labelGeneration = -1;
   readonly #unfilteredScopes = new Map<string, TopologyScope>();
   readonly #filteredScopes = new Map<string, TopologyScope>();
 
@@ -20,13 +21,13 @@ export class Domains {
    * Call this before evaluating a pod. It drops the cached scopes and counts if nodes have changed.
    */
   refresh(): void {
-    if (
-      this.#generation === this.#cache.generation &&
-      this.#unfilteredScopes.size + this.#filteredScopes.size <= MAX_CACHED_SCOPES
-    )
-      return;
-    this.#generation = this.#cache.generation;
-    this.#unfilteredScopes.clear();
+    const { generation, labelGeneration } = this.#cache;
+    const isFull = this.#unfilteredScopes.size + this.#filteredScopes.size > MAX_CACHED_SCOPES;
+    if (this.#generation === generation && !isFull) return;
+    // A node that is lost or returns changes only its taints.
+    if (this.#labelGeneration !== labelGeneration || isFull) this.#unfilteredScopes.clear();
+    this.#generation = generation;
+    this.#labelGeneration = labelGeneration;
     this.#filteredScopes.clear();
     this.#cache.counts.clearDomainCounts();
   }

@@ -38,10 +38,12 @@ function weigh(value: unknown, budget: number, depth: number): number {
   for (const key in value) {
     if (left < 0) break;
     const member = (value as Record<string, unknown>)[key];
+    left -= key.length >> 8;
+    // Most members are strings, which need no call.
+    if (typeof member === "string") left -= 1 + ((depth + 1) >> 4) + (member.length >> 8);
     // Skip shared fieldsV1 sets. Their size is bounded, and walking them would be half of the work
     // for most objects.
-    if (key !== "fieldsV1" || !isInterned(member))
-      left = weigh(member, left - (key.length >> 8), depth + 1);
+    else if (key !== "fieldsV1" || !isInterned(member)) left = weigh(member, left, depth + 1);
   }
   return left;
 }

@@ -26,7 +26,7 @@ export async function visitAll(
   let key: Uint8Array = Buffer.from(prefix);
   let revision = 0;
   for (;;) {
-    const page = await client.range(key, { end, limit: PAGE_SIZE, revision });
+    const page = await client.range(key, { end, limit: PAGE_SIZE, revision, skipCount: true });
     revision ||= page.revision;
     for (const kv of page.kvs) visit(kv);
     const last = page.kvs.at(-1);
