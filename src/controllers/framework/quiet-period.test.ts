@@ -1,14 +1,14 @@
 import { expect, test } from "bun:test";
 import { SimulatedClock } from "../../platform/time/clock.ts";
-import { MAX_WAIT, QUIET_PERIOD, QuietPeriod } from "./quiet-period.ts";
+import { MAX_WAIT, QUIET_PERIOD, QuietPeriods } from "./quiet-period.ts";
 
 /** When the work runs, after this many changes that are 500 ms apart. */
 function callsAfter(changes: number): number[] {
   const clock = new SimulatedClock(0);
   const calls: number[] = [];
-  const quiet = new QuietPeriod(clock, () => calls.push(clock.elapsed()));
+  const quiet = new QuietPeriods(clock, () => calls.push(clock.elapsed()));
   for (let i = 0; i < changes; i++) {
-    quiet.changed();
+    quiet.changed("a");
     clock.advance(500);
   }
   clock.advance(60_000);

@@ -7,30 +7,32 @@ export const QUIET_PERIOD = 2000;
 /** Milliseconds after which changes no longer put the work off. Upstream's binder waits up to 15 s. */
 export const MAX_WAIT = 10_000;
 
-export class QuietPeriod {
+/** A quiet period for each key, such as a namespace, so that unrelated changes extend none. */
+export class QuietPeriods {
   readonly #clock: Clock;
-  readonly #onQuiet: () => void;
-  #pending: { timer: Timer; deadline: number } | undefined;
+  readonly #onQuiet: (key: string) => void;
+  readonly #pending = new Map<string, { timer: Timer; deadline: number }>();
 
-  constructor(clock: Clock, onQuiet: () => void) {
+  constructor(clock: Clock, onQuiet: (key: string) => void) {
     this.#clock = clock;
     this.#onQuiet = onQuiet;
   }
 
-  /** Starts the period, or extends it. */
-  changed(): void {
+  /** Starts the key's period, or extends it. */
+  changed(key: string): void {
     const now = this.#clock.elapsed();
-    const deadline = this.#pending?.deadline ?? now + MAX_WAIT;
-    this.#pending?.timer.cancel();
+    const pending = this.#pending.get(key);
+    pending?.timer.cancel();
+    const deadline = pending?.deadline ?? now + MAX_WAIT;
     const timer = this.#clock.after(Math.min(QUIET_PERIOD, deadline - now), () => {
-      this.#pending = undefined;
-      this.#onQuiet();
+      this.#pending.delete(key);
+      this.#onQuiet(key);
     });
-    this.#pending = { timer, deadline };
+    this.#pending.set(key, { timer, deadline });
   }
 
-  cancel(): void {
-    this.#pending?.timer.cancel();
-    this.#pending = undefined;
+  stop(): void {
+    for (const { timer } of this.#pending.values()) timer.cancel();
+    this.#pending.clear();
   }
 }

@@ -15,49 +15,39 @@ import {
   serviceAccounts,
 } from "../../client/resources.ts";
 import type { ControllerContext } from "./context.ts";
-import { QuietPeriod } from "./quiet-period.ts";
-
-/** The refused workloads of one namespace. */
-interface Waiting {
-  /** By the workload's key. */
-  readonly retries: Map<string, () => void>;
-  readonly quiet: QuietPeriod;
-}
+import { QuietPeriods } from "./quiet-period.ts";
 
 export class Refusals {
   readonly #ctx: ControllerContext;
-  /** By namespace. */
-  readonly #waiting = new Map<string | undefined, Waiting>();
+  /** The retry of each refused workload, by its namespace and its key. */
+  readonly #waiting = new Map<string, Map<string, () => void>>();
+  readonly #quiet: QuietPeriods;
   #isWatching = false;
 
   constructor(ctx: ControllerContext) {
     this.#ctx = ctx;
+    this.#quiet = new QuietPeriods(ctx.clock, (namespace) => this.#retryIn(namespace));
   }
 
   /** If `error` is a refusal, calls `retry` once, after the next change that may lift it. */
   record(owner: KubeObject, error: unknown, retry: () => void): void {
     if (!isForbidden(error)) return;
-    const { namespace } = owner.metadata;
-    const waiting = this.#waiting.get(namespace) ?? {
-      retries: new Map(),
-      quiet: new QuietPeriod(this.#ctx.clock, () => this.#retryIn(namespace)),
-    };
-    this.#waiting.set(namespace, waiting);
-    waiting.retries.set(keyOf(owner), retry);
+    const { namespace = "" } = owner.metadata;
+    const retries = this.#waiting.get(namespace) ?? new Map();
+    retries.set(keyOf(owner), retry);
+    this.#waiting.set(namespace, retries);
     if (!this.#isWatching) this.#watchCauses();
   }
 
   forget(key: string): void {
-    const [namespace] = key.split("/");
-    const waiting = this.#waiting.get(namespace);
-    waiting?.retries.delete(key);
-    if (waiting?.retries.size !== 0) return;
-    waiting.quiet.cancel();
-    this.#waiting.delete(namespace);
+    const [namespace = ""] = key.split("/");
+    const retries = this.#waiting.get(namespace);
+    retries?.delete(key);
+    if (retries?.size === 0) this.#waiting.delete(namespace);
   }
 
   stop(): void {
-    for (const { quiet } of this.#waiting.values()) quiet.cancel();
+    this.#quiet.stop();
     this.#waiting.clear();
   }
 
@@ -92,12 +82,12 @@ export class Refusals {
 
   /** @param namespace undefined for all */
   #changedIn(namespace: string | undefined): void {
-    if (namespace) this.#waiting.get(namespace)?.quiet.changed();
-    else for (const { quiet } of this.#waiting.values()) quiet.changed();
+    if (!namespace) for (const each of this.#waiting.keys()) this.#quiet.changed(each);
+    else if (this.#waiting.has(namespace)) this.#quiet.changed(namespace);
   }
 
-  #retryIn(namespace: string | undefined): void {
-    const retries = this.#waiting.get(namespace)?.retries.values() ?? [];
+  #retryIn(namespace: string): void {
+    const retries = this.#waiting.get(namespace)?.values() ?? [];
     this.#waiting.delete(namespace);
     for (const retry of retries) retry();
   }

@@ -3,7 +3,7 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { pvcNamesOf } from "../../api/rules/pod-references.ts";
-import { candidateVolumes, volumeIndexes } from "../../api/rules/volumes.ts";
+import { candidateVolumes, storageClassOf, volumeIndexes } from "../../api/rules/volumes.ts";
 import { isNotFound } from "../../api/status.ts";
 import {
   keyOf,
@@ -20,7 +20,7 @@ import {
   queueOptions,
 } from "../framework/context.ts";
 import { Expectations } from "../framework/expectations.ts";
-import { QuietPeriod } from "../framework/quiet-period.ts";
+import { QuietPeriods } from "../framework/quiet-period.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { remove, type Write } from "../framework/write.ts";
 import { syncClaim } from "./claim.ts";
@@ -50,7 +50,8 @@ export function persistentVolumeBinder(
   const classes = ctx.informers.for(storageClasses);
   const allPods = ctx.informers.for(pods);
   for (const [name, values] of Object.entries(volumeIndexes)) volumes.addIndex(name, values);
-  claims.addIndex("requested volume", ({ spec }) => [spec.volumeName ?? ""]);
+  claims.addIndex("requested volume", ({ spec }) => (spec.volumeName ? [spec.volumeName] : []));
+  claims.addIndex("waiting by class", (c) => (c.spec.volumeName ? [] : [storageClassOf(c)]));
   allPods.addIndex("claims without a node", (p) =>
     p.spec.nodeName ? [] : Array.from(pvcNamesOf(p), (name) => `${p.metadata.namespace}/${name}`),
   );
@@ -136,18 +137,17 @@ export function persistentVolumeBinder(
     queue.add(CLAIM + keyOf(c));
     if (c.spec.volumeName) queue.add(VOLUME + c.spec.volumeName);
   };
-  const enqueueClaimsOf = (volumeName: string): void => {
-    for (const c of claims.lister.byIndex("requested volume", volumeName))
-      queue.add(CLAIM + keyOf(c));
+  const enqueueClaimsBy = (index: string, value: string): void => {
+    for (const c of claims.lister.byIndex(index, value)) queue.add(CLAIM + keyOf(c));
   };
   // A binding is permanent, so the PVCs that name no PV choose only when all new PVs and
   // StorageClasses are there. Upstream retries them every 15 s.
-  const quiet = new QuietPeriod(ctx.clock, () => enqueueClaimsOf(""));
+  const quiet = new QuietPeriods(ctx.clock, (name) => enqueueClaimsBy("waiting by class", name));
   const enqueueVolume = (v: core.PersistentVolume) => {
     queue.add(VOLUME + v.metadata.name);
     if (v.spec.claimRef) return queue.add(CLAIM + claimKey(v));
-    enqueueClaimsOf(v.metadata.name!);
-    quiet.changed();
+    enqueueClaimsBy("requested volume", v.metadata.name!);
+    quiet.changed(storageClassOf(v));
   };
   claims.on({
     add: enqueueClaim,
@@ -170,12 +170,17 @@ export function persistentVolumeBinder(
       if (v.spec.claimRef) queue.add(CLAIM + claimKey(v));
     },
   });
-  classes.on({ add: () => quiet.changed(), update: () => quiet.changed() });
+  const onClass = ({ metadata }: KubeObject): void => {
+    quiet.changed(metadata.name!);
+    // A PVC without a StorageClass may have a default now.
+    quiet.changed("");
+  };
+  classes.on({ add: onClass, update: (_, changed) => onClass(changed) });
   return {
     start: () => queue.start(),
     async stop() {
       await queue.stop();
-      quiet.cancel();
+      quiet.stop();
     },
   };
 }
