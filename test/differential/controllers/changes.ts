@@ -31,20 +31,27 @@ const templateOf = (spec: object) => ({
   spec: { containers, schedulerName: "none", ...spec },
 });
 
-const createClaim = (trial: Trial, name: string, storage: string) =>
-  trial.create(CLAIM, name, {
+async function createClaim(trial: Trial, name: string, storage: string): Promise<void> {
+  await trial.create(CLAIM, name, {
     spec: { storageClassName: trial.scope, accessModes, resources: { requests: { storage } } },
   });
-
-const createVolume = (trial: Trial, name: string, storage: string) =>
-  trial.create("v1/PersistentVolume", `${trial.scope}-${name}`, {
-    spec: {
-      storageClassName: trial.scope,
-      accessModes,
-      capacity: { storage },
-      hostPath: { path: `/${name}` },
-    },
+  await trial.untilSeen(async () => {
+    const { spec } = await trial.get<coreV1.PersistentVolumeClaim>(CLAIM, name);
+    return spec.volumeName !== undefined || (await trial.hasEvent(name));
   });
+}
+
+async function createVolume(trial: Trial, suffix: string, storage: string): Promise<void> {
+  const name = `${trial.scope}-${suffix}`;
+  const hostPath = { path: `/${name}` };
+  await trial.create("v1/PersistentVolume", name, {
+    spec: { storageClassName: trial.scope, accessModes, capacity: { storage }, hostPath },
+  });
+  await trial.untilSeen(async () => {
+    const { status } = await trial.get<coreV1.PersistentVolume>("v1/PersistentVolume", name);
+    return status?.phase !== "Pending";
+  });
+}
 
 const whenBound = (trial: Trial, name: string): Promise<coreV1.PersistentVolumeClaim> =>
   until(`the binding of ${name}`, async () => {
@@ -97,6 +104,7 @@ const createNode = (trial: Trial, name: string, spec: object = {}) =>
 export const changes: readonly Change[] = [
   {
     name: "volumes",
+    maxLateness: 1000,
     spread: BINDER_PERIOD,
     orders: [
       "cache db large small",
@@ -122,6 +130,7 @@ export const changes: readonly Change[] = [
   },
   {
     name: "classes",
+    maxLateness: 1000,
     spread: BINDER_PERIOD,
     orders: ["claim class volume", "class claim volume"],
     prepare: async (trial) => ({
@@ -155,7 +164,10 @@ export const changes: readonly Change[] = [
     orders: ["job account patch", "account patch job"],
     async prepare(trial) {
       const template = templateOf({ serviceAccountName: "app", restartPolicy: "Never" });
-      const job = () => trial.create("batch/v1/Job", "app", { spec: { template } });
+      const job = async (): Promise<void> => {
+        await trial.create("batch/v1/Job", "app", { spec: { template } });
+        await trial.untilSeen(() => trial.hasEvent("app"));
+      };
       return {
         steps: { ...accountSteps(trial), job },
         outcome: async () =>

@@ -48,7 +48,7 @@ async function outcomeIn(
   pause: number,
 ): Promise<string> {
   for (;;) {
-    const outcome = await new Trial(cluster, `trial${scopes++}`).run(change, order, pause);
+    const outcome = await new Trial(cluster, `trial${scopes++}`, pause).run(change, order);
     if (outcome !== undefined) return outcome;
   }
 }

@@ -28,10 +28,9 @@ export interface Change {
    * otherwise fall into all of them.
    */
   spread?: number;
+  /** Milliseconds by which a busy machine may lengthen a pause. The default is 400. */
+  maxLateness?: number;
 }
-
-/** Milliseconds by which a busy machine may lengthen a pause. */
-const MAX_LATENESS = 400;
 
 /** Only this many trials take their steps at once, so that they do not make each other late. */
 const lanes: Promise<unknown>[] = Array.from({ length: 4 }, () => Promise.resolve());
@@ -46,17 +45,18 @@ export class Trial {
   readonly #cluster: Cluster;
   /** The namespace, and the prefix of cluster-scoped names. */
   readonly scope: string;
+  readonly #pause: number;
 
-  constructor(cluster: Cluster, scope: string) {
+  /** @param pause milliseconds from the start of a step to the next */
+  constructor(cluster: Cluster, scope: string, pause: number) {
+    this.#pause = pause;
     this.#cluster = cluster;
     this.scope = scope;
   }
 
-  /**
-   * Returns the outcome, or undefined if the machine was too busy to keep the pauses.
-   * @param pause milliseconds between two steps
-   */
-  async run(change: Change, order: string, pause: number): Promise<string | undefined> {
+  /** Returns the outcome, or undefined if the machine was too busy to keep the pauses. */
+  async run(change: Change, order: string): Promise<string | undefined> {
+    const { rounds, maxLateness = 400 } = change;
     await this.create("v1/Namespace", this.scope);
     await until("the default ServiceAccount", () => this.get("v1/ServiceAccount", "default"));
     const { steps, outcome } = await change.prepare(this);
@@ -64,14 +64,28 @@ export class Trial {
       for (const name of order.split(" ")) {
         const startedAt = performance.now();
         await steps[name]!();
-        if (pause > 0) await Bun.sleep(pause);
-        if (!change.rounds && performance.now() - startedAt > pause + MAX_LATENESS) return false;
+        const left = startedAt + this.#pause - performance.now();
+        if (left > 0) await Bun.sleep(left);
+        if (!rounds && performance.now() - startedAt > this.#pause + maxLateness) return false;
       }
       return true;
     };
-    if (!change.rounds) return (await inNextLane(keepsPauses)) ? outcome() : undefined;
-    for (let round = 0; round < change.rounds; round++) await keepsPauses();
+    if (!rounds) return (await inNextLane(keepsPauses)) ? outcome() : undefined;
+    for (let round = 0; round < rounds; round++) await keepsPauses();
     return outcome();
+  }
+
+  /**
+   * An idle controller sees a step within any pause. This waits for that, so that a busy machine has
+   * the same outcomes.
+   */
+  async untilSeen(isSeen: () => Promise<boolean>): Promise<void> {
+    if (this.#pause > 0) await until("a controller to see the step", isSeen);
+  }
+
+  async hasEvent(name: string): Promise<boolean> {
+    const events = await this.list<coreV1.Event>("v1/Event");
+    return events.some(({ involvedObject }) => involvedObject.name === name);
   }
 
   create(kind: Kind, name: string, body: { metadata?: object; [field: string]: unknown } = {}) {
