@@ -1,4 +1,4 @@
-// The manual, examples and end-to-end tests of the last release, against today's build.
+// The end-to-end tests of the last release that have changed since, against today's build.
 //
 // @long
 // @reads scripts/public/ test/e2e/releases/exceptions.ts test/e2e/support/release.ts
@@ -6,8 +6,8 @@
 // @peers releases helm kubectl-1.35 openrc python-client grpc-web grpcurl pyjwt deno
 // @not-on-deno the release's tests run the executable
 import { lastTwoReleases } from "../support/release.ts";
-import { describeRelease, endToEndTests, exampleTests } from "./support/released-tests.ts";
+import { changedTests, describeRelease } from "./support/released-tests.ts";
 
 const commit = lastTwoReleases[0];
 
-await describeRelease(commit, [...exampleTests, ...(await endToEndTests(commit))]);
+await describeRelease(commit, await changedTests(commit));

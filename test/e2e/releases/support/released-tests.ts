@@ -7,8 +7,8 @@ import { readJunit } from "../../../../scripts/tests/junit.ts";
 import { runProcess } from "../../../../scripts/tests/process.ts";
 import { Sandbox } from "../../../../scripts/tests/sandbox.ts";
 import { timeouts } from "../../../../scripts/tests/tiers.ts";
-import { containers, lacks } from "../../../../src/testing/needs.ts";
-import { run } from "../../support/cluster.ts";
+import { containers, exhaustive, lacks, unmet } from "../../../../src/testing/needs.ts";
+import { ok, run } from "../../support/cluster.ts";
 import { type Release, releaseInHistory } from "../../support/release.ts";
 import { notPrograms, PROGRAM_TESTS } from "../exceptions.ts";
 import { checkOutPrograms, pagesOf } from "./programs.ts";
@@ -22,13 +22,33 @@ export const exampleTests: readonly string[] = [
 ];
 
 /** The release's end-to-end files that use only commands and the API, with that of its manual. */
-export async function endToEndTests(commit: string): Promise<string[]> {
+async function endToEndTests(commit: string): Promise<string[]> {
   const { stdout } = await run(["git", "ls-tree", "-r", "--name-only", commit, "test/e2e/"]);
   const leftOut = Object.values(notPrograms).flat();
   return stdout
     .split("\n")
     .filter((path) => !/^test\/e2e\/(releases|benchmarks|support)\//.test(path))
     .filter((path) => path.endsWith(".test.ts") && !leftOut.includes(basename(path, ".test.ts")));
+}
+
+/** The tests of the release's manual and library, whose results depend on more than the executable. */
+export async function manualTests(commit: string): Promise<string[]> {
+  return [...exampleTests, ...(await endToEndTests(commit)).filter(isOfManualOrLibrary)];
+}
+
+const isOfManualOrLibrary = (path: string): boolean => /\/(docs|operators)\.test\.ts$/.test(path);
+
+/**
+ * The release's other end-to-end files that differ from today's, or all of them in `test:all`. An
+ * equal file has already run against the same executable.
+ */
+export async function changedTests(commit: string): Promise<string[]> {
+  const files = (await endToEndTests(commit)).filter((path) => !isOfManualOrLibrary(path));
+  if (!unmet(exhaustive)) return files;
+  const changed = (
+    await ok(["git", "diff", "--name-only", "--no-renames", commit, "--", "test/e2e/"])
+  ).split("\n");
+  return files.filter((path) => changed.includes(path));
 }
 
 async function expectToPass(
