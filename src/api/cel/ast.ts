@@ -78,10 +78,32 @@ export type Expr =
  * qualified name of a variable or type.
  */
 export function qualifiedName(e: Expr): string | undefined {
-  if (e.kind === "ident") return e.name;
-  if (e.kind !== "select" || e.testOnly) return undefined;
-  const operand = qualifiedName(e.operand);
-  return operand === undefined ? undefined : `${operand}.${e.field}`;
+  let fields = "";
+  let at = e;
+  for (; at.kind === "select" && !at.testOnly; at = at.operand) fields = `.${at.field}${fields}`;
+  return at.kind === "ident" ? at.name + fields : undefined;
+}
+
+export function childrenOf(e: Expr): readonly Expr[] {
+  switch (e.kind) {
+    case "literal":
+    case "ident":
+      return [];
+    case "select":
+      return [e.operand];
+    case "call":
+      return e.target ? [e.target, ...e.args] : e.args;
+    case "list":
+      return e.elements.map(({ value }) => value);
+    case "map":
+      return e.entries.flatMap(({ key, value }) => [key, value]);
+    case "struct":
+      return e.fields.map(({ value }) => value);
+    case "loop":
+      return [e.range, e.accuInit, e.condition, e.step, e.resultExpr];
+    case "bind":
+      return [e.value, e.body];
+  }
 }
 
 /** The accumulator of a macro's loop; no expression can name it. */

@@ -156,6 +156,18 @@ test.each([
   expect("error" in compiled && compiled.error).toContain(error);
 });
 
+test("a chain of operators has a fixed limit, except for && and ||", () => {
+  const resultOf = (source: string): unknown => {
+    const compiled = compileExpression(source, { variables: {} });
+    if ("error" in compiled) return compiled.error.split("\n")[0];
+    return compiled.program(() => undefined, new CostTracker(PER_CALL_COST_LIMIT));
+  };
+  expect(resultOf(`${"1+".repeat(999)}1>0`)).toBe(true);
+  expect(resultOf(`${"1+".repeat(9990)}1>0`)).toEndWith("max recursion depth exceeded");
+  expect(resultOf(`a${".b".repeat(40_000)}{}+a${".b".repeat(2000)}`)).toEndWith("depth exceeded");
+  expect(resultOf(`${"1>2||".repeat(15_000)}true`)).toBe(true);
+});
+
 test.each([
   ["self.hosts[2].port == 1", "index out of bounds: 2"],
   ["self.labels.nope == ''", "no such key: nope"],

@@ -1,11 +1,16 @@
 // A recursive descent parser for CEL.
 import type { Element, Entry, Expr, Field, Issue } from "./ast.ts";
-import { qualifiedName } from "./ast.ts";
+import { childrenOf, qualifiedName } from "./ast.ts";
 import { SyntaxIssue, type Token, tokenize } from "./lexer.ts";
 import { ExprFactory, expandCall, type OptionalMacros } from "./macros.ts";
 
 /** Upstream's nesting limit. */
 const MAX_DEPTH = 250;
+/**
+ * Limits chains such as `1+1+…`, so that the stack's size never decides whether a rule is valid.
+ * Upstream allows 250 levels, each of which a macro can expand to four.
+ */
+const MAX_HEIGHT = 4 * MAX_DEPTH;
 const MAX_CODE_POINTS = 100_000;
 
 /** Binary operators and their function names, lowest precedence first. */
@@ -16,6 +21,8 @@ const levels: readonly Readonly<Record<string, string>>[] = [
   { "+": "_+_", "-": "_-_" },
   { "*": "_*_", "/": "_/_", "%": "_%_" },
 ];
+
+const LOGICAL_LEVELS = 2;
 
 const reserved = new Set(
   "as break const continue else false for function if import in let loop null package namespace return true var void while".split(
@@ -45,10 +52,21 @@ export function parse(
       ],
     };
   try {
-    return { expr: new Parser(tokenize(source), new ExprFactory(macros)).parse() };
+    const expr = new Parser(tokenize(source), new ExprFactory(macros)).parse();
+    checkHeight(expr);
+    return { expr };
   } catch (e) {
     if (e instanceof SyntaxIssue) return { issues: [{ offset: e.offset, message: e.message }] };
     throw e;
+  }
+}
+
+function checkHeight(root: Expr): void {
+  // A macro can use one node twice.
+  let level: ReadonlySet<Expr> = new Set([root]);
+  for (let height = 0; level.size > 0; height++) {
+    if (height > MAX_HEIGHT) throw new SyntaxIssue(root.offset, "max recursion depth exceeded");
+    level = new Set([...level].flatMap(childrenOf));
   }
 }
 
@@ -116,6 +134,7 @@ class Parser {
   #binary(level: number): Expr {
     const operators = levels[level];
     if (!operators) return this.#unary();
+    if (level < LOGICAL_LEVELS) return this.#logical(level);
     let left = this.#binary(level + 1);
     for (;;) {
       const token = this.#peek();
@@ -125,6 +144,24 @@ class Parser {
       this.#consume();
       left = this.#factory.call(token.offset, name, left, this.#binary(level + 1));
     }
+  }
+
+  /** As upstream, a chain of || or of && becomes a balanced tree, so it may have any length. */
+  #logical(level: number): Expr {
+    const [symbol, name] = Object.entries(levels[level]!)[0]!;
+    const terms = [this.#binary(level + 1)];
+    const offsets: number[] = [];
+    for (let token = this.#accept(symbol); token; token = this.#accept(symbol)) {
+      offsets.push(token.offset);
+      terms.push(this.#binary(level + 1));
+    }
+    const treeOf = (first: number, last: number): Expr => {
+      if (first === last) return terms[first]!;
+      const middle = (first + last) >> 1;
+      const left = treeOf(first, middle);
+      return this.#factory.call(offsets[middle]!, name, left, treeOf(middle + 1, last));
+    };
+    return treeOf(0, offsets.length);
   }
 
   #unary(): Expr {
