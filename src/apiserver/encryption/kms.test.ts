@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { SimulatedClock } from "../../platform/time/clock.ts";
 import { KeyManagementService } from "../../rpc/gen/kms/v2_pb.ts";
 import { createRpcServer, service } from "../../rpc/server.ts";
 import { MemoryStore } from "../../store/memory.ts";
@@ -30,14 +31,16 @@ test("one server decrypts another's KMS-encrypted values in lists and watches", 
   }).listen({ unix: socket });
   try {
     const path = join(dir, "config.yaml");
-    const provider = `{kms: {apiVersion: v2, name: mine, endpoint: "unix://${socket}"}}`;
+    const provider = `{kms: {apiVersion: v2, name: mine, endpoint: "unix://${socket}", timeout: 5m}}`;
     writeFileSync(
       path,
       `{kind: EncryptionConfiguration, apiVersion: apiserver.config.k8s.io/v1, resources: [{resources: [secrets], providers: [${provider}]}]}`,
     );
     const store = new MemoryStore();
+    // On a busy machine, a real clock would end the watch's wait for the plugin.
+    const clock = new SimulatedClock();
     const serve = async () =>
-      startApiServer({ store, encryption: await Encryption.open({ path, reload: false }) });
+      startApiServer({ store, encryption: await Encryption.open({ path, reload: false, clock }) });
     await using first = await serve();
     const secrets = "/api/v1/namespaces/default/secrets";
     await first.call("POST", secrets, { metadata: { name: "a" }, data: { a: "YQ==" } });

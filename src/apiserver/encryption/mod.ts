@@ -119,6 +119,7 @@ export class Encryption {
       store,
       `/${prefix.replace(/^\/+|\/+$/g, "")}/`,
       this.#loaded.rules,
+      this.#clock,
     );
     this.#stores.push(wrapped);
     return wrapped;

@@ -16,6 +16,7 @@ import {
   type WatchOptions,
   withValue,
 } from "../../client/etcd/store-client.ts";
+import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { resourceOfStoragePath } from "../storage/paths.ts";
 import {
@@ -37,6 +38,7 @@ const MAX_EVENT_DELAY = 1000;
 export class EncryptedStore implements TransformingStore {
   readonly #store: StoreClient;
   readonly #prefix: string;
+  readonly #clock: Clock;
   #rules: TransformersByResource;
   #byCollection = new Map<string, PrefixTransformers>();
   /** Caches decrypted values, because an in-process store returns the same buffers repeatedly. */
@@ -46,7 +48,13 @@ export class EncryptedStore implements TransformingStore {
   #writtenBytes = 0;
 
   /** @param prefix the storage prefix, such as "/registry/" */
-  constructor(store: StoreClient, prefix: string, rules: TransformersByResource) {
+  constructor(
+    store: StoreClient,
+    prefix: string,
+    rules: TransformersByResource,
+    clock: Clock = realClock,
+  ) {
+    this.#clock = clock;
     this.#store = store;
     this.#prefix = prefix;
     this.#rules = rules;
@@ -181,7 +189,7 @@ export class EncryptedStore implements TransformingStore {
       if (!before && !wait) return deliver();
       const delivery: Promise<unknown> = Promise.all([
         before,
-        wait && waitAtMost(wait, MAX_EVENT_DELAY),
+        wait && waitAtMost(wait, MAX_EVENT_DELAY, this.#clock),
       ]).then(() => {
         if (before === delivery) before = undefined;
         deliver();
