@@ -26,12 +26,6 @@ export function withoutUpwardTypes(sources: Sources): Sources {
   return new Map(sources).set(DISTRIBUTION, source.replace(/^import type [^;]*;/gm, ""));
 }
 
-/**
- * This file imports the code that thread.ts starts as a thread, and that code imports the
- * rest of the API server.
- */
-const INLINE_TASK_THREAD = "src/apiserver/offload/inline.ts";
-
 /** It lists the exports of `kubun/client`, so it is a level of its own, above its directory. */
 const CLIENT_ENTRY_POINT = "src/client/mod.ts";
 
@@ -42,7 +36,7 @@ export function importCycles(edges: Edges): string[] {
   const files = new Map<string, Set<string>>();
   const directories = new Map<string, Set<string>>();
   for (const [file, targets] of edges) {
-    if (isTest(file) || file === INLINE_TASK_THREAD) continue;
+    if (isTest(file)) continue;
     const samePackage = [...targets].filter(
       (target) => edges.has(target) && packageOf(target) === packageOf(file),
     );

@@ -5,12 +5,11 @@ import { withTypedNumbers } from "../api/codec/typed-numbers.ts";
 import { type FeatureGates, gatesOf } from "../api/features/gates.ts";
 import type { CustomResourceDefinition } from "../api/gen/apiextensions/v1.ts";
 import { kindOf } from "../api/kinds/mod.ts";
-import { fieldCount, jsonSize, MAX_OBJECT_BYTES, MAX_OBJECT_FIELDS } from "../api/limits.ts";
 import { nameOfKind } from "../api/object.ts";
-import { badRequest, entityTooLarge, StatusError } from "../api/status.ts";
+import { StatusError } from "../api/status.ts";
 import type { KubernetesVersion } from "../api/version.ts";
-import { type CodecMessage, codecTasks } from "./offload/codec.ts";
-import type { TaskOutcome } from "./offload/thread.ts";
+import { type CodecMessage, runCodecTask } from "./offload/codec.ts";
+import { checkResultSize } from "./offload/outcome.ts";
 import type { ValidationScope } from "./registry/checks.ts";
 import type { Strategy } from "./registry/registry.ts";
 import type { TaskMessage, TaskResult } from "./registry/tasks.ts";
@@ -75,31 +74,9 @@ async function runTask(message: TaskMessage): Promise<TaskResult> {
   }
 }
 
-/** Rejects a result that is too large, because the main thread has to deserialize it. */
-function checkResultSize<T>(value: T): T {
-  const tooLarge = (limit: string) =>
-    entityTooLarge(`with its defaults and managed fields, an object may not exceed ${limit}`);
-  if (jsonSize(value, MAX_OBJECT_BYTES) > MAX_OBJECT_BYTES)
-    throw tooLarge(`${MAX_OBJECT_BYTES} bytes as JSON`);
-  if (fieldCount(value) > MAX_OBJECT_FIELDS) throw tooLarge(`${MAX_OBJECT_FIELDS} fields`);
-  return value;
-}
-
 export type WorkerMessage = TaskMessage | CodecMessage;
 
 export async function runMessage(message: WorkerMessage): Promise<unknown> {
   if ("task" in message) return runTask(message);
-  return message.codec === "parse"
-    ? checkResultSize(await codecTasks.parse(...message.args))
-    : codecTasks.toYaml(...message.args);
-}
-
-export function errorOutcome(error: unknown): TaskOutcome {
-  if (error instanceof StatusError) return { status: error.status };
-  if (error instanceof RangeError && /call stack/.test(error.message))
-    return {
-      status: badRequest("exceeded max depth: the object is nested too deeply for this operation")
-        .status,
-    };
-  return { error: error instanceof Error ? error.message : String(error) };
+  return runCodecTask(message);
 }

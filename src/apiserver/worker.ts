@@ -1,7 +1,7 @@
 // The entry of the worker thread for large requests (offload/thread.ts).
 import { collectGarbage } from "../platform/runtime/memory.ts";
-import type { TaskOutcome } from "./offload/thread.ts";
-import { errorOutcome, runMessage, type WorkerMessage } from "./worker-tasks.ts";
+import { errorOutcome, type TaskOutcome } from "./offload/outcome.ts";
+import { runMessage, type WorkerMessage } from "./worker-tasks.ts";
 
 /**
  * A task that takes this many milliseconds leaves tens of MiB of garbage, so the garbage collector

@@ -7,6 +7,7 @@ import { JsonSyntaxError } from "../../api/codec/strict.ts";
 import { isDeeperThan, MAX_INDENTED_DEPTH, MAX_OBJECT_BYTES } from "../../api/limits.ts";
 import { badRequest } from "../../api/status.ts";
 import { Buffer, isUtf8 } from "../../platform/buffer.ts";
+import { checkResultSize } from "./outcome.ts";
 import { taskThread } from "./thread.ts";
 import { isLargeBody } from "./weight.ts";
 
@@ -33,15 +34,22 @@ async function toYaml(json: Uint8Array): Promise<Uint8Array> {
   return Buffer.from((await import("../../api/codec/yaml.ts")).yamlSerializer.encodeObject(value));
 }
 
-export const codecTasks = { parse, toYaml };
-
-/** A call of one of {@link codecTasks}. */
 export type CodecMessage =
   | { readonly codec: "parse"; args: Parameters<typeof parse> }
   | { readonly codec: "toYaml"; args: [Uint8Array] };
 
+export async function runCodecTask(message: CodecMessage): Promise<unknown> {
+  return message.codec === "parse"
+    ? checkResultSize(await parse(...message.args))
+    : toYaml(...message.args);
+}
+
 const inWorker = <T>(user: string, message: CodecMessage): Promise<T> =>
-  taskThread.run(user, () => message) as Promise<T>;
+  taskThread.run(
+    user,
+    () => message,
+    () => runCodecTask(message),
+  ) as Promise<T>;
 
 /**
  * Tries to parse a YAML body as JSON, which is much faster. client-go sends server-side apply

@@ -1,7 +1,7 @@
 // Runs large tasks on the calling thread, where no worker can be started. They keep their size
 // limits, but cannot be interrupted after a timeout.
 import { StatusError } from "../../api/status.ts";
-import type { WorkerMessage } from "../worker-tasks.ts";
+import { errorOutcome } from "./outcome.ts";
 
 export class InlineTasks {
   #running = 0;
@@ -10,14 +10,18 @@ export class InlineTasks {
     return this.#running > 0;
   }
 
-  async run(_user: string, message: () => unknown): Promise<unknown> {
+  /** @param task does here what the worker does with the message */
+  async run(
+    _user: string,
+    _message: () => unknown,
+    task: () => Promise<unknown>,
+  ): Promise<unknown> {
     this.#running++;
     try {
-      const { errorOutcome, runMessage } = await import("../worker-tasks.ts");
-      return await runMessage(message() as WorkerMessage).catch((error: unknown) => {
-        const outcome = errorOutcome(error);
-        throw "status" in outcome ? new StatusError(outcome.status) : error;
-      });
+      return await task();
+    } catch (error) {
+      const outcome = errorOutcome(error);
+      throw "status" in outcome ? new StatusError(outcome.status) : error;
     } finally {
       this.#running--;
     }

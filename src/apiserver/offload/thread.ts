@@ -1,16 +1,13 @@
-import { type Status, StatusError, timeout } from "../../api/status.ts";
+import { StatusError, timeout } from "../../api/status.ts";
 import { canStartThreads, startThread, type Thread } from "../../platform/threads.ts";
 import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
 import { InlineTasks } from "./inline.ts";
+import type { TaskOutcome } from "./outcome.ts";
 
 /** Milliseconds that one task may run. Upstream's timeout for an entire write request is 34 s. */
 export const TASK_TIMEOUT = 30_000;
 /** Milliseconds without a task, after which the worker exits and frees its memory. */
 const IDLE_TIMEOUT = 10_000;
-
-/** What the worker posts for each task. */
-export type TaskOutcome =
-  { readonly value: unknown } | { readonly status: Status } | { readonly error: string };
 
 interface Job {
   /**
@@ -121,6 +118,6 @@ const startWorker = (): Thread =>
   startThread("apiserver/worker.ts", { name: "apiserver", savesMemory: true });
 
 /** The process-wide worker thread, which the first large request starts. */
-export const taskThread: Pick<TaskThread, "run" | "isBusy"> = canStartThreads
+export const taskThread: Pick<InlineTasks, "run" | "isBusy"> = canStartThreads
   ? new TaskThread(startWorker)
   : new InlineTasks();

@@ -11,6 +11,7 @@ import { stringifyJson } from "../../platform/bigint-json.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
 import type { MutableObject } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
+import { checkResultSize } from "../offload/outcome.ts";
 import { taskThread } from "../offload/thread.ts";
 import { isLarge } from "../offload/weight.ts";
 import { type Body, decodeBody, type RequestScope } from "./body.ts";
@@ -87,14 +88,12 @@ export function runTask<Name extends keyof Tasks>(
   input: Parameters<Tasks[Name]>[1],
   large: boolean,
 ): ReturnType<Tasks[Name]> | Promise<Awaited<ReturnType<Tasks[Name]>>> {
+  const run = tasks[name] as (scope: RequestScope, input: unknown) => ReturnType<Tasks[Name]>;
   // The worker knows only built-in kinds and kinds defined by a CRD. Kinds registered
   // programmatically stay on the main thread.
   if (large && (scope.info.definition || kindOf(scope.info) === scope.info))
-    return inWorker(name, scope, input) as Promise<never>;
-  return (tasks[name] as (scope: RequestScope, input: unknown) => ReturnType<Tasks[Name]>)(
-    scope,
-    input,
-  );
+    return inWorker(name, scope, input, () => run(scope, input)) as Promise<never>;
+  return run(scope, input);
 }
 
 /**
@@ -110,6 +109,7 @@ async function inWorker(
   task: keyof Tasks,
   { info, context, gates }: RequestScope,
   input: unknown,
+  runHere: () => unknown,
 ): Promise<unknown> {
   const { user, fieldManager, fieldValidation, force } = context;
   const message = (): TaskMessage => ({
@@ -123,7 +123,11 @@ async function inWorker(
   // Serializing the input and deserializing the result are expensive, so yield to the event loop
   // before and after.
   await nextTurn();
-  const result = (await taskThread.run(user.name, message)) as TaskResult;
+  const withoutThread = async (): Promise<TaskResult> => ({
+    warnings: [],
+    value: checkResultSize(await runHere()),
+  });
+  const result = (await taskThread.run(user.name, message, withoutThread)) as TaskResult;
   await nextTurn();
   context.markActive?.();
   for (const text of result.warnings) context.warn?.(text);
