@@ -4,7 +4,7 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, rmSync, statSync } from 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as core from "../api/gen/core/v1.ts";
-import { notFound } from "../api/status.ts";
+import { gone, notFound } from "../api/status.ts";
 import {
   coreEvents,
   nodes,
@@ -358,6 +358,30 @@ test.each<[string, () => Promise<unknown>]>([
   await remove();
   await settle();
   expect([existsSync(path), volumes()]).toEqual([true, []]);
+});
+
+test("a PV that vanished while the watch was broken keeps its data, as it may be retained", async () => {
+  const path = await createVolume("Released");
+  const [released] = volumes();
+  const retained = { ...released!.spec, persistentVolumeReclaimPolicy: "Retain" } as const;
+  setLiveVolume({ ...released!, spec: retained });
+  const isBroken = Promise.withResolvers<void>();
+  const watch = api.watch.bind(api);
+  api.watch = async function* <T>(...args: Parameters<typeof watch>) {
+    if (args[0].resource !== persistentVolumes.resource) return yield* watch<T>(...args);
+    api.watch = watch;
+    await isBroken.promise;
+    throw gone("too old resource version");
+  };
+  await start();
+  await settle();
+  await api.delete({ ...persistentVolumes, name: "pvc-1" });
+  setLiveVolume(undefined);
+  const lists = spyOn(api, "list");
+  isBroken.resolve();
+  await untilTrue(() => provisioner.notReady() === undefined && lists.mock.calls.length > 0);
+  await settle();
+  expect(existsSync(path)).toBe(true);
 });
 
 /** Makes the provisioner's cache stale: only a GET returns this PV. */
