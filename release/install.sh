@@ -85,7 +85,12 @@ main() {
   download SHA256SUMS
   expected=$(awk -v file="$file" '$2 == file { print $1 }' "$scratch/SHA256SUMS")
   [ -n "$expected" ] || fail "the release at $url has no $file"
-  download "$file"
+  if has gzip && grep -q " $file\.gz\$" "$scratch/SHA256SUMS"; then
+    download "$file.gz"
+    gzip -d "$scratch/$file.gz" || fail "$url/$file.gz could not be unpacked; nothing was installed"
+  else
+    download "$file"
+  fi
   [ "$(sha256 "$scratch/$file")" = "$expected" ] || fail "$url/$file does not match its checksum; nothing was installed"
   chmod 755 "$scratch/$file"
   if ! version=$("$scratch/$file" version); then

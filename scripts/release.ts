@@ -16,6 +16,7 @@ import {
 import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { gzipSync } from "node:zlib";
 import manifest from "../package.json" with { type: "json" };
 import lock from "../package-lock.json" with { type: "json" };
 import { commitOf } from "../src/cmd/executable/commit.ts";
@@ -211,7 +212,12 @@ function add(name: string): string {
   return join(out, name);
 }
 
-for (const platform of wanted) await buildExecutable(add(`kubun-${platform}`), platform);
+for (const platform of wanted) {
+  const executable = add(`kubun-${platform}`);
+  await buildExecutable(executable, platform);
+  // Every system that the install script runs on has gzip.
+  writeFileSync(add(`kubun-${platform}.gz`), gzipSync(readFileSync(executable)));
+}
 for (const source of ["LICENSE", "release/entrypoint"])
   copyFileSync(join(root, source), add(source.split("/").at(-1)!));
 writeFileSync(add(NOTICES_FILE), noticesOf(root));

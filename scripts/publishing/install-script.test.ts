@@ -27,12 +27,20 @@ const names = [
 const contentOf = (name: string) => `#!/bin/sh\necho ${name} 1.0\necho Bun\n`;
 const sums = names.map((name) => `${Bun.SHA256.hash(contentOf(name), "hex")}  ${name}\n`).join("");
 
+/** Serves only the compressed executables. */
+function compressedRelease(name: string, isCut: boolean): Response {
+  if (name === "SHA256SUMS") return new Response(sums + sums.replaceAll("\n", ".gz\n"));
+  if (!name.endsWith(".gz")) return new Response("", { status: 404 });
+  return new Response(Bun.gzipSync(contentOf(name.slice(0, -3))).slice(0, isCut ? -9 : undefined));
+}
+
 const server = Bun.serve({
   hostname: "127.0.0.1",
   port: 0,
   fetch({ url }) {
     const [, release, name = ""] = new URL(url).pathname.split("/");
     if (release === "none") return new Response("", { status: 404 });
+    if (release?.startsWith("gzip")) return compressedRelease(name, release === "gzip-cut");
     return new Response(
       name === "SHA256SUMS" ? sums : contentOf(name).slice(0, release === "cut" ? -4 : undefined),
     );
@@ -78,7 +86,13 @@ describe.skipIf(lacks("curl"))("install.sh", () => {
     expect(stdout).toMatch(/^Installed kubun-\S+ 1\.0 as .*my bin\/kubun\n.* is not on your PATH/);
   });
 
+  test("it takes the compressed executable of a release that has one", async () => {
+    const { code, installed } = await install("gzip", "Darwin", "arm64");
+    expect([code, installed]).toEqual([0, contentOf("kubun-darwin-arm64")]);
+  });
+
   test.each([
+    ["gzip-cut", "Linux", "x86_64", "could not be unpacked"],
     ["cut", "Linux", "x86_64", "does not match its checksum"],
     ["none", "Linux", "x86_64", "failed to download"],
     ["v1", "Darwin", "x86_64", "has no kubun-darwin-x64"],

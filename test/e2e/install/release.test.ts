@@ -49,6 +49,7 @@ describe.skipIf(lacks(exhaustive, "curl"))("a release", () => {
     const checked = await ok(["sha256sum", "--check", "--strict", "SHA256SUMS"], { cwd: out });
     for (const [platform, start] of Object.entries(starts)) {
       expect(checked).toContain(`kubun-${platform}: OK`);
+      expect(checked).toContain(`kubun-${platform}.gz: OK`);
       const bytes = readFileSync(join(out, `kubun-${platform}`));
       expect([
         platform,
