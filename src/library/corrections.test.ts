@@ -93,6 +93,25 @@ describe("a change of several steps is complete before controllers act on it", (
     expect(await podsSoon(cluster)).toMatchObject([{ spec: { imagePullSecrets } }]);
   });
 
+  test.each(["Deployment", "StatefulSet"])(
+    "a %s's own retry does not fall between two steps",
+    async (kind) => {
+      await using cluster = await Cluster.start();
+      await cluster.apply(workload(kind, { serviceAccountName: "app" }));
+      const imagePullSecrets = [{ name: "registry" }];
+      await cluster.clock.advance(4500);
+      const accounts = cluster.in("v1/ServiceAccount");
+      await accounts.create({ metadata: { name: "app" } });
+      // The backoff doubles, so it ends at least once in these steps.
+      for (let step = 0; step < 14; step++) {
+        await cluster.clock.advance(400);
+        await accounts.patch("app", { metadata: { labels: { step: String(step) } } });
+      }
+      await accounts.patch("app", { imagePullSecrets });
+      expect(await podsSoon(cluster)).toMatchObject([{ spec: { imagePullSecrets } }]);
+    },
+  );
+
   test("a ResourceQuota that is replaced admits no pod in between", async () => {
     await using cluster = await Cluster.start();
     const quotas = cluster.in("v1/ResourceQuota");

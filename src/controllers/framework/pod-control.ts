@@ -185,6 +185,8 @@ export class PodControl<T extends KubeObject> {
     owner: T,
     toCreate: readonly coreV1.Pod[],
   ): Promise<PodControlFailure | undefined> {
+    const refusal = toCreate.length > 0 && this.refusals.standing(owner);
+    if (refusal) return { reason: "FailedCreate", message: messageOf(refusal), error: refusal };
     const { events } = this.#options;
     const { generation } = owner.metadata;
     const before = this.#lastSuccessfulCreate.get(key);
@@ -215,9 +217,10 @@ export class PodControl<T extends KubeObject> {
       createPod,
       isSameTemplate ? before.count : 1,
     );
-    if (error === undefined && pod)
+    if (error === undefined && pod) {
       this.#lastSuccessfulCreate.set(key, { generation, pod, count: toCreate.length });
-    else if (error !== undefined) this.#lastSuccessfulCreate.delete(key);
+      this.refusals.forget(key);
+    } else if (error !== undefined) this.#lastSuccessfulCreate.delete(key);
     if (error === undefined) return undefined;
     this.refusals.record(owner, error, () => this.#options.enqueue(key, pod!));
     return { reason: "FailedCreate", message: messageOf(error), error };

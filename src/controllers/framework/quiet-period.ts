@@ -31,6 +31,10 @@ export class QuietPeriods {
     this.#pending.set(key, { timer, deadline });
   }
 
+  isPending(key: string): boolean {
+    return this.#pending.has(key);
+  }
+
   stop(): void {
     for (const { timer } of this.#pending.values()) timer.cancel();
     this.#pending.clear();

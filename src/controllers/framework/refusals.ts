@@ -15,12 +15,20 @@ import {
   serviceAccounts,
 } from "../../client/resources.ts";
 import type { ControllerContext } from "./context.ts";
-import { QuietPeriods } from "./quiet-period.ts";
+import { QUIET_PERIOD, QuietPeriods } from "./quiet-period.ts";
+
+interface Refusal {
+  readonly error: unknown;
+  readonly generation: number | undefined;
+  /** When this generation was first refused. */
+  readonly since: number;
+  retry(): void;
+}
 
 export class Refusals {
   readonly #ctx: ControllerContext;
-  /** The retry of each refused workload, by its namespace and its key. */
-  readonly #waiting = new Map<string, Map<string, () => void>>();
+  /** By the workload's namespace and key. */
+  readonly #waiting = new Map<string, Map<string, Refusal>>();
   readonly #quiet: QuietPeriods;
   #isWatching = false;
 
@@ -32,18 +40,34 @@ export class Refusals {
   /** If `error` is a refusal, calls `retry` once, after the next change that may lift it. */
   record(owner: KubeObject, error: unknown, retry: () => void): void {
     if (!isForbidden(error)) return;
-    const { namespace = "" } = owner.metadata;
-    const retries = this.#waiting.get(namespace) ?? new Map();
-    retries.set(keyOf(owner), retry);
-    this.#waiting.set(namespace, retries);
+    const { namespace = "", generation } = owner.metadata;
+    const since = this.#refusalOf(owner)?.since ?? this.#ctx.clock.elapsed();
+    const refusals = this.#waiting.get(namespace) ?? new Map<string, Refusal>();
+    refusals.set(keyOf(owner), { error, generation, since, retry });
+    this.#waiting.set(namespace, refusals);
     if (!this.#isWatching) this.#watchCauses();
+  }
+
+  /**
+   * Returns the last refusal while a change is under way, so that no other sync retries in its
+   * middle. A recent refusal does not wait, because upstream's backoff is then short too.
+   */
+  standing(owner: KubeObject): unknown {
+    const refusal = this.#refusalOf(owner);
+    if (!refusal || !this.#quiet.isPending(owner.metadata.namespace ?? "")) return undefined;
+    return this.#ctx.clock.elapsed() - refusal.since >= QUIET_PERIOD ? refusal.error : undefined;
+  }
+
+  #refusalOf(owner: KubeObject): Refusal | undefined {
+    const refusal = this.#waiting.get(owner.metadata.namespace ?? "")?.get(keyOf(owner));
+    return refusal?.generation === owner.metadata.generation ? refusal : undefined;
   }
 
   forget(key: string): void {
     const [namespace = ""] = key.split("/");
-    const retries = this.#waiting.get(namespace);
-    retries?.delete(key);
-    if (retries?.size === 0) this.#waiting.delete(namespace);
+    const refusals = this.#waiting.get(namespace);
+    refusals?.delete(key);
+    if (refusals?.size === 0) this.#waiting.delete(namespace);
   }
 
   stop(): void {
@@ -87,8 +111,8 @@ export class Refusals {
   }
 
   #retryIn(namespace: string): void {
-    const retries = this.#waiting.get(namespace)?.values() ?? [];
+    const refusals = this.#waiting.get(namespace)?.values() ?? [];
     this.#waiting.delete(namespace);
-    for (const retry of retries) retry();
+    for (const { retry } of refusals) retry();
   }
 }

@@ -307,9 +307,13 @@ class StatefulSetController implements Controller {
     successText = "successful",
   ): Promise<void> {
     const message = `${verb} ${what} in StatefulSet ${set.metadata.name}`;
+    const { refusals } = this.#control;
+    const refusal = verb === "Create" && refusals.standing(set);
+    if (refusal) throw refusal;
     try {
-      if ((await work()) !== false)
-        this.#recordEvent(set, "Normal", `Successful${verb}`, `${message} ${successText}`);
+      if ((await work()) === false) return;
+      if (verb === "Create") refusals.forget(keyOf(set));
+      this.#recordEvent(set, "Normal", `Successful${verb}`, `${message} ${successText}`);
     } catch (error) {
       this.#recordEvent(
         set,
@@ -317,7 +321,7 @@ class StatefulSetController implements Controller {
         `Failed${verb}`,
         `${message} failed error: ${messageOf(error)}`,
       );
-      this.#control.refusals.record(set, error, () => this.#queue.add(keyOf(set)));
+      refusals.record(set, error, () => this.#queue.add(keyOf(set)));
       throw error;
     }
   }
