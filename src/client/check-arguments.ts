@@ -180,3 +180,13 @@ export function checkCollection(caller: string, name: string, value: unknown): v
       `${caller}: ${name} must be the result of builtin("v1/Pod") or collection(…): got ${withArticle(typeOf(value))}`,
     );
 }
+
+/** @throws TypeError for an operation without its value, which the server would take for null */
+export function checkJsonPatch(operations: unknown): void {
+  if (!Array.isArray(operations)) return;
+  for (const operation of operations)
+    if (["add", "replace"].includes(operation?.op) && operation.value === undefined)
+      throw new TypeError(
+        `patch: the value for ${operation.path} is undefined; to remove the field, use the op "remove"`,
+      );
+}

@@ -21,6 +21,7 @@ import {
 import {
   checkArgument,
   checkBody,
+  checkJsonPatch,
   checkOptions,
   checkSignal,
   checkSurplus,
@@ -171,6 +172,7 @@ export class CheckedResource<T = KubeObject> extends Resource<T> {
         `patch: the second argument must be one of ${patchTypes.join(", ")}, or an object with the fields to change`,
       );
     checkBody("patch", third);
+    if (type === "json") checkJsonPatch(third);
     this.#checkWrite("patch", fourth, patchRules, this.#targetOf(), type);
     const { subresource, ...options } = withInherited(fourth, patchRules) ?? {};
     const target = { ...this.#targetOf(), name, subresource: subresource || undefined };

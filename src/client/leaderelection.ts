@@ -45,6 +45,9 @@ export function checkElectionTiming(
   given: Partial<Settings<typeof electionOptions>>,
 ): Settings<typeof electionOptions> {
   const timing = withDefaults(electionOptions, given);
+  for (const [name, milliseconds] of Object.entries(timing))
+    if (!(milliseconds > 0))
+      throw new RangeError(`${name} must be greater than zero: got ${milliseconds}`);
   if (timing.leaseDuration <= timing.renewDeadline)
     throw new RangeError("leaseDuration must be greater than renewDeadline");
   if (timing.renewDeadline <= JITTER_FACTOR * timing.retryPeriod)

@@ -302,13 +302,29 @@ test("a wrong scope is named", async () => {
   await expectLog(/has the scope ."Namespaced/);
 });
 
-test("a requeueAfter of NaN gets the warning about loops", async () => {
+test.each([
+  [{ workers: Number.NaN }, "workers must be at least 1: got NaN"],
+  [{ workers: 0 }, "workers must be at least 1: got 0"],
+  [{ lease: { leaseDuration: Number.NaN } }, "leaseDuration must be greater than zero: got NaN"],
+])("an operator with %o is refused", async (options, message) => {
+  const operator = { of: configMaps, reconcile: nothing, ...options };
+  await expect(operate(cluster.client, operator)).rejects.toThrow(message);
+});
+
+test("a JSON patch cannot reset a field with an undefined value", async () => {
+  const patch = [{ op: "replace", path: "/data/a", value: undefined }];
+  await expect(cluster.in(configMaps).patch("any", "json", patch)).rejects.toThrow(
+    "the value for /data/a is undefined",
+  );
+});
+
+test("a requeueAfter of NaN fails the reconcile", async () => {
   await addCounter();
   void operate(cluster.client, {
     of: counters,
     reconcile: async () => ({ requeueAfter: Number.NaN }),
   });
-  await expectLog(/may be waking itself/);
+  await expectLog(/requeueAfter must be a number of milliseconds: got NaN/);
 });
 
 test("a lost Lease ends the operator at once, and aborts the signal of a running reconcile", async () => {

@@ -165,7 +165,8 @@ export function checkOperator<T extends KubeObject>(operator: Operator<T>): void
   // An instance of a class can have fields of its own.
   if (operator.constructor.name === "Object") checkOptions("operate", operator, operatorRules());
   checkReconciledKind(operator.of, Boolean(operator.finalize));
-  const { reconcileTimeout = 1 } = operator;
+  const { reconcileTimeout = 1, workers = 1 } = operator;
+  if (!(workers > 0)) throw new TypeError(`operate: workers must be at least 1: got ${workers}`);
   if (!(Number.isFinite(reconcileTimeout) && reconcileTimeout > 0))
     throw new TypeError(
       `operate: reconcileTimeout must be a positive number of milliseconds: got ${reconcileTimeout}`,

@@ -298,7 +298,9 @@ class Controller<T extends KubeObject> {
       const outcome = await this.#reconcileOrFinalize(key, object);
       const delay = outcome?.requeueAfter;
       if (delay === undefined || delay > 0) return outcome;
-      // Without a delay, or with NaN, the operator wakes itself.
+      if (!(delay <= 0))
+        throw new TypeError(`requeueAfter must be a number of milliseconds: got ${delay}`);
+      // Without a delay, the operator wakes itself.
       this.#queue.add(key);
     } catch (error) {
       if (this.#leading.aborted) return;
