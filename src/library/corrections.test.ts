@@ -66,6 +66,9 @@ test("refused workloads are retried soon after each cause is corrected", async (
   await expectRetryAfter(() =>
     cluster.in("v1/ServiceAccount").create({ metadata: { name: "app" } }),
   );
+  const limits = [{ type: "Container", default: { "example.com/gpu": "0.5" } }];
+  await cluster.in("v1/LimitRange").create({ metadata: { name: "l" }, spec: { limits } });
+  await expectRetryAfter(() => cluster.in("v1/LimitRange").delete("l"));
   await setQuota("0");
   await expectRetryAfter(() => setQuota("10"));
   await enforce("restricted");

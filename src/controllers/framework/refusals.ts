@@ -3,7 +3,7 @@
 // pod, so the change has to be complete.
 import { deepEqual } from "../../api/equal.ts";
 import type { KubeObject } from "../../api/object.ts";
-import { isForbidden } from "../../api/status.ts";
+import { isForbidden, isReason } from "../../api/status.ts";
 import {
   builtin,
   type Collection,
@@ -39,7 +39,8 @@ export class Refusals {
 
   /** If `error` is a refusal, calls `retry` once, after the next change that may lift it. */
   record(owner: KubeObject, error: unknown, retry: () => void): void {
-    if (!isForbidden(error)) return;
+    // The defaults of a LimitRange can make a pod invalid.
+    if (!isForbidden(error) && !isReason(error, "Invalid")) return;
     const { namespace = "", generation } = owner.metadata;
     const since = this.#refusalOf(owner)?.since ?? this.#ctx.clock.elapsed();
     const refusals = this.#waiting.get(namespace) ?? new Map<string, Refusal>();
