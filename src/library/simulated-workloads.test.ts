@@ -90,6 +90,26 @@ test("a class that binds at once gets a volume in an allowed zone, and that of a
   ).toEqual([["zone-2"]]);
 });
 
+test("a PVC with a selector, or that clones a missing PVC, gets no volume", async () => {
+  await using cluster = await start(1);
+  const storageClassName = "now";
+  const dataSource = { kind: "PersistentVolumeClaim", name: "source" };
+  await cluster.apply([
+    storageClass("now", { provisioner: "kubun.dev/local" }),
+    claim("selects", { storageClassName, selector: { matchLabels: { tier: "gold" } } }),
+    claim("clone", { storageClassName, dataSource }),
+  ]);
+  await eventually(async () => {
+    const fieldSelector = "reason=ProvisioningFailed";
+    expect((await cluster.in("v1/Event").list({ fieldSelector })).items).toHaveLength(2);
+  });
+  await cluster.apply(claim("source", { storageClassName }));
+  await cluster.waitFor(PVC, "source", ({ status }) => status?.phase === "Bound");
+  await cluster.clock.advance(11_000);
+  await cluster.waitFor(PVC, "clone", ({ status }) => status?.phase === "Bound");
+  expect((await cluster.in(PVC).get("selects")).status?.phase).toBe("Pending");
+});
+
 test("an Ingress gets an address unless its class is another controller's", async () => {
   await using cluster = await start(1);
   const ingress = (name: string, ingressClassName?: string) => ({

@@ -134,6 +134,12 @@ export class SimulatedVolumes {
       ? claim?.metadata.annotations?.[volumeAnnotations.provisioner]
       : undefined;
     if (!claim || !isWaitingForVolume(claim, provisioner)) return;
+    const problem = provisioner ? undefined : this.#problemOf(claim);
+    if (problem) {
+      const ref = referenceTo(claim, persistentVolumeClaims);
+      recorder.event(ref, "Warning", "ProvisioningFailed", problem);
+      return { requeueAfter: RETRY_PERIOD };
+    }
     const storageClass = await api.get<storage.StorageClass>({
       ...storageClasses,
       name: storageClassOf(claim),
@@ -159,6 +165,15 @@ export class SimulatedVolumes {
     } catch (error) {
       if (!isAlreadyExists(error)) throw error;
     }
+  }
+
+  /** Why no provisioner would create the PVC's volume now. */
+  #problemOf({ metadata, spec }: core.PersistentVolumeClaim): string | undefined {
+    if (spec.selector) return "claim Selector is not supported";
+    if (spec.dataSource?.kind !== persistentVolumeClaims.kind) return undefined;
+    const key = `${metadata.namespace}/${spec.dataSource.name}`;
+    const source = this.#options.informers.for(persistentVolumeClaims).lister.get(key);
+    return source?.status?.phase === "Bound" ? undefined : `the source PVC ${key} is not bound`;
   }
 
   async #expand(claim: core.PersistentVolumeClaim): Promise<void> {
