@@ -29,8 +29,11 @@ function statusView(pod: core.Pod): View {
     const { status, reason = "" } = condition(pod, type) ?? {};
     if (status) view[type] = `${status} ${reason}`.trim();
   }
+  const hasFailed = condition(pod, "Ready")?.reason === "PodFailed";
   for (const status of statusesOf(pod)) {
     view[`[${status.name}].state`] = stateOf(status);
+    // Upstream drops the probe results of a failed pod, and then shows its containers as ready.
+    if (hasFailed && status.state?.running) continue;
     view[`[${status.name}].started`] = String(status.started);
     view[`[${status.name}].ready`] = String(status.ready);
   }
