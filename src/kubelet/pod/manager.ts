@@ -343,7 +343,7 @@ export class PodManager {
     for (const fn of this.#listeners.get(uid) ?? []) fn();
     const worker = this.#workers.get(uid);
     if (worker) {
-      worker.requestSync();
+      worker.runtimeChanged();
       if (!worker.active) this.#retryResizes(uid);
     } else if (this.#synced) void this.#removeOrphan(this.#o.context.pleg.get(uid));
   }

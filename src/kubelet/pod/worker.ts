@@ -28,7 +28,12 @@ import {
   type TerminationCause,
   timeUntilActiveDeadline,
 } from "../../pod/lifecycle.ts";
-import { isLive, type RuntimeContainer, type RuntimePod } from "../../pod/runtime-pod.ts";
+import {
+  findContainer,
+  isLive,
+  type RuntimeContainer,
+  type RuntimePod,
+} from "../../pod/runtime-pod.ts";
 import {
   isKubeletCondition,
   podStatus,
@@ -78,6 +83,14 @@ const expectsExit = (pod: coreV1.Pod, started: coreV1.Container[]) =>
       pod.spec.initContainers?.some((i) => i.name === c.name && !isSidecar(i)),
   );
 
+/** Whether all these containers have a new run, and no hook to wait for. */
+const haveStarted = (containers: coreV1.Container[], before: RuntimePod, after: RuntimePod) =>
+  containers.every(({ name, lifecycle }) => {
+    const run = findContainer(after, name);
+    const isNew = run?.id !== findContainer(before, name)?.id;
+    return isNew && run?.state === "running" && !lifecycle?.postStart;
+  });
+
 export class PodWorker {
   readonly uid: string;
   readonly #ctx: PodContext;
@@ -112,6 +125,8 @@ export class PodWorker {
   readonly #firstSeen: number;
   /** Why the next sync runs, for metrics. */
   #syncType: "create" | "update" | "sync" = "create";
+  /** While a sync starts containers: whether all of them run. */
+  #haveStarted: (() => boolean) | undefined;
   #supportsRecursiveReadOnly: boolean | undefined;
   #lastReset = Number.NEGATIVE_INFINITY;
 
@@ -253,6 +268,12 @@ export class PodWorker {
     this.#timer?.cancel();
     this.#abort.abort();
     await waitAtMost(this.#running, 200, this.#ctx.clock);
+  }
+
+  runtimeChanged(): void {
+    // The sync is as good as over then, and its own read of the runtime would delay the status.
+    if (this.#haveStarted?.()) this.#publishStatus();
+    this.requestSync();
   }
 
   /** Publishes a new probe result, even during a long sync. */
@@ -475,7 +496,11 @@ export class PodWorker {
     await this.#ctx.cgroups.updateQosShares(pod);
     const labels = { operation_type: this.#syncType };
     this.#syncType = "sync";
-    await metrics.podWorker.time(labels, () => this.#execute(pod, rt, actions));
+    try {
+      await metrics.podWorker.time(labels, () => this.#execute(pod, rt, actions));
+    } finally {
+      this.#haveStarted = undefined;
+    }
   }
 
   #checkDeadline(): void {
@@ -535,6 +560,7 @@ export class PodWorker {
       if (acted) this.#dirty = true;
       return;
     }
+    this.#haveStarted = () => haveStarted(toStart, rt, ctx.pleg.get(this.uid));
     acted = (await this.#starter.start(pod, toStart, actions, rt, signal)) || acted;
     if (this.#stopped) return;
     await ctx.pleg.refresh(this.uid);
