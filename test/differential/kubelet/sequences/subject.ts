@@ -89,10 +89,16 @@ export class Subject {
     return !(isInit && exitCode === 0) && shouldRestartAfterExit(spec, this.pod.spec, exitCode);
   }
 
-  /** How many containers have started or exited so far. */
+  /** How often a container has started, ended its postStart hook, or exited. */
   get turnover(): number {
-    const journals = this.containers.map((spec) => this.journalOf(spec));
-    return journals.reduce((sum, { runs, isAlive }) => sum + 2 * runs - Number(isAlive), 0);
+    let sum = 0;
+    for (const spec of this.containers) {
+      const { runs, isAlive, counts, held } = this.journalOf(spec);
+      const exits = runs - Number(isAlive);
+      const hooks = (counts.postStart ?? 0) - Number(held.includes("postStart"));
+      sum += runs + exits + hooks;
+    }
+    return sum;
   }
 
   /** Seconds from the start of a "late" or "slow" container to the effect of its probe. */
