@@ -132,6 +132,29 @@ test.concurrent("a pod whose init container fails is Failed only after its sidec
   expect(container(await node.waitForCompletion("job"), "side").state?.terminated).toBeDefined();
 });
 
+test.concurrent("a sidecar that restarts does not hold up the init containers after its turn", async () => {
+  const side = { ...sidecar, startupProbe: { ...exec("turn probe"), failureThreshold: 1000 } };
+  await node.run("turn", "", {}, { initContainers: [side, named("init")] });
+  await called("start turn/init");
+  runtime.failing.add("turn probe");
+  runtime.exit("turn/side", 1);
+  runtime.exit("turn/init", 0);
+  await called("start turn/c");
+  expect(container(await node.pod("turn"), "side").started).toBe(false);
+});
+
+test.concurrent("a sidecar's preStop hook runs as soon as a probe ends the last container", async () => {
+  const release = runtime.hold("stop last/c");
+  const side = { ...sidecar, lifecycle: { preStop: exec("last stop") } };
+  const livenessProbe = { ...exec("false"), periodSeconds: 1, failureThreshold: 1 };
+  const spec = { ...GRACE, restartPolicy: "Never" as const, initContainers: [side] };
+  await node.run("last", "", { livenessProbe }, spec);
+  await ran("last stop");
+  expect(hasCall("stop last/side")).toBe(false);
+  release();
+  await node.waitForCompletion("last");
+});
+
 test.concurrent("a pod that never restarts does not fail while its container gets a new image", async () => {
   const release = runtime.hold("pull kubun.test/new:1");
   await node.run("edit", "", {}, { restartPolicy: "Never" });

@@ -3,7 +3,7 @@
 // pkg/kubelet/kuberuntime).
 
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { isSidecar } from "../api/rules/pods.ts";
+import { isSidecar, sidecarsOf } from "../api/rules/pods.ts";
 import { canRestartAll, shouldRestartAfterExit } from "../api/rules/restarts.ts";
 import { matchesHash } from "./labels.ts";
 import type { ProbeResults } from "./probe-results.ts";
@@ -153,11 +153,15 @@ function initActions(
     return true;
   }
   // Init containers run in order: each must complete, or start if it is a sidecar, before the next.
-  for (const c of inits) {
+  // A sidecar that has had its turn restarts beside the later ones.
+  const turn = inits.findLastIndex(
+    ({ name }) => findContainer(rt, name)?.sandboxId === actions.sandboxId,
+  );
+  for (const [i, c] of inits.entries()) {
     const found = findContainer(rt, c.name);
     const status = found?.sandboxId === actions.sandboxId ? found : undefined;
     if (isSidecar(c)) {
-      if (!sidecarActions(c, pod, rt, probeResults, actions)) return false;
+      if (!sidecarActions(c, pod, rt, probeResults, actions) && i >= turn) return false;
       continue;
     }
     if (!status || status.state === "created") {
@@ -329,7 +333,9 @@ export function computePodActions(
     rt.containers.some(
       (c) => isLive(c) && pod.spec.ephemeralContainers!.some((e) => e.name === c.name),
     );
-  if (keepCount === 0 && actions.containers.length === 0 && actions.containersToKill.length === 0) {
+  // Without sidecars, the last container is killed by itself, with its probe's grace period.
+  const isKilledAlone = actions.containersToKill.length > 0 && sidecarsOf(pod.spec).length === 0;
+  if (keepCount === 0 && actions.containers.length === 0 && !isKilledAlone) {
     actions.killPod = true;
     // Sidecars end with the pod: none is started again.
     actions.initContainers = [];

@@ -1,5 +1,6 @@
 // Starts a pod's containers, creating the sandbox first if necessary.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { isSidecar } from "../../api/rules/pods.ts";
 import { unlessAborted } from "../../platform/time/wait.ts";
 import type { PodActions } from "../../pod/actions.ts";
 import type { RuntimePod } from "../../pod/runtime-pod.ts";
@@ -109,7 +110,7 @@ export class PodStarter {
         )
           started = true;
         // The next init container must wait for this one.
-        if (actions.initContainers.includes(container)) break;
+        if (actions.initContainers.includes(container) && !isSidecar(container)) break;
       }
     }
     return started;

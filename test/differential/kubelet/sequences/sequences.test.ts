@@ -32,7 +32,7 @@ import { Comparison, type Result } from "./comparison.ts";
 import { Journal } from "./journal.ts";
 import { LABELS } from "./pods.ts";
 
-const PODS_AT_ONCE = 24;
+const PODS_AT_ONCE = 30;
 const count = cases(30, 300);
 
 /** The runtimes choose their subnets at random. */
