@@ -492,7 +492,8 @@ async function postStart(ctx: PodContext, input: StartInput, id: string): Promis
       await input.withGrace((grace) =>
         killContainer(ctx, { pod, container: running, grace, message, podIP }),
       );
-    throw new WaitError("PostStartHookError", error.message, { cause: error });
+    // Only the crash back-off delays the restart, so that it shares a sync with others, as upstream.
+    throw new WaitError("PostStartHookError", error.message, { cause: error, retryAfter: 0 });
   } finally {
     hookAbort.abort();
   }

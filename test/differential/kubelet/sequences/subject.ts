@@ -30,8 +30,9 @@ function statusView(pod: core.Pod): View {
     if (status) view[type] = `${status} ${reason}`.trim();
   }
   // Before 1.36, upstream takes it back if a sidecar is down while all containers wait to restart.
-  if (pod.status?.containerStatuses?.some(({ lastState }) => lastState?.terminated))
-    delete view.Initialized;
+  const waitsToRestart = ({ state, lastState }: core.ContainerStatus): boolean =>
+    Boolean(state?.waiting && lastState?.terminated);
+  if (pod.status?.containerStatuses?.some(waitsToRestart)) delete view.Initialized;
   const hasFailed = condition(pod, "Ready")?.reason === "PodFailed";
   for (const status of statusesOf(pod)) {
     view[`[${status.name}].state`] = stateOf(status);
