@@ -1,6 +1,14 @@
 // Where backup files are: a directory, or a prefix in an S3 bucket.
 
-import { createReadStream, existsSync, readdirSync, rmSync, statSync } from "node:fs";
+import {
+  closeSync,
+  createReadStream,
+  existsSync,
+  openSync,
+  readdirSync,
+  rmSync,
+  statSync,
+} from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { parseEnv } from "node:util";
 import { UsageError } from "../api/options/usage-error.ts";
@@ -8,12 +16,14 @@ import { isS3, parseBackupLocation } from "../cluster/model/backup-settings.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { explainFullDisk } from "../cluster/model/full-disk.ts";
 import { chownToSudoUser, makeDirectories, sudoUser } from "../cluster/model/owner.ts";
-import { SYSTEM_STATE_DIR } from "../cluster/model/state-dir.ts";
-import { writeDurableStream } from "../platform/files.ts";
+import { ignoreSystemError, SYSTEM_STATE_DIR } from "../cluster/model/state-dir.ts";
+import { tryLock } from "../platform/ffi.ts";
+import { PARTIAL_SUFFIX, writeDurableStream } from "../platform/files.ts";
 import { realPath } from "../platform/real-path.ts";
 import { Bucket, type S3Settings } from "../platform/runtime/s3.ts";
 import { readTextFile } from "../platform/text-file.ts";
-import { backupName, backupsToPrune } from "./names.ts";
+import { pollUntil } from "../platform/time/wait.ts";
+import { backupName, backupsToPrune, withoutTime } from "./names.ts";
 
 export interface BackupLocation {
   /** Returns the path or URL of a file at this location. */
@@ -25,6 +35,29 @@ export interface BackupLocation {
   delete(name: string): Promise<void>;
 }
 
+/**
+ * Deletes what killed attempts at this backup have left. Each writer holds a shared lock on the
+ * directory until it disposes of the result, so nothing is deleted while another one is at work.
+ */
+async function collectPartialFiles(path: string): Promise<Disposable> {
+  const dir = dirname(path);
+  const held = new DisposableStack();
+  const isEarlierAttempt = (name: string): boolean =>
+    PARTIAL_SUFFIX.test(name) &&
+    withoutTime(name.replace(PARTIAL_SUFFIX, "")) === withoutTime(basename(path));
+  try {
+    const fd = held.adopt(openSync(dir, "r"), closeSync);
+    if (tryLock(fd))
+      for (const name of readdirSync(dir).filter(isEarlierAttempt)) rmSync(join(dir, name));
+    // An exclusive lock that lasts is a user's, as with `flock DIR kubun backup`.
+    await pollUntil(() => tryLock(fd, "shared"), { interval: 10, timeout: 1000 });
+  } catch (error) {
+    // A directory that cannot be listed or locked still takes a backup.
+    ignoreSystemError(error);
+  }
+  return held;
+}
+
 function directory(dir: string): BackupLocation {
   return {
     displayPath: (name) => join(dir, name),
@@ -32,6 +65,7 @@ function directory(dir: string): BackupLocation {
       const path = realPath(join(dir, name));
       if (existsSync(path) && !statSync(path).isFile())
         throw new UsageError(`${path} is not a regular file; use - for standard output`);
+      using _ = await collectPartialFiles(path);
       await writeDurableStream(path, 0o600, async (file) => {
         // Scheduled backups in root's state directory stay owned by root.
         if (!path.startsWith(`${SYSTEM_STATE_DIR}/`)) chownToSudoUser(file.fd);

@@ -14,6 +14,10 @@ function positionOf(name: string, id: string): Position | undefined {
   return match ? { series: Number(match[2] ?? 0), time: match[1]! } : undefined;
 }
 
+/** What the names of one cluster's backups have in common. Any other name stays as it is. */
+export const withoutTime = (name: string): string =>
+  name.replace(/(-[0-9a-f]{8})-\d{8}T\d{6}Z(\.\d+)?\.backup$/, "$1/");
+
 const compare = (a: Position, b: Position): number =>
   a.series - b.series || a.time.localeCompare(b.time);
 

@@ -1,7 +1,7 @@
 // Copies images from the first node to others.
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+
 import { join } from "node:path";
+import { temporaryDirectory } from "../../platform/temporary-directory.ts";
 import { writeArchive } from "../../runtime/build/archive.ts";
 import type { ImageTarget, NodeImages } from "../../runtime/targets/target.ts";
 
@@ -21,19 +21,16 @@ export async function copyImage(
     (_, i) => original !== undefined && present[i]?.origin !== original.origin,
   );
   if (lacking.length === 0) return [];
-  const dir = mkdtempSync(join(tmpdir(), "kubun-copy-"));
-  try {
-    const { archive } = writeArchive(
-      join(dir, "image.tar"),
-      name,
-      await source.export(name, { dir }),
-    );
-    // A build may have replaced the image meanwhile, on every node.
-    if ((await source.find(name))?.id !== original!.id) return [];
-    const results = await Promise.allSettled(lacking.map((node) => node.import(archive, [])));
-    for (const result of results) if (result.status === "rejected") throw result.reason;
-    return lacking;
-  } finally {
-    rmSync(dir, { recursive: true, force: true });
-  }
+  using temporary = await temporaryDirectory("copy");
+  const dir = temporary.path;
+  const { archive } = writeArchive(
+    join(dir, "image.tar"),
+    name,
+    await source.export(name, { dir }),
+  );
+  // A build may have replaced the image meanwhile, on every node.
+  if ((await source.find(name))?.id !== original!.id) return [];
+  const results = await Promise.allSettled(lacking.map((node) => node.import(archive, [])));
+  for (const result of results) if (result.status === "rejected") throw result.reason;
+  return lacking;
 }

@@ -1,10 +1,10 @@
 // The images of a node on another machine. Calls go through the API server's proxy to the node's
 // kubelet, so they need no further port, and are authorized as nodes/proxy.
 import { randomUUID } from "node:crypto";
-import { createReadStream, mkdtempSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { createReadStream, statSync } from "node:fs";
 import { join } from "node:path";
 import type { HttpTransport } from "../../client/http.ts";
+import { temporaryDirectory } from "../../platform/temporary-directory.ts";
 import { rewriteArchive } from "../../runtime/build/rewrite-archive.ts";
 import { readArchive } from "../../runtime/images/archive.ts";
 import type { NodeImages } from "../../runtime/targets/target.ts";
@@ -38,15 +38,9 @@ export function remoteImages(api: HttpTransport, nodeName: string): NodeImages {
   return {
     async import(file, names) {
       if (!statSync(file).isDirectory()) return upload(file, names);
-      const dir = mkdtempSync(join(tmpdir(), "kubun-upload-"));
-      try {
-        return await upload(
-          rewriteArchive(join(dir, "image.tar"), await readArchive(file, dir, names)),
-          [],
-        );
-      } finally {
-        rmSync(dir, { recursive: true, force: true });
-      }
+      using temporary = await temporaryDirectory("upload");
+      const images = await readArchive(file, temporary.path, names);
+      return await upload(rewriteArchive(join(temporary.path, "image.tar"), images), []);
     },
     list: () => call("list"),
     find: (name) => call("find", name),

@@ -252,7 +252,7 @@ Without either, DIR becomes the image's root file system.`,
       ...new Set(values.tag.map((name) => normalizeReference(checkedTag(name, "flag --tag")))),
     ];
     await using resources = new AsyncDisposableStack();
-    const scratch = resources.use(scratchDirectory()).path;
+    const scratch = resources.use(await scratchDirectory()).path;
     const dir = resolve(directory);
     const ownDockerfile = findDockerfile(dir, await givenDockerfile(values.file, scratch));
     const { context, dockerfile } = openDirectory(dir, ownDockerfile, scratch);

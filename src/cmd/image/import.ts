@@ -26,7 +26,7 @@ export async function importArchive(
   await using target = await open();
   if (found?.isFile() || found?.isDirectory())
     return await importAndPrint(target, file, names, onImported);
-  using scratch = scratchDirectory();
+  using scratch = await scratchDirectory();
   const [copy, source] = [join(scratch.path, "archive"), isStdin ? "standard input" : file];
   if ((await spool("reading", isStdin ? standardInput() : createReadStream(file), copy)) === 0)
     throw new Error(`${source} is empty`);

@@ -45,7 +45,7 @@ export async function loadImages(
       `${sourceEngines.join(" or ")} must be installed; to load an archive, use 'kubun image import'`,
     );
   await using target = await open();
-  using scratch = scratchDirectory();
+  using scratch = await scratchDirectory();
   const archive = join(scratch.path, "image.tar");
   for (const name of names) {
     const image = await inspectImage(name, programs);

@@ -1,21 +1,17 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { type TemporaryDirectory, temporaryDirectory } from "../../platform/temporary-directory.ts";
+
+/** An orderly exit deletes all temporary directories of the process. */
+const exit = (signal: NodeJS.Signals): never => process.exit(signal === "SIGINT" ? 130 : 143);
 
 /** A temporary directory for archives. They are large, so a signal removes it too. */
-export function scratchDirectory(): Disposable & { path: string } {
-  const path = mkdtempSync(join(tmpdir(), "kubun-image-"));
-  const remove = () => rmSync(path, { recursive: true, force: true });
-  const interrupted = (signal: NodeJS.Signals) => {
-    remove();
-    process.exit(signal === "SIGINT" ? 130 : 143);
-  };
-  process.once("SIGINT", interrupted).once("SIGTERM", interrupted);
+export async function scratchDirectory(): Promise<TemporaryDirectory> {
+  const directory = await temporaryDirectory("image");
+  process.once("SIGINT", exit).once("SIGTERM", exit);
   return {
-    path,
+    path: directory.path,
     [Symbol.dispose]() {
-      process.off("SIGINT", interrupted).off("SIGTERM", interrupted);
-      remove();
+      process.off("SIGINT", exit).off("SIGTERM", exit);
+      directory[Symbol.dispose]();
     },
   };
 }

@@ -1,10 +1,10 @@
 // The built-in builder: one stage that copies files and sets metadata, or a directory as the root
 // file system. It supports only features for which its output matches BuildKit's (checked in
 // test/differential/images), and throws `Unsupported` for other features.
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join, posix } from "node:path";
 import { normalizeReference } from "../../api/rules/image-reference.ts";
+import { temporaryDirectory } from "../../platform/temporary-directory.ts";
 import { bytesOf, toByteString } from "../images/bytes.ts";
 import {
   architecture,
@@ -425,15 +425,11 @@ export async function buildImage<T>(
 ): Promise<T> {
   const file = findDockerfile(options.dir, options.file);
   normalizeReference(options.name);
-  const workDir = mkdtempSync(join(tmpdir(), "kubun-build-"));
-  try {
-    const build = new Build(options, workDir, file);
-    return await use(
-      await (file === undefined
-        ? build.plainDirectory()
-        : build.dockerfile(parseDockerfile(readBuildFile(file)))),
-    );
-  } finally {
-    rmSync(workDir, { recursive: true, force: true });
-  }
+  using workDir = await temporaryDirectory("build");
+  const build = new Build(options, workDir.path, file);
+  return await use(
+    await (file === undefined
+      ? build.plainDirectory()
+      : build.dockerfile(parseDockerfile(readBuildFile(file)))),
+  );
 }
