@@ -25,7 +25,7 @@ async function start(cluster: Cluster, files: Record<string, string>) {
   const write = (name: string, text: string) => writeFileSync(join(dir, name), text);
   for (const [name, text] of Object.entries(files)) write(name, text);
   const clock = new SimulatedClock();
-  const manifests = new Manifests(dir, cluster.client.transport, clock);
+  const manifests = new Manifests(dir, cluster.client.transport, `${dir}.jobs`, clock);
   await manifests.start();
   return { dir, write, clock, manifests, [Symbol.asyncDispose]: () => manifests.stop() };
 }
@@ -109,4 +109,24 @@ test("of two objects without a separator, the last applies, with a warning", asy
   expect(started.manifests.notReady()).toBeUndefined();
   expect(await valueIn(cluster, "b")).toBe("b");
   expect(warnings).toContainEqual(expect.stringMatching(/separate them .*both\.yaml/));
+});
+
+test("a restart does not create a Job again that is gone, unless its manifest has changed", async () => {
+  await using cluster = await Cluster.start();
+  const jobs = cluster.in("batch/v1/Job", "default");
+  const job = (image: string): string =>
+    `{apiVersion: batch/v1, kind: Job, metadata: {name: migrate}, spec: {template: {spec: {restartPolicy: Never, containers: [{name: a, image: ${image}}]}}}}`;
+  const { dir, write, manifests } = await start(cluster, { "job.yaml": job("one") });
+  await manifests.stop();
+  const namesAfterRestart = async (jobsFile: string): Promise<unknown[]> => {
+    await jobs.deleteCollection({ propagationPolicy: "Background" });
+    const next = new Manifests(dir, cluster.client.transport, jobsFile, new SimulatedClock());
+    await next.start();
+    await next.stop();
+    return (await jobs.list()).items.map(({ metadata }) => metadata.name);
+  };
+  expect(await namesAfterRestart(`${dir}.jobs`)).toEqual([]);
+  expect(await namesAfterRestart(`${dir}.after-down`)).toEqual(["migrate"]);
+  write("job.yaml", job("two"));
+  expect(await namesAfterRestart(`${dir}.jobs`)).toEqual(["migrate"]);
 });

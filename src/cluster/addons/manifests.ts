@@ -1,16 +1,21 @@
 // --manifests: keeps applying the files of a directory with server-side apply.
 // Removing a file, or an object from a file, deletes nothing.
+
+import { hash } from "node:crypto";
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import type { KubeObject } from "../../api/object.ts";
 import { applyManifests, parseManifests } from "../../client/manifests.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { stringifyJson } from "../../platform/bigint-json.ts";
 import type { Component } from "../../platform/component.ts";
+import { writeAtomic } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { decodeText } from "../../platform/text-file.ts";
 import { type Clock, realClock, wait } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { remedy } from "../model/remedy.ts";
+import { tryReadJson } from "../model/state-dir.ts";
 import type { ControlPlaneContext } from "./addon.ts";
 
 const log = logger("manifests");
@@ -55,6 +60,11 @@ interface ManifestFile {
 const isManifest = (name: string): boolean =>
   /\.(ya?ml|json)$/.test(name) && !/(^|\/)\./.test(name);
 
+const isJob = ({ apiVersion, kind }: KubeObject): boolean =>
+  apiVersion === "batch/v1" && kind === "Job";
+const keyOf = ({ metadata }: KubeObject): string => `${metadata?.namespace}/${metadata?.name}`;
+const digestOf = (object: KubeObject): string => hash("sha256", stringifyJson(object));
+
 async function readObjects(file: string): Promise<KubeObject[]> {
   return parseManifests(decodeText(await readFile(file)), (key) => {
     if (key === "kind")
@@ -62,17 +72,46 @@ async function readObjects(file: string): Promise<KubeObject[]> {
   });
 }
 
+/**
+ * The Jobs that were applied since the cluster was last down. A restart of the components must not
+ * create one again that has finished and been deleted.
+ */
+class AppliedJobs {
+  readonly #file: string;
+  /** The digest of each Job's manifest, by its namespace and name. */
+  readonly #digests: Record<string, string>;
+
+  constructor(file: string) {
+    this.#file = file;
+    this.#digests = tryReadJson(file) ?? {};
+  }
+
+  has(object: KubeObject): boolean {
+    return isJob(object) && this.#digests[keyOf(object)] === digestOf(object);
+  }
+
+  add(object: KubeObject): void {
+    if (!isJob(object)) return;
+    this.#digests[keyOf(object)] = digestOf(object);
+    writeAtomic(this.#file, JSON.stringify(this.#digests), 0o600);
+  }
+}
+
 export class Manifests implements Component {
   readonly name = "manifests";
   readonly #dir: string;
   readonly #api: ApiTransport;
+  readonly #jobs: AppliedJobs;
   readonly #clock: Clock;
   readonly #stopped = new AbortController();
   #files = new Map<string, ManifestFile>();
+  #hasScanned = false;
   #dirProblem: string | undefined;
   #logged = new Set<string>();
 
-  constructor(dir: string, api: ApiTransport, clock: Clock = realClock) {
+  /** @param jobsFile outlasts this process, but not the cluster's next stop */
+  constructor(dir: string, api: ApiTransport, jobsFile: string, clock: Clock = realClock) {
+    this.#jobs = new AppliedJobs(jobsFile);
     this.#dir = dir;
     this.#api = api;
     this.#clock = clock;
@@ -111,6 +150,7 @@ export class Manifests implements Component {
       if (this.#stopped.signal.aborted) return;
       try {
         await applyManifests(this.#api, object, { fieldManager: FIELD_MANAGER });
+        this.#jobs.add(object);
         pending.delete(object);
       } catch (error) {
         pending.set(object, `${object.kind} ${object.metadata.name}: ${(error as Error).message}`);
@@ -146,6 +186,7 @@ export class Manifests implements Component {
       .map((name) => join(this.#dir, name)))
       files.set(path, await this.#read(path));
     this.#files = files;
+    this.#hasScanned = true;
   }
 
   async #read(path: string): Promise<ManifestFile> {
@@ -157,7 +198,8 @@ export class Manifests implements Component {
       if (known?.version === version) return known;
       const objects = stats.isFile() ? await readObjects(path) : [];
       log.info("Applying a manifest", { file: path, objects: objects.length });
-      return { version, pending: new Map(objects.map((object) => [object, undefined])) };
+      const due = objects.filter((object) => this.#hasScanned || !this.#jobs.has(object));
+      return { version, pending: new Map(due.map((object) => [object, undefined])) };
     } catch (error) {
       return { version, pending: new Map(), problem: (error as Error).message };
     }
@@ -174,10 +216,11 @@ export class Manifests implements Component {
 }
 
 export async function startManifests(
-  { dir, api, progress, addComponent }: ControlPlaneContext,
+  { dir, cluster, api, progress, addComponent }: ControlPlaneContext,
   path: string,
 ): Promise<void> {
-  const manifests = new Manifests(resolve(dir.path, path), api);
+  const jobsFile = join(cluster.runDir, "applied-jobs.json");
+  const manifests = new Manifests(resolve(dir.path, path), api, jobsFile);
   const { name } = manifests;
   const started = performance.now();
   addComponent(manifests);
