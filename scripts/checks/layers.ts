@@ -57,7 +57,8 @@ const placements: readonly { code: RegExp; allowedIn: RegExp; advice: string }[]
   {
     code: /\bkindAddons\b/,
     // The entry point chooses by this setting, and the model only stores it.
-    allowedIn: /^src\/(kind\/|cmd\/main|cluster\/model\/(spec|format|cluster-settings)\.ts)/,
+    allowedIn:
+      /^src\/(kind\/|cmd\/main|cluster\/model\/(spec|format|earlier-releases|cluster-settings)\.ts)/,
     advice: "add a member to the Distribution instead",
   },
   {

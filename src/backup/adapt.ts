@@ -44,6 +44,7 @@ export function clusterFileForCopy(
     name,
     createdAt: original.createdAt,
     restoredFrom: original.id,
+    ignoredEdits: original.ignoredEdits,
     rootless,
   };
   if (etcd) {

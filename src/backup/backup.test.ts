@@ -410,7 +410,7 @@ describe("with several members", () => {
     );
     expect(tree(dir.path)).toEqual(before);
     expect(await keysOf(await restore(await backUp(dir)))).toEqual(["/registry/a", "/registry/b"]);
-    dir.write({ ...settings, controlPlanes: 3 });
+    dir.initialize({ ...settings, controlPlanes: 3 });
     expect(await repairStore(dir.path, options)).toMatchObject({ keys: 2, losses: [] });
     expect(await keysOf(new DataDir(dir.file("control-plane1")))).toEqual([
       "/registry/a",

@@ -5,8 +5,10 @@ import { dirname } from "node:path";
 import { UsageError } from "../api/options/usage-error.ts";
 import { replicaDir } from "../cluster/control-plane/high-availability.ts";
 import { markEtcdScalingUp } from "../cluster/control-plane/store-growth.ts";
+import { settle } from "../cluster/lifecycle/settle.ts";
 import { type ClusterAllocation, lockNetworkAllocation } from "../cluster/machine/neighbours.ts";
 import { unmountRuntimeFs } from "../cluster/machine/runtime-fs.ts";
+import { stepFor } from "../cluster/model/change.ts";
 import { type ClusterFile, roleOf } from "../cluster/model/cluster-file.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { cidrsOf, nodeSubnetV6 } from "../cluster/model/dual-stack.ts";
@@ -14,7 +16,6 @@ import { explainFullDisk } from "../cluster/model/full-disk.ts";
 import { isClusterFile, RESTORE_MARKER } from "../cluster/model/layout.ts";
 import { nodeName, podCidrOf, RUNTIME_FS } from "../cluster/model/node-layout.ts";
 import { makeDirectories } from "../cluster/model/owner.ts";
-import { remedy } from "../cluster/model/remedy.ts";
 import { type StoredObject, storePrefixOf } from "../cluster/model/stored-object.ts";
 import { stateOfObjects } from "../cluster/processes/store-pages.ts";
 import { checkSyscall, libc } from "../platform/ffi.ts";
@@ -46,10 +47,9 @@ export interface WriteOptions {
 }
 
 function checkEmpty(dir: DataDir): void {
-  if (existsSync(dir.file("cluster.json")))
-    throw new UsageError(
-      `${dir.path} already holds a cluster: choose another name or directory, or delete that one first with ${remedy("down --purge", dir)}`,
-    );
+  // This throws if a cluster is there.
+  if (stepFor(dir, { kind: "copy-into" }).action !== "proceed")
+    throw new UsageError(`another command is deleting the cluster in ${dir.path}: try again`);
   const others = existsSync(dir.file(RESTORE_MARKER))
     ? dir.contents().filter((name) => !isClusterFile(name))
     : dir.contents();
@@ -129,7 +129,7 @@ async function commitCluster(dir: DataDir, draft: PreparedCluster): Promise<Clus
   );
   // The first control plane takes the store over, and adds the others as new members.
   if ((cluster.controlPlanes ?? 1) > 1) markEtcdScalingUp(dir, replicaDir(0));
-  dir.write(cluster);
+  dir.initialize(cluster);
   return cluster;
 }
 
@@ -167,6 +167,7 @@ export async function createCluster(
   dir: DataDir,
   prepare: () => Promise<PreparedCluster>,
 ): Promise<ClusterFile> {
+  await settle(dir, { kind: "copy-into" });
   checkEmpty(dir);
   makeDirectories(dirname(dir.path));
   const isNew = mkdirSync(dir.path, { recursive: true, mode: 0o700 }) !== undefined;

@@ -18,13 +18,20 @@ import {
   startMembership,
   startRotationParticipant,
 } from "./steps/control-plane.ts";
-import { prepareNodes, runtimeEndpointOf, startNodes } from "./steps/nodes.ts";
+import {
+  prepareNodes,
+  runtimeEndpointOf,
+  type SurplusNodes,
+  startNodes,
+  surplusNodesOf,
+} from "./steps/nodes.ts";
 import { preloadFirstNode } from "./steps/preload.ts";
 import { beginStart, finishStart, type StartPlan, type StartupContext } from "./steps/start.ts";
 
 export interface RunningCluster {
   server: string;
   status(): Promise<ClusterStatus>;
+  surplusNodes?: SurplusNodes | undefined;
   /** Stops the components. Containers keep running. */
   stop(): Promise<void>;
 }
@@ -46,15 +53,17 @@ export async function startComponents(
   const start = await beginStart(dir, previous, plan, progress);
   const stop = () => start.renewal.stop().then(() => start.group.stop());
   try {
-    const sources = await runSteps(start);
-    return { server: sources.server, status: () => clusterStatus(sources), stop };
+    const { surplusNodes, ...sources } = await runSteps(start);
+    return { server: sources.server, status: () => clusterStatus(sources), surplusNodes, stop };
   } catch (error) {
     await stop();
     throw error;
   }
 }
 
-async function runSteps(start: StartupContext): Promise<StatusSources> {
+async function runSteps(
+  start: StartupContext,
+): Promise<StatusSources & Pick<RunningCluster, "surplusNodes">> {
   await startFetchThread();
   const machine = await providerOf(start.cluster).prepare(start);
   const hostCidr = machine.hosts?.cidr ?? start.cluster.hostCidr;
@@ -90,6 +99,7 @@ async function runSteps(start: StartupContext): Promise<StatusSources> {
     api: addons.api,
     controlPlane: start.statusComponents,
     firewall: await machine.firewallOpened,
+    surplusNodes: surplusNodesOf(start, machine, plane.api, addons.runSetupTask),
     members: async () => plane.machine?.status(),
     childComponents: async () => (await Promise.all(nodes.map((each) => each.components()))).flat(),
   };

@@ -357,7 +357,8 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
   }
   const signal = await stop;
   supervised?.[Symbol.dispose]();
-  await running?.stop();
+  let stopping: Promise<void> | undefined;
+  const stopComponents = async (): Promise<void> => (stopping ??= running?.stop());
   // Ctrl-C stops the containers too. SIGTERM may be part of an upgrade, so they keep running.
   if (signal === "SIGINT" && !(progress instanceof DetachedProgress)) {
     process.stdout.write(`\nstopping the ${nouns[main.command]} in ${dir.path} ...\n`);
@@ -365,8 +366,9 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
       import("./take-down.ts"),
       import("./node/stop-pods.ts"),
     ]);
-    await takeDown(dir, interactiveStopOptions());
+    await takeDown(dir, { ...interactiveStopOptions(), stopMainProcess: stopComponents });
   }
+  await stopComponents();
   return 0;
 }
 

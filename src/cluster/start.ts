@@ -10,13 +10,13 @@ import { realPath } from "../platform/real-path.ts";
 import { checkAccess } from "../platform/runtime/access.ts";
 import { realClock } from "../platform/time/clock.ts";
 import { VERSION } from "../platform/version.ts";
-import { beginChange, commitChange, undoChange } from "./change/journal.ts";
+import { beginChange, commitChange, undoChange } from "./change/transaction.ts";
 import { type RunningCluster, startComponents } from "./cluster.ts";
 import { componentProblem } from "./health/report.ts";
 import type { WorkerFile } from "./join/worker-dir.ts";
 import { procFile } from "./machine/sysctls.ts";
 import { stopAtShutdown } from "./machine/systemd.ts";
-import { changingProcessOf, deletionsAfterCommit, UnhealthyChange } from "./model/change.ts";
+import { changingProcessOf, UnhealthyChange } from "./model/change.ts";
 import { type ClusterFile, roleOf } from "./model/cluster-file.ts";
 import { alreadyStartingError, type DataDir, isRunning } from "./model/data-dir.ts";
 import { Access, grantAccess } from "./model/owner.ts";
@@ -154,8 +154,8 @@ async function confirm(
       const failures = await failuresAfterChange(dir.read()!);
       if (failures.length > 0) throw new UnhealthyChange(failures);
     }
-    await commitChange(dir);
-    for (const deletion of deletionsAfterCommit.splice(0)) await deletion();
+    await commitChange(dir, running.surplusNodes?.indexes ?? []);
+    await running.surplusNodes?.remove();
   } catch (error) {
     await running.stop();
     throw error;

@@ -2,28 +2,79 @@
 // the kernel, so that it makes no difference whether kubun still runs, crashed,
 // or had only half started; a second call finds nothing to do.
 
+import { existsSync } from "node:fs";
+import { logger } from "../platform/log.ts";
 import { finishStop } from "./machine/finish-stop.ts";
 import { clearFaults } from "./machine/hosts/hosts.ts";
-import { hasOutdatedNamespaces } from "./model/cluster-file.ts";
-import type { DataDir } from "./model/data-dir.ts";
+import { changingProcessOf } from "./model/change.ts";
+import { type ClusterFile, hasOutdatedNamespaces } from "./model/cluster-file.ts";
+import { type DataDir, isRunning, ownProcess } from "./model/data-dir.ts";
 import { nodeHomes } from "./model/node-layout.ts";
 import { isRoot } from "./model/user.ts";
-import type { PodStopOptions } from "./node/stop-pods.ts";
+import { callKubeletService, kubeletSocketIn } from "./node/kubelet-socket.ts";
+import { hasPods, type PodStopOptions } from "./node/stop-pods.ts";
 import { terminateGroup } from "./processes/process-group.ts";
 import { terminateMainProcess } from "./processes/supervisor.ts";
 import { providerOf } from "./providers/choose.ts";
+
+export interface TakeDownOptions extends PodStopOptions {
+  /** Ends a main process that this one is, or that an init system would start again. */
+  stopMainProcess?(): Promise<void>;
+}
+
+/** Milliseconds after which a kubelet is ended with its process instead. */
+const KUBELET_TIMEOUT = 10_000;
+
+/** Whether all components run, and no other work is recorded that the stop would replace. */
+const isSettled = (cluster: ClusterFile): boolean =>
+  isRunning(cluster) &&
+  !cluster.attempted &&
+  !changingProcessOf(cluster) &&
+  [undefined, "clone", "stop"].includes(cluster.operation?.kind);
+
+/**
+ * Stops the kubelets and then the pods, while DNS, the Ingress and the API still serve them.
+ * Returns false if the pods are left to the end of the stop.
+ */
+async function stopPodsFirst(
+  dir: DataDir,
+  cluster: ClusterFile,
+  options: PodStopOptions,
+): Promise<boolean> {
+  if (options.gracePeriod === 0 || !isRoot() || !isSettled(cluster)) return false;
+  const homes = nodeHomes(dir, cluster).filter(hasPods);
+  // A node that is switched off has no socket, and neither has one of 0.7.0 or earlier.
+  const sockets = homes
+    .map(({ runDir }) => kubeletSocketIn(runDir))
+    .filter((path) => existsSync(path));
+  if (sockets.length === 0) return false;
+  try {
+    dir.set({ operation: { kind: "stop", process: ownProcess() } });
+    const timeout = AbortSignal.timeout(KUBELET_TIMEOUT);
+    await Promise.all(sockets.map((socket) => callKubeletService("stop", socket, timeout)));
+  } catch (error) {
+    logger("kubun").info("Failed to stop the kubelets before the pods", { err: error }, 1);
+    return false;
+  }
+  await clearFaults(cluster);
+  const stopped = homes.filter(({ runDir }) => sockets.includes(kubeletSocketIn(runDir)));
+  await providerOf(cluster).stopPods(dir, cluster, stopped, options);
+  return stopped.length === homes.length;
+}
 
 /**
  * Stops the cluster and removes its resources from the machine. Returns false if `dir` has no
  * cluster.
  */
-export async function takeDown(dir: DataDir, options: PodStopOptions = {}): Promise<boolean> {
+export async function takeDown(dir: DataDir, options: TakeDownOptions = {}): Promise<boolean> {
   const cluster = dir.readActive();
   if (!cluster) return false;
   if (cluster.hasSeparateComponents)
     await (await import("./local/processes.ts")).stopParts({ dir, cluster });
   const provider = providerOf(cluster);
   if (await provider.access.delegateDown(dir, cluster, options)) return true;
+  const hasStoppedPods = await stopPodsFirst(dir, cluster, options);
+  await options.stopMainProcess?.();
   await terminateMainProcess(dir, cluster);
   await Promise.all([
     terminateGroup(dir, "addon"),
@@ -34,7 +85,8 @@ export async function takeDown(dir: DataDir, options: PodStopOptions = {}): Prom
     // Pods may need the network to shut down gracefully.
     if (!hasOutdatedNamespaces(cluster)) await clearFaults(cluster);
     await terminateGroup(dir, "control-plane");
-    await provider.tearDown(dir, cluster, nodeHomes(dir, cluster), options);
+    const rest = hasStoppedPods ? { ...options, gracePeriod: 0 } : options;
+    await provider.tearDown(dir, cluster, nodeHomes(dir, cluster), rest);
   }
   await finishStop(dir, cluster);
   return true;

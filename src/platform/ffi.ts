@@ -209,9 +209,9 @@ export function tryLock(fd: number, mode: "shared" | "exclusive" = "exclusive"):
   throw new SystemError("flock", e);
 }
 
-/** Takes a shared flock(2), and blocks while another process holds an exclusive one. */
-export function lockShared(fd: number): void {
-  while (libc().flock(fd, lock.shared) !== 0)
+/** Takes a flock(2), and blocks while another process holds one that excludes it. */
+export function waitForLock(fd: number, mode: "shared" | "exclusive"): void {
+  while (libc().flock(fd, lock[mode]) !== 0)
     if (errno() !== Errno.EINTR) throw new SystemError("flock", errno());
 }
 

@@ -1,4 +1,4 @@
-// A systemd service of 0.6.0 is upgraded, and then loses power and boots with a wrong clock. Only
+// A systemd service of 0.7.0 is upgraded, and then loses power and boots with a wrong clock. Only
 // the virtual machine's clock is set.
 //
 // @peers releases
@@ -10,7 +10,7 @@ import { apply, webServer } from "../e2e/support/working-cluster.ts";
 import { CURL, WAIT } from "./support/steps.ts";
 import { TEST_TIMEOUT, VirtualMachine, virtualMachines } from "./support/virtual-machine.ts";
 
-const RELEASE = "eda5ec37f";
+const RELEASE = "b9ad24351";
 
 const migration = {
   apiVersion: "v1",

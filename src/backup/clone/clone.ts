@@ -4,7 +4,7 @@
 import { cpSync, existsSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { clustersToAvoid } from "../../cluster/catalog/catalog.ts";
-import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
+import type { ClusterFile, Operation } from "../../cluster/model/cluster-file.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
 import { MANIFEST_EDITS_DIR } from "../../cluster/model/manifest-edits.ts";
 import {
@@ -32,6 +32,8 @@ import { readSource, type SourceOptions } from "./source.ts";
 
 export interface CloneOptions extends SourceOptions {
   name?: string | undefined;
+  /** Recorded with the clone, for a command that has more to do. */
+  operation?: Operation | undefined;
 }
 
 /** Copies the files that the spec names, which may exist only in the source's data directory. */
@@ -144,7 +146,7 @@ export async function cloneCluster(
     );
     copied = [plural(objects.length, "object"), ...files.copied];
     return {
-      cluster,
+      cluster: { ...cluster, operation: options.operation },
       objects,
       revision,
       hasUnsyncedFiles:

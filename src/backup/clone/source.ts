@@ -45,6 +45,9 @@ export async function readSource(
   cluster: ClusterFile,
   { at, note }: SourceOptions,
 ): Promise<Snapshot> {
+  // The library comes here without asking `nextStep`.
+  if (cluster.operation?.kind === "delete")
+    throw new UsageError(`${clusterTitle({ path: dataDir })} is partly deleted`);
   if (cluster.worker)
     throw new UsageError(
       `${dataDir} holds a worker node: clone the cluster on a control plane's machine`,

@@ -33,7 +33,7 @@ export interface KnownCluster {
    * since. "missing": it is stopped, and its data directory is absent but may come back. "unknown":
    * this user may not read it, or its cluster.json is damaged.
    */
-  state: "running" | "stopped" | "orphaned" | "missing" | "unknown";
+  state: "running" | "stopped" | "deleting" | "orphaned" | "missing" | "unknown";
   /** The content of cluster.json. Absent if the state is "missing" or "unknown". */
   cluster?: ClusterFile;
   /** Set if the state is "missing". */
@@ -43,6 +43,11 @@ export interface KnownCluster {
 /** Whether the directory exists but this user cannot read it. */
 const isUnreadableDir = (path: string): boolean => existsSync(path) && !existsSync(`${path}/.`);
 
+function stateOf(cluster: ClusterFile): KnownCluster["state"] {
+  if (cluster.operation?.kind === "delete") return "deleting";
+  return isRunning(cluster) ? "running" : "stopped";
+}
+
 function atPath(path: string, name?: string): KnownCluster[] {
   const cluster = storedCluster({ path });
   if (cluster)
@@ -51,7 +56,7 @@ function atPath(path: string, name?: string): KnownCluster[] {
         path,
         name: name ?? cluster.name,
         id: cluster.id,
-        state: isRunning(cluster) ? "running" : "stopped",
+        state: stateOf(cluster),
         cluster,
       },
     ];

@@ -58,7 +58,7 @@ export async function recreateDataDir(
   const nodes = cluster.runtime === "none" ? 0 : (cluster.nodes ?? 1);
   for (let index = 0; index < nodes; index++)
     mkdirSync(nodeHome(dir, cluster, index).dir, { recursive: true, mode: 0o700 });
-  dir.write(cluster);
+  dir.initialize(cluster);
   return {
     dir,
     [Symbol.dispose]() {

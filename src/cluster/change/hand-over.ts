@@ -1,20 +1,23 @@
 // The part of a change that the new main process does, so that it does not depend on the command.
+
 import { mkdirSync } from "node:fs";
 import { writeAtomic } from "../../platform/files.ts";
-import { identifyProcess } from "../../platform/process.ts";
 import { findingProblems } from "../health/report.ts";
 import { type Verdict, waitUntilHealthy } from "../health/wait.ts";
 import { type Change, changingProcessFile, handOverDir } from "../model/change.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import type { DataDir } from "../model/data-dir.ts";
+import { type DataDir, ownProcess } from "../model/data-dir.ts";
 import type { Problem } from "../model/problems.ts";
 import { fetchHealth } from "../processes/status-socket.ts";
 import { terminateMainProcess } from "../processes/supervisor.ts";
+import { rejectEdits } from "../spec/copies.ts";
 
 /** Stops the earlier main process. Other commands wait from now on. The caller holds the start lock. */
-export async function takeOver(dir: DataDir, { earlier }: Change): Promise<void> {
+export async function takeOver(dir: DataDir, { earlier, edited }: Change): Promise<void> {
+  // If this process is killed before the trial, the next start must not apply them without the flags.
+  rejectEdits(dir, edited);
   mkdirSync(handOverDir(earlier), { recursive: true, mode: 0o700 });
-  writeAtomic(changingProcessFile(earlier), JSON.stringify(identifyProcess(process.pid)), 0o600);
+  writeAtomic(changingProcessFile(earlier), JSON.stringify(ownProcess()), 0o600);
   await terminateMainProcess(dir, earlier);
 }
 

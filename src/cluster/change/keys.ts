@@ -20,7 +20,6 @@ import {
   storePrefixOf,
 } from "../model/stored-object.ts";
 import { readObjects } from "../processes/read-objects.ts";
-import { rejectEdit } from "../spec/copies.ts";
 
 /** The file of an EncryptionConfiguration, or undefined for no encryption. */
 export type KeyFile = string | undefined;
@@ -83,20 +82,23 @@ export function savedKeysOf(spec: ClusterSpec, dataDir: string): KeyFile {
   return path && existsSync(copyOf(path, dataDir)) ? copyOf(path, dataDir) : undefined;
 }
 
-/** @throws UsageError if a start with `spec` could not read an object that the cluster can read now */
+/**
+ * @param file has the keys of `spec`, by default those that a start would read
+ * @throws UsageError if they could not read an object that the cluster can read now
+ */
 export async function checkKeys(
   dir: DataDir,
   stored: ClusterFile,
   spec: ClusterSpec,
+  file?: string,
 ): Promise<void> {
   const path = userEncryptionConfig(spec);
-  const next = path ? locatePath(path, "input", dir.path) : undefined;
+  const next = file ?? (path ? locatePath(path, "input", dir.path) : undefined);
   // Only an isolated node has this file. Its API server reads it there.
   if (next && !existsSync(next)) return;
   const saved = savedKeysOf(stored, dir.path);
   const lost = await findLostObject(dir, stored, saved, next);
   if (!lost) return;
-  if (path) rejectEdit(path, dir.path);
   const subject = path ? resolve(dir.path, path) : `an API server without ${ENCRYPTION_ARGUMENT}`;
   const advice = saved
     ? `The cluster's keys are in ${saved}: keep its providers and keys, under their names, until every object has been rewritten.`

@@ -85,7 +85,7 @@ export async function startControlPlanes(
     if (!cluster.etcd) markEtcdScalingUp(dir, replicaDir(0));
     // Save the new replica count now, because the added etcd members remain even if this start
     // fails.
-    dir.write({ ...dir.read()!, controlPlanes: cluster.controlPlanes, testing: cluster.testing });
+    dir.set({ controlPlanes: cluster.controlPlanes, testing: cluster.testing });
   }
   if (!cluster.etcd) moveEtcdDataToFirstReplica(dir, replicaDir(0));
   const balancer = new BalancerProcess(

@@ -1,7 +1,6 @@
-import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { FeatureSpec } from "../../components/model/features.ts";
-import { copyOf, digestOf, originalOf, rejectionFileOf } from "../../components/model/paths.ts";
+import { copyOf, digestOf, ignoredEditOf, originalOf } from "../../components/model/paths.ts";
 import { isNotEnforced } from "../../components/model/unused-flags.ts";
 import type { ComponentStatus } from "../../platform/component.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
@@ -24,7 +23,7 @@ export async function restrictionProblems(
 /** Warns of each file whose edit the cluster does not use. */
 async function rejectedEditProblems(spec: SpecSettings, dataDir: string): Promise<Problem[]> {
   return (await pathsOf(spec, "input"))
-    .filter((path) => existsSync(rejectionFileOf(path, dataDir)))
+    .filter((path) => ignoredEditOf(path, dataDir))
     .filter((path) => digestOf(originalOf(path, dataDir)) !== digestOf(copyOf(path, dataDir)))
     .map((path) => ({
       ...problem("EditIgnored", "", `${resolve(dataDir, path)} has an edit that was not applied`),

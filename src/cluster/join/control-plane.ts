@@ -49,6 +49,7 @@ import { pickSpec, withSpec } from "../model/spec-values.ts";
 import { checkSupported } from "../model/upgrade.ts";
 import type { DiscoveryResult } from "./discovery.ts";
 import {
+  createExclusively,
   type JoinNodeOptions,
   networkProblem,
   resolveNodeAddress,
@@ -183,7 +184,7 @@ export async function enrollControlPlane(
   const { server, discovery } = target;
   const { bundle, settings } = await prepare(dir, target, options);
   const name = settings.nodeName;
-  const cluster = dir.create(settings);
+  const cluster = createExclusively(dir, settings);
   try {
     unpack(dir, bundle);
     const { adminSpec } = (await distributionOf(cluster)).controlPlane(dir);
@@ -232,9 +233,9 @@ export async function rejoinControlPlane(
   for (const path of [HISTORY_DIR, SERVERS_FILE, "pki/etcd"]) await removeTree(dir.file(path));
   unpack(dir, bundle);
   // A record without `server` marks a machine that has never had etcd data.
-  dir.write(
+  dir.update((record) =>
     withSpec(
-      { ...dir.read()!, server: undefined },
+      { ...record, server: undefined },
       {
         ...pickSpec(previous, ({ scope }) => scope === "machine"),
         ...settings,

@@ -11,6 +11,7 @@ import { SpecError } from "../../components/model/spec-error.ts";
 import { ignoreNotFound } from "../../controllers/nodejoin/removal.ts";
 import { bearerOf, isOwnCa, type JoinToken } from "../credentials/tokens/text.ts";
 import { cidrsUsedOnMachine, type UsedCidr } from "../machine/claims.ts";
+import { lockNetworkAllocation } from "../machine/neighbours.ts";
 import { chooseAddress, uplinkWithAddress } from "../machine/uplink.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { type ClusterSettings, multiMachineConflict } from "../model/cluster-settings.ts";
@@ -82,6 +83,15 @@ export async function resolveNodeAddress(
   return address;
 }
 
+/** Of two joins at once, the second must fail here, before its rollback could delete the first. */
+export function createExclusively(
+  dir: DataDir,
+  config: Parameters<DataDir["create"]>[0],
+): ClusterFile {
+  using _ = lockNetworkAllocation();
+  return dir.create(config);
+}
+
 /**
  * Gets the certificates and creates the Node. If that fails, nothing is left on the machine, and no
  * Node in the cluster.
@@ -104,7 +114,7 @@ export async function enroll(
   };
   const name = options.nodeName ?? discovery.nodeName ?? nodeNameOf();
   const { podCidr, serviceCidr, clusterDomain } = settings;
-  const created = dir.create({
+  const created = createExclusively(dir, {
     podCidr,
     serviceCidr,
     clusterDomain,
@@ -116,7 +126,7 @@ export async function enroll(
   });
   const cluster = withSettings({ ...created, server, worker }, settings);
   try {
-    dir.write(cluster);
+    dir.update((record) => withSettings({ ...record, server, worker }, settings));
     mkdirSync(nodeHome(dir, cluster, 0).dir, { recursive: true, mode: 0o700 });
     await using session = openSession(dir, cluster, bearerOf(token));
     await session.identity.start();

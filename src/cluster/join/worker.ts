@@ -93,7 +93,9 @@ async function recordStart(
     (await nodeUplink(stored.nodeIp ?? stored.worker.address)).address;
   const address =
     (await currentAddress(stored)) ?? (await progress.run("node address", waitForAddress));
-  const cluster = recordPendingStart(dir, stored, { worker: { ...stored.worker, address } });
+  const cluster = recordPendingStart(dir, stored, () => ({
+    worker: { ...stored.worker, address },
+  }));
   recordClusterAllocation(dir.path, { ...cluster, port: undefined });
   return cluster;
 }

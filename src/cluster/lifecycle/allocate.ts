@@ -125,8 +125,9 @@ export function reserveCidrsAndPort(
   const { spec, notes } = allocateCidrsAndPort(dir, stored, desired, request);
   const owner = newOwner?.uid === 0 ? undefined : (newOwner ?? stored?.owner);
   const fixed = pickSpec(spec, ({ change }) => change !== "restart");
-  const cluster = stored ?? dir.create({ ...fixed, owner, firstRequest: encodeValues(request) });
-  if (!isDeepStrictEqual(owner, cluster.owner)) dir.write({ ...dir.read()!, owner });
+  const operation = { kind: "create", request: encodeValues(request) } as const;
+  const cluster = stored ?? dir.create({ ...fixed, owner, operation });
+  if (!isDeepStrictEqual(owner, cluster.owner)) dir.set({ owner });
   if (spec.runtime !== "none") recordClusterAllocation(dir.path, { ...cluster, ...spec });
   for (const note of notes) process.stdout.write(`${note}\n`);
   return spec;

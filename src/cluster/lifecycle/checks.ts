@@ -11,7 +11,7 @@ import { gateWarnings } from "../../components/model/gate-warnings.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import { readText } from "../../platform/files.ts";
 import { isLinux } from "../../platform/system.ts";
-import { checkKeyChange } from "../change/journal.ts";
+import { checkKeyChange } from "../change/transaction.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
 import { checkScaleDown } from "../deletion.ts";
 import type { NodeFacts } from "../doctor/node-facts.ts";
@@ -52,7 +52,6 @@ import { fetchStatus } from "../processes/status-socket.ts";
 import { providerOf } from "../providers/choose.ts";
 import { checkArguments } from "../spec/check.ts";
 import { checkEncryption } from "../spec/encryption.ts";
-import { droppedItemWarnings } from "../spec/resolve.ts";
 import { checkKubelets } from "./kubelet-settings.ts";
 import { chooseProxyMode, proxyModeInputs, requestedProxyMode } from "./proxy-mode.ts";
 
@@ -162,7 +161,6 @@ export async function checkSpecForAnyMachine(
   if (spec.runtime !== "none") chooseMtu(spec, undefined);
   return [
     ...(await checkGates(spec, request)),
-    ...(stored ? droppedItemWarnings(stored, request) : []),
     ...(hasComponentArguments(spec)
       ? await checkArguments(await withFlagRules(spec), dir.path)
       : []),

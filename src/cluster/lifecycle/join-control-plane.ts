@@ -9,7 +9,6 @@ import { MEMBERSHIP_FILE, readMembership } from "../control-plane/machines/membe
 import { readMachineRecords } from "../control-plane/machines/records.ts";
 import { PRE_RECOVERY_DIR } from "../control-plane/machines/recover.ts";
 import { isOwnCa } from "../credentials/tokens/text.ts";
-import { purgeWithLayers } from "../images/layer-cache.ts";
 import { enrollControlPlane, rejoinControlPlane } from "../join/control-plane.ts";
 import { abandonJoin } from "../join/control-plane-leave.ts";
 import { checkServer, discover } from "../join/discovery.ts";
@@ -20,6 +19,7 @@ import { sudoUser } from "../model/owner.ts";
 import { remedy } from "../model/remedy.ts";
 import { interactiveStopOptions } from "../node/stop-pods.ts";
 import { Checklist } from "../processes/checklist.ts";
+import { deleteData } from "../purge.ts";
 import { takeDown } from "../take-down.ts";
 import { checkDiskSpace } from "./checks.ts";
 import { dataDirInUseError, type JoinRequest } from "./join-worker.ts";
@@ -91,8 +91,7 @@ async function rollBackJoin(dir: DataDir): Promise<void> {
   const cluster = dir.read();
   if (!cluster || !readMembership(dir)?.joining) return;
   await takeDown(dir, { gracePeriod: 0 });
-  if (await abandonJoin(dir, cluster).catch(() => false))
-    await purgeWithLayers(dir, () => dir.purge({ keepsVolumes: true }));
+  if (await abandonJoin(dir, cluster).catch(() => false)) await deleteData(dir, true);
   else
     process.stderr.write(
       `The join could not be undone: run the same line again to complete it, or ${remedy("leave")}.\n`,

@@ -9,7 +9,6 @@ import {
   storedGeneration,
 } from "../control-plane/machines/server-list.ts";
 import type { JoinToken } from "../credentials/tokens/text.ts";
-import { purgeWithLayers } from "../images/layer-cache.ts";
 import { checkServer, discover } from "../join/discovery.ts";
 import type { JoinNodeOptions } from "../join/enroll.ts";
 import {
@@ -29,6 +28,7 @@ import type { ResolvedSpec } from "../model/spec.ts";
 import { sudoUser } from "../model/user.ts";
 import { Checklist } from "../processes/checklist.ts";
 import { cancelRestart, isSupervised } from "../processes/supervisor.ts";
+import { deleteData } from "../purge.ts";
 import { takeDown } from "../take-down.ts";
 import { checkNode } from "./checks.ts";
 import { changesKubelet, checkKubeletArguments } from "./kubelet-settings.ts";
@@ -56,7 +56,7 @@ async function undoJoin(dir: DataDir, isNewNode: boolean): Promise<void> {
   await takeDown(dir, { gracePeriod: 0 });
   // Delete the Node only if this join created it.
   if (isNewNode) for (const line of await tryDeregister(dir)) process.stderr.write(`${line}\n`);
-  await purgeWithLayers(dir, () => dir.purge({ keepsVolumes: true }));
+  await deleteData(dir, true);
 }
 
 const mainProcess = (
@@ -121,8 +121,7 @@ async function switchServer(server: string, dir: DataDir, stored: WorkerFile): P
   );
   await cancelRestart(dir, stored);
   resetServers(dir.file(SERVERS_FILE), server, generation);
-  // Read again: the node may have restarted, with a new PID and address.
-  dir.write({ ...dir.read()!, server });
+  dir.set({ server });
 }
 
 /**

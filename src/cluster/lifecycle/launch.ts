@@ -6,7 +6,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import { deferJitUntilReady } from "../../platform/runtime/jit.ts";
-import { undoAbandonedChange, undoChange } from "../change/journal.ts";
+import { undoChange } from "../change/transaction.ts";
 import { loadControlPlane } from "../control-plane/load.ts";
 import type { MainProcess, PreloadedProcess } from "../main-process.ts";
 import {
@@ -21,12 +21,14 @@ import { ConcurrentStartError, DataDir, isRunning } from "../model/data-dir.ts";
 import { setTargetCluster, startRemedy } from "../model/remedy.ts";
 import { type ResolvedSpec, type SpecValues, specSettings } from "../model/spec.ts";
 import { specToValues } from "../model/spec-values.ts";
+import { withoutOperation } from "../model/transitions.ts";
 import { cancelRestart, isSupervised } from "../processes/supervisor.ts";
 import { changedKeys } from "../spec/changes.ts";
+import { editsToIgnore } from "../spec/copies.ts";
 import { checkEncryption } from "../spec/encryption.ts";
 import { resolveSpec } from "../spec/resolve.ts";
 import type { StartPlan } from "../steps/start.ts";
-import { forgetFirstRequest } from "./first-start.ts";
+import { settle } from "./settle.ts";
 
 /** @param runState set if the main process runs and responds */
 export function resolveLocalSpec(
@@ -51,7 +53,7 @@ export const lastKubeconfig = (dir: DataDir, stored: ClusterFile | undefined): s
     : dir.file("admin.kubeconfig");
 
 async function savedPlan(dir: DataDir, verbosity: number): Promise<StartPlan> {
-  await undoAbandonedChange(dir);
+  await settle(dir, { kind: "restart" }, () => {});
   const stored = dir.read();
   if (!stored) throw new UsageError(`no cluster in ${dir.path}`);
   checkEncryption(stored, stored, dir);
@@ -59,7 +61,7 @@ async function savedPlan(dir: DataDir, verbosity: number): Promise<StartPlan> {
     spec: resolveLocalSpec(dir, stored, {}),
     kubeconfig: lastKubeconfig(dir, stored),
     verbosity,
-    isAutomatic: true,
+    ignoredEdits: await editsToIgnore(stored, dir.path, "crash"),
   };
 }
 
@@ -126,6 +128,15 @@ export function describeState(dir: DataDir, before: ClusterFile, after: ClusterF
   if (after.pid !== process.pid && isRunning(after))
     return `${subject} is running with ${settings}.`;
   return `${subject} is stopped, and keeps ${settings}. ${startRemedy()} starts it.`;
+}
+
+/** Keeps the settings with which a first start has failed from failing the next. */
+function forgetFirstRequest(dir: DataDir): void {
+  try {
+    dir.update((record) => withoutOperation(record, "create"));
+  } catch {
+    // The start's own error says more, as for a full disk.
+  }
 }
 
 /**

@@ -103,12 +103,11 @@ export async function recordProxyMode(
   const mode = chooseProxyMode({ ...inputs, facts });
   const cluster = dir.read()!;
   if (mode === "nftables") {
-    if (cluster.proxyMode)
-      dir.write({ ...cluster, proxyMode: undefined, mustCheckPolicies: undefined });
+    if (cluster.proxyMode) dir.set({ proxyMode: undefined, mustCheckPolicies: undefined });
     return;
   }
   const mustCheckPolicies = (!inputs.requested && mayHavePolicies(cluster)) || undefined;
-  dir.write({ ...cluster, proxyMode: mode, mustCheckPolicies });
+  dir.set({ proxyMode: mode, mustCheckPolicies });
   if (lacksModule)
     process.stdout.write(
       `warning: ${NO_BRIDGE_NETFILTER}, so kube-proxy runs in userspace mode, and NetworkPolicies are not enforced\n`,

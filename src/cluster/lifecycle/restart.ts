@@ -1,9 +1,7 @@
 // The command's part in a change of a running cluster. The new main process does the change, and
 // this reports how it has ended.
 
-import { isRejected } from "../../components/model/paths.ts";
 import { failuresAfterChange, preventsPods } from "../change/hand-over.ts";
-import { undoAbandonedChange } from "../change/journal.ts";
 import { detach, type MainProcess, type PreloadedProcess, StartAborted } from "../main-process.ts";
 import { type Change, UnhealthyChange } from "../model/change.ts";
 import { ConcurrentStartError, type DataDir, isRunning } from "../model/data-dir.ts";
@@ -12,7 +10,7 @@ import { remedy } from "../model/remedy.ts";
 import { clusterTitle } from "../model/title.ts";
 import { cancelRestart } from "../processes/supervisor.ts";
 import { changedKeys } from "../spec/changes.ts";
-import { copyWarnings, editedInputs, isEdited, rejectEdit } from "../spec/copies.ts";
+import { copyWarnings, differsFromCopy, rejectEdits } from "../spec/copies.ts";
 import {
   appendToError,
   describeSettings,
@@ -20,6 +18,7 @@ import {
   reportUndoFailure,
   startWithSavedSpec,
 } from "./launch.ts";
+import { settle } from "./settle.ts";
 import { isRunningAndResponsive } from "./version.ts";
 
 /** Milliseconds within which the terminal and a parent process deliver the same Ctrl-C. */
@@ -45,8 +44,9 @@ async function recover(dir: DataDir, change: Change, error: unknown): Promise<vo
   const cluster = dir.read()!;
   if (await isRunningAndResponsive(cluster)) return;
   await cancelRestart(dir, cluster);
-  await undoAbandonedChange(dir);
-  for (const path of await editedInputs(cluster, dir.path)) rejectEdit(path, dir.path);
+  await settle(dir, { kind: "restart" }, () => {});
+  // The process may have ended before it took over.
+  rejectEdits(dir, change.edited);
   if (error instanceof StartAborted && !error.wasStopped)
     await startWithSavedSpec("up", dir, change.earlierVerbosity);
 }
@@ -82,7 +82,6 @@ export async function restartWithChange(
   preloaded?: PreloadedProcess,
 ): Promise<number> {
   const { dir, plan } = main;
-  const edited = [...(plan.retriedFiles ?? []), ...(await editedInputs(plan.spec, dir.path))];
   let cause: Error | undefined;
   let isReady = false;
   const onReady = async (): Promise<void> => {
@@ -106,7 +105,7 @@ export async function restartWithChange(
     // The process may have been killed between its commit and its report.
     const wasCommitted =
       changedKeys(plan.spec, dir.read()!).length === 0 &&
-      !edited.some((path) => isEdited(path, dir.path) || isRejected(path, dir.path)) &&
+      !change.edited.some((path) => differsFromCopy(path, dir.path)) &&
       plan.verbosity === change.earlierVerbosity;
     if (!wasCommitted) cause ??= error as Error;
   }

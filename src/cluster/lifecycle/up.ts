@@ -1,43 +1,42 @@
 // Brings a cluster into the requested state: resolve, check, start.
 
-import { existsSync } from "node:fs";
 import { versionOf } from "../../components/model/features.ts";
-import { isRejected, reconsidered, rejectionFileOf } from "../../components/model/paths.ts";
+import {
+  type IgnoredEdits,
+  isRejected,
+  readIgnoredEditsWith,
+} from "../../components/model/paths.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
+import { isProcessAlive } from "../../platform/process.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { hasBrokenComponent, preventsPods } from "../change/hand-over.ts";
-import { undoAbandonedChange } from "../change/journal.ts";
 import { readMembership } from "../control-plane/machines/membership.ts";
 import { addKubeconfig, checkKubeconfig } from "../credentials/kubeconfig/kubeconfig.ts";
 import { versionProblems } from "../health/version.ts";
 import { judge, waitUntilHealthy } from "../health/wait.ts";
 import { enableRuntimeFs } from "../machine/runtime-fs.ts";
 import { type PreloadedProcess, preloadDetached } from "../main-process.ts";
+import { checkNotHalfDeleted } from "../model/change.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
 import { ConcurrentStartError, type DataDir, isRunning } from "../model/data-dir.ts";
 import { imageCacheSizeFromEnvironment } from "../model/image-cache-settings.ts";
 import { podCidrOf } from "../model/node-layout.ts";
 import type { Problem } from "../model/problems.ts";
-import { noteServiceEdit, service } from "../model/service-start.ts";
+import { service } from "../model/service-start.ts";
 import type { ResolvedSpec, SpecValues } from "../model/spec.ts";
+import { decodeValues } from "../model/spec-values.ts";
 import { storedPath } from "../model/stored-path.ts";
 import { checkMayChange } from "../model/sudo.ts";
 import { clusterTitle } from "../model/title.ts";
+import { withoutOperation } from "../model/transitions.ts";
 import { checkUpgrade } from "../model/upgrade.ts";
 import { sudoUser } from "../model/user.ts";
-import { statusSocketPath } from "../processes/status-socket.ts";
-import { isRestarting, isSupervised } from "../processes/supervisor.ts";
+import { isSupervised } from "../processes/supervisor.ts";
 import { providerForStart, providerOf } from "../providers/choose.ts";
 import type { PendingUp } from "../providers/provider.ts";
 import { RefusedChange, unreadChangeWarnings } from "../spec/changes.ts";
 import { checkWritable } from "../spec/check.ts";
-import {
-  deferEdits,
-  deferredInputs,
-  editedInputs,
-  isReadInPlace,
-  rejectEdit,
-} from "../spec/copies.ts";
+import { editedInputs, editsToIgnore } from "../spec/copies.ts";
 import { mapSpecPaths, pathsOf } from "../spec/files.ts";
 import { resolveSpec } from "../spec/resolve.ts";
 import { allocateCidrsAndPort, checkPortChange, reserveCidrsAndPort } from "./allocate.ts";
@@ -51,13 +50,15 @@ import {
   checkSpec,
   checkSpecForAnyMachine,
 } from "./checks.ts";
-import { resumedRequest } from "./first-start.ts";
+import { droppedItemWarnings } from "./dropped-items.ts";
+import { chooseEdits, rejectFaultyEdits } from "./edits.ts";
 import { changesKubelet } from "./kubelet-settings.ts";
 import { lastKubeconfig, launch, resolveLocalSpec } from "./launch.ts";
 import { type LaunchOptions, upCommand } from "./launch-options.ts";
 import { recordProxyMode } from "./proxy-mode.ts";
 import { describeRestart, pendingChanges, runningVerbosity } from "./reconfigure.ts";
 import { finishDespiteInterrupt, restartWithChange } from "./restart.ts";
+import { settle } from "./settle.ts";
 import {
   fetchPeerVersions,
   isRunningAndResponsive,
@@ -100,9 +101,29 @@ async function useRunning(
   { kubeconfig }: LaunchOptions,
   report: Reporter,
 ): Promise<number> {
+  adoptClone(dir);
   if (kubeconfig) await addKubeconfig(dir, cluster, kubeconfig);
   process.stdout.write(`already running at ${cluster.server} (process ${cluster.pid})\n`);
   return reportHealth(dir, kubeconfig ?? cluster.kubeconfig, report);
+}
+
+/**
+ * Settles unfinished work. The spec is saved only after a start, so a request without settings of
+ * its own gets those of an interrupted creation.
+ */
+async function resumedRequest(dir: DataDir, request: SpecValues): Promise<SpecValues> {
+  await readAfterStart(dir);
+  const operation = await settle(dir, { kind: "start", nodes: request.nodes });
+  const hasSettings = Object.keys(request).some((key) => key !== "name");
+  if (operation?.kind !== "create" || hasSettings) return request;
+  return { ...decodeValues(operation.request), ...request };
+}
+
+/** Once a user has started an interrupted clone, a later `clone` must not pass it off as new. */
+function adoptClone(dir: DataDir): void {
+  const { operation } = dir.read()!;
+  if (operation?.kind === "clone" && !isProcessAlive(operation.process))
+    dir.update((record) => withoutOperation(record, "clone"));
 }
 
 /**
@@ -119,63 +140,47 @@ export async function up(
   report: Reporter,
   spawned?: PreloadedProcess,
 ): Promise<number> {
-  const request = resumedRequest(dir, given);
+  checkMayChange(dir.read());
+  const request = await resumedRequest(dir, given);
   try {
     return await upWithFiles(dir, request, options, report, spawned);
   } catch (error) {
     if (error instanceof RefusedChange)
       throw await withCommands(error, dir, await withStoredPaths(request, dir), options);
-    if (!(error instanceof ConcurrentStartError) || !options.detach || spawned) throw error;
+    if (!(error instanceof ConcurrentStartError) || !options.detach) throw error;
     // A killed command or supervisor can leave a main process that has not recorded its PID yet.
     // Compare the request with that start.
     await pollUntil(() => isRunning(dir.read()), { interval: 20, timeout: PID_RECORD_TIMEOUT });
-    return upWithFiles(dir, request, options, report);
+    return upWithFiles(dir, await resumedRequest(dir, request), options, report);
   }
 }
 
-/** Like `tryUp`. The edits of files that the request names take effect with it, or not at all. */
-async function upWithFiles(...args: Parameters<typeof tryUp>): Promise<number> {
-  const [dir, request, options, report, spawned] = args;
-  checkMayChange(dir.read());
-  const stored = await readAfterStart(dir);
-  if (!stored) return tryUp(...args);
-  if (await undoAbandonedChange(dir))
-    process.stdout.write(
-      "a change of the settings was interrupted; going back to the earlier ones\n",
-    );
-  if (service.start?.rejection !== undefined) {
-    for (const path of await editedInputs(stored, dir.path)) rejectEdit(path, dir.path);
-    // The failure may have been a busy port, from which the cluster must not move.
-    return tryUp(dir, stored.port ? { port: stored.port } : {}, options, report);
-  }
+/** Like `tryUp`, which it tells what to do with the edits of the cluster's files. */
+async function upWithFiles(
+  dir: DataDir,
+  request: SpecValues,
+  options: LaunchOptions,
+  report: Reporter,
+  spawned?: PreloadedProcess,
+): Promise<number> {
+  const stored = dir.read();
+  if (!stored) return tryUp(dir, request, options, report, spawned);
   const named = await pathsOf(await withStoredPaths(request, dir), "input");
-  // A service tries all edits at each start, because an earlier failure may have had another cause.
-  if (service.start && stored.server) named.push(...(await pathsOf(stored, "input")));
-  // If this command fails or is killed, no later start may apply its files without its flags.
-  for (const path of named) rejectEdit(path, dir.path);
-  if (named.some((path) => isRejected(path, dir.path))) noteServiceEdit();
-  // A restored cluster starts with the files of its backup, which may have other keys than today's.
-  if (stored.restoredFrom && stored.server === undefined)
-    for (const path of await editedInputs(stored, dir.path))
-      if (!(await isReadInPlace(stored, path))) rejectEdit(path, dir.path);
-  const hasEnded = stored.pid !== undefined && !isRunning(stored);
-  const hasCrashed =
-    isRestarting(stored) || (hasEnded && existsSync(statusSocketPath(stored.runDir)));
-  if (hasCrashed) await deferEdits(stored, dir.path);
-  const retriedFiles = [...named, ...(hasCrashed ? [] : await deferredInputs(stored, dir.path))];
-  for (const path of retriedFiles) reconsidered.add(rejectionFileOf(path, dir.path));
-  // A cluster whose pods still run must come back, whatever has happened to its other files.
-  const edited = hasEnded ? await editedInputs(stored, dir.path) : [];
-  const unasked = edited.filter((path) => !named.includes(path));
+  const edits = await chooseEdits(dir, stored, named);
+  if (service.start?.rejection !== undefined) {
+    // The failure may have been a busy port, from which the cluster must not move.
+    const port = stored.port ? { port: stored.port } : {};
+    return tryUp(dir, port, options, report, undefined, edits.ignored);
+  }
   try {
-    return await tryUp(dir, request, options, report, spawned, retriedFiles);
+    return await tryUp(dir, request, options, report, spawned, edits.ignored);
   } catch (error) {
-    if (error instanceof ConcurrentStartError) throw error;
-    for (const path of unasked) rejectEdit(path, dir.path);
-    if (unasked.length === 0 || !options.detach) throw error;
+    if (error instanceof ConcurrentStartError || error instanceof RefusedChange || !dir.read())
+      throw error;
+    await rejectFaultyEdits(dir, stored, edits);
+    const canDoWithout = edits.optional.some((path) => isRejected(path, dir.path));
+    if (!canDoWithout || !options.detach) throw error;
     report.warn(error instanceof SpecError ? error.template : (error as Error).message);
-  } finally {
-    reconsidered.clear();
   }
   return upWithFiles(dir, request, options, report);
 }
@@ -202,8 +207,10 @@ async function tryUp(
   options: LaunchOptions,
   report: Reporter,
   spawned?: PreloadedProcess,
-  retriedFiles: readonly string[] = [],
+  ignoredEdits?: IgnoredEdits,
 ): Promise<number> {
+  // The checks read the files that the start will read. Only the main process records that choice.
+  using preview = readIgnoredEditsWith(() => ignoredEdits);
   const stored = await readAfterStart(dir);
   if (stored && readMembership(dir))
     await (await import("../control-plane/machines/fence.ts")).checkNotSuperseded(dir, stored);
@@ -233,6 +240,7 @@ async function tryUp(
   const provider = providerForStart(stored, desired);
   const exitCode = await provider.access.delegateUp(pendingUp(dir, desired, request, options));
   if (exitCode !== undefined) return exitCode;
+  if (stored) warnings.push(...(await droppedItemWarnings(dir, stored, changes)));
   if (stored?.server) warnings.push(...unreadChangeWarnings(stored, desired));
   warnings.forEach(report.warn);
   const restarts = (isUp || upgrade !== undefined) && isRunning(stored);
@@ -261,6 +269,7 @@ async function tryUp(
     : stored?.server !== undefined && (await changesKubelet(dir, stored, desired));
 
   const spec = reserveCidrsAndPort(dir, stored, desired, request, options.owner ?? sudoUser());
+  adoptClone(dir);
   if (facts?.overlay) enableRuntimeFs(dir);
   if (facts) await recordProxyMode(dir, spec, facts);
   if (upgrade)
@@ -274,11 +283,11 @@ async function tryUp(
     kubeconfig: options.kubeconfig ?? lastKubeconfig(dir, stored),
     verbosity,
     takenPort,
-    retriedFiles,
+    ignoredEdits,
     mustStartPods,
   };
-  // The checks are over. The main process deletes the rejection files once it has the start lock.
-  reconsidered.clear();
+  const edited = await editedInputs(spec, dir.path);
+  preview[Symbol.dispose]();
   let healthCode = 0;
   const onReady = async (): Promise<void> => {
     // In the foreground, waiting would keep the main process from handling signals.
@@ -290,7 +299,8 @@ async function tryUp(
   };
   const main = { dir, command: "up", plan, onReady } as const;
   if (!restarts) return (await launch(main, stored, detaches, preloaded)) || healthCode;
-  const change = { earlier: stored, earlierVerbosity: runningVerbosity(stored) ?? 0, wasWorking };
+  const earlierVerbosity = runningVerbosity(stored) ?? 0;
+  const change = { earlier: stored, earlierVerbosity, edited, wasWorking };
   const onUnhealthy = (errors: readonly Problem[]): void => report.notReady(dir, errors);
   const code = await restartWithChange(main, change, onUnhealthy, preloaded);
   if (code === 0) unreached.forEach(report.warn);
@@ -304,6 +314,7 @@ async function tryUp(
 export async function checkServiceStart(dir: DataDir, request: SpecValues): Promise<string[]> {
   const stored = dir.read();
   checkMayChange(stored);
+  checkNotHalfDeleted(dir);
   if (stored && request.kubernetesVersion)
     checkUpgrade(
       versionOf(stored),
@@ -312,12 +323,18 @@ export async function checkServiceStart(dir: DataDir, request: SpecValues): Prom
     );
   const changes = await withStoredPaths(request, dir);
   const spec = resolveLocalSpec(dir, stored, changes);
+  // A service tries all edits, except at the first start of a restored cluster.
+  const isRestored = stored?.restoredFrom !== undefined && stored.server === undefined;
+  const named = await pathsOf(changes, "input");
+  const ignored = isRestored ? await editsToIgnore(stored, dir.path, "restore", named) : undefined;
+  using _ = readIgnoredEditsWith(() => ignored);
   checkServiceSpec(spec);
   const warnings = await checkSpec(dir, stored, spec, changes);
   if (isRunning(stored)) await checkRestartable(dir, stored, spec);
   await checkNode(dir, spec);
   await checkData(dir, stored, spec);
   allocateCidrsAndPort(dir, stored, spec, changes);
+  if (stored) warnings.push(...(await droppedItemWarnings(dir, stored, changes, true)));
   return warnings;
 }
 
@@ -333,5 +350,6 @@ export async function checkLaterServiceStart(dir: DataDir, request: SpecValues):
   checkServiceSpec(spec);
   // Throws if the pod CIDR has no room for the last node.
   podCidrOf(spec.podCidr, spec.nodes - 1);
-  return checkSpecForAnyMachine(dir, stored, spec, request);
+  const dropped = stored ? await droppedItemWarnings(dir, stored, request, true) : [];
+  return [...(await checkSpecForAnyMachine(dir, stored, spec, request)), ...dropped];
 }

@@ -1,4 +1,3 @@
-import { existsSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
 import { versionOf } from "../../components/model/features.ts";
@@ -8,12 +7,8 @@ import { readMembership } from "../control-plane/machines/membership.ts";
 import { isResponding } from "../main-process.ts";
 import { changingProcessOf } from "../model/change.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import {
-  alreadyStartingError,
-  type DataDir,
-  isRunning,
-  pendingSpecFile,
-} from "../model/data-dir.ts";
+import { alreadyStartingError, type DataDir, isRunning } from "../model/data-dir.ts";
+import { isStarting } from "../model/transitions.ts";
 import { checkUpgrade, type PeerVersions, versionToFollow } from "../model/upgrade.ts";
 import { isRestarting, isSupervised } from "../processes/supervisor.ts";
 
@@ -55,8 +50,7 @@ export async function readAfterStart(dir: DataDir): Promise<ClusterFile | undefi
   }
   const cluster = dir.read();
   if (!isRunning(cluster)) return cluster;
-  if (existsSync(pendingSpecFile(cluster.runDir))) await isRunningAndResponsive(cluster);
-  // Even without the start file: the start may have ended just after the first read.
+  if (isStarting(cluster)) await isRunningAndResponsive(cluster);
   return dir.read();
 }
 

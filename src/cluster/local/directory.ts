@@ -11,6 +11,7 @@ import { checkAccess } from "../../platform/runtime/access.ts";
 import { clustersToAvoid } from "../catalog/catalog.ts";
 import { chooseNetworks } from "../machine/choose-networks.ts";
 import { cidrsUsedByClusters, cidrsUsedOnMachine } from "../machine/claims.ts";
+import { checkNotHalfDeleted } from "../model/change.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir, newIdentity, rootRunDirOf } from "../model/data-dir.ts";
 import { API_URL, LOCAL_DIR, storeDirOf } from "../model/local-cluster.ts";
@@ -38,10 +39,7 @@ export async function changeCluster(
   change: (cluster: ClusterFile) => Partial<ClusterFile>,
 ): Promise<ClusterFile> {
   using _ = await lockDirectory(dir.path);
-  const before = dir.read()!;
-  const after = { ...before, ...change(before) };
-  dir.write(after);
-  return after;
+  return dir.update((before) => ({ ...before, ...change(before) }));
 }
 
 /** Waits for the other components that hold this directory's lock. */
@@ -122,6 +120,7 @@ export async function openLocalCluster(): Promise<LocalCluster> {
   using _ = await lockDirectory(path);
   const dir = new DataDir(path);
   if (!dir.read()) create(dir);
+  checkNotHalfDeleted(dir);
   const cluster = dir.read()!;
   if (!cluster.hasSeparateComponents)
     throw new UsageError(`${path} holds a cluster of 'kubun up': run this in another directory`);

@@ -38,7 +38,7 @@ export function storeAccess(
       if (hasMovedKeys || !existsSync(dir.file("cluster.json"))) return true;
       using lock = tryLockDirectory(path);
       if (!lock || hasLocalCluster(path)) return false;
-      dir.write({ ...dir.read()!, storePrefix: `/kubun-${randomBytes(8).toString("hex")}` });
+      dir.set({ storePrefix: `/kubun-${randomBytes(8).toString("hex")}` });
       say(
         "A web page or another user has called this store, so a local cluster will not use /registry.",
       );

@@ -5,6 +5,7 @@ import { removeTree } from "../../platform/remove-tree.ts";
 import { isLinux } from "../../platform/system.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { recordStop } from "../model/transitions.ts";
 import { isRoot } from "../model/user.ts";
 import { restoreHostSettings } from "./machine.ts";
 import { removeShutdownUnit } from "./systemd.ts";
@@ -24,9 +25,8 @@ export async function finishStop(
   if (isLinux) detachAllUnder(cluster.runDir);
   await removeTree(cluster.runDir);
   if (isRoot()) restoreHostSettings();
-  const { pid: _, startTime: __, ...stopped } = dir.read() ?? cluster;
   try {
-    dir.write({ ...stopped, ...state });
+    dir.update((record) => ({ ...recordStop(record), ...state }));
   } catch (error) {
     // The stale PIDs stay recorded, as after a power cut. `isRunning` and `namespacesExist`
     // detect that.

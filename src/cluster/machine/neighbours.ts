@@ -1,20 +1,10 @@
 // Discovers the CIDRs and ports of other kubun clusters on this machine from their run directories,
 // even if they are only partly started.
-import {
-  chmodSync,
-  closeSync,
-  existsSync,
-  fstatSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-} from "node:fs";
+
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { recordedPools } from "../../network/pod-pools.ts";
-import { checkSyscall, libc } from "../../platform/ffi.ts";
+import { lockTemporaryFile } from "../../platform/file-lock.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
@@ -85,7 +75,6 @@ export function localClusterAllocations(): ClusterAllocation[] {
     .filter(stillExists);
 }
 
-const LOCK_EX = 2;
 const LOCK_FILE = "lock";
 
 /** The directory of the lock file. Returns undefined for a user without a home directory. */
@@ -98,33 +87,9 @@ function lockedDir(): string | undefined {
 }
 
 /**
- * Opens and locks the file. Retries if the previous lock holder deleted the file while this process
- * was waiting for the lock.
- */
-function lock(dir: string): number {
-  const file = join(dir, LOCK_FILE);
-  for (;;) {
-    mkdirSync(dir, { recursive: true });
-    // Lock a private file rather than the directory: any user who can open something can lock it,
-    // and block every `up`.
-    const fd = openSync(file, "a", 0o600);
-    checkSyscall(libc().flock(fd, LOCK_EX), "flock");
-    if (statSync(file, { throwIfNoEntry: false })?.ino === fstatSync(fd).ino) return fd;
-    closeSync(fd);
-  }
-}
-
-/**
  * Takes the machine-wide lock on choosing CIDRs and ports, so that two clusters never get the same.
  */
 export function lockNetworkAllocation(): Disposable | undefined {
   const dir = lockedDir();
-  if (dir === undefined) return undefined;
-  const fd = lock(dir);
-  return {
-    [Symbol.dispose]() {
-      rmSync(join(dir, LOCK_FILE));
-      closeSync(fd);
-    },
-  };
+  return dir === undefined ? undefined : lockTemporaryFile(join(dir, LOCK_FILE));
 }

@@ -1,19 +1,25 @@
-// What the processes of a cluster share about a change of its settings. See ../change/.
+// What commands and the processes of a cluster share about unfinished work. See ../change/.
 
-import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { UsageError } from "../../api/options/usage-error.ts";
+import type { IgnoredEdits } from "../../components/model/paths.ts";
 import { isProcessAlive, type ProcessId } from "../../platform/process.ts";
 import type { ClusterFile } from "./cluster-file.ts";
-import type { DataDir } from "./data-dir.ts";
+import { type DataDir, isRunning } from "./data-dir.ts";
+import { type Intent, nextStep, type Refusal, type Step } from "./next-step.ts";
 import type { Problem } from "./problems.ts";
-import type { ClusterSpec, ResolvedSpec } from "./spec.ts";
+import { remedy, startRemedy, storedCluster } from "./remedy.ts";
+import type { ResolvedSpec } from "./spec.ts";
 import { tryReadJson } from "./state-dir.ts";
+import { clusterTitle } from "./title.ts";
 
 /** The order to a new main process to replace the one that runs. */
 export interface Change {
   /** cluster.json as the command found it. */
   earlier: ClusterFile;
   earlierVerbosity: number;
+  /** The files whose edits are part of the change. */
+  edited: readonly string[];
   /** If the cluster was broken already, its health says nothing about the new settings. */
   wasWorking: boolean;
   /** Set for the start that goes back to the earlier settings. */
@@ -25,12 +31,10 @@ export interface SettingsPlan {
   spec: ResolvedSpec;
   /** Set if this start replaces a running main process, to change the settings. */
   change?: Change | undefined;
-  /** Set if it only brings back what ran before, as after a crash. */
-  isAutomatic?: boolean;
   /** Whether the settings are undone if a node can start no pod with them. */
   mustStartPods?: boolean;
-  /** The input files that are read again, even if their edit was rejected or deferred. */
-  retriedFiles?: readonly string[];
+  /** The edits that this start leaves out. It puts all others on trial. */
+  ignoredEdits?: IgnoredEdits | undefined;
 }
 
 type Cluster = Pick<ClusterFile, "runDir">;
@@ -41,40 +45,51 @@ export const handOverDir = ({ runDir }: Cluster): string => join(runDir, "hand-o
 export const changingProcessFile = (cluster: Cluster): string =>
   join(handOverDir(cluster), "process.json");
 
+const isOtherProcess = (found: ProcessId): boolean =>
+  found.pid !== process.pid && isProcessAlive(found);
+
 /** The other process that is changing the settings, if there is one. */
 export function changingProcessOf(cluster: Cluster): ProcessId | undefined {
   const found = tryReadJson<ProcessId>(changingProcessFile(cluster));
-  return found && found.pid !== process.pid && isProcessAlive(found) ? found : undefined;
+  return found && isOtherProcess(found) ? found : undefined;
 }
 
-/** The directory that has the earlier settings and files until the new ones are seen to work. */
-export const JOURNAL_DIR = "earlier-settings";
+/** Whether the settings are on trial, so that nothing may be deleted because of them. */
+export const hasUnfinishedChange = (dir: DataDir): boolean =>
+  storedCluster(dir)?.working !== undefined;
 
-export interface Journal {
-  version: 1;
-  earlier: ClusterFile;
-  attempted: ClusterSpec;
-}
+export const halfDeletedMessage = (dir: DataDir): string =>
+  `${clusterTitle(dir)} is partly deleted: ${remedy("down --purge", dir)} deletes the rest`;
 
-/** The change counts as unfinished for as long as this file exists. */
-export const journalFile = (dir: DataDir): string => dir.file(JOURNAL_DIR, "journal.json");
+const refusals: Readonly<Record<Refusal, (dir: DataDir) => string>> = {
+  exists: (dir) =>
+    `${dir.path} already holds a cluster: choose another name or directory, or delete that one first with ${remedy("down --purge", dir)}; ${startRemedy(dir)} starts it`,
+  "half-deleted": halfDeletedMessage,
+  "half-removed-nodes": (dir) =>
+    `the removal of a node from ${clusterTitle(dir)} has not finished: before you add nodes, run ${remedy("up --detach", dir)}`,
+};
 
-/** The journal's name from the restore until the next successful start. */
-export const undoneFile = (dir: DataDir): string => dir.file(JOURNAL_DIR, "undone.json");
-
-export const hasUnfinishedChange = (dir: DataDir): boolean => existsSync(journalFile(dir));
-
-/** These add-ons remove their objects only if the previous start had them, as an undone one may. */
-export function withUndoneAddons(dir: DataDir, previous: ClusterFile): ClusterFile {
-  const attempted = tryReadJson<Journal>(undoneFile(dir))?.attempted;
-  if (!attempted) return previous;
-  return {
-    ...previous,
-    simulatedNodes: previous.simulatedNodes || attempted.simulatedNodes,
-    strictNodes: previous.strictNodes || attempted.strictNodes,
-    systemPods: previous.systemPods || attempted.systemPods,
+/**
+ * Asks `nextStep` about a data directory.
+ * @throws UsageError if the command is refused
+ */
+export function stepFor(dir: DataDir, intent: Intent): Exclude<Step, { action: "refuse" }> {
+  const record = dir.read();
+  const { operation } = record ?? {};
+  const situation = {
+    record,
+    hasMainProcess: isRunning(record) || Boolean(record && changingProcessOf(record)),
+    isOperationActive: Boolean(
+      operation && "process" in operation && isOtherProcess(operation.process),
+    ),
   };
+  const step = nextStep(situation, intent);
+  if (step.action === "refuse") throw new UsageError(refusals[step.refusal](dir));
+  return step;
 }
+
+/** For a command that uses a cluster as it finds it. */
+export const checkNotHalfDeleted = (dir: DataDir): void => void stepFor(dir, { kind: "use" });
 
 /** The components have started with the new settings, but do not work. */
 export class UnhealthyChange extends Error {
@@ -85,6 +100,3 @@ export class UnhealthyChange extends Error {
     this.problems = problems;
   }
 }
-
-/** What the main process's start has put off until its settings are committed. */
-export const deletionsAfterCommit: (() => Promise<void>)[] = [];

@@ -1,8 +1,9 @@
 // The schema of cluster.json, a cluster's record in its data directory.
 
+import type { IgnoredEdits } from "../../components/model/paths.ts";
 import type { ProcessId } from "../../platform/process.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
-import type { ClusterSpec, ResolvedSpec } from "./spec.ts";
+import type { ClusterSpec, ResolvedSpec, SpecValues } from "./spec.ts";
 import type { Owner } from "./user.ts";
 
 export const DEFAULT_MTU = 1500;
@@ -60,11 +61,8 @@ export interface ClusterConfig extends ClusterSpec {
    * pods may have those ports on the node's IP.
    */
   hasLoopbackMetrics?: true;
-  /**
-   * The settings of the `up` that created the cluster, from `encodeValues`. They are dropped when
-   * that start succeeds or fails, so a stopped cluster that has them was interrupted.
-   */
-  firstRequest?: string | undefined;
+  /** The edits of the spec's files that the cluster does not use. */
+  ignoredEdits?: IgnoredEdits | undefined;
   createdAt: string;
 }
 
@@ -134,7 +132,36 @@ export interface RunState {
   firstNodeIp?: string | undefined;
 }
 
-export type ClusterFile = ClusterConfig & { runDir: string } & Partial<RunState>;
+/** Work of several steps that must be finished, by its own process or by a later command. */
+export type Operation =
+  /** `request` has the settings of the first `up`, from `encodeValues`. */
+  | { kind: "create"; request: string }
+  /** The copy is complete, and its command has not ended. `command` identifies a repeat. */
+  | { kind: "clone"; process: ProcessId; command: string }
+  | { kind: "remove-nodes"; indexes: readonly number[] }
+  /** The kubelets have stopped while the other components run. */
+  | { kind: "stop"; process: ProcessId }
+  | { kind: "delete"; process: ProcessId; keepsVolumes: boolean };
+
+/** What an undo restores. Its files are in WORKING_FILES_DIR. */
+export interface WorkingState
+  extends Pick<ClusterConfig, "proxyMode" | "mustCheckPolicies">,
+    Partial<Pick<RunState, "server">> {
+  settings: SpecValues;
+}
+
+/** What is unfinished. transitions.ts changes it, and `nextStep` decides from it. */
+export interface Unfinished {
+  operation?: Operation | undefined;
+  /** The settings of a start that has not succeeded, and its PID. */
+  attempted?: { startedBy: number; settings: SpecValues } | undefined;
+  /** Set while other settings or edited files are on trial. */
+  working?: WorkingState | undefined;
+  /** The add-ons of an undone trial, whose objects the next start may have to delete. */
+  undoneAddons?: Pick<ClusterSpec, "simulatedNodes" | "strictNodes" | "systemPods"> | undefined;
+}
+
+export type ClusterFile = ClusterConfig & { runDir: string } & Partial<RunState> & Unfinished;
 
 /** The record with the spec of the start that is in progress. */
 export type ResolvedCluster = ClusterFile & ResolvedSpec;

@@ -106,3 +106,34 @@ test("sockets are placed in a writable directory with a short enough path", () =
   expect(chooseSocketDir(["", long, join(dir, "missing"), "/tmp"])).toBe("/tmp");
   expect(() => chooseSocketDir([long])).toThrow("no directory for sockets");
 });
+
+test("processes that change the record at once lose no write", async () => {
+  const data = new DataDir(join(dir, "shared"));
+  data.create({ ...wanted, kubeconfigs: [] });
+  const script = `const { DataDir } = await import("${import.meta.dirname}/data-dir.ts");
+    for (let i = 0; i < 25; i++)
+      new DataDir("${data.path}").update((c) => ({ ...c, kubeconfigs: [...c.kubeconfigs, "a"] }));`;
+  await Promise.all([1, 2, 3, 4].map(() => Bun.spawn([process.execPath, "-e", script]).exited));
+  expect(data.read()!.kubeconfigs).toHaveLength(100);
+  await data.purge();
+});
+
+test.skipIf(lacks("root"))("a deletion is recorded on a full disk too", async () => {
+  const disk = join(dir, "full");
+  mkdirSync(disk);
+  mount("tmpfs", disk, "tmpfs", 0, "size=64k");
+  try {
+    const data = new DataDir(join(disk, "data"));
+    data.create(wanted);
+    mkdirSync(data.file("log"));
+    expect(() => writeFileSync(data.file("log/kubun.log"), Buffer.alloc(2 ** 16))).toThrow(
+      "ENOSPC",
+    );
+    await data.beginDeletion(false);
+    expect(data.read()).toMatchObject({ format: 9, operation: { kind: "delete" } });
+    expect(await data.purge()).toEqual([]);
+    expect(readdirSync(disk)).toEqual([]);
+  } finally {
+    detachAllUnder(disk);
+  }
+});

@@ -1,5 +1,5 @@
-// Creates, reads and purges a cluster's data directory, and chooses the run directory for the
-// cluster's sockets.
+// Owns a cluster's record: creates, reads, changes and purges its data directory. It also chooses
+// the run directory for the cluster's sockets.
 
 import { randomBytes } from "node:crypto";
 import {
@@ -13,21 +13,26 @@ import {
   readdirSync,
   readFileSync,
   rmdirSync,
+  rmSync,
   statSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
+import { readIgnoredEditsWith } from "../../components/model/paths.ts";
+import { lockExistingFile } from "../../platform/file-lock.ts";
 import { readText, writeAtomic, writeDurable } from "../../platform/files.ts";
 import { removeDefaultAcl } from "../../platform/linux/acl.ts";
 import { openWithoutLinks } from "../../platform/linux/secure-join.ts";
-import { identifyProcess } from "../../platform/process.ts";
+import { machineRoot } from "../../platform/machine-root.ts";
+import { identifyProcess, type ProcessId } from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { checkAccess } from "../../platform/runtime/access.ts";
 import { isLinux } from "../../platform/system.ts";
 import { type ClusterFile, type RunState, roleOf } from "./cluster-file.ts";
-import { FORMAT, formatOf, migrate } from "./format.ts";
+import { convertRecord, removeConvertedFiles } from "./earlier-releases.ts";
+import { FORMAT, formatOf } from "./format.ts";
 import { isClusterFile, isNodeDir, RESTORE_MARKER } from "./layout.ts";
 import {
   Access,
@@ -38,9 +43,10 @@ import {
   makeDirectories,
 } from "./owner.ts";
 import { remedy } from "./remedy.ts";
-import { StateSubdir, SYSTEM_STATE_DIR, tryReadDir, tryReadJson } from "./state-dir.ts";
+import { StateSubdir, SYSTEM_STATE_DIR, tryReadDir } from "./state-dir.ts";
 import { addToIndex, removeFromIndex } from "./state-index.ts";
 import { clusterTitle } from "./title.ts";
+import { asAttempted, isStarting, recordDeletion } from "./transitions.ts";
 import { checkSupported } from "./upgrade.ts";
 
 /**
@@ -63,12 +69,6 @@ const GITIGNORE = "# Created by kubun: this directory holds private keys.\n*\n";
  */
 export const runDirClusterFile = (runDir: string): string => join(runDir, "cluster.json");
 
-/**
- * The file that holds the spec of a start that has not succeeded yet. `down` deletes it with the
- * run directory.
- */
-export const pendingSpecFile = (runDir: string): string => join(runDir, "starting.json");
-
 /** Rewrites the paths that point into the data directory's previous location. */
 function rebasePaths(cluster: ClusterFile, newPath: string): ClusterFile {
   const { path: before, kubeconfig, kubeconfigs } = cluster;
@@ -87,6 +87,8 @@ function rebasePaths(cluster: ClusterFile, newPath: string): ClusterFile {
  * closed its files.
  */
 export const processStartTime = (pid: number): string | undefined => identifyProcess(pid)?.start;
+
+export const ownProcess = (): ProcessId => identifyProcess(process.pid)!;
 
 export class DataDir {
   /** Symlinks are resolved, because the cluster's mounts and processes are matched by this path. */
@@ -108,6 +110,11 @@ export class DataDir {
    * file.
    */
   read(): ClusterFile | undefined {
+    const stored = this.#readStored();
+    return stored && convertRecord(stored, this.path);
+  }
+
+  #readStored(): ClusterFile | undefined {
     const file = this.file("cluster.json");
     let parsed: ClusterFile;
     try {
@@ -133,7 +140,7 @@ export class DataDir {
     }
     checkSupported(parsed, this.path);
     this.#checkCopy(parsed);
-    return rebasePaths(migrate(parsed), this.path);
+    return rebasePaths(parsed, this.path);
   }
 
   /**
@@ -142,10 +149,7 @@ export class DataDir {
    */
   readActive(): ClusterFile | undefined {
     const saved = this.read();
-    if (saved?.pid === undefined) return saved;
-    const starting = tryReadJson<ClusterFile>(pendingSpecFile(saved.runDir));
-    // Read again, since the start may have succeeded meanwhile.
-    return starting?.pid === saved.pid ? starting : this.read();
+    return saved && isStarting(saved) ? asAttempted(saved) : saved;
   }
 
   /**
@@ -169,7 +173,7 @@ export class DataDir {
 
   /**
    * Creates the directory and its record. Throws UsageError unless it is empty. For a join,
-   * leftover volumes are allowed.
+   * leftover volumes are allowed. The caller holds a lock that keeps other creations out.
    */
   create(config: Omit<ClusterFile, keyof ReturnType<typeof newIdentity>>): ClusterFile {
     if (Buffer.byteLength(this.path) > MAX_PATH)
@@ -182,6 +186,7 @@ export class DataDir {
       const others = this.contents()
         .filter((name) => !this.#onlyLinksKubeletDir(name))
         .filter((name) => roleOf(config) === "first" || !this.#hasOnlyVolumes(name));
+      if (others.includes("cluster.json")) throw alreadyStartingError(this);
       if (others.includes(RESTORE_MARKER))
         throw new UsageError(
           `a restore or clone into ${this.path} has not finished: run it again, or delete its files with ${remedy("down --purge", this)}`,
@@ -196,13 +201,51 @@ export class DataDir {
       throw new UsageError(`--data-dir ${this.path} can't be used: ${(e as Error).message}`);
     }
     const cluster = { ...newIdentity(), ...config };
-    this.write(cluster);
+    this.initialize(cluster);
     return cluster;
   }
 
-  write(cluster: ClusterFile): void {
+  /** Writes the first record of a directory that the caller has prepared, and has to itself. */
+  initialize(cluster: ClusterFile): void {
+    this.#write(cluster);
+  }
+
+  /**
+   * Changes the record under its lock, and returns the result. Writes nothing if it is the same.
+   *
+   * @param change must not call this method, which would wait for itself
+   * @throws UsageError if the cluster is gone, or the record cannot be written
+   */
+  update(change: (record: ClusterFile) => ClusterFile): ClusterFile {
+    using _ = this.#lock();
+    const stored = this.#readStored();
+    if (!stored) throw new UsageError(`the cluster in ${this.path} was deleted meanwhile`);
+    // The main process may be that of an earlier release, which still uses its own files.
+    const converts = !isRunning(stored) || stored.pid === process.pid;
+    const before = converts ? convertRecord(stored, this.path) : stored;
+    const after = change(before);
+    if (this.#textOf(after) !== readText(this.file("cluster.json"))) this.#write(after);
+    if (converts) removeConvertedFiles(before, this.path);
+    return after;
+  }
+
+  /** Like `update`, for values that do not depend on the record. */
+  set(fields: Partial<ClusterFile>): ClusterFile {
+    return this.update((record) => ({ ...record, ...fields }));
+  }
+
+  /** The lock is on the record itself, so that taking it needs no free space. */
+  #lock(): Disposable | undefined {
+    return lockExistingFile(this.file("cluster.json"));
+  }
+
+  #textOf(cluster: ClusterFile): string {
+    return `${JSON.stringify({ ...cluster, format: formatOf(cluster), path: this.path }, null, 2)}\n`;
+  }
+
+  #write(cluster: ClusterFile): void {
     const file = this.file("cluster.json");
-    const text = `${JSON.stringify({ ...cluster, format: formatOf(cluster), path: this.path }, null, 2)}\n`;
+    const text = this.#textOf(cluster);
     const prepare = (fd: number) => {
       // A user's own cluster stays the user's after `sudo kubun down`.
       const before = statSync(file, { throwIfNoEntry: false });
@@ -218,7 +261,9 @@ export class DataDir {
     } catch (e) {
       throw new UsageError(`--data-dir ${this.path} can't be written: ${(e as Error).message}`);
     }
-    if (!cluster.hasSeparateComponents) addToIndex({ ...cluster, path: this.path });
+    // An isolated node does not have the machine's index.
+    if (!cluster.hasSeparateComponents && machineRoot() === "")
+      addToIndex({ ...cluster, path: this.path });
   }
 
   /**
@@ -257,6 +302,7 @@ export class DataDir {
 
   /** The directory's entries, except lost+found and the state subdirectories. */
   #names(): string[] {
+    if (!existsSync(this.path)) return [];
     const ignored: string[] = [
       "lost+found",
       ...(this.path === SYSTEM_STATE_DIR ? Object.values(StateSubdir) : []),
@@ -269,7 +315,6 @@ export class DataDir {
    * count.
    */
   contents(): string[] {
-    if (!existsSync(this.path)) return [];
     return this.#names().filter(
       (name) => !/^cluster\.json\..*tmp$/.test(name) && !this.#isDisposable(name),
     );
@@ -303,26 +348,63 @@ export class DataDir {
     );
   }
 
+  /**
+   * Records that the cluster is being deleted, after which it never starts. Returns the record, or
+   * undefined if there is none.
+   *
+   * @throws UsageError if it has been started again
+   */
+  async beginDeletion(keepsVolumes: boolean): Promise<ClusterFile | undefined> {
+    const mark = (record: ClusterFile): ClusterFile => {
+      if (isRunning(record) && record.pid !== process.pid) throw alreadyStartingError(this);
+      return recordDeletion(record, ownProcess(), keepsVolumes);
+    };
+    const tryToMark = (): ClusterFile | undefined => {
+      try {
+        return this.update(mark);
+      } catch (error) {
+        if (error instanceof ConcurrentStartError || !(error instanceof UsageError)) throw error;
+        return undefined;
+      }
+    };
+    const marked = tryToMark();
+    const record = marked ?? this.read();
+    if (marked || !record) return marked;
+    // Deleting a cluster is how a user frees a full disk. Its logs make room for the record.
+    await removeTree(this.file("log"));
+    return tryToMark() ?? mark(record);
+  }
+
   /** Deletes the cluster. Keeps unrelated files and returns their names. */
   async purge({ keepsVolumes = false } = {}): Promise<string[]> {
-    const [names, cluster] = [this.#names(), this.read()];
+    const cluster = await this.beginDeletion(keepsVolumes);
+    if (!cluster) return [];
+    const keeps = cluster.operation?.kind === "delete" && cluster.operation.keepsVolumes;
+    const names = this.#names();
     const clusterFiles = names.filter((name) => isClusterFile(name) || this.#isDisposable(name));
-    // Delete cluster.json last, so that a failed purge can be retried.
-    for (const name of clusterFiles.toSorted(
-      (a, b) => Number(a === "cluster.json") - Number(b === "cluster.json"),
-    ))
-      for (const path of keepsVolumes ? this.#withoutVolumes(name) : [name])
+    for (const name of clusterFiles.filter((each) => each !== "cluster.json"))
+      for (const path of keeps ? this.#withoutVolumes(name) : [name])
         await removeTree(this.file(path));
+    this.#removeRecord();
     try {
       rmdirSync(this.path);
     } catch (e) {
-      // The directory may be a mount point.
-      if (!["ENOTEMPTY", "EBUSY"].includes((e as NodeJS.ErrnoException).code ?? "")) throw e;
+      // The directory may be a mount point, or another command has removed it.
+      const { code = "" } = e as NodeJS.ErrnoException;
+      if (!["ENOTEMPTY", "EBUSY", "ENOENT"].includes(code)) throw e;
     }
-    if (cluster) removeFromIndex(cluster.id);
+    removeFromIndex(cluster.id);
     return names.filter((name) => !clusterFiles.includes(name)).sort();
   }
+
+  /** The lock keeps a concurrent `update` from bringing it back. */
+  #removeRecord(): void {
+    using _ = this.#lock();
+    rmSync(this.file("cluster.json"), { force: true });
+  }
 }
+
+readIgnoredEditsWith((dataDir) => new DataDir(dataDir).read()?.ignoredEdits);
 
 export function newIdentity(): Pick<ClusterFile, "format" | "id" | "runDir" | "createdAt"> {
   const id = randomBytes(4).toString("hex");

@@ -7,7 +7,7 @@ import { isSameValue, specToValues } from "./spec-values.ts";
 import { needsVersionedFormat } from "./upgrade.ts";
 
 /** The newest format that this release reads. */
-export const FORMAT = 8;
+export const FORMAT = 9;
 
 /** The settings that releases with format 1 honor, or can safely ignore. */
 const inFormat1 =
@@ -21,20 +21,12 @@ export const hasPerNodeSettings = ({ isolateNodes, perNode = [] }: ClusterFile):
   isolateNodes || perNode.length > 0;
 
 /**
- * Gives a kind cluster of 0.2.0 (before format 7) the setting that kind clusters have since then.
- */
-export function migrate(cluster: ClusterFile): ClusterFile {
-  const { format, contextPrefix, isolateNodes, systemPods, server } = cluster;
-  const isEarlyKind = format < 7 && contextPrefix === "kind" && isolateNodes && systemPods;
-  // A new cluster has an early format too, until its first start.
-  return isEarlyKind && server !== undefined ? { ...cluster, kindAddons: true } : cluster;
-}
-
-/**
  * The oldest format that suffices, so that going back to an earlier kubun stays possible where it
  * is safe.
  */
 export function formatOf(cluster: ClusterFile): number {
+  // 0.7.0 or earlier would start a half-deleted cluster, and keep settings that are on trial.
+  if (cluster.working || cluster.operation?.kind === "delete") return 9;
   // 0.3.0 or earlier would pull the images of the system pods, and run a second control plane. Its
   // own cluster stays as it is until a start converts it, which sets `format`.
   if (cluster.kindAddons) return cluster.server ? Math.min(cluster.format, 8) : 8;

@@ -15,6 +15,8 @@ export const CONTROL_PLANE_DIR = "control-plane\\d+";
  * files are left from a failed attempt.
  */
 export const RESTORE_MARKER = ".kubun-restoring";
+/** Has the files of the working settings while others are on trial. */
+export const WORKING_FILES_DIR = "earlier-settings";
 
 /**
  * Each row has a regular expression for each path component, and covers everything below it unless
@@ -39,7 +41,7 @@ const layout: Readonly<Record<string, Entry>> = {
   // etcd's certificates are not backed up, because a restored cluster has different etcd members.
   "pki/etcd": {},
   "spec-files": { backup: true, clone: true },
-  "earlier-settings": {},
+  [WORKING_FILES_DIR]: {},
   "manifest-edits": { backup: true, clone: true },
   registry: { clone: true },
   "registry/(port|uploads)": {},

@@ -95,7 +95,7 @@ export class IsolatedHosts implements NodeHosts {
 }
 
 /** The runtime knows its containers by their PIDs in the node, so it has to run there. */
-async function stopPodsInNode(
+export async function stopPodsInNode(
   dir: DataDir,
   cluster: ClusterFile,
   home: NodeHome,

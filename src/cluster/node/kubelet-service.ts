@@ -167,22 +167,23 @@ function markUnitActive(): void {
 }
 
 /** Serves `callKubeletService`. */
-export function serveKubeletSocket(service: KubeletService): Component {
-  if (existsSync("/run/systemd/system")) service.onRecovered = markUnitActive;
-  rmSync(KUBELET_SOCKET, { force: true });
-  const server = serveHttp({ unix: KUBELET_SOCKET }, async ({ method, url }) => {
+export function serveKubeletSocket(service: KubeletService, socket = KUBELET_SOCKET): Component {
+  if (socket === KUBELET_SOCKET && existsSync("/run/systemd/system"))
+    service.onRecovered = markUnitActive;
+  rmSync(socket, { force: true });
+  const server = serveHttp({ unix: socket }, async ({ method, url }) => {
     const verb = kubeletVerbs.find((each) => new URL(url).pathname === `/${each}`);
     if (method !== "POST" || !verb) return new Response("not found\n", { status: 404 });
     try {
-      if (verb !== "status") log.info("Received a request of systemctl", { verb });
+      if (verb !== "status") log.info("Received a request for the kubelet", { verb });
       return new Response(`${await service.call(verb)}\n`);
     } catch (error) {
       return new Response(`${(error as Error).message}\n`, { status: 500 });
     }
   });
-  chmodSync(KUBELET_SOCKET, 0o600);
+  chmodSync(socket, 0o600);
   return backgroundComponent("kubelet socket", async () => {
-    rmSync(KUBELET_SOCKET, { force: true });
+    rmSync(socket, { force: true });
     await server.stop();
   });
 }

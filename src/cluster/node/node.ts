@@ -26,6 +26,7 @@ import type { NodeContext, NodeDescription } from "./context.ts";
 import type { PolicyAgent } from "./datapath.ts";
 import { HostDnsRelay } from "./host-dns-relay.ts";
 import { KubeletService, serveKubeletSocket } from "./kubelet-service.ts";
+import { kubeletSocketIn } from "./kubelet-socket.ts";
 import { MachineLinks } from "./machine-links.ts";
 import { NetworkDaemon } from "./network-daemon.ts";
 import { type Networking, setUpNetworking } from "./networking.ts";
@@ -145,6 +146,7 @@ async function startComponents(
     await startRuntime(context, networking, runtime, progress);
     await background.startTogether(components.beforeKubelet);
     if (host.hasOwnRoot || addons.hasOwnRoot) background.adopt(serveKubeletSocket(kubelet));
+    background.adopt(serveKubeletSocket(kubelet, kubeletSocketIn(host.runDir)));
     await group.start(kubelet);
   };
   const others = [...networking.reconcilers, ...components.withKubelet, ...commonAddons];

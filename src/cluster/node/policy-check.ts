@@ -13,5 +13,5 @@ export async function checkNoPolicies(dir: DataDir, connect: () => ApiTransport)
     throw refusalToFallBack(
       `has network policies, such as ${first}, and this machine's kernel cannot enforce them`,
     );
-  dir.write({ ...dir.read()!, mustCheckPolicies: undefined });
+  dir.set({ mustCheckPolicies: undefined });
 }

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { versionOf } from "../../components/model/features.ts";
 import { stoppedPodEntries } from "../../kubelet/model/stopped-pod.ts";
 import { logger } from "../../platform/log.ts";
+import { canConnect } from "../../platform/runtime/can-connect.ts";
 import { layerSharing } from "../images/layer-sharing.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { podNetwork } from "../model/network-choice.ts";
@@ -34,8 +35,8 @@ export function hasPods(home: NodeHome): boolean {
 }
 
 /**
- * Stops one node's pods. The node's runtime exited with the cluster's process, so this starts it
- * temporarily.
+ * Stops one node's pods, after its kubelet. If the runtime has exited with the node's process, this
+ * starts it temporarily.
  */
 export async function stopNodePods(
   home: NodeHome,
@@ -61,8 +62,9 @@ export async function stopNodePods(
   );
   const onWaiting = (names: string[], seconds: number) =>
     options.onWaiting?.(`waiting up to ${seconds} s for pods to stop: ${names.join(", ")}`);
+  const temporary = (await canConnect({ unix: endpoint })) ? undefined : component;
   try {
-    await component?.start();
+    await temporary?.start();
     await terminatePods({
       rootDir,
       kubernetesVersion: versionOf(cluster.worker?.settings ?? cluster),
@@ -72,7 +74,7 @@ export async function stopNodePods(
       onWaiting,
     });
   } finally {
-    await component?.stop();
+    await temporary?.stop();
   }
 }
 

@@ -66,6 +66,11 @@ export const isolatedProvider: HostProvider = {
     return isolatedHost(dir, cluster, index, { address: file.ip, addressV6: file.ipV6 });
   },
 
+  async stopPods(dir, cluster, homes, options) {
+    const { stopPodsInNode } = await import("../node/isolated-hosts.ts");
+    await Promise.all(homes.map((home) => stopPodsInNode(dir, cluster, home, options)));
+  },
+
   async tearDown(dir, cluster, homes, options) {
     const { shutDownNodes } = await import("../node/isolated-hosts.ts");
     await shutDownNodes(dir, cluster, homes, options);

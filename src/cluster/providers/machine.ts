@@ -26,6 +26,7 @@ import {
   proxyTable,
 } from "../model/node-layout.ts";
 import { stopSharedNodes } from "../node/node-hosts.ts";
+import { stopPods } from "../node/stop-pods.ts";
 import { directAccess } from "./access.ts";
 import type { CidrRequest, HostProvider } from "./provider.ts";
 
@@ -113,6 +114,8 @@ export const machineProvider: HostProvider = {
     const { machineHost } = await import("../node/machine-host.ts");
     return machineHost(dir, cluster, file.ip);
   },
+
+  stopPods: (_dir, cluster, homes, options) => stopPods(homes, cluster, options),
 
   async tearDown(dir, cluster, homes, options) {
     await stopSharedNodes(cluster, homes, options);

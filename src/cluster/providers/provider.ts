@@ -27,6 +27,13 @@ export interface HostProvider {
   prepare(context: StartupContext): Promise<PreparedMachine>;
   /** The host of the node whose process this is. */
   hostOf(dir: DataDir, cluster: ClusterFile, index: number, file: NodeProcessFile): Promise<Host>;
+  /** Gives the pods of nodes whose kubelets have stopped their grace periods. */
+  stopPods(
+    dir: DataDir,
+    cluster: ClusterFile,
+    homes: readonly NodeHome[],
+    options: PodStopOptions,
+  ): Promise<void>;
   /** Stops the pods of nodes whose processes have exited, and removes what their hosts left. */
   tearDown(
     dir: DataDir,

@@ -89,8 +89,7 @@ function allocateNodeAddresses(dir: DataDir): void {
   const cluster = dir.read()!;
   const hostCidr = cluster.hostCidr ?? hostCidrOf(cluster, []);
   const firstNodeIp = cluster.server ? cluster.firstNodeIp : hostNetwork(hostCidr).address(0);
-  if (hostCidr !== cluster.hostCidr || firstNodeIp !== cluster.firstNodeIp)
-    dir.write({ ...cluster, hostCidr, firstNodeIp });
+  dir.set({ hostCidr, firstNodeIp });
 }
 
 /**
@@ -134,7 +133,7 @@ function lockCreation(dir: DataDir): Disposable {
 async function cleanUpFailedStart(dir: DataDir, isNew: boolean): Promise<void> {
   const cluster = dir.read();
   if (!cluster || nodeHomes(dir, cluster).length > 0) return;
-  dir.write({ ...cluster, rootless: undefined });
+  dir.set({ rootless: undefined });
   if (isNew && !existsSync(dir.file("log/kubun.log"))) await dir.purge();
 }
 

@@ -62,12 +62,11 @@ export function generateKeys(current: Pki): ClusterKeys {
 }
 
 function rememberCas(dir: DataDir, trusted: string): void {
-  const cluster = dir.read()!;
-  dir.write({
+  dir.update((cluster) => ({
     ...cluster,
     rotating: true,
     formerCas: [...new Set([...(cluster.formerCas ?? []), ...caHashesOf(trusted)])],
-  });
+  }));
 }
 
 /**
@@ -85,16 +84,14 @@ export function writeControlPlaneKeys(dir: DataDir, stage: Stage, keys: ClusterK
     if (stage === "switch") writeDurable(dir.file("pki", keyFile), keys[name].key, 0o600);
     else writeDurable(dir.file("pki", trustFile), trustedAfter(stage, trusted, keys[name].cert));
   }
-  if (stage === "retire") dir.write({ ...dir.read()!, rotating: undefined });
+  if (stage === "retire") dir.set({ rotating: undefined });
 }
 
 export function writeWorkerCa(dir: DataDir, stage: Stage, ca: string): void {
-  const worker = dir.read()!.worker!;
-  if (stage === "trust") rememberCas(dir, worker.ca);
+  if (stage === "trust") rememberCas(dir, dir.read()!.worker!.ca);
   const rotating = stage === "retire" ? undefined : true;
-  dir.write({
-    ...dir.read()!,
-    rotating,
-    worker: { ...worker, ca: trustedAfter(stage, worker.ca, ca) },
+  dir.update((record) => {
+    const worker = record.worker!;
+    return { ...record, rotating, worker: { ...worker, ca: trustedAfter(stage, worker.ca, ca) } };
   });
 }

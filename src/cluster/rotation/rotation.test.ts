@@ -35,7 +35,7 @@ const pkiOf = (dir: DataDir): Pki => Pki.open(dir.file("pki"));
 function newMachine(peer?: DataDir): DataDir {
   const dir = new DataDir(mkdtempSync(join(root, "machine-")));
   if (peer) cpSync(peer.file("pki"), dir.file("pki"), { recursive: true });
-  dir.write({
+  dir.initialize({
     ...spec,
     format: 1,
     id: "0badcafe",
@@ -54,7 +54,7 @@ function start(dir: DataDir): { uses: string; accepts: string }[] {
   expect(stateProblems(dir, cluster, false, Date.now())).toEqual([]);
   checkEncryption(cluster, cluster, dir);
   const encryptionKey = prepareEncryption(cluster, dir)!;
-  dir.write({ ...cluster, encryptionKey });
+  dir.initialize({ ...cluster, encryptionKey });
   const { privateKey, publicKey } = pkiOf(dir).serviceAccountKeys();
   return [
     { uses: encryptionKey, accepts: readFileSync(dir.file(ENCRYPTION_FILE), "utf8") },

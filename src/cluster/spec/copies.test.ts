@@ -5,18 +5,14 @@ import { join } from "node:path";
 import { locatePath } from "../../components/model/paths.ts";
 import { kindDistribution } from "../../kind/mod.ts";
 import { kubunDistribution } from "../distribution.ts";
+import { DataDir } from "../model/data-dir.ts";
 import { chooseDistributionsBy } from "../model/distribution.ts";
 import type { SpecSettings } from "../model/spec.ts";
-import {
-  copyInputs,
-  deferEdits,
-  deferredInputs,
-  editedInputs,
-  rejectEdit,
-  retryEdit,
-} from "./copies.ts";
+import { specFromValues } from "../model/spec-values.ts";
+import { copyInputs, editedInputs, editsToIgnore, type Occasion, rejectEdits } from "./copies.ts";
 
 let dir: string;
+let data: DataDir;
 let file: string;
 let spec: SpecSettings;
 
@@ -25,10 +21,19 @@ beforeEach(() => {
     spec.kindAddons ? kindDistribution(spec) : kubunDistribution,
   );
   dir = mkdtempSync(join(tmpdir(), "kubun-test-"));
+  data = new DataDir(dir);
+  data.create(specFromValues({}));
   file = join(dir, "admission.yaml");
   spec = { apiServerArgs: [`admission-control-config-file=${file}`] };
 });
-afterEach(() => rmSync(dir, { recursive: true }));
+afterEach(async () => {
+  await data.purge();
+  rmSync(dir, { recursive: true, force: true });
+});
+
+async function start(occasion: Occasion, named: string[] = [], settings = spec): Promise<void> {
+  data.set({ ignoredEdits: await editsToIgnore(settings, dir, occasion, named) });
+}
 
 async function startThenEdit(before: string, after: string): Promise<void> {
   writeFileSync(file, before);
@@ -40,8 +45,8 @@ const inForce = (): string => readFileSync(locatePath(file, "input", dir), "utf8
 
 test("a rejected edit stays out of later starts, until the file changes again", async () => {
   await startThenEdit("good", "bad");
-  rejectEdit(file, dir);
-  expect(await deferredInputs(spec, dir)).toEqual([]);
+  rejectEdits(data, [file]);
+  await start("request");
   await copyInputs(spec, dir);
   expect(inForce()).toBe("good");
   writeFileSync(file, "better");
@@ -50,22 +55,33 @@ test("a rejected edit stays out of later starts, until the file changes again", 
 
 test("a restart after a crash defers an edit to the user's next start", async () => {
   await startThenEdit("old", "new");
-  await deferEdits(spec, dir);
+  await start("crash");
   expect(inForce()).toBe("old");
-  for (const path of await deferredInputs(spec, dir)) retryEdit(path, dir);
+  await start("request");
   expect(inForce()).toBe("new");
 });
 
+test.each(["request", "crash", "restore"] as const)(
+  "a start after a %s tries a rejected edit again if its request names the file",
+  async (occasion) => {
+    await startThenEdit("old", "new");
+    await start("fallback");
+    expect(inForce()).toBe("old");
+    await start(occasion, [file]);
+    expect(inForce()).toBe("new");
+  },
+);
+
 test("a renewed certificate is not deferred", async () => {
   await startThenEdit("old", "-----BEGIN CERTIFICATE-----\nrenewed");
-  await deferEdits(spec, dir);
+  await start("crash");
   expect(inForce()).toEndWith("renewed");
 });
 
 test("the copy finds the files that the original names by relative paths", async () => {
   writeFileSync(join(dir, "limits.yaml"), "");
   await startThenEdit("path: limits.yaml", "bad");
-  rejectEdit(file, dir);
+  rejectEdits(data, [file]);
   expect(inForce()).toBe(`path: ${dir}/limits.yaml`);
 });
 
@@ -81,9 +97,7 @@ test("a new file in a configuration directory is an edit", async () => {
 
 test("a file that a kind node mounts is not deferred", async () => {
   await startThenEdit("old", "new");
-  await deferEdits(
-    { ...spec, kindAddons: true, nodeMounts: [{ hostPath: dir, nodePath: "/etc/own" }] },
-    dir,
-  );
+  const nodeMounts = [{ hostPath: dir, nodePath: "/etc/own" }];
+  await start("crash", [], { ...spec, kindAddons: true, nodeMounts });
   expect(inForce()).toBe("new");
 });

@@ -2,16 +2,20 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { dirname, isAbsolute, join, resolve } from "node:path";
 import {
+  copyNameOf,
   copyOf,
   digestOf,
   FILE_FIELD,
+  type IgnoredEdit,
+  type IgnoredEdits,
+  ignoredEditOf,
   isRejected,
   onMachine,
   originalOf,
-  rejectionFileOf,
   SPEC_FILES_DIR,
 } from "../../components/model/paths.ts";
-import { readText, writeDurable } from "../../platform/files.ts";
+import { writeDurable } from "../../platform/files.ts";
+import type { DataDir } from "../model/data-dir.ts";
 import { distributionOf } from "../model/distribution.ts";
 import type { SpecSettings } from "../model/spec.ts";
 import { tryReadDir } from "../model/state-dir.ts";
@@ -30,12 +34,15 @@ export async function copyWarnings(spec: SpecSettings, dataDir: string): Promise
   });
 }
 
-/** Whether the next start would read other content than the last one copied. */
-export function isEdited(path: string, dataDir: string): boolean {
+export function differsFromCopy(path: string, dataDir: string): boolean {
   const copied = digestOf(copyOf(path, dataDir));
   const original = copied && digestOf(originalOf(path, dataDir));
-  return original !== undefined && original !== copied && !isRejected(path, dataDir);
+  return original !== undefined && original !== copied;
 }
+
+/** Whether the next start would read other content than the last one copied. */
+export const isEdited = (path: string, dataDir: string): boolean =>
+  differsFromCopy(path, dataDir) && !isRejected(path, dataDir);
 
 export const editedInputs = async (spec: SpecSettings, dataDir: string): Promise<string[]> =>
   (await pathsOf(spec, "input")).filter((path) => isEdited(path, dataDir));
@@ -55,27 +62,6 @@ function makeReferencesAbsolute(copy: string, originalDir: string): void {
   if (next !== text) writeDurable(copy, next, 0o600);
 }
 
-/**
- * Makes the cluster use the copy of an edited file, until the file changes again or `retryEdit` is
- * called. The user's file stays as it is.
- */
-export function rejectEdit(path: string, dataDir: string, mark = ""): void {
-  // An edit that is only deferred can still be rejected.
-  if (!isEdited(path, dataDir) && !isRejected(path, dataDir)) return;
-  makeReferencesAbsolute(copyOf(path, dataDir), dirname(resolve(dataDir, path)));
-  writeDurable(
-    rejectionFileOf(path, dataDir),
-    `${digestOf(originalOf(path, dataDir))}${mark}`,
-    0o600,
-  );
-}
-
-export const retryEdit = (path: string, dataDir: string): void =>
-  rmSync(rejectionFileOf(path, dataDir), { force: true });
-
-/** Marks a rejection that lasts only until a user starts the cluster. */
-const DEFERRED = " deferred";
-
 /** Components reload certificates while they run, so a copy may have an expired one. */
 const isCertificateOrKey = (file: string): boolean =>
   statSync(file).isFile() && /^-----BEGIN /m.test(readFileSync(file, "utf8"));
@@ -83,20 +69,67 @@ const isCertificateOrKey = (file: string): boolean =>
 export const isReadInPlace = async (spec: SpecSettings, file: string): Promise<boolean> =>
   (await distributionOf(spec)).settings.isReadInPlace(file);
 
-/** Keeps a restart that no user has asked for, as after a crash, from applying edits. */
-export async function deferEdits(spec: SpecSettings, dataDir: string): Promise<void> {
-  for (const path of await editedInputs(spec, dataDir))
-    if (
-      !isCertificateOrKey(originalOf(path, dataDir)) &&
-      !(await isReadInPlace(spec, resolve(dataDir, path)))
-    )
-      rejectEdit(path, dataDir, DEFERRED);
+/** Makes the copy of an edited file fit to be read in its place. The user's file stays as it is. */
+function ignoreEdit(path: string, dataDir: string, isDeferred: boolean): IgnoredEdit {
+  makeReferencesAbsolute(copyOf(path, dataDir), dirname(resolve(dataDir, path)));
+  return { digest: digestOf(originalOf(path, dataDir))!, isDeferred };
 }
 
-export const deferredInputs = async (spec: SpecSettings, dataDir: string): Promise<string[]> =>
-  (await pathsOf(spec, "input")).filter((path) =>
-    readText(rejectionFileOf(path, dataDir))?.endsWith(DEFERRED),
-  );
+/**
+ * Why a cluster starts, which decides about the edits that no request names:
+ * - "request" applies them, unless they were rejected.
+ * - "crash" defers them, because no user has asked for the start.
+ * - "restore" rejects them: the backup may need other keys than today's.
+ * - "fallback" rejects them, after they have failed.
+ */
+export type Occasion = "request" | "crash" | "restore" | "fallback";
+
+async function editToIgnore(
+  spec: SpecSettings,
+  path: string,
+  dataDir: string,
+  occasion: Occasion,
+): Promise<IgnoredEdit | undefined> {
+  const earlier = isRejected(path, dataDir) ? ignoredEditOf(path, dataDir) : undefined;
+  if (earlier && (!earlier.isDeferred || occasion === "crash")) return earlier;
+  if (occasion === "request" || !differsFromCopy(path, dataDir)) return undefined;
+  if (occasion === "fallback") return ignoreEdit(path, dataDir, false);
+  if (await isReadInPlace(spec, resolve(dataDir, path))) return undefined;
+  if (occasion === "restore") return ignoreEdit(path, dataDir, false);
+  return isCertificateOrKey(originalOf(path, dataDir))
+    ? undefined
+    : ignoreEdit(path, dataDir, true);
+}
+
+/**
+ * The edits that a start leaves out. Nothing records them yet.
+ * @param named the files whose edits are tried in any case
+ */
+export async function editsToIgnore(
+  spec: SpecSettings,
+  dataDir: string,
+  occasion: Occasion,
+  named: readonly string[] = [],
+): Promise<IgnoredEdits | undefined> {
+  const edits: Record<string, IgnoredEdit> = {};
+  for (const path of await pathsOf(spec, "input")) {
+    const edit = !named.includes(path) && (await editToIgnore(spec, path, dataDir, occasion));
+    if (edit) edits[copyNameOf(path)] = edit;
+  }
+  return Object.keys(edits).length > 0 ? edits : undefined;
+}
+
+/** Makes the cluster use the copies of these files, until they change again or a request names them. */
+export function rejectEdits(dir: DataDir, paths: readonly string[]): void {
+  const entries = paths
+    .filter((path) => differsFromCopy(path, dir.path))
+    .map((path) => [copyNameOf(path), ignoreEdit(path, dir.path, false)]);
+  if (entries.length > 0) recordIgnoredEdits(dir, Object.fromEntries(entries));
+}
+
+export function recordIgnoredEdits(dir: DataDir, edits: IgnoredEdits): void {
+  dir.update((record) => ({ ...record, ignoredEdits: { ...record.ignoredEdits, ...edits } }));
+}
 
 /** Makes `to` equal to a file or a directory, durably. Does nothing if `from` is neither. */
 export function copyDurably(from: string, to: string): void {
@@ -115,11 +148,9 @@ export async function copyInputs(
   dataDir: string,
   except: readonly string[] = [],
 ): Promise<void> {
-  for (const path of await pathsOf(spec, "input")) {
-    if (isRejected(path, dataDir)) continue;
-    if (!except.includes(path)) copyDurably(originalOf(path, dataDir), copyOf(path, dataDir));
-    retryEdit(path, dataDir);
-  }
+  for (const path of await pathsOf(spec, "input"))
+    if (!except.includes(path) && !isRejected(path, dataDir))
+      copyDurably(originalOf(path, dataDir), copyOf(path, dataDir));
 }
 
 /** Deletes the copies of files that the spec no longer names. */
@@ -127,7 +158,7 @@ export async function pruneCopies(spec: SpecSettings, dataDir: string): Promise<
   const dir = join(dataDir, SPEC_FILES_DIR);
   const inputs = await pathsOf(spec, "input");
   if (inputs.length === 0) return rmSync(dir, { recursive: true, force: true });
-  const needed = inputs.flatMap((path) => [copyOf(path, dataDir), rejectionFileOf(path, dataDir)]);
+  const needed = inputs.map(copyNameOf);
   for (const name of tryReadDir(dir))
-    if (!needed.includes(join(dir, name))) rmSync(join(dir, name), { recursive: true });
+    if (!needed.includes(name)) rmSync(join(dir, name), { recursive: true });
 }

@@ -4,6 +4,7 @@ import { LATEST_VERSION } from "../../api/version.ts";
 import { allFlags } from "../../cmd/cluster/up/flags.ts";
 import { renderWithFlagNames, specValuesFromFlags } from "../../cmd/cluster/up/request.ts";
 import { parseFlags } from "../../cmd/model/flags.ts";
+import { droppedItemWarnings } from "../lifecycle/dropped-items.ts";
 import { lastKubeconfig } from "../lifecycle/launch.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir } from "../model/data-dir.ts";
@@ -12,7 +13,7 @@ import { defaultCidrs, defaultCidrsV6 } from "../model/network-settings.ts";
 import { type ClusterSpec, type ResolvedSpec, settingRows, storageOptions } from "../model/spec.ts";
 import { withSpec } from "../model/spec-values.ts";
 import { unreadChangeWarnings } from "./changes.ts";
-import { droppedItemWarnings, type ResolveContext, resolveSpec } from "./resolve.ts";
+import { type ResolveContext, resolveSpec } from "./resolve.ts";
 
 /** A record as the first release wrote it. */
 const released: ClusterFile = {
@@ -219,10 +220,17 @@ test("the kubeconfig stays where it was, unless that directory is gone", () => {
   );
 });
 
-test("a list that loses items causes a warning", async () => {
-  const stored = await up("--kubelet-arg max-pods=250 --kubelet-arg fail-swap-on");
-  expect(droppedItemWarnings(stored, { kubeletArgs: ["max-pods=1"] })).toEqual([
-    "{kubelet.args} no longer includes fail-swap-on",
+test("a list that loses items causes a warning, with the command that keeps them", async () => {
+  const stored = withSpec(
+    released,
+    await up("--kubelet-arg max-pods=250 --kubelet-arg fail-swap-on"),
+  );
+  expect(
+    await droppedItemWarnings(new DataDir("/data"), stored, { kubeletArgs: ["max-pods=1"] }),
+  ).toEqual([
+    expect.stringMatching(
+      /^{kubelet.args} no longer includes fail-swap-on. To keep it, run:\n {2}.* up --detach --kubelet-arg=fail-swap-on --kubelet-arg=max-pods=1 --data-dir .data$/,
+    ),
   ]);
 });
 

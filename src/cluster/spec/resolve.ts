@@ -208,24 +208,25 @@ export function resolveSpec(
   return Object.freeze(spec);
 }
 
-/**
- * A requested list replaces the saved list. Returns a warning for each list that loses items, as a
- * SpecError's template.
- */
-export function droppedItemWarnings(stored: ClusterSpec, request: SpecValues): string[] {
-  const namesOf = (list: unknown) =>
-    Array.isArray(list)
-      ? list.map((item) =>
-          typeof item === "object" ? Object.values(item).join(":") : itemName(item),
-        )
-      : [];
+/** What a requested list, which replaces the saved one, leaves out. */
+export interface DroppedItems {
+  key: SettingKey;
+  names: string[];
+  /** The requested list with those items. */
+  keeping: SpecValues;
+}
+
+export function droppedItems(stored: ClusterSpec, request: SpecValues): DroppedItems[] {
+  const itemsOf = (list: unknown): unknown[] => (Array.isArray(list) ? list : []);
+  const nameOf = (item: unknown): string =>
+    typeof item === "object" ? Object.values(item!).join(":") : itemName(item);
   const current = specToValues(stored);
   return (Object.keys(request) as SettingKey[]).flatMap((key) => {
-    const dropped = namesOf(current[key]).filter(
-      (name) => !namesOf(request[key] ?? specSettings[key].fallback).includes(name),
-    );
-    return dropped.length > 0
-      ? [`${fieldPlaceholder(key)} no longer includes ${[...new Set(dropped)].join(", ")}`]
-      : [];
+    const requested = itemsOf(request[key] ?? specSettings[key].fallback);
+    const requestedNames = new Set(requested.map(nameOf));
+    const dropped = itemsOf(current[key]).filter((item) => !requestedNames.has(nameOf(item)));
+    if (dropped.length === 0) return [];
+    const names = [...new Set(dropped.map(nameOf))];
+    return { key, names, keeping: { [key]: [...dropped, ...requested] } };
   });
 }

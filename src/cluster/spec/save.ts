@@ -1,29 +1,29 @@
 // Persists a start's state in order. What `down` needs is recorded first. The spec is saved last,
 // so that a failed start leaves the previous one.
 
-import { rmSync } from "node:fs";
 import { versionOf } from "../../components/model/features.ts";
-import { writeAtomic } from "../../platform/files.ts";
+import { stepFor } from "../model/change.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import { type DataDir, pendingSpecFile, processStartTime } from "../model/data-dir.ts";
+import { type DataDir, ownProcess } from "../model/data-dir.ts";
 import { FORMAT } from "../model/format.ts";
 import { type ClusterSpec, userEncryptionConfig } from "../model/spec.ts";
-import { pickSpec, withSpec } from "../model/spec-values.ts";
+import { beginAttempt, finishAttempt } from "../model/transitions.ts";
 
 /**
- * Before any component starts, records this process's PID in cluster.json, and writes the pending
- * spec for child processes and `down`.
- * @param state is kept whether the start succeeds or not
+ * Before any component starts, records this process and the spec that it attempts.
+ * @param stateOf returns the fields that are kept whether the start succeeds or not
  */
 export function recordPendingStart<C extends ClusterFile>(
   dir: DataDir,
   cluster: C,
-  state: Partial<ClusterFile>,
+  stateOf: (record: ClusterFile) => Partial<ClusterFile>,
 ): C {
-  const run = { ...state, pid: process.pid, startTime: processStartTime(process.pid)! };
-  writeAtomic(pendingSpecFile(cluster.runDir), JSON.stringify({ ...cluster, ...run }), 0o600);
-  dir.write({ ...dir.read()!, ...run, format: FORMAT });
-  return { ...cluster, ...run };
+  const saved = dir.update((record) => {
+    // Under the lock, either this refuses a deletion that has begun, or that sees this process.
+    stepFor(dir, { kind: "restart" });
+    return { ...beginAttempt(record, cluster, ownProcess()), ...stateOf(record), format: FORMAT };
+  });
+  return { ...cluster, ...stateOf(saved), pid: saved.pid, startTime: saved.startTime };
 }
 
 /**
@@ -37,12 +37,10 @@ export function saveStorageSettings(dir: DataDir, saved: ClusterSpec, spec: Clus
   )
     return;
   const { kubernetesVersion, featureGates, apiServerArgs } = spec;
-  dir.write({ ...dir.read()!, kubernetesVersion, featureGates, apiServerArgs, format: FORMAT });
+  dir.set({ kubernetesVersion, featureGates, apiServerArgs, format: FORMAT });
 }
 
-/** Saves the spec to cluster.json after a successful start, and deletes the pending spec. */
+/** Saves the spec once its components have started. */
 export function saveSpec(dir: DataDir, cluster: ClusterFile, state: Partial<ClusterFile>): void {
-  const saved = withSpec(dir.read()!, pickSpec(cluster));
-  dir.write({ ...saved, ...state, firstRequest: undefined, format: FORMAT });
-  rmSync(pendingSpecFile(cluster.runDir), { force: true });
+  dir.update((record) => ({ ...finishAttempt(record, cluster), ...state, format: FORMAT }));
 }

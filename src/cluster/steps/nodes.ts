@@ -11,13 +11,13 @@ import { SpecError } from "../../components/model/spec-error.ts";
 import { readMachineRecords } from "../control-plane/machines/records.ts";
 import type { ControlPlane } from "../control-plane/start.ts";
 import { fetchSettings, publishSettings } from "../credentials/tokens/published.ts";
-import { deletionsAfterCommit } from "../model/change.ts";
 import { roleOf } from "../model/cluster-file.ts";
 import { type ClusterSettings, multiMachineConflict } from "../model/cluster-settings.ts";
 import { retryDuringElection } from "../model/election.ts";
 import { firstNodeAddress, nodeHome, nodeHomes, nodeName } from "../model/node-layout.ts";
 import { clusterSettings, type NodeSettings } from "../model/node-settings.ts";
 import { labelsAndTaints } from "../model/node-spec.ts";
+import { withoutOperation } from "../model/transitions.ts";
 import { certificateSpecs } from "../node/credentials.ts";
 import { checkNoPolicies } from "../node/policy-check.ts";
 import { NodeProcesses } from "../node/processes.ts";
@@ -51,7 +51,6 @@ export async function prepareNodes(
     throw new SpecError(
       `port ${context.takenPort} is in use by another process, and the machines that joined connect to it: free it, or set {apiServer.port} and join them to the new URL`,
     );
-  deletionsAfterCommit.push(() => removeSurplusNodes(context, machine, api, setup));
   if (roleOf(cluster) === "control-plane") {
     machine.publishedSettings = await readThroughFailover(() => fetchSettings(api));
     // The first machine publishes the settings for as long as it belongs to the cluster.
@@ -81,18 +80,35 @@ export async function prepareNodes(
   );
 }
 
-/** Removes the nodes beyond the spec's count, with their data. The spec must be committed. */
-async function removeSurplusNodes(
+/** The nodes beyond the spec's count. */
+export interface SurplusNodes {
+  indexes: readonly number[];
+  /** Removes them with their data. The spec must be committed. */
+  remove(): Promise<void>;
+}
+
+export function surplusNodesOf(
   { dir, cluster, progress }: StartupContext,
   { network, nodeHosts }: PreparedMachine,
   api: ApiTransport,
   setup: RunSetupStep,
-): Promise<void> {
-  const surplus = nodeHomes(dir, cluster).filter(({ index }) => index >= cluster.nodes);
+): SurplusNodes | undefined {
+  const { operation } = cluster;
+  // After an interruption, a node's directory may be gone while its Node is not.
+  const unfinished = operation?.kind === "remove-nodes" ? operation.indexes : [];
+  const present = nodeHomes(dir, cluster).map(({ index }) => index);
+  const indexes = [...new Set([...unfinished, ...present])].filter((i) => i >= cluster.nodes);
   // A start with --control-plane-only leaves the nodes unchanged.
-  if (!network || surplus.length === 0) return;
-  await progress.run("removing nodes", () => removeNodes(dir, cluster, nodeHosts, surplus));
-  await setup("node-removal", () => deleteNodeObjects(api, cluster, surplus));
+  if (!network || indexes.length === 0) return undefined;
+  const homes = indexes.map((index) => nodeHome(dir, cluster, index));
+  return {
+    indexes,
+    async remove() {
+      await progress.run("removing nodes", () => removeNodes(dir, cluster, nodeHosts, homes));
+      await setup("node-removal", () => deleteNodeObjects(api, cluster, homes));
+      dir.update((record) => withoutOperation(record, "remove-nodes"));
+    },
+  };
 }
 
 /**

@@ -14,7 +14,7 @@ import { Renewal } from "../credentials/renewal.ts";
 import type { HostNetwork } from "../machine/hosts/addresses.ts";
 import { prepareLinkMtu } from "../machine/mtu.ts";
 import { recordClusterAllocation } from "../machine/neighbours.ts";
-import { type SettingsPlan, withUndoneAddons } from "../model/change.ts";
+import type { SettingsPlan } from "../model/change.ts";
 import { type ClusterFile, joinedAddress } from "../model/cluster-file.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
@@ -66,18 +66,21 @@ export async function beginStart(
         () => {},
       )
     : {};
-  const cluster = recordPendingStart(dir, desired, {
+  const state = {
     encryptionKey: prepareEncryption(spec, dir),
-    kubeconfigs: recordKubeconfig(previous, plan.kubeconfig).kubeconfigs,
     linkMtu: await prepareLinkMtu(dir, desired),
     joinedControlPlane: await currentAddress(dir, desired),
-  });
+  };
+  const cluster = recordPendingStart(dir, desired, (record) => ({
+    ...state,
+    kubeconfigs: recordKubeconfig(record, plan.kubeconfig).kubeconfigs,
+  }));
   return {
     ...plan,
     distribution: await distributionOf(cluster),
     dir,
     cluster,
-    previous: withUndoneAddons(dir, previous),
+    previous: { ...previous, ...previous.undoneAddons },
     nodeArguments,
     hadNodes: nodeHomes(dir, previous).length > 0,
     progress,

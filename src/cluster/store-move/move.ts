@@ -160,7 +160,7 @@ export async function moveStore(
       await (etcd
         ? copyToExternal(dir, stored, etcd, progress)
         : copyToBuiltIn(dir, stored, progress));
-    dir.write({ ...dir.read()!, etcd, storePrefix });
+    dir.set({ etcd, storePrefix });
     if (etcd) retireBuiltInStore(dir);
   } else if (etcd && stored.server && etcd.servers.join() !== stored.etcd?.servers.join()) {
     await using other = new ExternalPrefix(etcd, stored.id);

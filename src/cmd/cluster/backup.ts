@@ -2,6 +2,7 @@ import { encodeArchive } from "../../backup/archive.ts";
 import { nextBackupName, openLocation, pruneBackups } from "../../backup/location.ts";
 import { readRestorableState } from "../../backup/read-state.ts";
 import { Summary } from "../../backup/summary.ts";
+import { settle } from "../../cluster/lifecycle/settle.ts";
 import { s3Config } from "../../cluster/model/backup-settings.ts";
 import { isRunning } from "../../cluster/model/data-dir.ts";
 import { isRoot } from "../../cluster/model/owner.ts";
@@ -48,14 +49,16 @@ export default command({
     if (!target) throw new UsageError("backup needs a file to write: kubun backup FILE");
     if (target === "-" && process.stdout.isTTY)
       throw new UsageError("a backup is not written to a terminal: redirect it, or name a file");
-    const { dir, cluster } = await findCluster(values);
-    if (cluster.worker)
+    const { dir, cluster: found } = await findCluster(values);
+    if (found.worker)
       throw new UsageError(
         `this machine is a worker node: back up the cluster on a control plane's machine, and this node's volumes by copying ${dir.file("node/volumes")}`,
       );
-    if (cluster.owner && !isRoot()) throw needsRoot("only root can read this cluster's keys");
-    checkMayChange(cluster);
-    if (cluster.rootless && !isRoot()) return runAsMappedRoot(process.argv.slice(2));
+    if (found.owner && !isRoot()) throw needsRoot("only root can read this cluster's keys");
+    checkMayChange(found);
+    await settle(dir, { kind: "copy-from" }, note);
+    if (found.rootless && !isRoot()) return runAsMappedRoot(process.argv.slice(2));
+    const cluster = dir.read() ?? found;
     const summary = new Summary();
     const content = interruptible(
       encodeArchive(

@@ -2,15 +2,16 @@
 
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { cloneCluster } from "../../backup/clone/clone.ts";
+import { type CloneOptions, cloneCluster } from "../../backup/clone/clone.ts";
 import { knownClusters } from "../../cluster/catalog/catalog.ts";
 import { findByName } from "../../cluster/catalog/select.ts";
 import { checkKubeconfig } from "../../cluster/credentials/kubeconfig/kubeconfig.ts";
+import { settle } from "../../cluster/lifecycle/settle.ts";
 import { up } from "../../cluster/lifecycle/up.ts";
 import { preloadDetached } from "../../cluster/main-process.ts";
-import { needsRootToRun } from "../../cluster/model/cluster-file.ts";
+import { type ClusterFile, needsRootToRun } from "../../cluster/model/cluster-file.ts";
 import { parseClusterName } from "../../cluster/model/cluster-name.ts";
-import type { DataDir } from "../../cluster/model/data-dir.ts";
+import { type DataDir, ownProcess } from "../../cluster/model/data-dir.ts";
 import { isRoot, isRootless } from "../../cluster/model/owner.ts";
 import {
   remedy,
@@ -20,6 +21,8 @@ import {
 } from "../../cluster/model/remedy.ts";
 import { checkMayChange, needsRoot } from "../../cluster/model/sudo.ts";
 import { clusterTitle, kubernetesVersionLabel } from "../../cluster/model/title.ts";
+import { withoutOperation } from "../../cluster/model/transitions.ts";
+import { originalArgs } from "../../cluster/model/typed-words.ts";
 import { isLinux } from "../../platform/system.ts";
 import {
   type ClusterSelector,
@@ -44,22 +47,22 @@ function choiceOf(word: string): ClusterSelector {
   }
 }
 
-/**
- * Creates a stopped clone. Returns lines for the user.
- * @param source a cluster's name or data directory
- */
-export async function cloneInto(
-  source: string,
-  target: DataDir,
-  options: { name?: string | undefined; at?: number | undefined } = {},
-): Promise<string[]> {
+/** @param source a cluster's name or data directory */
+function findSource(source: string): ReturnType<typeof findCluster> {
   const isDirectory =
     existsSync(join(source, "cluster.json")) && !findByName(knownClusters(), source);
-  const { dir, cluster } = await findCluster(
-    isDirectory ? { "data-dir": source } : choiceOf(source),
-  );
+  return findCluster(isDirectory ? { "data-dir": source } : choiceOf(source));
+}
+
+/** Creates a stopped clone. Returns lines for the user. */
+async function cloneInto(
+  { dir, cluster }: { dir: DataDir; cluster: ClusterFile },
+  target: DataDir,
+  options: Pick<CloneOptions, "name" | "at" | "operation">,
+): Promise<string[]> {
   if (!isRoot() && cluster.owner) throw needsRoot("only root can read this cluster's data");
   checkMayChange(cluster);
+  await settle(dir, { kind: "copy-from" });
   if (!isRoot() && cluster.rootless) {
     const at = options.at === undefined ? [] : [`--at=${new Date(options.at).toISOString()}`];
     const code = await runAsMappedRoot([
@@ -74,11 +77,15 @@ export async function cloneInto(
   }
   if (!isRoot() && needsRootToRun(cluster)) throw needsRoot("a clone of this cluster needs root");
   const notes: string[] = [];
-  const cloned = await cloneCluster(dir, cluster, target, {
+  const cloned = await cloneCluster(dir, dir.read() ?? cluster, target, {
     ...options,
     note: (line) => void notes.push(line),
   });
   return [`Cloned ${cloned} to ${target.path}`, ...notes];
+}
+
+function endClone(dir: DataDir): void {
+  if (dir.read()) dir.update((record) => withoutOperation(record, "clone"));
 }
 
 export default command({
@@ -124,12 +131,21 @@ export default command({
     // Spawn the clone's main process now, so that it loads its modules while this process copies
     // the data.
     using preloaded = start && isLinux ? preloadDetached(dir, 0) : undefined;
-    for (const line of await cloneInto(source, dir, { name, at }))
-      process.stdout.write(`${line}\n`);
+    const original = await findSource(source);
+    // A time such as 10m is a different one at each repeat, so only the same words repeat it.
+    const line = [original.cluster.id, ...(at === undefined ? [] : originalArgs())].join(" ");
+    const operation = { kind: "clone", process: ownProcess(), command: line } as const;
+    const lines = (await settle(dir, { kind: "copy-into", command: line }))
+      ? [`Finishing the interrupted clone in ${dir.path}`]
+      : await cloneInto(original, dir, { name, at, operation });
+    for (const each of lines) process.stdout.write(`${each}\n`);
     // Finding the source made it the cluster that suggested commands name.
     setTargetCluster(dir);
     // This is the re-executed process in the user namespace. Its parent starts the clone.
     if (isRootless()) return;
+    checkMayChange(dir.read());
+    dir.set({ operation });
+    using _ = { [Symbol.dispose]: () => endClone(dir) };
     if (!start)
       return void process.stdout.write(
         `Start it with ${startRemedy(dir)}. It has ${kubernetesVersionLabel(storedCluster(dir))}.\n`,

@@ -10,17 +10,16 @@ import {
   leaveAdvice,
   removeMachineAdvice,
 } from "../../cluster/deletion.ts";
-import { purgeWithLayers } from "../../cluster/images/layer-cache.ts";
-import { deleteStoreData } from "../../cluster/local/store-data.ts";
-import { removeAsMappedRoot } from "../../cluster/machine/namespaces/id-map.ts";
+import { settle, takeTurn } from "../../cluster/lifecycle/settle.ts";
+import { stepFor } from "../../cluster/model/change.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
-import { nodeHomes } from "../../cluster/model/node-layout.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { type IndexEntry, readIndex } from "../../cluster/model/state-dir.ts";
 import { addToIndex, removeFromIndex } from "../../cluster/model/state-index.ts";
 import { checkMayChange, needsRoot } from "../../cluster/model/sudo.ts";
 import { clusterTitle } from "../../cluster/model/title.ts";
 import { interactiveStopOptions } from "../../cluster/node/stop-pods.ts";
+import { deleteData } from "../../cluster/purge.ts";
 import { takeDown } from "../../cluster/take-down.ts";
 import { clusterFlags, locateCluster, missingClusterMessage } from "../model/find-cluster.ts";
 import { bool, command, integer, UsageError } from "../model/flags.ts";
@@ -33,16 +32,7 @@ import { stopService } from "./install/stop-service.ts";
 async function purge(dir: DataDir): Promise<string> {
   for (const problem of await removeFromKubeconfigs(dir))
     process.stderr.write(`failed to remove the cluster from a kubeconfig: ${problem}\n`);
-  const cluster = dir.read();
-  if (cluster?.hasSeparateComponents) {
-    const kept = await deleteStoreData(dir, cluster.id);
-    if (kept) process.stdout.write(`keeping ${kept}, which was not created for this cluster\n`);
-  }
-  const others = await purgeWithLayers(dir, async () => {
-    if (cluster?.rootless)
-      await removeAsMappedRoot(nodeHomes(dir, cluster).map((home) => home.dir));
-    return await dir.purge();
-  });
+  const others = await deleteData(dir);
   return `, data deleted${others.length > 0 ? ` except for files that do not belong to the cluster: ${others.join(", ")} in ${dir.path}` : ""}`;
 }
 
@@ -84,6 +74,8 @@ export default command({
     const located = await locateCluster(values, { stops: true, deletes: values.purge });
     const { orphan, missing, inferredSelector } = located;
     if (missing && values.purge && !inferredSelector) return forget(located.dir, missing);
+    const seconds = values["grace-period"];
+    using _ = await takeTurn(located.dir, seconds < 0 ? undefined : seconds);
     const cluster = orphan ?? located.dir.read();
     if (!cluster && values.purge) {
       const { purgeUnfinished } = await import("../../backup/write-state.ts");
@@ -99,6 +91,13 @@ export default command({
         `--purge deletes only a cluster that you name; to delete ${clusterTitle(located.dir)}, add ${inferredSelector}`,
       );
     checkMayChange(cluster);
+    if (
+      !orphan &&
+      stepFor(located.dir, { kind: values.purge ? "delete" : "use" }).action !== "proceed"
+    ) {
+      await settle(located.dir, { kind: "delete" });
+      return void process.stdout.write("stopped, data deleted\n");
+    }
     if (values.purge && !orphan)
       checkDeletion(await deletionImpactOf(located.dir, cluster), {
         peers: leaveAdvice(located.dir),
@@ -107,12 +106,11 @@ export default command({
     const unmounted = orphan && readIndex().find((e) => e.id === orphan.id && isUnmounted(e));
     using recreatedDir = orphan && (await recreateDataDir(located.dir.path, orphan));
     const { dir } = recreatedDir ?? located;
-    const seconds = values["grace-period"];
-    await stopService(located.dir);
     await takeDown(dir, {
       ...interactiveStopOptions(),
       ...(seconds < 0 ? {} : { gracePeriod: seconds }),
       purges: values.purge || (orphan !== undefined && !hasData(dir)),
+      stopMainProcess: () => stopService(located.dir),
     });
     let outcome = `; the data stays in ${dir.path}`;
     if (values.purge) outcome = await purge(dir);

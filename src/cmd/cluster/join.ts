@@ -6,10 +6,12 @@ import { checkNotMissing } from "../../cluster/catalog/missing.ts";
 import { parseToken } from "../../cluster/credentials/tokens/text.ts";
 import { parseServer } from "../../cluster/join/discovery.ts";
 import type { JoinNodeOptions } from "../../cluster/join/enroll.ts";
+import { droppedItemWarnings } from "../../cluster/lifecycle/dropped-items.ts";
 import { joinWorker } from "../../cluster/lifecycle/join-worker.ts";
 import { runDetached } from "../../cluster/lifecycle/launch.ts";
 import { expandArguments } from "../../cluster/lifecycle/node-arguments.ts";
 import { waitForMachine } from "../../cluster/lifecycle/service/wait.ts";
+import { settle } from "../../cluster/lifecycle/settle.ts";
 import { roleOf } from "../../cluster/model/cluster-file.ts";
 import { DataDir, isRunning } from "../../cluster/model/data-dir.ts";
 import { imageCacheSizeFromEnvironment } from "../../cluster/model/image-cache-settings.ts";
@@ -100,6 +102,7 @@ export default command({
     if (!isRoot()) throw needsRoot("a node needs root for containers and their networks");
     await waitForMachine(dir.path);
     checkNotMissing(dir.path);
+    await settle(dir, { kind: "start" });
     if (values.v === 0) setLogWriter(() => {});
     const nodeOptions = (await expandArguments(
       {
@@ -109,8 +112,14 @@ export default command({
       dir.read(),
     )) as JoinNodeOptions;
     const request = { dir, server, token, nodeOptions, detach: values.detach, verbosity: values.v };
-    if (!values["control-plane"] && roleOf(dir.read()) !== "control-plane")
-      return joinWorker(request, () => printNode(dir));
+    if (!values["control-plane"] && roleOf(dir.read()) !== "control-plane") {
+      const stored = dir.read();
+      const warnings = stored?.worker ? await droppedItemWarnings(dir, stored, nodeOptions) : [];
+      return joinWorker(request, () => {
+        warnings.forEach(reporter.warn);
+        return printNode(dir);
+      });
+    }
     return (await import("../../cluster/lifecycle/join-control-plane.ts")).joinControlPlane(
       request,
       reporter,

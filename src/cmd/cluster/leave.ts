@@ -10,15 +10,16 @@ import {
   localVolumes,
   removeMachineAdvice,
 } from "../../cluster/deletion.ts";
-import { purgeWithLayers } from "../../cluster/images/layer-cache.ts";
 import { leaveCluster } from "../../cluster/lifecycle/leave.ts";
 import { initSystems } from "../../cluster/lifecycle/service/init.ts";
 import { findInstalledServices, workingDirOf } from "../../cluster/lifecycle/service/service.ts";
+import { settle, takeTurn } from "../../cluster/lifecycle/settle.ts";
 import { roleOf } from "../../cluster/model/cluster-file.ts";
 import { DataDir } from "../../cluster/model/data-dir.ts";
 import { remedy, setTargetCluster } from "../../cluster/model/remedy.ts";
 import { stateDir } from "../../cluster/model/state-dir.ts";
 import { checkMayChange } from "../../cluster/model/sudo.ts";
+import { deleteData } from "../../cluster/purge.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
 import { clusterNameFlag, selectedCluster } from "../model/find-cluster.ts";
 import { bool, command, optionalText, UsageError } from "../model/flags.ts";
@@ -80,6 +81,8 @@ export default command({
         ? defaultDir()
         : selectedCluster(values).dir;
     setTargetCluster(dir);
+    using _ = await takeTurn(dir);
+    await settle(dir, { kind: "delete" });
     const cluster = dir.read();
     if (!cluster)
       return void process.stdout.write(
@@ -105,7 +108,7 @@ export default command({
       `leaving ${cluster.worker ? `the cluster at ${cluster.server}` : describeTarget(dir, cluster)}\n`,
     );
     const connected = await leaveCluster(dir, cluster, values.force);
-    await purgeWithLayers(dir, () => dir.purge({ keepsVolumes }));
+    await deleteData(dir, keepsVolumes);
     const { nodeName } = cluster;
     process.stdout.write(
       `node ${nodeName} ${connected ? "has left the cluster" : `is stopped: ${removeMachineAdvice(cluster)}`}\n`,

@@ -8,6 +8,7 @@ import {
   notResponding,
 } from "../../cluster/health/examine.ts";
 import { publishedRow } from "../../cluster/health/report.ts";
+import { halfDeletedMessage } from "../../cluster/model/change.ts";
 import { isRunning } from "../../cluster/model/data-dir.ts";
 import { type Problem, preventsStart, problem } from "../../cluster/model/problems.ts";
 import { remedy, startRemedy } from "../../cluster/model/remedy.ts";
@@ -47,6 +48,7 @@ export default command({
       return 1;
     };
     if (!cluster) return unavailable(missingClusterMessage(located), []);
+    if (cluster.operation?.kind === "delete") return unavailable(halfDeletedMessage(dir), []);
     const print = (status: ClusterStatus): number => {
       process.stdout.write(
         values.output === "json"

@@ -102,7 +102,9 @@ export default command({
       const kubeconfig = given.has("kubeconfig")
         ? resolve(values.kubeconfig || dir.file("admin.kubeconfig"))
         : undefined;
-      const named = withName(dir.read() ? request : withEnvironmentVersion(request), name);
+      const stored = dir.read();
+      const isNew = !stored || stored.operation?.kind === "delete";
+      const named = withName(isNew ? withEnvironmentVersion(request) : request, name);
       return up(
         dir,
         named,

@@ -46,7 +46,7 @@ async function openNode(dir: DataDir, cluster: ClusterFile, home: NodeHome): Pro
   // Only root can open the image store directly, and a separate image file system is mounted only
   // while the cluster runs. Before the first start has ended, the other nodes are not known.
   const isStoreClosed =
-    cluster.firstRequest !== undefined ||
+    cluster.operation?.kind === "create" ||
     home.runtimeDir !== home.dir ||
     cluster.rootless !== undefined ||
     (cluster.owner !== undefined && process.getuid?.() !== 0);
@@ -107,7 +107,13 @@ export async function openAllNodes(
   await using stack = new AsyncDisposableStack();
   const first = stack.use(await openFirstNode(dir, cluster));
   const byName = new Map<string, NodeImages>([[nodeName(cluster, 0), first]]);
-  for (const home of nodeHomes(dir, cluster).filter(({ index }) => index > 0)) {
+  const homes = nodeHomes(dir, cluster);
+  // A start deletes the nodes beyond the saved count, while their Nodes may still be Ready.
+  const count = cluster.hasSeparateComponents ? Number.POSITIVE_INFINITY : (cluster.nodes ?? 1);
+  const surplus = homes.filter(({ index }) => index >= count).map(({ index }) => index);
+  const removed = cluster.operation?.kind === "remove-nodes" ? cluster.operation.indexes : [];
+  const leftOut = [...surplus, ...removed].map((index) => nodeName(cluster, index));
+  for (const home of homes.filter(({ index }) => index > 0 && index < count)) {
     const name = nodeName(cluster, home.index);
     if (!cluster.hasSeparateComponents || hasKubelet(dir, home))
       byName.set(name, stack.use(await openNode(dir, cluster, home)));
@@ -120,7 +126,7 @@ export async function openAllNodes(
   // A joined worker has no administrator's credentials, so only its own images are changed there.
   const remote =
     isRunning(cluster) && !cluster.worker
-      ? stack.use(await openOtherMachines(dir, cluster, [...byName.keys()]))
+      ? stack.use(await openOtherMachines(dir, cluster, [...byName.keys(), ...leftOut]))
       : undefined;
   for (const [name, images] of remote?.byName ?? []) byName.set(name, images);
   const opened = stack.move();

@@ -25,6 +25,7 @@ import {
 } from "../../cluster/catalog/select.ts";
 import { currentContext } from "../../cluster/credentials/kubeconfig/user-config.ts";
 import { runningInstances } from "../../cluster/local/processes.ts";
+import { checkNotHalfDeleted } from "../../cluster/model/change.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { parseClusterName } from "../../cluster/model/cluster-name.ts";
 import { DataDir, isRunning } from "../../cluster/model/data-dir.ts";
@@ -321,6 +322,7 @@ export async function findCluster(
   const located = await locateCluster(selector, options);
   const cluster = located.orphan ? undefined : located.dir.read();
   if (!cluster) throw new UsageError(missingClusterMessage(located));
+  checkNotHalfDeleted(located.dir);
   const alternative = await runningAlternative(selector, located.dir);
   if (alternative) {
     const stopped = `${clusterTitle(located.dir)} is not running, and ${alternative}`;
@@ -356,16 +358,23 @@ export function clusterToStart(selector: ClusterSelector): LocatedCluster {
 }
 
 /**
- * `down` follows kubectl's context, and `up` does not. So this warns if an `up` that selects no
- * cluster is about to create one, while kubectl points to another.
+ * `down` follows kubectl's context and takes a context's name, and `up` does neither. So this warns
+ * if `up` is about to create a cluster where `down` would have found another.
  */
 export async function newClusterNotice(
   selector: ClusterSelector,
   dir: DataDir,
 ): Promise<string | undefined> {
   const { name, "data-dir": path } = withEnvironment(selector);
-  if (name !== undefined || path !== undefined || dir.read()) return undefined;
+  if (dir.read() || (name === undefined && path !== undefined)) return undefined;
   const others = knownClusters().filter((c) => c.path !== dir.path);
+  if (name !== undefined) {
+    const owner = findByContextName(others, name);
+    return (
+      owner &&
+      `kubun: warning: creating a new cluster named ${name}; that is the context of ${clusterTitle(owner)}, which ${flagFor(owner)} selects`
+    );
+  }
   const current = others.length > 0 ? findByContext(others, await currentContext()) : undefined;
   if (!current) return undefined;
   const subject = { path: current.path, name: current.name };

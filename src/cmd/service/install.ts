@@ -25,6 +25,7 @@ import {
   commandsWithDataDir,
   findInstalledServices,
   INSTALLED_EXECUTABLE,
+  lockInstallation,
   PATH_SYMLINK,
   SETTINGS_DIR,
   settingsFileOf,
@@ -252,6 +253,7 @@ export default command({
     services.map(({ name }) => displayName(name)).filter((name) => !name.includes(" ")),
   async run({ root, init: initName, start }, words) {
     if (root === "" && process.getuid?.() !== 0) throw needsRoot("managing services needs root");
+    using _ = lockInstallation(root);
     // A strict umask would prevent other users from running the program, and the cluster's owner
     // from reading the kubeconfig.
     setDefaultUmask();

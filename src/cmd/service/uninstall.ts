@@ -4,7 +4,7 @@ import { existsSync, lstatSync, readlinkSync, rmSync } from "node:fs";
 import { removeFromKubeconfigs } from "../../cluster/credentials/kubeconfig/kubeconfig.ts";
 import { checkDeletion, deletionImpactOf, leaveAdvice } from "../../cluster/deletion.ts";
 import { readBackupRecord } from "../../cluster/health/backups.ts";
-import { clearLayerCache, purgeWithLayers } from "../../cluster/images/layer-cache.ts";
+import { clearLayerCache } from "../../cluster/images/layer-cache.ts";
 import { removeUnusedDenoPrograms } from "../../cluster/lifecycle/service/deno-program.ts";
 import {
   detectInitSystem,
@@ -15,6 +15,7 @@ import {
   commandsWithDataDir,
   findInstalledServices,
   INSTALLED_EXECUTABLE,
+  lockInstallation,
   PATH_SYMLINK,
   removeSettings,
   SETTINGS_DIR,
@@ -23,12 +24,14 @@ import {
   unitNameOf,
   workingDirOf,
 } from "../../cluster/lifecycle/service/service.ts";
+import { settle } from "../../cluster/lifecycle/settle.ts";
 import { DataDir } from "../../cluster/model/data-dir.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { SYSTEM_STATE_DIR } from "../../cluster/model/state-dir.ts";
 import { needsRoot } from "../../cluster/model/sudo.ts";
 import { interactiveStopOptions } from "../../cluster/node/stop-pods.ts";
 import { Checklist } from "../../cluster/processes/checklist.ts";
+import { deleteData } from "../../cluster/purge.ts";
 import { takeDown } from "../../cluster/take-down.ts";
 import { displayName, shortName } from "../../components/model/component-names.ts";
 import { removeDirIfEmpty, removeTree } from "../../platform/remove-tree.ts";
@@ -53,7 +56,7 @@ async function removeData(root: string, name: string): Promise<string[]> {
       if (backups?.lastSuccess) leftovers.push(`the scheduled backups in ${backups.to} were kept`);
       leftovers.push(...(await removeFromKubeconfigs(dir)));
       leftovers.push(
-        ...(await purgeWithLayers(dir, () => dir.purge())).map(
+        ...(await deleteData(dir)).map(
           (file) => `${dir.file(file)} does not belong to the cluster and was kept`,
         ),
       );
@@ -66,6 +69,7 @@ async function removeData(root: string, name: string): Promise<string[]> {
 }
 
 async function checkDataCanBeDeleted(dir: DataDir): Promise<void> {
+  await settle(dir, { kind: "delete" });
   const cluster = dir.read();
   if (!cluster) return;
   const volumes = `add --keep-data, and then run ${remedy("leave --keep-volumes", dir)} or ${remedy("leave --purge", dir)}`;
@@ -128,6 +132,7 @@ export default command({
   async run(o, args) {
     const { root } = o;
     if (root === "" && process.getuid?.() !== 0) throw needsRoot("managing services needs root");
+    using _ = lockInstallation(root);
     const init = o.init === "auto" ? detectInitSystem() : initSystems[o.init];
     const found = findInstalledServices(services, root, init.unitFile);
     const installedNames = found.map(({ name }) => name);

@@ -4,7 +4,6 @@
 import { hash } from "node:crypto";
 import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { basename, extname, join, resolve } from "node:path";
-import { readText } from "../../platform/files.ts";
 import { machineRoot } from "../../platform/machine-root.ts";
 import { resolveSymlinks } from "../../runtime/images/bytes.ts";
 import { type ComponentFlags, flagTableOf, splitArgument } from "./arguments.ts";
@@ -46,9 +45,8 @@ export function mapPaths(
   });
 }
 
-/** Returns the path of a file's copy, relative to the data directory. */
-const specFileCopyPath = (path: string): string =>
-  join(SPEC_FILES_DIR, `${hash("sha256", path).slice(0, 8)}-${basename(path)}`);
+export const copyNameOf = (path: string): string =>
+  `${hash("sha256", path).slice(0, 8)}-${basename(path)}`;
 
 /** The paths in flags are the machine's, also for a control plane that runs in an isolated node. */
 export function onMachine(path: string): string {
@@ -65,7 +63,7 @@ export const originalOf = (path: string, dataDir: string): string =>
   onMachine(resolve(dataDir, path));
 
 export const copyOf = (path: string, dataDir: string): string =>
-  join(dataDir, specFileCopyPath(path));
+  join(dataDir, SPEC_FILES_DIR, copyNameOf(path));
 
 /** The digest of a file's or a directory's content. Undefined for anything else. */
 export function digestOf(path: string): string | undefined {
@@ -78,20 +76,39 @@ export function digestOf(path: string): string | undefined {
   return hash("sha256", lines.join("/"));
 }
 
-/** The file beside a copy that has the digest of an edit which the cluster has not accepted. */
-export const rejectionFileOf = (path: string, dataDir: string): string =>
-  `${copyOf(path, dataDir)}.rejected`;
+/** An edit of an input file, in place of which the cluster uses its copy. */
+export interface IgnoredEdit {
+  digest: string;
+  /** Whether it has not been tried yet, so that the user's next start applies it. */
+  isDeferred: boolean;
+}
+
+/** By the name of the copy. */
+export type IgnoredEdits = Readonly<Record<string, IgnoredEdit>>;
+
+let readIgnoredEdits = (_dataDir: string): IgnoredEdits | undefined => undefined;
 
 /**
- * The rejection files that this process disregards while it checks a request. It must not delete
- * them yet, because a component that restarts meanwhile would read an unchecked file.
+ * Says where they are found: in the cluster's record, or in the plan of a start that is being
+ * checked. Disposing of the result restores the previous reader.
  */
-export const reconsidered: Set<string> = new Set();
+export function readIgnoredEditsWith(reader: typeof readIgnoredEdits): Disposable {
+  const previous = readIgnoredEdits;
+  readIgnoredEdits = reader;
+  return {
+    [Symbol.dispose]() {
+      if (readIgnoredEdits === reader) readIgnoredEdits = previous;
+    },
+  };
+}
 
-/** Whether an input file still has the edit that was rejected. */
+/** The file may have been edited again since. */
+export const ignoredEditOf = (path: string, dataDir: string): IgnoredEdit | undefined =>
+  readIgnoredEdits(dataDir)?.[copyNameOf(path)];
+
+/** Whether an input file still has the edit that was rejected or deferred. */
 export function isRejected(path: string, dataDir: string): boolean {
-  if (reconsidered.has(rejectionFileOf(path, dataDir))) return false;
-  const digest = readText(rejectionFileOf(path, dataDir))?.split(" ")[0];
+  const digest = ignoredEditOf(path, dataDir)?.digest;
   return digest !== undefined && digest === digestOf(originalOf(path, dataDir));
 }
 

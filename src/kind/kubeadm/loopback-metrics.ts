@@ -1,7 +1,6 @@
 // An upgrade from 0.4.0 keeps a kind cluster's metrics ports on loopback.
 
 import { nodeRootOf } from "../../cluster/node/node-root.ts";
-import { recordPendingStart } from "../../cluster/spec/save.ts";
 import type { StartupContext } from "../../cluster/steps/start.ts";
 import { readText } from "../../platform/files.ts";
 import { resolveInside } from "../../runtime/images/layer.ts";
@@ -22,6 +21,7 @@ function hasManifestsWithLoopbackMetrics(root: string): boolean {
 /** Records `hasLoopbackMetrics` before this start replaces the manifests of 0.4.0. */
 export function keepMetricsAddresses({ dir, cluster }: StartupContext): void {
   if (!cluster.server || cluster.hasLoopbackMetrics) return;
-  if (hasManifestsWithLoopbackMetrics(cluster.isolateNodes ? nodeRootOf(0) : ""))
-    Object.assign(cluster, recordPendingStart(dir, cluster, { hasLoopbackMetrics: true }));
+  if (!hasManifestsWithLoopbackMetrics(cluster.isolateNodes ? nodeRootOf(0) : "")) return;
+  dir.set({ hasLoopbackMetrics: true });
+  cluster.hasLoopbackMetrics = true;
 }

@@ -61,7 +61,7 @@ test("a failed upgrade leaves a running cluster running, and a stopped one's rec
 async function configAfterUp(cluster: TestCluster): Promise<string> {
   expect(JSON.parse(record(cluster))).not.toHaveProperty("server");
   expect(await up(cluster)).toMatchObject({ code: 0, stderr: "" });
-  expect(JSON.parse(record(cluster))).not.toHaveProperty("firstRequest");
+  expect(JSON.parse(record(cluster))).not.toHaveProperty("operation");
   return (await cluster.kubun(["config", `--data-dir=${cluster.dataDir}`])).stdout;
 }
 
@@ -117,17 +117,6 @@ test("a full disk, a busy port or a missing file is found before anything stops"
   rmSync(join(disk, "filler"));
   expect(await up(cluster, UPGRADE)).toMatchObject({ code: 0 });
   expect(await versionOf(cluster)).toBe("36");
-});
-
-test("of several starts at the same time, one starts the cluster and the others wait for it", async () => {
-  await using cluster = await TestCluster.up(["--control-plane-only"]);
-  const { server } = cluster.state;
-  await cluster.kubun(["down", `--data-dir=${cluster.dataDir}`]);
-  const results = await Promise.all([up(cluster), up(cluster), up(cluster)]);
-  for (const result of results) expect(result).toMatchObject({ code: 0, stderr: "" });
-  expect(
-    results.filter(({ stdout }) => stdout.includes(`already running at ${server}`)),
-  ).toHaveLength(2);
 });
 
 test("a cluster whose port is taken moves to another, unless other machines connect to it", async () => {

@@ -84,6 +84,10 @@ describe.skipIf(lacks(...containers, "setpriv"))("on a machine", () => {
       code: 2,
       stderr: expect.stringContaining("add --name api"),
     });
+    // The missing directory keeps it from creating that cluster.
+    expect(
+      (await tryUser("kubun up --name kubun-api --control-plane-only --manifests /missing")).stderr,
+    ).toContain("that is the context of the cluster api, which --name api selects");
     expect((await tryUser("kubun down --name dev")).stderr).toContain("this cluster runs as root");
 
     await sudo("kubun down --name api");

@@ -1,10 +1,11 @@
 // What a change of settings keeps: encryption keys, the content of files, a test cluster's clock.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { eventually, until } from "../../../src/testing/until.ts";
 import { ChangedCluster, keysOf, writeSettings } from "../support/changed-cluster.ts";
-import { TestCluster } from "../support/cluster.ts";
+import { ok, TestCluster } from "../support/cluster.ts";
 
 describe("a cluster with the user's files", () => {
   let changed: ChangedCluster;
@@ -75,6 +76,63 @@ describe("a cluster with the user's files", () => {
     expect(await changed.kubun("up", "--detach")).toMatchObject({ code: 0 });
     expect(await changed.cluster.kubectl(["get", "secrets"])).toContain("secret-0");
   });
+});
+
+test("a refused request writes nothing, so the next start still applies an edit", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "kubun-e2e-"));
+  const file = join(dir, "tokens.csv");
+  const flag = `--apiserver-arg=token-auth-file=${file}`;
+  writeFileSync(file, "removed,user,1\n");
+  await using cluster = await TestCluster.up(["--control-plane-only", flag], { dir });
+  const kubun = (...args: string[]) => cluster.kubun([...args, `--data-dir=${cluster.dataDir}`]);
+  const state = () =>
+    ok(["sh", "-c", "md5sum cluster.json spec-files/*"], { cwd: cluster.dataDir });
+  writeFileSync(file, "added,user,1\n");
+  const before = await state();
+  using busy = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
+  for (const mistake of [
+    "--service-cidr=10.99.0.0/16",
+    "--apiserver-arg=max-requests-inflight=many",
+    `--manifests=${dir}/missing`,
+    `--port=${busy.port}`,
+  ]) {
+    expect(await kubun("up", "--detach", flag, mistake), mistake).toMatchObject({ code: 2 });
+    expect(await state(), mistake).toBe(before);
+  }
+  await kubun("down");
+  expect(await kubun("up", "--detach")).toMatchObject({ code: 0, stderr: "" });
+  const isValid = async (token: string): Promise<boolean> => {
+    const review = { apiVersion: "authentication.k8s.io/v1", kind: "TokenReview", spec: { token } };
+    const args = ["create", "-f=-", "-o=jsonpath={.status.authenticated}"];
+    return (await cluster.kubectl(args, { stdin: JSON.stringify(review) })) === "true";
+  };
+  expect([await isValid("removed"), await isValid("added")]).toEqual([false, true]);
+
+  const { stderr } = await kubun("up", "--detach", "--apiserver-arg=max-requests-inflight=77");
+  const [, line] = /no longer includes token-auth-file. To keep it, run:\n(.*)/.exec(stderr)!;
+  await ok(["sh", "-c", line!]);
+  expect(await isValid("added")).toBe(true);
+  expect((await kubun("config")).stdout).toContain("max-requests-inflight");
+});
+
+test("a Job of --manifests that is gone comes back after down, and not for a setting", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "kubun-e2e-"));
+  mkdirSync(join(dir, "manifests"));
+  writeFileSync(
+    join(dir, "manifests/job.yaml"),
+    "{apiVersion: batch/v1, kind: Job, metadata: {name: a}, spec: {template: {spec: {restartPolicy: Never, containers: [{name: a, image: a}]}}}}",
+  );
+  const flags = ["--control-plane-only", `--manifests=${dir}/manifests`];
+  await using cluster = await TestCluster.up(flags, { dir });
+  const jobsAfter = async (...args: string[]): Promise<string> => {
+    await ok([...cluster.program, ...args, `--data-dir=${cluster.dataDir}`]);
+    return cluster.kubectl(["get", "jobs", "-o=name"]);
+  };
+  await cluster.kubectl(["delete", "job", "a"]);
+  expect(await jobsAfter("up", "--detach", "--feature-gates=ImageVolume=true")).toBe("");
+  expect(await jobsAfter("rotate", "--grace-period=0")).toBe("");
+  await cluster.kubun(["down", `--data-dir=${cluster.dataDir}`]);
+  expect(await jobsAfter("up", "--detach")).toBe("job.batch/a\n");
 });
 
 test("a restart for a setting keeps a test cluster's clock and faults", async () => {

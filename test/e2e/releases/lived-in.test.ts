@@ -9,6 +9,9 @@ import { testLivedIn } from "./support/lived-in.ts";
 
 const [last, previous] = lastTwoReleases;
 
+// 0.7.0
+await testLivedIn("b9ad24351", "up");
+await testLivedIn("b9ad24351", "kind");
 await testLivedIn(last, "up");
 await testLivedIn(previous, "up");
 await testLivedIn(previous, "kind");

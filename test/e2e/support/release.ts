@@ -33,6 +33,7 @@ export const releases = [
   "f5a6a5db", // 0.2.0
   "e3175e433", // 0.3.0
   "9f1a91162", // 0.4.0
+  "b9ad24351", // 0.7.0
 ] as const;
 
 /** The releases whose programs must work, newest first. Change them after each release. */
@@ -122,7 +123,10 @@ export async function releaseExecutable(commit: string): Promise<string> {
     ? undefined
     : await checkOutRelease(commit);
   const dir = cached("releases", entry, (scratch) => {
-    must([release!.program[0]!, "scripts/build.ts"], release!.dir);
+    // From 0.7.0 on, the default is a native build, which takes minutes.
+    const script = readFileSync(join(release!.dir, "scripts/build.ts"), "utf8");
+    const flags = script.includes("--bytecode") ? ["--bytecode"] : [];
+    must([release!.program[0]!, "scripts/build.ts", ...flags], release!.dir);
     mkdirSync(join(scratch, "out"));
     copyFileSync(join(release!.dir, "dist/kubun"), join(scratch, "out/kubun"));
   });

@@ -49,9 +49,11 @@ async function buildStore(from: string, workDir: string, to: string): Promise<vo
 
 /** Makes this the only control plane machine. The others stop once they see it. */
 export function startGeneration(dir: DataDir): void {
-  const cluster = dir.read()!;
   const { joining, supersededBy, ...membership } = readMembership(dir)!;
-  dir.write({ ...cluster, generation: nextGeneration(cluster.generation ?? 0, Date.now()) });
+  dir.update((cluster) => ({
+    ...cluster,
+    generation: nextGeneration(cluster.generation ?? 0, Date.now()),
+  }));
   writeMembership(dir, { ...membership, peers: {}, joiningPeers: [] });
   rmSync(dir.file(SERVERS_FILE), { force: true });
 }

@@ -191,7 +191,7 @@ export async function addKubeconfig(
   check?: Check,
 ): Promise<void> {
   await writeKubeconfig(file, adminAccess(dir, cluster), cluster.owner, check);
-  dir.write(recordKubeconfig(dir.read() ?? cluster, file));
+  dir.update((record) => recordKubeconfig(record, file));
 }
 
 /** Removes a cluster from all of its kubeconfigs. Returns the messages of any failures. */

@@ -106,6 +106,10 @@ const systemd: InitSystem = {
   leftoverFiles: () => [],
 };
 
+/** In a session of its own: if it is killed with this command, OpenRC loses track of the service. */
+const rcService = (unit: string, verb: string): void =>
+  void runOrThrow("setsid", "rc-service", unit, verb);
+
 const openrc: InitSystem = {
   name: "openrc",
   unitFile: (unit) => `/etc/init.d/${unit}`,
@@ -114,12 +118,12 @@ const openrc: InitSystem = {
   renderUnit: openrcScript,
   reload: () => {},
   async restart(unit) {
-    runOrThrow("rc-service", unit, "restart");
+    rcService(unit, "restart");
     // rc-service returns before the program can fail.
     await delay(EARLY_EXIT_WAIT);
     if (!openrc.isRunning(unit)) throw new Error(openrc.describeFailure(unit));
   },
-  stop: (unit) => void runOrThrow("rc-service", unit, "stop"),
+  stop: (unit) => rcService(unit, "stop"),
   // OpenRC also restarts a program that has exited normally.
   preventRestart: (unit) => openrc.stop(unit),
   isRunning(unit) {

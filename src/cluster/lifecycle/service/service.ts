@@ -1,6 +1,8 @@
 // The names and paths of installed services. `underRoot` resolves a path under another root.
+
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { lockTemporaryFile } from "../../../platform/file-lock.ts";
 import { SYSTEM_STATE_DIR } from "../../model/state-dir.ts";
 
 /** A command that can run as a service. */
@@ -66,3 +68,7 @@ export const findInstalledServices = <S extends Pick<Service, "name">>(
     const path = underRoot(root, file(unitNameOf(name)));
     return existsSync(path) && readFileSync(path, "utf8").includes(GENERATED_MARKER);
   });
+
+/** Waits for any other `install` or `uninstall` of the machine's own services. */
+export const lockInstallation = (root: string): Disposable | undefined =>
+  root === "" ? lockTemporaryFile(`${INSTALLER_FILE}.lock`) : undefined;

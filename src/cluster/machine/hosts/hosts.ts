@@ -5,6 +5,7 @@ import { UsageError } from "../../../api/options/usage-error.ts";
 import { IpRoute } from "../../../network/iproute.ts";
 import { Nft } from "../../../network/nft.ts";
 import { NftTable, type NftTableId } from "../../../network/table.ts";
+import { lockTemporaryFile } from "../../../platform/file-lock.ts";
 import { readJson, writeAtomic } from "../../../platform/files.ts";
 import type { ClusterFile } from "../../model/cluster-file.ts";
 import { nodeName } from "../../model/node-layout.ts";
@@ -98,6 +99,7 @@ export async function changeFaults(
   cluster: ClusterFile,
   change: (before: Faults) => Faults,
 ): Promise<void> {
+  using _ = lockTemporaryFile(`${faultsFile(cluster)}.lock`);
   const before = readFaults(cluster);
   const after = change(before);
   const changed = namespaceHostIndexes(cluster.id)
@@ -105,8 +107,10 @@ export async function changeFaults(
     .filter((host) => JSON.stringify(before.shaped[host]) !== JSON.stringify(after.shaped[host]));
   for (const host of changed) await checkShaping(after.shaped[host] ?? {});
   const write = (faults: Faults) => writeAtomic(faultsFile(cluster), JSON.stringify(faults));
-  // The file is written first, so that `down` knows about the table.
-  write(after);
+  // The file is written first, so that `down` knows about the table. An empty shaping differs from
+  // every other, so the next change sets those hosts again if this one is interrupted.
+  const unknown = Object.fromEntries(changed.map((host) => [host, {}]));
+  write({ ...after, shaped: { ...after.shaped, ...unknown } });
   const table = new NftTable(
     tableOf(cluster),
     faultChains(after, (host) => bridgePortName(cluster.id, host), bridgeHostOf(cluster)),
@@ -128,7 +132,7 @@ export async function changeFaults(
     await ip.apply("tc", [`qdisc del dev ${link} root`]);
     await ip.applyOrThrow("tc", qdiscCommands(link, after.shaped[host] ?? {}));
   }
-  if (!hasNoFaults(after)) return;
+  if (!hasNoFaults(after)) return write(after);
   await nft.delete(tableOf(cluster));
   rmSync(faultsFile(cluster));
 }

@@ -271,16 +271,14 @@ export async function createNamespaces(dir: DataDir, userPaths: readonly string[
     await holder.nextLine();
     const group = groups.recordOf(cluster.id, holder.pid);
     const { cgroup } = group;
-    const recorded = {
-      ...cluster,
-      ...namespaceFields({
+    const recorded = dir.set(
+      namespaceFields({
         ...group,
         holder: identifyProcess(holder.pid),
         layout: NAMESPACE_LAYOUT,
         kubunVersion: VERSION,
       }),
-    };
-    dir.write(recorded);
+    );
     groups.createForCluster(cgroup, holder.pid);
     await holder.release();
     await holder.nextLine();

@@ -1,52 +1,50 @@
-// Makes a start with other settings or edited files a transaction. The journal has the earlier
-// state. Deleting it commits the change, and whoever finds it after a failure restores that state.
+// Makes a start with other settings or edited files a transaction. The record keeps the working
+// settings until the new ones are committed, and whoever finds them after a failure restores them.
 
-import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { versionOf } from "../../components/model/features.ts";
 import {
   copyOf,
   digestOf,
-  isRejected,
   locatePath,
+  readIgnoredEditsWith,
   SPEC_FILES_DIR,
 } from "../../components/model/paths.ts";
 import { tryLockDirectory } from "../../platform/file-lock.ts";
-import { readJson, syncDirectory, writeDurable } from "../../platform/files.ts";
-import {
-  changingProcessOf,
-  hasUnfinishedChange,
-  JOURNAL_DIR,
-  type Journal,
-  journalFile,
-  type SettingsPlan,
-  undoneFile,
-} from "../model/change.ts";
+import { syncDirectory } from "../../platform/files.ts";
+import { pollUntil } from "../../platform/time/wait.ts";
+import { type SettingsPlan, stepFor } from "../model/change.ts";
 import { type ClusterFile, roleOf } from "../model/cluster-file.ts";
-import { type DataDir, isRunning } from "../model/data-dir.ts";
+import { alreadyStartingError, type DataDir } from "../model/data-dir.ts";
 import { HISTORY_DIR, historyBytes } from "../model/history-settings.ts";
+import { WORKING_FILES_DIR } from "../model/layout.ts";
 import { controlPlaneDirs } from "../model/members.ts";
 import { nodeHomes } from "../model/node-layout.ts";
 import { type ClusterSpec, ENCRYPTION_ARGUMENT, userEncryptionConfig } from "../model/spec.ts";
-import { withSpec } from "../model/spec-values.ts";
 import { tryReadDir } from "../model/state-dir.ts";
+import {
+  asAttempted,
+  asWorking,
+  beginTrial,
+  commitTrial,
+  undoTrial,
+} from "../model/transitions.ts";
 import { terminateGroup } from "../processes/process-group.ts";
 import { undoneSpec } from "../spec/changes.ts";
 import {
   copyDurably,
   copyInputs,
-  deferEdits,
   editedInputs,
+  editsToIgnore,
   isEdited,
   pruneCopies,
-  rejectEdit,
-  retryEdit,
 } from "../spec/copies.ts";
 import { pathsOf } from "../spec/files.ts";
 
 /** The keys with which the new API server may have encrypted objects. */
-const attemptedKeysFile = (dir: DataDir): string => dir.file(JOURNAL_DIR, "attempted-keys");
+const attemptedKeysFile = (dir: DataDir): string => dir.file(WORKING_FILES_DIR, "attempted-keys");
 
 function changesKeys(dir: DataDir, stored: ClusterFile, spec: ClusterSpec): boolean {
   const path = userEncryptionConfig(spec) ?? "";
@@ -67,45 +65,54 @@ export async function checkKeyChange(
 /** A control plane in a process of its own outlives a killed main process, with the files it has read. */
 const stopControlPlanes = (dir: DataDir): Promise<void> => terminateGroup(dir, "control-plane");
 
-function writeJournal(dir: DataDir, journal: Journal): void {
-  const copies = dir.file(JOURNAL_DIR, SPEC_FILES_DIR);
-  for (const stale of [copies, attemptedKeysFile(dir)])
-    rmSync(stale, { recursive: true, force: true });
-  mkdirSync(dir.file(JOURNAL_DIR), { recursive: true, mode: 0o700 });
-  syncDirectory(dir.path);
-  copyDurably(dir.file(SPEC_FILES_DIR), copies);
-  writeDurable(journalFile(dir), JSON.stringify(journal), 0o600);
+const removeWorkingFiles = (dir: DataDir): void =>
+  rmSync(dir.file(WORKING_FILES_DIR), { recursive: true, force: true });
+
+function saveWorkingFiles(dir: DataDir): void {
+  removeWorkingFiles(dir);
+  mkdirSync(dir.file(WORKING_FILES_DIR), { mode: 0o700 });
+  copyDurably(dir.file(SPEC_FILES_DIR), dir.file(WORKING_FILES_DIR, SPEC_FILES_DIR));
+  syncDirectory(dir.file(WORKING_FILES_DIR));
+}
+
+async function needsTrial(
+  dir: DataDir,
+  stored: ClusterFile,
+  { spec, change, mustStartPods, ignoredEdits }: SettingsPlan,
+): Promise<boolean> {
+  using _ = readIgnoredEditsWith(() => ignoredEdits);
+  if (mustStartPods || (change && !change.isUndo)) return true;
+  if ((await editedInputs(stored, dir.path)).length > 0) return true;
+  if (stored.server === undefined) return false;
+  return changesKeys(dir, stored, spec) || historyBytes(spec) < historyBytes(stored);
 }
 
 /**
- * Saves the earlier state if this start changes it, and copies the input files. The caller holds
+ * Keeps the working state if this start changes it, and copies the input files. The caller holds
  * the start lock, and no component has started.
  */
-export async function beginChange(
-  dir: DataDir,
-  { spec, change, isAutomatic, mustStartPods, retriedFiles = [] }: SettingsPlan,
-): Promise<void> {
-  const stored = dir.read()!;
-  // With a journal, this process has executed itself again in the middle of the change.
-  if (roleOf(stored) === "worker" || hasUnfinishedChange(dir)) return;
-  if (isAutomatic) await deferEdits(stored, dir.path);
-  const edited = await editedInputs(stored, dir.path);
-  const changesFiles =
-    edited.length > 0 ||
-    retriedFiles.some((path) => isRejected(path, dir.path)) ||
-    (stored.server !== undefined && changesKeys(dir, stored, spec));
-  const keys = userEncryptionConfig(spec);
-  const shrinksHistory = stored.server !== undefined && historyBytes(spec) < historyBytes(stored);
-  if (!changesFiles && !mustStartPods && !shrinksHistory && (!change || change.isUndo)) {
-    // Without a journal, not even an edit of this very moment may replace a copy that is in use.
+export async function beginChange(dir: DataDir, plan: SettingsPlan): Promise<void> {
+  const { spec, change, ignoredEdits } = plan;
+  // Removing the files of an earlier release's undone change must not lose what they say.
+  const stored = dir.update((record) => record);
+  // Another process's trial must be undone first, and the request resolved again.
+  if (stored.working && ![stored.pid, stored.attempted?.startedBy].includes(process.pid))
+    throw alreadyStartingError(dir);
+  // In its own, this process has executed itself again in the middle of the change.
+  if (roleOf(stored) === "worker" || stored.working) return;
+  if (!(await needsTrial(dir, stored, plan))) {
+    dir.set({ ignoredEdits });
+    // Without a trial, not even an edit of this very moment may replace a copy that is in use.
     const inUse = (await pathsOf(stored, "input")).filter((path) =>
       existsSync(copyOf(path, dir.path)),
     );
     return copyInputs(spec, dir.path, inUse);
   }
-  writeJournal(dir, { version: 1, earlier: change?.earlier ?? stored, attempted: spec });
+  saveWorkingFiles(dir);
+  const earlier = change?.earlier ?? stored;
+  dir.update((record) => ({ ...beginTrial(record, earlier, spec, process.pid), ignoredEdits }));
   await stopControlPlanes(dir);
-  for (const path of retriedFiles) retryEdit(path, dir.path);
+  const keys = userEncryptionConfig(spec);
   const checked = keys && digestOf(locatePath(keys, "input", dir.path));
   // The command has checked too, but clients could write until now.
   await checkKeyChange(dir, stored, spec);
@@ -116,14 +123,13 @@ export async function beginChange(
   copyDurably(copyOf(keys, dir.path), attemptedKeysFile(dir));
 }
 
-/** Ends every start that has succeeded. */
-export async function commitChange(dir: DataDir): Promise<void> {
-  const cluster = dir.read()!;
-  if (hasUnfinishedChange(dir)) {
-    rmSync(journalFile(dir));
-    syncDirectory(dir.file(JOURNAL_DIR));
-  }
-  rmSync(dir.file(JOURNAL_DIR), { recursive: true, force: true });
+/**
+ * Ends every start that has succeeded.
+ * @param surplus the indexes of the nodes that the caller removes next
+ */
+export async function commitChange(dir: DataDir, surplus: readonly number[]): Promise<void> {
+  const cluster = dir.update((record) => commitTrial(record, surplus));
+  removeWorkingFiles(dir);
   if (existsSync(dir.file(SPEC_FILES_DIR))) await pruneCopies(cluster, dir.path);
   if (historyBytes(cluster) === 0)
     for (const home of controlPlaneDirs(dir.path))
@@ -137,14 +143,15 @@ export async function commitChange(dir: DataDir): Promise<void> {
 async function keepNeededKeys(
   dir: DataDir,
   spec: ClusterSpec,
-  { earlier, attempted }: Journal,
+  earlier: ClusterFile,
+  attempted: ClusterSpec,
 ): Promise<ClusterSpec> {
   const path = userEncryptionConfig(spec) || userEncryptionConfig(attempted);
   const newKeys = userEncryptionConfig(attempted) ? attemptedKeysFile(dir) : undefined;
   // Without that file, the start ended before its API server began.
   if (!path || (newKeys && !existsSync(newKeys))) return spec;
   const { findLostObject, savedKeysOf, writeMergedKeys } = await import("./keys.ts");
-  const oldKeys = savedKeysOf(earlier, dir.file(JOURNAL_DIR));
+  const oldKeys = savedKeysOf(earlier, dir.file(WORKING_FILES_DIR));
   // If the store cannot be read, any key may be needed.
   const lost = await findLostObject(dir, earlier, newKeys, oldKeys).catch(String);
   if (!lost) return spec;
@@ -162,37 +169,40 @@ const hasVolumesBeyond = (dir: DataDir, cluster: ClusterFile, nodes = 1): boolea
   );
 
 /**
- * Restores the settings and the files of the journal, if there is one. The components must have
+ * Restores the working settings and files, if others are on trial. The components must have
  * stopped. It can be repeated after a crash.
  */
 export async function undoChange(dir: DataDir): Promise<void> {
-  const journal = readJson<Journal>(journalFile(dir));
-  if (!journal) return;
+  const current = dir.read();
+  if (!current?.working) return;
   await stopControlPlanes(dir);
-  const { earlier } = journal;
-  const current = dir.read()!;
+  const earlier = asWorking(current);
   let spec = undoneSpec(earlier, current, hasVolumesBeyond(dir, current, earlier.nodes));
   // An upgrade keeps the API server's arguments, and so its files.
   const isUpgraded = versionOf(current) !== versionOf(earlier);
   for (const path of await pathsOf(isUpgraded ? { ...spec, apiServerArgs: [] } : spec, "input"))
-    copyDurably(copyOf(path, dir.file(JOURNAL_DIR)), copyOf(path, dir.path));
-  if (!isUpgraded) spec = await keepNeededKeys(dir, spec, journal);
-  for (const path of await pathsOf(spec, "input")) rejectEdit(path, dir.path);
-  const { server, proxyMode, mustCheckPolicies } = earlier;
-  const datapath = spec.runtime === earlier.runtime && { proxyMode, mustCheckPolicies };
-  dir.write({ ...withSpec(current, spec), ...datapath, server });
-  renameSync(journalFile(dir), undoneFile(dir));
-  syncDirectory(dir.file(JOURNAL_DIR));
+    copyDurably(copyOf(path, dir.file(WORKING_FILES_DIR)), copyOf(path, dir.path));
+  if (!isUpgraded) spec = await keepNeededKeys(dir, spec, earlier, asAttempted(current));
+  const ignoredEdits = await editsToIgnore(spec, dir.path, "fallback");
+  dir.update((record) => (record.working ? { ...undoTrial(record, spec), ignoredEdits } : record));
+  removeWorkingFiles(dir);
 }
 
-/** Undoes a change whose process was killed. Returns whether there was one. */
+/** Milliseconds that another command may take to undo a change, or to begin its start. */
+const UNDO_TIMEOUT = 60_000;
+
+/** Undoes a change whose process was killed. Returns false if another command has seen to it. */
 export async function undoAbandonedChange(dir: DataDir): Promise<boolean> {
-  const cluster = hasUnfinishedChange(dir) ? dir.read() : undefined;
-  if (!cluster || isRunning(cluster) || changingProcessOf(cluster)) return false;
+  const isAbandoned = (): boolean => stepFor(dir, { kind: "restart" }).action === "undo";
+  const { runDir } = dir.read()!;
   // A start holds the lock of the run directory before it records its PID.
-  using lock = tryLockDirectory(
-    existsSync(cluster.runDir) ? cluster.runDir : dir.file(JOURNAL_DIR),
-  );
-  if (lock) await undoChange(dir);
-  return lock !== undefined;
+  const tryLock = () => tryLockDirectory(existsSync(runDir) ? runDir : dir.path);
+  using lock = await pollUntil(() => (isAbandoned() ? tryLock() : null), {
+    interval: 20,
+    timeout: UNDO_TIMEOUT,
+  });
+  if (!isAbandoned()) return false;
+  if (!lock) throw alreadyStartingError(dir);
+  await undoChange(dir);
+  return true;
 }

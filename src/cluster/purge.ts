@@ -1,0 +1,21 @@
+// Deletes the data of a stopped cluster. The record says so first, so that what is left after an
+// interruption never starts.
+
+import { purgeWithLayers } from "./images/layer-cache.ts";
+import { removeAsMappedRoot } from "./machine/namespaces/id-map.ts";
+import type { DataDir } from "./model/data-dir.ts";
+import { nodeHomes } from "./model/node-layout.ts";
+
+/** Returns the names of the files that do not belong to the cluster, and stay. */
+export async function deleteData(dir: DataDir, keepsVolumes = false): Promise<string[]> {
+  const cluster = await dir.beginDeletion(keepsVolumes);
+  if (!cluster) return [];
+  if (cluster.hasSeparateComponents) {
+    const kept = await (await import("./local/store-data.ts")).deleteStoreData(dir, cluster.id);
+    if (kept) process.stdout.write(`keeping ${kept}, which was not created for this cluster\n`);
+  }
+  return purgeWithLayers(dir, async () => {
+    if (cluster.rootless) await removeAsMappedRoot(nodeHomes(dir, cluster).map((home) => home.dir));
+    return dir.purge({ keepsVolumes });
+  });
+}
