@@ -69,6 +69,8 @@ const GITIGNORE = "# Created by kubun: this directory holds private keys.\n*\n";
  */
 export const runDirClusterFile = (runDir: string): string => join(runDir, "cluster.json");
 
+const isUnfinishedRecord = (name: string): boolean => /^cluster\.json\..*tmp$/.test(name);
+
 /** Rewrites the paths that point into the data directory's previous location. */
 function rebasePaths(cluster: ClusterFile, newPath: string): ClusterFile {
   const { path: before, kubeconfig, kubeconfigs } = cluster;
@@ -224,6 +226,7 @@ export class DataDir {
     const converts = !isRunning(stored) || stored.pid === process.pid;
     const before = converts ? convertRecord(stored, this.path) : stored;
     const after = change(before);
+    if (converts) this.#removeUnfinishedRecords();
     if (this.#textOf(after) !== readText(this.file("cluster.json"))) this.#write(after);
     if (converts) removeConvertedFiles(before, this.path);
     return after;
@@ -237,6 +240,12 @@ export class DataDir {
   /** The lock is on the record itself, so that taking it needs no free space. */
   #lock(): Disposable | undefined {
     return lockExistingFile(this.file("cluster.json"));
+  }
+
+  /** Call it under the lock, where such files are left from killed writers. */
+  #removeUnfinishedRecords(): void {
+    for (const name of this.#names().filter(isUnfinishedRecord).filter(isClusterFile))
+      rmSync(this.file(name), { force: true });
   }
 
   #textOf(cluster: ClusterFile): string {
@@ -253,11 +262,12 @@ export class DataDir {
       grantAccessToFd(fd, cluster.owner, Access.read);
     };
     try {
-      writeDurable(file, text, 0o600, prepare);
-      if (!existsSync(this.file(".gitignore"))) writeAtomic(this.file(".gitignore"), GITIGNORE);
       // The owner of a local cluster changes its record, but cannot write to root's run directory.
       if (existsSync(cluster.runDir) && (isRoot() || !cluster.hasSeparateComponents))
         writeAtomic(runDirClusterFile(cluster.runDir), text, 0o600, prepare);
+      // This comes after the copy, because the next writer can lock the new file at once.
+      writeDurable(file, text, 0o600, prepare);
+      if (!existsSync(this.file(".gitignore"))) writeAtomic(this.file(".gitignore"), GITIGNORE);
     } catch (e) {
       throw new UsageError(`--data-dir ${this.path} can't be written: ${(e as Error).message}`);
     }
@@ -315,9 +325,7 @@ export class DataDir {
    * count.
    */
   contents(): string[] {
-    return this.#names().filter(
-      (name) => !/^cluster\.json\..*tmp$/.test(name) && !this.#isDisposable(name),
-    );
+    return this.#names().filter((name) => !isUnfinishedRecord(name) && !this.#isDisposable(name));
   }
 
   #isDisposable(name: string): boolean {

@@ -91,5 +91,5 @@ export function removeConvertedFiles(record: ClusterFile, dataDir: string): void
     startingFile(record),
     ...rejections,
   ])
-    if (existsSync(file)) rmSync(file);
+    if (existsSync(file)) rmSync(file, { force: true });
 }
