@@ -72,10 +72,15 @@ const BUSY_TIMEOUT = 60_000;
 export async function isResponding(cluster: ClusterFile): Promise<boolean> {
   const began = performance.now();
   let deadline = began + RESPONSE_TIMEOUT;
+  let readySteps = 0;
   // A process that has re-executed itself finds its own PID in cluster.json.
   while (isRunning(cluster) && cluster.pid !== process.pid) {
     const status = await fetchStatus(cluster.runDir).catch(() => undefined);
     if (status && !status.starting) return true;
+    // A start that gets on is waited for, as the command that began it would.
+    const ready = status?.components.filter(({ healthy }) => healthy).length ?? 0;
+    if (ready > readySteps) deadline = performance.now() + RESPONSE_TIMEOUT;
+    readySteps = Math.max(readySteps, ready);
     const blocked = status?.components.find(({ absence }) => absence === "failed");
     if (blocked && performance.now() > deadline)
       throw new Error(`${blocked.name} waits for a repair in its node: ${blocked.message}`);
