@@ -11,6 +11,7 @@ import {
   SETTINGS_KEY,
   settingsConfigMap,
 } from "../../../api/rules/node-join.ts";
+import { isAlreadyExists } from "../../../api/status.ts";
 import { builtin, type Collection, configMaps, resource } from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
 import { ignoreNotFound } from "../../../controllers/nodejoin/removal.ts";
@@ -47,7 +48,12 @@ async function apply(
 ): Promise<void> {
   const objects = resource(api, collection, metadata.namespace);
   const live = await objects.get(metadata.name).catch(ignoreNotFound);
-  if (!live) await objects.create({ metadata, ...fields });
+  if (!live)
+    await objects.create({ metadata, ...fields }).catch((error: unknown) => {
+      // Another command has created it meanwhile.
+      if (!isAlreadyExists(error)) throw error;
+      return objects.patch(metadata.name, "merge", fields);
+    });
   else if (!deepEqual(live, { ...live, ...fields }))
     await objects.patch(metadata.name, "merge", fields);
 }
