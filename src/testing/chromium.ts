@@ -158,21 +158,13 @@ export async function openPage(
   }
 }
 
-/**
- * Waits for the first document. Chromium aborts its requests when the machine gets a new address,
- * as it does when a pod starts, and then stays on an empty error page.
- */
+/** Waits for the first document. */
 async function untilOpened(page: BrowserPage, url: string): Promise<void> {
   if (url === "about:blank") return;
-  const protocol = await until(`Chromium to open ${url}`, async () => {
+  await until(`Chromium to open ${url}`, async () => {
     // Evaluation fails while a page is loading.
     const found = await page.evaluate<string>("location.protocol").catch(() => undefined);
     return found !== "about:" && found;
-  });
-  if (protocol !== "chrome-error:") return;
-  await until(`${url} to load`, async () => {
-    const { errorText } = await page.send("Page.navigate", { url });
-    return errorText !== "net::ERR_NETWORK_CHANGED";
   });
 }
 

@@ -64,6 +64,15 @@ export function podSideCommands({ ifName, addresses, mac }: PodLink): string[] {
 export const linkExists = (link: string): boolean => existsSync(`/proc/sys/net/ipv4/conf/${link}`);
 const enterNamespace = (netns: string) => ["nsenter", `--net=${netns}`, "--"];
 
+/**
+ * Keeps a link from getting a link-local address, which only a pod with IPv6 needs, as its gateway.
+ * Chromium aborts its requests whenever the machine gains or loses an address.
+ */
+function disableIPv6(link: string): void {
+  const file = `${ownSysctlRoot()}/net/ipv6/conf/${link}/disable_ipv6`;
+  if (existsSync(file)) writeFileSync(file, "1");
+}
+
 export async function connect(link: PodLink): Promise<{ mac: string }> {
   const { host, ifName, netns, mtu, addresses, limits = {} } = link;
   const ip = new IpRoute();
@@ -79,6 +88,7 @@ export async function connect(link: PodLink): Promise<{ mac: string }> {
       for (const which of ["all", "default"])
         writeFileSync(`${ownSysctlRoot()}/net/ipv6/conf/${which}/disable_ipv6`, "0");
     });
+  else disableIPv6(host);
   const podIpRoute = new IpRoute(enterNamespace(netns));
   await podIpRoute.applyOrThrow("ip", podSideCommands(link));
   if (limits.ingress) await ip.applyOrThrow("tc", [tbfCommand(host, limits.ingress)]);

@@ -42,6 +42,7 @@ test.skipIf(lacks("root", "ip", "unshare", "busybox"))(
         interfaces: [{}, { mac: "02:00:00:00:00:07" }],
         ips: [{ address: "10.7.9.9/32" }],
       });
+      expect(found.twoAddresses, "addresses of the host's end for an IPv4 pod").toBe("");
       expect(found.bad).toMatchObject({
         code: 1,
         result: { code: 999, msg: "10.7.9.9 is already assigned" },

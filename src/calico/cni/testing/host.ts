@@ -98,6 +98,13 @@ const two = await start("two", {
   "cni.projectcalico.org/ipAddrs": '["10.7.9.9"]',
   "cni.projectcalico.org/hwAddr": "02:00:00:00:00:07",
 });
+const twoAddresses = await run([
+  "ip",
+  "-oneline",
+  "address",
+  "show",
+  two.result.interfaces[0].name,
+]);
 const bad = await start("bad", { "cni.projectcalico.org/ipAddrs": '["10.7.9.9"]' });
 const canPing = async (from: string | undefined, address: string) => {
   const inside = from ? ["nsenter", `--net=${join(dir, from)}`, "--"] : [];
@@ -129,6 +136,7 @@ process.stdout.write(
   JSON.stringify({
     one,
     two,
+    twoAddresses: twoAddresses.stdout,
     bad,
     whileConnected,
     afterReboot,

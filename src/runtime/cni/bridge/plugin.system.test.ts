@@ -68,13 +68,14 @@ const script = `
   const pods = [await pod("third", {}), await pod("fourth", {}), await pod("fifth", {})];
   const full = await pod("sixth", {}).catch((error) => error.message);
   const bridge = json("ip -j addr show dev kb-test")[0].addr_info.filter((a) => a.scope === "global").map((a) => a.local);
+  const portAddresses = json("ip -j addr show dev " + ours.result.interfaces[1].name)[0].addr_info;
   await ours.end();
   const links = json("ip -j link show master kb-test").length;
   const again = await pod("again", { vlanTrunk: [] });
   const ipam = { ...plugin.ipam, dataDir: dir + "/other", ranges: [[{ subnet: "fd0a::/64" }]] };
   await pod("first", { bridge: "kb-other", ipam });
   const dad = (await Bun.file("/proc/sys/net/ipv6/conf/kb-other/accept_dad").text()).trim();
-  console.log(JSON.stringify({ theirs, ours, full, bridge, links, dad, again: again.addresses }));
+  console.log(JSON.stringify({ theirs, ours, full, bridge, links, dad, portAddresses, again: again.addresses }));
 `;
 
 test.skipIf(lacks("root", join(PLUGINS, "bridge")))(
@@ -96,7 +97,7 @@ test.skipIf(lacks("root", join(PLUGINS, "bridge")))(
         stderr: "inherit",
         env: { ...process.env, DIR: dir, CONFIG: JSON.stringify(config) },
       });
-      const { theirs, ours, full, bridge, links, again, dad } = JSON.parse(
+      const { theirs, ours, full, bridge, links, again, dad, portAddresses } = JSON.parse(
         await new Response(child.stdout).text(),
       );
       const comparable = ({ result, addresses, ...rest }: typeof ours) => ({
@@ -116,6 +117,7 @@ test.skipIf(lacks("root", join(PLUGINS, "bridge")))(
       expect(full).toContain("no IP addresses available in range set: 10.9.0.0/29");
       expect(bridge).toEqual(["10.9.0.1", "fd09::1"]);
       expect(links).toBe(4);
+      expect(portAddresses, "addresses of the machine's end of the veth pair").toEqual([]);
       expect(dad, "duplicate address detection on a new bridge").toBe("0");
       expect(again[0][0]).toBe("10.9.0.3");
     } finally {

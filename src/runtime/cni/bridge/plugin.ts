@@ -199,6 +199,9 @@ async function add(
       closeSync(namespace);
     }
     const hostEnd = find(netlink, host)!;
+    // A bridge port needs no link-local address, and Chromium aborts its requests whenever the
+    // machine gains or loses one.
+    setSysctl(`ipv6/conf/${host}/disable_ipv6`, "1");
     applyOrThrow(netlink, `connecting ${host}`, [
       ...(hairpinMode ? [messages.hairpin(hostEnd.index)] : []),
       messages.linkUp(hostEnd.index),
