@@ -40,16 +40,25 @@ export async function installNodePackages(packages: readonly SystemPackage[]): P
 
 const CAP_SYS_ADMIN = 21n;
 
-/** Whether root's capabilities, as sudo would give them, are too few for namespaces. */
-export function isSudoUseless(): boolean {
+export const NO_NEW_PRIVS =
+  "this process has the flag no_new_privs, which sandboxes set, so neither sudo nor newuidmap can work";
+
+/** Whether setuid programs and file capabilities have no effect for this process. */
+export const hasNoNewPrivs = (): boolean =>
+  /^NoNewPrivs:\s*1/m.test(procFile("self", "status") ?? "");
+
+/** Why sudo would not give this user what a node needs, if so. */
+function whySudoIsUseless(): string | undefined {
   const bounding = /^CapBnd:\s*([0-9a-f]+)/m.exec(procFile("self", "status") ?? "")?.[1];
-  return bounding !== undefined && ((BigInt(`0x${bounding}`) >> CAP_SYS_ADMIN) & 1n) === 0n;
+  if (bounding !== undefined && ((BigInt(`0x${bounding}`) >> CAP_SYS_ADMIN) & 1n) === 0n)
+    return "even root lacks CAP_SYS_ADMIN, so it cannot create a pod's namespaces; a container needs --privileged";
+  return !isRoot() && hasNoNewPrivs() ? NO_NEW_PRIVS : undefined;
 }
+
+export const isSudoUseless = (): boolean => whySudoIsUseless() !== undefined;
 
 /** Throws UsageError in place of the advice to use sudo, where that would not help. */
 export function checkSudoHelps(): void {
-  if (isSudoUseless())
-    throw noContainersError(
-      "even root lacks CAP_SYS_ADMIN, so it cannot create a pod's namespaces; a container needs --privileged",
-    );
+  const reason = whySudoIsUseless();
+  if (reason !== undefined) throw noContainersError(reason);
 }

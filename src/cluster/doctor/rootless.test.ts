@@ -29,6 +29,7 @@ test.each<[string, Partial<RootlessFacts>]>([
     "sudo sysctl -w user.max_user_namespaces=15000",
     { userNamespaceError: "No space left", sysctls: ["user.max_user_namespaces=15000"] },
   ],
+  ["no_new_privs", { hasNoNewPrivs: true }],
   ["--add-subuids", { subordinateIdCount: 0 }],
   ["/dev/net/tun", { hasTun: false }],
 ])("the advice names %s", (advice, facts) => {

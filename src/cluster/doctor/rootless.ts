@@ -14,6 +14,7 @@ import {
 } from "../machine/namespaces/delegation.ts";
 import { subordinateIds, userName } from "../machine/namespaces/id-map.ts";
 import { applyRules, type Check, missing, ok, type Rule, warning } from "./finding.ts";
+import { hasNoNewPrivs, NO_NEW_PRIVS } from "./no-containers.ts";
 import { WITHOUT_CGROUPS } from "./node-checks.ts";
 import { findPackageManager } from "./package-managers.ts";
 import { findMissingPackages, installCommand, type SystemPackage } from "./packages.ts";
@@ -56,6 +57,7 @@ export interface RootlessFacts {
   /** The sysctls of `restrictions` that must change, with the values that they need. */
   sysctls: string[];
   userNamespaceError?: string | undefined;
+  hasNoNewPrivs?: boolean;
   /** The smaller of the numbers of subordinate UIDs and GIDs. */
   subordinateIdCount: number;
   /**
@@ -92,7 +94,8 @@ const rules: readonly Rule<RootlessFacts>[] = [
   },
   {
     name: "user namespaces",
-    evaluate: ({ kernel, sysctls, userNamespaceError }) => {
+    evaluate: ({ kernel, sysctls, userNamespaceError, hasNoNewPrivs }) => {
+      if (hasNoNewPrivs) return missing(NO_NEW_PRIVS);
       if (kernel.localeCompare(MIN_KERNEL, "en", { numeric: true }) < 0)
         return missing(`Linux ${kernel} is older than ${MIN_KERNEL}`);
       if (userNamespaceError === undefined) return ok("allowed");
@@ -201,6 +204,7 @@ export function gatherRootlessFacts(packages: readonly SystemPackage[]): Rootles
       sysctl(name) === off ? [`${name}=${on}`] : [],
     ),
     userNamespaceError: probeUserNamespace(),
+    hasNoNewPrivs: hasNoNewPrivs(),
     subordinateIdCount: Math.min(count("uid"), count("gid")),
     cgroup: chosen
       ? { chosen, isWritable: cgroupWriteError(chosen) === undefined }

@@ -1,7 +1,7 @@
 // Scripts call kind without sudo, so `kubun kind` invokes sudo itself when a cluster needs root.
 import { UsageError } from "../../api/options/usage-error.ts";
 import { renderChecks } from "../../cluster/doctor/finding.ts";
-import { checkSudoHelps } from "../../cluster/doctor/no-containers.ts";
+import { checkSudoHelps, hasNoNewPrivs, NO_NEW_PRIVS } from "../../cluster/doctor/no-containers.ts";
 import { packagesByRuntime } from "../../cluster/doctor/packages.ts";
 import {
   gatherRootlessFacts,
@@ -42,6 +42,8 @@ export const canSudo = async (): Promise<boolean> =>
 
 /** Throws a UsageError with the reason unless sudo works without a password. */
 export async function checkSudo(reason: string): Promise<void> {
+  if (!isRoot() && hasNoNewPrivs())
+    throw new UsageError(`this needs root, and ${NO_NEW_PRIVS}.\n${reason}`.trim());
   if (!which("sudo"))
     throw new UsageError(
       `this needs root, and sudo is not installed: run the command as root.\n${reason}`.trim(),

@@ -167,9 +167,7 @@ describe.skipIf(
     expect(await failure(`echo '${CONFIG}' | kind create cluster -n second --config -`)).toMatch(
       /nodes\[1\]\.extraPortMappings: port 80 is not open on the machine: it is in use/,
     );
-    expect(await failure("setpriv --no-new-privs kind create cluster")).toContain(
-      "run 'sudo -v' first",
-    );
+    expect(await failure("setpriv --no-new-privs kind create cluster")).toContain("no_new_privs");
     expect(await user("kind get clusters; kubectl config current-context")).toBe("ci\nkind-ci\n");
   });
 

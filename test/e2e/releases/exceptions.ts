@@ -44,12 +44,24 @@ const movesStore = (release: string, file: string, texts: readonly Replacement[]
     reason: "up refused to move a cluster between the built-in etcd and an external one",
   }));
 
+const namesNoNewPrivs = (release: string, file: string): Exception => ({
+  release,
+  file,
+  kind: "corrected result",
+  reason: "kind advised sudo to a process with no_new_privs, for which sudo cannot work",
+  released: `"run 'sudo -v' first"`,
+  today: '"no_new_privs"',
+});
+
 /** Any failure is a break, whatever the changelog says. */
 export const exceptions: readonly Exception[] = [
   ...movesStore("4da5e0d53", "test/e2e/outside-store.test.ts", moveOutcomes),
   ...movesStore("4da5e0d53", "test/e2e/settings.test.ts", [moveAsSetting]),
   ...movesStore("eda5ec37f", "test/e2e/components/outside-store.test.ts", moveOutcomes),
   ...movesStore("eda5ec37f", "test/e2e/lifecycle/settings.test.ts", [moveAsSetting]),
+  namesNoNewPrivs("4da5e0d53", "test/e2e/kind.test.ts"),
+  namesNoNewPrivs("eda5ec37f", "test/e2e/kind/kind.test.ts"),
+  namesNoNewPrivs("b9ad24351", "test/e2e/kind/kind.test.ts"),
 ];
 
 /** The files of test/e2e/ that use more than commands and the API, and what that is. */
