@@ -105,6 +105,10 @@ function format(fields?: Fields): string {
   return text;
 }
 
+/** The value for a field `stack`, where an error is a bug that its message does not locate. */
+export const stackOf = (error: unknown): string | undefined =>
+  error instanceof Error ? error.stack : undefined;
+
 /**
  * Creates a component's logger. `name` takes the place of klog's file name.
  * @param copyTo gets this logger's lines too, in place of the writer of `copyLog`

@@ -7,7 +7,7 @@ import type { AddressInfo, Server, Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
 import type { TLSSocket } from "node:tls";
 import type { Component } from "../platform/component.ts";
-import { logger } from "../platform/log.ts";
+import { logger, stackOf } from "../platform/log.ts";
 import { type Api, registryApi } from "./api.ts";
 import { RegistryError } from "./errors.ts";
 import { json, type RegistryResponse } from "./http.ts";
@@ -86,7 +86,7 @@ function checkNode({ socket, method }: IncomingMessage, group: string): void {
 
 function failure(error: unknown, { method, url }: IncomingMessage): RegistryResponse {
   if (!(error instanceof RegistryError))
-    log.error("Failed to handle request", error, { method, path: url });
+    log.error("Failed to handle request", error, { method, path: url, stack: stackOf(error) });
   const { code, status } =
     error instanceof RegistryError ? error : { code: "UNKNOWN", status: 500 };
   return { ...json({ errors: [{ code, message: (error as Error).message }] }), status };

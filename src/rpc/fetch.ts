@@ -1,4 +1,4 @@
-import { logger } from "../platform/log.ts";
+import { logger, stackOf } from "../platform/log.ts";
 import type { Exchange } from "./model/exchange.ts";
 import { ErrorCode } from "./model/http2-errors.ts";
 import { toHeaders } from "./model/metadata.ts";
@@ -35,7 +35,10 @@ export function serveFetch(
     if (response.body) exchange.end();
   };
   const failed = (error: unknown) => {
-    log.error("Failed to handle request", error, { path: headerValue(fields, ":path") });
+    log.error("Failed to handle request", error, {
+      path: headerValue(fields, ":path"),
+      stack: stackOf(error),
+    });
     if (sentHead) exchange.reset(ErrorCode.INTERNAL_ERROR);
     else exchange.sendHeaders([":status", "500"], true);
   };

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { badRequest, forbidden } from "../../api/status.ts";
+import { setLogWriter } from "../../platform/log.ts";
 import { chainOf, requestOf } from "../testing/filters.ts";
 import type { Filter } from "./context.ts";
 
@@ -12,6 +13,15 @@ test.each([
     code: 500,
     message: expect.stringContaining("broken"),
   });
+});
+
+test("an internal error is logged with its stack", async () => {
+  const lines: string[] = [];
+  using _ = { [Symbol.dispose]: setLogWriter((line) => lines.push(line)) };
+  await chainOf([], () => Promise.reject(new TypeError("broken")))(requestOf("GET /api"));
+  expect(lines.join("")).toMatch(
+    /Failed to handle request .* stack="TypeError.*recovery\.test\.ts/,
+  );
 });
 
 test("an error after the handler replaces its response, in the accepted media type", async () => {

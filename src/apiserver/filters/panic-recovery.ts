@@ -1,7 +1,7 @@
 // Turns what filters and handlers throw into Status responses.
 import { internalError, StatusError } from "../../api/status.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
-import { logger } from "../../platform/log.ts";
+import { logger, stackOf } from "../../platform/log.ts";
 import { ErrorReply } from "../http/failure.ts";
 import type { Incoming } from "../http/incoming.ts";
 import type { Warnings } from "../http/warnings.ts";
@@ -16,7 +16,10 @@ export function errorResponse(error: unknown, incoming: Incoming, warnings?: War
   else {
     // Errors after a client disconnect are not logged.
     if (!incoming.bodyReader.disconnected)
-      log.error("Failed to handle request", error, { path: incoming.target });
+      log.error("Failed to handle request", error, {
+        path: incoming.target,
+        stack: stackOf(error),
+      });
     status = internalError(error instanceof Error ? error.message : String(error));
   }
   incoming.state.error = status;

@@ -1,6 +1,6 @@
 // Passes each request to the REST or the gRPC handler, and sends the response. It needs no sockets.
 
-import { logger } from "../../platform/log.ts";
+import { logger, stackOf } from "../../platform/log.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import { ErrorCode } from "../../rpc/model/http2-errors.ts";
 import type { Peer } from "../../rpc/model/peer.ts";
@@ -165,7 +165,10 @@ export class Dispatcher {
       await send(exchange, incoming, answer, this.#onShutdown);
     } catch (error) {
       if (!incoming.bodyReader.disconnected) {
-        log.error("Failed to handle request", error, { path: incoming.target });
+        log.error("Failed to handle request", error, {
+          path: incoming.target,
+          stack: stackOf(error),
+        });
         abortResponse(exchange, incoming);
       }
     } finally {

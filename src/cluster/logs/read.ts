@@ -23,8 +23,9 @@ export async function* readLogs(files: readonly string[], query: LogQuery): Asyn
   async function* select(
     file: string,
     lines: Iterable<string> | AsyncIterable<string>,
+    writtenAt?: number,
   ): AsyncGenerator<LogRecord> {
-    for await (const record of parseRecords(lines, new Date()))
+    for await (const record of parseRecords(lines, new Date(), writtenAt))
       if (record.time >= since && (loggers?.includes(record.component) ?? true))
         yield { ...record, text: format(record, file) };
   }
@@ -39,7 +40,8 @@ export async function* readLogs(files: readonly string[], query: LogQuery): Asyn
       createReadStream(file, { end: size - 1 }),
       (stream) => void stream.destroy(),
     );
-    yield* select(file, createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY }));
+    const writtenAt = statSync(file, { throwIfNoEntry: false })?.mtimeMs;
+    yield* select(file, createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY }), writtenAt);
   });
   for await (const { text } of tailRecords(tail, mergeByTime(logs))) yield text;
   if (!followUntil) return;

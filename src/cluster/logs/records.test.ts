@@ -35,3 +35,13 @@ test("the logs of several processes are merged by time", async () => {
   expect(words(await all(tailRecords(2, both())))).toEqual(["four", "five"]);
   expect(await all(tailRecords(0, both()))).toEqual([]);
 });
+
+test("a crash report has the time of the next line, or of the file's last write", async () => {
+  const report = "====\npanic: Segmentation fault\n\n  at address 0x0";
+  const quiet = `I0102 08:00:00.000000       2 kubelet] idle\n${report}`;
+  const log = `${quiet}\nW0102 11:00:00.000000       1 kubun] exited\n${report}`;
+  const at = (hour: number): number => new Date(2026, 0, 2, hour).getTime();
+  const records = await Array.fromAsync(parseRecords(lines(log), now, at(11) + 5));
+  expect(records.map(({ time }) => time)).toEqual([at(8), at(11), at(11), at(11) + 5]);
+  expect(records[1]).toMatchObject({ component: "kubelet", text: report });
+});

@@ -1,12 +1,13 @@
 // Parses klog-format logs into records, and merges records by timestamp.
 
 /**
- * A timestamped log line, plus any continuation lines without a timestamp, such as a stack trace.
+ * A timestamped log line with its indented continuation lines, or other output between such lines,
+ * such as a crash report.
  */
 export interface LogRecord {
   /** Milliseconds since 1970. */
   readonly time: number;
-  /** The logger name. Empty for other output, such as a crash message. */
+  /** The logger name. Other output has that of the preceding line, if any. */
   readonly component: string;
   readonly text: string;
 }
@@ -32,24 +33,28 @@ function timeOf(match: RegExpExecArray, now: Date): number {
   return time > now.getTime() + DAY ? inYear(now.getFullYear() - 1) : time;
 }
 
-/** Groups lines into records. */
+/**
+ * Groups lines into records. Other output gets the latest time at which it can have been written:
+ * on a quiet cluster, the line before a crash report is old.
+ * @param writtenAt when the last line was written, in milliseconds since 1970
+ */
 export async function* parseRecords(
   lines: Iterable<string> | AsyncIterable<string>,
   now: Date,
+  writtenAt: number = now.getTime(),
 ): AsyncGenerator<LogRecord> {
-  let last: LogRecord | undefined;
+  let last: (Omit<LogRecord, "time"> & { time?: number }) | undefined;
   for await (const line of lines) {
     const match = HEADER.exec(line);
-    if (!match && last) {
+    if (!match && last && (last.time === undefined || /^\s|^$/.test(line))) {
       last = { ...last, text: `${last.text}\n${line}` };
       continue;
     }
-    if (last) yield last;
-    last = match
-      ? { time: timeOf(match, now), component: match[7]!, text: line }
-      : { time: 0, component: "", text: line };
+    const time = match ? timeOf(match, now) : undefined;
+    if (last) yield { ...last, time: last.time ?? time! };
+    last = { time, component: match?.[7] ?? last?.component ?? "", text: line };
   }
-  if (last) yield last;
+  if (last) yield { ...last, time: last.time ?? writtenAt };
 }
 
 /** Merges the records of several logs by time. Each log's records keep their order. */
