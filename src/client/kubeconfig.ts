@@ -1,8 +1,8 @@
 // Finds a client's configuration as kubectl does (client-go's ClientConfigLoadingRules and
 // DeferredLoadingClientConfig). Where kubectl would try localhost:8080, this throws the reason.
 import { existsSync, readFileSync } from "node:fs";
-import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
+import { homeDirectory } from "../platform/home-directory.ts";
 import { warnOnce } from "./check-arguments.ts";
 import type { RestConfig } from "./http.ts";
 import {
@@ -31,7 +31,7 @@ const SERVICE_ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
  */
 export function kubeconfigPaths(
   list: string = process.env.KUBECONFIG ?? "",
-  home: () => string = homedir,
+  home: () => string = homeDirectory,
 ): string[] {
   return list
     ? [...new Set(list.split(delimiter))].filter(Boolean)

@@ -1,8 +1,8 @@
 // Where the nodes of a machine find each other's layers, and the user's layer cache.
 import { readdirSync } from "node:fs";
-import { homedir } from "node:os";
 import { basename, dirname, isAbsolute, join, resolve } from "node:path";
 import { toBytes } from "../../api/quantity.ts";
+import { homeDirectory } from "../../platform/home-directory.ts";
 import type { SharingOptions } from "../../runtime/images/sharing.ts";
 import { isNodeDir } from "../model/layout.ts";
 import type { NodeHome } from "../model/node-layout.ts";
@@ -21,7 +21,7 @@ export function formerCacheDir(): string {
   if (KUBUN_HOME) return resolve(KUBUN_HOME, "cache/images");
   if (isRealRoot()) return "/var/cache/kubun/images";
   return join(
-    isAbsolute(XDG_CACHE_HOME) ? XDG_CACHE_HOME : join(homedir(), ".cache"),
+    isAbsolute(XDG_CACHE_HOME) ? XDG_CACHE_HOME : join(homeDirectory(), ".cache"),
     "kubun/images",
   );
 }

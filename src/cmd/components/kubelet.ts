@@ -1,6 +1,5 @@
 // `kubun kubelet`: kubelet with upstream's flags.
 
-import { homedir } from "node:os";
 import { join } from "node:path";
 import { settingsOf } from "../../api/options/settings.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
@@ -26,6 +25,7 @@ import type { KubeletOptions, RemoveAllOptions } from "../../kubelet/mod.ts";
 import { kubeletOptions } from "../../kubelet/settings.ts";
 import { validateSettings } from "../../kubelet/validation.ts";
 import { setDefaultUmask } from "../../platform/files.ts";
+import { homeDirectory } from "../../platform/home-directory.ts";
 import { logger, setVerbosity } from "../../platform/log.ts";
 import { lowerOomScore, oomScores } from "../../platform/runtime/oom-score.ts";
 import { type AnyCommand, bool, integer, text, UsageError, verbosity } from "../model/flags.ts";
@@ -186,7 +186,7 @@ export const kubeletCommand = (overrides: Partial<KubeletOptions> = {}): AnyComm
         transport,
         nodeName,
         credentialProviders,
-        dockerConfigFiles: dockerConfigFiles(settings.rootDir, homedir()),
+        dockerConfigFiles: dockerConfigFiles(settings.rootDir, homeDirectory()),
         podLogsDir: o["pod-logs-dir"],
         containerLogsDir: CONTAINER_LOGS_DIR,
         ...overrides,

@@ -1,7 +1,7 @@
 // The interface through which `kubun image build` drives Docker, Podman or Buildah.
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
-import { homedir } from "node:os";
 import { join } from "node:path";
+import { homeDirectory } from "../../../platform/home-directory.ts";
 import type { ExportedImage } from "../../../runtime/build/archive.ts";
 import type { BuildContext } from "../../../runtime/build/context.ts";
 import { isRoot } from "../../model/owner.ts";
@@ -79,7 +79,7 @@ export const buildFailed = (program: string): Error =>
  */
 export function buildCacheDir(): string {
   const { XDG_CACHE_HOME, SUDO_UID } = process.env;
-  const fallback = isRoot() ? "/var/cache" : join(homedir(), ".cache");
+  const fallback = isRoot() ? "/var/cache" : join(homeDirectory(), ".cache");
   return join((isRoot() && SUDO_UID ? undefined : XDG_CACHE_HOME) || fallback, "kubun", "build");
 }
 

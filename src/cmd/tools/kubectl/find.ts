@@ -2,12 +2,12 @@
 
 import { createHash } from "node:crypto";
 import { constants, existsSync, statSync } from "node:fs";
-import { homedir } from "node:os";
 import { dirname, isAbsolute, join, resolve } from "node:path";
 import { struct } from "../../../api/codec/go-types.ts";
 import { decodeReply } from "../../../api/codec/reply.ts";
 import { chownInUsersDirectory, makeDirectories } from "../../../cluster/model/owner.ts";
 import { writeDurableStream } from "../../../platform/files.ts";
+import { homeDirectory } from "../../../platform/home-directory.ts";
 import { externalFetch } from "../../../platform/outside-fetch.ts";
 import { run } from "../../../platform/process.ts";
 import { checkAccess } from "../../../platform/runtime/access.ts";
@@ -21,7 +21,7 @@ const TIMEOUT = 20_000;
  */
 const PROBING = "KUBUN_PROBING_KUBECTL";
 
-export function cacheDir(home: string = homedir()): string {
+export function cacheDir(home: string = homeDirectory()): string {
   const { KUBUN_HOME, XDG_CACHE_HOME = "" } = process.env;
   return KUBUN_HOME
     ? resolve(KUBUN_HOME, "cache")
