@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { appendCompressed, extractAppended } from "./appended-file.ts";
+import { appendCompressed, appendedSize, extractAppended } from "./appended-file.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-appended-"));
 afterAll(() => rmSync(dir, { recursive: true }));
@@ -23,6 +23,7 @@ test("a file of several chunks is extracted whole, and the program stays as it w
   expect(append(content).toString()).toStartWith(PROGRAM);
   extractAppended(executable, target);
   expect(readFileSync(target).equals(content)).toBe(true);
+  expect(appendedSize(executable)).toBe(content.length);
 });
 
 test("an executable that is cut short or has a changed byte is refused", () => {

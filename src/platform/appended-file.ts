@@ -37,23 +37,28 @@ export function appendCompressed(executable: string, file: string): void {
   appendFileSync(executable, Buffer.concat([uint32(start), Buffer.from(MAGIC)]));
 }
 
-function* chunksOf(fd: number): Generator<Buffer> {
-  const read = (offset: number, length: number): Buffer => {
-    const bytes = Buffer.alloc(length);
-    readSync(fd, bytes, 0, length, offset);
-    return bytes;
-  };
+type Read = (offset: number, length: number) => Buffer;
+
+/** Returns the offset and length of each compressed chunk. */
+function chunksOf(read: Read, fileSize: number): [offset: number, length: number][] {
+  const end = fileSize - TRAILER_SIZE;
+  const trailer = read(end, TRAILER_SIZE);
+  if (trailer.toString("latin1", 4) !== MAGIC) throw new Error("its end is missing");
+  const chunks: [number, number][] = [];
+  let offset = trailer.readUInt32LE();
+  do {
+    const length = read(offset, 4).readUInt32LE();
+    if (length === 0 || offset + 4 + length > end)
+      throw new Error(`invalid length at offset ${offset}`);
+    chunks.push([offset + 4, length]);
+    offset += 4 + length;
+  } while (offset < end);
+  return chunks;
+}
+
+function orDamaged<T>(decode: () => T): T {
   try {
-    const end = fstatSync(fd).size - TRAILER_SIZE;
-    const trailer = read(end, TRAILER_SIZE);
-    if (trailer.toString("latin1", 4) !== MAGIC) throw new Error("its end is missing");
-    let offset = trailer.readUInt32LE();
-    do {
-      const length = read(offset, 4).readUInt32LE();
-      if (offset + 4 + length > end) throw new Error(`invalid length at offset ${offset}`);
-      yield zstdDecompressSync(read(offset + 4, length), { chunkSize: CHUNK_SIZE });
-      offset += 4 + length;
-    } while (offset < end);
+    return decode();
   } catch (error) {
     throw new Error(
       `the kubun executable is damaged (${(error as Error).message}): install it again, and do not strip it`,
@@ -61,10 +66,29 @@ function* chunksOf(fd: number): Generator<Buffer> {
   }
 }
 
+/** Returns a function for each chunk that decompresses it. */
+function openChunks(fd: number): (() => Buffer)[] {
+  const read: Read = (offset, length) => {
+    const bytes = Buffer.alloc(length);
+    readSync(fd, bytes, 0, length, offset);
+    return bytes;
+  };
+  return orDamaged(() => chunksOf(read, fstatSync(fd).size)).map(
+    (chunk) => () => orDamaged(() => zstdDecompressSync(read(...chunk), { chunkSize: CHUNK_SIZE })),
+  );
+}
+
+/** The appended file's size in bytes. Only its last chunk is decompressed. */
+export function appendedSize(executable: string): number {
+  using files = new DisposableStack();
+  const chunks = openChunks(files.adopt(openSync(executable, "r"), closeSync));
+  return (chunks.length - 1) * CHUNK_SIZE + chunks.at(-1)!().length;
+}
+
 /** Writes the appended file to `target`. Throws if it is missing or damaged. */
 export function extractAppended(executable: string, target: string): void {
   using files = new DisposableStack();
   const input = files.adopt(openSync(executable, "r"), closeSync);
   const output = files.adopt(openSync(target, "w"), closeSync);
-  for (const chunk of chunksOf(input)) writeFileSync(output, chunk);
+  for (const decompress of openChunks(input)) writeFileSync(output, decompress());
 }

@@ -9,7 +9,7 @@ type Environment = Readonly<Record<string, string | undefined>>;
  * The trust store paths that Go's crypto/x509 searches. Only the first readable bundle file is
  * used, but all directories are read.
  */
-const bundles = [
+export const CA_BUNDLES = [
   "/etc/ssl/certs/ca-certificates.crt",
   "/etc/pki/tls/certs/ca-bundle.crt",
   "/etc/ssl/ca-bundle.pem",
@@ -53,7 +53,7 @@ let cached: { version: string; pem: string } | undefined;
  * CAs. The store is read on first use and again after it has changed, so a new CA needs no restart.
  */
 export function systemCAs(env: Environment = process.env): string {
-  const files = env.SSL_CERT_FILE ? [env.SSL_CERT_FILE] : bundles;
+  const files = env.SSL_CERT_FILE ? [env.SSL_CERT_FILE] : CA_BUNDLES;
   const dirs = env.SSL_CERT_DIR ? env.SSL_CERT_DIR.split(":") : directories;
   const extra = env.NODE_EXTRA_CA_CERTS ? [env.NODE_EXTRA_CA_CERTS] : [];
   const version = [...files, ...dirs, ...extra]

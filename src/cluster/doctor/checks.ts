@@ -133,8 +133,12 @@ const rules: readonly Rule<Facts>[] = [
   },
   {
     name: "Bun image",
-    evaluate({ bunProblem, missingInBunImage = [] }) {
+    evaluate({ bunProblem, utilityError, missingInBunImage = [] }) {
       if (bunProblem) return missing(bunProblem);
+      if (utilityError)
+        return warning(
+          `this machine's ls does not run in kubun.dev/bun (${utilityError}): pods that need utilities should use another image, such as oven/bun`,
+        );
       return missingInBunImage.length > 0
         ? warning(missingFilesWarning(missingInBunImage.join(", ")))
         : ok("this machine has the shells and libraries that kubun.dev/bun copies");

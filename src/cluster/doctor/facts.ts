@@ -25,6 +25,7 @@ import { isRoot } from "../model/owner.ts";
 import { apiServerPortOf } from "../model/spec-values.ts";
 import { sudoCommand } from "../model/sudo.ts";
 import { CONTAINERD_SOCKET } from "../node/runtime.ts";
+import { probeUtility } from "./bun-image.ts";
 import type { Check } from "./finding.ts";
 import { isSudoUseless, simulatedCommand } from "./no-containers.ts";
 import { gatherNodeFacts, type NodeFacts } from "./node-facts.ts";
@@ -44,6 +45,8 @@ export interface Facts extends NodeFacts {
   /** The shells and libraries that kubun.dev/bun would copy, and that the machine lacks. */
   missingInBunImage?: readonly string[];
   bunProblem?: string | undefined;
+  /** The error of a utility that was run in kubun.dev/bun. */
+  utilityError?: string | undefined;
   networks: (Networks & { notes: string[] }) | { error: string };
   port: { wanted: number; usedBy?: string };
   /** Firewall chains that drop traffic by default, or the error from listing them. */
@@ -121,6 +124,7 @@ export async function gatherFacts(dir: DataDir): Promise<Facts> {
         : "absent",
     missingInBunImage: findUserland(undefined).missing,
     bunProblem: appendedBunProblem(),
+    utilityError: await probeUtility(),
     networks: networksOf(dir),
     port: { wanted, ...(holder ? { usedBy: processOf(holder) ?? "another user's program" } : {}) },
     firewall,

@@ -195,6 +195,7 @@ export class Containers {
     const names = [...new Set([image, ...mounted.values()].flatMap((i) => i.layers))];
     using lease = this.#options.images.lease(names);
     const imageConfig = this.#options.images.config(image);
+    await this.#options.images.unpack(names);
     await this.#options.images.unshareLayers(names, lease);
     const layers = this.#options.images.holdLayers(names, lease);
     const id = newId();

@@ -31,20 +31,29 @@ import { ContainerdStore, gcRefs } from "./store.ts";
 /** The size of each read in bytes. It is large because a file can have a hundred megabytes. */
 const CHUNK = 4 << 20;
 
-async function* tarOf(root: string, under = ""): AsyncGenerator<Uint8Array> {
+/** @param written the first name of each file, by its device and inode */
+async function* tarOf(
+  root: string,
+  under = "",
+  written = new Map<string, string>(),
+): AsyncGenerator<Uint8Array> {
   for (const entry of readdirSync(join(root, under)).sort()) {
     const [name, path] = [join(under, entry), join(root, under, entry)];
-    const stats = lstatSync(path);
-    const header = { name: toByteString(name), mode: stats.mode & 0o7777 };
+    const stats = lstatSync(path, { bigint: true });
+    const header = { name: toByteString(name), mode: Number(stats.mode) & 0o7777 };
+    const inode = `${stats.dev}:${stats.ino}`;
     if (stats.isSymbolicLink())
       yield tarHeader({ ...header, type: "symlink", linkname: toByteString(readlinkSync(path)) });
     else if (stats.isDirectory()) {
       yield tarHeader({ ...header, name: `${header.name}/`, type: "directory" });
-      yield* tarOf(root, name);
-    } else {
-      yield tarHeader({ ...header, type: "file", size: stats.size });
+      yield* tarOf(root, name, written);
+    } else if (written.has(inode))
+      yield tarHeader({ ...header, type: "link", linkname: written.get(inode)! });
+    else {
+      written.set(inode, header.name);
+      yield tarHeader({ ...header, type: "file", size: Number(stats.size) });
       yield* createReadStream(path, { highWaterMark: CHUNK });
-      yield paddingOf(stats.size);
+      yield paddingOf(Number(stats.size));
     }
   }
   if (under === "") yield endOfArchive;

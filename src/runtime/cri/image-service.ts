@@ -54,10 +54,12 @@ export function imageService(o: ImageServiceOptions): Service {
     listImages: ({ filter }) => ({ images: list(filter) }),
     streamImages: ({ filter }) => inBatches(list(filter), (batch) => ({ images: batch })),
 
-    imageStatus: ({ image, verbose }) => {
+    async imageStatus({ image, verbose }) {
       const found = images.find(image?.image ?? "");
       if (found === undefined) return {};
       const config = images.config(found);
+      // A build reads the directories that the verbose status names.
+      if (verbose) await images.unpack(found.layers);
       return {
         image: imageItem(found, config),
         info: verboseInfo(verbose, "info", () => ({

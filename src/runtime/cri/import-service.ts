@@ -31,6 +31,7 @@ export function importService(images: ImageStore): Service {
       const { listFiles } = await import("../build/file-list.ts");
       const image = images.find(name);
       if (image === undefined) throw new RpcError(Code.NotFound, `no such image: ${name}`);
+      await images.unpack(image.layers);
       const files = [];
       for (const file of listFiles(images.lowerDirs(image))) {
         if (files.push(file) < BATCH) continue;
@@ -45,6 +46,7 @@ export function importService(images: ImageStore): Service {
       if (layer === undefined)
         throw new RpcError(Code.NotFound, `no such image, or no layer ${index} in it: ${name}`);
       using _lease = images.lease([layer]);
+      await images.unpack([layer]);
       for await (const data of repackLayer(images.lowerDirs({ layers: [layer] })[0]!))
         yield { data };
     },

@@ -4,6 +4,30 @@
 export const ENTRYPOINT = "/usr/local/bin/docker-entrypoint.sh";
 
 /**
+ * Bash sets PWD, SHLVL, IFS and dozens more, so this gives the program the environment that the
+ * script was started with. Only variables that Bash keeps for itself become arguments of env, which
+ * other users can see. env would take a program with = in its name for a variable.
+ */
+const BASH_START = `start() {
+  [[ $1 != *=* && -x /usr/bin/env && -r /proc/$$/environ ]] || exec "$@"
+  __kubun_set=()
+  unset PWD OLDPWD
+  while IFS= read -r -d '' __kubun_entry; do
+    __kubun_name=\${__kubun_entry%%=*}
+    case $__kubun_name in
+      '' | [0-9]* | *[!A-Za-z0-9_]*) ;;
+      PWD | OLDPWD) export "$__kubun_entry" ;;
+      _ | SHLVL | IFS | BASH* | OPT*) __kubun_set+=("$__kubun_entry") ;;
+      *)
+        [[ -v $__kubun_name && $__kubun_name=\${!__kubun_name} == "$__kubun_entry" ]] ||
+          __kubun_set+=("$__kubun_entry")
+        ;;
+    esac
+  done </proc/$$/environ
+  exec /usr/bin/env -u _ -u SHLVL -- "\${__kubun_set[@]}" "$@"
+}`;
+
+/**
  * Returns a script that runs its arguments if the first is a program, and otherwise passes them to
  * Bun. Unlike in the standard image, Bun also gets its own commands, such as `test`, and source
  * files that are only marked as executable, as those of a ConfigMap often are.
@@ -11,6 +35,8 @@ export const ENTRYPOINT = "/usr/local/bin/docker-entrypoint.sh";
  *   options or startup file from the environment
  */
 export const entrypointScript = (hasBash: boolean): string => `#!/bin/${hasBash ? "bash -p" : "sh"}
+${hasBash ? BASH_START : 'start() { exec "$@"; }'}
+
 # A subshell, so that it changes none of the container's variables.
 is_program() (
   case $1 in
@@ -33,7 +59,7 @@ is_program() (
 
 case $1 in
   '' | -* | run | test | install | *.[jt]s | *.[cm][jt]s | *.[jt]sx) ;;
-  *) is_program "$1" && exec "$@" ;;
+  *) is_program "$1" && start "$@" ;;
 esac
-exec bun "$@"
+start bun "$@"
 `;

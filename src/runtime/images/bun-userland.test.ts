@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { entrypointScript } from "./bun-entrypoint.ts";
-import { findUserland } from "./bun-userland.ts";
+import { caBundles, findUserland } from "./bun-userland.ts";
 import { LibraryResolver } from "./elf.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-userland-"));
@@ -22,6 +22,15 @@ test("what the machine lacks is named, and another architecture's library does n
   );
   expect(missing).toEqual(expect.arrayContaining(["sh", "bash", "libz.so.1"]));
   expect(files.map(({ source }) => source)).not.toContain(join(dir, "libc.so.6"));
+});
+
+test("another distribution's CA bundle is at its own path and at Debian's", () => {
+  const bundle = join(dir, "ca-bundle.pem");
+  writeFileSync(bundle, "");
+  expect(caBundles([join(dir, "absent.crt"), bundle])).toEqual([
+    { source: bundle, target: bundle },
+    { source: bundle, target: "/etc/ssl/certs/ca-certificates.crt" },
+  ]);
 });
 
 describe.each(["sh", "bash"])("the entrypoint in %s", (shell) => {
@@ -52,5 +61,23 @@ describe.each(["sh", "bash"])("the entrypoint in %s", (shell) => {
     const env = { PATH: `${dir}:/usr/bin:/bin`, directory: "kept" };
     const { stdout, stderr } = Bun.spawnSync([`./entrypoint-${shell}`, ...args], { cwd: dir, env });
     expect(`${stdout}${stderr}`).toBe(`${expected}\n`);
+  });
+});
+
+describe("the entrypoint leaves the environment as it is", () => {
+  const entrypoint = join(dir, "entrypoint");
+  writeFileSync(entrypoint, entrypointScript(true), { mode: 0o755 });
+  const listed = Bun.spawnSync(["/bin/bash", "-c", "compgen -v"], { env: {} }).stdout.toString();
+  const ofBash = [...listed.trim().split("\n"), "OLDPWD", "PS1", "PS2", "REPLY", "FUNCNAME"];
+  const PATH = "/usr/bin:/bin";
+
+  test.each<[string, Record<string, string>]>([
+    ["with none of Bash's variables", { PATH, "log.level": "a\nb", EMPTY: "" }],
+    ["with all of them", { ...Object.fromEntries(ofBash.map((name) => [name, "s3 cret"])), PATH }],
+    ["with numbers in them", { ...Object.fromEntries(ofBash.map((name) => [name, "1"])), PATH }],
+  ])("%s", (_, env) => {
+    const { stdout } = Bun.spawnSync([entrypoint, "/usr/bin/env", "-0"], { env });
+    const expected = Object.entries(env).map(([name, value]) => `${name}=${value}`);
+    expect(stdout.toString().split("\0").slice(0, -1).sort()).toEqual(expected.sort());
   });
 });

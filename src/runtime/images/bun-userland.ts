@@ -1,8 +1,9 @@
 // What applications expect beside Bun, because its standard image is based on Debian: a shell for
 // package.json's scripts, the usual utilities, and the libraries of native packages. kubun.dev/bun
 // gets the machine's.
-import { existsSync, readdirSync, statSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { basename, dirname, isAbsolute, join } from "node:path";
+import { CA_BUNDLES } from "../../platform/tls-trust.ts";
 import { LibraryResolver } from "./elf.ts";
 
 export interface HostFile {
@@ -50,6 +51,42 @@ function localeFiles(): string[] {
     .sort();
 }
 
+/** Where Debian, and so Bun's standard image, has the CA certificates. */
+const DEBIAN_BUNDLE = "/etc/ssl/certs/ca-certificates.crt";
+/** Red Hat's OpenSSL reads this name, which Go does not search. */
+const RED_HAT_BUNDLE = "/etc/pki/tls/cert.pem";
+
+/** The machine's CA bundles, where its own libraries look for them and where applications do. */
+export function caBundles(paths: readonly string[] = [...CA_BUNDLES, RED_HAT_BUNDLE]): HostFile[] {
+  const found = paths.filter((path) => existsSync(path));
+  const files = found.map((path) => ({ source: path, target: path }));
+  if (found.length > 0 && !found.includes(DEBIAN_BUNDLE))
+    files.push({ source: found[0]!, target: DEBIAN_BUNDLE });
+  return files;
+}
+
+/** Bytes. A larger script does more than start one program under another name. */
+const MAX_WRAPPER_SIZE = 4096;
+
+/**
+ * The programs that a wrapper script runs: its interpreter, and the one that gets its arguments.
+ * Undefined for any other file.
+ */
+function programsOfWrapper(path: string): string[] | undefined {
+  let text: string;
+  try {
+    if (statSync(path).size > MAX_WRAPPER_SIZE) return undefined;
+    text = readFileSync(path, "latin1");
+  } catch {
+    // The caller tries the next directory.
+    return undefined;
+  }
+  const interpreter = /^#!\s*(\/\S+)/.exec(text)?.[1];
+  if (interpreter === undefined) return undefined;
+  const calls = text.matchAll(/^\s*(?:exec\s+(?:-a\s+\S+\s+)?)?["']?([\w/.+-]+)["']?\s.*\$\{?@/gm);
+  return [interpreter, ...Array.from(calls, (call) => call[1]!)];
+}
+
 /**
  * Finds the machine's files for an image with this Bun, including Bun's own libraries.
  * @param bun undefined to learn only what is missing
@@ -73,15 +110,27 @@ export function findUserland(
       for (const path of resolver.sharedObjects(source))
         if (!own.includes(path)) sources.set(libraryTarget(path), path);
     } catch {
-      // It is a script, is unreadable, or lacks a library, and so would not work in the image.
+      // It is no binary, is unreadable, or lacks a library.
       return false;
     }
     sources.set(target, source);
     return true;
   }
   const addLibrary = (name: string): boolean => add(resolver.find(name), libraryTarget(name));
-  const addProgram = (name: string): boolean =>
-    programDirs.some((dir) => add(join(dir, name), `/usr/bin/${name}`));
+  const addBinary = (name: string): boolean =>
+    isAbsolute(name)
+      ? add(name, name)
+      : programDirs.some((dir) => add(join(dir, name), `/usr/bin/${name}`));
+  function addWrapper(source: string, target: string): boolean {
+    if (!programsOfWrapper(source)?.every(addBinary)) return false;
+    sources.set(target, source);
+    return true;
+  }
+  function addProgram(name: string): boolean {
+    const target = `/usr/bin/${name}`;
+    const candidates = programDirs.map((dir) => join(dir, name));
+    return candidates.some((source) => add(source, target) || addWrapper(source, target));
+  }
 
   const missing: string[] = [];
   for (const name of SHELLS) if (!addProgram(name)) missing.push(name);
@@ -90,6 +139,7 @@ export function findUserland(
   for (const name of GLIBC_LIBRARIES) addLibrary(name);
   for (const path of SYSTEM_DESCRIPTIONS) if (existsSync(path)) sources.set(path, path);
   for (const path of localeFiles()) sources.set(path, path);
+  for (const { source, target } of caBundles()) sources.set(target, source);
   return { files: Array.from(sources, ([target, source]) => ({ source, target })), missing };
 }
 

@@ -13,9 +13,9 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { dirname, join, relative } from "node:path";
+import { dirname, join } from "node:path";
 import { digestOf } from "../../api/rules/image-manifest.ts";
-import { extractAppended } from "../../platform/appended-file.ts";
+import { appendedSize, extractAppended } from "../../platform/appended-file.ts";
 import { logger } from "../../platform/log.ts";
 import { machineRoot } from "../../platform/machine-root.ts";
 import { bunProgram } from "../../platform/program.ts";
@@ -33,7 +33,6 @@ import type { ImageRecord, ImageStore } from "./store.ts";
 export const BUN_REPOSITORY = "kubun.dev/bun";
 export const BUN_IMAGE = `${BUN_REPOSITORY}:latest`;
 
-const CA_BUNDLE = "/etc/ssl/certs/ca-certificates.crt";
 const BUN = "/usr/local/bin/bun";
 /** Unlike its path, this is still the running program after an upgrade. */
 const OWN_EXECUTABLE = "/proc/self/exe";
@@ -59,21 +58,16 @@ function tryLink(source: string, target: string): boolean {
   }
 }
 
-/** Returns the file's size in bytes. */
-function addFile(source: string, target: string, mayLink: boolean): number {
-  if (!mayLink || !tryLink(source, target)) {
-    copyFileSync(source, target, constants.COPYFILE_FICLONE);
-    chmodSync(target, 0o755);
-  }
-  return statSync(source).size;
+function addFile(source: string, target: string, mayLink: boolean): void {
+  if (mayLink && tryLink(source, target)) return;
+  copyFileSync(source, target, constants.COPYFILE_FICLONE);
+  chmodSync(target, 0o755);
 }
 
-/** Returns the program's size in bytes. */
-function extractBun(target: string): number {
+function extractBun(target: string): void {
   mkdirSync(dirname(target), { recursive: true, mode: 0o755 });
   extractAppended(OWN_EXECUTABLE, target);
   chmodSync(target, 0o755);
-  return statSync(target).size;
 }
 
 // The native build is made from Bun's program, so both need the same libraries.
@@ -82,7 +76,6 @@ const programFile = (): string => (isAppended() ? OWN_EXECUTABLE : realpathSync(
 function hostFiles(): Userland {
   const { files, missing } = findUserland(programFile());
   if (!isAppended()) files.unshift({ source: programFile(), target: BUN });
-  if (existsSync(CA_BUNDLE)) files.push({ source: CA_BUNDLE, target: CA_BUNDLE });
   const resolved = files.map(({ source, target }) => {
     const real = realpathSync(source);
     // A hard link cannot cross this process's bind mounts.
@@ -90,6 +83,22 @@ function hostFiles(): Userland {
     return { source: existsSync(linkable) ? linkable : real, target };
   });
   return { files: resolved, missing };
+}
+
+function inodeOf(path: string): string {
+  const { dev, ino } = statSync(path, { bigint: true });
+  return `${dev}:${ino}`;
+}
+
+/** The total size of Bun and the host files in bytes. */
+function sizeOf({ files }: Userland): number {
+  const sizes = new Map(files.map(({ source }) => [inodeOf(source), statSync(source).size]));
+  const appended = isAppended() ? appendedSize(OWN_EXECUTABLE) : 0;
+  return sizes.values().reduce((sum, size) => sum + size, appended);
+}
+
+function warnOfMissingFiles({ missing }: Userland): void {
+  if (missing.length > 0) logger("cri-runtime").warn(missingFilesWarning(missing.join(", ")));
 }
 
 /** Hashes the files' inodes, sizes and mtimes, to detect changes without reading their content. */
@@ -100,35 +109,43 @@ function fingerprint(list: readonly HostFile[]): string {
   });
   const { version, revision, inside } = bunProgram();
   const isKubun = inside === "bytecode";
-  return digestOf(JSON.stringify(["kubun.dev/bun", 3, version, revision, isKubun, identities]));
+  return digestOf(JSON.stringify(["kubun.dev/bun", 4, version, revision, isKubun, identities]));
 }
 
 /**
- * Writes the image's root file system into `root`. Returns the total size of the host files in
- * bytes.
+ * Writes the image's root file system into `root`.
  * @param linksProgram false where a `chown -R` of the user's would reach the host's file
  */
-function writeRoot(root: string, { files, missing }: Userland, linksProgram: boolean): number {
-  if (missing.length > 0) logger("cri-runtime").warn(missingFilesWarning(missing.join(", ")));
-  let size = isAppended() ? extractBun(join(root, BUN)) : 0;
+function writeRoot(root: string, host: Userland, linksProgram: boolean): void {
+  if (isAppended()) extractBun(join(root, BUN));
+  writeUserland(root, host, linksProgram);
+}
+
+/** Writes everything but an appended Bun. */
+export function writeUserland(
+  root: string,
+  { files, missing }: Userland,
+  linksProgram = false,
+): void {
   // A merged /usr, as on Debian, so that both library paths work.
   for (const name of ["bin", "lib", "lib64", "sbin"]) {
     mkdirSync(join(root, "usr", name), { recursive: true, mode: 0o755 });
     symlinkSync(`usr/${name}`, join(root, name));
   }
-  // One file can be many programs, as BusyBox is.
+  // One file can be many programs, as BusyBox is. Each is a hard link, because Ubuntu's utilities
+  // refuse to run unless /proc/self/exe has the name by which they were called.
   const copies = new Map<string, string>();
   for (const { source, target } of files) {
     const destination = join(root, target.replace(/^\/(bin|lib|lib64|sbin)\//, "/usr/$1/"));
     if (existsSync(destination)) continue;
-    const { dev, ino } = statSync(source, { bigint: true });
-    const copy = copies.get(`${dev}:${ino}`);
+    const inode = inodeOf(source);
+    const copy = copies.get(inode);
     mkdirSync(dirname(destination), { recursive: true, mode: 0o755 });
-    if (copy) symlinkSync(relative(dirname(destination), copy), destination);
-    else size += addFile(source, destination, linksProgram && target === BUN);
-    copies.set(`${dev}:${ino}`, copy ?? destination);
+    if (copy) linkSync(copy, destination);
+    else addFile(source, destination, linksProgram && target === BUN);
+    copies.set(inode, copy ?? destination);
   }
-  for (const name of ["dev", "proc", "sys", "etc", "root", "app", "home", "var/tmp"])
+  for (const name of ["dev", "proc", "sys", "etc", "root", "app", "home", "var/tmp", dirname(BUN)])
     mkdirSync(join(root, name), { recursive: true, mode: 0o755 });
   // Every file of this layer is root's, so the user bun gets its home by the mode.
   for (const name of ["tmp", "var/tmp", "home/bun", "home/bun/app"]) {
@@ -144,7 +161,6 @@ function writeRoot(root: string, { files, missing }: Userland, linksProgram: boo
   writeFileSync(join(root, "etc/nsswitch.conf"), "hosts: files dns\n");
   symlinkSync("bun", join(root, "usr/local/bin/bunx"));
   symlinkSync("bun", join(root, "usr/local/bin/node"));
-  return size;
 }
 
 function config(layer: string, { missing }: Userland): ImageConfig {
@@ -168,26 +184,49 @@ function config(layer: string, { missing }: Userland): ImageConfig {
   };
 }
 
+/** Writes the image's layer under this name, with the files that the machine has now. */
+export async function buildBunLayer(
+  store: ImageStore,
+  layer: string,
+  host: Userland = hostFiles(),
+): Promise<void> {
+  // Extracting Bun is slow, so later clusters get the layer, unless the machine has changed since.
+  const origin =
+    isAppended() && fingerprint(host.files) === layer
+      ? { registry: BUILT_IN, repository: BUN_REPOSITORY, blob: layer }
+      : undefined;
+  const fill = (diff: string, isInDataDir: boolean): number => {
+    writeRoot(diff, host, !isInDataDir);
+    return sizeOf(host);
+  };
+  await store.buildLayer(layer, fill, origin);
+}
+
 /**
  * Adds the image for the running Bun unless it exists. Layers of the previous image are kept if
  * they are in `inUse`.
+ * @param defers whether to leave the files to `ImageStore.unpack`. Extracting an appended Bun takes
+ *   as long as the rest of a start. Any other is only linked, and its file may be gone later
  */
 export async function ensureBunImage(
   store: ImageStore,
   inUse: () => ReadonlySet<string>,
+  defers: boolean = isAppended(),
 ): Promise<ImageRecord> {
   const host = hostFiles();
   const layer = fingerprint(host.files);
   const present = store.find(BUN_IMAGE);
-  if (present?.layers.includes(layer) && store.hasLayer(layer)) return present;
+  if (present?.layers.includes(layer)) return present;
+  warnOfMissingFiles(host);
   using _lease = store.lease([layer]);
-  // Extracting Bun takes as long as the rest of a start.
-  const origin = isAppended()
-    ? { registry: BUILT_IN, repository: BUN_REPOSITORY, blob: layer }
-    : undefined;
-  await store.buildLayer(layer, (diff, isInDataDir) => writeRoot(diff, host, !isInDataDir), origin);
+  if (!defers) await buildBunLayer(store, layer, host);
   if (present !== undefined) await store.remove(present.id, inUse());
-  return store.add({ config: config(layer, host), names: [BUN_IMAGE], pinned: true });
+  return store.add({
+    config: config(layer, host),
+    names: [BUN_IMAGE],
+    pinned: true,
+    ...(defers && { deferredSize: sizeOf(host) }),
+  });
 }
 
 /** Identifies the image's content. It changes with Bun or its libraries. */
@@ -199,8 +238,15 @@ export const bunFingerprint = (): string => fingerprint(hostFiles().files);
  */
 export function writeBunRoot(root: string): { config: ImageConfig["config"] } {
   const host = hostFiles();
+  warnOfMissingFiles(host);
   writeRoot(root, host, true);
   return { config: config("", host).config };
+}
+
+/** The image's files without Bun itself. */
+export function userlandOfImage(): Userland {
+  const { files, missing } = hostFiles();
+  return { files: files.filter(({ target }) => target !== BUN), missing };
 }
 
 /** Why the Bun inside a native executable cannot be extracted, if so. */

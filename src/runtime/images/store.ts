@@ -48,6 +48,8 @@ export interface ImageRecord {
   layers: string[];
   /** A pinned image is never removed, and is recreated if it is missing. */
   pinned?: boolean;
+  /** Set for a kubun.dev/bun whose layer is written at its first use: see `ImageStore.unpack`. */
+  deferred?: boolean;
   /**
    * Set while only a kubelet has asked for the image. It may then be collected, and its layers may
    * be in the cache. Images of 0.3.0 and earlier count as a user's.
@@ -79,6 +81,8 @@ export interface NewImage {
   pulledByKubelet?: boolean;
   /** The layer names, if they differ from the config's diff_ids. */
   layers?: readonly string[];
+  /** If set, the layers are not stored yet, and will have this many bytes. */
+  deferredSize?: number;
 }
 
 const isUsersImage = ({ pinned, pulledByKubelet }: ImageRecord): boolean =>
@@ -91,6 +95,7 @@ export class ImageStore {
   readonly #configs = new Map<string, ImageConfig>();
   readonly #layers: LayerStore;
   readonly #sharing: Sharing;
+  #unpacking: Promise<void> | undefined;
 
   /** Opens or creates a store. Only one process may have it open. */
   constructor(root: string, sharing?: SharingOptions) {
@@ -109,7 +114,7 @@ export class ImageStore {
 
   /** Returns whether it has dropped the image. */
   #dropIfIncomplete(image: ImageRecord): boolean {
-    if (image.layers.every((layer) => this.hasLayer(layer))) return false;
+    if (image.deferred || image.layers.every((layer) => this.hasLayer(layer))) return false;
     logger("cri-runtime").warn(
       "Ignoring an image with missing layers; pull, build or import it again",
       { image: image.tags[0] ?? image.id },
@@ -169,6 +174,19 @@ export class ImageStore {
     if (!isSha256(digest) || !existsSync(this.#blob(digest))) return undefined;
     const bytes = readFileSync(this.#blob(digest));
     return digestOf(bytes) === digest ? bytes : undefined;
+  }
+
+  /** Writes those of the layers that were deferred. Call it before reading an image's files. */
+  async unpack(layers: readonly string[]): Promise<void> {
+    const deferred = this.#layersOfImages(this.list().filter((image) => image.deferred));
+    const name = layers.find((layer) => deferred.has(layer) && !this.hasLayer(layer));
+    if (name === undefined) return;
+    this.#unpacking ??= import("./bun.ts")
+      .then(({ buildBunLayer }) => buildBunLayer(this, name))
+      .finally(() => {
+        this.#unpacking = undefined;
+      });
+    await this.#unpacking;
   }
 
   /** Lower directories for overlayfs, topmost first. */
@@ -268,6 +286,7 @@ export class ImageStore {
       diffIds.slice(0, firstWithSource < 0 ? diffIds.length : firstWithSource),
     );
     lease.layers.push(...base, ...diffIds);
+    await this.unpack(base);
     const { addLayers } = await import("./add-layers.ts");
     return await addLayers(this.#layers, this.#sharing, {
       diffIds,
@@ -355,7 +374,9 @@ export class ImageStore {
     const configBytes = image.configBytes ?? Buffer.from(JSON.stringify(image.config));
     const layers = [...(image.layers ?? image.config.rootfs.diff_ids)];
     const missing = layers.find((layer) => !this.hasLayer(layer));
-    if (missing !== undefined) throw new Error(`layer ${missing} of the image is missing`);
+    const { deferredSize } = image;
+    if (missing !== undefined && deferredSize === undefined)
+      throw new Error(`layer ${missing} of the image is missing`);
     const id = this.#put(configBytes);
     const manifest = image.manifestBytes && this.#put(image.manifestBytes);
     const nested = (image.nestedManifests ?? []).map((bytes) => this.#put(bytes));
@@ -378,7 +399,8 @@ export class ImageStore {
     }
     const nestedManifests = [...new Set([...(before?.nestedManifests ?? []), ...nested])];
     const sizes = layers.map((layer) => this.#layers.describe(layer).size);
-    const size = sizes.reduce((sum, bytes) => sum + bytes, configBytes.length);
+    const size =
+      configBytes.length + (deferredSize ?? sizes.reduce((sum, bytes) => sum + bytes, 0));
     const record: ImageRecord = {
       id,
       tags: [...new Set([...(before?.tags ?? []), ...tags])],
@@ -387,6 +409,7 @@ export class ImageStore {
       size,
       layers,
       ...(image.pinned ? { pinned: true } : {}),
+      ...(deferredSize !== undefined && { deferred: true }),
       ...(image.pulledByKubelet && !this.wasAddedByUser(id) && { pulledByKubelet: true }),
     };
     this.#images.set(id, record);

@@ -15,6 +15,7 @@ import { filesOfList } from "../build/file-list.ts";
 import { missingImageError } from "../images/errors.ts";
 import { type ImageConfig, imageConfig } from "../images/oci.ts";
 import type { SharingOptions } from "../images/sharing.ts";
+import type { ImageRecord } from "../images/store.ts";
 import { hasAnyBundle } from "../model/bundles.ts";
 import * as layout from "../model/layout.ts";
 import { containerdImages } from "./containerd.ts";
@@ -195,6 +196,17 @@ export async function localTarget(root: string, sharing?: SharingOptions): Promi
       );
     return await store.remove(name);
   };
+  async function unpacked(name: string): Promise<ImageRecord> {
+    let image = store.find(name);
+    if (image === undefined) throw missingImageError(name);
+    if (image.deferred && !image.layers.every((layer) => store.hasLayer(layer))) {
+      // Another version of kubun may have listed the image, and only this one's Bun is at hand.
+      const { ensureBunImage } = await import("../images/bun.ts");
+      image = await ensureBunImage(store, () => new Set());
+      await store.unpack(image.layers);
+    }
+    return image;
+  }
   return {
     import: async (file, names) => (await importArchive(store, file, names)).flatMap((i) => i.tags),
     list: async () => store.list().map((i) => ({ id: i.id, names: i.tags, size: i.size })),
@@ -212,7 +224,7 @@ export async function localTarget(root: string, sharing?: SharingOptions): Promi
     async pull(name, login) {
       const present = store.find(name);
       if (present?.pulledByKubelet) await store.keep(present);
-      if (present !== undefined) return;
+      if (present !== undefined) return void (await unpacked(name));
       // The runtime adds this image when it starts, and no registry has it.
       const { BUN_IMAGE, ensureBunImage } = await import("../images/bun.ts");
       if (normalizeReference(name) === BUN_IMAGE)
@@ -225,13 +237,11 @@ export async function localTarget(root: string, sharing?: SharingOptions): Promi
       }
     },
     async base(name) {
-      const image = store.find(name);
-      if (image === undefined) throw missingImageError(name);
+      const image = await unpacked(name);
       return { config: store.config(image), files: filesOfDirs(store.lowerDirs(image)) };
     },
     async export(name, options) {
-      const image = store.find(name);
-      if (image === undefined) throw missingImageError(name);
+      const image = await unpacked(name);
       const { repackLayer } = await import("../build/repack.ts");
       const repack = (index: number) =>
         repackLayer(store.lowerDirs({ layers: [image.layers[index]!] })[0]!);
