@@ -160,7 +160,10 @@ describe.skipIf(lacks(...needs))(
         takeDownloads();
         await user("kubun up --detach --nodes 3 --isolate-nodes");
         expect(await user(runOnAllNodes(PUBLIC, "/home/app/file"))).toBe("hello\n".repeat(3));
-        // This user cannot link root's files, so the first node copies them.
+        // This user cannot link root's files, so the first node that needs them copies them.
+        await user(
+          `mkdir bun; echo 'FROM kubun.dev/bun' >bun/Dockerfile; kubun image build bun -t bun:1`,
+        );
         expect(
           await user("stat -c %i .kubun/node*/runtime/images/layers/*/diff/usr/local/bin/bun"),
         ).toMatch(/^(\d+\n)\1{2}$/);

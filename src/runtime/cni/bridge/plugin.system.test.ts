@@ -74,8 +74,10 @@ const script = `
   const again = await pod("again", { vlanTrunk: [] });
   const ipam = { ...plugin.ipam, dataDir: dir + "/other", ranges: [[{ subnet: "fd0a::/64" }]] };
   await pod("first", { bridge: "kb-other", ipam });
+  await pod("v4", { bridge: "kb-v4", ipam: { ...ipam, dataDir: dir + "/v4", ranges: [[{ subnet: "10.10.0.0/24" }]] } });
+  const v4Bridge = (await Bun.file("/proc/sys/net/ipv6/conf/kb-v4/addr_gen_mode").text()).trim();
   const dad = (await Bun.file("/proc/sys/net/ipv6/conf/kb-other/accept_dad").text()).trim();
-  console.log(JSON.stringify({ theirs, ours, full, bridge, links, dad, portAddresses, again: again.addresses }));
+  console.log(JSON.stringify({ theirs, ours, full, bridge, links, dad, portAddresses, v4Bridge, again: again.addresses }));
 `;
 
 test.skipIf(lacks("root", join(PLUGINS, "bridge")))(
@@ -97,7 +99,7 @@ test.skipIf(lacks("root", join(PLUGINS, "bridge")))(
         stderr: "inherit",
         env: { ...process.env, DIR: dir, CONFIG: JSON.stringify(config) },
       });
-      const { theirs, ours, full, bridge, links, again, dad, portAddresses } = JSON.parse(
+      const { theirs, ours, full, bridge, links, again, dad, portAddresses, v4Bridge } = JSON.parse(
         await new Response(child.stdout).text(),
       );
       const comparable = ({ result, addresses, ...rest }: typeof ours) => ({
@@ -117,6 +119,7 @@ test.skipIf(lacks("root", join(PLUGINS, "bridge")))(
       expect(full).toContain("no IP addresses available in range set: 10.9.0.0/29");
       expect(bridge).toEqual(["10.9.0.1", "fd09::1"]);
       expect(links).toBe(4);
+      expect(v4Bridge, "a bridge without IPv6 generates no link-local address").toBe("1");
       expect(portAddresses, "addresses of the machine's end of the veth pair").toEqual([]);
       expect(dad, "duplicate address detection on a new bridge").toBe("0");
       expect(again[0][0]).toBe("10.9.0.3");

@@ -31,6 +31,7 @@ interface Settings {
 }
 
 const HOST_LOCAL = "/var/lib/cni/networks";
+const AddrGenMode = { eui64: "0", none: "1" } as const;
 const supportedFields = new Set([
   "type",
   "name",
@@ -151,8 +152,10 @@ function ensureBridge(
     throw new Error(`${JSON.stringify(bridge)} already exists but is not a bridge`);
   // The kernel sends no neighbor solicitation for a forwarded packet while the link-local address
   // is tentative, so the first pod would be unreachable for a second or two.
-  if (subnets.some(({ family }) => family === "IPv6"))
-    setSysctl(`ipv6/conf/${bridge}/accept_dad`, "0");
+  const hasIPv6 = subnets.some(({ family }) => family === "IPv6");
+  if (hasIPv6) setSysctl(`ipv6/conf/${bridge}/accept_dad`, "0");
+  // The bridge would get that address with its first port, and only IPv6 needs it.
+  setSysctl(`ipv6/conf/${bridge}/addr_gen_mode`, hasIPv6 ? AddrGenMode.eui64 : AddrGenMode.none);
   const { index } = link;
   const gateways = isGateway
     ? subnets.map((subnet) => messages.addAddress(index, gatewayOf(subnet), subnet))
