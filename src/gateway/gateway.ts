@@ -11,6 +11,7 @@ import type { ApiTransport } from "../client/transport.ts";
 import { ExponentialLimiter, WorkQueue } from "../client/workqueue.ts";
 import { clientRecordPath, readClientRecord } from "../network/relay/client-records.ts";
 import type { Component } from "../platform/component.ts";
+import type { KeyPair } from "../platform/crypto/certificate.ts";
 import { logger } from "../platform/log.ts";
 import { waitAtMost } from "../platform/time/wait.ts";
 import { randomUUID } from "../platform/uuid.ts";
@@ -27,6 +28,7 @@ import { HostPorts, ServicePorts } from "./data/ports.ts";
 import { Telemetry } from "./data/telemetry.ts";
 import { Leadership } from "./leadership.ts";
 import { usableAddresses } from "./model/host-ports.ts";
+import { LocalhostCertificates } from "./model/localhost-ca.ts";
 import type { RuleSource } from "./model/table.ts";
 import { Publisher } from "./publisher.ts";
 import { type GatewaySettings, gatewayOptions } from "./settings.ts";
@@ -50,6 +52,8 @@ export interface GatewayOptions extends Partial<GatewaySettings> {
   isAddon?: boolean;
   /** Where kube-proxy's userspace mode on this machine records its clients. */
   clientRecordDir?: string;
+  /** Signs the certificates of names below localhost that have no Secret. */
+  localhostCa?: KeyPair;
 }
 
 /** Milliseconds in which changes are gathered into one plan. */
@@ -88,6 +92,7 @@ export class Gateway implements Component {
     nodeName = "",
     isAddon = false,
     clientRecordDir,
+    localhostCa,
     ...given
   }: GatewayOptions) {
     const settings = withDefaults(gatewayOptions, given);
@@ -106,6 +111,7 @@ export class Gateway implements Component {
     this.#leadership = new Leadership(transport, identity, () => this.#queue.add("serve"));
     this.#dataPath = {
       balancer,
+      localhostCertificates: localhostCa && new LocalhostCertificates(localhostCa),
       telemetry: new Telemetry(settings.ingressAccessLog),
       monitor: new BackendMonitor((source, report) => this.#reportBackend(source, report)),
       trustedProxies: settings.ingressTrustedProxies.map(parseNetwork),

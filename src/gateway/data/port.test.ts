@@ -9,10 +9,12 @@ import type net from "node:net";
 import tls from "node:tls";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
 import { parseNetwork } from "../../api/rules/ip.ts";
+import { issueCertificate } from "../../platform/crypto/certificate.ts";
 import { lacks } from "../../testing/needs.ts";
 import { freePort } from "../../testing/ports.ts";
 import { eventually, untilTrue } from "../../testing/until.ts";
 import { buildPlan } from "../core/plan.ts";
+import { createLocalhostCa, LocalhostCertificates } from "../model/localhost-ca.ts";
 import {
   backendRef,
   certificateFor,
@@ -644,6 +646,35 @@ describe("TLS", () => {
     socket.destroy();
     return CN;
   }
+
+  test("a name below localhost is trusted through a CA that can sign no other name", async () => {
+    const ca = createLocalhostCa("test");
+    const verify = async (port: number, servername?: string): Promise<string> => {
+      const socket = tls.connect({ host: "127.0.0.1", port, servername, ca: ca.cert });
+      const outcome = await once(socket, "secureConnect").then(() => "trusted", String);
+      socket.destroy();
+      return outcome;
+    };
+    const validity = { notBefore: new Date(0), notAfter: new Date(Date.now() + 86_400_000) };
+    const forge = (host: string) =>
+      issueCertificate({ commonName: "forged", hosts: [host], ...validity }, ca);
+    const hosts = ["x.org", "xlocalhost"];
+    const { number } = await open(
+      [echo()],
+      {
+        ingresses: [
+          ingress("i", ["- Prefix / a"], {
+            tls: hosts.map((host) => ({ hosts: [host], secretName: host })),
+          }),
+        ],
+        secrets: hosts.map((host) => tlsSecret(host, forge(host))),
+      },
+      { secure: true, path: { localhostCertificates: new LocalhostCertificates(ca) } },
+    );
+    for (const name of ["localhost", "App.localhost", "a.b.localhost"])
+      expect(await verify(number, name)).toBe("trusted");
+    for (const name of hosts) expect(await verify(number, name)).toMatch(/subtree/i);
+  });
 
   test("SNI selects the certificate, and a renewed one is used at once", async () => {
     const ingresses = [

@@ -8,6 +8,7 @@ import { fieldValue } from "../../rpc/model/fields.ts";
 import { ipOf, type Peer } from "../../rpc/model/peer.ts";
 import { UpgradeExchange } from "../../rpc/proxy/upgrade.ts";
 import { type Http2Listener, type ListenOptions, listen } from "../../rpc/transport/server.ts";
+import { DEFAULT_COMMON_NAME, type LocalhostCertificates } from "../model/localhost-ca.ts";
 import type { Balancer } from "./balancer.ts";
 import { type Client, type PortContext, RequestHandler } from "./call.ts";
 import { isInNetworks } from "./request.ts";
@@ -31,6 +32,8 @@ export interface DataPath {
    */
   readonly relayedClient?: (source: string, port: number) => string | undefined;
   readonly onUnknownClient?: PortContext["onUnknownClient"];
+  /** For names below localhost that have no configured certificate. */
+  readonly localhostCertificates?: LocalhostCertificates | undefined;
 }
 
 export interface PortOptions {
@@ -53,7 +56,7 @@ let selfSigned: KeyPair | undefined;
 function defaultCertificate(): KeyPair {
   const now = Date.now();
   selfSigned ??= issueCertificate({
-    commonName: "kubun default certificate",
+    commonName: DEFAULT_COMMON_NAME,
     hosts: ["localhost"],
     notBefore: new Date(now - DAY),
     notAfter: new Date(now + 365 * DAY),
@@ -164,7 +167,9 @@ export class Port implements PortContext {
         tls: { cert: this.#certificate.cert, key: this.#certificate.key },
       }),
       certificateFor: (name) => {
-        const certificate = this.router.certificate(name.toLowerCase());
+        const host = name.toLowerCase();
+        const certificate =
+          this.router.certificate(host) ?? this.#dataPath.localhostCertificates?.for(host);
         return certificate && contextOf(certificate);
       },
       request: (stream, fields, end, peer) => request(stream, fields, end, peer) ?? discard,

@@ -31,6 +31,8 @@ export interface CertificateSpec {
   notAfter: Date;
   /** Whether this is a CA certificate. */
   isCa?: boolean;
+  /** Limits a CA to the names in this DNS domain. */
+  permittedDomain?: string;
   /** Extended key usages. */
   usages?: readonly ("serverAuth" | "clientAuth")[];
   /** DNS names and IP addresses. */
@@ -108,6 +110,7 @@ export function issueCertificate(
       extensions.subjectKeyIdentifier(keyIdentifier(publicKey)),
       ...(parent ? [extensions.authorityKeyIdentifier(parent.keyIdentifier)] : []),
       ...(hosts.length ? [extensions.subjectAlternativeName(encodeAltNames(hosts))] : []),
+      ...(spec.permittedDomain ? [extensions.nameConstraints(spec.permittedDomain)] : []),
     ],
   };
   return {

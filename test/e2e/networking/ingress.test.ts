@@ -124,6 +124,8 @@ test("an Ingress is served on localhost and at the address in its status", async
   for (const host of [`127.0.0.1:${port}`, `[::1]:${port}`, address])
     await answers("-H", "Host: hello.localhost", `http://${host}/`);
   await answers("--insecure", "-H", "Host: hello.localhost", `https://${address}/`);
+  const ca = `${cluster.dataDir}/pki/localhost/ca.crt`;
+  await answers("--cacert", ca, "--connect-to", `::${address}:`, "https://hello.localhost/");
   expect(
     (await curl("-H", "Host: theirs.localhost", `http://127.0.0.1:${port}/`)).stdout,
   ).toStartWith("404");

@@ -16,13 +16,14 @@ import { AddonProcess, type AddonProcessOptions } from "../../processes/addon-pr
 import { processesOf } from "../../processes/process-group.ts";
 import { componentStatuses } from "../../processes/status-socket.ts";
 import { saveIngressPorts, sortByPortPreference } from "./kept-ports.ts";
+import { ensureLocalhostCa } from "./localhost-ca.ts";
 import { PortReservation } from "./port-claim.ts";
 import type { GatewayProgramSettings } from "./program.ts";
 
 const log = logger("gateway");
 
 export interface OnDemandGatewayOptions extends Omit<AddonProcessOptions, "name" | "settings"> {
-  cluster: ClusterSpec;
+  cluster: ClusterSpec & { id: string };
   transport: ApiTransport;
   hostPorts?: HostPorts | undefined;
   settings: Omit<GatewayProgramSettings, "api">;
@@ -138,11 +139,12 @@ export class OnDemandGateway implements Component {
   }
 
   #startProcess(): Promise<void> {
-    const { settings: configured, credentials } = this.#options;
+    const { settings: configured, credentials, dir, cluster } = this.#options;
     const { http, https } = this.#reservations;
     const settings: GatewayProgramSettings = {
       ...configured,
       api: credentials(),
+      localhostCa: ensureLocalhostCa(dir.file("pki", "localhost"), cluster.id),
       ingressHttpPort: http.port || configured.ingressHttpPort,
       ingressHttpsPort: https.port || configured.ingressHttpsPort,
     };

@@ -2,6 +2,7 @@
 import { Gateway } from "../../../gateway/gateway.ts";
 import { type GatewaySettings, METRICS_PORT } from "../../../gateway/settings.ts";
 import type { Component } from "../../../platform/component.ts";
+import type { KeyPair } from "../../../platform/crypto/certificate.ts";
 import { logger } from "../../../platform/log.ts";
 import { METRICS_CONTENT_TYPE } from "../../../platform/metrics.ts";
 import { type HttpServer, serveHttp } from "../../../platform/runtime/serve-http.ts";
@@ -14,6 +15,7 @@ export interface GatewayProgramSettings extends GatewaySettings {
   advertiseAddress: string;
   nodeName: string;
   clientRecordDir?: string;
+  localhostCa?: KeyPair;
 }
 
 /** Serves /metrics on the node's address, where pods can scrape it. */

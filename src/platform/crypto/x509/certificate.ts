@@ -1,5 +1,6 @@
 // Writes X.509 certificates of version 3 (RFC 5280, section 4.1).
 
+import { Buffer } from "../../buffer.ts";
 import { createHash } from "../../hash.ts";
 import { type Signer, signerOf } from "./algorithms.ts";
 import {
@@ -63,6 +64,14 @@ export const extensions = {
     extension(AUTHORITY_KEY_IDENTIFIER, sequence(der(primitiveTag(0), id))),
   subjectAlternativeName: (names: readonly Uint8Array[]) =>
     extension(SUBJECT_ALTERNATIVE_NAME, sequence(...names)),
+  /** Permits one domain with its subdomains, and no IP address (RFC 5280, section 4.2.1.10). */
+  nameConstraints: (domain: string) => {
+    const permitted = sequence(der(primitiveTag(2), Buffer.from(domain)));
+    // An address and a mask of zeros, for IPv4 and for IPv6.
+    const excluded = [8, 32].map((size) => sequence(der(primitiveTag(7), new Uint8Array(size))));
+    const subtrees = [der(constructedTag(0), permitted), der(constructedTag(1), ...excluded)];
+    return extension("2.5.29.30", sequence(...subtrees), true);
+  },
 };
 
 /**
