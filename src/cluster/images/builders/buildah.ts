@@ -2,7 +2,9 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { normalizeReference, parseReference } from "../../../api/rules/image-reference.ts";
+import { readJson } from "../../../platform/files.ts";
 import { cgroups, cgroupsError } from "../../../platform/linux/cgroup.ts";
+import { runSync } from "../../../platform/process.ts";
 import { which } from "../../../platform/runtime/which.ts";
 import { writeArchive } from "../../../runtime/build/archive.ts";
 import { stageContext } from "../../../runtime/build/stage.ts";
@@ -10,6 +12,14 @@ import { digestHex, historyOf, parseConfig } from "../../../runtime/images/oci.t
 import { isLoopback } from "../../../runtime/images/registry-hosts.ts";
 import { subordinateIds } from "../../machine/namespaces/id-map.ts";
 import { invokingHome, isRoot, sudoUser } from "../../model/owner.ts";
+import {
+  cacheSize,
+  type Driver,
+  evictionOrder,
+  MAX_CACHE_SIZE,
+  type StoredImage,
+  type StoredLayer,
+} from "./buildah-cache.ts";
 import {
   BASE_REPOSITORY,
   type BaseImage,
@@ -88,17 +98,61 @@ function forBuildah(flag: BuildFlag): BuildFlag[] {
 /** Buildah keeps a cache only in a repository, which has no tag. */
 const isRepository = (cache: string): boolean => !/[=,@]|:[^/]*$/.test(cache);
 
+type ProgramName = "buildah" | "podman";
+
+function storageFlags(driver: Driver): string[] {
+  const runtimeDir = isRoot() ? "/run" : process.env.XDG_RUNTIME_DIR;
+  const runRoot = runtimeDir ? join(runtimeDir, "kubun-build") : join(buildCacheDir(), "run");
+  return ["--root", storageDir(), "--runroot", runRoot, "--storage-driver", driver];
+}
+
+/**
+ * Without root, Buildah can default to vfs although overlay works, and then copies the whole image
+ * for each step. Opening the store tests the driver.
+ */
+function chooseDriver(name: ProgramName): Driver {
+  if (process.env.STORAGE_DRIVER === "vfs") return "vfs";
+  return runSync([name, ...storageFlags("overlay"), "images", "--quiet"]).code === 0
+    ? "overlay"
+    : "vfs";
+}
+
+const readTable = <T>(driver: Driver, table: "images" | "layers"): T[] =>
+  readJson<T[] | null>(join(storageDir(), `${driver}-${table}`, `${table}.json`)) ?? [];
+
 export class Buildah implements Builder {
   readonly kind = "buildah";
+  readonly #name: ProgramName;
+  readonly #driver: Driver;
   readonly #program: Program;
 
-  constructor(name: "buildah" | "podman") {
-    const runtimeDir = isRoot() ? "/run" : process.env.XDG_RUNTIME_DIR;
-    const runRoot = runtimeDir ? join(runtimeDir, "kubun-build") : join(buildCacheDir(), "run");
+  constructor(name: ProgramName) {
     const env = { REGISTRY_AUTH_FILE: process.env.REGISTRY_AUTH_FILE ?? callersAuthFile() };
     mkdirSync(buildCacheDir(), { recursive: true });
     mkdirSync(storageDir(), { recursive: true, mode: 0o700 });
-    this.#program = new Program(name, ["--root", storageDir(), "--runroot", runRoot], env);
+    this.#name = name;
+    this.#driver = chooseDriver(name);
+    this.#program = new Program(name, storageFlags(this.#driver), env);
+  }
+
+  /** Deletes the images of the driver that is not in use. Failing to is no reason to stop. */
+  async #clearOtherDriver(): Promise<void> {
+    if (this.#driver === "overlay" && readTable("vfs", "images").length > 0)
+      await new Program(this.#name, storageFlags("vfs")).run("rmi", "--all");
+  }
+
+  /**
+   * Removes the oldest results while the cache is over its limit. Buildah refuses to remove those
+   * that another build uses.
+   */
+  async #shrinkCache(startedAt: number, builtId: string): Promise<void> {
+    await this.#clearOtherDriver();
+    const layers = (): StoredLayer[] => readTable(this.#driver, "layers");
+    const images = readTable<StoredImage>(this.#driver, "images");
+    for (const id of evictionOrder(images, layers(), startedAt)) {
+      if (cacheSize(layers(), this.#driver) <= MAX_CACHE_SIZE) return;
+      if (!builtId.endsWith(id)) await this.#program.run("rmi", id);
+    }
   }
 
   async title(): Promise<string> {
@@ -179,6 +233,7 @@ export class Buildah implements Builder {
         ? context.dir
         : stageContext(context, join(inputsDir(scratch), "context"));
     writeFileSync(ignoreFile, "");
+    const startedAt = Date.now();
     const buildahFlags = flags.flatMap(forBuildah);
     const built = await this.#program.runVisibly(
       ...[
@@ -199,19 +254,18 @@ export class Buildah implements Builder {
       dir,
     );
     if (!built) throw buildFailed(this.#program.name);
-    await this.#program.output(
-      "push",
-      "--quiet",
-      readFileSync(idFile, "utf8").trim(),
-      `docker-archive:${archive}`,
-    );
+    const id = readFileSync(idFile, "utf8").trim();
+    await this.#program.output("push", "--quiet", id, `docker-archive:${archive}`);
+    await this.#shrinkCache(startedAt, id);
     return archive;
   }
 
   /** Buildah must delete its cache itself, because the files may belong to subordinate user IDs. */
   static async clearCache(): Promise<void> {
     const name = (["buildah", "podman"] as const).find((program) => which(program));
-    if (name && existsSync(storageDir()))
-      await new Buildah(name).#program.output("rmi", "--all", "--force");
+    if (!name || !existsSync(storageDir())) return;
+    const buildah = new Buildah(name);
+    await buildah.#clearOtherDriver();
+    await buildah.#program.output("rmi", "--all", "--force");
   }
 }
