@@ -23,7 +23,7 @@ import { StatsCollector } from "./container/stats.ts";
 import { imageService } from "./cri/image-service.ts";
 import { importService } from "./cri/import-service.ts";
 import { runtimeService } from "./cri/runtime-service.ts";
-import { ensureBunImage } from "./images/bun.ts";
+import { ensureBunImage } from "./images/ensure-bun.ts";
 import type { SharingOptions } from "./images/sharing.ts";
 import { ImageStore } from "./images/store.ts";
 import { errorMessage } from "./model/errors.ts";

@@ -1,6 +1,6 @@
 // `kubun image build`
 
-import { existsSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, statSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { normalizeReference } from "../../api/rules/image-reference.ts";
@@ -24,8 +24,9 @@ import { nameAndValue } from "../../runtime/build/dockerfile.ts";
 import { copiedEnvFiles } from "../../runtime/build/env-files.ts";
 import { LayerDigests } from "../../runtime/build/layer-digests.ts";
 import { readBuildFile } from "../../runtime/build/patterns.ts";
-import { isPackage, openProject } from "../../runtime/build/project.ts";
+import { isPackage, openProject, whyNoCommand } from "../../runtime/build/project.ts";
 import { renamedArchive } from "../../runtime/build/rewrite-archive.ts";
+import { idOfArchive } from "../../runtime/images/archive.ts";
 import { MISSING_LABEL, missingFilesWarning } from "../../runtime/images/bun-userland.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import {
@@ -83,6 +84,7 @@ const flags = {
   },
   "build-arg": buildArg,
   output,
+  iidfile: text("FILE", "", "write the image's ID to this file; a pod can use that as its image"),
   builder: choice(
     ["auto", "builtin", "docker", "podman", "buildah"],
     "auto",
@@ -183,20 +185,29 @@ function openDirectory(
   dir: string,
   dockerfile: string | undefined,
   scratch: string,
+  report: (choice: string) => void,
 ): Pick<Build, "context" | "dockerfile"> {
-  if (dockerfile === undefined && isPackage(dir)) {
-    const project = openProject(dir);
-    if (project) {
-      for (const warning of project.warnings) warn(warning);
-      const generated = join(scratch, "Dockerfile");
-      writeFileSync(generated, project.dockerfile);
-      return { context: project.context, dockerfile: generated };
-    }
-    warn(
-      'package.json has no start script, so the image has only these files, and no Bun. To run them, add one such as "start": "bun index.ts"',
-    );
+  if (dockerfile !== undefined) return { context: new BuildContext(dir, dockerfile), dockerfile };
+  const project = isPackage(dir) ? openProject(dir) : undefined;
+  if (project) {
+    report("a Bun project: the image runs 'bun run start' in /app");
+    for (const warning of project.warnings) warn(warning);
+    const generated = join(scratch, "Dockerfile");
+    writeFileSync(generated, project.dockerfile);
+    return { context: project.context, dockerfile: generated };
   }
-  return { context: new BuildContext(dir, dockerfile), dockerfile };
+  const context = new BuildContext(dir);
+  report("a root file system: the image has only the directory's files");
+  const reason = whyNoCommand(context);
+  if (reason !== undefined) warn(reason);
+  return { context, dockerfile };
+}
+
+/** Creates a file that belongs to the user, also under sudo, unless it exists. */
+async function createForUser(file: string): Promise<void> {
+  if (existsSync(file)) return;
+  await using created = await open(realPath(file), "wx");
+  chownToSudoUser(created.fd);
 }
 
 /** Writes the image under all of its names. */
@@ -207,10 +218,7 @@ async function save(
   scratch: string,
 ): Promise<void> {
   const renamed = await renamedArchive(archive, names, join(scratch, "renamed"));
-  if (!existsSync(file)) {
-    await using created = await open(realPath(file), "wx");
-    chownToSudoUser(created.fd);
-  }
+  await createForUser(file);
   await withProgress("writing", () => "", saveArchive(renamed, resolve(file)));
 }
 
@@ -255,7 +263,14 @@ Without either, DIR becomes the image's root file system.`,
     const scratch = resources.use(await scratchDirectory()).path;
     const dir = resolve(directory);
     const ownDockerfile = findDockerfile(dir, await givenDockerfile(values.file, scratch));
-    const { context, dockerfile } = openDirectory(dir, ownDockerfile, scratch);
+    if (values.iidfile !== "") {
+      // After a failed build, a script must not deploy the previous image.
+      await createForUser(values.iidfile);
+      writeFileSync(values.iidfile, "");
+    }
+    const { context, dockerfile } = openDirectory(dir, ownDockerfile, scratch, (choice) => {
+      if (!values.quiet) process.stderr.write(`Without a Dockerfile, building ${choice}.\n`);
+    });
     for (const path of copiedEnvFiles(context, dockerfile && readBuildFile(dockerfile)))
       warn(
         `the build copies ${JSON.stringify(path)}, which may hold secrets. To leave it out, add it to .dockerignore`,
@@ -289,10 +304,16 @@ Without either, DIR becomes the image's root file system.`,
           withTransferProgress(`pulling ${name}`, target, pull),
         scratch,
       },
-      importOrSave: async (archive) =>
-        values.output === ""
-          ? importAndPrint(await nodes(), archive, names)
-          : save(archive, names, values.output, scratch),
+      async importOrSave(archive) {
+        if (values.output === "") await importAndPrint(await nodes(), archive, names);
+        else await save(archive, names, values.output, scratch);
+        if (values.iidfile === "") return;
+        // The tag may already be another build's, so the ID comes from the archive.
+        writeFileSync(
+          values.iidfile,
+          await idOfArchive(archive, mkdtempSync(join(scratch, "id-"))),
+        );
+      },
     };
     const { builder } = values;
     if (builder === "auto" || builder === "builtin") {

@@ -1,4 +1,5 @@
 // `kubun image list`
+import { humanDuration } from "../../api/printers/column.ts";
 import { layerCacheSize } from "../../cluster/images/layer-cache.ts";
 import { layerCacheDir } from "../../cluster/images/layer-sharing.ts";
 import { listNodeImages } from "../../cluster/images/nodes.ts";
@@ -36,11 +37,16 @@ export default command({
         i.id.slice(7, 19),
         formatMebibytes(i.size, 1),
         i.nodes.join(","),
+        i.replaced
+          ? `${i.replaced.name}, ${humanDuration(Date.now() - Date.parse(i.replaced.time))} ago`
+          : "",
       ]),
     );
     const sorted = [tableColumns.imageList, ...rows.sort((a, b) => (a[0]! < b[0]! ? -1 : 1))];
-    // With a single node, the column that lists each image's nodes is omitted.
-    const table = targets.size > 1 ? sorted : sorted.map((row) => row.slice(0, 3));
+    // A column that says nothing is omitted, unless that would move the next one.
+    const withNodes = targets.size > 1 ? 4 : 3;
+    const width = images.some(({ replaced }) => replaced) ? 5 : withNodes;
+    const table = sorted.map((row) => row.slice(0, width));
     process.stdout.write(`${formatColumns(table)}\n`);
     const cached = layerCacheSize();
     if (cached > 0)

@@ -9,7 +9,7 @@ export const tableColumns = {
   flows: ["LAST SEEN", "SOURCE", "DESTINATION", "PORT", "COUNT", "VERDICT", "REASON"],
   history: ["TIME", "CHANGE", "NAMESPACE", "OBJECT", "USER", "FIELDS"],
   hostsList: ["HOST", "ADDRESS", "NAMESPACE", "FAULTS", "PORTS"],
-  imageList: ["NAME", "ID", "SIZE", "NODES"],
+  imageList: ["NAME", "ID", "SIZE", "NODES", "REPLACED"],
   list: ["NAME", "ID", "STATUS", "NODES", "SERVER", "DATA DIRECTORY", "VERSION", "CURRENT"],
   machinesList: ["MACHINE", "ROLE", "STATUS", "ADDRESS", "ETCD"],
   snapshotStatus: ["HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE", "VERSION"],

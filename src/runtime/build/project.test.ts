@@ -1,5 +1,6 @@
-import { afterEach, beforeEach, expect, setSystemTime, test } from "bun:test";
+import { afterEach, beforeEach, describe, expect, setSystemTime, test } from "bun:test";
 import {
+  chmodSync,
   mkdirSync,
   mkdtempSync,
   rmSync,
@@ -10,12 +11,14 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { readArchive } from "../images/archive.ts";
+import { pauseProgram } from "../sandbox/pause.ts";
 import { configOf } from "../testing/archives.ts";
 import { buildImage } from "./build.ts";
 import { BuildContext } from "./context.ts";
 import { copiedEnvFiles } from "./env-files.ts";
 import { LayerDigests } from "./layer-digests.ts";
-import { isPackage, openProject } from "./project.ts";
+import { isPackage, openProject, whyNoCommand } from "./project.ts";
 
 const LARGE = 2 << 20;
 let scratch: string;
@@ -89,6 +92,19 @@ test("a missing tool, an ignored file and a link that leaves the project get war
   );
 });
 
+test("sources that get no command are told the remedy", () => {
+  const reason = () => whyNoCommand(new BuildContext(dir));
+  write("package.json", '{"workspaces": ["apps/*"]}');
+  write("apps/docs/package.json", "{}");
+  expect(reason()).toContain('"start": "bun index.ts"');
+  write("apps/server/package.json", '{"scripts": {"start": "bun ."}}');
+  expect(reason()).toContain('"start": "bun run --cwd apps/server start"');
+  write("deno.json", "{}");
+  expect(reason()).toContain("FROM denoland/deno");
+  write("bin/sh");
+  expect(reason()).toBeUndefined();
+});
+
 test("a root file system, or a package without a start script, is no project", () => {
   write("package.json", "{");
   expect(() => openProject(dir)).toThrow("package.json is not valid JSON");
@@ -134,4 +150,75 @@ test("after an edit, the archive lacks the dependencies, and has the ID of a ful
   // With the same size and mtime.
   write("node_modules/a/index.js", Buffer.alloc(LARGE, "b"));
   expect((await build()).id).not.toBe(full.id);
+});
+
+/** Builds the project, and returns the paths of each layer's files by the layer's digest. */
+function buildLayers(): Promise<Map<string, string[]>> {
+  const { context, dockerfile } = openProject(dir)!;
+  const file = join(scratch, "Dockerfile");
+  writeFileSync(file, dockerfile);
+  const base = async () => ({ config: configOf([]) });
+  const filesIn = (tar: string): string[] =>
+    Bun.spawnSync(["tar", "-tf", tar])
+      .stdout.toString()
+      .match(/^.*[^/\n]$/gm) ?? [];
+  return buildImage({ dir, name: "app:1", file, context, base }, async ({ archive }) => {
+    const [read] = await readArchive(archive, mkdtempSync(join(scratch, "read-")), []);
+    const { diff_ids } = read!.image.config.rootfs;
+    return new Map(diff_ids.map((digest, i) => [digest, filesIn(read!.layers[i]!)]));
+  });
+}
+
+describe.each(["node_modules", "node_modules/.bun", "node_modules/.pnpm"])(
+  "with packages in %s",
+  (packages) => {
+    const names = [..."abcdefghijklmnopqrstuvwxyz0A_"].flatMap((first) => [
+      `${first}1`,
+      `@${first}/1`,
+    ]);
+    const installed = [...names, "node_modules/link"].map((name) => `${packages}/${name}/index.js`);
+    const paths = [...installed, "node_modules/.vite/results.json", "node_modules/a/index.js"];
+
+    async function filesRepeatedAfter(change: () => void): Promise<string[]> {
+      const before = await buildLayers();
+      change();
+      return [...(await buildLayers())].flatMap(([digest, files]) =>
+        before.has(digest) ? [] : files,
+      );
+    }
+
+    beforeEach(() => {
+      for (const path of paths) write(path);
+    });
+
+    test("each file is in exactly one layer", async () => {
+      const expected = [...paths, "package.json"].map((path) => `app/${path}`);
+      expect([...(await buildLayers()).values()].flat().sort()).toEqual(expected.sort());
+    });
+
+    test("a tool's cache or a new package repeats few dependencies", async () => {
+      const afterTests = await filesRepeatedAfter(() =>
+        write("node_modules/.vite/results.json", "1"),
+      );
+      expect(afterTests.filter((path) => /\/@?[a-z]\/?1\//.test(path))).toEqual([]);
+      const afterAdding = await filesRepeatedAfter(() => {
+        write(`${packages}/s2/index.js`);
+        utimesSync(join(dir, packages), 5, 5);
+      });
+      expect(afterAdding.filter((path) => /\/@?[a-z]\/?\d\//.test(path))).toEqual(
+        ["s1", "s2"].map((name) => `app/${packages}/${name}/index.js`),
+      );
+    });
+  },
+);
+
+test("a project with a static program has its files in / too", async () => {
+  for (const path of ["node_modules/a/index.js", "lib/data", "etc"]) write(path);
+  write("server", "#!/bin/sh");
+  chmodSync(join(dir, "server"), 0o755);
+  const inRoot = async () =>
+    [...(await buildLayers()).values()].flat().filter((path) => !path.startsWith("app/"));
+  expect(await inRoot()).toEqual([]);
+  write("server", Buffer.from(pauseProgram()));
+  expect(await inRoot()).toEqual(["package.json", "server", "lib/data"]);
 });

@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import { bytesOf, resolveSymlinks, toByteString } from "../images/bytes.ts";
 import { BuildContext } from "./context.ts";
 import { ignoreLines, readBuildFile } from "./patterns.ts";
+import { projectCopies, rootCopies } from "./project-copies.ts";
 
 interface PackageJson {
   scripts?: Record<string, unknown>;
@@ -101,10 +102,30 @@ function* linkWarnings(context: BuildContext, directory = ""): Generator<string>
   }
 }
 
+const isRootFileSystem = (dir: string): boolean =>
+  ROOT_MARKERS.some((path) => existsSync(join(dir, path)));
+
 /** Whether a directory without a Dockerfile has a package's sources, and is no root file system. */
 export const isPackage = (dir: string): boolean =>
-  existsSync(join(dir, "package.json")) &&
-  !ROOT_MARKERS.some((path) => existsSync(join(dir, path)));
+  existsSync(join(dir, "package.json")) && !isRootFileSystem(dir);
+
+/**
+ * For sources that `openProject` does not accept: why their image cannot run them, and the remedy.
+ * Undefined for any other directory.
+ */
+export function whyNoCommand(context: BuildContext): string | undefined {
+  const { dir } = context;
+  if (isRootFileSystem(dir)) return undefined;
+  const deno = ["deno.json", "deno.jsonc"].find((name) => existsSync(join(dir, name)));
+  if (deno)
+    return `kubun has no image for the tasks of ${deno}, so this one has no Deno and no command. Add a Dockerfile with FROM denoland/deno, or a package.json with a start script for Bun`;
+  if (!isPackage(dir)) return undefined;
+  const member = membersOf(context, readPackageJson(join(dir, "package.json")) ?? {})
+    .sort()
+    .find((path) => readPackageJson(join(dir, path, "package.json"))?.scripts?.start);
+  const script = member ? `bun run --cwd ${member.slice(1)} start` : "bun index.ts";
+  return `package.json has no start script, so the image has only these files, and no Bun. To run them, add one such as "start": "${script}"`;
+}
 
 /**
  * Returns undefined if the package has no start script.
@@ -121,10 +142,7 @@ export function openProject(dir: string): Project | undefined {
     ...ignored.filter((line) => APPLIES_TO_DEPENDENCIES.test(line)),
   ]);
   for (const from of ["/", ...membersOf(context, manifest)]) checkInstalled(context, from);
-  const copies =
-    context.find("/node_modules")?.type === "directory"
-      ? ["COPY node_modules node_modules", "COPY --exclude=node_modules . ."]
-      : ["COPY . ."];
+  const copies = [...projectCopies(context), ...rootCopies(context)];
   const lines = ["FROM kubun.dev/bun", "WORKDIR /app", ...copies, 'CMD ["bun", "run", "start"]'];
   const warnings = [...startWarnings(context, manifest), ...linkWarnings(context)];
   return { context, dockerfile: lines.join("\n"), warnings };

@@ -17,6 +17,7 @@ import {
 import { type ContainerRecord, stateOf } from "../container/record.ts";
 import type { ImageConfig } from "../images/oci.ts";
 import type { ImageRecord } from "../images/store.ts";
+import { replacementAnnotations } from "../model/replaced-image.ts";
 import { criSignal } from "../model/signals.ts";
 import type { SandboxRecord } from "../sandbox/record.ts";
 
@@ -158,7 +159,10 @@ export function imageItem(
     ...(numeric ? { uid: { value: BigInt(user) } } : { username: user }),
     spec: {
       image: record.tags[0] ?? record.digests[0] ?? record.id,
-      annotations: { [KEEP_IMAGE_ANNOTATION]: String(!record.pulledByKubelet) },
+      annotations: {
+        [KEEP_IMAGE_ANNOTATION]: String(!record.pulledByKubelet),
+        ...replacementAnnotations(record.replaced),
+      },
     },
     pinned: record.pinned ?? false,
   };

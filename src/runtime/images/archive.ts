@@ -293,6 +293,12 @@ async function openArchive(file: string, directory: string): Promise<ArchiveFile
   return inPlace ?? filesInDirectory(directory, await runInThread("extract", { file, directory }));
 }
 
+/** The ID of an archive's first image. `directory` is for extracting a compressed archive. */
+export async function idOfArchive(file: string, directory: string): Promise<string> {
+  const [first] = readImages(new Archive(await openArchive(file, directory)), ["image"]);
+  return digestOf(first!.image.configBytes!);
+}
+
 /**
  * Imports all images of an archive, or none, and returns their records. `names` overrides their
  * names.

@@ -4,7 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { digestOf } from "../../api/rules/image-manifest.ts";
 import { configOf } from "../testing/archives.ts";
-import { BUN_REPOSITORY, ensureBunImage } from "./bun.ts";
+import { BUN_REPOSITORY } from "./bun.ts";
+import { ensureBunImage } from "./ensure-bun.ts";
 import { ImageStore } from "./store.ts";
 
 let dir: string;

@@ -27,8 +27,8 @@ import {
   missingFilesWarning,
   type Userland,
 } from "./bun-userland.ts";
+import type { LayerOrigin } from "./layer-dir.ts";
 import { architecture, type ImageConfig } from "./oci.ts";
-import type { ImageRecord, ImageStore } from "./store.ts";
 
 export const BUN_REPOSITORY = "kubun.dev/bun";
 export const BUN_IMAGE = `${BUN_REPOSITORY}:latest`;
@@ -44,7 +44,7 @@ bun:x:1000:0:bun:/home/bun:/bin/sh
 nobody:x:65534:65534:nobody:/:/sbin/nologin
 `;
 
-const isAppended = (): boolean => bunProgram().inside === "native";
+export const isAppended = (): boolean => bunProgram().inside === "native";
 
 /** Returns false if the files are on different file systems, or belong to another user. */
 function tryLink(source: string, target: string): boolean {
@@ -73,7 +73,7 @@ function extractBun(target: string): void {
 // The native build is made from Bun's program, so both need the same libraries.
 const programFile = (): string => (isAppended() ? OWN_EXECUTABLE : realpathSync(bunProgram().path));
 
-function hostFiles(): Userland {
+export function hostFiles(): Userland {
   const { files, missing } = findUserland(programFile());
   if (!isAppended()) files.unshift({ source: programFile(), target: BUN });
   const resolved = files.map(({ source, target }) => {
@@ -91,18 +91,18 @@ function inodeOf(path: string): string {
 }
 
 /** The total size of Bun and the host files in bytes. */
-function sizeOf({ files }: Userland): number {
+export function sizeOf({ files }: Userland): number {
   const sizes = new Map(files.map(({ source }) => [inodeOf(source), statSync(source).size]));
   const appended = isAppended() ? appendedSize(OWN_EXECUTABLE) : 0;
   return sizes.values().reduce((sum, size) => sum + size, appended);
 }
 
-function warnOfMissingFiles({ missing }: Userland): void {
+export function warnOfMissingFiles({ missing }: Userland): void {
   if (missing.length > 0) logger("cri-runtime").warn(missingFilesWarning(missing.join(", ")));
 }
 
 /** Hashes the files' inodes, sizes and mtimes, to detect changes without reading their content. */
-function fingerprint(list: readonly HostFile[]): string {
+export function fingerprint(list: readonly HostFile[]): string {
   const identities = list.map(({ source, target }) => {
     const s = statSync(source);
     return [target, s.dev, s.ino, s.size, s.mtimeMs];
@@ -163,7 +163,7 @@ export function writeUserland(
   symlinkSync("bun", join(root, "usr/local/bin/node"));
 }
 
-function config(layer: string, { missing }: Userland): ImageConfig {
+export function config(layer: string, { missing }: Userland): ImageConfig {
   const env = [
     "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
     "BUN_RUNTIME_TRANSPILER_CACHE_PATH=0",
@@ -184,9 +184,18 @@ function config(layer: string, { missing }: Userland): ImageConfig {
   };
 }
 
+/** See `ImageStore.buildLayer`. */
+interface LayerBuilder {
+  buildLayer(
+    name: string,
+    fill: (diff: string, isInDataDir: boolean) => number,
+    origin?: LayerOrigin,
+  ): Promise<void>;
+}
+
 /** Writes the image's layer under this name, with the files that the machine has now. */
 export async function buildBunLayer(
-  store: ImageStore,
+  store: LayerBuilder,
   layer: string,
   host: Userland = hostFiles(),
 ): Promise<void> {
@@ -200,33 +209,6 @@ export async function buildBunLayer(
     return sizeOf(host);
   };
   await store.buildLayer(layer, fill, origin);
-}
-
-/**
- * Adds the image for the running Bun unless it exists. Layers of the previous image are kept if
- * they are in `inUse`.
- * @param defers whether to leave the files to `ImageStore.unpack`. Extracting an appended Bun takes
- *   as long as the rest of a start. Any other is only linked, and its file may be gone later
- */
-export async function ensureBunImage(
-  store: ImageStore,
-  inUse: () => ReadonlySet<string>,
-  defers: boolean = isAppended(),
-): Promise<ImageRecord> {
-  const host = hostFiles();
-  const layer = fingerprint(host.files);
-  const present = store.find(BUN_IMAGE);
-  if (present?.layers.includes(layer)) return present;
-  warnOfMissingFiles(host);
-  using _lease = store.lease([layer]);
-  if (!defers) await buildBunLayer(store, layer, host);
-  if (present !== undefined) await store.remove(present.id, inUse());
-  return store.add({
-    config: config(layer, host),
-    names: [BUN_IMAGE],
-    pinned: true,
-    ...(defers && { deferredSize: sizeOf(host) }),
-  });
 }
 
 /** Identifies the image's content. It changes with Bun or its libraries. */

@@ -19,6 +19,7 @@ import {
 } from "../../api/rules/image-reference.ts";
 import { readJson, writeDurable } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
+import type { Replacement } from "../model/replaced-image.ts";
 import type { LayerSource } from "./add-layers.ts";
 import { isBuiltLayerIntact, keepInCache } from "./built-layers.ts";
 import { LayerCache } from "./cache.ts";
@@ -55,6 +56,8 @@ export interface ImageRecord {
    * be in the cache. Images of 0.3.0 and earlier count as a user's.
    */
   pulledByKubelet?: boolean;
+  /** Set if the image has no tag because another image took it. */
+  replaced?: Replacement;
 }
 
 interface Table {
@@ -394,7 +397,10 @@ export class ImageStore {
     ];
     for (const other of this.#images.values()) {
       if (other.id === id) continue;
+      const [name] = other.tags;
       other.tags = other.tags.filter((t) => !tags.includes(t));
+      if (name !== undefined && other.tags.length === 0)
+        other.replaced = { name, time: new Date().toISOString() };
       other.digests = other.digests.filter((d) => !digests.includes(d));
     }
     const nestedManifests = [...new Set([...(before?.nestedManifests ?? []), ...nested])];

@@ -18,6 +18,7 @@ import type { SharingOptions } from "../images/sharing.ts";
 import type { ImageRecord } from "../images/store.ts";
 import { hasAnyBundle } from "../model/bundles.ts";
 import * as layout from "../model/layout.ts";
+import { replacementOf } from "../model/replaced-image.ts";
 import { containerdImages } from "./containerd.ts";
 import { exportRepacked, originOf } from "./export.ts";
 import type { ImageTarget, Login } from "./target.ts";
@@ -90,7 +91,12 @@ export async function remoteTarget(
       unused: async () => (await unusedImages()).map(({ id }) => id),
       async list() {
         const { images } = await cri.listImages({});
-        return images.map((i) => ({ id: i.id, names: i.repoTags, size: Number(i.size) }));
+        return images.map((i) => ({
+          id: i.id,
+          names: i.repoTags,
+          size: Number(i.size),
+          replaced: replacementOf(i.spec?.annotations),
+        }));
       },
       async pull(name: string, login?: Login) {
         const { image } = await cri.imageStatus({ image: { image: name } });
@@ -201,7 +207,7 @@ export async function localTarget(root: string, sharing?: SharingOptions): Promi
     if (image === undefined) throw missingImageError(name);
     if (image.deferred && !image.layers.every((layer) => store.hasLayer(layer))) {
       // Another version of kubun may have listed the image, and only this one's Bun is at hand.
-      const { ensureBunImage } = await import("../images/bun.ts");
+      const { ensureBunImage } = await import("../images/ensure-bun.ts");
       image = await ensureBunImage(store, () => new Set());
       await store.unpack(image.layers);
     }
@@ -209,7 +215,8 @@ export async function localTarget(root: string, sharing?: SharingOptions): Promi
   }
   return {
     import: async (file, names) => (await importArchive(store, file, names)).flatMap((i) => i.tags),
-    list: async () => store.list().map((i) => ({ id: i.id, names: i.tags, size: i.size })),
+    list: async () =>
+      store.list().map((i) => ({ id: i.id, names: i.tags, size: i.size, replaced: i.replaced })),
     async remove(name) {
       const image = store.find(name);
       if (image === undefined) return false;
@@ -226,7 +233,8 @@ export async function localTarget(root: string, sharing?: SharingOptions): Promi
       if (present?.pulledByKubelet) await store.keep(present);
       if (present !== undefined) return void (await unpacked(name));
       // The runtime adds this image when it starts, and no registry has it.
-      const { BUN_IMAGE, ensureBunImage } = await import("../images/bun.ts");
+      const { BUN_IMAGE } = await import("../images/bun.ts");
+      const { ensureBunImage } = await import("../images/ensure-bun.ts");
       if (normalizeReference(name) === BUN_IMAGE)
         return void (await ensureBunImage(store, () => new Set()));
       const { Puller } = await import("../images/registry.ts");

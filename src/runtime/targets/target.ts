@@ -1,12 +1,15 @@
 import type { BaseImage, ExportedImage, LayerFile } from "../build/archive.ts";
 import type { Credentials } from "../images/authorizer.ts";
 import type { Transfer } from "../images/transfers.ts";
+import type { Replacement } from "../model/replaced-image.ts";
 
 export interface ListedImage {
   id: string;
   names: string[];
   /** The size in bytes. */
   size: number;
+  /** Set by the embedded runtime if another image took its last name. */
+  replaced?: Replacement | undefined;
 }
 
 export interface FoundImage {

@@ -104,6 +104,19 @@ test.skipIf(lacks(addon))("a native package loads", async () => {
   expect(await outputOf({ args })).toBe("function");
 });
 
+test("a pod runs a replaced image by the ID from --iidfile, and the list has its former name", async () => {
+  const file = join(dir, "id");
+  const { stderr } = await image("build", project, "-t", "app:1", "--iidfile", file);
+  expect(stderr).toContain("building a Bun project");
+  const id = await Bun.file(file).text();
+  write("added.ts", "");
+  await build();
+  expect(await outputOf({ image: id, args: ["ls", "/app"] })).not.toContain("added.ts");
+  expect((await image("list")).stdout).toMatch(
+    new RegExp(`^<none> +${id.slice(7, 19)} .* docker.io/library/app:1, \\w+ ago$`, "m"),
+  );
+});
+
 test("a rebuild has each edit, also after the node has lost the dependencies' layer", async () => {
   await build();
   write("index.ts", 'console.log(require("word"), "again");');
