@@ -26,7 +26,12 @@ test.skipIf(lacks(...containers, "newuidmap", "slirp4netns", "/etc/subuid"))(
   "Get started works without root",
   async () => {
     await followRootless(
-      blocks.map((block) => ({ ...block, text: block.text.replace(/^URL=.*/m, "$&:8880") })),
+      blocks.map((block) => ({
+        ...block,
+        text: block.text
+          .replace(/^URL=.*/m, "$&:8880")
+          .replace(/^OWNER=.*/m, 'OWNER="runAsUser: 0"'),
+      })),
     );
   },
   600_000,

@@ -7,8 +7,12 @@ export BUN_CONFIG_REGISTRY
 # The machine's cgroups outlast a test that fails.
 trap '[ $? = 0 ] || $([ -n "$KUBUN_CGROUP" ] || echo sudo) bin/kubun down --name dev --purge' EXIT
 
+# Saves as Vim does: the file is renamed, and is missing for a moment.
 edit() {
-  sed -i "s/$1/$2/" examples/app/src/greeting.ts
+  mv examples/app/src/greeting.ts{,~}
+  sleep 0.3
+  sed "s/$1/$2/" examples/app/src/greeting.ts~ >examples/app/src/greeting.ts
+  rm examples/app/src/greeting.ts~
 }
 
 until_served() {
