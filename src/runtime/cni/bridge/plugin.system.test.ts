@@ -74,7 +74,7 @@ const script = `
   const again = await pod("again", { vlanTrunk: [] });
   const ipam = { ...plugin.ipam, dataDir: dir + "/other", ranges: [[{ subnet: "fd0a::/64" }]] };
   await pod("first", { bridge: "kb-other", ipam });
-  await pod("v4", { bridge: "kb-v4", ipam: { ...ipam, dataDir: dir + "/v4", ranges: [[{ subnet: "10.10.0.0/24" }]] } });
+  await pod("v4", { bridge: "kb-v4", ipam: { ...ipam, dataDir: dir + "/v4-ipam", ranges: [[{ subnet: "10.10.0.0/24" }]] } });
   const v4Bridge = (await Bun.file("/proc/sys/net/ipv6/conf/kb-v4/addr_gen_mode").text()).trim();
   const dad = (await Bun.file("/proc/sys/net/ipv6/conf/kb-other/accept_dad").text()).trim();
   console.log(JSON.stringify({ theirs, ours, full, bridge, links, dad, portAddresses, v4Bridge, again: again.addresses }));
