@@ -75,18 +75,27 @@ function chooseTiers(matching: readonly TestFile[], flags: Flags): Choice {
   return { files, notes: [note] };
 }
 
+function withoutLinuxFiles({ files, notes }: Choice): Choice {
+  const portable = files.filter(({ declared }) => !declared.needs.includes("linux"));
+  const count = files.length - portable.length;
+  const note = `Left out, because they need Linux: ${count} files.`;
+  return { files: portable, notes: count > 0 ? [...notes, note] : notes };
+}
+
 export function chooseFiles(
   root: string,
   all: readonly TestFile[],
   flags: Flags,
   isRoot: boolean,
+  platform: NodeJS.Platform = process.platform,
 ): Choice {
   const parts = flags.paths.map((path) => path.replace(/^\.\//, ""));
   const matching = all.filter(
     ({ path }) => parts.length === 0 || parts.some((part) => path.includes(part)),
   );
-  const { files, notes } = flags.changed
+  const wanted = flags.changed
     ? chooseAffected(root, matching, flags.since ?? branchPoint(root), isRoot)
     : chooseTiers(matching, flags);
+  const { files, notes } = platform === "linux" ? wanted : withoutLinuxFiles(wanted);
   return { files: flags.shard ? filesOfShard(root, files, flags.shard) : files, notes };
 }

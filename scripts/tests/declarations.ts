@@ -16,6 +16,8 @@ export const variants = {
 export type Variant = keyof typeof variants;
 
 const needs = [
+  /** For a unit file: /proc, or a call that macOS lacks. The other tiers always need Linux. */
+  "linux",
   /** The machine's network, to download packages. */
   "network",
   /** The CPUs before other jobs, for elections and health checks that time out after a second. */

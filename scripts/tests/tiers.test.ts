@@ -10,7 +10,9 @@ const files = findTestFiles(root);
 const read = (path: string): string => readFileSync(join(root, path), "utf8");
 
 const chosen = (flags: Partial<Flags>): string[] =>
-  chooseFiles(root, files, { paths: [], ...flags } as Flags, true).files.map(({ path }) => path);
+  chooseFiles(root, files, { paths: [], ...flags } as Flags, true, "linux").files.map(
+    ({ path }) => path,
+  );
 
 test("each file is in exactly one of the gate, the long tests and the machine tests", () => {
   const runs = [{ cost: ["quick", "gate"] }, { cost: ["long"] }, { tier: ["machine"] }];
@@ -34,6 +36,13 @@ test.each([
   "src/library/deployment.test.ts",
 ])("the quick tests include %s", (prefix) => {
   expect(chosen({}).filter((path) => path.startsWith(prefix))).not.toBeEmpty();
+});
+
+test("on macOS, the quick tests leave out the files that need Linux, and say how many", () => {
+  const onMac = chooseFiles(root, files, { paths: [] } as unknown as Flags, false, "darwin");
+  const leftOut = chosen({}).filter((path) => !onMac.files.some((file) => file.path === path));
+  expect(leftOut).toContain("src/platform/boot-time.test.ts");
+  expect(onMac.notes).toEqual([`Left out, because they need Linux: ${leftOut.length} files.`]);
 });
 
 test("a unit file that needs another program has the tag @integration", () => {

@@ -1,4 +1,6 @@
 // A whole kubelet on a runtime without processes: what it decides when containers and calls fail.
+//
+// @needs linux
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

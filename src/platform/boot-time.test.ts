@@ -1,3 +1,4 @@
+// @needs linux
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { bootTime } from "./boot-time.ts";

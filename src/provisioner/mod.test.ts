@@ -1,4 +1,6 @@
 // The provisioner alone: the tests bind and release its volumes, and stand in for disk quotas.
+//
+// @needs linux
 import { afterEach, beforeEach, expect, type Mock, mock, spyOn, test } from "bun:test";
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,3 +1,4 @@
+// @needs linux
 import { expect, test } from "bun:test";
 import { memoryOfProcesses } from "./cgroup.ts";
 import { limitFiles, sliceProperties } from "./cgroup-limits.ts";

@@ -1,3 +1,4 @@
+// @needs linux
 import { expect, test } from "bun:test";
 import { bindUdp } from "../sockets.ts";
 import { bindGtsmUdp } from "./gtsm.ts";

@@ -1,3 +1,4 @@
+// @needs linux
 import { afterAll, expect, test } from "bun:test";
 import {
   chmodSync,
