@@ -5,13 +5,12 @@ import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
 import { openLog } from "../../../kubelet/cri/log-file.ts";
-import { parseLogLines } from "../../../kubelet/cri/log-format.ts";
+import { printedText } from "../../../kubelet/cri/log-lines.ts";
 import type { ClusterFile } from "../../model/cluster-file.ts";
 import type { DataDir } from "../../model/data-dir.ts";
 import { type NodeHome, nodeHomes } from "../../model/node-layout.ts";
 import { mountsOfNode, POD_LOGS_DIR } from "../../model/node-mounts.ts";
 
-const NEWLINE = Buffer.from("\n");
 /** RESTARTS.log, and its rotated parts RESTARTS.log.TIME[.gz]. */
 const LOG_FILE = /^(\d+)\.log(\.[\d-]+(\.gz)?)?$/;
 
@@ -63,20 +62,11 @@ function runsOnNode(cluster: ClusterFile, home: NodeHome): Run[] {
   );
 }
 
-/** Yields what the container printed, without the CRI's prefixes. */
-async function* outputOf(files: readonly string[]): AsyncGenerator<Buffer> {
+/** Yields the bytes of a log's parts. */
+async function* bytesOf(files: readonly string[]): AsyncGenerator<Buffer> {
   for (const file of files) {
     const raw = (await openLog(file)).createReadStream();
-    let rest: Buffer = Buffer.alloc(0);
-    for await (const chunk of file.endsWith(".gz") ? raw.compose(createGunzip()) : raw) {
-      const data = Buffer.concat([rest, chunk as Buffer]);
-      rest = data.subarray(data.lastIndexOf(NEWLINE) + 1);
-      yield Buffer.concat(
-        [...parseLogLines(data)].flatMap(({ content, partial }) =>
-          partial ? [content] : [content, NEWLINE],
-        ),
-      );
-    }
+    yield* file.endsWith(".gz") ? raw.compose(createGunzip()) : raw;
   }
 }
 
@@ -102,7 +92,7 @@ export async function copyPodLogs(
   for (const [container, newestFirst] of byContainer)
     for (const [age, { files }] of newestFirst.entries()) {
       const name = `${container}${suffixOf(age)}.log`;
-      await pipeline(outputOf(files), createWriteStream(join(output, name))).catch(
+      await pipeline(printedText(bytesOf(files)), createWriteStream(join(output, name))).catch(
         (error: unknown) => onError(name, error),
       );
     }
