@@ -120,6 +120,18 @@ test.concurrent("activeDeadlineSeconds makes a pod unready at once, and Failed a
   expect((await node.waitForCompletion("late")).status?.reason).toBe("DeadlineExceeded");
 });
 
+test.concurrent("a pod whose deadline passes during its postStart hook fails", async () => {
+  const release = runtime.hold("slow start");
+  const spec = { restartPolicy: "Never", activeDeadlineSeconds: 2 } as const;
+  await node.run("slow", "", { lifecycle: { postStart: exec("slow start") } }, spec);
+  await ran("slow start");
+  runtime.exit("slow/c", 0);
+  await afterRelists("slow");
+  release();
+  const { status } = await node.waitForCompletion("slow");
+  expect([status?.phase, status?.reason]).toEqual(["Failed", "DeadlineExceeded"]);
+});
+
 test.concurrent("a pod whose init container fails is Failed only after its sidecar has ended", async () => {
   const release = runtime.hold("stop job/side");
   const initContainers = [sidecar, named("init")];

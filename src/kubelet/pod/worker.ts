@@ -302,8 +302,9 @@ export class PodWorker {
     const { probes } = this.#ctx;
     const rt = this.#observe();
     const pod = this.#withStatus();
-    const termination = this.#termination;
     const isActive = this.#stage === "running" || this.#stage === "terminating";
+    if (isActive) this.#checkDeadline();
+    const termination = this.#termination;
     if (isActive) probes.sync(pod, rt, this.#next().stage === "terminating");
     const status = podStatus(pod, rt, {
       runtimeName: this.#ctx.runtimeName,
@@ -447,10 +448,7 @@ export class PodWorker {
         this.#ctx,
         this.#pod,
       ).catch(() => undefined);
-    if (this.#stage === "running" || this.#stage === "terminating") {
-      this.#checkDeadline();
-      this.#publishStatus();
-    }
+    if (this.#stage === "running" || this.#stage === "terminating") this.#publishStatus();
     for (;;) {
       const { stage, effects, next } = this.#next();
       this.#stage = stage;
