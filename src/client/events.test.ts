@@ -43,6 +43,16 @@ test("many different messages of one reason become one event, and one object can
   expect(all.at(-1)).toMatchObject({ message: "(combined from similar events): to 24", count: 15 });
 });
 
+test("a flood of normal events does not hide a warning", async () => {
+  const api = new MemoryApi();
+  const r = new EventRecorder(api, { component: "c" });
+  for (let i = 0; i < 40; i++) r.event(pod, "Normal", "Pulled", "Image is there");
+  r.event(pod, "Warning", "BackOff", "Back-off restarting failed container");
+  await r.flush();
+  const { items } = await resource(api, coreEvents, "default").list();
+  expect(items.map((e) => `${e.reason} ${e.count}`).sort()).toEqual(["BackOff 1", "Pulled 25"]);
+});
+
 test("a deleted event is recreated", async () => {
   const api = new MemoryApi();
   const r = new EventRecorder(api, { component: "c" });

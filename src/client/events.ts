@@ -234,6 +234,7 @@ export class EventRecorder extends Writer implements EventSink {
       regarding.name,
       regarding.uid,
       regarding.apiVersion,
+      type,
     ].join("\0");
 
     // The spam filter's token bucket expires from the cache after two idle hours, because it has
@@ -244,7 +245,7 @@ export class EventRecorder extends Writer implements EventSink {
       2 * 3_600_000,
     );
 
-    const group = [sourceKey, type, reason].join("\0");
+    const group = [sourceKey, reason].join("\0");
     const messages = this.#groups.get(group) ?? new Set<string>();
     messages.add(message);
     this.#groups.set(group, messages, AGGREGATE_INTERVAL);
