@@ -55,13 +55,21 @@ async function listFiles(dir: string, prefix = ""): Promise<string[]> {
   return files;
 }
 
-async function matchesPayload(dir: string, payload: Payload): Promise<boolean> {
+const modeOf = ({ mode }: FileContent, { fsGroup }: Ownership): number =>
+  fsGroup === undefined ? mode : mode | 0o040;
+
+async function matchesPayload(
+  dir: string,
+  payload: Payload,
+  ownership: Ownership,
+): Promise<boolean> {
   const files = new Set(await listFiles(dir));
   if (files.size !== payload.size) return false;
   for (const [path, content] of payload) {
     if (!files.has(path)) return false;
     const stat = await lstat(join(dir, path));
-    if (!stat.isFile() || (stat.mode & 0o777) !== (content.mode & 0o777)) return false;
+    if (!stat.isFile() || (stat.mode & 0o777) !== (modeOf(content, ownership) & 0o777))
+      return false;
     if (!content.data.equals(await readFile(join(dir, path)))) return false;
   }
   return true;
@@ -111,7 +119,7 @@ async function writeInside(
     writeFileSync(fd, content.data);
     if (content.uid !== undefined || fsGroup !== undefined)
       fchownSync(fd, content.uid ?? 0, fsGroup ?? 0);
-    fchmodSync(fd, fsGroup === undefined ? content.mode : content.mode | 0o040);
+    fchmodSync(fd, modeOf(content, ownership));
   } finally {
     closeSync(fd);
   }
@@ -137,7 +145,7 @@ export async function writeAtomically(
   const before = await currentDataDir(dir);
   // Sync the visible links even if the content is unchanged: a kubelet may have been killed right
   // after it swapped `..data`.
-  if (before !== undefined && (await matchesPayload(join(dir, before), payload)))
+  if (before !== undefined && (await matchesPayload(join(dir, before), payload, ownership)))
     return await syncVisibleLinks(dir, payload);
 
   const name = timeName(new Date());

@@ -12,6 +12,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lacks } from "../../testing/needs.ts";
+import { writeAtomically } from "./atomic-writer.ts";
 import { setVolumeOwnership } from "./ownership.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-ownership-"));
@@ -41,4 +42,11 @@ test.skipIf(lacks("root"))("fsGroup is applied recursively without following lin
   chmodSync(volume, 0o755);
   await setVolumeOwnership(volume, { group: 3000, readOnly: false, policy: "OnRootMismatch" });
   expect(seen("volume/data/file")).toBe("3000 660");
+});
+
+test.skipIf(lacks("root"))("files that fsGroup made readable are not written again", async () => {
+  const volume = mkdtempSync(join(dir, "secret-"));
+  const payload = new Map([["key", { data: Buffer.from("1"), mode: 0o400 }]]);
+  const write = () => writeAtomically(volume, payload, { fsGroup: 3000 });
+  expect([await write(), await write()]).toEqual([true, false]);
 });
