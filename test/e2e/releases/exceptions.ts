@@ -55,11 +55,8 @@ const namesNoNewPrivs = (release: string, file: string): Exception => ({
 
 /** Any failure is a break, whatever the changelog says. */
 export const exceptions: readonly Exception[] = [
-  ...movesStore("4da5e0d53", "test/e2e/outside-store.test.ts", moveOutcomes),
-  ...movesStore("4da5e0d53", "test/e2e/settings.test.ts", [moveAsSetting]),
   ...movesStore("eda5ec37f", "test/e2e/components/outside-store.test.ts", moveOutcomes),
   ...movesStore("eda5ec37f", "test/e2e/lifecycle/settings.test.ts", [moveAsSetting]),
-  namesNoNewPrivs("4da5e0d53", "test/e2e/kind.test.ts"),
   namesNoNewPrivs("eda5ec37f", "test/e2e/kind/kind.test.ts"),
   namesNoNewPrivs("b9ad24351", "test/e2e/kind/kind.test.ts"),
 ];

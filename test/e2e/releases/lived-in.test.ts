@@ -9,12 +9,12 @@ import { testLivedIn } from "./support/lived-in.ts";
 
 const [last, previous] = lastTwoReleases;
 
-// 0.7.0
-await testLivedIn("b9ad24351", "up");
-await testLivedIn("b9ad24351", "kind");
 await testLivedIn(last, "up");
 await testLivedIn(previous, "up");
 await testLivedIn(previous, "kind");
+// 0.5.0
+await testLivedIn("4da5e0d53", "up");
+await testLivedIn("4da5e0d53", "kind");
 // 0.4.0
 await testLivedIn("9f1a91162", "up");
 await testLivedIn("9f1a91162", "kind");

@@ -37,7 +37,7 @@ export const releases = [
 ] as const;
 
 /** The releases whose programs must work, newest first. Change them after each release. */
-export const lastTwoReleases = ["eda5ec37f", "4da5e0d53"] as const;
+export const lastTwoReleases = ["b9ad24351", "eda5ec37f"] as const;
 
 /** A shallow clone lacks earlier releases. */
 export async function releaseInHistory(commit: string): Promise<Need> {
