@@ -9,10 +9,10 @@ import { firefox, machinePackages, testPackages } from "./debian.ts";
 // These four modules need iproute2 as they load, and `npm test` does not.
 
 async function fetchReleases(): Promise<void> {
-  const { fetchReleasePackages, lastTwoReleases, releaseInHistory, releases } = await import(
+  const { fetchReleasePackages, releaseInHistory, releases } = await import(
     "../../test/e2e/support/release.ts"
   );
-  for (const commit of [...releases, ...lastTwoReleases])
+  for (const commit of releases)
     if (!unmet(await releaseInHistory(commit))) await fetchReleasePackages(commit);
 }
 

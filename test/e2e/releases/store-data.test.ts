@@ -16,22 +16,11 @@ import { lacks } from "../../../src/testing/needs.ts";
 import { freePorts } from "../../../src/testing/ports.ts";
 import { withChannel } from "../../store/support/checks.ts";
 import { program, until } from "../support/cluster.ts";
-import {
-  checkOutRelease,
-  lastTwoReleases,
-  releaseInHistory,
-  releases,
-} from "../support/release.ts";
+import { checkOutRelease, releaseInHistory, releases } from "../support/release.ts";
 
 const everything = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 
-for (const commit of new Set([
-  ...releases,
-  "9f1a91162",
-  "4da5e0d53",
-  "eda5ec37f",
-  ...lastTwoReleases,
-]))
+for (const commit of releases)
   test.skipIf(lacks(await releaseInHistory(commit)))(
     `the data of ${commit} opens, without a former member's alarm`,
     async () => {

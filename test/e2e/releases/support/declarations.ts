@@ -37,9 +37,7 @@ export async function describeDeclarations(commit: string): Promise<void> {
       const pairs = modules.map(
         (name) => [Bun.resolveSync(name, release.dir), Bun.resolveSync(name, root)] as const,
       );
-      // 0.6.0 narrowed the results of 0.5.0, and its own programs rely on that.
-      const isTwoWay = commit !== "4da5e0d53";
-      expect(await exportBreaks(pairs, isTwoWay)).toEqual([]);
+      expect(await exportBreaks(pairs)).toEqual([]);
     });
 
     test("the TypeScript of its manual and examples/ compiles, and what stands alone runs", async () => {

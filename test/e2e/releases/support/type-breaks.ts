@@ -32,12 +32,9 @@ const MAX_DEPTH = 16;
 export class TypeComparison {
   readonly #checker: Checker;
   readonly #known = new Map<string, string[]>();
-  readonly #isTwoWay: boolean;
   #depth = 0;
 
-  /** @param isTwoWay whether a program may also assign its own value where it got one */
-  constructor(checker: Checker, isTwoWay: boolean) {
-    this.#isTwoWay = isTwoWay;
+  constructor(checker: Checker) {
     this.#checker = checker;
   }
 
@@ -124,7 +121,7 @@ export class TypeComparison {
   async #passed(step: string, types: Pair<Type | undefined>, role: Role): Promise<string[]> {
     const found = await this.#below(step, types, role);
     const isReceived = role === "output" && !(types[0]!.flags & TypeFlags.Void);
-    if (!this.#isTwoWay || !isReceived || found.length > 0) return found;
+    if (!isReceived || found.length > 0) return found;
     return (await this.assignmentBreaks(types as Pair<Type>, "input")).map((text) => step + text);
   }
 
@@ -229,13 +226,10 @@ async function requiredArguments(signature: Signature): Promise<number> {
  * Compares the exports of pairs of modules, given by their paths.
  * @returns sentences such as "Scheduler(options).kubernetesVersion is now required"
  */
-export async function exportBreaks(
-  modules: readonly Pair<string>[],
-  isTwoWay = true,
-): Promise<string[]> {
+export async function exportBreaks(modules: readonly Pair<string>[]): Promise<string[]> {
   await using program = await openProgram(modules.flat());
   const { checker } = program.project;
-  const comparison = new TypeComparison(checker, isTwoWay);
+  const comparison = new TypeComparison(checker);
   const typesOf = async (symbol: TsSymbol): Promise<(Type | undefined)[]> => [
     symbol.flags & SymbolFlags.Value ? await checker.getTypeOfSymbol(symbol) : undefined,
     symbol.flags & SymbolFlags.Type ? await checker.getDeclaredTypeOfSymbol(symbol) : undefined,
@@ -254,7 +248,7 @@ export async function exportBreaks(
         if (symbol.flags & SymbolFlags.Value)
           texts.push(...(await comparison.breaks([old, now], "output")));
         // A program can both read and write a variable of an exported type.
-        else if (isTwoWay)
+        else
           for (const role of ["output", "input"] as const)
             texts.push(...(await comparison.assignmentBreaks([old, now], role)));
         for (const text of texts) found.add(`${name}${text}`);
