@@ -44,7 +44,14 @@ function machine(release: "good" | "bad", installed?: string) {
   );
   writeFileSync(
     join(dir, "cluster.json"),
-    JSON.stringify({ format: 1, id: "0000000a", name: "dev", server, kubeconfig }),
+    JSON.stringify({
+      format: 1,
+      id: "0000000a",
+      name: "dev",
+      runDir: join(home, "run"),
+      server,
+      kubeconfig,
+    }),
   );
   if (installed) writeFileSync(join(home, "kubectl"), script(installed), { mode: 0o755 });
   const env = {

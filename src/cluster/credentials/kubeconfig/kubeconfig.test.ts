@@ -237,10 +237,12 @@ test("a deleted cluster is removed from all its kubeconfigs, and failures are re
   const running = {
     format: 1,
     id: "00000000",
+    runDir: data.file("run"),
     podCidr: "10.244.0.0/16",
     ...kubeconfigs,
     server: one.server,
   } as ClusterFile & RunState;
+  data.initialize(running);
   await writeKubeconfig(first, one);
   await addKubeconfig(data, running, later);
   expect(await loadKubeconfig(later)).toMatchObject({ server: one.server, key: one.keyPem });
