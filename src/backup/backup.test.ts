@@ -7,7 +7,7 @@ import type { PersistentVolume } from "../api/gen/core/v1.ts";
 import { protobufSerializer } from "../apiserver/stored-form.ts";
 import type { StoreClient } from "../client/etcd/store-client.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
-import { DataDir } from "../cluster/model/data-dir.ts";
+import { DataDir, ownProcess } from "../cluster/model/data-dir.ts";
 import type { StoredObject } from "../cluster/model/stored-object.ts";
 import { readPages } from "../cluster/processes/store-pages.ts";
 import { mkfifo } from "../platform/ffi.ts";
@@ -19,7 +19,7 @@ import { Members } from "../store/testing/members.ts";
 import { decodeArchive, encodeArchive } from "./archive.ts";
 import { stateOfSnapshot } from "./from-snapshot.ts";
 import { backupsToPrune } from "./names.ts";
-import { headerOf, readState } from "./read-state.ts";
+import { headerOf, readRestorableState, readState } from "./read-state.ts";
 import { renumber, swapPodCidrs } from "./renumber.ts";
 import { repairStore } from "./repair.ts";
 import type { BackupPart, FileEntry } from "./state.ts";
@@ -126,6 +126,16 @@ test("a restored cluster has the objects, keys and volumes, a new ID, and a high
     expect(revision).toBeGreaterThanOrEqual(REVISION_BUMP + 3);
     await expect(client.range(bytes("/"), { revision: 3 })).rejects.toThrow("compacted");
   });
+});
+
+test("a backup fails if the cluster is deleted before its last file is read", async () => {
+  const dir = new DataDir(temporary());
+  await withStore(dir.file("etcd"), (client) => put(client, "/registry/configmaps/a/b", "{}"));
+  dir.initialize(settings);
+  const parts = readRestorableState(dir, settings, { volumes: true, note });
+  await parts.next();
+  dir.set({ operation: { kind: "delete", process: ownProcess(), keepsVolumes: false } });
+  await expect(Array.fromAsync(parts)).rejects.toThrow("was deleted before it was copied");
 });
 
 test("a backup keeps the Kubernetes version, in a format that earlier releases refuse", async () => {

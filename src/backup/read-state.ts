@@ -1,6 +1,7 @@
 // Reads the state of a running or stopped cluster.
 
 import { existsSync } from "node:fs";
+import { UsageError } from "../api/options/usage-error.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { isNodeDir } from "../cluster/model/layout.ts";
@@ -54,6 +55,16 @@ export function* readFiles(root: string, volumes: boolean): Generator<FileEntry 
 }
 
 /**
+ * Call it after copying a cluster's files. Pods may delete files at any time, so a copy skips the
+ * missing ones. A deletion is recorded before its first file goes, which tells the two apart.
+ */
+export function checkNotDeleted(dir: DataDir, { id }: ClusterFile): void {
+  const now = dir.read();
+  if (now?.id !== id || now.operation?.kind === "delete")
+    throw new UsageError(`the cluster in ${dir.path} was deleted before it was copied completely`);
+}
+
+/**
  * Streams the cluster's state. Objects are read first, so that every volume they refer to exists by
  * the time volumes are read.
  */
@@ -73,13 +84,16 @@ export async function* readState(
   yield* readFiles(dir.path, volumes);
 }
 
-/** Like `readState`, but throws before an object that a restored cluster could not decrypt. */
-export function readRestorableState(
+/**
+ * Like `readState`, but throws before an object that a restored cluster could not decrypt, and
+ * before the end if the cluster was deleted meanwhile.
+ */
+export async function* readRestorableState(
   dir: DataDir,
   cluster: ClusterFile,
   options: ReadOptions,
 ): AsyncGenerator<BackupPart> {
-  return readState(dir, cluster, options, async (batches) => {
+  yield* readState(dir, cluster, options, async (batches) => {
     for (const { objects } of batches) await checkDecryptable(objects, cluster, dir.path);
     // A kind node may have taken new keys from a mount. A copy without that mount uses the spec's file.
     const path = userEncryptionConfig(cluster);
@@ -87,4 +101,5 @@ export function readRestorableState(
     if (path && checked && (await isReadInPlace(cluster, path)))
       copyDurably(checked, copyOf(path, dir.path));
   });
+  checkNotDeleted(dir, cluster);
 }

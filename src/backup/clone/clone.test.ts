@@ -59,6 +59,7 @@ async function run(
 ): Promise<void> {
   const store = new Store({ dataDir: dir.file("etcd"), unsafeNoFsync: true });
   await store.start();
+  if (!dir.read()) dir.initialize(cluster);
   const [client, encryption, codec] = [
     store.client(),
     await openClusterEncryption(cluster, dir.path),

@@ -19,6 +19,7 @@ import { prepareEncryptionForEmptyStore } from "../../cluster/spec/encryption.ts
 import { SPEC_FILES_DIR } from "../../components/model/paths.ts";
 import { ownProvisioners } from "../adapt.ts";
 import { openClusterEncryption } from "../encryption.ts";
+import { checkNotDeleted } from "../read-state.ts";
 import { disconnectMachines, retainSharedData } from "../separate.ts";
 import { plural } from "../summary.ts";
 import { asFirstMachine, createCluster } from "../write-state.ts";
@@ -129,6 +130,7 @@ export async function cloneCluster(
     copySpecFiles(source, dir);
     copyManifestEdits(source.path, dir.path, note);
     const files = await copyNodeFiles(source, original, dir, note);
+    checkNotDeleted(source, original);
     noteOutsideVolumes(snapshot, dir, cluster, note);
     notePoliciesWithApiPort(snapshot, original, note);
     const ownNodes = new Set(
