@@ -441,6 +441,11 @@ test("a clone names the network policies that allow the source's API port", asyn
   ]);
 });
 
+test("a clone onto its source is refused without advice to delete it", async () => {
+  const source = newDir();
+  await expect(cloneOf(source, settings, {}, source)).rejects.toThrow("cloned onto itself");
+});
+
 test("each restore is a newer generation than the one before, and a clone is another cluster", async () => {
   const source = newDir();
   await run(source, settings, (put) => put("configmaps/default/a", {}), false);

@@ -118,6 +118,8 @@ export async function cloneCluster(
   options: CloneOptions,
 ): Promise<string> {
   const { name, note } = options;
+  if (dir.path === source.path)
+    throw new UsageError("a cluster can't be cloned onto itself: choose another name for the copy");
   if (dir.path.startsWith(`${source.path}/`))
     throw new UsageError(`${dir.path} is inside the source's data directory: choose another`);
   let copied: string[] = [];
