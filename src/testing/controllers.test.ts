@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as appsV1 from "../api/gen/apps/v1.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { isConflict, isNotFound } from "../api/status.ts";
+import { isConflict, isNamespaceTerminating, isNotFound } from "../api/status.ts";
 import { DEFAULT_VERSION } from "../api/version.ts";
 import { ApiServer } from "../apiserver/mod.ts";
 import { HttpTransport } from "../client/http.ts";
@@ -201,7 +201,7 @@ async function fakeKubelet(transport: ApiTransport): Promise<{ stop(): Promise<v
         await transport.patch({ ...at, subresource: "status" }, "strategic", { status });
       }
     } catch (error) {
-      if (!isNotFound(error) && !isConflict(error)) throw error;
+      if (!isNotFound(error) && !isConflict(error) && !isNamespaceTerminating(error)) throw error;
     }
   };
   const pending = new Set<Promise<void>>();
