@@ -171,14 +171,18 @@ export class ApiServer implements Component {
     const periodic = (interval: number, name: string, part: Part): Member[] =>
       interval === 0 ? [] : [{ name, start: () => part.start(interval), stop: () => part.stop() }];
     return [
-      ...storages.all.flatMap(({ client }) =>
-        periodic(compactionInterval, "compaction", new Compactor(client)),
-      ),
-      ...storages.all
-        .filter(({ client }) => client.space)
-        .flatMap((storage) =>
-          periodic(compactionInterval, "early compaction", new EarlyCompactor(storage)),
-        ),
+      ...storages.all.flatMap((storage) => {
+        const compactors: Part[] = [new Compactor(storage.client)];
+        if (storage.client.space) compactors.push(new EarlyCompactor(storage));
+        return periodic(compactionInterval, "compaction", {
+          start: (interval) => {
+            for (const each of compactors) each.start(interval);
+          },
+          stop: () => {
+            for (const each of compactors) each.stop();
+          },
+        });
+      }),
       ...periodic(sizeInterval, "etcd size", storageSizes),
     ];
   }
