@@ -122,7 +122,7 @@ test.skipIf(skips)(
       wrong: "ERR_TLS_CERT_ALTNAME_INVALID",
       sockets: [true, false],
       secondAddress: "two.test",
-      probe: "two.test",
+      probe: "two.test:80",
       redirected: ["other.test", "other.test"],
       missing: "ENOTFOUND",
     });
