@@ -176,14 +176,16 @@ test.skipIf(lacks("etcd"))(
     await using etcd = await startEtcd([`--quota-backend-bytes=${16 * MIB}`]);
     const store = etcd.client();
     expect((await store.space()).quota).toBe(16 * MIB);
-    await using s = await startApiServer({ store });
-    const api = admin(s);
-    await api.create(maps, configMap("a"));
-    const write = (data: object) => api.patch({ ...maps, name: "a" }, "merge", { data });
-    for (let i = 0; i < 40; i++) await write({ large: String(i).padEnd(MIB / 4, "x") });
-    await write({ large: null });
+    const write = (bytes: number) =>
+      store.txn([], [{ type: "put", key: Buffer.from("/registry/x"), value: Buffer.alloc(bytes) }]);
+    // The versions of the last second are kept, so these are written before the server starts.
+    for (let i = 0; i < 40; i++) await write(MIB / 4);
+    await write(0);
+    // etcd counts pages when it commits its batch.
+    await eventually(async () => expect((await store.space()).used).toBeGreaterThan(10 * MIB));
+    await using _ = await startApiServer({ store });
     await eventually(async () => {
-      await store.txn([], [{ type: "put", key: Buffer.from("/registry/x"), value: Buffer.of() }]);
+      await write(0);
       expect((await store.space()).used).toBeLessThan(4 * MIB);
     });
   },
