@@ -6,7 +6,7 @@
 
 import type { FeatureGates } from "../features/gates.ts";
 import type { KubernetesVersion } from "../version.ts";
-import { type Expr, formatIssues, type Issue } from "./ast.ts";
+import { childrenOf, type Expr, formatIssues, type Issue } from "./ast.ts";
 import { type CheckedAst, check, type Declarations } from "./checker.ts";
 import { estimateCost } from "./estimate.ts";
 import { collections, includes } from "./library/collections.ts";
@@ -239,26 +239,4 @@ function literalIssues(e: Expr, checked: CheckedAst, isNew: boolean, isFormatted
       ),
     )
     .concat(nodeIssues);
-}
-
-function childrenOf(e: Expr): readonly Expr[] {
-  switch (e.kind) {
-    case "literal":
-    case "ident":
-      return [];
-    case "select":
-      return [e.operand];
-    case "call":
-      return e.target ? [e.target, ...e.args] : e.args;
-    case "list":
-      return e.elements.map(({ value }) => value);
-    case "map":
-      return e.entries.flatMap(({ key, value }) => [key, value]);
-    case "struct":
-      return e.fields.map(({ value }) => value);
-    case "loop":
-      return [e.range, e.accuInit, e.condition, e.step, e.resultExpr];
-    case "bind":
-      return [e.value, e.body];
-  }
 }
