@@ -47,7 +47,7 @@ export function checkScaleDown(dir: DataDir, cluster: ClusterFile, nodes: number
       volumes: tryReadDir(path),
     };
     checkDeletion(loss, {
-      volumes: `before you remove it, delete their claims, or move the data out of ${path}`,
+      volumes: `before you remove it, delete their claims, or move the data out of ${path}; a volume with the reclaim policy Retain keeps its data when its claim is deleted`,
     });
   }
 }

@@ -130,3 +130,18 @@ test("a restart does not create a Job again that is gone, unless its manifest ha
   write("job.yaml", job("two"));
   expect(await namesAfterRestart(`${dir}.jobs`)).toEqual(["migrate"]);
 });
+
+test("a Job whose manifest was edited names the command that lets it run again", async () => {
+  await using cluster = await Cluster.start();
+  const job = (image: string): string =>
+    `{apiVersion: batch/v1, kind: Job, metadata: {name: migrate}, spec: {template: {spec: {restartPolicy: Never, containers: [{name: a, image: ${image}}]}}}}`;
+  await using started = await start(cluster, { "job.yaml": job("one") });
+  started.write("job.yaml", job("other"));
+  await started.manifests.sync(true);
+  expect(started.manifests.notReady()).toEndWith("'kubectl delete job migrate -n default'");
+  await cluster
+    .in("batch/v1/Job", "default")
+    .delete("migrate", { propagationPolicy: "Background" });
+  await started.manifests.sync(true);
+  expect(started.manifests.notReady()).toBeUndefined();
+});

@@ -65,6 +65,13 @@ const isJob = ({ apiVersion, kind }: KubeObject): boolean =>
 const keyOf = ({ metadata }: KubeObject): string => `${metadata?.namespace}/${metadata?.name}`;
 const digestOf = (object: KubeObject): string => hash("sha256", stringifyJson(object));
 
+function describeRefusal(object: KubeObject, { message }: Error): string {
+  const { name, namespace = "default" } = object.metadata;
+  const problem = `${object.kind} ${name}: ${message}`;
+  if (!isJob(object) || !message.includes("field is immutable")) return problem;
+  return `${problem}; to run the changed Job, delete the old one with 'kubectl delete job ${name} -n ${namespace}'`;
+}
+
 async function readObjects(file: string): Promise<KubeObject[]> {
   return parseManifests(decodeText(await readFile(file)), (key) => {
     if (key === "kind")
@@ -153,7 +160,7 @@ export class Manifests implements Component {
         this.#jobs.add(object);
         pending.delete(object);
       } catch (error) {
-        pending.set(object, `${object.kind} ${object.metadata.name}: ${(error as Error).message}`);
+        pending.set(object, describeRefusal(object, error as Error));
       }
     }
     const problems = this.#problems();
