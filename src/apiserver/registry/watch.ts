@@ -165,32 +165,14 @@ export class Watcher {
   }
 }
 
-/** Sends bookmarks to all watches that asked for them, from one timer. */
-class Bookmarks {
-  readonly #watchers = new Set<Watcher>();
-  #timer: ReturnType<typeof setInterval> | undefined;
-  readonly #storage: Storage;
-  constructor(storage: Storage) {
-    this.#storage = storage;
-  }
-  add(watcher: Watcher): void {
-    this.#watchers.add(watcher);
-    watcher.onClose(() => {
-      this.#watchers.delete(watcher);
-      if (this.#watchers.size > 0) return;
-      clearInterval(this.#timer);
-      this.#timer = undefined;
-    });
-    if (this.#timer) return;
-    this.#timer = setInterval(() => {
-      const resourceVersion = String(this.#storage.revision);
-      for (const w of this.#watchers) w.push({ type: "BOOKMARK", resourceVersion });
-    }, BOOKMARK_INTERVAL);
-    this.#timer.unref?.();
-  }
+/** Each watch has its own timer: bookmarks for thousands of kubelets at once would be a stall. */
+function sendBookmarks(watcher: Watcher, storage: Storage): void {
+  const send = (): void =>
+    watcher.push({ type: "BOOKMARK", resourceVersion: String(storage.revision) });
+  const timer = setInterval(send, BOOKMARK_INTERVAL);
+  timer.unref?.();
+  watcher.onClose(() => clearInterval(timer));
 }
-
-const bookmarks = new WeakMap<Storage, Bookmarks>();
 
 /**
  * Starts a watch. Throws 410 if the resourceVersion is too old, and 400 or 422 for invalid options.
@@ -274,14 +256,7 @@ function startFromCache(
       }
     }),
   );
-  if (options.allowWatchBookmarks) {
-    let all = bookmarks.get(storage);
-    if (!all) {
-      all = new Bookmarks(storage);
-      bookmarks.set(storage, all);
-    }
-    all.add(watcher);
-  }
+  if (options.allowWatchBookmarks) sendBookmarks(watcher, storage);
   return watcher;
 }
 
