@@ -4,8 +4,9 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import { Store } from "../client/store.ts";
 import { Cache } from "./cache.ts";
 import { Cycle } from "./cycle.ts";
-import { podInfo } from "./pod-info.ts";
-import { defaultProfile, node, pod } from "./testing.ts";
+import type { NodeInfo } from "./node-info.ts";
+import { type PodInfo, podInfo } from "./pod-info.ts";
+import { defaultProfile, node, pod, topologyScores } from "./testing.ts";
 import { Topology } from "./topology.ts";
 
 const seed = Number(process.env.KUBUN_SEED ?? 1);
@@ -66,7 +67,28 @@ const existingPods = fc.array(
   },
 );
 
-test("a batch of identical pods gets the same nodes as when scheduled one by one", () => {
+/** Finds a node by the plugins' own scores, which their tests compare with a reference. */
+function findByPlugins(
+  cache: Cache,
+  topology: Topology,
+  info: PodInfo,
+  random: () => number,
+): NodeInfo | undefined {
+  const rules = topology.rules(info);
+  const onlyFilters = { rules: () => rules && { ...rules, hasScores: false } };
+  const filter = new Cycle(cache, () => 0, undefined, onlyFilters);
+  filter.run([info], false);
+  const rows = Int32Array.from(filter.feasible(), ({ row }) => row);
+  const scores = new Int32Array(cache.columns.rows);
+  for (const [i, score] of topologyScores(rules, rows).entries()) scores[rows[i]!] = score;
+  const feasible = new Uint8Array(scores.length).fill(1);
+  return new Cycle(cache, random, undefined, onlyFilters).run([info], false, {
+    feasible,
+    scores,
+  })[0];
+}
+
+test("the kernel gives pods the nodes that the plugins score best, in a batch and one by one", () => {
   // Reuse one WebAssembly memory, because almost every new one triggers a garbage collection.
   const cache = new Cache();
   fc.assert(
@@ -77,7 +99,7 @@ test("a batch of identical pods gets the same nodes as when scheduled one by one
       fc.boolean(),
       fc.integer({ min: 2, max: 12 }),
       (nodes, pods, constraint, isWeb, count) => {
-        const place = (batched: boolean) => {
+        const place = (way: "batch" | "single" | "plugins") => {
           for (const [i, { zone, cpu }] of nodes.entries())
             cache.setNode(node(`n${i}`, { cpu, ...(zone ? { labels: { zone } } : {}) }));
           const makePod = (name: string, app: string, spec: Partial<coreV1.PodSpec>) => {
@@ -99,12 +121,8 @@ test("a batch of identical pods gets the same nodes as when scheduled one by one
             replicaSets: new Store(),
             statefulSets: new Store(),
           };
-          const cycle = new Cycle(
-            cache,
-            random,
-            undefined,
-            new Topology(cache, { defaultSelectorListers: empty as never }),
-          );
+          const topology = new Topology(cache, { defaultSelectorListers: empty as never });
+          const cycle = new Cycle(cache, random, undefined, topology);
           const batch = Array.from({ length: count }, (_, i) =>
             podInfo(
               makePod(`new${i}`, isWeb ? "web" : "db", constraint),
@@ -113,7 +131,7 @@ test("a batch of identical pods gets the same nodes as when scheduled one by one
             ),
           );
           let found: (string | undefined)[];
-          if (batched) {
+          if (way === "batch") {
             const groups = batch.map((info) => cycle.batchKey(info, cycle.batchKey(batch[0]!)));
             expect(new Set(groups).size).toBe(1);
             const at = cycle.run(batch, true);
@@ -121,7 +139,10 @@ test("a batch of identical pods gets the same nodes as when scheduled one by one
             found = at.map((to) => to?.name);
           } else
             found = batch.map((info) => {
-              const [at] = cycle.run([info], false);
+              const at =
+                way === "single"
+                  ? cycle.run([info], false)[0]
+                  : findByPlugins(cache, topology, info, random);
               if (at) cache.assumePod(info, at.name);
               return at?.name;
             });
@@ -132,7 +153,9 @@ test("a batch of identical pods gets the same nodes as when scheduled one by one
           }
           return found;
         };
-        expect(place(true)).toEqual(place(false));
+        const expected = place("plugins");
+        expect(place("batch")).toEqual(expected);
+        expect(place("single")).toEqual(expected);
       },
     ),
     { numRuns: 150, seed },

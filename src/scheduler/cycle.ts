@@ -90,8 +90,7 @@ export class Cycle {
     // A pod that is pinned to one node needs no scores.
     const rules = this.#topology?.rules(info, pinnedNode(info) === undefined);
     this.#lastRules = { info, version: this.#cache.counts.version, rules };
-    if (!rules) return "";
-    return rules.encodeBatch ? (template ?? templateOf(info.pod)) : undefined;
+    return rules ? (template ?? templateOf(info.pod)) : "";
   }
 
   /** Reuses the rules that `batchKey` computed, unless the counts have changed since. */
@@ -124,8 +123,8 @@ export class Cycle {
     const singlePodRules = infos.length === 1 ? rules : undefined;
     for (let i = 0; i < infos.length; i++)
       this.#write(infos[i]!, columns.podsOffset + i * L.POD_BYTES, singlePodRules, pluginResults);
-    if (singlePodRules?.scores) this.#addScores(singlePodRules.scores);
-    else if (rules?.encodeBatch && !singlePodRules) {
+    // A single pod's filters are in its mask, which tells why a node was rejected.
+    if (rules && (!singlePodRules || rules.hasScores)) {
       const at = writeTopology(rules.encodeBatch(), columns);
       for (let i = 0; i < infos.length; i++)
         columns.i32[(columns.podsOffset + i * L.POD_BYTES) / 4 + L.POD_TOPOLOGY] = at;
@@ -144,28 +143,6 @@ export class Cycle {
     for (const at of this.#cache.nodes())
       if (at.node && columns.verdict(at.row) === 0) nodes.push(at);
     return nodes;
-  }
-
-  /**
-   * Adds topology spread and inter-pod affinity scores. They are normalized over the feasible
-   * nodes, so the kernel filters first.
-   */
-  #addScores(scoresOf: NonNullable<TopologyRules["scores"]>): void {
-    const { columns } = this.#cache;
-    columns.run(1, false);
-    let count = 0;
-    const feasible = new Int32Array(columns.rows);
-    for (let row = 0; row < feasible.length; row++)
-      if (columns.verdict(row) === 0) feasible[count++] = row;
-    const rows = feasible.subarray(0, count);
-    const scores = scoresOf(rows);
-    const word = columns.podsOffset / 4 + L.POD_EXTRA;
-    const before = columns.i32[word]!;
-    const at = columns.allocate(Math.ceil(columns.rows / 4) * 16);
-    const { i32 } = columns;
-    for (let i = 0; i < count; i++)
-      i32[at / 4 + rows[i]!] = (before === 0 ? 0 : i32[before / 4 + rows[i]!]!) + scores[i]!;
-    i32[word] = at;
   }
 
   #write(

@@ -7,7 +7,7 @@ import { until } from "../testing/until.ts";
 import { Cache } from "./cache.ts";
 import { Namespaces } from "./namespaces.ts";
 import { podInfo } from "./pod-info.ts";
-import { cluster, defaultProfile, node, pod } from "./testing.ts";
+import { cluster, defaultProfile, node, pod, topologyScores } from "./testing.ts";
 import { Topology, topologyRejection } from "./topology.ts";
 
 type Term = coreV1.PodAffinityTerm;
@@ -209,9 +209,10 @@ describe("InterPodAffinity", () => {
             all.map((n) => oracle.rejection(n)),
           );
           expect(
-            found?.scores
-              ? [...found.scores(Int32Array.from(at, (a) => a.row))]
-              : zones.map(() => 0),
+            topologyScores(
+              found,
+              Int32Array.from(at, (a) => a.row),
+            ),
           ).toEqual(oracle.scores().map((score) => 2 * score));
         },
       ),

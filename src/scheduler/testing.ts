@@ -1,4 +1,5 @@
 // Test helpers for the scheduler: objects, and an API server that can bind.
+
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as eventsV1 from "../api/gen/events/v1.ts";
 import { conflict } from "../api/status.ts";
@@ -11,6 +12,7 @@ import { until } from "../testing/until.ts";
 import type { Handle } from "./framework/plugin.ts";
 import { type Profile, profilesOf } from "./framework/profile.ts";
 import { Scheduler, type SchedulerOptions } from "./scheduler.ts";
+import type { TopologyRules } from "./topology.ts";
 
 export function node(
   name: string,
@@ -145,3 +147,11 @@ export const defaultProfile: Profile = profilesOf(
   {},
   { plugins: [], handle: {} as Handle, gates: defaultGates },
 ).get("default-scheduler")!;
+
+/** The weighted sum of the topology plugins' scores for each row, computed without the kernel. */
+export function topologyScores(rules: TopologyRules | undefined, rows: Int32Array): number[] {
+  const plugins = rules?.scoresByPlugin(rows) ?? [];
+  return Array.from(rows, (_, i) =>
+    plugins.reduce((sum, { weight, scores }) => sum + weight * scores[i]!, 0),
+  );
+}

@@ -8,7 +8,7 @@ import { nodes, replicaSets, services } from "../client/resources.ts";
 import { until } from "../testing/until.ts";
 import { Cache } from "./cache.ts";
 import { podInfo } from "./pod-info.ts";
-import { cluster, defaultProfile, node, pod } from "./testing.ts";
+import { cluster, defaultProfile, node, pod, topologyScores } from "./testing.ts";
 import { Topology, topologyRejection } from "./topology.ts";
 
 const [HOST, ZONE] = ["kubernetes.io/hostname", "zone"];
@@ -195,9 +195,12 @@ describe("PodTopologySpread", () => {
             all.map((n) => oracle.rejection(n)),
           );
           if (topologySpreadConstraints.some((c) => c.whenUnsatisfiable === "ScheduleAnyway"))
-            expect([...rules.scores!(Int32Array.from(at, (a) => a.row))]).toEqual(
-              oracle.scores(all).map((score) => 2 * score),
-            );
+            expect(
+              topologyScores(
+                rules,
+                Int32Array.from(at, (a) => a.row),
+              ),
+            ).toEqual(oracle.scores(all).map((score) => 2 * score));
         },
       ),
       { numRuns: 60 },

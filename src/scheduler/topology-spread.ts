@@ -213,7 +213,8 @@ export function spreadTerms(
       const rows = all.domainOf.length;
       const counts = new Int32Array(rows);
       counts.set(count.perNode.subarray(0, rows));
-      const domainOf = all.domainOf.map((domain, row) => (domain < 0 ? -1 : row));
+      const domainOf = new Int32Array(rows);
+      for (let row = 0; row < rows; row++) domainOf[row] = all.domainOf[row]! < 0 ? -1 : row;
       return {
         ...term,
         kind: TERM_SOFT_SPREAD_ROWS,

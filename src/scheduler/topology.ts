@@ -41,10 +41,9 @@ export interface TopologyRules {
   rejections(nodeInfo: NodeInfo): Generator<TopologyRejection>;
   /** Sets `bit` for each rejected row. Undefined if no filter applies. */
   readonly markRejectedRows: ((into: Uint8Array, bit: number) => void) | undefined;
-  /** The weighted scores of the feasible rows. Undefined if no score applies. */
-  readonly scores: ((rows: Int32Array) => Int32Array) | undefined;
-  /** Encodes the rules for a batch of identical pods. Undefined if they cannot be batched. */
-  readonly encodeBatch: (() => BatchTopology) | undefined;
+  readonly hasScores: boolean;
+  /** Encodes the rules for the kernel, without those for PVCs: such pods are never batched. */
+  readonly encodeBatch: () => BatchTopology;
   /** Each plugin's scores, from 0 to 100. */
   readonly scoresByPlugin: (
     rows: Int32Array,
@@ -144,12 +143,6 @@ export class Topology {
           : []),
       ];
     };
-    const scores = (rows: Int32Array) => {
-      const sums = new Int32Array(rows.length);
-      for (const { weight, scores: part } of scoresByPlugin(rows))
-        for (let i = 0; i < part.length; i++) sums[i]! += weight * part[i]!;
-      return sums;
-    };
     return {
       *rejections({ row }) {
         if (isClaimInUse())
@@ -174,27 +167,24 @@ export class Topology {
           };
       },
       scoresByPlugin,
-      encodeBatch:
-        pvcUserCounts.length > 0
-          ? undefined
-          : () => {
-              const interPod = affinityTermsOfBatch(info, context, {
-                filters: filter.has("InterPodAffinity"),
-                scores: weights.affinity > 0,
-              });
-              const requireAllTopologies = hasConstraints || !!profile.defaultConstraints;
-              return {
-                terms: [
-                  ...spreadTerms(pod, hard, soft, requireAllTopologies, domains, pods),
-                  ...interPod.terms,
-                ],
-                matchesOwnAffinity: interPod.matchesOwnAffinity,
-                requireAllTopologies,
-                weights,
-              };
-            },
+      encodeBatch() {
+        const interPod = affinityTermsOfBatch(info, context, {
+          filters: filter.has("InterPodAffinity"),
+          scores: weights.affinity > 0,
+        });
+        const requireAllTopologies = hasConstraints || !!profile.defaultConstraints;
+        return {
+          terms: [
+            ...spreadTerms(pod, hard, soft, requireAllTopologies, domains, pods),
+            ...interPod.terms,
+          ],
+          matchesOwnAffinity: interPod.matchesOwnAffinity,
+          requireAllTopologies,
+          weights,
+        };
+      },
       markRejectedRows: spread || affinity || pvcUserCounts.length > 0 ? mask : undefined,
-      scores: hasScores ? scores : undefined,
+      hasScores,
     };
   }
 }
