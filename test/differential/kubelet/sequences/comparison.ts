@@ -125,6 +125,7 @@ export class Comparison implements AsyncDisposable {
     for (let turnover = 0; ; ) {
       const differences = await compare(pair, turnover);
       turnover = pair[0].turnover;
+      if (pair[1].isInitializingAgain) return { spec: pair[1].pod.spec, moves, differences: [] };
       if (differences.length > 0 || isTerminal(pair[1].pod))
         return { spec: pair[1].pod.spec, moves, differences };
       const move = nextMove(random, pair[1], moves.length);

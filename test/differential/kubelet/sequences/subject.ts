@@ -37,7 +37,11 @@ function statusView(pod: core.Pod): View {
   for (const status of statusesOf(pod)) {
     view[`[${status.name}].state`] = stateOf(status);
     // Upstream drops the probe results of a failed pod, and then shows its containers as ready.
-    if (hasFailed && status.state?.running) continue;
+    if (hasFailed && status.state?.running) {
+      // A sidecar that never passed its startup probe counts as started too.
+      if (status.name.includes("sidecar")) delete view.Initialized;
+      continue;
+    }
     view[`[${status.name}].started`] = String(status.started);
     view[`[${status.name}].ready`] = String(status.ready);
   }
@@ -71,6 +75,25 @@ export class Subject {
   /** Whether the kubelet is in the middle of a sync, and waits for a container. */
   get isBlocked(): boolean {
     return this.containers.some((c) => this.journalOf(c).held.some((step) => step !== "listen"));
+  }
+
+  /**
+   * Whether all containers have exited while the last sidecar has not started again. Before 1.36,
+   * upstream then holds back their restart (kubernetes#137146), and we do not.
+   */
+  get isInitializingAgain(): boolean {
+    const last = this.pod.spec.initContainers?.at(-1);
+    if (!last || !isSidecar(last) || this.isTerminating) return false;
+    const waitsToRestart = (spec: core.Container): boolean => {
+      const { exitCode } = this.journalOf(spec);
+      return exitCode !== undefined && this.restartsAfter(spec, exitCode);
+    };
+    const { containers } = this.pod.spec;
+    return (
+      !(this.isShownAlive(last) && this.statusOf(last)?.started) &&
+      containers.some(waitsToRestart) &&
+      !containers.some((spec) => this.journalOf(spec).isAlive)
+    );
   }
 
   journalOf({ name }: { name: string }): ContainerJournal {
