@@ -4,7 +4,7 @@ import { Buffer } from "../../buffer.ts";
 import { isIP } from "../../ip-version.ts";
 import { der, parseChildren, parseElements, primitiveTag } from "./der.ts";
 
-function bytesOfIp(address: string): Uint8Array {
+export function bytesOfIp(address: string): Uint8Array {
   if (isIP(address) === 4) return Uint8Array.from(address.split(".").map(Number));
   // URL normalizes an embedded IPv4 address to hexadecimal.
   const [before = "", after] = new URL(`http://[${address}]`).hostname.slice(1, -1).split("::");
@@ -14,7 +14,7 @@ function bytesOfIp(address: string): Uint8Array {
   return Buffer.from(all.map((g) => g.padStart(4, "0")).join(""), "hex");
 }
 
-function ipOf(bytes: Uint8Array): string {
+export function ipOf(bytes: Uint8Array): string {
   if (bytes.length === 4) return bytes.join(".");
   if (bytes.length !== 16) throw new Error(`an IP address of ${bytes.length} bytes`);
   const groups = Buffer.from(bytes).toString("hex").match(/.{4}/g)!;

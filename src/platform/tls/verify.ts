@@ -1,0 +1,108 @@
+// The verdict on the certificates of a TLS peer. The runtime's TLS library proves that the peer has
+// the leaf's key. Whether to trust the leaf is decided here, by the rules of Go's crypto/tls and
+// crypto/x509, because users' certificates were made for Kubernetes.
+import { pemBlocks } from "../crypto/x509/pem.ts";
+import { LruCache } from "../lru-cache.ts";
+import { systemCAs } from "../tls-trust.ts";
+import { type Certificate, parseCertificate, type Validity } from "./x509/certificate.ts";
+import { type Pool, poolOf, type VerifyOptions, verifyChain } from "./x509/chain.ts";
+import { CertificateError } from "./x509/error.ts";
+import { MIN_RSA_BITS } from "./x509/signature.ts";
+import { latin1 } from "./x509/values.ts";
+
+export type { Validity };
+
+/** The certificates that a peer has sent, in DER, its own first. */
+export type PresentedChain = readonly Uint8Array[];
+
+const MAX_RSA_BITS = 8192;
+
+const pools = new LruCache<Pool>(256);
+
+/** Like Go, we skip the blocks of a bundle that are no well-formed certificates. */
+function rootsOf(bundle: string): Pool {
+  const cached = pools.get(bundle);
+  if (cached) return cached;
+  const certificates = pemBlocks(bundle).flatMap(({ type, hasHeaders, bytes }) => {
+    try {
+      return type === "CERTIFICATE" && !hasHeaders ? [parseCertificate(bytes)] : [];
+    } catch {
+      return [];
+    }
+  });
+  return pools.set(bundle, poolOf(certificates));
+}
+
+function checkKeys(leaf: Certificate, intermediates: readonly Certificate[]): void {
+  const { type, bits = MIN_RSA_BITS } = leaf.publicKey;
+  if (!type) throw new CertificateError("x509: unsupported type of public key");
+  if (bits < MIN_RSA_BITS) throw new CertificateError(`x509: ${bits}-bit RSA keys are insecure`);
+  if ([leaf, ...intermediates].some(({ publicKey }) => (publicKey.bits ?? 0) > MAX_RSA_BITS))
+    throw new CertificateError(`x509: RSA key larger than ${MAX_RSA_BITS} bits`);
+}
+
+function verify(
+  presented: PresentedChain,
+  options: Omit<VerifyOptions, "intermediates">,
+  messagePrefix: string,
+): Validity {
+  try {
+    const [leaf, ...intermediates] = presented.map(parseCertificate);
+    if (!leaf) throw new CertificateError("x509: the peer sent no certificate");
+    checkKeys(leaf, intermediates);
+    const chain = verifyChain(leaf, { ...options, intermediates: poolOf(intermediates) });
+    return {
+      notBefore: Math.max(...chain.map(({ notBefore }) => notBefore)),
+      notAfter: Math.min(...chain.map(({ notAfter }) => notAfter)),
+    };
+  } catch (error) {
+    const code = error instanceof CertificateError ? error.code : undefined;
+    throw new CertificateError(`${messagePrefix}: ${(error as Error).message}`, code);
+  }
+}
+
+/** The last verified chain of each server certificate that came with intermediates. */
+const serverChains = new LruCache<PresentedChain>(256);
+
+/** Adds the intermediates that a server certificate came with when it was last verified. */
+export const withKnownIntermediates = (leaf: Uint8Array): PresentedChain =>
+  serverChains.get(latin1(leaf)) ?? [leaf];
+
+/**
+ * Verifies a server, and returns the period in which that verdict holds.
+ * @param name the DNS name or IP address that the server must have
+ * @param ca the trust anchors in PEM. Default: the machine's CAs.
+ * @throws CertificateError
+ */
+export function verifyServer(
+  presented: PresentedChain,
+  name: string,
+  ca: string | undefined,
+): Validity {
+  const roots = rootsOf(ca || systemCAs());
+  const validity = verify(
+    presented,
+    { roots, usage: "serverAuth", name, now: Date.now() },
+    "tls: failed to verify certificate",
+  );
+  if (presented.length > 1) serverChains.set(latin1(presented[0]!), presented);
+  return validity;
+}
+
+/**
+ * Verifies a client, and returns the period in which that verdict holds.
+ * @param ca the trust anchors in PEM. An empty text trusts nobody.
+ * @param now milliseconds since the epoch
+ * @throws CertificateError
+ */
+export function verifyClient(
+  presented: PresentedChain,
+  ca: string,
+  now: number = Date.now(),
+): Validity {
+  return verify(
+    presented,
+    { roots: rootsOf(ca), usage: "clientAuth", now },
+    "tls: failed to verify client certificate",
+  );
+}
