@@ -8,6 +8,7 @@ import type {
   UdpSocket,
 } from "./runtime/model/sockets.ts";
 import { runtime } from "./runtime/runtime.ts";
+import { connectSocket } from "./runtime/verified-socket.ts";
 import { tlsTrustOptions } from "./tls-trust.ts";
 
 export type { HostPort, UdpHandler, UdpSocket };
@@ -66,7 +67,7 @@ export const connectTls = <T>(
   tls: ClientTls,
   { open, ...handler }: TcpHandler<T>,
 ): Promise<TcpSocket<T>> =>
-  runtime.connect<T>(
+  connectSocket<T>(
     { host, port },
     {
       ...handler,

@@ -8,6 +8,8 @@ import { pipeline } from "node:stream/promises";
 import type { TLSSocket } from "node:tls";
 import type { Component } from "../platform/component.ts";
 import { logger, stackOf } from "../platform/log.ts";
+import { presentedChain } from "../platform/tls/handshake.ts";
+import { verifyClient } from "../platform/tls/verify.ts";
 import { type Api, registryApi } from "./api.ts";
 import { RegistryError } from "./errors.ts";
 import { json, type RegistryResponse } from "./http.ts";
@@ -76,9 +78,17 @@ function checkLocal({
     );
 }
 
-function checkNode({ socket, method }: IncomingMessage, group: string): void {
-  const tls = socket as TLSSocket;
-  if (!tls.authorized || ![tls.getPeerCertificate().subject?.O].flat().includes(group))
+function isNode(socket: TLSSocket, { ca, group }: NodeAccess): boolean {
+  try {
+    verifyClient(presentedChain(socket), ca);
+  } catch {
+    return false;
+  }
+  return [socket.getPeerCertificate().subject?.O].flat().includes(group);
+}
+
+function checkNode({ socket, method }: IncomingMessage, nodes: NodeAccess): void {
+  if (!isNode(socket as TLSSocket, nodes))
     throw new RegistryError("DENIED", "this port needs the client certificate of a node");
   if (method !== "GET" && method !== "HEAD")
     throw new RegistryError("DENIED", "nodes may only pull: push on the registry's own machine");
@@ -155,7 +165,7 @@ export class Registry implements Component {
     if (publishedHost && publishedHost !== nodes?.host)
       await this.#listen(createLocal(), publishedHost, port);
     if (nodes) {
-      const { host, group, ...pem } = nodes;
+      const { host, group: _group, ...pem } = nodes;
       // node:https does not expose the client certificate on Bun, so use node:http2. For HTTP/1.1,
       // it emits node:http request objects.
       const remote = createSecureServer({
@@ -165,7 +175,7 @@ export class Registry implements Component {
         rejectUnauthorized: true,
       });
       remote.on("request", (request: IncomingMessage, response: ServerResponse) => {
-        void serve(api, (incoming) => checkNode(incoming, group), request, response);
+        void serve(api, (incoming) => checkNode(incoming, nodes), request, response);
       });
       await this.#listen(remote, host, port);
       this.#remote = remote;

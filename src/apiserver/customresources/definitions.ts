@@ -249,8 +249,19 @@ export class CrdController {
       const currentCrd = this.#find(name) ?? this.#find(crdNameInOtherGroup(name) ?? name);
       return currentCrd !== undefined && isCrdConditionTrue(currentCrd, "Terminating");
     };
-    const sendReview: SendReview = ({ clientConfig }, review) =>
-      callWebhook(resources, clientConfig!, review, CONVERSION_SECONDS);
+    const { uid, generation } = definition.metadata;
+    const id = { kind: "CustomResourceDefinition", name, uid, generation } as const;
+    const { webhookFailures } = this.#registry.metrics.admission;
+    const sendReview: SendReview = async ({ clientConfig }, review) => {
+      try {
+        const answer = await callWebhook(resources, clientConfig!, review, CONVERSION_SECONDS);
+        webhookFailures.answered(id);
+        return answer;
+      } catch (error) {
+        webhookFailures.failed(id, error as Error);
+        throw error;
+      }
+    };
     const kinds = kindsOf(definition, {
       isTerminating,
       sendReview: resources.isOffline ? undefined : sendReview,

@@ -89,6 +89,11 @@ export class Incoming {
     return this.#peer?.certificate ?? this.#peer?.unverified;
   }
 
+  /** The other certificates that the client sent. */
+  get intermediates(): readonly Uint8Array[] {
+    return this.#peer?.intermediates ?? [];
+  }
+
   /** The client's "host:port". Empty for an in-process request. */
   get remoteAddress(): string {
     return this.#peer?.address ?? "";

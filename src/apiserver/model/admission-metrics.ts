@@ -1,5 +1,6 @@
 // The metrics of admission and of CEL rules, with upstream's names, labels and buckets.
 import { defaultBuckets, type Labels, MetricSet, type Series } from "../../platform/metrics.ts";
+import { WebhookFailures } from "./webhook-failures.ts";
 
 export type Phase = "admit" | "validate";
 
@@ -36,6 +37,7 @@ export interface WebhookCall {
 }
 
 export class AdmissionMetrics {
+  readonly webhookFailures: WebhookFailures = new WebhookFailures();
   readonly #set = new MetricSet();
   readonly #steps = this.#set.histogram(
     "apiserver_admission_step_admission_duration_seconds",

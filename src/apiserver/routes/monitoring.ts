@@ -2,6 +2,7 @@
 
 import { componentMetrics, enableNativeHistograms } from "../../api/features/component-metrics.ts";
 import { type ComponentInfo, enabledZPagePaths, renderZPage } from "../../api/features/z-pages.ts";
+import { WEBHOOK_FAILURES_PATH } from "../../api/rules/webhook-failures.ts";
 import { HealthResults } from "../../platform/health-results.ts";
 import { METRICS_CONTENT_TYPE } from "../../platform/metrics.ts";
 import { scrape } from "../../rpc/prometheus/scrape.ts";
@@ -11,7 +12,7 @@ import type { FlowController } from "../fairness/fairness.ts";
 import { type HealthChecks, health } from "../http/health.ts";
 import type { InFlight } from "../http/inflight.ts";
 import type { ApiMetrics } from "../http/metrics.ts";
-import { Reply } from "../http/reply.ts";
+import { jsonReply, Reply } from "../http/reply.ts";
 import type { StallMonitor } from "../http/stalls.ts";
 import type { StorageSizes } from "../storage/sizes.ts";
 import type { Api } from "../verbs/api.ts";
@@ -97,6 +98,9 @@ export function monitoringRoutes(options: MonitoringOptions, metrics: ApiMetrics
   routes.get(
     "/metrics/slis",
     () => new Reply(200, { "content-type": METRICS_CONTENT_TYPE }, results.text()),
+  );
+  routes.get(WEBHOOK_FAILURES_PATH, () =>
+    jsonReply(200, registry.metrics.admission.webhookFailures.list()),
   );
   return routes;
 }

@@ -26,6 +26,7 @@ import { checkPodPath, type PodPathReport } from "./pod-path.ts";
 import { withoutDuplicates } from "./report.ts";
 import { waitForRollout } from "./rollout.ts";
 import { versionProblems } from "./version.ts";
+import { withWebhookFailures } from "./webhook-failures.ts";
 
 /**
  * The timeout in milliseconds for the API server, and for the main process, which waits for
@@ -43,7 +44,7 @@ export async function observe(
 ): Promise<PodPathReport> {
   const [path, ...others] = await Promise.allSettled([
     checkPodPath(api, cluster, status),
-    admissionProblems(api, !cluster.testing),
+    admissionProblems(api, !cluster.testing).then((found) => withWebhookFailures(api, found)),
     apiServiceProblems(api),
   ]);
   const notTested = (error: Error): Problem =>

@@ -89,6 +89,11 @@ export const problemKinds = {
     remedy: () =>
       "repair it; or delete it with kubectl, if it is left from something that you uninstalled",
   },
+  WebhookFailing: {
+    severity: "warning",
+    message: (what, why) => `the ${what} keeps failing: ${why}`,
+    remedy: () => "repair its server, its certificate or its caBundle",
+  },
   ApiServiceUnavailable: {
     severity: "warning",
     message: (name, why) =>

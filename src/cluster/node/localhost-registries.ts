@@ -8,6 +8,7 @@ import { nodes, resource } from "../../client/resources.ts";
 import { streamOf } from "../../platform/ffi.ts";
 import { connectLoopback } from "../../platform/linux/netns.ts";
 import { logger } from "../../platform/log.ts";
+import { connectVerified } from "../../platform/tls/connect.ts";
 import { publishedRegistryPort } from "../addons/registry-hosting.ts";
 import {
   jsonLine,
@@ -57,13 +58,8 @@ export const routeToClusterRegistry =
     const host = status?.addresses?.find(({ type }) => type === "InternalIP")?.address;
     if (host === undefined)
       throw new Error(`node ${firstNode}, on which the registry runs, has no InternalIP`);
-    return async () => {
-      const socket = process
-        .getBuiltinModule("node:tls")
-        .connect({ host, port, ca, ...agentCertificate.current, ALPNProtocols: ["http/1.1"] });
-      await once(socket, "secureConnect");
-      return socket;
-    };
+    return () =>
+      connectVerified({ host, port }, { ca, ...agentCertificate.current, protocols: ["http/1.1"] });
   };
 
 async function splice(client: net.Socket, port: number, dial: Dial): Promise<void> {

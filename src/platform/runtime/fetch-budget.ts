@@ -3,6 +3,7 @@
 // for a program that imports kubun, and further requests use node:http, which has no limit.
 import { unlessAborted } from "../time/wait.ts";
 import type { FetchOptions } from "./model/fetch.ts";
+import { verifiedFetch } from "./verified-fetch.ts";
 
 /**
  * The maximum number of concurrent `fetch` calls in each of two pools: long-running requests, and
@@ -47,9 +48,7 @@ export async function fetchUnqueued(input: string | URL, init: FetchOptions): Pr
     return (await import("./node-fetch.ts")).nodeFetch(input, init);
   inFlight[pool]++;
   const release = (): void => void inFlight[pool]--;
-  // Callers set their own deadlines. Bun's would end any request after five idle minutes.
-  // biome-ignore lint/style/noRestrictedGlobals: the options say which proxy, or none
-  const response = await fetch(input, { ...init, timeout: false }).catch((error: unknown) => {
+  const response = await verifiedFetch(input, init).catch((error: unknown) => {
     release();
     throw error;
   });

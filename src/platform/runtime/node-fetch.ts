@@ -5,12 +5,12 @@ import {
   type IncomingMessage,
   request as requestHttp,
 } from "node:http";
-import { Agent as HttpsAgent, request as requestHttps } from "node:https";
+import { request as requestHttps } from "node:https";
 import { Readable } from "node:stream";
-import { clientTlsOptions } from "./adapter/deno/tls.ts";
 import { acquireDialSlot } from "./dial-queue.ts";
 import type { FetchOptions } from "./model/fetch.ts";
 import { isBun, isDeno } from "./name.ts";
+import { verifyingAgent } from "./verifying-agent.ts";
 
 /** Idle connections are closed before the 90 seconds after which API servers close them. */
 const pooling = {
@@ -19,7 +19,7 @@ const pooling = {
   maxFreeSockets: 256,
   timeout: 60_000,
 };
-const agents = { "http:": new HttpAgent(pooling), "https:": new HttpsAgent(pooling) };
+const plainAgent = new HttpAgent(pooling);
 /** The limit for a response's headers. A registry's redirect may exceed the default of 16 KiB. */
 const MAX_HEADER_BYTES = 2 ** 20;
 
@@ -51,13 +51,12 @@ function responseOf(message: IncomingMessage): Response {
   return new Response(body, { status, statusText, headers });
 }
 
-function agentFor({ protocol, origin }: URL, proxy: FetchOptions["proxy"]): HttpAgent {
-  if (!proxy) return agents[protocol === "https:" ? protocol : "http:"];
+function agentFor({ protocol, origin }: URL, { proxy, tls = {} }: FetchOptions): HttpAgent {
   // Older versions of Node.js would ignore `proxyEnv`, and connect directly.
-  if (!isBun && !isDeno)
+  if (proxy && !isBun && !isDeno)
     throw new Error(`${origin} is behind a proxy, which kubun cannot use on Node.js`);
-  const Agent = protocol === "https:" ? HttpsAgent : HttpAgent;
-  return new Agent({ proxyEnv: { HTTP_PROXY: String(proxy), HTTPS_PROXY: String(proxy) } });
+  if (protocol === "https:") return verifyingAgent(tls, proxy || undefined, pooling);
+  return proxy ? new HttpAgent({ proxyEnv: { HTTP_PROXY: proxy } }) : plainAgent;
 }
 
 /**
@@ -84,7 +83,7 @@ function destroyOnAbort(request: ClientRequest, signal: AbortSignal): void {
 /** Like `fetch`, but does not follow redirects. */
 export async function nodeFetch(input: string | URL, init: FetchOptions): Promise<Response> {
   const url = new URL(input);
-  const { unix, tls = {} } = init;
+  const { unix } = init;
   const content = new Request(url, {
     method: init.method ?? "GET",
     headers: init.headers ?? {},
@@ -101,7 +100,8 @@ export async function nodeFetch(input: string | URL, init: FetchOptions): Promis
       ? { "content-length": `${body.length}` }
       : {};
   const options = {
-    agent: agentFor(url, init.proxy),
+    agent: agentFor(url, init),
+    dialSignal: init.signal ?? undefined,
     maxHeaderSize: MAX_HEADER_BYTES,
     method: content.method,
     headers: { ...Object.fromEntries(content.headers), ...length },
@@ -117,7 +117,7 @@ export async function nodeFetch(input: string | URL, init: FetchOptions): Promis
   try {
     const request: ClientRequest =
       url.protocol === "https:"
-        ? requestHttps(url, { ...options, ...clientTlsOptions(tls) }, onResponse)
+        ? requestHttps(url, options, onResponse)
         : requestHttp(url, options, onResponse);
     request.on("error", (error) => reject(init.signal?.aborted ? init.signal.reason : error));
     if (!["GET", "HEAD"].includes(content.method))

@@ -45,6 +45,8 @@ interface Route {
 
 function describe(error: Error, url: URL, { unix, proxy, tls }: Route): string {
   if (error.name === "TimeoutError") return "the request timed out";
+  // The verifier's message says more than its code.
+  if (error.message.startsWith("tls: ")) return error.message;
   const code = String((error as { code?: unknown }).code);
   if (unix) return `dial unix ${unix}: ${code === "ENOENT" ? "no such file or directory" : code}`;
   const peer = proxy ? new URL(proxy) : url;

@@ -2,9 +2,9 @@
 import type { LookupFunction } from "node:net";
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
-import { isIP } from "../ip-version.ts";
 import { explainHandshakeError, presentedChain } from "./handshake.ts";
 import { verifyServer } from "./verify.ts";
+import { bytesOfIp } from "./x509/addresses.ts";
 
 export interface TlsTarget {
   readonly host: string;
@@ -48,7 +48,7 @@ export async function connectVerified(
     ...(cert && { cert, key }),
     ...(protocols && { ALPNProtocols: [...protocols] }),
     // SNI carries no IP address, and no final dot.
-    ...(isIP(name) === 0 && { servername: name.replace(/\.$/, "") }),
+    ...(!bytesOfIp(name) && { servername: name.replace(/\.$/, "") }),
     rejectUnauthorized: false,
   });
   const { promise, resolve, reject } = Promise.withResolvers<void>();

@@ -1,5 +1,5 @@
 // What a TLS handshake says about the peer's certificates, on each runtime.
-import { constructedTag, parseElements } from "../crypto/x509/der.ts";
+import { constructedTag, parseElements } from "./x509/der.ts";
 import type { PresentedChain } from "./verify.ts";
 import { CertificateError } from "./x509/error.ts";
 

@@ -1,9 +1,8 @@
 // The verdict on the certificates of a TLS peer. The runtime's TLS library proves that the peer has
 // the leaf's key. Whether to trust the leaf is decided here, by the rules of Go's crypto/tls and
 // crypto/x509, because users' certificates were made for Kubernetes.
-import { pemBlocks } from "../crypto/x509/pem.ts";
-import { LruCache } from "../lru-cache.ts";
-import { systemCAs } from "../tls-trust.ts";
+import { obtain, remember } from "./recent.ts";
+import { systemCAs } from "./system-cas.ts";
 import { type Certificate, parseCertificate, type Validity } from "./x509/certificate.ts";
 import { type Pool, poolOf, type VerifyOptions, verifyChain } from "./x509/chain.ts";
 import { CertificateError } from "./x509/error.ts";
@@ -17,21 +16,39 @@ export type PresentedChain = readonly Uint8Array[];
 
 const MAX_RSA_BITS = 8192;
 
-const pools = new LruCache<Pool>(256);
+const PEM_BLOCK = /^-----BEGIN CERTIFICATE-----([\sA-Za-z0-9+/=]+)^-----END CERTIFICATE-----/gm;
 
-/** Like Go, we skip the blocks of a bundle that are no well-formed certificates. */
-function rootsOf(bundle: string): Pool {
-  const cached = pools.get(bundle);
-  if (cached) return cached;
-  const certificates = pemBlocks(bundle).flatMap(({ type, hasHeaders, bytes }) => {
+interface Bundle {
+  readonly roots: Pool;
+  /** The blocks that `roots` has. */
+  readonly pem: string;
+}
+
+/** Like Go, we skip the blocks that are no well-formed certificates. */
+function parseBundle(text: string): Bundle {
+  const blocks = [...text.matchAll(PEM_BLOCK)].flatMap(([pem, base64]) => {
     try {
-      return type === "CERTIFICATE" && !hasHeaders ? [parseCertificate(bytes)] : [];
+      return [{ pem, certificate: parseCertificate(Buffer.from(base64!, "base64")) }];
     } catch {
       return [];
     }
   });
-  return pools.set(bundle, poolOf(certificates));
+  return {
+    roots: poolOf(blocks.map(({ certificate }) => certificate)),
+    pem: blocks.map(({ pem }) => pem).join("\n"),
+  };
 }
+
+const bundles = new Map<string, Bundle>();
+
+const bundleOf = (text: string): Bundle => obtain(bundles, text, () => parseBundle(text));
+
+/**
+ * The well-formed certificates of a bundle, or undefined if it has none. One malformed block can
+ * make every connection fail in Bun.
+ */
+export const usableCAs = (ca: string | undefined): string | undefined =>
+  bundleOf(ca || systemCAs()).pem || undefined;
 
 function checkKeys(leaf: Certificate, intermediates: readonly Certificate[]): void {
   const { type, bits = MIN_RSA_BITS } = leaf.publicKey;
@@ -62,7 +79,7 @@ function verify(
 }
 
 /** The last verified chain of each server certificate that came with intermediates. */
-const serverChains = new LruCache<PresentedChain>(256);
+const serverChains = new Map<string, PresentedChain>();
 
 /** Adds the intermediates that a server certificate came with when it was last verified. */
 export const withKnownIntermediates = (leaf: Uint8Array): PresentedChain =>
@@ -79,13 +96,13 @@ export function verifyServer(
   name: string,
   ca: string | undefined,
 ): Validity {
-  const roots = rootsOf(ca || systemCAs());
+  const { roots } = bundleOf(ca || systemCAs());
   const validity = verify(
     presented,
     { roots, usage: "serverAuth", name, now: Date.now() },
     "tls: failed to verify certificate",
   );
-  if (presented.length > 1) serverChains.set(latin1(presented[0]!), presented);
+  if (presented.length > 1) remember(serverChains, latin1(presented[0]!), presented);
   return validity;
 }
 
@@ -102,7 +119,7 @@ export function verifyClient(
 ): Validity {
   return verify(
     presented,
-    { roots: rootsOf(ca), usage: "clientAuth", now },
+    { roots: bundleOf(ca).roots, usage: "clientAuth", now },
     "tls: failed to verify client certificate",
   );
 }

@@ -13,6 +13,8 @@ export interface Peer {
    * against another CA.
    */
   readonly unverified?: Uint8Array | undefined;
+  /** The other certificates that the client sent, in DER. */
+  readonly intermediates?: readonly Uint8Array[] | undefined;
   /** The TCP port that the client connected to. */
   readonly serverPort?: number | undefined;
   /** Closes the connection at once. */

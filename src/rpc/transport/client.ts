@@ -3,6 +3,7 @@
 import { withResolvedAddress } from "../../platform/runtime/lookup.ts";
 import type { Socket, SocketHandler } from "../../platform/runtime/model/sockets.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
+import { connectSocket } from "../../platform/runtime/verified-socket.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { Connection } from "../http2/connection.ts";
 import type { ConnectionEvents, ConnectionOptions } from "../http2/options.ts";
@@ -81,9 +82,8 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
       if (!options.tls) start(socket);
     },
     handshake(socket, success, error) {
-      if (success || options.tls?.insecureSkipVerify) return start(socket);
-      fail(error ?? new Error("TLS handshake failed"));
-      socket.terminate();
+      if (success) start(socket);
+      else fail(error ?? new Error("TLS handshake failed"));
     },
     data(_, chunk: Uint8Array) {
       session?.data(chunk);
@@ -116,7 +116,7 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
       "unix" in address
         ? runtime.connect(address, handler)
         : withResolvedAddress(address.host, address.port, (host) =>
-            runtime.connect(
+            connectSocket(
               { host, port: address.port },
               handler,
               options.tls && clientTls(options.tls, address.host),

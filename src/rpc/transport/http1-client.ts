@@ -2,7 +2,7 @@
 
 import { withResolvedAddress } from "../../platform/runtime/lookup.ts";
 import type { Socket, SocketHandler } from "../../platform/runtime/model/sockets.ts";
-import { runtime } from "../../platform/runtime/runtime.ts";
+import { connectSocket } from "../../platform/runtime/verified-socket.ts";
 import { Http1Client } from "../http1/client.ts";
 import type { TlsClientOptions } from "../model/types.ts";
 import { flushIfLarge } from "./flush.ts";
@@ -69,7 +69,7 @@ export function dialHttp1(
     },
     handshake(socket, success, error) {
       if (failed) return;
-      if (success || tls?.insecureSkipVerify) start(socket);
+      if (success) start(socket);
       else fail(error ?? new Error("TLS handshake failed"));
     },
     data(_, chunk: Uint8Array) {
@@ -86,7 +86,7 @@ export function dialHttp1(
   };
   const connect = async () =>
     withResolvedAddress(host, port, (ip) =>
-      runtime.connect({ host: ip, port }, handler, tls && clientTls(tls, host, "http/1.1")),
+      connectSocket({ host: ip, port }, handler, tls && clientTls(tls, host, "http/1.1")),
     );
   connect().catch(fail);
   return promise;

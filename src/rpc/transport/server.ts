@@ -6,6 +6,7 @@ import type { SecureContext } from "node:tls";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import type { Socket, SocketHandler } from "../../platform/runtime/model/sockets.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
+import { explainHandshakeError } from "../../platform/tls/handshake.ts";
 import { Http1Connection } from "../http1/connection.ts";
 import type { HeaderCasing } from "../http1/names.ts";
 import { Connection } from "../http2/connection.ts";
@@ -19,7 +20,7 @@ import { type ConnectionLimits, TimeoutTimer } from "./connection-timeouts.ts";
 import { flushIfLarge } from "./flush.ts";
 import { HttpVersionDetector } from "./http-version.ts";
 import { type Keepalive, type Protocol, Session } from "./session.ts";
-import { serverTls } from "./tls.ts";
+import { authenticateClient, type ClientIdentity, serverTls } from "./tls.ts";
 import { Tunnel } from "./tunnel.ts";
 
 /** Handles HTTP/1.1 upgrade requests. */
@@ -106,16 +107,18 @@ export interface Http2Listener {
 class SocketPeer implements Peer {
   readonly address: string;
   readonly #socket: Socket<unknown>;
-  #certificate: Uint8Array | null | undefined;
+  readonly certificate: Uint8Array | undefined;
   readonly certificateError: string | undefined;
   readonly unverified: Uint8Array | undefined;
+  readonly intermediates: readonly Uint8Array[] | undefined;
   goAway: (() => void) | undefined;
   serverPort: number | undefined;
-  constructor(socket: Socket<unknown>, unix: boolean, certificateError: string | undefined) {
+  constructor(socket: Socket<unknown>, unix: boolean, identity: ClientIdentity = {}) {
     this.#socket = socket;
-    this.certificateError = certificateError;
-    const raw = certificateError === undefined ? undefined : socket.getPeerCertificate()?.raw;
-    this.unverified = raw && new Uint8Array(raw);
+    this.certificate = identity.certificate;
+    this.certificateError = identity.certificateError;
+    this.unverified = identity.unverified;
+    this.intermediates = identity.intermediates;
     this.address = unix ? "@" : addressOf(socket);
   }
   terminate(): void {
@@ -123,13 +126,6 @@ class SocketPeer implements Peer {
   }
   get serverName(): string | undefined {
     return this.#socket.getServername();
-  }
-  get certificate(): Uint8Array | undefined {
-    if (this.#certificate === undefined) {
-      const raw = this.#socket.authorized ? this.#socket.getPeerCertificate()?.raw : undefined;
-      this.#certificate = raw ? new Uint8Array(raw) : null;
-    }
-    return this.#certificate ?? undefined;
   }
 }
 
@@ -158,7 +154,9 @@ export async function listen(address: Address, options: ListenOptions): Promise<
   const unix = "unix" in address;
   const timeouts = new TimeoutTimer(options.limits ?? {});
   const undetected = new HttpVersionDetector<Socket<Owner | undefined>>(timeouts);
-  const certificateErrors = new WeakMap<object, string>();
+  /** The TLS clients that may send requests. */
+  const identities = new WeakMap<object, ClientIdentity>();
+  let { tls } = options;
   const { goawayChance = 0, upgrades } = options;
   let closing = false;
   let isHttp2Suspended = false;
@@ -178,7 +176,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
 
   const start = (socket: Socket<Owner | undefined>, version: 1 | 2): Session | undefined => {
     if (version === 2 && isHttp2Suspended) return void socket.terminate();
-    const peer = new SocketPeer(socket, unix, certificateErrors.get(socket));
+    const peer = new SocketPeer(socket, unix, identities.get(socket));
     peer.serverPort = "port" in bound ? bound.port : undefined;
     const connection = version === 1 ? http1(socket, peer) : http2(peer);
     const wake = () => session.wake();
@@ -233,6 +231,19 @@ export async function listen(address: Address, options: ListenOptions): Promise<
         { maxHead: options.maxHeaderListSize, proxy: options.proxy },
       );
 
+  /** Verifies a TLS client once. Closes its connection, and returns false, if it is refused. */
+  const admit = (socket: Socket<Owner | undefined>): boolean => {
+    if (!tls || identities.has(socket)) return true;
+    const identity = authenticateClient(socket, tls);
+    if (identity instanceof Error) {
+      options.handshakeFailed?.(identity, addressOf(socket));
+      socket.terminate();
+      return false;
+    }
+    identities.set(socket, identity);
+    return true;
+  };
+
   const handler: SocketHandler<Owner | undefined> = {
     open(socket) {
       if (!unix) {
@@ -243,18 +254,11 @@ export async function listen(address: Address, options: ListenOptions): Promise<
       if (!options.tls && !options.request1) start(socket, 2);
     },
     handshake(socket, success, error) {
-      const failed = () => options.handshakeFailed?.(error ?? undefined, addressOf(socket));
-      if (!success) failed();
-      // A presented certificate must be valid even if certificates are optional.
-      const invalid =
-        options.tls?.clientCa &&
-        error &&
-        (options.tls.requireClientCert || socket.getPeerCertificate()?.raw);
-      if (invalid && options.tls?.admitUnverified) certificateErrors.set(socket, error.message);
-      else if (invalid) {
-        if (success) failed();
-        return void socket.terminate();
+      if (!success) {
+        const cause = error ? explainHandshakeError(error) : undefined;
+        return options.handshakeFailed?.(cause, addressOf(socket));
       }
+      if (!admit(socket)) return;
       if (!socket.data && (!options.request1 || socket.alpnProtocol === "h2")) start(socket, 2);
     },
     data(socket, chunk: Uint8Array) {
@@ -263,6 +267,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
         if (options.proxy) flushIfLarge(chunk.length);
         return;
       }
+      if (!admit(socket)) return;
       const detected = undetected.receive(socket, chunk);
       if (detected?.version === 2 && options.tls?.http1Only) socket.terminate();
       else if (detected)
@@ -286,7 +291,6 @@ export async function listen(address: Address, options: ListenOptions): Promise<
       socket.data?.onSocketClosed(error);
     },
   };
-  let { tls } = options;
   if (unix) await removeStaleSocket(address.unix);
   const listener = runtime.listen(address, handler, {
     tls: tls && serverTls(tls),

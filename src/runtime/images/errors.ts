@@ -102,14 +102,16 @@ export class ConnectionError extends Error {
 
   constructor(method: string, url: URL, cause: unknown) {
     const code = String((cause as { code?: unknown }).code ?? "");
-    const failure = connectionFailure(code, url) ?? causeOfRequestError(cause as Error);
-    const reason = code === "EPROTO" ? failure + PLAIN_HTTP_HINT : failure;
+    const described = causeOfRequestError(cause as Error);
+    const isAboutTls = String(described).startsWith("tls: ");
+    const failure = isAboutTls ? described : (connectionFailure(code, url) ?? described);
+    const reason = code === "EPROTO" && !isAboutTls ? failure + PLAIN_HTTP_HINT : failure;
     super(
       `failed to do request: ${method[0]}${method.slice(1).toLowerCase()} ${JSON.stringify(redacted(url))}: ${reason}`,
       { cause },
     );
     this.code = code;
-    this.isCertificateError = reason.startsWith(NOT_VERIFIED);
+    this.isCertificateError = isAboutTls || reason.startsWith(NOT_VERIFIED);
   }
 
   get isTransient(): boolean {

@@ -7,21 +7,12 @@ import { logger } from "../../platform/log.ts";
  * know.
  */
 const goMessages: readonly [pattern: RegExp, words: string][] = [
-  [/PEER_DID_NOT_RETURN_A_CERTIFICATE/, "tls: client didn't provide a certificate"],
   [
     /HTTP_REQUEST|WRONG_VERSION_NUMBER|HTTPS_PROXY_REQUEST/,
     "tls: first record does not look like a TLS handshake",
   ],
   [/UNSUPPORTED_PROTOCOL/, "tls: client offered only unsupported versions"],
   [/NO_SHARED_CIPHER/, "tls: no cipher suite supported by both client and server"],
-  [
-    /UNABLE_TO_|SELF_SIGNED/,
-    "tls: failed to verify client certificate: x509: certificate signed by unknown authority",
-  ],
-  [
-    /CERT_HAS_EXPIRED|CERT_NOT_YET_VALID/,
-    "tls: failed to verify client certificate: x509: certificate has expired or is not yet valid",
-  ],
 ];
 /** Port probes close the connection without sending anything. */
 const PROBE_ERROR = "ECONNRESET";
@@ -31,7 +22,8 @@ export function logRejectedConnection(
   error: (Error & { code?: string }) | undefined,
   address: string,
 ): void {
-  const detail = `${error?.code ?? ""} ${error?.message ?? ""}`.trim();
+  const hasGoMessage = error?.message.startsWith("tls: ");
+  const detail = `${hasGoMessage ? "" : (error?.code ?? "")} ${error?.message ?? ""}`.trim();
   const message =
     goMessages.find(([pattern]) => pattern.test(detail))?.[1] ?? (detail || "unknown");
   const fields = { "remote-addr": address, error: message };

@@ -20,7 +20,7 @@ const log = logger("kube-apiserver");
  * failure. Otherwise throws a StatusError.
  */
 export async function call(
-  { hook: { webhook }, admissionRequest }: Invocation,
+  { hook: { webhook, configuration, uid, generation }, admissionRequest }: Invocation,
   isMutating: boolean,
   context: RequestContext,
   source: AdmissionSource,
@@ -41,6 +41,8 @@ export async function call(
     operation: admissionRequest.operation,
     started: performance.now(),
   } as const;
+  const kind = isMutating ? "MutatingWebhookConfiguration" : "ValidatingWebhookConfiguration";
+  const id = { kind, name: configuration, uid, generation, webhook: name } as const;
   let response: AdmissionResponse;
   let operations: unknown[];
   try {
@@ -62,6 +64,7 @@ export async function call(
     const isSimulated = source.isSimulatedWebhook(clientConfig);
     const isIgnored = isSimulated || failurePolicy === "Ignore";
     source.metrics.observeWebhook(measured, isIgnored ? "ignored" : "failed", 503);
+    if (!isSimulated) source.metrics.webhookFailures.failed(id, error as Error);
     if (!isIgnored) throw internalError(why);
     if (isSimulated && failurePolicy !== "Ignore")
       context.warn?.(
@@ -70,6 +73,7 @@ export async function call(
     log.warn("Failed calling webhook, failing open", { webhook: name, err: why });
     return undefined;
   }
+  source.metrics.webhookFailures.answered(id);
   const denial = response.allowed ? undefined : denialError(name, response.status);
   source.metrics.observeWebhook(measured, denial ? "denied" : "allowed", denial?.code ?? 200);
   if (denial) throw denial;

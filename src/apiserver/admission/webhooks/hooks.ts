@@ -24,6 +24,8 @@ import { buildAdmissionRequest } from "../model/review.ts";
 
 export interface Hook {
   readonly configuration: string;
+  readonly uid: string | undefined;
+  readonly generation: number | undefined;
   readonly webhook: ValidatingWebhook & Pick<MutatingWebhook, "reinvocationPolicy">;
   readonly criteria: MatchCriteria;
   readonly conditions: readonly Expression[];
@@ -41,6 +43,8 @@ function compileHooks(configuration: KubeObject, version: KubernetesVersion): re
   if (!hooks) {
     hooks = ((configuration as MutatingWebhookConfiguration).webhooks ?? []).map((webhook) => ({
       configuration: configuration.metadata.name ?? "",
+      uid: configuration.metadata.uid,
+      generation: configuration.metadata.generation,
       webhook,
       criteria: matchCriteriaOf(webhook, webhook.rules ?? []),
       conditions: (webhook.matchConditions ?? []).map(({ expression }) =>

@@ -7,6 +7,8 @@ export interface FetchOptions extends RequestInit {
   tls?: Omit<ClientTlsOptions, "protocols">;
   /** A proxy's URL, or false to connect directly. */
   proxy?: string | false;
+  /** Asks Bun for HTTP/2. A server without it fails with HTTP2Unsupported or EPROTO. */
+  protocol?: "http2" | undefined;
   /** False for a response that may stay open for hours: see fetch-budget.ts. */
   timeout?: boolean;
 }

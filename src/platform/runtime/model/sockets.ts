@@ -17,10 +17,11 @@ export interface Socket<T> {
   readonly localAddress: string;
   readonly remoteAddress: string;
   readonly remotePort: number;
-  /** Whether the peer's certificate was verified. */
+  /** The runtime's verdict on the peer's certificate. Ours is in tls/verify.ts. */
   readonly authorized: boolean;
   readonly alpnProtocol: string | false | null;
-  getPeerCertificate(): { raw?: Uint8Array } | undefined;
+  /** For `presentedChain`, which evens out the differences between runtimes. */
+  getPeerCertificate(withIssuers?: boolean): { raw?: Uint8Array } | undefined;
   /** The name that the client sent by SNI. */
   getServername(): string | undefined;
   /**

@@ -6,7 +6,7 @@ import {
   parseElements,
   primitiveTag,
   Tag,
-} from "../../crypto/x509/der.ts";
+} from "./der.ts";
 import { CertificateError } from "./error.ts";
 import { type Extensions, parseExtensions } from "./extensions.ts";
 import { type PublicKey, parsePublicKey, type Signed } from "./signature.ts";

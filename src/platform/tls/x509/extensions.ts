@@ -6,8 +6,8 @@ import {
   parseElements,
   primitiveTag,
   Tag,
-} from "../../crypto/x509/der.ts";
-import { isIP } from "../../ip-version.ts";
+} from "./der.ts";
+import { bytesOfIp } from "./addresses.ts";
 import {
   countNames,
   hostOfUri,
@@ -90,7 +90,7 @@ function constraintsOf(bases: readonly Element[]): Names {
   for (const email of names.emails) if (email.includes("@")) mailboxOf(email);
   const isValid =
     [...names.dnsNames, ...names.uris, ...emailDomains].every(isDomainConstraint) &&
-    names.uris.every((domain) => isIP(domain) === 0) &&
+    names.uris.every((domain) => !bytesOfIp(domain)) &&
     names.addresses.every(isNetwork);
   if (!isValid) throw new Error("malformed constraint");
   return names;

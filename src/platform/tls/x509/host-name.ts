@@ -1,6 +1,5 @@
 // Matches a server's name against its certificate, as Go's Certificate.VerifyHostname does.
-import { bytesOfIp, ipOf } from "../../crypto/x509/names.ts";
-import { isIP } from "../../ip-version.ts";
+import { bytesOfIp, ipOf } from "./addresses.ts";
 import type { Certificate } from "./certificate.ts";
 import { CertificateError } from "./error.ts";
 import { lowerAscii } from "./names.ts";
@@ -24,9 +23,10 @@ const MAPPED_IPV4_PREFIX = `${"\0".repeat(10)}\xff\xff`;
 const comparable = (address: Uint8Array): string =>
   (address.length === 4 ? MAPPED_IPV4_PREFIX : "") + latin1(address);
 
-function checkAddress({ altNames }: Certificate, address: string): void {
+function checkAddress({ altNames }: Certificate, bytes: Uint8Array): void {
   const addresses = altNames?.addresses ?? [];
-  if (addresses.map(comparable).includes(comparable(bytesOfIp(address)))) return;
+  if (addresses.map(comparable).includes(comparable(bytes))) return;
+  const address = ipOf(bytes);
   if (addresses.length > 0) throw validForOthers(addresses.map(ipOf), "IP SANs", address);
   throw mismatch(
     `cannot validate certificate for ${address} because it doesn't contain any IP SANs`,
@@ -53,8 +53,8 @@ function matches(pattern: string, host: string): boolean {
  * counts.
  */
 export function checkHostName(certificate: Certificate, name: string): void {
-  const address = name.replace(/^\[(.*)\]$/, "$1").replace(/%.*/, "");
-  if (isIP(address) !== 0) return checkAddress(certificate, address);
+  const address = bytesOfIp(name.replace(/^\[(.*)\]$/, "$1").replace(/%.*/, ""));
+  if (address) return checkAddress(certificate, address);
   const { altNames, commonName } = certificate;
   const isMatch = (pattern: string): boolean => matches(lowerAscii(pattern), lowerAscii(name));
   if (altNames?.dnsNames.some(isMatch)) return;

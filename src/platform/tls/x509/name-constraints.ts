@@ -1,7 +1,6 @@
 // Applies the nameConstraints of a chain's CAs (RFC 5280, section 4.2.1.10). As in Go, they apply to
 // every subjectAltName below the CA, and never to a subject.
-import { ipOf } from "../../crypto/x509/names.ts";
-import { isIP } from "../../ip-version.ts";
+import { bytesOfIp, ipOf } from "./addresses.ts";
 import type { Certificate } from "./certificate.ts";
 import { CertificateError } from "./error.ts";
 import { countNames, hostOfUri, isDomain, lowerAscii, mailboxOf, type Names } from "./names.ts";
@@ -33,7 +32,7 @@ const isInNetwork = (address: Uint8Array, network: Uint8Array): boolean =>
 
 function domainOfUri(uri: string): string {
   const host = hostOfUri(uri);
-  if (host === "" || host.startsWith("[") || isIP(host) !== 0 || !isDomain(host))
+  if (host === "" || host.startsWith("[") || bytesOfIp(host) || !isDomain(host))
     throw new Error(`URI ${quote(uri)} has no domain that can be matched against constraints`);
   return host;
 }

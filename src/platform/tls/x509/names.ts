@@ -1,5 +1,5 @@
 // The names in subjectAltName and nameConstraints (RFC 5280, sections 4.2.1.6 and 4.2.1.10).
-import { type Element, primitiveTag } from "../../crypto/x509/der.ts";
+import { type Element, primitiveTag } from "./der.ts";
 import { ia5Of } from "./values.ts";
 
 /** The kinds of GeneralName that are verified. In constraints, an address includes its mask. */

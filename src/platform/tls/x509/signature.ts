@@ -1,6 +1,6 @@
 // The public keys and signature algorithms that Go accepts. node:crypto does the arithmetic.
 import type { KeyObject } from "node:crypto";
-import { constructedTag, type Element, oidOf, parseElements, Tag } from "../../crypto/x509/der.ts";
+import { constructedTag, type Element, oidOf, parseElements, Tag } from "./der.ts";
 import { CertificateError } from "./error.ts";
 import { bitsOf, childrenOf, expectTag, integerOf, takeOptional } from "./values.ts";
 

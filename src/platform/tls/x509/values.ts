@@ -1,5 +1,5 @@
 // Decodes the ASN.1 values of a certificate. Each function throws if its value is not valid DER.
-import { type Element, parseElements, Tag } from "../../crypto/x509/der.ts";
+import { type Element, parseElements, Tag } from "./der.ts";
 
 /** One character for each byte, so the result can be compared and used as a key. */
 export const latin1 = ({ buffer, byteOffset, length }: Uint8Array): string =>

@@ -63,8 +63,9 @@ export class Connection<T> implements Socket<T> {
     return isTls(this.#socket) && this.#socket.alpnProtocol;
   }
 
-  getPeerCertificate(): { raw?: Uint8Array } | undefined {
-    return isTls(this.#socket) ? (this.#socket.getPeerCertificate() ?? undefined) : undefined;
+  getPeerCertificate(withIssuers = false): { raw?: Uint8Array } | undefined {
+    if (!isTls(this.#socket)) return undefined;
+    return this.#socket.getPeerCertificate(withIssuers) ?? undefined;
   }
 
   getServername(): string | undefined {

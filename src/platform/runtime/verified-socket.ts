@@ -1,0 +1,44 @@
+// TLS connections on callback-based sockets, whose servers tls/verify.ts judges.
+import { explainHandshakeError, presentedChain } from "../tls/handshake.ts";
+import { usableCAs, verifyServer } from "../tls/verify.ts";
+import type { ClientTlsOptions, HostPort, Socket, SocketHandler } from "./model/sockets.ts";
+import { runtime } from "./runtime.ts";
+
+/**
+ * Like `runtime.connect`, with or without TLS. The caller writes nothing until `handshake` reports a
+ * success, which means that the server is verified. A connection that is refused is closed.
+ */
+export async function connectSocket<T>(
+  address: HostPort,
+  handler: SocketHandler<T>,
+  tls: ClientTlsOptions | undefined,
+): Promise<Socket<T>> {
+  if (!tls) return await runtime.connect(address, handler);
+  const verifies = tls.rejectUnauthorized !== false;
+  let isAccepted = false;
+  const refusalOf = (socket: Socket<T>): Error | undefined => {
+    try {
+      if (verifies) verifyServer(presentedChain(socket), tls.serverName || address.host, tls.ca);
+      return undefined;
+    } catch (error) {
+      return error as Error;
+    }
+  };
+  const verifying: SocketHandler<T> = {
+    ...handler,
+    handshake(socket, succeeded, error) {
+      const refusal = succeeded
+        ? refusalOf(socket)
+        : explainHandshakeError(error ?? new Error("TLS handshake failed"));
+      isAccepted = !refusal;
+      handler.handshake?.(socket, isAccepted, refusal ?? null);
+      if (refusal) socket.terminate();
+    },
+    data(socket, chunk) {
+      if (isAccepted) handler.data(socket, chunk);
+    },
+  };
+  // The runtime's verdict is not used. It gets the CAs so that it does not load its own.
+  const ca = verifies ? usableCAs(tls.ca) : undefined;
+  return await runtime.connect(address, verifying, { ...tls, ca, rejectUnauthorized: false });
+}
