@@ -97,6 +97,7 @@ const problemPlaceholders: Readonly<Record<keyof typeof problemKinds, readonly s
   FirewallConflict: ["NODE", "RULE"],
   NotTested: ["the pod network of a node"],
   AdmissionFailing: ["a webhook or an invalid admission policy"],
+  WebhookFailing: ["webhook NAME"],
   ApiServiceUnavailable: ["NAME"],
   EditIgnored: [
     "",

@@ -55,6 +55,7 @@ export const peers = {
   "oldest-bun": tools.oldestBun,
   "oldest-nodejs": () => fetchFromCondaForge("oldest-nodejs"),
   openrc: tools.openRcFiles,
+  pepr: tools.pepr,
   pyjwt: tools.pyJwt,
   "python-client": tools.pythonClient,
   qemu: () => installPackages(machinePackages),

@@ -75,6 +75,7 @@ const cases: Record<ProblemCode, Case> = {
   FirewallConflict: MACHINE_FAULTS,
   NotTested: {},
   AdmissionFailing: MACHINE_FAULTS,
+  WebhookFailing: { hasNoCommand: true },
   ApiServiceUnavailable: MACHINE_FAULTS,
   EditIgnored: MACHINE_FAULTS,
   TierMissing: MACHINE_FAULTS,

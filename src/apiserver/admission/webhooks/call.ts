@@ -64,7 +64,8 @@ export async function call(
     const isSimulated = source.isSimulatedWebhook(clientConfig);
     const isIgnored = isSimulated || failurePolicy === "Ignore";
     source.metrics.observeWebhook(measured, isIgnored ? "ignored" : "failed", 503);
-    if (!isSimulated) source.metrics.webhookFailures.failed(id, error as Error);
+    // `status` makes dry runs itself, and must not warn about its own calls.
+    if (!isSimulated && !context.dryRun) source.metrics.webhookFailures.failed(id, error as Error);
     if (!isIgnored) throw internalError(why);
     if (isSimulated && failurePolicy !== "Ignore")
       context.warn?.(
