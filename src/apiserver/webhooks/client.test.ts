@@ -74,7 +74,7 @@ test("a Service's webhook is called at a ready endpoint, and verified against th
   // The certificate is for the Service and for no address.
   const url = `https://127.0.0.1:${server.port}/convert`;
   await expect(callWebhook(collections(), { url, caBundle }, {}, 30)).rejects.toThrow(
-    `Post "${url}?timeout=30s": tls: failed to verify certificate: x509: certificate is not valid for`,
+    `Post "${url}?timeout=30s": tls: failed to verify certificate: x509: cannot validate certificate for 127.0.0.1`,
   );
   await expect(callWebhook(collections(), { service }, {}, 30)).rejects.toThrow(
     'Post "https://hook.tools.svc:443/convert?timeout=30s"',
