@@ -127,7 +127,9 @@ test.skipIf(lacks("node", "npm", "kubectl"))(
       server.call("POST", "/api/v1/namespaces/default/configmaps", {
         metadata: { generateName: "a-", labels },
       });
-    await until("the module", async () => (await create({})).code === 201, { productDelay: 60_000 });
+    await until("the module", async () => (await create({})).code === 201, {
+      productDelay: 60_000,
+    });
     expect((await create({})).body).toMatchObject({ metadata: { labels: { pepr: "was-here" } } });
     expect((await create({ evil: "yes" })).body).toMatchObject({
       message: expect.stringMatching(/denied the request.*no evil/),

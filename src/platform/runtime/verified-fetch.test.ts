@@ -96,6 +96,7 @@ describe.each(Object.entries(ways))("%s", (_, call) => {
     "a wrong authorityKeyIdentifier below an intermediate",
     "a malformed block in the bundle",
     "anyExtendedKeyUsage",
+    "an IPv4-mapped address",
   ])("sends each request once to a server with %s", async (shape) => {
     const chain = serverChain(shape);
     using server = await serve(chain);

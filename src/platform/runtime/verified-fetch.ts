@@ -59,7 +59,9 @@ const codeOf = (error: unknown): string => String((error as { code?: unknown } |
 async function probe(url: URL, client: Client, server: Server, init: FetchOptions): Promise<void> {
   const pin = (leaf: Uint8Array, name: string): never => {
     const { notAfter } = verifyServer(withKnownIntermediates(leaf), name, init.tls?.ca);
-    const base64 = Buffer.from(leaf).toString("base64").replace(/.{1,64}/g, "$&\n");
+    const base64 = Buffer.from(leaf)
+      .toString("base64")
+      .replace(/.{1,64}/g, "$&\n");
     const pem = `-----BEGIN CERTIFICATE-----\n${base64}-----END CERTIFICATE-----\n`;
     if (!server.pins.some((known) => known.pem === pem))
       server.pins = [...server.pins, { pem, notAfter }].slice(-MAX_PINS);

@@ -27,7 +27,10 @@ export async function connectSocket<T>(
   const verifying: SocketHandler<T> = {
     ...handler,
     handshake(socket, succeeded, error) {
-      const refusal = succeeded
+      // Bun also reports a failure if the handshake is complete, but its own check of the name fails.
+      const code = (error as NodeJS.ErrnoException | null)?.code;
+      const isComplete = succeeded || code === "ERR_TLS_CERT_ALTNAME_INVALID";
+      const refusal = isComplete
         ? refusalOf(socket)
         : explainHandshakeError(error ?? new Error("TLS handshake failed"));
       isAccepted = !refusal;

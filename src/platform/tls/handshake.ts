@@ -1,6 +1,7 @@
 // What a TLS handshake says about the peer's certificates, on each runtime.
-import { constructedTag, parseElements } from "./x509/der.ts";
+
 import type { PresentedChain } from "./verify.ts";
+import { constructedTag, parseElements } from "./x509/der.ts";
 import { CertificateError } from "./x509/error.ts";
 
 interface LinkedCertificate {

@@ -41,7 +41,9 @@ test("a change of any byte of a chain is refused", () => {
     for (const at of certificate.keys()) {
       const damaged = Uint8Array.from(certificate);
       damaged[at]! ^= 1 + Math.floor(random() * 255);
-      expect(() => verifyServer(presented.with(index, damaged), HOST, ca)).toThrow(CertificateError);
+      expect(() => verifyServer(presented.with(index, damaged), HOST, ca)).toThrow(
+        CertificateError,
+      );
     }
 });
 

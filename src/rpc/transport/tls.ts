@@ -1,4 +1,8 @@
-import type { ClientTlsOptions, ServerTlsOptions, Socket } from "../../platform/runtime/model/sockets.ts";
+import type {
+  ClientTlsOptions,
+  ServerTlsOptions,
+  Socket,
+} from "../../platform/runtime/model/sockets.ts";
 import { presentedChain } from "../../platform/tls/handshake.ts";
 import { verifyClient } from "../../platform/tls/verify.ts";
 import { tlsTrustOptions } from "../../platform/tls-trust.ts";

@@ -55,7 +55,7 @@ const cases: Record<string, [shows: () => Promise<object | false>, told: string]
   "no certificate": [async () => ({}), "tls: client didn't provide a certificate"],
   "a certificate from another CA": [
     async () => testPki().issue("stranger"),
-    "tls: failed to verify client certificate: x509: certificate signed by unknown authority",
+    'tls: failed to verify client certificate: x509: certificate signed by unknown authority (possibly because of "x509: ECDSA verification failure" while trying to verify candidate authority certificate "test-ca")',
   ],
   "a self-signed certificate": [
     async () =>

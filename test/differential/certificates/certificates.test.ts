@@ -91,7 +91,9 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd", "node"))("certi
         metadata: { name: `chains-${start}` },
         webhooks: webhooks.slice(start, start + 100),
       });
-      await until("the webhooks", async () => (await callWebhook(server, start)).includes("chain-"));
+      await until("the webhooks", async () =>
+        (await callWebhook(server, start)).includes("chain-"),
+      );
     }
     await until("the Service", async () => (await callWebhook(server, 0)).includes("reached"));
   }

@@ -53,4 +53,3 @@ export function time(date: Date): Buffer {
     ? der(Tag.utcTime, Buffer.from(digits.slice(2)))
     : der(Tag.generalizedTime, Buffer.from(digits));
 }
-

@@ -194,7 +194,10 @@ export const validShapes: Readonly<Record<string, Change>> = {
   "a permitted domain": permits(root, dns("default.svc")),
   "a permitted subdomain": permits(middle, dns(".SVC")),
   "an excluded domain that is only a suffix": excludes(root, dns("ault.svc")),
-  "a permitted network": all(alsoNamed(ip(10, 1, 2, 3)), permits(root, ip(10, 0, 0, 0, 255, 0, 0, 0))),
+  "a permitted network": all(
+    alsoNamed(ip(10, 1, 2, 3)),
+    permits(root, ip(10, 0, 0, 0, 255, 0, 0, 0)),
+  ),
   "a permitted mailbox": all(alsoNamed(email("a@B.c")), permits(root, email("a@b.c"))),
   "a permitted URI": all(alsoNamed(uri("https://a.b.c:1/d")), permits(root, uri("b.c"))),
   "a directoryName constraint that is not critical": permits(root, directoryName, false),
@@ -241,7 +244,10 @@ export const invalidShapes: Readonly<Record<string, readonly [Change, string]>> 
     "verification error",
   ],
   "a missing intermediate": [all(middle, alter({ send: () => [] })), UNKNOWN],
-  "an issuer in another string type": [set(leaf, { issuer: nameOf("root", Tag.printable) }), UNKNOWN],
+  "an issuer in another string type": [
+    set(leaf, { issuer: nameOf("root", Tag.printable) }),
+    UNKNOWN,
+  ],
   "an issuer in upper case": [set(leaf, { issuer: nameOf("ROOT") }), UNKNOWN],
   "an expired leaf": [set(leaf, expired), EXPIRED],
   "an expired leaf that is trusted": [all(trustsLeaf, set(leaf, expired)), EXPIRED],

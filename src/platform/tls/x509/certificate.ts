@@ -1,12 +1,5 @@
 // Parses a certificate for verification, and refuses what Go's x509.ParseCertificate refuses.
-import {
-  constructedTag,
-  type Element,
-  oidOf,
-  parseElements,
-  primitiveTag,
-  Tag,
-} from "./der.ts";
+import { constructedTag, type Element, oidOf, parseElements, primitiveTag, Tag } from "./der.ts";
 import { CertificateError } from "./error.ts";
 import { type Extensions, parseExtensions } from "./extensions.ts";
 import { type PublicKey, parsePublicKey, type Signed } from "./signature.ts";

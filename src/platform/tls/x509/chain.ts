@@ -86,7 +86,9 @@ const isSameEntity = (a: Certificate, b: Certificate): boolean =>
 function unknownAuthority(leaf: Certificate, hint: string): CertificateError {
   return new CertificateError(
     `x509: certificate signed by unknown authority${hint}`,
-    leaf.issuer === leaf.subject ? "DEPTH_ZERO_SELF_SIGNED_CERT" : "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
+    leaf.issuer === leaf.subject
+      ? "DEPTH_ZERO_SELF_SIGNED_CERT"
+      : "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
   );
 }
 

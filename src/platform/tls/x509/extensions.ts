@@ -1,13 +1,7 @@
 // The extensions of a certificate that affect its verification (RFC 5280, section 4.2).
-import {
-  constructedTag,
-  type Element,
-  oidOf,
-  parseElements,
-  primitiveTag,
-  Tag,
-} from "./der.ts";
+
 import { bytesOfIp } from "./addresses.ts";
+import { constructedTag, type Element, oidOf, parseElements, primitiveTag, Tag } from "./der.ts";
 import {
   countNames,
   hostOfUri,
