@@ -31,6 +31,7 @@ export const omittedModules: Readonly<Record<string, string>> = {
   "src/platform/node-streams.ts": "serve exec, attach, port-forward or node tunnels",
   "src/platform/runtime/can-connect.ts": "open a socket",
   "src/platform/runtime/node-fetch.ts": "open a socket",
+  "src/platform/runtime/verified-fetch.ts": "open a socket",
   "src/rpc/proxy/relay.ts": "proxy to pods, Services, nodes or aggregated API servers",
   "src/rpc/remotecommand/mod.ts": "serve exec, attach or port-forward",
   "src/rpc/remotecommand/node.ts": "open a socket",

@@ -151,7 +151,8 @@ test("many watches and requests share one HTTP/2 connection", async () => {
   });
   await Promise.all(watches);
   await Promise.all(Array.from({ length: 20 }, () => c.raw("/version")));
-  expect(s.connections()).toBe(1);
+  // An earlier one only shows the certificate to the verifier.
+  expect(s.connections()).toBe(2);
 });
 
 test("stripManagedFields removes managedFields from lists and watches", async () => {

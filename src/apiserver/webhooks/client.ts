@@ -72,6 +72,7 @@ export async function callWebhook(
       redirect: "manual",
       signal: AbortSignal.timeout(seconds * 1000),
       tls,
+      checksExtraCertificates: true,
     });
   } catch (error) {
     const isTimeout = (error as Error).name === "TimeoutError";

@@ -23,6 +23,7 @@ export function connectionFailure(
     ETIMEDOUT: `dial tcp ${host}: i/o timeout`,
     ECONNRESET: `${host} closed the connection`,
     EPROTO: `TLS handshake with ${host} failed`,
+    ERR_SSL_WRONG_VERSION_NUMBER: `TLS handshake with ${host} failed`,
     CERT_HAS_EXPIRED: `${NOT_VERIFIED} certificate has expired or is not yet valid`,
     CERT_NOT_YET_VALID: `${NOT_VERIFIED} certificate has expired or is not yet valid`,
     ERR_TLS_CERT_ALTNAME_INVALID: `${NOT_VERIFIED} certificate is not valid for ${hostname}`,

@@ -23,6 +23,7 @@ interface Server {
   bypassUntil: number;
   /** Its verified certificates in PEM, and when their chains expire. */
   pins: readonly { readonly pem: string; readonly notAfter: number }[];
+  hasShownChain?: boolean;
   probing?: Promise<void> | undefined;
 }
 
@@ -131,6 +132,11 @@ export async function verifiedFetch(input: string | URL, init: FetchOptions): Pr
   // A stream could not be sent a second time.
   if (init.body instanceof ReadableStream || performance.now() < server.bypassUntil)
     return await fetchOnNode(url, init);
+  if (init.checksExtraCertificates && !server.hasShownChain) {
+    const response = await fetchOnNode(url, init);
+    server.hasShownChain = true;
+    return response;
+  }
   try {
     const wantsHttp2 = init.protocol === "http2" && !init.proxy && !init.unix;
     const response = wantsHttp2 ? await fetchPinned(url, client, server, init) : undefined;

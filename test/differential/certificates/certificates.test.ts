@@ -1,6 +1,7 @@
 // Gives both API servers the same chains of certificates, as a webhook's and as a client's. Each
 // shape is tried alone, and then in seeded combinations.
 //
+// @long
 // @peers upstream
 // @reads src/platform/tls/ src/platform/runtime/
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
@@ -106,6 +107,9 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd", "node"))("certi
     const differences: unknown[] = [];
     for (const [index, shapes] of cases.entries()) {
       const [ours = "", upstream = ""] = await Promise.all(both.map((s) => callWebhook(s, index)));
+      // After a success, kubun's later calls take a faster path.
+      const again = await callWebhook(servers.ours, index);
+      expect([shapes, again.includes("reached")]).toEqual([shapes, ours.includes("reached")]);
       const isAccepted = upstream.includes("reached");
       const isListedRight = shapes.length > 1 || isAccepted === valid.includes(shapes[0]!);
       const isExplained = shapes.includes(IMPOSSIBLE) && ours.includes("keyUsage without");

@@ -9,6 +9,11 @@ export interface FetchOptions extends RequestInit {
   proxy?: string | false;
   /** Asks Bun for HTTP/2. A server without it fails with HTTP2Unsupported or EPROTO. */
   protocol?: "http2" | undefined;
+  /**
+   * On Bun, also checks the certificates that a server sends beside a leaf which needs none of them,
+   * as Go does. This loads node:http for the first request.
+   */
+  checksExtraCertificates?: boolean;
   /** False for a response that may stay open for hours: see fetch-budget.ts. */
   timeout?: boolean;
 }
