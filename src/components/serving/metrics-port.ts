@@ -14,7 +14,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import type { RotatingKeyPair } from "../../platform/crypto/certificate.ts";
 import { healthEndpoints, type MonitoredComponent } from "../../platform/health-endpoints.ts";
-import { logger } from "../../platform/log.ts";
+import { logger, stackOf } from "../../platform/log.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import type { Peer } from "../../rpc/model/peer.ts";
 import type { StreamListener } from "../../rpc/model/stream.ts";
@@ -153,7 +153,13 @@ export class MetricsPort implements Component {
       if (!isHead) exchange.sendData(body, true);
     };
     void this.#handle(fields, peer)
-      .catch((error: Error) => new Response(`${error.message}\n`, { status: 500 }))
+      .catch((error: Error) => {
+        logger(this.#options.name).error("Failed to handle request", error, {
+          path: headerValue(fields, ":path"),
+          stack: stackOf(error),
+        });
+        return new Response(`${error.message}\n`, { status: 500 });
+      })
       .then(send);
     const failed = () => {
       isClosed = true;

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { componentInfo } from "../../api/features/z-pages.ts";
 import { withDefaults } from "../../api/options/settings.ts";
 import { Pki } from "../../cluster/credentials/pki.ts";
-import { logger } from "../../platform/log.ts";
+import { logger, setLogWriter } from "../../platform/log.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { dialExec } from "../../rpc/remotecommand/mod.ts";
 import { OciRuntime } from "../../runtime/oci/runtime.ts";
@@ -142,6 +142,21 @@ async function restricted(
 }
 
 const streams = { stdin: false, stdout: true, stderr: true, tty: false };
+
+test("an internal error is logged with its stack, also in a request for a stream", async () => {
+  const fail = () => {
+    throw new TypeError("broken");
+  };
+  await using broken = await restricted({}, { pleg: { get: fail } });
+  const lines: string[] = [];
+  using _ = { [Symbol.dispose]: setLogWriter((line) => lines.push(line)) };
+  const tls = { ca, ...admin };
+  const url = `${broken.address}/exec/ns/p/c?command=hello&output=1&error=1`;
+  await expect(dialExec({ url, tls }, streams)).rejects.toThrow("broken");
+  const run = await fetch(`${broken.address}/run/ns/p/c?cmd=ls`, { method: "POST", tls });
+  expect(run.status).toBe(500);
+  expect(lines.join("").match(/ stack="TypeError.*?server\.test\.ts/g)).toHaveLength(2);
+});
 
 test("debugging handlers and the node's logs can be turned off", async () => {
   await using noDebugging = await restricted({ enableDebuggingHandlers: false });

@@ -6,12 +6,13 @@ import { tlsLimitsOf } from "../../api/options/tls.ts";
 import { errorFromText } from "../../api/status.ts";
 import type { RestClientMetrics } from "../../client/request-metrics.ts";
 import { HealthResults } from "../../platform/health-results.ts";
-import type { Logger } from "../../platform/log.ts";
+import { type Logger, stackOf } from "../../platform/log.ts";
 import { type Histogram, METRICS_CONTENT_TYPE } from "../../platform/metrics.ts";
 import { annotationsWithSource } from "../../pod/labels.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import type { Peer } from "../../rpc/model/peer.ts";
 import type { StreamListener } from "../../rpc/model/stream.ts";
+import { RpcError } from "../../rpc/model/types.ts";
 import { scrape } from "../../rpc/prometheus/scrape.ts";
 import { type Http2Listener, listen } from "../../rpc/transport/server.ts";
 import { formatRpcError } from "../cri/client.ts";
@@ -355,8 +356,7 @@ export class KubeletServer {
         return reply.end();
       }
       const status = error instanceof HttpError ? error.status : 500;
-      if (status === 500)
-        this.options.log.error("Failed to handle request", error, { path: head.url });
+      if (status === 500) this.#logFailure(error, head);
       reply.text(status, error instanceof HttpError ? error.message : formatRpcError(error));
     }
   }
@@ -391,6 +391,9 @@ export class KubeletServer {
       );
     } catch (error) {
       const code = error instanceof HttpError ? error.status : 500;
+      // A refusal, such as for a container that has just exited, is no bug.
+      const isRefusal = error instanceof HttpError || error instanceof RpcError;
+      if (!isRefusal) this.#logFailure(error, request);
       // Send a Status: Go clients parse plain text as YAML, which loses a message such as "rpc
       // error: …".
       const text = JSON.stringify(
@@ -404,6 +407,10 @@ export class KubeletServer {
       ];
       socket.end(`HTTP/1.1 ${code} Error\r\n${lines.join("\r\n")}\r\n\r\n${text}`);
     }
+  }
+
+  #logFailure(error: unknown, { url }: RequestHead): void {
+    this.options.log.error("Failed to handle request", error, { path: url, stack: stackOf(error) });
   }
 
   #checkEnabled(route = ""): void {

@@ -110,14 +110,10 @@ async function streamUrl(
       .map(Number);
     return new URL((await runtime.portForward({ podSandboxId: sandbox.id, port: ports })).url);
   } catch (error) {
-    if (error instanceof HttpError) throw error;
-    throw new HttpError(
-      error instanceof RpcError && error.code === Code.ResourceExhausted ? 429 : 500,
-      formatRpcError(error),
-      {
-        cause: error,
-      },
-    );
+    if (!(error instanceof RpcError)) throw error;
+    throw new HttpError(error.code === Code.ResourceExhausted ? 429 : 500, formatRpcError(error), {
+      cause: error,
+    });
   }
 }
 
