@@ -65,7 +65,7 @@ function provideCopy(path: string, source: string): void {
   });
 }
 
-const builtInBridge: InProcessCniPlugin = async (call) => {
+export const builtInBridge: InProcessCniPlugin = async (call) => {
   const plugin = inProcessBridgePlugin(call.config);
   if (plugin) return plugin(call);
   throw new Error(

@@ -1,7 +1,7 @@
 // Starts, uses, adopts and removes Debian's containerd.
 
 import { expect, test } from "bun:test";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type InProcessCniPlugin, writeCniConfig } from "../../network/cni.ts";
@@ -160,6 +160,52 @@ test.skipIf(lacks(...containers, "containerd"))(
       expect(calls).toEqual([`ADD ${pod.config.metadata!.name}`]);
       await containerd.stop();
       await host.runtime.stopPodSandbox({ podSandboxId: pod.id });
+    } finally {
+      await host.down();
+      await Containerd.removeAll(options);
+      await removeCgroup(`/kubun-${host.id}`);
+      rmSync(dir, { recursive: true, force: true });
+    }
+  },
+);
+
+test.skipIf(lacks(...containers, "containerd"))(
+  "a pod on a bridge adds no address to the machine, and its IP is released without this process",
+  async () => {
+    await using host = new TestHost();
+    const dir = join("/run/kubun", host.id, "cni");
+    const options = {
+      root: join(host.dir, "root"),
+      state: join("/run/kubun", host.id, "containerd"),
+      socket: host.options.socketPath,
+      cniConfDir: host.options.cniConfDir,
+      cniBinDirs: [cniShimDir(dir), "/usr/lib/cni"],
+      inProcessPlugins: {
+        dir,
+        executable: join(host.dir, "cni-shim"),
+        programs: new Map(),
+        command: (socket: string) => [executable, "calico", "cni", `--socket=${socket}`],
+      },
+    };
+    const linux = { cgroupParent: `/kubun-${host.id}/pod` };
+    try {
+      const containerd = new Containerd(options);
+      await containerd.start();
+      host.connect();
+      const pod = await runPod(host, { linux } as never, "bun");
+      const [link] = await host.podLinks();
+      expect(readFileSync(`/proc/sys/net/ipv6/conf/${link}/disable_ipv6`, "utf8")).toBe("1\n");
+
+      const { status } = await host.runtime.podSandboxStatus({ podSandboxId: pod.id });
+      const lease = join(host.dir, "ipam", `kubun-${host.id}`, status!.network!.ip);
+      expect(existsSync(lease)).toBe(true);
+      await containerd.stop();
+      await host.runtime.stopPodSandbox({ podSandboxId: pod.id });
+      expect(existsSync(lease)).toBe(false);
+
+      // The machine's plugin does what the in-process one cannot.
+      await runPod(host, { linux } as never, "bun");
+      expect(await host.podLinks()).toHaveLength(1);
     } finally {
       await host.down();
       await Containerd.removeAll(options);

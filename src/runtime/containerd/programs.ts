@@ -7,7 +7,9 @@ import type { InProcessCniPlugins } from "../../network/cni.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { checkAccess } from "../../platform/runtime/access.ts";
 import type { HttpServer } from "../../platform/runtime/serve-http.ts";
+import { shellQuote } from "../../platform/shell-word.ts";
 import { type ForwardingCommand, forwardingScript, serveCniCalls } from "../cni/forwarding.ts";
+import { builtInBridge } from "../cni/provided-plugins.ts";
 
 export interface CniShimOptions {
   /** A private directory whose path is short enough for a Unix socket. */
@@ -48,6 +50,20 @@ function writeExecutable(paths: readonly string[], script: string): string {
 }
 
 /**
+ * The machine's bridge plugin gives its end of each veth a link-local address, for which Chromium
+ * aborts its requests. So the in-process one adds pods. The machine's gets the configurations that
+ * it does not support, and the other commands, which must also work while the cluster is down.
+ */
+const bridgeScript = (forward: readonly string[], machinePlugin: string): string => `#!/bin/sh
+config=$(cat)
+if [ "$CNI_COMMAND" = ADD ] && result=$(printf %s "$config" | ${forward.map(shellQuote).join(" ")}); then
+  printf '%s\\n' "$result"
+else
+  printf %s "$config" | ${shellQuote(machinePlugin)}
+fi
+`;
+
+/**
  * Writes the forwarding executable and links to the plugins in `binDirs`, and serves the calls
  * until the server is stopped.
  */
@@ -61,8 +77,14 @@ export function serveCniShims(
   const script = forwardingScript(command, unix);
   const shim = writeExecutable([executable, join(dir, "shim")], script);
   for (const name of programs.keys()) symlinkSync(shim, join(bin, name));
-  for (const from of binDirs.filter((d) => d !== bin && existsSync(d)))
+  const machineDirs = binDirs.filter((d) => d !== bin && existsSync(d));
+  const bridge = machineDirs.map((d) => join(d, "bridge")).find((path) => existsSync(path));
+  if (bridge !== undefined) {
+    const wrapper = writeExecutable([`${shim}-bridge`], bridgeScript(command(unix), bridge));
+    symlinkSync(wrapper, join(bin, "bridge"));
+  }
+  for (const from of machineDirs)
     for (const name of readdirSync(from))
       if (!existsSync(join(bin, name))) symlinkSync(join(from, name), join(bin, name));
-  return serveCniCalls(unix, programs);
+  return serveCniCalls(unix, new Map([...programs, ["bridge", builtInBridge]]));
 }
