@@ -41,6 +41,7 @@ import {
 import { builderFlags, givenBuilderFlags, repeatableFlag } from "./build-flags.ts";
 import { checkedTag } from "./names.ts";
 import { importAndPrint, spool, withProgress, withTransferProgress } from "./progress.ts";
+import { replacedSpaceWarning } from "./replaced-space.ts";
 import { scratchDirectory } from "./scratch.ts";
 import { openAllNodes } from "./targets.ts";
 
@@ -210,6 +211,16 @@ async function createForUser(file: string): Promise<void> {
   chownToSudoUser(created.fd);
 }
 
+async function importInto(
+  nodes: ClusterImages,
+  archive: string,
+  names: readonly string[],
+): Promise<void> {
+  await importAndPrint(nodes, archive, names);
+  const warning = replacedSpaceWarning(await nodes.list());
+  if (warning !== undefined) warn(warning);
+}
+
 /** Writes the image under all of its names. */
 async function save(
   archive: string,
@@ -305,7 +316,7 @@ Without either, DIR becomes the image's root file system.`,
         scratch,
       },
       async importOrSave(archive) {
-        if (values.output === "") await importAndPrint(await nodes(), archive, names);
+        if (values.output === "") await importInto(await nodes(), archive, names);
         else await save(archive, names, values.output, scratch);
         if (values.iidfile === "") return;
         // The tag may already be another build's, so the ID comes from the archive.

@@ -17,7 +17,7 @@ import {
 import { type ContainerRecord, stateOf } from "../container/record.ts";
 import type { ImageConfig } from "../images/oci.ts";
 import type { ImageRecord } from "../images/store.ts";
-import { replacementAnnotations } from "../model/replaced-image.ts";
+import { replacementAnnotations, type SizedReplacement } from "../model/replaced-image.ts";
 import { criSignal } from "../model/signals.ts";
 import type { SandboxRecord } from "../sandbox/record.ts";
 
@@ -148,6 +148,7 @@ export function containerStatus(
 export function imageItem(
   record: ImageRecord,
   config: ImageConfig,
+  replaced?: SizedReplacement,
 ): MessageInitShape<typeof ImageSchema> {
   const [user = ""] = (config.config?.User ?? "").split(":");
   const numeric = /^\d+$/.test(user);
@@ -161,7 +162,7 @@ export function imageItem(
       image: record.tags[0] ?? record.digests[0] ?? record.id,
       annotations: {
         [KEEP_IMAGE_ANNOTATION]: String(!record.pulledByKubelet),
-        ...replacementAnnotations(record.replaced),
+        ...replacementAnnotations(replaced),
       },
     },
     pinned: record.pinned ?? false,

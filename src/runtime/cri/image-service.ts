@@ -48,7 +48,8 @@ export function imageService(o: ImageServiceOptions): Service {
     const reference = filter?.image?.image ?? "";
     const found =
       reference === "" ? images.list() : [images.find(reference)].filter((i) => i !== undefined);
-    return found.map((i) => imageItem(i, images.config(i)));
+    const replacements = images.replacements();
+    return found.map((i) => imageItem(i, images.config(i), replacements.get(i.id)));
   };
 
   return service(ImageService, {

@@ -19,7 +19,11 @@ import {
 } from "../../api/rules/image-reference.ts";
 import { readJson, writeDurable } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
-import type { Replacement } from "../model/replaced-image.ts";
+import {
+  type Replacement,
+  type SizedReplacement,
+  sizeReplacements,
+} from "../model/replaced-image.ts";
 import type { LayerSource } from "./add-layers.ts";
 import { isBuiltLayerIntact, keepInCache } from "./built-layers.ts";
 import { LayerCache } from "./cache.ts";
@@ -137,6 +141,11 @@ export class ImageStore {
 
   list(): ImageRecord[] {
     return [...this.#images.values()];
+  }
+
+  /** The images that have lost their tags to others, by ID. */
+  replacements(): Map<string, SizedReplacement> {
+    return sizeReplacements(this.list(), (layer) => this.#layers.describe(layer).size);
   }
 
   /** Finds an image by tag, digest, ID or unique ID prefix. */

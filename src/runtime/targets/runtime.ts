@@ -215,8 +215,12 @@ export async function localTarget(root: string, sharing?: SharingOptions): Promi
   }
   return {
     import: async (file, names) => (await importArchive(store, file, names)).flatMap((i) => i.tags),
-    list: async () =>
-      store.list().map((i) => ({ id: i.id, names: i.tags, size: i.size, replaced: i.replaced })),
+    async list() {
+      const replacements = store.replacements();
+      return store
+        .list()
+        .map(({ id, tags, size }) => ({ id, names: tags, size, replaced: replacements.get(id) }));
+    },
     async remove(name) {
       const image = store.find(name);
       if (image === undefined) return false;

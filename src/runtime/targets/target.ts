@@ -1,7 +1,7 @@
 import type { BaseImage, ExportedImage, LayerFile } from "../build/archive.ts";
 import type { Credentials } from "../images/authorizer.ts";
 import type { Transfer } from "../images/transfers.ts";
-import type { Replacement } from "../model/replaced-image.ts";
+import type { SizedReplacement } from "../model/replaced-image.ts";
 
 export interface ListedImage {
   id: string;
@@ -9,7 +9,7 @@ export interface ListedImage {
   /** The size in bytes. */
   size: number;
   /** Set by the embedded runtime if another image took its last name. */
-  replaced?: Replacement | undefined;
+  replaced?: SizedReplacement | undefined;
 }
 
 export interface FoundImage {
