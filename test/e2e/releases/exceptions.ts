@@ -4,7 +4,7 @@
 export interface Exception {
   release: string;
   file: string;
-  kind: "corrected result" | "lifted refusal" | "changed wording";
+  kind: "corrected result" | "lifted refusal" | "changed wording" | "internal file";
   reason: string;
   /** The assertion, or a part of it. The file must have this text exactly once. */
   released: string;
@@ -53,12 +53,24 @@ const namesNoNewPrivs = (release: string, file: string): Exception => ({
   today: '"no_new_privs"',
 });
 
+const usesBunLayerFirst = (release: string): Exception => ({
+  release,
+  file: "test/e2e/workloads/shared-layers.test.ts",
+  kind: "internal file",
+  reason:
+    "the native build unpacks kubun.dev/bun at its first use. No command, pod or guide sees the layer's directory, and nodes still share it",
+  released: '"stat -c %i .kubun/node*/',
+  today: `"mkdir bun; echo 'FROM kubun.dev/bun' >bun/Dockerfile; kubun image build bun -t bun:1 >/dev/null; stat -c %i .kubun/node*/`,
+});
+
 /** Any failure is a break, whatever the changelog says. */
 export const exceptions: readonly Exception[] = [
   ...movesStore("eda5ec37f", "test/e2e/components/outside-store.test.ts", moveOutcomes),
   ...movesStore("eda5ec37f", "test/e2e/lifecycle/settings.test.ts", [moveAsSetting]),
   namesNoNewPrivs("eda5ec37f", "test/e2e/kind/kind.test.ts"),
   namesNoNewPrivs("b9ad24351", "test/e2e/kind/kind.test.ts"),
+  usesBunLayerFirst("eda5ec37f"),
+  usesBunLayerFirst("b9ad24351"),
 ];
 
 /** The files of test/e2e/ that use more than commands and the API, and what that is. */
