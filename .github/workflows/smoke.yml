@@ -18,3 +18,11 @@ jobs:
       - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - run: release/smoke
+  # The gate runs the quick tests on Linux.
+  quick-tests:
+    runs-on: macos-latest
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v7
+        with: { persist-credentials: false }
+      - run: npm test

@@ -1,4 +1,6 @@
 // The DNS server, configured by a Corefile.
+//
+// @needs linux
 import { afterEach, beforeEach, expect, setSystemTime, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,3 +1,4 @@
+// @needs linux
 import { afterAll, afterEach, beforeAll, describe, expect, setSystemTime, test } from "bun:test";
 import packet from "dns-packet";
 import fc from "fast-check";

@@ -1,4 +1,6 @@
 // One client must not exhaust the server's resources. Each loopback address is a client.
+//
+// @needs linux
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";

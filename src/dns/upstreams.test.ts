@@ -1,4 +1,6 @@
 // The DNS server with upstream servers that fail, recover and change.
+//
+// @needs linux
 
 import { afterEach, describe, expect, setSystemTime, test } from "bun:test";
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";

@@ -1,5 +1,7 @@
 // What a pod's status shows while a step of its start or stop is held open. test/differential/kubelet/
 // sequences/ compares the same rules with upstream's kubelet.
+//
+// @needs linux
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,3 +1,4 @@
+// @needs linux
 import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";

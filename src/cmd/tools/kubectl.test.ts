@@ -99,7 +99,7 @@ test("a kubectl that is too old is replaced by one download; arguments, the exit
   await waiting.exited;
   expect(waiting.signalCode).toBe("SIGTERM");
   expect(requests.map((path) => path.replace(/amd64|arm64/, "ARCH"))).toEqual(
-    [".sha256", ""].map((end) => `/good/v1.35.12/bin/linux/ARCH/kubectl${end}`),
+    [".sha256", ""].map((end) => `/good/v1.35.12/bin/${process.platform}/ARCH/kubectl${end}`),
   );
 });
 

@@ -1,4 +1,6 @@
 // Tests both UDP implementations on loopback.
+//
+// @needs linux
 
 import { expect, test } from "bun:test";
 import { parseAddress } from "../../api/rules/ip.ts";

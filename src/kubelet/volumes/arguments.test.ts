@@ -1,4 +1,6 @@
 // User-supplied volume fields that become arguments of mount(8) or mkfs(8).
+//
+// @needs linux
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

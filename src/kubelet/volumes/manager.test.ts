@@ -1,3 +1,4 @@
+// @needs linux
 import { expect, test } from "bun:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { makePod } from "../../pod/testing.ts";

@@ -1,3 +1,4 @@
+// @needs linux
 import { expect, test } from "bun:test";
 import { mustRun } from "../process.ts";
 

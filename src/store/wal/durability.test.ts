@@ -217,8 +217,8 @@ test.each(["ENOSPC", "EDQUOT"])(
     expect([statSync(path!).size, wal.lastIndex, wal.hardState.term]).toEqual([1184, 1, 0]);
 
     await wal.append([entry(2)]);
-    // The space that was cut off is reserved again.
-    expect(statSync(path!).size).toBe(4096);
+    // The space that was cut off is reserved again, except on macOS, which reserves none.
+    expect(statSync(path!).size).toBe(process.platform === "darwin" ? 1248 : 4096);
     expect(storedIndexes(dir)).toEqual([1, 2]);
   },
 );

@@ -1,4 +1,6 @@
 // How the log takes disk space and gives it back.
+//
+// @needs linux
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
