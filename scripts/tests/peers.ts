@@ -63,6 +63,8 @@ export const peers = {
   traefik: () => fetchFromCondaForge("traefik"),
   upstream: () => process.env.KUBUN_UPSTREAM || fetchFromCondaForge("upstream"),
   verdaccio: tools.verdaccio,
+  vite: tools.viteModules,
+  vitest: tools.vitestModules,
   workerd: tools.workerd,
   wrangler: tools.wrangler,
 } satisfies Record<string, () => unknown>;
