@@ -12,12 +12,19 @@ const [directory = "src", program = "bun", ...args] = process.argv.slice(2);
 const PERIOD = 100;
 const GRACE = 2000;
 
+/** Hidden files, editors' backups, dependencies, and what a program writes as it runs. */
+const IGNORED = /^\.|~$|^node_modules$|\.(db|sqlite3?|log)(-\w+)?$/;
+
+function changeTimes(path: string): number[] {
+  const stats = statSync(path, { throwIfNoEntry: false });
+  if (!stats?.isDirectory()) return stats ? [stats.ctimeMs] : [];
+  const names = readdirSync(path).filter((name) => !IGNORED.test(name));
+  return names.flatMap((name) => changeTimes(join(path, name)));
+}
+
 function snapshot(): string {
   try {
-    const names = readdirSync(directory, { recursive: true, encoding: "utf8" });
-    const sources = names.filter((name) => !/(^|\/)\.|~$/.test(name));
-    const files = sources.map((name) => statSync(join(directory, name)));
-    return files.flatMap((file) => (file.isFile() ? file.ctimeMs : [])).join();
+    return changeTimes(directory).join();
   } catch {
     return "a file is being replaced";
   }
