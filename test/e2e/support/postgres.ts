@@ -47,9 +47,8 @@ chmod 700 $PGDATA
 exec postgres -c wal_keep_size=256MB -c listen_addresses='*' -c unix_socket_directories=/tmp -c wal_level=replica -c max_wal_senders=10
 `;
 
-/** Builds it into the cluster's runtime. */
-export async function buildPostgres(cluster: TestCluster): Promise<void> {
-  const root = join(cluster.dir, "postgres");
+/** Writes an image's files with `start` as its entrypoint. Returns its Dockerfile's text. */
+export async function writePostgresRoot(root: string, start: string): Promise<string> {
   const copy = (path: string, to = path) => {
     mkdirSync(join(root, dirname(to)), { recursive: true });
     cpSync(realpathSync(path), join(root, to), { recursive: true, dereference: true });
@@ -83,12 +82,15 @@ export async function buildPostgres(cluster: TestCluster): Promise<void> {
     `root:x:0:0::/:/bin/sh\npostgres:x:${POSTGRES_USER}:${POSTGRES_USER}::/tmp:/bin/sh\n`,
   );
   writeFileSync(join(root, "etc/group"), `root:x:0:\npostgres:x:${POSTGRES_USER}:\n`);
-  writeFileSync(join(root, "bin/start"), START, { mode: 0o755 });
+  writeFileSync(join(root, "bin/start"), start, { mode: 0o755 });
+  return `FROM scratch\nCOPY . /\nENV PATH=/bin:${home}/bin\nENTRYPOINT ["start"]\n`;
+}
+
+/** Builds it into the cluster's runtime. */
+export async function buildPostgres(cluster: TestCluster): Promise<void> {
+  const root = join(cluster.dir, "postgres");
   const dockerfile = join(cluster.dir, "postgres.dockerfile");
-  writeFileSync(
-    dockerfile,
-    `FROM scratch\nCOPY . /\nENV PATH=/bin:${home}/bin\nENTRYPOINT ["start"]\n`,
-  );
+  writeFileSync(dockerfile, await writePostgresRoot(root, START));
   const built = await cluster.kubun([
     "image",
     "build",

@@ -1,4 +1,4 @@
-# What the tutorial's test needs in place of a reader. It is sourced.
+# What the tests of docs/tutorial.md and docs/database.md need in place of a reader. It is sourced.
 
 # The test's machine has no route to npm.
 read -r BUN_CONFIG_REGISTRY < <(bin/bun test/e2e/support/npm-registry.ts 2>/dev/null)
@@ -27,4 +27,15 @@ check_spread() {
   for pod in app-0 app-1 app-2; do until_served "Greetings from $pod"; done
   nodes=$(kubectl --context kubun-dev get pods -l app=app --no-headers -o custom-columns=:.spec.nodeName)
   test "$(echo "$nodes" | sort -u | wc -l)" = 3
+}
+
+# The test's machine has no route to Docker Hub either.
+build_postgres() {
+  context=$(mktemp -d)
+  bin/bun test/e2e/support/postgres-stand-in.ts "$context"
+  bin/kubun image build "$context" -t postgres:17 --name dev
+}
+
+check_breakpoint() {
+  bin/bun test/e2e/support/breakpoint.ts ws://127.0.0.1:6499/app "$URL/notes"
 }
