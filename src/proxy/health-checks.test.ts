@@ -1,16 +1,21 @@
 import { afterEach, expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { freePort } from "../testing/ports.ts";
-import { HealthChecks, healthCheckOf } from "./health-checks.ts";
+import { HealthChecks, healthCheckHosts, healthCheckOf } from "./health-checks.ts";
 import { service, slice } from "./testing.ts";
 
 let healthy = true;
+let listed: string[] = [];
 const failures: string[] = [];
 const checks = new HealthChecks({
   isHealthy: () => healthy,
+  hosts: () => healthCheckHosts(listed),
   onListenError: (s, port) => failures.push(`${s.metadata.name} ${port}`),
 });
-afterEach(() => checks.stop());
+afterEach(() => {
+  listed = [];
+  return checks.stop();
+});
 
 const balancer = (port: number): coreV1.Service =>
   service("web", {
@@ -67,6 +72,21 @@ test("a port that is in use is reported once, and opened when it is free", async
   await other.stop(true);
   checks.retry();
   expect((await probe(port))[0]).toBe(200);
+});
+
+test("a health check listens only on the addresses of --nodeport-addresses", async () => {
+  const port = freePort();
+  const status = () =>
+    probe(port).then(
+      ([code]) => code,
+      () => "refused",
+    );
+  listed = ["198.51.100.0/24", "2001:db8::/64"];
+  checks.set("default/web", balancer(port), { port, endpoints: 1 });
+  expect(await status()).toBe("refused");
+  listed = ["127.0.0.0/8", "2001:db8::/64"];
+  checks.retry();
+  expect(await status()).toBe(200);
 });
 
 test("only LoadBalancer Services with externalTrafficPolicy Local have a health check", () => {

@@ -1,8 +1,10 @@
 // Serves each Service's healthCheckNodePort, from which external load balancers learn whether this
 // node has endpoints (k8s.io/kubernetes/pkg/proxy/healthcheck).
+import { networkInterfaces } from "node:os";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import { type HttpServer, serveHttp } from "../platform/runtime/serve-http.ts";
+import { selectedAddresses } from "./node-port-addresses.ts";
 import { isProxied } from "./service-ports.ts";
 
 export interface HealthCheck {
@@ -37,27 +39,48 @@ export function healthCheckOf(
   return { port, endpoints: Math.max(...counts) };
 }
 
+const ALL_ADDRESSES = "::";
+
+/**
+ * The addresses on which health checks listen.
+ * @param listed the value of --nodeport-addresses
+ */
+export function healthCheckHosts(listed: readonly string[], nodeIPs?: readonly string[]): string[] {
+  if (listed.length === 0) return [ALL_ADDRESSES];
+  const own = Object.values(networkInterfaces())
+    .flatMap((addresses) => addresses ?? [])
+    // A link-local address needs its interface as well.
+    .filter(({ scopeid }) => !scopeid)
+    .map(({ address }) => address);
+  return selectedAddresses(listed, own, nodeIPs);
+}
+
 interface ServedHealthCheck extends HealthCheck {
   service: coreV1.Service;
-  /** Undefined while another program has the port. */
-  server: HttpServer | undefined;
+  /** By address. One is missing while another program has the port there. */
+  servers: Map<string, HttpServer>;
 }
 
 export interface HealthChecksOptions {
   isHealthy(): boolean;
+  hosts(): readonly string[];
   /** Called once when a port cannot be opened. */
   onListenError(service: coreV1.Service, port: number, reason: string): void;
 }
 
-/** Listens on all addresses, falling back to IPv4 on a host without IPv6. */
-function listen(port: number, answer: () => Response): HttpServer {
+/** On a host without IPv6, all addresses are those of IPv4. */
+function listen(host: string, port: number, answer: () => Response): HttpServer {
   try {
-    return serveHttp({ host: "::", port }, answer);
+    return serveHttp({ host, port }, answer);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "EADDRINUSE") throw error;
+    const isInUse = (error as NodeJS.ErrnoException).code === "EADDRINUSE";
+    if (isInUse || host !== ALL_ADDRESSES) throw error;
     return serveHttp({ host: "0.0.0.0", port }, answer);
   }
 }
+
+const close = ({ servers }: ServedHealthCheck): Promise<unknown> =>
+  Promise.all(Array.from(servers.values(), (server) => server.stop()));
 
 export class HealthChecks {
   readonly #options: HealthChecksOptions;
@@ -74,33 +97,46 @@ export class HealthChecks {
       before.endpoints = desired.endpoints;
       return;
     }
-    void before?.server?.stop();
+    if (before) void close(before);
     this.#served.delete(key);
     if (!service || !desired) return;
-    const served: ServedHealthCheck = { ...desired, service, server: undefined };
+    const served: ServedHealthCheck = { ...desired, service, servers: new Map() };
     this.#served.set(key, served);
-    const reason = this.#open(served);
+    const reason = this.#open(served, this.#options.hosts());
     if (reason !== undefined) this.#options.onListenError(service, desired.port, reason);
   }
 
-  /** Retries the ports that could not be opened. */
+  /** Retries the ports that could not be opened, and follows the node's addresses. */
   retry(): void {
-    for (const served of this.#served.values()) if (!served.server) this.#open(served);
+    if (this.#served.size === 0) return;
+    const hosts = this.#options.hosts();
+    for (const served of this.#served.values()) this.#open(served, hosts);
   }
 
   async stop(): Promise<void> {
-    await Promise.all([...this.#served.values()].map((s) => s.server?.stop()));
+    await Promise.all(Array.from(this.#served.values(), close));
     this.#served.clear();
   }
 
-  /** Returns the error message if the port cannot be opened. */
-  #open(served: ServedHealthCheck): string | undefined {
-    try {
-      served.server = listen(served.port, () => this.#answer(served));
-      return undefined;
-    } catch (error) {
-      return (error as Error).message;
+  /** Listens on exactly these hosts. Returns the error message if the port cannot be opened on one. */
+  #open(served: ServedHealthCheck, hosts: readonly string[]): string | undefined {
+    const { servers, port } = served;
+    for (const [host, server] of servers) {
+      if (hosts.includes(host)) continue;
+      void server.stop();
+      servers.delete(host);
     }
+    let reason: string | undefined;
+    for (const host of hosts) {
+      if (servers.has(host)) continue;
+      try {
+        const server = listen(host, port, () => this.#answer(served));
+        servers.set(host, server);
+      } catch (error) {
+        reason = (error as Error).message;
+      }
+    }
+    return reason;
   }
 
   #answer({ service, endpoints: localEndpoints }: ServedHealthCheck): Response {

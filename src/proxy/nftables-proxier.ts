@@ -3,6 +3,7 @@
 import { networkInterfaces } from "node:os";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
+import type { Family } from "../api/rules/ip.ts";
 import { Conntrack } from "../network/conntrack.ts";
 import { IpRoute } from "../network/iproute.ts";
 import { Maglev } from "../network/maglev/maglev.ts";
@@ -17,7 +18,11 @@ import { cleanStaleEntries, udpFrontends } from "./conntrack.ts";
 import { FamilyTable } from "./family-table.ts";
 import { LocalhostListeners } from "./localhost-listeners.ts";
 import { addLocalReplyRoute } from "./mirrored.ts";
-import { includesLocalhostExplicitly, nodePortNetworks } from "./node-port-addresses.ts";
+import {
+  includesLocalhost,
+  includesLocalhostExplicitly,
+  nodePortNetworks,
+} from "./node-port-addresses.ts";
 import type { Proxier, ProxierOptions, SyncLoop } from "./proxier.ts";
 import { needsChainPerService, type ServiceNetworks } from "./table.ts";
 import type { LocalNode } from "./topology.ts";
@@ -78,15 +83,20 @@ export class NftablesProxier implements Proxier {
       sharedPorts: options.sharedPorts,
     };
     this.#tables = [new FamilyTable("IPv4", common), new FamilyTable("IPv6", common)];
-    for (const table of this.#tables) {
-      const isInKernel = common.localhostNodePorts && table.family === "IPv4";
-      const isDefault = setSysctl && table.family === "IPv4" && !common.limitsNodePorts;
-      if (
-        !isInKernel &&
-        (isDefault || includesLocalhostExplicitly(options.nodeportAddresses, table.family))
-      )
+    for (const table of this.#tables)
+      if (this.#listensOnLocalhost(table.family))
         this.#listeners.set(table, new LocalhostListeners(table.family, options));
-    }
+  }
+
+  #listensOnLocalhost(family: Family): boolean {
+    const { gates, nodeportAddresses: listed, setSysctl } = this.#options;
+    // Listeners stand in for the kernel where it cannot forward 127.0.0.1.
+    if (family === "IPv4" && setSysctl)
+      return !this.#routesLocalhost && includesLocalhost(listed, family);
+    return (
+      gates.enabled("KubeProxyNFTablesLocalhostNodePorts") &&
+      includesLocalhostExplicitly(listed, family)
+    );
   }
 
   async prepare(): Promise<void> {

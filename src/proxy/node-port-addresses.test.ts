@@ -1,8 +1,5 @@
 import { expect, test } from "bun:test";
-import { FeatureGates } from "../api/features/gates.ts";
-import { defaultGates } from "../testing/default-version.ts";
 import {
-  checkNodePortAddresses,
   includesLocalhostExplicitly,
   nodePortNetworks,
   parseNodePortAddresses,
@@ -34,8 +31,5 @@ test.each<[string, string[][], boolean[]]>([
 test("no address is the primary one until the node has one", () =>
   expect(nodePortNetworks(["primary"], "IPv4")).toEqual([]));
 
-test("the list has CIDRs and keywords, and needs the feature gate", () => {
-  expect(() => parseNodePortAddresses("10.0.0.1")).toThrow("must be a valid CIDR");
-  expect(() => checkNodePortAddresses(["all"], defaultGates)).toThrow("needs Kubernetes 1.38");
-  expect(() => checkNodePortAddresses(["all"], new FeatureGates({}, "1.38"))).not.toThrow();
-});
+test("the list has CIDRs and keywords", () =>
+  expect(() => parseNodePortAddresses("10.0.0.1")).toThrow("must be a valid CIDR"));

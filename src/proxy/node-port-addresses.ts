@@ -1,7 +1,12 @@
 // Interprets --nodeport-addresses, which selects the node addresses that serve NodePorts.
-import type { FeatureGates } from "../api/features/gates.ts";
-import { UsageError } from "../api/options/usage-error.ts";
-import { addressBits, contains, type Family, parseAddress, parseNetwork } from "../api/rules/ip.ts";
+import {
+  addressBits,
+  contains,
+  type Family,
+  type Network,
+  parseAddress,
+  parseNetwork,
+} from "../api/rules/ip.ts";
 import { addressesOf, familySyntax, networksOf } from "./family.ts";
 
 const keywords = ["primary", "localhost", "all"];
@@ -22,17 +27,6 @@ export function parseNodePortAddresses(text: string): string[] {
     }
   }
   return list;
-}
-
-/** Throws a UsageError where the list needs a feature gate that is off. */
-export function checkNodePortAddresses(
-  list: readonly string[] | undefined,
-  gates: FeatureGates,
-): void {
-  if (list?.length && !gates.enabled("KubeProxyNFTablesLocalhostNodePorts"))
-    throw new UsageError(
-      "--nodeport-addresses needs Kubernetes 1.38, or the feature gate KubeProxyNFTablesLocalhostNodePorts in 1.37",
-    );
 }
 
 /**
@@ -58,8 +52,28 @@ export function nodePortNetworks(
   });
 }
 
-/** Whether the list names localhost explicitly, rather than through a range of all addresses. */
-export const includesLocalhostExplicitly = (list: readonly string[], family: Family): boolean =>
+const networksWithLocalhost = (list: readonly string[], family: Family): Network[] =>
   nodePortNetworks(list, family)
     .map(parseNetwork)
-    .some((network) => network.prefix > 0 && contains(network, parseAddress(localhost[family])!));
+    .filter((network) => contains(network, parseAddress(localhost[family])!));
+
+export const includesLocalhost = (list: readonly string[], family: Family): boolean =>
+  networksWithLocalhost(list, family).length > 0;
+
+/** Whether the list names localhost explicitly, rather than through a range of all addresses. */
+export const includesLocalhostExplicitly = (list: readonly string[], family: Family): boolean =>
+  networksWithLocalhost(list, family).some((network) => network.prefix > 0);
+
+/** The addresses among `own` that the list selects. */
+export function selectedAddresses(
+  list: readonly string[],
+  own: readonly string[],
+  nodeIPs?: readonly string[],
+): string[] {
+  return own.filter((ip) => {
+    const address = parseAddress(ip)!;
+    return nodePortNetworks(list, address.family, nodeIPs).some((cidr) =>
+      contains(parseNetwork(cidr), address),
+    );
+  });
+}

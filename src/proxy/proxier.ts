@@ -1,4 +1,5 @@
 // The interface between the sync loop and a proxy mode. Upstream calls a mode's code a proxier.
+import type { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import type { Settings } from "../api/options/settings.ts";
@@ -59,6 +60,7 @@ export interface SyncLoop {
 }
 
 export interface ProxierOptions extends NetworkOptions, Settings<typeof proxyOptions> {
+  gates: FeatureGates;
   loop: SyncLoop;
   sharedPorts: SharedPorts | undefined;
   /** Logs a problem of the Service with this key, and records it as an Event. */

@@ -26,7 +26,7 @@ import { backoffDelay } from "../platform/time/backoff.ts";
 import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
 import { TokenBucket } from "../platform/time/token-bucket.ts";
 import { deleteTables } from "./family-table.ts";
-import { HealthChecks, healthCheckOf } from "./health-checks.ts";
+import { HealthChecks, healthCheckHosts, healthCheckOf } from "./health-checks.ts";
 import { annotationError } from "./load-balancing.ts";
 import { Metrics } from "./metrics.ts";
 import { removeLocalReplyRoute } from "./mirrored.ts";
@@ -151,6 +151,7 @@ export class KubeProxy implements Component, ProxyStatus {
     });
     this.#healthChecks = new HealthChecks({
       isHealthy: () => this.notReady() === undefined,
+      hosts: () => healthCheckHosts(settings.nodeportAddresses, this.#localNode.addresses),
       onListenError: (service, port, reason) => {
         const message = `node ${nodeName} failed to start healthcheck "${keyOf(service)}" on port ${port}: ${reason}`;
         this.#log.warn(message);
@@ -168,6 +169,7 @@ export class KubeProxy implements Component, ProxyStatus {
     this.mode = options.mode ?? "nftables";
     this.#proxier = new proxiers[this.mode]({
       ...this.#options,
+      gates: this.componentInfo.gates,
       loop: {
         count: () => this.#syncCount,
         running: () => this.#runningSync,

@@ -28,7 +28,7 @@ export const proxyOptions = {
     ...list(
       "CIDR,…",
       [],
-      "addresses that serve NodePorts: CIDRs, primary, localhost or all (default: all); from Kubernetes 1.38",
+      "addresses that serve NodePorts: CIDRs, primary, localhost or all (default: all)",
     ),
     parse: parseNodePortAddresses,
   },

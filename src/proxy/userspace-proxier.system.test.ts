@@ -149,12 +149,16 @@ describe.skipIf(lacks("root", "ip", "nft", "curl"))("The userspace mode", () => 
     });
   });
 
-  test("serves node ports only on --nodeport-addresses", async () => {
-    await proxy.stop();
-    await start({ nodeportAddresses: ["10.98.0.0/24"] });
-    expect(await node.get("node", `${node.ip}:30080`)).toStartWith("pod0");
-    for (const ip of ["127.0.0.1", "10.99.0.1"]) await untilAnswer(refused, "node", `${ip}:30080`);
-  });
+  test.each(["nftables", "userspace"] as const)(
+    "%s serves node ports only on --nodeport-addresses",
+    async (mode) => {
+      await proxy.stop();
+      await start({ mode, nodeportAddresses: ["10.98.0.0/24"] });
+      expect(await node.get("node", `${node.ip}:30080`)).toStartWith("pod0");
+      for (const ip of ["127.0.0.1", "10.99.0.1"])
+        await untilAnswer(refused, "node", `${ip}:30080`);
+    },
+  );
 
   test("and the nftables mode each remove what the other has left", async () => {
     await proxy.stop();

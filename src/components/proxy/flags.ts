@@ -1,6 +1,6 @@
 // kube-proxy's flags that work both in its own command and inside a cluster.
 
-import { type Features, gatesOf } from "../../api/features/gates.ts";
+import type { Features } from "../../api/features/gates.ts";
 import { bool, choice, lenient, type Option, text } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { joinHostPort } from "../../api/rules/ip.ts";
@@ -8,7 +8,6 @@ import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import { type ProxyMode, proxyModes } from "../../api/rules/proxy-mode.ts";
 import { isIP } from "../../platform/ip-version.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
-import { checkNodePortAddresses } from "../../proxy/node-port-addresses.ts";
 import { proxyOptions } from "../../proxy/settings.ts";
 import {
   type ComponentFlags,
@@ -87,12 +86,11 @@ export function proxyModeOf(args: readonly string[]): ProxyMode | undefined {
 /** Changes the options that the cluster gives kube-proxy. */
 export type ProxyOverrides = (base: ProxyOptions) => ProxyOptions;
 
-/** Checks and applies the flags that mean the same in the command and inside a cluster. */
+/** Applies the flags that mean the same in the command and inside a cluster. */
 export function proxyOverridesOf(
   values: Settings<typeof proxyFlags.flags>,
   settings: Partial<Settings<typeof proxyOptions>> & Features,
 ): ProxyOverrides {
-  checkNodePortAddresses(settings.nodeportAddresses, gatesOf(settings));
   const usesLocalhost = values["localhost-nodeports"] && values["iptables-localhost-nodeports"];
   return (base) => ({ ...base, ...settings, ...(!usesLocalhost && { setSysctl: undefined }) });
 }
