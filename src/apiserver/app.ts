@@ -57,7 +57,7 @@ export function createApp(options: AppOptions): App {
   app.use(withImpersonation(impersonation));
   app.route("/", grantRoutes(api, impersonation));
   if (kubectlDeletions) app.use(withKubectlDeletions(kubectlDeletions));
-  if (faults) app.use(withFaultInjection(faults));
+  if (faults) app.use(withFaultInjection(faults, aggregation));
   app.use(withMaxInFlightLimit(options.inflight));
   if (fairness) app.use(withPriorityAndFairness(fairness, resources));
   app.use(withFlowControlExit);

@@ -95,6 +95,18 @@ describe.each<[string, () => ApiTransport, (rule: FaultRule) => Promise<unknown>
     expect(await codeOf(api().list(configMaps))).toBe(200);
   });
 
+  test("matches a create by the name in its body", async () => {
+    const create = (metadata: object) =>
+      codeOf(api().create(configMaps, { metadata }, { dryRun: true }));
+    await add({ type: "error", code: 503, verbs: ["create"], names: ["refused"] });
+    await add({ type: "lost", names: ["lost"] });
+    expect(await create({ name: "refused" })).toBe(503);
+    expect(await create({ name: "lost" })).toBe(504);
+    expect(await create({ name: "accepted" })).toBe(200);
+    expect(await create({ generateName: "refused" })).toBe(200);
+    expect(await create({ name: 7 })).toBe(400);
+  });
+
   test("takes kubectl's names of a resource, and keeps one that it does not know", async () => {
     const given = ["cm", "pod/status", "deploy.apps", "jobs.v1.batch/*", "events", "widgets"];
     await add({ type: "error", code: 503, resources: given });

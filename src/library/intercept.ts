@@ -11,14 +11,21 @@ import type {
 
 export type Verb = Exclude<keyof ApiTransport, "raw" | "logs" | "deletesWithStatus">;
 
+export interface RequestDetails {
+  /** Of a list or a watch. */
+  readonly options?: ListOptions | undefined;
+  /** Of a create. */
+  readonly body?: unknown;
+}
+
 export interface Interceptor {
   /** Runs before each request. If it throws, the request fails with that error. */
-  before(verb: Verb, target: Target, options?: ListOptions): Promise<void> | void;
+  before(verb: Verb, target: Target, details?: RequestDetails): Promise<void> | void;
   /**
    * Runs after a write has succeeded. If it throws, the caller gets that error instead of the
    * response.
    */
-  after?(verb: Verb, target: Target): Promise<void>;
+  after?(verb: Verb, target: Target, details?: RequestDetails): Promise<void>;
   /**
    * Intercepts a watch. `next` reads the watch's next event, and `end` terminates the watch,
    * optionally with an error.
@@ -35,10 +42,15 @@ export function intercept(
   transport: ApiTransport,
   { before, after, interceptWatch }: Interceptor,
 ): ApiTransport {
-  const write = async <T>(verb: Verb, target: Target, send: () => Promise<T>): Promise<T> => {
-    await before(verb, target);
+  const write = async <T>(
+    verb: Verb,
+    target: Target,
+    send: () => Promise<T>,
+    body?: unknown,
+  ): Promise<T> => {
+    await before(verb, target, { body });
     const response = await send();
-    await after?.(verb, target);
+    await after?.(verb, target, { body });
     return response;
   };
   return {
@@ -47,17 +59,18 @@ export function intercept(
       return transport.get(target, ...rest);
     },
     list: async (target, options) => {
-      await before("list", target, options);
+      await before("list", target, { options });
       return transport.list(target, options);
     },
-    create: (target, ...rest) => write("create", target, () => transport.create(target, ...rest)),
+    create: (target, body, ...rest) =>
+      write("create", target, () => transport.create(target, body, ...rest), body),
     update: (target, ...rest) => write("update", target, () => transport.update(target, ...rest)),
     patch: (target, ...rest) => write("patch", target, () => transport.patch(target, ...rest)),
     delete: (target, ...rest) => write("delete", target, () => transport.delete(target, ...rest)),
     deleteCollection: (target, ...rest) =>
       write("deleteCollection", target, () => transport.deleteCollection(target, ...rest)),
     async *watch<T>(target: Target, options: WatchOptions, signal: AbortSignal) {
-      await before("watch", target, options);
+      await before("watch", target, { options });
       if (!interceptWatch) return yield* transport.watch<T>(target, options, signal);
       const abortController = new AbortController();
       let failure: Error | undefined;

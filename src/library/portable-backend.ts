@@ -1,11 +1,11 @@
 // A control plane with simulated nodes, which needs only Web APIs. Both `kubun` and `kubun/web` run
 // their clusters on it.
 
-import { type FaultTarget, needsHistory } from "../apiserver/faults/rules.ts";
+import { type FaultTarget, nameInBody, needsHistory } from "../apiserver/faults/rules.ts";
 import type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
 import { OffsetClock } from "../client/offset-clock.ts";
 import { builtin } from "../client/resources.ts";
-import type { ApiTransport, ListOptions, Target } from "../client/transport.ts";
+import type { ApiTransport, Target } from "../client/transport.ts";
 import { waitFor } from "../client/wait-for.ts";
 import { createClasses, createSimulation } from "../cluster/addons/simulated-cluster.ts";
 import type { PlanePki } from "../cluster/credentials/plane-pki.ts";
@@ -14,7 +14,7 @@ import type { Simulation } from "../simulation/mod.ts";
 import type { MemoryStore } from "../store/memory.ts";
 import type { BaseBackend, ClusterOptions } from "./backend.ts";
 import { type ControlPlane, startControlPlane } from "./control-plane.ts";
-import { intercept, type Verb } from "./intercept.ts";
+import { intercept, type RequestDetails, type Verb } from "./intercept.ts";
 import { withJsonBodies } from "./serializable.ts";
 
 export interface InitialState {
@@ -101,8 +101,13 @@ export abstract class PortableBackend implements BaseBackend {
     // Apply the fault rules here, because in-process requests bypass the API server's HTTP handler,
     // which normally applies them.
     const { faults } = this.controlPlane;
-    const requestOf = (verb: Verb, target: Target, options: ListOptions = {}): FaultTarget => ({
+    const requestOf = (
+      verb: Verb,
+      target: Target,
+      { options = {}, body }: RequestDetails = {},
+    ): FaultTarget => ({
       ...target,
+      name: target.name ?? nameInBody(body),
       user,
       verb: verb.toLowerCase(),
       needsHistory: needsHistory(verb, options),
@@ -111,7 +116,7 @@ export abstract class PortableBackend implements BaseBackend {
       before: (...request) => faults.admit(requestOf(...request)),
       after: (...request) => faults.afterWrite(requestOf(...request)),
       interceptWatch: (target, options, next, end) =>
-        faults.registerWatch(requestOf("watch", target, options), next, end),
+        faults.registerWatch(requestOf("watch", target, { options }), next, end),
     });
     return withJsonBodies(transport);
   }

@@ -128,6 +128,13 @@ export class FaultInjector {
     for (const id of [...this.#faults.keys()]) this.remove(id);
   }
 
+  /** Whether a rule that selects objects by name would match this request, if it had such a name. */
+  needsName(request: FaultTarget): boolean {
+    return this.#faults
+      .values()
+      .some(({ rule }) => rule.names?.length && matches({ ...rule, names: [] }, request));
+  }
+
   /**
    * Applies the rules to a request before it is handled: waits out their delays, and rejects with
    * the first error.

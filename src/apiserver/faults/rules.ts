@@ -1,4 +1,5 @@
 // Matches fault injection rules against requests, and builds the errors that the rules inject.
+import type { KubeObject } from "../../api/object.ts";
 import { conflict, gone, StatusError, tooManyRequests } from "../../api/status.ts";
 import { type FaultRule, type FaultVerb, verbsByFaultType } from "../../client/fault-rule.ts";
 import type { Target } from "../../client/transport.ts";
@@ -29,6 +30,12 @@ export function needsHistory(
   if (verb === "list") return Boolean(token) || resourceVersionMatch === "Exact";
   // With resourceVersionMatch, the watch requests initial events.
   return verb === "watch" && Number(resourceVersion) > 0 && !resourceVersionMatch;
+}
+
+/** The name in the body of a create, whose URL has none. */
+export function nameInBody(body: unknown): string | undefined {
+  const name = (body as Partial<KubeObject> | null | undefined)?.metadata?.name;
+  return typeof name === "string" ? name : undefined;
 }
 
 export const isComponent = (user: string): boolean =>

@@ -118,7 +118,7 @@ export type Rule = Message<"kubun.test.v1.Rule"> & {
   namespaces: string[];
 
   /**
-   * Of objects. A create request has no name in its URL, and does not match.
+   * Of objects. A create matches by the name in its body.
    *
    * @generated from field: repeated string names = 6;
    */
