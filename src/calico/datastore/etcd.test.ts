@@ -24,6 +24,7 @@ import { Ipam } from "../ipam/mod.ts";
 import { checkAddresses } from "../ipam/report.ts";
 import { Copiers } from "../kube-controllers/copiers.ts";
 import { podEndpoint } from "../kubernetes/workloads.ts";
+import { checkAddressIsFree, createDefaultPools } from "../node/startup.ts";
 import { workloadEndpoints } from "../resources/workloads.ts";
 import { withPolicyNames } from "./client/policy-names.ts";
 import type { CalicoDatastore } from "./model/datastore.ts";
@@ -182,9 +183,38 @@ test.each([
   expect(informer.lister.list()).toEqual([valid, later]);
   expect((await api.list(policies)).items).toEqual([valid, later]);
   await compact();
-  expect(await errorOf(api.list(policies))).toContain(key);
+  expect((await api.list(policies)).items).toEqual([valid, later]);
   await remove(policies.resource, "deny");
   await eventually(() => expect(informer.lister.list()).toEqual([later]));
+});
+
+test("after a compaction, a restarted node follows all resources but the invalid one", async () => {
+  const key = `${RESOURCES}/globalnetworkpolicies/broken`;
+  await create(policies.resource, "broken", {});
+  const valid = await create(policies.resource, "valid", {});
+  await put(key, "{");
+  await compact();
+  await using informer = new Informer(api, policies);
+  informer.start();
+  await informer.synced;
+  const later = await create(policies.resource, "later", {});
+  await eventually(() => expect(informer.lister.list()).toEqual([valid, later]));
+  expect(await errorOf(api.list(policies))).toContain(key);
+});
+
+test("an invalid pool or node neither stops a node's start, nor loses its addresses", async () => {
+  await create("nodes", "host-1", {});
+  await create("ippools", "pool", { cidr: "10.65.0.0/30", blockSize: 30 });
+  const ipam = new Ipam(api);
+  await ipam.assign({ family: "IPv4", node: "host-1", handle: "lab.web" });
+  const before = await dump("/calico/ipam/v2");
+  await put(`${RESOURCES}/ippools/pool`, "{");
+  await put(`${RESOURCES}/nodes/host-1`, "{");
+  await compact();
+  await createDefaultPools(api, { CALICO_IPV4POOL_CIDR: "10.65.0.0/16" });
+  await checkAddressIsFree(api, "host-2", "192.0.2.2");
+  expect(await errorOf(ipam.releaseBlocksOutsidePools())).toContain("ippools/pool");
+  expect(await dump("/calico/ipam/v2")).toEqual(before);
 });
 
 test("a compacted watch resynchronizes", async () => {

@@ -15,6 +15,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import type { ListedAddresses } from "../../network/kernel/addresses.ts";
 import { logger } from "../../platform/log.ts";
+import { InvalidValueError } from "../datastore/model/invalid-value.ts";
 import { ipPools } from "../ipam/model/resources.ts";
 import { addressAnnotation } from "../model/annotations.ts";
 import { autodetectAddress, type Environment, type HostAddress } from "./environment.ts";
@@ -79,7 +80,8 @@ export async function checkAddressIsFree(
   nodeName: string,
   address: string,
 ): Promise<void> {
-  const owners = (await resource(api, nodes).list()).items
+  // On etcd, this list omits an invalid node instead of failing.
+  const owners = (await resource(api, nodes).list({ resourceVersion: "0" })).items
     .filter(
       (node) => addressAnnotation(node, "IPv4Address")?.value === parseAddress(address)?.value,
     )
@@ -147,7 +149,14 @@ export async function createDefaultPools(
   cluster?: ApiTransport,
 ): Promise<void> {
   if (env.NO_DEFAULT_POOLS?.toLowerCase() === "true") return;
-  const { items } = await resource(api, ipPools).list();
+  const pools = await resource(api, ipPools)
+    .list()
+    .catch((error: unknown) => {
+      if (!(error instanceof InvalidValueError)) throw error;
+      logger("calico").error("Failed to read the IPPools; creating no default pool", error);
+    });
+  if (!pools) return;
+  const { items } = pools;
   // Scripts for 0.5.0 start a node without any of these variables, and create their pools later.
   const isDescribed = Object.keys(env).some(
     (name) => /^CALICO_IPV[46]POOL_/.test(name) && env[name],

@@ -46,6 +46,17 @@ type Stored = KubeObject & { spec?: unknown; status?: unknown };
 const log = logger("calico");
 const utf8 = new TextDecoder();
 
+/** Tells a key from one that was deleted and created again. */
+const incarnationOf = ({ key, createRevision }: KeyValue): string =>
+  `${createRevision} ${utf8.decode(key)}`;
+
+function logIgnored({ key, problem }: InvalidValueError): void {
+  log.warn("Ignoring an invalid value in etcd; the last valid one stays in force", {
+    key,
+    err: problem,
+  });
+}
+
 function matcherOf({ namespace }: Target, options: ListOptions): (object: KubeObject) => boolean {
   const labels = parseLabelSelector(options.labelSelector ?? "");
   const fields = parseFieldSelector(options.fieldSelector ?? "");
@@ -63,6 +74,8 @@ export class EtcdCollection implements Verbs {
   readonly #layout: Layout;
   readonly #range: { key: Uint8Array; end: Uint8Array };
   readonly #builtIn: KubeObject | undefined;
+  /** The last valid objects of keys that are now invalid, which outlast a compaction. */
+  readonly #remembered = new Map<string, KubeObject>();
 
   constructor(kind: DatastoreKind, context: CollectionContext) {
     this.#kind = kind;
@@ -81,14 +94,31 @@ export class EtcdCollection implements Verbs {
     return object;
   }
 
+  /**
+   * An invalid value is replaced by its last valid one. If that is lost, a list with a
+   * `resourceVersion`, as an informer's, omits the object, so that all others stay in force. Any
+   * other list throws InvalidValueError: without a pool, a node or an endpoint, IPAM would release
+   * addresses that are in use.
+   */
   async list(target: Target, options: ListOptions = {}): Promise<KubeList<KubeObject>> {
     const { kvs, revision } = await this.#context.store.range(this.#range.key, {
       end: this.#range.end,
     });
     const items = this.#builtIn ? [this.#builtIn] : [];
     for (const kv of kvs) {
-      const object = this.#decodeOrLog(kv) ?? (await this.#lastValid(kv));
-      if (object) items.push(object);
+      const object = this.#decode(kv);
+      if (!(object instanceof InvalidValueError)) {
+        items.push(object);
+        continue;
+      }
+      const earlier = await this.#lastValid(kv);
+      if (earlier === "lost") {
+        if (options.resourceVersion === undefined) throw object;
+        log.error("Omitting an invalid resource whose last valid value is compacted", object);
+        continue;
+      }
+      logIgnored(object);
+      if (earlier) items.push(earlier);
     }
     return listOf(items.filter(matcherOf(target, options)), String(revision));
   }
@@ -108,8 +138,12 @@ export class EtcdCollection implements Verbs {
     );
     for await (const { type, kv, prevKv } of events) {
       if (type === "put") {
-        const object = this.#decodeOrLog(kv);
-        if (!object) continue;
+        const object = this.#decode(kv);
+        if (object instanceof InvalidValueError) {
+          logIgnored(object);
+          if (prevKv) this.#remember(prevKv);
+          continue;
+        }
         if (matches(object)) {
           yield { type: kv.version === 1 ? "ADDED" : "MODIFIED", object };
           continue;
@@ -260,38 +294,32 @@ export class EtcdCollection implements Verbs {
     }
   }
 
-  #decodeOrLog(kv: KeyValue): KubeObject | undefined {
-    const object = this.#decode(kv);
-    if (!(object instanceof InvalidValueError)) return object;
-    log.warn("Ignoring an invalid value in etcd; the last valid one stays in force", {
-      key: object.key,
-      err: object.problem,
-    });
-    return undefined;
-  }
-
   #decodeOrName(kv: KeyValue): KubeObject {
     const object = this.#decode(kv);
     return object instanceof InvalidValueError ? this.#objectAt(kv) : object;
   }
 
-  /**
-   * Searches a key's history, and returns undefined if it never had a valid value. Throws if the
-   * history is compacted: leaving out a policy, a tier or a network set could open traffic.
-   */
-  async #lastValid(current: KeyValue): Promise<KubeObject | undefined> {
-    const key = utf8.decode(current.key);
-    if (!this.#layout.identityOf(key)) return undefined;
+  /** Returns the object, or undefined if the value is invalid. */
+  #remember(kv: KeyValue): KubeObject | undefined {
+    const object = this.#decode(kv);
+    if (object instanceof InvalidValueError) return undefined;
+    this.#remembered.set(incarnationOf(kv), object);
+    return object;
+  }
+
+  /** Searches a key's history, and returns undefined if it never had a valid value. */
+  async #lastValid(current: KeyValue): Promise<KubeObject | "lost" | undefined> {
+    if (!this.#layout.identityOf(utf8.decode(current.key))) return undefined;
     try {
       for (let kv = current; kv.version > 1; ) {
         kv = (await this.#context.store.range(kv.key, { revision: kv.modRevision - 1 })).kvs[0]!;
-        const object = this.#decode(kv);
-        if (!(object instanceof InvalidValueError)) return object;
+        const object = this.#remember(kv);
+        if (object) return object;
       }
       return undefined;
     } catch (error) {
       if (!(error instanceof StoreError && error.reason === "compacted")) throw error;
-      throw new InvalidValueError(key, "its earlier values are compacted");
+      return this.#remembered.get(incarnationOf(current)) ?? "lost";
     }
   }
 }
