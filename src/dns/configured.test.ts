@@ -180,6 +180,20 @@ test("the CoreDNS ConfigMap applies while it exists, and an invalid one gets an 
   await until("the end of its names", async () => (await rcode()) === "SERVFAIL");
 });
 
+test("k3s's ConfigMap coredns-custom gets a finding and an event, while it exists", async () => {
+  await start("", { corefile: { namespace: "kube-system", name: "coredns" }, upstreams: [] });
+  const all = resource(api, configMaps, "kube-system");
+  await all.create({ metadata: { name: "coredns-custom" }, data: { "a.server": "a.test {\n}" } });
+  await until("the event", async () => (await resource(api, coreEvents).list()).items.length > 0);
+  const detail = expect.stringContaining("coredns-custom has no effect");
+  expect(server!.findings).toEqual([{ code: "EditIgnored", detail }]);
+  expect((await resource(api, coreEvents).list()).items).toMatchObject([
+    { type: "Warning", involvedObject: { name: "coredns-custom" } },
+  ]);
+  await all.delete("coredns-custom");
+  await until("the end of the finding", () => server!.findings.length === 0);
+});
+
 test("records follow a pod's IP, and a slice that leaves its Service", async () => {
   const port = await start(". {\n kubernetes {\n pods verified\n }\n}");
   const becomes = (name: string, rcode: string) =>

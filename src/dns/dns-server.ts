@@ -4,7 +4,7 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import { withDefaults } from "../api/options/settings.ts";
 import { serviceKeyOf } from "../api/rules/endpoint-slices.ts";
 import { EventRecorder, referenceTo } from "../client/events.ts";
-import { InformerFactory } from "../client/informer.ts";
+import { Informer, InformerFactory } from "../client/informer.ts";
 import {
   configMaps,
   endpointSlices,
@@ -56,6 +56,12 @@ export interface DnsServerOptions extends Partial<DnsSettings> {
   log?: Logger;
 }
 
+/** The ConfigMap with which k3s and AKS extend their Corefile. */
+const CUSTOM_CONFIG_MAP = "coredns-custom";
+const CUSTOM_IGNORED = `the ConfigMap ${CUSTOM_CONFIG_MAP} has no effect in kubun: move its entries into the Corefile of the ConfigMap coredns`;
+
+const hasEntries = ({ data = {} }: coreV1.ConfigMap): boolean => Object.keys(data).length > 0;
+
 export class DnsServer implements Component {
   readonly name = "kube-dns";
   readonly metrics = new Metrics();
@@ -72,6 +78,7 @@ export class DnsServer implements Component {
   #forwarders: readonly Forwarder[] = [];
   readonly #events: EventRecorder;
   #reloadTimer: ReturnType<typeof setInterval> | undefined;
+  #customConfigMap: Informer<coreV1.ConfigMap> | undefined;
   #podsSynced: Promise<void> | undefined;
   #ready = false;
   #stopped = false;
@@ -185,6 +192,7 @@ export class DnsServer implements Component {
           loadFromConfigMap(map.data ?? {}, domain, this.#options.resolvConf ?? "/etc/resolv.conf"),
         map,
       );
+    if (name === "coredns") this.#watchCustomConfigMap(namespace);
     this.#removeHandlers.push(
       informer.on({
         add: (map) => void reloadFrom(map),
@@ -192,6 +200,24 @@ export class DnsServer implements Component {
         delete: () => void this.#reload(() => this.#defaultConfiguration),
       }),
     );
+  }
+
+  /** Its informer is separate, so that the server is healthy without the permission to read it. */
+  #watchCustomConfigMap(namespace: string): void {
+    if (this.#stopped) return;
+    const informer = new Informer<coreV1.ConfigMap>(this.#options.transport, configMaps, {
+      namespace,
+      fieldSelector: `metadata.name=${CUSTOM_CONFIG_MAP}`,
+      log: this.#log,
+    });
+    const warn = (map: coreV1.ConfigMap): void => {
+      if (!hasEntries(map)) return;
+      this.#log.warn(CUSTOM_IGNORED);
+      this.#events.event(referenceTo(map, configMaps), "Warning", "Ignored", CUSTOM_IGNORED);
+    };
+    informer.on({ add: warn, update: (_, map) => warn(map) });
+    informer.start();
+    this.#customConfigMap = informer;
   }
 
   /** Keeps the previous configuration, and reports the error, if the new one is invalid. */
@@ -267,6 +293,8 @@ export class DnsServer implements Component {
         code: "EditIgnored",
         detail: `kube-dns ignores its invalid Corefile: ${this.#reloadError}`,
       });
+    if (this.#customConfigMap?.lister.list().some(hasEntries))
+      findings.push({ code: "EditIgnored", detail: CUSTOM_IGNORED });
     return findings;
   }
 
@@ -288,6 +316,7 @@ export class DnsServer implements Component {
     await Promise.all(this.#listeners.map((listener) => listener.close()));
     for (const remove of this.#removeHandlers) remove();
     if (this.#options.informers === undefined) await this.#informers.stop();
+    await this.#customConfigMap?.stop();
     await this.#events.stop();
   }
 }

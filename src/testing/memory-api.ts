@@ -169,10 +169,13 @@ export class MemoryApi implements ApiTransport {
   ): AsyncIterable<WatchEvent<T>> {
     let wake = () => {};
     const since = Number(options.resourceVersion || this.#version);
+    // Only a name is followed, because an object cannot enter or leave that selection.
+    const name = /^metadata\.name=([^,=]+)$/.exec(options.fieldSelector ?? "")?.[1];
+    const watched = { ...target, name };
     const missed = this.#history
-      .filter((h) => h.version > since && matchesWatch(target, h.target, h.event))
+      .filter((h) => h.version > since && matchesWatch(watched, h.target, h.event))
       .map((h) => h.event);
-    const watcher: Watcher = { target, queue: missed, wake: () => wake() };
+    const watcher: Watcher = { target: watched, queue: missed, wake: () => wake() };
     this.#watchers.add(watcher);
     options.opened?.();
     const abort = () => wake();
@@ -341,6 +344,7 @@ const objectKey = (t: Target) => `${collectionKey(t)}${t.namespace ?? ""}/${t.na
 
 const matchesWatch = (watched: Target, target: Target, event: WatchEvent) =>
   collectionKey(watched) === collectionKey(target) &&
+  (!watched.name || watched.name === event.object.metadata.name) &&
   (!watched.namespace || watched.namespace === event.object.metadata.namespace);
 
 function matchesFields(object: KubeObject, selector: string | undefined): boolean {

@@ -58,7 +58,7 @@ export const namespacedRoles = (version: KubernetesVersion): readonly Namespaced
   {
     namespace: "kube-system",
     name: "system:coredns",
-    rules: [rule("list watch", "core", "configmaps", "coredns"), eventsRule],
+    rules: [rule("list watch", "core", "configmaps", "coredns coredns-custom"), eventsRule],
     users: ["system:coredns"],
   },
   {
