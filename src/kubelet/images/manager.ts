@@ -4,8 +4,14 @@
 import { formatDuration } from "../../api/codec/time.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { parseReference, repository, withDefaultTag } from "../../api/rules/image-reference.ts";
+import {
+  KEEP_IMAGE_ANNOTATION,
+  parseReference,
+  repository,
+  withDefaultTag,
+} from "../../api/rules/image-reference.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
 import { Backoff } from "../../pod/backoff.ts";
 import { imagePresentMessage } from "../../pod/events.ts";
 import { imageNameError } from "../../pod/image-name.ts";
@@ -43,6 +49,12 @@ export interface ResolvedImage {
   user: ImageUser;
 }
 
+interface PresentImage extends ResolvedImage {
+  size: bigint;
+  /** Whether the embedded runtime got it from `kubun image`, and not from a kubelet's pull. */
+  isKept: boolean;
+}
+
 export type RecordEvent = (
   type: "Normal" | "Warning",
   reason: string,
@@ -63,6 +75,8 @@ export interface ImageRequest {
 
 const INITIAL_BACKOFF = 10_000;
 const MAX_BACKOFF = 300_000;
+/** Milliseconds between checks of whether an image that is being pulled was added to the node. */
+const PRELOAD_POLL_PERIOD = 2000;
 const DISK_FULL = /\bENOSPC\b|no space left on device/i;
 
 /** Returns the image name to send to the runtime. Throws WaitError InvalidImageName. */
@@ -141,7 +155,8 @@ export class ImageManager {
     if (
       present &&
       policy !== "Always" &&
-      this.pullRecords.isAccessible(name, repository(parseReference(name)), present.ref, secrets)
+      (this.#isPreloaded(name, present) ||
+        this.pullRecords.isAccessible(name, repository(parseReference(name)), present.ref, secrets))
     ) {
       record("Normal", "Pulled", imagePresentMessage(image, request.gates));
       return present;
@@ -153,7 +168,39 @@ export class ImageManager {
       record("Warning", "ErrImageNeverPull", message);
       throw new WaitError("ErrImageNeverPull", message);
     }
-    return this.#pull(name, credentials, request);
+    if (policy === "Always") return this.#pull(name, credentials, request);
+    return this.#pullUnlessPreloaded(name, credentials, request);
+  }
+
+  #isPreloaded(name: string, { isKept, ref }: PresentImage): boolean {
+    return isKept && this.pullRecords.isPreloaded(name, repository(parseReference(name)), ref);
+  }
+
+  /** A pull from a registry that does not answer lasts minutes, in which the user may build the image. */
+  async #pullUnlessPreloaded(
+    name: string,
+    credentials: readonly Credential[],
+    request: ImageRequest,
+  ): Promise<ResolvedImage> {
+    // The failure of an abandoned pull gets no Event and no backoff.
+    const abandoned = new AbortController();
+    const signal = AbortSignal.any([request.signal, abandoned.signal]);
+    const pull = this.#pull(name, credentials, { ...request, signal });
+    for (;;) {
+      const pulled = await waitAtMost(pull, PRELOAD_POLL_PERIOD, this.#clock);
+      if (pulled) return pulled;
+      if (request.signal.aborted) return pull;
+      // The pull reports a runtime that is down.
+      const present = await this.#status(name, request).catch(() => undefined);
+      if (!present || !this.#isPreloaded(name, present)) continue;
+      abandoned.abort();
+      request.record(
+        "Normal",
+        "Pulled",
+        imagePresentMessage(request.container.image!, request.gates),
+      );
+      return present;
+    }
   }
 
   async #pull(
@@ -272,10 +319,7 @@ export class ImageManager {
     throw failure;
   }
 
-  async #status(
-    name: string,
-    request: ImageRequest,
-  ): Promise<(ResolvedImage & { size: bigint }) | undefined> {
+  async #status(name: string, request: ImageRequest): Promise<PresentImage | undefined> {
     const { image } = await this.#cri.image.imageStatus({
       image: { image: name, runtimeHandler: request.runtimeHandler },
     });
@@ -286,6 +330,7 @@ export class ImageManager {
       : image.username
         ? { username: image.username }
         : { uid: 0 };
-    return { ref: image.id, user, size: image.size };
+    const isKept = image.spec?.annotations[KEEP_IMAGE_ANNOTATION] === "true";
+    return { ref: image.id, user, size: image.size, isKept };
   }
 }

@@ -7,6 +7,8 @@ import { FeatureGates } from "../../api/features/gates.ts";
 import { withDefaults } from "../../api/options/settings.ts";
 import { KEEP_IMAGE_ANNOTATION } from "../../api/rules/image-reference.ts";
 import { DEFAULT_VERSION } from "../../api/version.ts";
+import { SimulatedClock } from "../../platform/time/clock.ts";
+import { until } from "../../testing/until.ts";
 import type { Cri } from "../cri/client.ts";
 import { kubeletOptions } from "../settings.ts";
 import { ImageCollector } from "./collector.ts";
@@ -27,7 +29,8 @@ class Runtime {
     image: {
       imageStatus: async ({ image }: { image: { image: string } }) => {
         const id = [...this.images].find((i) => i === image.image || this.#id(image.image) === i);
-        return { image: id && { id, size: 1n, username: "" } };
+        const annotations = { [KEEP_IMAGE_ANNOTATION]: String(id?.includes("loaded")) };
+        return { image: id && { id, size: 1n, username: "", spec: { annotations } } };
       },
       pullImage: async ({
         image,
@@ -37,6 +40,7 @@ class Runtime {
         auth?: { password: string };
       }) => {
         this.pulls.push(`${image.image} ${auth?.password ?? "-"}`);
+        if (image.image.startsWith("silent.test/")) await new Promise(() => {});
         if (image.image.includes("private") && !auth?.password.startsWith("right"))
           throw new Error("pull access denied");
         if (this.images.size >= this.capacity) throw new Error("write: no space left on device");
@@ -117,6 +121,23 @@ test("a private image that one pod has pulled requires credentials from the next
   // Another Secret that the registry accepts is remembered too.
   expect(await start(image, [secret("d", "right 2")])).toEqual(["there", [`${image} right 2`]]);
   expect(await start(image, [secret("d", "right 2")])).toEqual(["there", []]);
+});
+
+test("an image that is loaded while its pull hangs is used, unlike one that another pull brings", async () => {
+  const clock = new SimulatedClock();
+  manager = new ImageManager(runtime.cri, new PullRecords(root), undefined, undefined, clock);
+  const outcomes: string[] = [];
+  const images = ["silent.test/pulled:1", "silent.test/loaded:1"];
+  for (const image of images)
+    void start(image).then(([outcome]) => outcomes.push(`${image} ${outcome}`));
+  await until("both pulls", () => runtime.pulls.length === 2);
+  for (const image of images) runtime.images.add(`sha256:${image}`);
+  await until("the first outcome", () => {
+    clock.advance(2000);
+    return outcomes.length > 0;
+  });
+  expect(await start(images[1]!)).toEqual(["there", []]);
+  expect(outcomes).toEqual([`${images[1]} there`]);
 });
 
 test("every pod may use public and preloaded images", async () => {

@@ -150,6 +150,14 @@ export class PullRecords {
     return matching !== undefined;
   }
 
+  /**
+   * Whether every pod may use an image that the user has added to the node. A pull in progress does
+   * not matter, because the runtime knows that the image is not its result.
+   */
+  isPreloaded(image: string, repository: string, ref: string): boolean {
+    return this.#record(ref) === undefined && isExempt(this.#settings, image, repository);
+  }
+
   /** Whether an image was, or may have been, pulled from this repository. */
   wasPulled(image: string, repository: string, ref: string): boolean {
     const record = this.#record(ref);
