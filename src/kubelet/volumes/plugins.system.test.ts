@@ -118,6 +118,17 @@ test("a ConfigMap's entries become files and follow its updates", async () => {
   expect(files(path)).toEqual({ a: "changed", b: "two" });
 });
 
+test.skipIf(lacks("root")).each([
+  ["ConfigMap", { configMap: { name: "conf" } }, "3000 2777"],
+  ["Secret", { secret: { secretName: "key" } }, "3000 3777"],
+  ["projected volume", { projected: { sources: [{ secret: { name: "key" } }] } }, "3000 3777"],
+])("fsGroup owns the top directory of a %s", async (_, source, expected) => {
+  const { owner, setUp } = pod([{ name: "v", ...source }]);
+  owner.spec.securityContext = { fsGroup: 3000 };
+  const { gid, mode } = statSync((await setUp()).path);
+  expect(`${gid} ${(mode & 0o7777).toString(8)}`).toBe(expected);
+});
+
 test("a missing object or key fails the setup unless it is optional", async () => {
   const attempt = (configMap: coreV1.ConfigMapVolumeSource) =>
     pod([{ name: "v", configMap }]).setUp();

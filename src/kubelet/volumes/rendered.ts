@@ -1,5 +1,5 @@
 // Shared code for volumes that project API objects as files.
-import { chmod, mkdir } from "node:fs/promises";
+import { chmod, chown, mkdir } from "node:fs/promises";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isNotFound } from "../../api/status.ts";
 import { type Payload, writeAtomically } from "./atomic-writer.ts";
@@ -51,18 +51,21 @@ export function projectionPlugin<T extends "configMap" | "secret" | "downwardAPI
         user: source.defaultUser,
       });
       signal?.throwIfAborted();
+      const fsGroup = pod.spec.securityContext?.fsGroup;
       // The modes are those of an emptyDir, which upstream wraps. Containers mount it read-only.
+      const mode = fsGroup === undefined ? 0o777 : 0o2777;
       if (kind.inMemory)
         await ensureTmpfs(path, {
-          mode: 0o1777,
+          mode: mode | 0o1000,
+          group: fsGroup,
           size: memorySize(pod, {}, host.allocatable().memory),
         });
       else {
         await mkdir(path, { recursive: true });
+        if (fsGroup !== undefined) await chown(path, 0, fsGroup);
         // Override the umask, because containers may run as any user.
-        await chmod(path, 0o777);
+        await chmod(path, mode);
       }
-      const fsGroup = pod.spec.securityContext?.fsGroup;
       await writeAtomically(path, payload, fsGroup === undefined ? {} : { fsGroup });
     },
   };
