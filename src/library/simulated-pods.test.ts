@@ -233,6 +233,40 @@ describe("on a strict node", () => {
     expect(message).toStartWith(`${type} probe errored and resulted in unknown state: `);
   });
 
+  test("a pod that has a block volume under volumeMounts does not start", async () => {
+    const storage = { storage: "1Gi" };
+    const shared = { accessModes: ["ReadWriteOnce"], volumeMode: "Block", storageClassName: "" };
+    const metadata = { name: "disk" };
+    await cluster.apply([
+      {
+        apiVersion: "v1",
+        kind: "PersistentVolume",
+        metadata,
+        spec: { ...shared, capacity: storage, hostPath: { path: "/dev/disk" } },
+      },
+      {
+        apiVersion: "v1",
+        kind: "PersistentVolumeClaim",
+        metadata,
+        spec: { ...shared, volumeName: "disk", resources: { requests: storage } },
+      },
+    ]);
+    await cluster.waitFor(
+      "v1/PersistentVolumeClaim",
+      "disk",
+      ({ status }) => status?.phase === "Bound",
+    );
+    const volumes = [{ name: "v", persistentVolumeClaim: { claimName: "disk" } }];
+    const volumeMounts = [{ name: "v", mountPath: "/v" }];
+    const volumeDevices = [{ name: "v", devicePath: "/dev/v" }];
+    await create("mounts", { volumes, containers: [{ ...container, volumeMounts }] });
+    await create("device", { volumes, containers: [{ ...container, volumeDevices }] });
+    const { message } = await eventOf("mounts", "FailedMount");
+    expect(message).toEndWith("volume v has volumeMode Block, but is specified in volumeMounts");
+    await pod("mounts", waitsFor("ContainerCreating"));
+    await pod("device", "Ready");
+  });
+
   test("a pod waits for a ConfigMap that it mounts, and then for a key of a Secret", async () => {
     const env = [{ name: "A", valueFrom: { secretKeyRef: { name: "keys", key: "a" } } }];
     const volumes = [{ name: "v", configMap: { name: "settings" } }];

@@ -13,6 +13,21 @@ export function usedVolumes({ spec }: coreV1.Pod): coreV1.Volume[] {
   return (spec.volumes ?? []).filter(({ name }) => names.has(name));
 }
 
+/** Returns why a container's use of a volume does not match its volumeMode, or undefined. */
+export function volumeModeError(
+  { spec }: coreV1.Pod,
+  name: string,
+  mode = "Filesystem",
+): string | undefined {
+  const wrongField = mode === "Block" ? "volumeMounts" : "volumeDevices";
+  const isMisused = allContainers(spec).some((c) =>
+    c[wrongField]?.some((use) => use.name === name),
+  );
+  return isMisused
+    ? `volume ${name} has volumeMode ${mode}, but is specified in ${wrongField}`
+    : undefined;
+}
+
 /** Returns why a pod cannot have an emptyDir of this medium, or undefined if it can. */
 export function emptyDirMediumError({ spec }: coreV1.Pod, medium = ""): string | undefined {
   if (medium === "" || medium === "Memory") return undefined;

@@ -5,12 +5,12 @@ import { lstat, mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { pvcNameOf } from "../../api/rules/pod-references.ts";
-import { allContainers } from "../../api/rules/pods.ts";
 import { readdirOrEmpty } from "../../platform/files.ts";
 import { detachAllUnder } from "../../platform/linux/mount.ts";
 import { checkMountResponsive } from "../../platform/linux/remote-mounts.ts";
 import { logger } from "../../platform/log.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
+import { volumeModeError } from "../../pod/volumes.ts";
 import type { TokenManager } from "../config/tokens.ts";
 import { KeyedLock } from "../model/keyed-lock.ts";
 import { metrics } from "../model/metrics.ts";
@@ -68,19 +68,6 @@ export function podDir(rootDir: string, uid: string): string {
   if (!/^[\w.:-]+$/.test(uid) || /^\.\.?$/.test(uid))
     throw new VolumeError(`invalid pod UID ${JSON.stringify(uid)}`);
   return join(rootDir, "pods", uid);
-}
-
-/** Throws if a container's use of a volume does not match its volumeMode. */
-function checkMode({ spec }: coreV1.Pod, name: string, mode: string): void {
-  const [asDirectory, asDevice] = (["volumeMounts", "volumeDevices"] as const).map((field) =>
-    allContainers(spec).some((c) => c[field]?.some((use) => use.name === name)),
-  );
-  const invalidField =
-    mode === "Block" ? asDirectory && "volumeMounts" : asDevice && "volumeDevices";
-  if (invalidField)
-    throw new VolumeError(
-      `volume ${name} has volumeMode ${mode}, but is specified in ${invalidField}`,
-    );
 }
 
 /** Whether all of the pod's volumes that use the claim are read-only. They share one mount. */
@@ -312,7 +299,8 @@ export class VolumeManager {
     if (!plugin) throw new VolumeError(`volumes of type ${type} are not supported by this kubelet`);
     if ("resolve" in plugin) {
       const claimSource = await plugin.resolve(source as never, pod, this.#options);
-      checkMode(pod, name, claimSource.volume?.spec.volumeMode ?? "Filesystem");
+      const modeError = volumeModeError(pod, name, claimSource.volume?.spec.volumeMode);
+      if (modeError) throw new VolumeError(modeError);
       return this.#resolve(pod, { ...claimSource.source, name }, claimSource, signal);
     }
     const { readOnly = false, claim, fsGroup, volume: pv } = claimed ?? {};

@@ -13,7 +13,7 @@ import { imageNameError } from "../../pod/image-name.ts";
 import { verifyNonRoot } from "../../pod/non-root.ts";
 import { verifyProcMount } from "../../pod/proc-mount.ts";
 import { subPathOf } from "../../pod/sub-path.ts";
-import { emptyDirMediumError, usedVolumes } from "../../pod/volumes.ts";
+import { emptyDirMediumError, usedVolumes, volumeModeError } from "../../pod/volumes.ts";
 
 /** The objects in the pod's namespace. */
 export interface ReferencedObjects {
@@ -61,7 +61,8 @@ function mountError(
     );
     if (found && volume.ephemeral && !isOwner)
       return `${description} was not created for pod ${pod.metadata.name} (pod is not owner)`;
-    return found?.status?.phase === "Bound" ? undefined : `${description} is not bound`;
+    if (found?.status?.phase !== "Bound") return `${description} is not bound`;
+    return volumeModeError(pod, volume.name, found.spec.volumeMode);
   }
   if (volume.emptyDir) return emptyDirMediumError(pod, volume.emptyDir.medium);
   const directSource = {
