@@ -8,7 +8,7 @@ import type { KubernetesVersion } from "../api/version.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { reactsToSignal } from "../platform/process.ts";
 import { realClock } from "../platform/time/clock.ts";
-import { isLive, restoredPod } from "../pod/runtime-pod.ts";
+import { isLive, type RuntimePod, restoredPod } from "../pod/runtime-pod.ts";
 import { Signal } from "../rpc/gen/cri/runtime_pb.ts";
 import { type Cri, dial, formatRpcError, isRpcNotFound } from "./cri/client.ts";
 import { Pleg } from "./cri/pleg.ts";
@@ -21,7 +21,7 @@ export interface TerminatePodsOptions {
   runtimeEndpoint: string;
   /** For the User-Agent of preStop hooks. */
   kubernetesVersion: KubernetesVersion;
-  /** Caps each pod's grace period, in seconds. */
+  /** Ends all grace periods this many seconds after the call. */
   maxGraceSeconds?: number;
   /** Aborting it shortens all grace periods to two seconds. */
   skipWait?: AbortSignal;
@@ -57,7 +57,10 @@ async function handlesStopSignal(cri: Cri, containerId: string, log: Logger): Pr
   }
 }
 
-/** Stops the pods' containers without removing them. */
+const isCritical = ({ containers }: RuntimePod): boolean =>
+  containers.some(({ termination }) => termination?.isCritical);
+
+/** Stops the pods' containers without removing them, those of critical pods last. */
 export async function terminatePods(options: TerminatePodsOptions): Promise<void> {
   const { rootDir, maxGraceSeconds = Number.POSITIVE_INFINITY, skipWait, onWaiting } = options;
   const log = logger("kubelet");
@@ -84,10 +87,14 @@ export async function terminatePods(options: TerminatePodsOptions): Promise<void
       handlesStopSignal: (id: string) => handlesStopSignal(cri, id, log),
     };
     const pending = new Map<string, GracePeriod>();
-    const terminations = pods.map(async (rt) => {
+    const total = new GracePeriod(maxGraceSeconds, realClock);
+    const terminate = async (rt: RuntimePod): Promise<void> => {
       const pod = restoredPod(rt);
       const name = `${rt.namespace}/${rt.name}`;
-      const grace = new GracePeriod(Math.min(maxGraceSeconds, gracePeriod(pod)), realClock);
+      const grace = new GracePeriod(
+        Math.min(Math.ceil(total.remainingSeconds), gracePeriod(pod)),
+        realClock,
+      );
       pending.set(name, grace);
       try {
         await killContainers(context, pod, rt, grace);
@@ -95,8 +102,9 @@ export async function terminatePods(options: TerminatePodsOptions): Promise<void
         log.warn("Failed to stop pod", { pod: name, err: formatRpcError(error) });
       }
       pending.delete(name);
-    });
+    };
     const shortenGracePeriods = () => {
+      total.shorten(0);
       for (const grace of pending.values()) grace.shorten(0);
     };
     if (skipWait?.aborted) shortenGracePeriods();
@@ -110,9 +118,12 @@ export async function terminatePods(options: TerminatePodsOptions): Promise<void
           Math.ceil(Math.max(...withinGrace.map(([, grace]) => grace.remainingSeconds))),
         );
     };
-    const timer = realClock.after(PROGRESS_DELAY, reportProgress);
-    await Promise.all(terminations);
-    timer.cancel();
+    // As in upstream's graceful node shutdown, pods such as a DNS server serve the others to the end.
+    for (const group of [pods.filter((rt) => !isCritical(rt)), pods.filter(isCritical)]) {
+      const timer = realClock.after(PROGRESS_DELAY, reportProgress);
+      await Promise.all(group.map(terminate));
+      timer.cancel();
+    }
     skipWait?.removeEventListener("abort", shortenGracePeriods);
   } finally {
     await cri.close();

@@ -29,6 +29,8 @@ const portFields = ["name", "hostPort", "containerPort", "protocol", "hostIP"];
 
 /** A sidecar's index in start order. Upstream has no such annotation. */
 const SIDECAR_ANNOTATION = "kubun.dev/sidecar";
+/** Marks the containers of a critical pod. Upstream has no such annotation. */
+const CRITICAL_ANNOTATION = "kubun.dev/critical";
 
 /**
  * The root directory of the kubelet that created a sandbox. Several kubelets may share one runtime.
@@ -111,6 +113,7 @@ export function containerAnnotations(
       ? { [PORTS_ANNOTATION]: JSON.stringify(container.ports, portFields) }
       : {}),
     ...(sidecar >= 0 ? { [SIDECAR_ANNOTATION]: String(sidecar) } : {}),
+    ...(isCritical(pod) ? { [CRITICAL_ANNOTATION]: "true" } : {}),
   };
 }
 
@@ -133,6 +136,8 @@ export interface TerminationInfo {
   ports?: coreV1.ContainerPort[];
   /** The index among the pod's sidecars. */
   sidecar?: number;
+  /** Whether the pod is critical, and so is stopped after the others when its node shuts down. */
+  isCritical?: boolean;
 }
 
 /** Ignores invalid JSON, because another kubelet may have written the annotation. */
@@ -160,6 +165,7 @@ export function containerInfo(annotations: Record<string, string>): ContainerInf
       preStop: parseAnnotation(annotations[PRE_STOP_ANNOTATION]),
       ports: parseAnnotation(annotations[PORTS_ANNOTATION]),
       sidecar: parseAnnotation(annotations[SIDECAR_ANNOTATION]),
+      isCritical: parseAnnotation(annotations[CRITICAL_ANNOTATION]),
     },
   };
 }

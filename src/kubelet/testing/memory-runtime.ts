@@ -242,6 +242,7 @@ class MemoryRuntime {
 export interface MemoryNode extends AsyncDisposable {
   node: TestNode;
   runtime: MemoryRuntime;
+  socket: string;
   clock: RunningClock;
 }
 
@@ -263,5 +264,5 @@ export async function startMemoryNode(options: Partial<KubeletOptions> = {}): Pr
   );
   stack.defer(() => node.kubelet.stop());
   const owned = stack.move();
-  return { node, runtime, clock, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+  return { node, runtime, socket, clock, [Symbol.asyncDispose]: () => owned.disposeAsync() };
 }
