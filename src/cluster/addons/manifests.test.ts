@@ -145,3 +145,39 @@ test("a Job whose manifest was edited names the command that lets it run again",
   await started.manifests.sync(true);
   expect(started.manifests.notReady()).toBeUndefined();
 });
+
+test("an edit of another object in its file does not run a Job with a TTL again", async () => {
+  await using cluster = await Cluster.start();
+  const jobs = cluster.in("batch/v1/Job", "default");
+  const job = (name: string, ttl: string): string =>
+    `{apiVersion: batch/v1, kind: Job, metadata: {name: ${name}}, spec: {${ttl} template: {spec: {restartPolicy: Never, containers: [{name: a, image: a}]}}}}`;
+  const file = (value: string): string =>
+    [job("migrate", "ttlSecondsAfterFinished: 0,"), job("plain", ""), configMap("a", value)].join(
+      "\n---\n",
+    );
+  await using started = await start(cluster, { "app.yaml": file("1") });
+  await jobs.deleteCollection({ propagationPolicy: "Background" });
+  started.write("app.yaml", file("22"));
+  await started.manifests.sync(false);
+  expect(await valueIn(cluster, "a")).toBe("22");
+  expect((await jobs.list()).items.map(({ metadata }) => metadata.name)).toEqual(["plain"]);
+});
+
+test("of two files with the same object, the later name wins, whichever was edited last", async () => {
+  await using cluster = await Cluster.start();
+  const warnings: string[] = [];
+  using _ = { [Symbol.dispose]: onWarningOrError((warning) => warnings.push(warning)) };
+  await using started = await start(cluster, {
+    "a.json": configMap("same", "a"),
+    "b.json": configMap("same", "b"),
+  });
+  expect(warnings).toContainEqual(expect.stringMatching(/later file .*a\.json.*b\.json/));
+  const valueAfter = async (name: string, text: string) => {
+    started.write(name, text);
+    await started.manifests.sync(false);
+    return valueIn(cluster, "same");
+  };
+  expect(await valueAfter("a.json", configMap("same", "edited"))).toBe("b");
+  expect(await valueAfter("b.json", "a: b: c")).toBe("b");
+  expect(await valueAfter("b.json", "")).toBe("edited");
+});

@@ -4,6 +4,8 @@
 import { hash } from "node:crypto";
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join, resolve } from "node:path";
+import { deepEqual } from "../../api/equal.ts";
+import type { Job } from "../../api/gen/batch/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { applyManifests, parseManifests } from "../../client/manifests.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -51,6 +53,8 @@ const applyOrder: Readonly<Record<string, number>> = {
 interface ManifestFile {
   /** The file's inode, size and ctime, which change with its content. */
   version: string;
+  /** By `identityOf`. */
+  objects: ReadonlyMap<string, KubeObject>;
   /** Objects that are not applied yet, with the reason if they were refused. */
   pending: Map<KubeObject, string | undefined>;
   /** Why the file can't be read. */
@@ -63,6 +67,10 @@ const isManifest = (name: string): boolean =>
 const isJob = ({ apiVersion, kind }: KubeObject): boolean =>
   apiVersion === "batch/v1" && kind === "Job";
 const keyOf = ({ metadata }: KubeObject): string => `${metadata?.namespace}/${metadata?.name}`;
+const identityOf = ({ apiVersion, kind, metadata }: KubeObject): string =>
+  `${String(apiVersion).replace(/\/?[^/]*$/, "")} ${kind} ${metadata?.namespace || "default"}/${metadata?.name}`;
+const deletesItself = (object: KubeObject): boolean =>
+  (object as Partial<Job>).spec?.ttlSecondsAfterFinished !== undefined;
 const digestOf = (object: KubeObject): string => hash("sha256", stringifyJson(object));
 
 function describeRefusal(object: KubeObject, { message }: Error): string {
@@ -112,6 +120,7 @@ export class Manifests implements Component {
   readonly #clock: Clock;
   readonly #stopped = new AbortController();
   #files = new Map<string, ManifestFile>();
+  #overridden: ReadonlySet<KubeObject> = new Set();
   #hasScanned = false;
   #dirProblem: string | undefined;
   #logged = new Set<string>();
@@ -146,8 +155,10 @@ export class Manifests implements Component {
    */
   async sync(retries: boolean): Promise<void> {
     await this.#scan();
+    const overridden = this.#holdOverridden();
     const due = [...this.#files.values()].flatMap(({ pending }) =>
       [...pending]
+        .filter(([object]) => !overridden.has(object))
         .filter(([, applyError]) => retries || applyError === undefined)
         .map(([object]) => ({ object, pending })),
     );
@@ -169,6 +180,33 @@ export class Manifests implements Component {
         log.warn("Failed to apply a manifest; retrying", { err: problem });
     if (this.#logged.size > 0 && problems.length === 0) log.info("Applied all manifests");
     this.#logged = new Set(problems);
+  }
+
+  /**
+   * Returns the objects that a file with a later name has too. They stay pending, to be applied
+   * once that file lacks them.
+   */
+  #holdOverridden(): ReadonlySet<KubeObject> {
+    const last = new Map<string, { path: string; object: KubeObject }>();
+    const overridden = new Set<KubeObject>();
+    for (const [path, { objects, pending }] of [...this.#files].reverse())
+      for (const [identity, object] of objects) {
+        const winner = last.get(identity);
+        if (!winner) {
+          last.set(identity, { path, object });
+          continue;
+        }
+        overridden.add(object);
+        pending.set(object, undefined);
+        if (!this.#overridden.has(object) && !deepEqual(object, winner.object))
+          log.warn("Skipping an object that a later file has too", {
+            object: `${object.kind} ${object.metadata?.name}`,
+            file: path,
+            later: winner.path,
+          });
+      }
+    this.#overridden = overridden;
+    return overridden;
   }
 
   async #scanLoop(): Promise<void> {
@@ -205,10 +243,19 @@ export class Manifests implements Component {
       if (known?.version === version) return known;
       const objects = stats.isFile() ? await readObjects(path) : [];
       log.info("Applying a manifest", { file: path, objects: objects.length });
-      const due = objects.filter((object) => this.#hasScanned || !this.#jobs.has(object));
-      return { version, pending: new Map(due.map((object) => [object, undefined])) };
+      // An edit of the file brings back a Job that the user has deleted, but not one that has finished.
+      const due = objects.filter(
+        (object) => !this.#jobs.has(object) || (this.#hasScanned && !deletesItself(object)),
+      );
+      return {
+        version,
+        objects: new Map(objects.map((object) => [identityOf(object), object])),
+        pending: new Map(due.map((object) => [object, undefined])),
+      };
     } catch (error) {
-      return { version, pending: new Map(), problem: (error as Error).message };
+      // An earlier file's objects must not take the place of these because of a typo.
+      const objects = this.#files.get(path)?.objects ?? new Map();
+      return { version, objects, pending: new Map(), problem: (error as Error).message };
     }
   }
 
