@@ -194,3 +194,16 @@ test("requests share one start, a failed start is repeated, and a stop ends watc
   await started.stop();
   expect([await watch.text(), await statusOf(app, "/api")]).toEqual(["", 503]);
 });
+
+test("a table counts ages by the cluster's clock", async () => {
+  await using advanced = await Cluster.start();
+  const app = createApp(advanced, { token: false });
+  await advanced.clock.advance(7_200_000);
+  await post(app, CONFIG_MAPS, { metadata: { name: "young" } });
+  await advanced.clock.advance(1_200_000);
+  const accept = "application/json;as=Table;v=v1;g=meta.k8s.io";
+  const { rows } = await (
+    await app.request(`${CONFIG_MAPS}/young`, { headers: { accept } })
+  ).json();
+  expect(rows[0].cells).toEqual(["young", 0, "20m"]);
+});

@@ -78,9 +78,27 @@ export function humanDuration(milliseconds: number): string {
   );
 }
 
+let printTime: number | undefined;
+
+/** The time against which a printer measures ages, in milliseconds since the epoch. */
+export const printerNow = (): number => printTime ?? Date.now();
+
+/**
+ * Calls a printer with a cluster's time, which a test may have advanced. `print` must be
+ * synchronous, because one process can hold several clusters.
+ */
+export function printAt(now: number, print: () => Cell[]): Cell[] {
+  printTime = now;
+  try {
+    return print();
+  } finally {
+    printTime = undefined;
+  }
+}
+
 /** The time elapsed since a timestamp; "<unknown>" without one. */
 export const timeSince = (time: string | undefined): string =>
-  time ? humanDuration(Date.now() - Date.parse(time)) : "<unknown>";
+  time ? humanDuration(printerNow() - Date.parse(time)) : "<unknown>";
 
 export const age = (o: { metadata: metaV1.ObjectMeta }): string =>
   timeSince(o.metadata.creationTimestamp);

@@ -9,6 +9,7 @@ import {
   name,
   nameColumn,
   type Printer,
+  printerNow,
   text,
   timeSince,
   wide,
@@ -142,7 +143,7 @@ export const pod: Printer<core.Pod> = {
     const s = summarizePod(p);
     const restarts =
       s.restarts !== 0 && s.lastRestart > 0
-        ? `${s.restarts} (${humanDuration(Date.now() - s.lastRestart)} ago)`
+        ? `${s.restarts} (${humanDuration(printerNow() - s.lastRestart)} ago)`
         : String(s.restarts);
     return [
       name(p),

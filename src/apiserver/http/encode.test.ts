@@ -9,6 +9,7 @@ const format = {
   negotiated: { format: "json" },
   encoder: jsonEncoder,
   version: DEFAULT_VERSION,
+  now: Date.now,
 } as ResponseFormat;
 
 test("a watch writes chunks of limited size, and shares a large frame with other watches", () => {

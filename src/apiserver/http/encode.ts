@@ -11,7 +11,7 @@ import { resourceKinds } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { isDeeperThan, MAX_INDENTED_DEPTH } from "../../api/limits.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
-import { type Printer, printerForVersion } from "../../api/printers/column.ts";
+import { type Printer, printAt, printerForVersion } from "../../api/printers/column.ts";
 import { messageSchema } from "../../api/schema.ts";
 import { notAcceptableWithMessage } from "../../api/status.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
@@ -170,6 +170,8 @@ export interface ResponseFormat {
   readonly encoder: Encoder;
   /** The Kubernetes version, which determines the columns of a table. */
   readonly version: KubernetesVersion;
+  /** The cluster's time, from which a table's ages count. */
+  readonly now: () => number;
 }
 
 const metaVersion = ({ negotiated }: ResponseFormat): string =>
@@ -207,7 +209,7 @@ function row(
   const object = objectToPrint(entry);
   const conditions = printer.conditions?.(object);
   return {
-    cells: printer.cells(object, listed),
+    cells: printAt(form.now(), () => printer.cells(object, listed)),
     ...(conditions ? { conditions } : {}),
     object:
       include === "None"

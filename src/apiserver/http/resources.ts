@@ -290,6 +290,7 @@ async function parse(
     include,
     encoder,
     version: api.registry.gates.version,
+    now: api.registry.now,
   };
   const options =
     optionKinds[verb] &&

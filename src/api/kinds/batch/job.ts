@@ -11,6 +11,7 @@ import {
   humanDuration,
   name,
   nameColumn,
+  printerNow,
   text,
   wide,
 } from "../../printers/column.ts";
@@ -162,7 +163,7 @@ function jobStatus(j: batch.Job): string {
 
 function jobDuration(j: batch.Job): string {
   if (!j.status?.startTime) return "";
-  const end = j.status.completionTime ? Date.parse(j.status.completionTime) : Date.now();
+  const end = j.status.completionTime ? Date.parse(j.status.completionTime) : printerNow();
   return humanDuration(end - Date.parse(j.status.startTime));
 }
 
