@@ -23,7 +23,8 @@ import { realPath } from "../platform/real-path.ts";
 import { Bucket, type S3Settings } from "../platform/runtime/s3.ts";
 import { readTextFile } from "../platform/text-file.ts";
 import { pollUntil } from "../platform/time/wait.ts";
-import { backupName, backupsToPrune, withoutTime } from "./names.ts";
+import { decodeArchive } from "./archive.ts";
+import { backupName, backupsToPrune, newestFirst, withoutTime } from "./names.ts";
 
 export interface BackupLocation {
   /** Returns the path or URL of a file at this location. */
@@ -161,13 +162,27 @@ export async function nextBackupName(
   return backupName(cluster, new Date(), await location.list().catch(() => []));
 }
 
-/** Deletes a cluster's oldest backups, so that `keep` remain. */
+/** Undefined for a backup that is damaged or cannot be read. */
+async function hasVolumes(location: BackupLocation, name: string): Promise<boolean | undefined> {
+  const parts = decodeArchive(location.read(name), name);
+  const first = await parts.next().catch(() => undefined);
+  await parts.return(undefined);
+  return first?.value?.type === "header" ? first.value.hasVolumes : undefined;
+}
+
+/**
+ * Deletes a cluster's oldest backups, so that `keep` remain. Those with volumes and those without
+ * are counted apart, because neither replaces the other.
+ */
 export async function pruneBackups(
   location: BackupLocation,
-  cluster: ClusterFile,
-  newest: string,
+  cluster: Pick<ClusterFile, "id">,
+  newest: { name: string; hasVolumes: boolean },
   keep: number,
 ): Promise<void> {
-  for (const old of backupsToPrune(await location.list(), cluster, newest, keep))
+  const names = new Set(await location.list());
+  for (const { name } of newestFirst([...names], cluster.id))
+    if ((await hasVolumes(location, name)) === !newest.hasVolumes) names.delete(name);
+  for (const old of backupsToPrune([...names], cluster, newest.name, keep))
     await location.delete(old);
 }

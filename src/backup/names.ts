@@ -21,7 +21,8 @@ export const withoutTime = (name: string): string =>
 const compare = (a: Position, b: Position): number =>
   a.series - b.series || a.time.localeCompare(b.time);
 
-function newestFirst(names: readonly string[], id: string): (Position & { name: string })[] {
+/** This cluster's backups among `names`. */
+export function newestFirst(names: readonly string[], id: string): (Position & { name: string })[] {
   const backups = names.flatMap((name) => {
     const position = positionOf(name, id);
     return position ? [{ ...position, name }] : [];

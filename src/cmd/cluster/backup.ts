@@ -40,7 +40,7 @@ export default command({
     keep: integer(
       "N",
       0,
-      "in a directory, delete all but the newest N backups of this cluster; 0 keeps all",
+      "in a directory, delete all but the newest N backups of this cluster, counting those with and without volumes apart; 0 keeps all",
     ),
     "s3-config": s3Config,
   },
@@ -74,7 +74,8 @@ export default command({
       const name = given ?? (await nextBackupName(location, cluster));
       await location.write(name, content);
       process.stdout.write(`Saved ${summary.describe()} to ${location.displayPath(name)}\n`);
-      if (values.keep > 0) await pruneBackups(location, cluster, name, values.keep);
+      if (values.keep > 0)
+        await pruneBackups(location, cluster, { name, hasVolumes: values.volumes }, values.keep);
     }
     for (const line of summary.backupNotes(isRunning(cluster))) note(line);
     return 0;
