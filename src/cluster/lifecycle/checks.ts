@@ -26,6 +26,7 @@ import {
 import { faultsFile } from "../machine/hosts/faults.ts";
 import { conflictingListener, listeners } from "../machine/listeners.ts";
 import { chooseMtu } from "../machine/mtu.ts";
+import { isS3 } from "../model/backup-settings.ts";
 import { boundAddress } from "../model/bind-address.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
@@ -112,6 +113,12 @@ function checkPaths(dir: DataDir, stored: ClusterFile | undefined, spec: Resolve
   if (manifests && !statSync(manifests, { throwIfNoEntry: false })?.isDirectory())
     throw new SpecError(
       `{addons.manifests} ${manifests}: no such directory: create it, or choose another`,
+    );
+  const { backupTo } = spec;
+  const isNewBackupDir = backupTo && backupTo !== stored?.backupTo && !isS3(backupTo);
+  if (isNewBackupDir && existsSync(backupTo) && !statSync(backupTo).isDirectory())
+    throw new SpecError(
+      `{backup.to} ${backupTo} is a file: name a directory, in which each backup gets its own file`,
     );
   const missing =
     !isInClusterNamespaces() && spec.nodeMounts?.find(({ hostPath }) => !existsSync(hostPath));
