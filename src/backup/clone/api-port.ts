@@ -1,7 +1,7 @@
 // Finds the network policies that stop working because a clone's API server has another port. They
 // are not rewritten: the same number can also mean the port of something else.
 
-import type { NetworkPolicy } from "../../api/gen/networking/v1.ts";
+import type { NetworkPolicyEgressRule } from "../../api/gen/networking/v1.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { apiServerPortOf } from "../../cluster/model/spec-values.ts";
 import { relativeKeyOf } from "../../cluster/model/stored-object.ts";
@@ -9,8 +9,25 @@ import { jsonOf } from "../renumber.ts";
 import { abbreviateList } from "../summary.ts";
 import type { Snapshot } from "./rewind.ts";
 
-const allowsEgressTo = ({ spec }: NetworkPolicy, port: number): boolean =>
-  (spec?.egress ?? []).some(({ ports = [] }) => ports.some((each) => each.port === port));
+/** The destination ports of an egress rule, in each kind of policy. */
+interface EgressRule extends NetworkPolicyEgressRule {
+  /** Calico's. */
+  destination?: { ports?: (number | string)[] };
+  /** A ClusterNetworkPolicy's. */
+  protocols?: { tcp?: { destinationPort?: { number?: number } } }[];
+}
+
+const POLICY_KEY =
+  /^(?:networkpolicies|(?:crd\.)?projectcalico\.org\/(?:global)?networkpolicies|policy\.networking\.k8s\.io\/clusternetworkpolicies)\/(.+)$/;
+
+const portsOf = ({ ports = [], destination, protocols = [] }: EgressRule): unknown[] => [
+  ...ports.map(({ port }) => port),
+  ...(destination?.ports ?? []).map(Number),
+  ...protocols.map(({ tcp }) => tcp?.destinationPort?.number),
+];
+
+const namesPort = ({ spec }: { spec?: { egress?: EgressRule[] } }, port: number): boolean =>
+  (spec?.egress ?? []).some((rule) => portsOf(rule).includes(port));
 
 export function notePoliciesWithApiPort(
   { objects, prefix }: Snapshot,
@@ -21,9 +38,9 @@ export function notePoliciesWithApiPort(
   // On an isolated node, pods reach the API server at a fixed port.
   if (!port || source.firstNodeIp) return;
   const names = objects.flatMap((object) => {
-    const name = /^networkpolicies\/(.+)$/.exec(relativeKeyOf(object, prefix))?.[1];
+    const name = POLICY_KEY.exec(relativeKeyOf(object, prefix))?.[1];
     if (!name) return [];
-    return allowsEgressTo(JSON.parse(jsonOf(name, object.value)), port) ? name : [];
+    return namesPort(JSON.parse(jsonOf(name, object.value)), port) ? name : [];
   });
   if (names.length > 0)
     note(
