@@ -25,6 +25,7 @@ import {
   SERVICE_LABEL,
   unservedReason,
 } from "./model/ownership.ts";
+import { WARNING_PERIOD } from "./model/warnings.ts";
 
 const log = logger("gateway");
 /**
@@ -71,11 +72,8 @@ export class ClassController {
    * Each class is created only once per start, so that a user's deletion is not undone immediately.
    */
   readonly #created = new Set<string>();
-  /**
-   * When each Ingress was first seen unserved, and whether an Event was recorded. The key is the
-   * Ingress's UID and the reason.
-   */
-  #unserved = new Map<string, { since: number; isReported: boolean }>();
+  /** When each unserved Ingress gets its next Event. The key is its UID and the reason. */
+  #unserved = new Map<string, number>();
 
   /**
    * @param adoptedClasses the value of --ingress-class
@@ -148,15 +146,14 @@ export class ClassController {
       if (isServed(ingress) || ingress.status?.loadBalancer?.ingress?.length) continue;
       const { message, isCertain } = unservedReason(ingress, classes);
       const key = `${ingress.metadata.uid} ${message}`;
-      const { since, isReported } = before.get(key) ?? {
-        since: performance.now(),
-        isReported: false,
-      };
-      const remainingMs = since + (isCertain ? CLASS_GRACE : CONTROLLER_GRACE) - performance.now();
-      if (remainingMs > 0) this.#queue.addAfter("unserved", remainingMs);
-      else if (!isReported)
+      const now = performance.now();
+      let dueAt = before.get(key) ?? now + (isCertain ? CLASS_GRACE : CONTROLLER_GRACE);
+      if (dueAt <= now) {
         this.#events.event(referenceTo(ingress, ingresses), "Warning", "NotServed", message);
-      this.#unserved.set(key, { since, isReported: remainingMs <= 0 });
+        dueAt = now + WARNING_PERIOD;
+      }
+      this.#queue.addAfter("unserved", dueAt - now);
+      this.#unserved.set(key, dueAt);
     }
   }
 

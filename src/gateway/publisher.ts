@@ -16,9 +16,11 @@ import { EventRecorder, referenceTo } from "../client/events.ts";
 import { type Collection, endpointSlices, keyOf, resource, services } from "../client/resources.ts";
 import type { Lister } from "../client/store.ts";
 import type { ApiTransport } from "../client/transport.ts";
+import { type Clock, realClock } from "../platform/time/clock.ts";
 import { portName } from "./core/exposure.ts";
 import type { FrontendService, Plan } from "./core/model.ts";
 import { FIELD_MANAGER, ingresses, isManagedByGateway, SERVICE_LABEL } from "./model/ownership.ts";
+import { WARNING_PERIOD } from "./model/warnings.ts";
 
 export interface PublisherOptions {
   readonly transport: ApiTransport;
@@ -28,6 +30,7 @@ export interface PublisherOptions {
   readonly address: string;
   /** Returns the port on which the controller listens for a Service port. */
   targetPortOf(service: string, port: number): number | undefined;
+  readonly clock?: Clock;
 }
 
 const CONCURRENT_WRITES = 16;
@@ -63,6 +66,8 @@ export class Publisher {
    */
   readonly #applied = new Map<string, { desired: object; result: KubeObject; at: number }>();
   #warned = new Map<string, Plan["warnings"][number]>();
+  /** When all current warnings were last recorded, in monotonic milliseconds. */
+  #warnedAt = 0;
 
   constructor(options: PublisherOptions) {
     this.#options = options;
@@ -84,7 +89,7 @@ export class Publisher {
       )
     )
       return RECLAIM_DELAY;
-    this.#warn(plan);
+    const repeatIn = this.#warn(plan);
     const desired = new Set(plan.frontendServices.map(keyOf));
     for (const key of this.serviceErrors.keys())
       if (!desired.has(key)) this.serviceErrors.delete(key);
@@ -105,7 +110,7 @@ export class Publisher {
     };
     await Promise.all(Array.from({ length: CONCURRENT_WRITES }, work));
     if (errors.length > 0) throw errors[0];
-    return undefined;
+    return repeatIn;
   }
 
   #wasRecentlyTakenOver(key: string): boolean {
@@ -139,12 +144,16 @@ export class Publisher {
     );
   }
 
-  #warn({ warnings }: Plan): void {
+  /** Returns the milliseconds until the warnings must be repeated, if there are any. */
+  #warn({ warnings }: Plan): number | undefined {
+    const now = (this.#options.clock ?? realClock).elapsed();
+    const recordsAll = this.#warned.size === 0 || now - this.#warnedAt >= WARNING_PERIOD;
+    if (recordsAll) this.#warnedAt = now;
     const warned = new Map<string, Plan["warnings"][number]>();
     for (const warning of warnings) {
       const { collection, object, reason, message } = warning;
       const id = `${object.metadata.uid} ${message}`;
-      if (!this.#warned.has(id) && !warned.has(id))
+      if ((recordsAll || !this.#warned.has(id)) && !warned.has(id))
         this.#events.event(referenceTo(object, collection), "Warning", reason, message);
       warned.set(id, warning);
     }
@@ -157,6 +166,7 @@ export class Publisher {
           `No longer applies: ${message}`,
         );
     this.#warned = warned;
+    return warned.size > 0 ? this.#warnedAt + WARNING_PERIOD - now : undefined;
   }
 
   async #writeStatus({ collection, object, status }: Plan["statuses"][number]): Promise<void> {
