@@ -75,6 +75,7 @@ test.each<[Partial<ClusterSpec>, string]>([
   ],
   [{ kubeletArgs: ["max-pods=many"] }, 'kubelet.args: invalid value "many" for flag --max-pods'],
   [{ kubeletArgs: ["node-labels=node-role.kubernetes.io/worker="] }, "kubectl label node"],
+  [{ kubeletConfig: { maxPods: "many" } }, 'maxPods in kubelet.config: invalid value "many": must'],
   [{ kubeletConfig: { cgroupRoot: "/a" } }, "--cgroup-root=/a is not supported"],
   [{ kubeletConfig: {}, kubeletArgs: ["config=a.yaml"] }, "use either that or a file"],
   [{ proxyArgs: ["proxy-mode=ipvs"] }, "proxy.args: invalid value"],

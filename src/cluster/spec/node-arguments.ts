@@ -26,7 +26,9 @@ export async function expandNodeArguments(
     args: readonly string[] | undefined,
     inline: object | undefined,
   ) =>
-    withFieldInErrors(c, () => expandConfig(c, locatePaths(c, args ?? [], dataDir), inline, warn));
+    withFieldInErrors(c, () =>
+      expandConfig(c, locatePaths(c, args ?? [], dataDir), inline, warn, { checksFields: true }),
+    );
   return {
     kubeletArgs: await expand(kubeletFlags, spec.kubeletArgs, spec.kubeletConfig),
     proxyArgs: await expand(proxyFlags, spec.proxyArgs, spec.proxyConfig),

@@ -15,6 +15,7 @@ import {
 import { UsageError } from "../../api/options/usage-error.ts";
 import {
   type ConfigKind,
+  checkFields,
   configDirFlag,
   configFlag,
   flagsOfConfig,
@@ -136,12 +137,14 @@ export type Warn = (warning: string) => void;
  * Replaces the `config` and `config-dir` arguments with one argument per configuration field.
  * Explicit arguments take precedence.
  * @param inline a component configuration that is embedded in the ClusterSpec instead of a file
+ * @param checksFields for a caller that does not translate values before they are parsed
  */
 export async function expandConfig(
   c: ComponentFlags,
   args: readonly string[],
   inline: object | undefined,
   warn: Warn,
+  { checksFields = false } = {},
 ): Promise<string[]> {
   if (!c.config) return [...args];
   const values = parse(c, args);
@@ -157,6 +160,7 @@ export async function expandConfig(
   const fields = [...read.values].filter(
     ([name]) => !(name in values) || table[name]!.mergesWithConfig,
   );
+  if (checksFields) checkFields(fields, read, table);
   return [
     ...fields.map((field) => field.join("=")),
     ...args.filter((arg) => !/^config(-dir)?$/.test(splitArgument(arg)[0])),

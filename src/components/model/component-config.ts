@@ -8,6 +8,7 @@ import { kebabCase, type Options } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { applyMergePatch } from "../../api/patch/merge.ts";
 import { readTextFile } from "../../platform/text-file.ts";
+import { withUsageError } from "./flag-errors.ts";
 
 export interface ConfigKind extends ParseOptions {
   kind: string;
@@ -37,7 +38,23 @@ export const configDirFlag = optionalText(
 export interface ConfigFlags {
   /** Unparsed values by flag name. */
   values: Map<string, string>;
+  /** Where each value is written, such as "maxPods in kubelet.yaml", by flag name. */
+  origins: Map<string, string>;
   warnings: string[];
+}
+
+/** Throws a UsageError for an invalid value, which names its field: the user wrote no such flag. */
+export function checkFields(
+  fields: readonly (readonly [flag: string, text: string])[],
+  { origins }: ConfigFlags,
+  flags: Options,
+): void {
+  for (const [name, text] of fields) {
+    const flag = flags[name]!;
+    if (flag.isLenient) continue;
+    const subject = `${origins.get(name)}: invalid value ${JSON.stringify(text)}`;
+    withUsageError(subject, () => flag.parse(text));
+  }
 }
 
 /** Yields fields by path. Skips empty values and "0s", which upstream replaces with defaults. */
@@ -156,6 +173,7 @@ export function flagsOfConfig(
   );
   const flagOf = (path: string) => configKind.flags[path] ?? kebabCase(path.replaceAll(".", "-"));
   const values = new Map<string, string>();
+  const origins = new Map<string, string>();
   const warnings: string[] = [];
   for (const [path, value] of fields(rest, (p) => flagOf(p) in flags)) {
     const flag = flags[flagOf(path)];
@@ -167,8 +185,12 @@ export function flagsOfConfig(
       throw new UsageError(
         `${path} in ${source}: must not be a boolean; put a string such as "no" or "on" in quotes`,
       );
-    if (flag) values.set(flagOf(path), toFlagValue(value));
-    else warnings.push(`${path} of ${source} is ignored: kubun has no such setting`);
+    if (!flag) {
+      warnings.push(`${path} of ${source} is ignored: kubun has no such setting`);
+      continue;
+    }
+    values.set(flagOf(path), toFlagValue(value));
+    origins.set(flagOf(path), `${path} in ${source}`);
   }
-  return { values, warnings };
+  return { values, origins, warnings };
 }

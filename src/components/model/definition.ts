@@ -16,6 +16,7 @@ import { logger } from "../../platform/log.ts";
 import {
   type ConfigFlags,
   type ConfigKind,
+  checkFields,
   configDirFlag,
   configFlag,
   readConfig,
@@ -93,12 +94,13 @@ async function mergeConfig(
   if (!config) return { values: { ...commandLine.values }, warnings: [] };
   const { name } = definition;
   const flags = allFlagsOf(definition);
-  const { values: fields, warnings } = config;
-  const words = [...fields]
-    .filter(([flag]) => !commandLine.given.has(flag) || flags[flag]!.mergesWithConfig)
-    .map(([flag, text]) => `--${flag}=${text}`);
+  const fields = [...config.values].filter(
+    ([flag]) => !commandLine.given.has(flag) || flags[flag]!.mergesWithConfig,
+  );
+  checkFields(fields, config, flags);
+  const words = fields.map(([flag, text]) => `--${flag}=${text}`);
   const { values } = mergeFlagSources(flags, commandLine, parseFlags({ name, flags }, words));
-  return { values, warnings };
+  return { values, warnings: config.warnings };
 }
 
 /**
