@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { parseCidr } from "../model/cidr.ts";
-import { checkNetworks, chooseNetworks } from "./choose-networks.ts";
+import { checkNetworks, chooseNetworks, ipv6OverlapWarnings } from "./choose-networks.ts";
 import {
   cidrsUsedByClusters,
   cidrsUsedByRoutes,
@@ -90,6 +90,14 @@ describe("a new cluster's networks", () => {
       "networking.podCIDR 10.82.0.0/16 lies in 10.0.0.0/8, a network that tun0 of this machine leads to: choose another CIDR, such as 172.21.0.0/16",
     );
   });
+});
+
+test("a dual-stack cluster's IPv6 CIDR that overlaps a route of the machine gets a warning", () => {
+  const cidrs = { podCidr: "fd00:10:244::/56", serviceCidr: "fd00:10:96::/112" };
+  expect(ipv6OverlapWarnings(cidrs, routes("fd00:1::/64", "fe80::/64", "10.0.0.0/8"))).toEqual([]);
+  expect(ipv6OverlapWarnings(cidrs, routes("fd00:10:244:1::/64"))).toEqual([
+    expect.stringContaining("fd00:10:244::/56 holds fd00:10:244:1::/64, a network that tun0"),
+  ]);
 });
 
 describe("an existing cluster's networks", () => {

@@ -10,6 +10,7 @@ import {
 } from "../../api/rules/ip.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import { parseCidr } from "../model/cidr.ts";
+import type { CidrsV6 } from "../model/dual-stack.ts";
 import { defaultCidrs, defaultCidrsV6 } from "../model/network-settings.ts";
 import { stopRemedy } from "../model/remedy.ts";
 import { fieldPlaceholder } from "../model/spec.ts";
@@ -178,6 +179,17 @@ export function chooseNetworks(
     assign(kind, text);
   }
   return { ...(chosen as Networks), notes };
+}
+
+/** Warns of the machine's networks that a new dual-stack cluster's IPv6 CIDRs overlap. */
+export function ipv6OverlapWarnings(cidrs: CidrsV6, usedCidrs: readonly UsedCidr[]): string[] {
+  const foreign = usedCidrs.filter(({ cluster }) => cluster === undefined);
+  return (Object.keys(networkKinds) as Kind[]).flatMap((kind) => {
+    const text = cidrs[kind];
+    const conflict = text && findConflict(parseCidr(text), foreign);
+    if (!conflict) return [];
+    return `the ${networkKinds[kind].usedFor}' network ${text} ${describeOverlap(parseCidr(text), conflict)}: unless you create the cluster with another CIDR, what else is there may not be reached while it is up`;
+  });
 }
 
 /**

@@ -6,7 +6,12 @@ import { bridgeName } from "../../network/bridge.ts";
 import { Firewall } from "../../network/firewall/firewall.ts";
 import { removeCgroup } from "../../platform/linux/cgroup.ts";
 import { removeBridge } from "../machine/bridge.ts";
-import { type ChosenCidrs, checkNetworks, chooseNetworks } from "../machine/choose-networks.ts";
+import {
+  type ChosenCidrs,
+  checkNetworks,
+  chooseNetworks,
+  ipv6OverlapWarnings,
+} from "../machine/choose-networks.ts";
 import { cidrsUsedByClusters, cidrsUsedOnMachine } from "../machine/claims.ts";
 import { hostNamespace, removeHosts } from "../machine/hosts/namespaces.ts";
 import { localClusterAllocations } from "../machine/neighbours.ts";
@@ -42,7 +47,9 @@ function chooseCidrs({ stored, spec, request, reserved }: CidrRequest): ChosenCi
     };
     const avoidsStopped = hasNode && !fixed.podCidr && !fixed.serviceCidr;
     const avoided = avoidsStopped ? cidrsUsedByClusters(reserved) : [];
-    return chooseNetworks(fixed, [...usedCidrs, ...avoided], familyOf(podCidr));
+    const chosen = chooseNetworks(fixed, [...usedCidrs, ...avoided], familyOf(podCidr));
+    if (hasNode) chosen.notes.push(...ipv6OverlapWarnings(spec.ipv6 ?? {}, usedCidrs));
+    return chosen;
   }
   const nodePodCidrs = Array.from({ length: spec.nodes }, (_, i) => podCidrOf(podCidr, i));
   // While the bridge exists, so do the routes to other machines' pods, which would be mistaken for
