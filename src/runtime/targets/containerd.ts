@@ -1,13 +1,13 @@
 // containerd image operations that the CRI lacks: import, export and reading base images.
 
 import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { decodeManifest } from "../../api/codec/image-manifest.ts";
 import { MediaType } from "../../api/rules/image-manifest.ts";
 import { normalizeReference } from "../../api/rules/image-reference.ts";
 import { mustRun } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
+import { temporaryDirectory } from "../../platform/temporary-directory.ts";
 import type { ExportedImage } from "../build/archive.ts";
 import { filesOfTars } from "../build/base-files.ts";
 import { rewriteArchive } from "../build/rewrite-archive.ts";
@@ -50,7 +50,8 @@ export function containerdImages(
   }
   return {
     async import(file, names) {
-      const scratch = mkdtempSync(join(tmpdir(), "kubun-import-"));
+      using temporary = await temporaryDirectory("import");
+      const scratch = temporary.path;
       try {
         const images = await readArchive(file, scratch, names);
         // containerd imports only uncompressed tars, and generates names for unnamed images.
@@ -71,8 +72,6 @@ export function containerdImages(
           `${file} can't be imported: ${errorMessage(error).replace(/^ctr .*: ctr: /s, "")}`,
           { cause: error },
         );
-      } finally {
-        rmSync(scratch, { recursive: true, force: true });
       }
     },
     async base(name, scratch) {
