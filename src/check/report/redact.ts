@@ -34,6 +34,11 @@ const SECRET_NAME = /pass|pwd|secret|token|key|credential|salt|dsn|licen[cs]e|co
 const PLAIN_NAME =
   /(name|names|namespace|path|file|dir|type|mode|ref|kind|image|repository|tag|policy|(topology|password|user|label)Key)$|existing|^key$/i;
 
+/** A number under such a name is a setting, as in `keycloak.port` or `tokenTTL`. */
+const QUANTITY_NAME = /^(port|replicas|count|size|length|bits|ttl|timeout|interval|seconds|days)$/i;
+
+const lastWordOf = (name: string): string => name.split(/[_-]|(?<=[a-z])(?=[A-Z])/).at(-1)!;
+
 /** Finds the secrets among Helm's values: by the name of a value or its parent, and in URLs. */
 export function secretValuesIn(value: unknown, path: readonly string[] = []): string[] {
   if (Array.isArray(value)) return value.flatMap((item) => secretValuesIn(item, path));
@@ -44,6 +49,7 @@ export function secretValuesIn(value: unknown, path: readonly string[] = []): st
       return secretValuesIn(item, [...path, ...name.split(".")]);
     });
   if (value === undefined || typeof value === "boolean" || value === "") return [];
+  if (typeof value === "number" && QUANTITY_NAME.test(lastWordOf(path.at(-1) ?? ""))) return [];
   const text = String(value);
   if (LABEL_KEY.test(text)) return [];
   const isNamed =
