@@ -15,10 +15,10 @@ import { nodeFetch } from "./node-fetch.ts";
 const host = "127.0.0.1";
 
 /** Responds with the HTTP version. Its proxy tunnels to it. */
-async function serve({ cert, key }: BuiltChain) {
+async function serve({ cert, key }: BuiltChain, allowHTTP1 = true) {
   const sockets = new Set<Socket>();
   const seen = { requests: 0, tunnels: 0 };
-  const server = createSecureServer({ cert, key, allowHTTP1: true }, (request, response) => {
+  const server = createSecureServer({ cert, key, allowHTTP1 }, (request, response) => {
     seen.requests++;
     response.end(request.httpVersion);
   });
@@ -143,6 +143,12 @@ test("HTTP/2 is used again after a server renews its certificate, and refuses an
   expect(await afterChange("a wildcard")).toBe("2.0");
   await expect(afterChange("only a common name")).rejects.toThrow("legacy Common Name");
   expect(server.seen.requests).toBe(2);
+});
+
+test("a server without HTTP/1.1 gets HTTP/2", async () => {
+  const chain = serverChain("a plain leaf");
+  using server = await serve(chain, false);
+  expect(await overHttp2(server, chain)).toBe("2.0");
 });
 
 test("a server with an intermediate gets HTTP/2 once that is known", async () => {

@@ -53,6 +53,21 @@ const REFUSAL =
 
 const codeOf = (error: unknown): string => String((error as { code?: unknown } | null)?.code);
 
+function probeSignal({ signal }: FetchOptions): AbortSignal {
+  const timeout = AbortSignal.timeout(PROBE_TIMEOUT);
+  return signal ? AbortSignal.any([signal, timeout]) : timeout;
+}
+
+/** Verifies a server with node:tls, sends nothing, and returns its certificate. */
+async function handshake(url: URL, init: FetchOptions): Promise<Uint8Array> {
+  const host = url.hostname.replace(/^\[|\]$/g, "");
+  const target = { host, port: Number(url.port || 443), signal: probeSignal(init) };
+  const socket = await connectVerified(target, init.tls ?? {});
+  const { raw } = socket.getPeerCertificate();
+  socket.destroy();
+  return raw;
+}
+
 /**
  * Verifies a server's certificate on a connection that carries no request, and pins it. Never
  * rejects: the request that follows reports the cause.
@@ -68,9 +83,13 @@ async function probe(url: URL, client: Client, server: Server, init: FetchOption
       server.pins = [...server.pins, { pem, notAfter }].slice(-MAX_PINS);
     throw new Error("the probe needs no request");
   };
-  const timeout = AbortSignal.timeout(PROBE_TIMEOUT);
-  const signal = init.signal ? AbortSignal.any([init.signal, timeout]) : timeout;
-  await checkingFetch(client.tls, pin)(url.origin, { proxy: false, signal }).catch(() => undefined);
+  await checkingFetch(client.tls, pin)(url.origin, { proxy: false, signal: probeSignal(init) })
+    .catch(async (error: unknown) => {
+      // A server that has only HTTP/2 ends a handshake that offers HTTP/1.1.
+      if (codeOf(error) === "EPROTO")
+        pin(await handshake(url, init), init.tls?.serverName || url.hostname);
+    })
+    .catch(() => undefined);
 }
 
 /**
@@ -105,14 +124,8 @@ async function fetchPinned(
 /** `fetch` does not say why a handshake failed. Repeats it, to see if a certificate is the cause. */
 async function explain(error: unknown, url: URL, init: FetchOptions): Promise<unknown> {
   if (codeOf(error) !== "EPROTO" || init.proxy || init.unix) return error;
-  const timeout = AbortSignal.timeout(PROBE_TIMEOUT);
-  const target = {
-    host: url.hostname.replace(/^\[|\]$/g, ""),
-    port: Number(url.port || 443),
-    signal: init.signal ? AbortSignal.any([init.signal, timeout]) : timeout,
-  };
   try {
-    (await connectVerified(target, init.tls ?? {})).destroy();
+    await handshake(url, init);
     return error;
   } catch (cause) {
     return cause instanceof CertificateError ? cause : error;

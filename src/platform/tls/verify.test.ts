@@ -34,6 +34,17 @@ test("a client needs clientAuth and no name, until the first certificate of its 
   expect(() => verifyClient(server.presented, server.ca)).toThrow("incompatible key usage");
 });
 
+test("a client of version 1 is refused on Deno, which does not check that it has the key", () => {
+  const { presented, ca } = build(planWith("clientAuth", "a leaf of version 1"));
+  expect(verifyClient(presented, ca).notAfter).toBeGreaterThan(Date.now());
+  process.versions.deno = "2";
+  try {
+    expect(() => verifyClient(presented, ca)).toThrow("issue it again as version 3");
+  } finally {
+    delete process.versions.deno;
+  }
+});
+
 test("a change of any byte of a chain is refused", () => {
   const random = seeded();
   const { presented, ca } = serverChain("a permitted subdomain");

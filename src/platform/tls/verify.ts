@@ -53,6 +53,11 @@ export const usableCAs = (ca: string | undefined): string | undefined =>
 function checkKeys(leaf: Certificate, intermediates: readonly Certificate[]): void {
   const { type, bits = MIN_RSA_BITS } = leaf.publicKey;
   if (!type) throw new CertificateError("x509: unsupported type of public key");
+  // Deno completes the handshake without checking that the peer has the key of such a certificate.
+  if (leaf.version < 3 && process.versions.deno)
+    throw new CertificateError(
+      `x509: Deno cannot verify a certificate of version ${leaf.version}: issue it again as version 3, with any extension`,
+    );
   if (bits < MIN_RSA_BITS) throw new CertificateError(`x509: ${bits}-bit RSA keys are insecure`);
   if ([leaf, ...intermediates].some(({ publicKey }) => (publicKey.bits ?? 0) > MAX_RSA_BITS))
     throw new CertificateError(`x509: RSA key larger than ${MAX_RSA_BITS} bits`);
