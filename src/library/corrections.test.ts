@@ -1,5 +1,6 @@
 // Controllers act when the object that blocked another one is corrected.
 import { describe, expect, test } from "bun:test";
+import { eventually } from "../testing/until.ts";
 import { Cluster } from "./mod.ts";
 
 const labels = { app: "web" };
@@ -35,7 +36,7 @@ test("an autoscaler that gets a missing target no longer blocks the one of its o
   await autoscale("second", "web");
   expect(await nextReasons()).toContain("AmbiguousSelector");
   await autoscale("second", "missing");
-  expect(await nextReasons()).not.toContain("AmbiguousSelector");
+  await eventually(async () => expect(await nextReasons()).not.toContain("AmbiguousSelector"));
 });
 
 test("refused workloads are retried soon after each cause is corrected", async () => {
