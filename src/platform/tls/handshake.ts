@@ -12,6 +12,7 @@ interface LinkedCertificate {
 /** A socket of node:tls or of ours, after its handshake. */
 interface SecureSocket {
   getPeerCertificate(withIssuers?: boolean): LinkedCertificate | null | undefined;
+  getPeerX509Certificate?(): LinkedCertificate | undefined;
   getSession?(): Uint8Array | null | undefined;
 }
 
@@ -31,15 +32,24 @@ function presentedOnBun(socket: SecureSocket): PresentedChain {
   return [leaf, ...others];
 }
 
-function presentedOnNode(socket: SecureSocket): PresentedChain {
+function listOf(first: LinkedCertificate | null | undefined): PresentedChain {
   // A self-signed certificate is its own issuer.
   const seen = new Set<LinkedCertificate>();
-  let next = socket.getPeerCertificate(true);
+  let next = first;
   while (next?.raw && !seen.has(next)) {
     seen.add(next);
     next = next.issuerCertificate;
   }
   return Array.from(seen, ({ raw }) => raw!);
+}
+
+/**
+ * On Node.js, getPeerCertificate leaves out intermediates that are out of order. The other method
+ * has them, but comes last, because Node.js 20 forgets the certificates in it.
+ */
+function presentedOnNode(socket: SecureSocket): PresentedChain {
+  const linked = listOf(socket.getPeerCertificate(true));
+  return [...linked, ...listOf(socket.getPeerX509Certificate?.()).slice(1)];
 }
 
 /** The certificates that the peer has sent. They are copies, which hold none of the session's keys. */
