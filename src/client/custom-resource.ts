@@ -11,7 +11,9 @@ import type { Condition } from "../api/gen/meta/v1.ts";
 import type { KubeObject } from "../api/object.ts";
 import { checkArgument, checkOptions, type OptionRules } from "./check-arguments.ts";
 import { type Collection, collection } from "./resources.ts";
-import { type JsonSchema, structuralSchema } from "./structural-schema.ts";
+import { libraryOptionsOf } from "./schema-libraries.ts";
+import type { JsonSchema } from "./schema-values.ts";
+import { structuralSchema } from "./structural-schema.ts";
 
 type ToJsonSchema = (options: { target: "draft-2020-12" }) => JsonSchema;
 
@@ -108,7 +110,8 @@ function objectSchema(field: string, schema: StandardSchema<unknown>): JSONSchem
     throw new TypeError(
       `customResource: ${field} must implement Standard JSON Schema, as z.object(…) does from Zod 4.2 on; Valibot needs toStandardJsonSchema(…)`,
     );
-  const options = { target: "draft-2020-12" } as const;
+  const libraryOptions = libraryOptionsOf(Reflect.get(schema["~standard"], "vendor"));
+  const options = { target: "draft-2020-12", libraryOptions } as const;
   let input: JsonSchema;
   let output: JsonSchema;
   try {

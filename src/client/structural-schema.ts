@@ -1,12 +1,17 @@
 // Converts JSON Schema (draft 2020-12) to the structural schema of a CRD. What Kubernetes cannot
 // check is an error, because the TypeScript type would promise it.
 import { isObject } from "../api/equal.ts";
-
-export type JsonSchema = Record<string, unknown>;
+import {
+  goPattern,
+  type JsonSchema,
+  withConditions,
+  withExactNumbers,
+  withWiderFormat,
+} from "./schema-values.ts";
 
 const PRESERVE = "x-kubernetes-preserve-unknown-fields";
 const RULES = "x-kubernetes-validations";
-/** These keywords mean the same in a CRD. */
+/** A CRD has these keywords too. schema-values.ts corrects those whose meaning differs. */
 const SHARED =
   /^(type|title|description|default|enum|format|nullable|required|multipleOf|(min|max)(imum|Length|Items|Properties)|x-kubernetes-.+)$/;
 /** These validate nothing. */
@@ -14,7 +19,8 @@ const ANNOTATION =
   /^(\$?id|\$schema|\$defs|\$comment|examples?|deprecated|readOnly|writeOnly|contentEncoding|contentMediaType)$/;
 /** Go's regular expressions cannot look ahead or behind. */
 const LOOKAROUND = /\(\?<?[=!]/;
-/** The formats that the API server checks, and for which libraries add a pattern with a lookaround. */
+const BACKREFERENCE = /(^|[^\\])(\\\\)*\\[1-9k]/;
+/** The formats that a CRD can check, and for which libraries add a pattern with a lookaround. */
 const CHECKED_FORMAT = /^(email|hostname|uri|uuid|ipv4|ipv6|date|date-time)$/;
 
 interface Place {
@@ -49,7 +55,7 @@ function union(alternatives: readonly JsonSchema[], place: Place): JsonSchema {
   if (values.length < alternatives.length) {
     // The API server refuses null for any enum, but does not check it against allOf.
     const { enum: allowed, ...rest } = union(values, place);
-    return { ...rest, ...(allowed ? { allOf: [{ enum: allowed }] } : {}), nullable: true };
+    return { ...withConditions(rest, allowed ? [{ enum: allowed }] : []), nullable: true };
   }
   const schemas = values.map((each) => convert(each, place));
   if (schemas.length === 1) return schemas[0]!;
@@ -104,7 +110,9 @@ function convertKeyword(keyword: string, schema: JsonSchema, place: Place): Json
       return fields.length > 0 ? { properties: Object.fromEntries(fields) } : {};
     }
     case "pattern":
-      if (!LOOKAROUND.test(String(value))) return { pattern: value };
+      if (BACKREFERENCE.test(String(value)))
+        throw unsupported(place, "a pattern with a backreference");
+      if (!LOOKAROUND.test(String(value))) return { pattern: goPattern(String(value)) };
       if (CHECKED_FORMAT.test(String(schema.format))) return {};
       throw unsupported(place, "a pattern that looks ahead or behind");
     case "allOf": {
@@ -133,6 +141,11 @@ function convert(schema: JsonSchema, place: Place): JsonSchema {
       schema.type.map((type) => ({ ...schema, type })),
       place,
     );
+  if (Array.isArray(schema.enum) && schema.enum.includes(null))
+    return union(
+      schema.enum.map((value) => ({ ...schema, enum: undefined, const: value })),
+      place,
+    );
   const parts = Object.keys(schema).map((keyword) => convertKeyword(keyword, schema, place));
   const converted: JsonSchema = Object.assign({}, ...parts);
   // A union and its member can both have rules.
@@ -140,12 +153,13 @@ function convert(schema: JsonSchema, place: Place): JsonSchema {
   const isAnyObject =
     schema.type === "object" && !schema.properties && !("additionalProperties" in schema);
   if (isAnyObject) converted[PRESERVE] = true;
-  if (converted.type === "array") converted.items ??= { [PRESERVE]: true };
-  if (converted.type || converted["x-kubernetes-int-or-string"]) return converted;
+  if (converted.type === "array") converted.items ??= convert({}, place);
+  if (converted.type || converted["x-kubernetes-int-or-string"])
+    return withWiderFormat(withExactNumbers(converted));
   const types = new Set((converted.enum as unknown[] | undefined)?.map((value) => typeof value));
-  return types.size === 1
-    ? { type: [...types][0], ...converted }
-    : { ...converted, [PRESERVE]: true };
+  if (types.size === 1) return { type: [...types][0], ...converted };
+  // An unknown value can be null, which the API server would drop.
+  return { ...converted, [PRESERVE]: true, ...(types.size === 0 && { nullable: true }) };
 }
 
 /** @throws TypeError with the path of the first field that a CRD cannot describe */

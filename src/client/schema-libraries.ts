@@ -1,0 +1,42 @@
+// Options that make a schema library put into its JSON Schema what it would leave out, where the
+// CRD would then refuse or drop a valid value.
+import type { JsonSchema } from "./schema-values.ts";
+
+interface ZodNode {
+  _zod: { def: { pattern?: unknown; checks?: readonly ZodNode[] } };
+}
+
+/** Go writes the flags of a regular expression before it. */
+function addFlags({ zodSchema, jsonSchema }: { zodSchema: ZodNode; jsonSchema: JsonSchema }): void {
+  const parts = [jsonSchema, ...((jsonSchema.allOf as JsonSchema[]) ?? [])];
+  for (const { _zod } of [zodSchema, ...(zodSchema._zod.def.checks ?? [])]) {
+    const { pattern } = _zod.def;
+    if (!(pattern instanceof RegExp)) continue;
+    const flags = pattern.flags.replace(/[^ims]/g, "");
+    const part = parts.find((each) => each.pattern === pattern.source);
+    if (flags && part) part.pattern = `(?${flags})${pattern.source}`;
+  }
+}
+
+interface ValibotStep {
+  valibotSchema?: { type: string };
+  valibotAction?: { type: string; requirement?: RegExp };
+  jsonSchema: JsonSchema;
+}
+
+const keepUnknownFields = ({ valibotSchema, jsonSchema }: ValibotStep): JsonSchema | undefined =>
+  valibotSchema?.type === "loose_object" ? { ...jsonSchema, additionalProperties: {} } : undefined;
+
+/** Valibot calls it a date-time, but it has neither seconds nor a time zone. */
+function describeLocalTime({ valibotAction, jsonSchema }: ValibotStep): JsonSchema | undefined {
+  if (valibotAction?.type !== "iso_date_time") return undefined;
+  const { format: _, ...rest } = jsonSchema;
+  return { pattern: valibotAction.requirement?.source, ...rest };
+}
+
+export function libraryOptionsOf(vendor: unknown): Record<string, unknown> | undefined {
+  if (vendor === "zod") return { override: addFlags };
+  if (vendor === "valibot")
+    return { overrideSchema: keepUnknownFields, overrideAction: describeLocalTime };
+  return undefined;
+}
