@@ -22,8 +22,11 @@ export const isExecutable = isInExecutable(import.meta.dirname);
 
 /** dist/lib in the library for Node.js and Deno, and dist/deno in the program for Deno. */
 export const libraryDirectory: string | undefined = globalThis.kubunLibraryDirectory;
-/** Whether the modules are bundled, and so cannot be loaded by path. */
-export const isBundled = isExecutable || libraryDirectory !== undefined;
+/** Whether the modules are bundled, by our build or a program's, and so cannot be loaded by path. */
+export const isBundled =
+  isExecutable ||
+  libraryDirectory !== undefined ||
+  !existsSync(join(import.meta.dirname, "../platform/program.ts"));
 /**
  * Whether `require` is unavailable, as when Deno runs the sources. In a bundle, the bundler has
  * already resolved all `require` calls.

@@ -1,4 +1,5 @@
 // The entry points of worker threads.
+import { existsSync } from "node:fs";
 import { entryFile, isExecutable, ownBuild } from "./program.ts";
 import type { Thread, ThreadOptions } from "./runtime/model/processes.ts";
 import { runtime } from "./runtime/runtime.ts";
@@ -16,8 +17,10 @@ export const threadFiles = [
   "runtime/images/worker.ts",
 ] as const;
 
-/** False in the executable of a program that imports kubun, which lacks those entry points. */
-export const canStartThreads: boolean = !isExecutable || ownBuild !== undefined;
+/** False in the bundle or the executable of a program that imports kubun, which lacks those files. */
+export const canStartThreads: boolean = isExecutable
+  ? ownBuild !== undefined
+  : existsSync(entryFile(threadFiles[0]));
 
 export const startThread = (file: (typeof threadFiles)[number], options: ThreadOptions): Thread =>
   runtime.startThread(isExecutable ? `./${file}` : entryFile(file), options);

@@ -1,4 +1,4 @@
-// A program that imports kubun, after `bun build --compile`.
+// A program that imports kubun, after `bun build`, with and without `--compile`.
 //
 // @not-on-deno it starts no kubun program
 // @long
@@ -25,6 +25,28 @@ beforeAll(async () => {
 
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
+const withoutPackage = (command: string): string[] => [
+  "unshare",
+  "--mount",
+  "sh",
+  "-c",
+  `mount -t tmpfs none "$0" && ${command}`,
+  root,
+];
+
+test(
+  "as a bundle, and without the package, it does the same but for the web console",
+  async () => {
+    await ok([process.execPath, "build", "--target=bun", "main.ts", "--outdir=dist"], options);
+    // Bun itself is in the package.
+    cpSync(process.execPath, join(dir, "bun"));
+    const output = await ok(withoutPackage("./bun dist/main.js"), options);
+    const webConsole = /^\/console\/.*/m;
+    expect(output.replace(webConsole, "")).toBe(fromSource.replace(webConsole, ""));
+  },
+  timeout,
+);
+
 test.each(["--compile", "--compile --minify --bytecode --format=esm", "--compile --aot"])(
   "after %s, and without the package, it does what it does from source",
   async (flags) => {
@@ -32,15 +54,7 @@ test.each(["--compile", "--compile --minify --bytecode --format=esm", "--compile
       [process.execPath, "build", ...flags.split(" "), "main.ts", "--outfile=main"],
       options,
     );
-    const withoutPackage = [
-      "unshare",
-      "--mount",
-      "sh",
-      "-c",
-      'mount -t tmpfs none "$0" && ./main',
-      root,
-    ];
-    expect(await ok(withoutPackage, options)).toBe(fromSource);
+    expect(await ok(withoutPackage("./main"), options)).toBe(fromSource);
   },
   timeout,
 );
