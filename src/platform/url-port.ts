@@ -13,3 +13,6 @@ export function urlPort(url: string | URL): number {
   const { port, protocol } = typeof url === "string" ? new URL(url) : url;
   return port === "" ? (defaultPorts[protocol] ?? 0) : Number(port);
 }
+
+/** A URL's host name, or its IP address without brackets. */
+export const hostOf = (url: URL): string => url.hostname.replace(/^\[|\]$/g, "");

@@ -7,7 +7,7 @@ import type { WebSocketConnection } from "../websocket/connection.ts";
 import { CloseCode } from "../websocket/frames.ts";
 
 /** In v5, half-closes the channel that the second byte names. */
-const CLOSE_CHANNEL = 255;
+export const CLOSE_CHANNEL = 255;
 /**
  * The maximum bytes per sent message: the buffer size of Go's io.Copy, which upstream uses. Some
  * clients reject much larger messages.
@@ -92,7 +92,7 @@ export class WebSocketChannels {
     void this.#streams.get(number)?.readable.return();
   }
 
-  /** @internal */
+  /** Returns a promise under backpressure. */
   send(number: number, data: Uint8Array): Promise<void> | undefined {
     let writable = true;
     // Run at least once, so that empty data is sent as an empty message.

@@ -1,8 +1,8 @@
 // Sends an HTTP/1.1 upgrade request, with or without TLS.
 import type { Duplex } from "node:stream";
-import { lookup } from "../../platform/runtime/lookup.ts";
+import type { ClientTlsOptions } from "../../platform/runtime/model/sockets.ts";
+import { unlessAborted } from "../../platform/time/wait.ts";
 import { tlsTrustOptions } from "../../platform/tls-trust.ts";
-import { urlPort } from "../../platform/url-port.ts";
 import type { TlsClientOptions } from "../model/types.ts";
 import { NodeChannel } from "./node.ts";
 
@@ -15,6 +15,8 @@ export interface DialTarget {
   signal?: AbortSignal;
   /** The response timeout in milliseconds. Default 30,000. */
   timeout?: number;
+  /** Opens the socket by another route, such as a proxy. It limits its own time. */
+  connect?: ((tls: ClientTlsOptions | undefined) => Promise<Duplex>) | undefined;
   /**
    * Sends the request and returns its connection. By default, a new socket to the URL's host is
    * used.
@@ -103,55 +105,32 @@ function writeRequest(
 
 async function open(
   url: URL,
-  { tls: options = {}, signal, timeout = 30_000 }: DialTarget,
+  { tls: options = {}, signal, timeout = 30_000, connect }: DialTarget,
 ): Promise<Duplex> {
   signal?.throwIfAborted();
-  const secure = url.protocol === "https:";
-  const port = urlPort(url);
-  const host = url.hostname.replace(/^\[|\]$/g, "");
-  const { promise, resolve, reject } = Promise.withResolvers<void>();
-  let socket: import("node:net").Socket;
-  if (secure) {
-    const { connect } = await import("node:tls");
-    const { ca, cert, key, serverName, insecureSkipVerify } = options;
-    const servername = serverName ?? (/^[\d.]+$|:/.test(host) ? undefined : host);
-    socket = connect(
-      {
-        host,
-        port,
-        lookup,
-        ...tlsTrustOptions(ca, insecureSkipVerify),
-        cert,
-        key,
-        servername,
-        ALPNProtocols: ["http/1.1"],
-      },
-      resolve,
-    );
-  } else {
-    const { connect } = await import("node:net");
-    socket = connect({ host, port, lookup }, resolve);
+  const { ca, cert, key, serverName, insecureSkipVerify } = options;
+  const tls =
+    url.protocol === "https:"
+      ? { ...tlsTrustOptions(ca, insecureSkipVerify), cert, key, serverName }
+      : undefined;
+  if (connect) {
+    const opening = connect(tls);
+    return await unlessAborted(opening, signal).catch((error: unknown) => {
+      opening.then((socket) => socket.destroy()).catch(() => undefined);
+      throw error;
+    });
   }
-  const abort = () =>
-    socket.destroy(signal?.reason instanceof Error ? signal.reason : new Error("aborted"));
-  signal?.addEventListener("abort", abort, { once: true });
-  const timer = setTimeout(
-    () => socket.destroy(new Error(`no connection to ${url.host}`)),
-    timeout,
-  );
-  // Prevents an unhandled error between the later stages, which add and remove their own listeners.
-  socket.on("error", () => socket.destroy());
-  socket.once("error", reject);
-  socket.once("close", () => reject(new Error(`${url.host} closed the connection`)));
+  const { connectUrl } = await import("../../platform/connect-url.ts");
+  const expired = new AbortController();
+  const timer = setTimeout(() => expired.abort(new Error(`no connection to ${url.host}`)), timeout);
   try {
-    if (signal?.aborted) abort();
-    await promise;
-    socket.setNoDelay(true);
-    return socket;
+    return await connectUrl(
+      url,
+      tls,
+      AbortSignal.any([expired.signal, ...(signal ? [signal] : [])]),
+    );
   } finally {
     clearTimeout(timer);
-    signal?.removeEventListener("abort", abort);
-    socket.off("error", reject);
   }
 }
 

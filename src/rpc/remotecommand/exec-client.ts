@@ -1,7 +1,8 @@
 // The client's side of exec and attach, over SPDY.
-import { SpdyConnection, type SpdyStream } from "../spdy/connection.ts";
+import type { SpdyStream } from "../spdy/connection.ts";
 import { type DialTarget, dialUpgrade } from "./dial.ts";
 import type { ExecConnection, StreamType } from "./exec-server.ts";
+import { pingedSpdyClient } from "./pings.ts";
 import {
   type ExecStreams,
   encodeSize,
@@ -46,7 +47,7 @@ export async function dialExecConnection(
   ]);
   const protocol = head.headers["x-stream-protocol-version"] ?? spdyExecProtocols.at(-1)!;
   const closed = Promise.withResolvers<void>();
-  const connection = new SpdyConnection("client", channel, { closed: () => closed.resolve() });
+  const connection = pingedSpdyClient(channel, () => closed.resolve());
   const hasResize = requested.tty && /^v[34]\./.test(protocol);
   const streams: Partial<Record<StreamType, SpdyStream>> = {};
   for (const type of ["error", "stdin", "stdout", "stderr", "resize"] as const) {

@@ -1,8 +1,8 @@
 // The client's side of port-forward, over SPDY.
 
-import type { ByteStream } from "../model/bytes.ts";
-import { SpdyConnection } from "../spdy/connection.ts";
+import type { ByteChannel, ByteStream } from "../model/bytes.ts";
 import { type DialTarget, dialUpgrade } from "./dial.ts";
+import { pingedSpdyClient } from "./pings.ts";
 import { PORT_FORWARD_PROTOCOL } from "./protocol.ts";
 
 export interface PortForward {
@@ -23,8 +23,12 @@ export async function dialPortForward(target: DialTarget): Promise<PortForward> 
     ["Upgrade", "SPDY/3.1"],
     ["X-Stream-Protocol-Version", PORT_FORWARD_PROTOCOL],
   ]);
+  return forwardOver(channel);
+}
+
+export function forwardOver(channel: ByteChannel): PortForward {
   const { promise, resolve } = Promise.withResolvers<void>();
-  const connection = new SpdyConnection("client", channel, { closed: () => resolve() });
+  const connection = pingedSpdyClient(channel, () => resolve());
   let requests = 0;
   return {
     closed: promise,

@@ -138,6 +138,13 @@ export class SpdyConnection {
     return stream;
   }
 
+  /** The peer echoes it. */
+  ping(): void {
+    const frame = control(Type.PING, 0, 4);
+    put32(frame, 8, this.#client ? 1 : 2);
+    this.#channel.write(frame);
+  }
+
   /** Closes the connection after flushing it. */
   close(): void {
     if (this.#closed) return;

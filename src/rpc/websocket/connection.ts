@@ -72,6 +72,10 @@ export class WebSocketConnection {
     return this.#send(text ? Opcode.TEXT : Opcode.BINARY, data, prefix);
   }
 
+  ping(): void {
+    this.#send(Opcode.PING, new Uint8Array(0));
+  }
+
   /** Sends a Close frame, and closes the channel after flushing it. */
   close(code: number = CloseCode.NORMAL, reason = ""): void {
     if (this.#sentClose || this.#closed) return;
