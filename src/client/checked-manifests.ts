@@ -22,10 +22,12 @@ export interface ManifestOptions {
   dryRun?: boolean;
   /** With false, changing a field that another manager has set is a conflict. Default true. */
   force?: boolean;
+  /** The manager of the applied fields. The default is the client's name. */
+  fieldManager?: string;
 }
 
 const rules: OptionRules<ManifestOptions> = {
-  types: { namespace: "string", dryRun: "boolean", force: "boolean" },
+  types: { namespace: "string", dryRun: "boolean", force: "boolean", fieldManager: "string" },
   isClosed: true,
 };
 
@@ -42,31 +44,52 @@ export async function applyManifests(
   checkClient("applyManifests", client);
   checkSurplus("applyManifests", arguments, 3);
   checkOptions("applyManifests", options, rules);
+  return await applyChecked("applyManifests", client, manifests, options, (mistake) => {
+    throw mistake;
+  });
+}
+
+/**
+ * @param onMistake decides about input that is probably wrong, but can be applied
+ * @internal
+ */
+export async function applyChecked(
+  caller: string,
+  client: Client,
+  manifests: Manifests,
+  options: ManifestOptions,
+  onMistake: (mistake: TypeError) => void,
+): Promise<Stored<KubeObject>[]> {
   if (typeof manifests === "string" && /^[^\s:]+\.(ya?ml|json)$/.test(manifests))
-    throw new TypeError(`applyManifests: pass the text of ${manifests}, and not its name`);
-  if (!ArrayBuffer.isView(manifests)) checkBody("applyManifests", manifests, "manifests");
+    throw new TypeError(`${caller}: pass the text of ${manifests}, and not its name`);
+  try {
+    if (!ArrayBuffer.isView(manifests)) checkBody(caller, manifests, "manifests");
+  } catch (error) {
+    onMistake(error as TypeError);
+  }
   const { namespace = client.namespace, dryRun, force } = options;
-  checkName("applyManifests", "namespace", namespace);
+  checkName(caller, "namespace", namespace);
   const objects = await parseManifests(manifests, (path) =>
-    warnOnce(`applyManifests: only the last ${path} of a document counts; is a --- missing?`),
+    warnOnce(`${caller}: only the last ${path} of a document counts; is a --- missing?`),
   );
   // As in kubectl. Empty text is usually the output of a command that has failed.
   if (objects.length === 0 && !Array.isArray(manifests))
-    throw new TypeError("applyManifests: no objects passed to apply");
+    onMistake(new TypeError(`${caller}: no objects passed to apply`));
   const stray = objects.find(({ metadata }) => (metadata.namespace || namespace) !== namespace);
   if (options.namespace && stray)
-    throw new TypeError(
-      `applyManifests: the ${stray.kind} ${stray.metadata.name} is in the namespace ${stray.metadata.namespace}, not in ${namespace}`,
+    onMistake(
+      new TypeError(
+        `${caller}: the ${stray.kind} ${stray.metadata.name} is in the namespace ${stray.metadata.namespace}, not in ${namespace}`,
+      ),
     );
-  const fieldManager = client.name;
   const applied = await applyInOrder(client.transport, objects, {
-    fieldManager,
+    fieldManager: options.fieldManager || client.name,
     namespace,
     dryRun,
     force,
   });
   for (const { kind, metadata } of applied)
     if (metadata.deletionTimestamp)
-      warnOnce(`applyManifests: the ${kind} ${metadata.name} is being deleted`);
+      warnOnce(`${caller}: the ${kind} ${metadata.name} is being deleted`);
   return editable(applied);
 }

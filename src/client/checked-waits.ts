@@ -48,17 +48,24 @@ export async function checkWait(
   return await waits.hasCustomCondition(transport, kind, condition);
 }
 
-/** @internal */
+/**
+ * Checks the arguments of `waitForDeletion`, and returns which object they mean.
+ * @internal
+ */
 export function checkWaitForDeletion(
   of: Collection,
-  name: string,
+  given: string | KubeObject,
   options: waits.WaitOptions | undefined,
-): void {
+): waits.ObjectIdentity {
   checkCollection("waitForDeletion", "kind", of);
+  const { name, namespace, uid }: KubeObject["metadata"] = (given as KubeObject)?.metadata ?? {
+    name: given as string,
+  };
   checkArgument("waitForDeletion", "name", name, "string");
-  if (name.includes("/"))
+  if (name!.includes("/"))
     throw new TypeError("waitForDeletion: a name has no slash; pass the namespace as an option");
   checkOptions("waitForDeletion", options, { ...optionRules, isClosed: true });
+  return { name: name!, namespace, uid };
 }
 
 /**
@@ -111,7 +118,7 @@ function withClientDefaults(
 
 /**
  * Resolves with an object once it exists and meets a condition.
- * @param condition a status condition that must be True, such as "Available", or a predicate
+ * @param condition a status condition, such as "Available" or "Ready=False", or a predicate
  * @throws Error after the timeout, by default 30 s, with the object's status and the problems of its pods
  */
 export async function waitFor<K extends KindOrCollection>(
@@ -141,22 +148,23 @@ export async function waitFor<K extends KindOrCollection>(
 }
 
 /**
- * Resolves once an object does not exist.
+ * Resolves once an object does not exist, or another has taken its name.
+ * @param name or the object, such as the result of `delete`, whose replacement may already exist
  * @throws Error after the timeout, by default 30 s, with the object's finalizers
  */
 export async function waitForDeletion(
   client: Client,
   kind: KindOrCollection,
-  name: string,
+  name: string | KubeObject,
   options?: waits.WaitOptions,
 ): Promise<void> {
   checkClient("waitForDeletion", client);
   const of = collectionOf<Collection>(kind);
-  checkWaitForDeletion(of, name, options);
+  const awaited = checkWaitForDeletion(of, name, options);
   await waits.waitForDeletion(
     reconnecting(client.transport),
     of,
-    name,
+    awaited,
     withClientDefaults(client, of, options),
     POLL_INTERVAL,
   );

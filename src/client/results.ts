@@ -2,7 +2,7 @@
 // share.
 import { setKey } from "../api/equal.ts";
 import { apiVersion, type KubeObject } from "../api/object.ts";
-import { StatusError } from "../api/status.ts";
+import { waitAtMost } from "../platform/time/wait.ts";
 import { traced } from "./failed-requests.ts";
 import type { ApiTransport, DeleteOptions, Target } from "./transport.ts";
 
@@ -24,10 +24,8 @@ export async function* editableEvents<T>(events: AsyncIterable<T>): AsyncIterabl
   for await (const event of events) yield editable(event);
 }
 
-/** Deleting needs no permission to get, and reports a missing object itself. */
-function ignoreRefusal(error: unknown): undefined {
-  if (!(error instanceof StatusError && [403, 404, 405].includes(error.code))) throw error;
-}
+/** Milliseconds that a deletion waits for the read before it. */
+const READ_TIMEOUT = 5000;
 
 /**
  * Deletes an object and returns its last state. For most kinds the API responds with only a Status,
@@ -39,8 +37,9 @@ export async function deleteObject(
   kind: string | undefined,
   options: DeleteOptions | undefined,
 ): Promise<KubeObject> {
+  // The deletion needs no read, and reports a missing object or server itself.
   const last = transport.deletesWithStatus
-    ? await transport.get(target).catch(ignoreRefusal)
+    ? await waitAtMost(transport.get(target), READ_TIMEOUT).catch(() => undefined)
     : undefined;
   const response = await transport.delete<KubeObject & { details?: { uid?: string } }>(
     target,

@@ -13,7 +13,7 @@ import type { ApiTransport } from "./transport.ts";
 export interface WaitOptions {
   /** The object's namespace. The default is the client's. */
   namespace?: string;
-  /** Milliseconds. Default 30,000. */
+  /** Milliseconds. Default 30,000. With 0, the object is checked once. */
   timeout?: number;
   /** Aborts the wait, which then throws the signal's reason. */
   signal?: AbortSignal;
@@ -55,13 +55,26 @@ function isOutdated(object: KubeObject, condition: StatusCondition): boolean {
   return observed !== undefined && observed < (object.metadata.generation ?? 0);
 }
 
-/** Tests that a status condition, such as "Available" or "Ready", is True for the current spec. */
+/**
+ * The object's condition if it is "TYPE=STATUS", or "TYPE" and True. As in `kubectl wait`, case does
+ * not matter, and only the first of a type counts.
+ */
+function matchingCondition(object: KubeObject, wanted: string): StatusCondition | undefined {
+  const [type, status = "true"] = wanted.toLowerCase().split(/=(.*)/);
+  const found = conditionsOf(object).find((each) => each.type?.toLowerCase?.() === type);
+  return String(found?.status).toLowerCase() === status ? found : undefined;
+}
+
+/** Tests that a status condition, such as "Available" or "Ready=False", holds for the current spec. */
 export const hasCondition =
-  (type: string): Condition<KubeObject> =>
-  (object) =>
-    conditionsOf(object).some(
-      (c) => c.type === type && c.status === "True" && !isOutdated(object, c),
-    );
+  (wanted: string): Condition<KubeObject> =>
+  (object) => {
+    const found = matchingCondition(object, wanted);
+    return found !== undefined && !isOutdated(object, found);
+  };
+
+/** The names of some kinds, such as Roles, can have a selector's special characters. */
+const selectorFor = (name: string): string => `metadata.name=${name.replace(/[\\,=]/g, "\\$&")}`;
 
 /**
  * Like `hasCondition`, for a custom resource. Without a status subresource, writing the status
@@ -78,7 +91,7 @@ export async function hasCustomCondition(
   const served = (list as APIResourceList | undefined)?.resources.map(({ name }) => name) ?? [];
   if (!served.includes(of.resource) || served.includes(`${of.resource}/status`)) return isCurrent;
   return (object) => {
-    const isTrue = conditionsOf(object).some((c) => c.type === type && c.status === "True");
+    const isTrue = matchingCondition(object, type) !== undefined;
     if (isTrue && !isCurrent(object))
       warnOnce(
         `waitFor: a ${of.kind} has no status subresource, so its condition ${type} may describe an earlier spec: add \`subresources: {status: {}}\` to the CRD`,
@@ -121,19 +134,26 @@ export async function waitFor<T extends KubeObject>(
     if (!stop.aborted) explainer?.warn?.(message);
   };
   const warningTimer = explainer?.warn && setTimeout(warn, WARN_AFTER);
+  const isMet = (object: T): boolean => checkedVerdict("waitFor: the condition", condition(object));
   try {
+    if (timeout === 0) {
+      end.abort();
+      // `explain` reports why it cannot be read.
+      last = await transport.get<T>({ ...target, name }).catch(() => undefined);
+      if (last && isMet(last)) return last;
+    }
     while (!stop.aborted) {
       // Without a resourceVersion, a watch starts with the current state.
       last = undefined;
       try {
         for await (const { type, object } of transport.watch<T>(
           target,
-          { fieldSelector: `metadata.name=${name}` },
+          { fieldSelector: selectorFor(name) },
           stop,
         )) {
           if (type === "BOOKMARK") continue;
           last = type === "DELETED" ? undefined : (object as T);
-          if (last && checkedVerdict("waitFor: the condition", condition(last))) return last;
+          if (last && isMet(last)) return last;
         }
       } catch (error) {
         if (!stop.aborted && !isGone(error)) throw error;
@@ -148,23 +168,33 @@ export async function waitFor<T extends KubeObject>(
   throw new Error(await explain(timeout));
 }
 
+export interface ObjectIdentity {
+  name: string;
+  namespace?: string | undefined;
+  /** The default is that of the first object that is seen with the name. */
+  uid?: string | undefined;
+}
+
 /** Resolves once the object does not exist. Throws an Error with its finalizers after the timeout. */
 export async function waitForDeletion(
   transport: Pick<ApiTransport, "list">,
   of: Collection,
-  name: string,
+  awaited: ObjectIdentity,
   { namespace = of.namespaced ? "default" : undefined, timeout = 30_000, signal }: WaitOptions = {},
   interval = 10,
 ): Promise<void> {
+  let { uid } = awaited;
   let last: KubeObject | undefined;
   const isDeleted = async (): Promise<boolean> => {
     // A get would also report NotFound for a misspelled resource.
     const { items } = await transport.list(
-      { ...of, namespace },
-      { fieldSelector: `metadata.name=${name}` },
+      { ...of, namespace: awaited.namespace || namespace },
+      { fieldSelector: selectorFor(awaited.name) },
     );
     last = items[0];
-    return !last;
+    uid ||= last?.metadata.uid;
+    // A StatefulSet's pod is replaced at once, under the same name.
+    return !last || last.metadata.uid !== uid;
   };
   if (await pollUntil(isDeleted, { interval, timeout, signal })) return;
   signal?.throwIfAborted();

@@ -2,12 +2,13 @@
 
 import type { KubeObject } from "../api/object.ts";
 import { causesOf, unhealthyComponents } from "../client/causes.ts";
-import { checkArgument, checkSurplus } from "../client/check-arguments.ts";
+import { checkArgument, checkSurplus, warnOnce } from "../client/check-arguments.ts";
+import { applyChecked } from "../client/checked-manifests.ts";
 import type { CheckedResource } from "../client/checked-resource.ts";
 import { checkWait, checkWaitForDeletion } from "../client/checked-waits.ts";
 import { Client, collectionOf } from "../client/client.ts";
 import { ClientEnvironment } from "../client/environment.ts";
-import { applyManifests, type Manifests } from "../client/manifests.ts";
+import type { Manifests } from "../client/manifests.ts";
 import type { KindOrCollection, ObjectOf, Stored } from "../client/object-types.ts";
 import type { OffsetClock } from "../client/offset-clock.ts";
 import type { Collection } from "../client/resources.ts";
@@ -72,7 +73,8 @@ export abstract class BaseCluster<B extends BaseBackend<B>> implements AsyncDisp
   }
 
   /**
-   * Creates or updates objects of any kind, like `kubectl apply --server-side`.
+   * Creates or updates objects of any kind, like `kubectl apply --server-side`. It warns where
+   * `applyManifests` refuses input that can be applied.
    * @param manifests YAML or JSON with one or more documents, or objects
    * @param namespace for objects that have none
    * @throws StatusError if the server rejects an object, and TypeError for an invalid manifest
@@ -80,8 +82,10 @@ export abstract class BaseCluster<B extends BaseBackend<B>> implements AsyncDisp
   async apply(manifests: Manifests, namespace?: string): Promise<Stored<KubeObject>[]> {
     if (namespace) checkArgument("apply", "namespace", namespace, "string");
     checkSurplus("apply", arguments, 2);
-    const options = { fieldManager: FIELD_MANAGER, namespace };
-    return editable(await applyManifests(this.client.transport, manifests, options));
+    const options = { namespace: namespace || undefined };
+    return await applyChecked("apply", this.client, manifests, options, ({ message }) =>
+      warnOnce(message),
+    );
   }
 
   /**
@@ -97,7 +101,7 @@ export abstract class BaseCluster<B extends BaseBackend<B>> implements AsyncDisp
 
   /**
    * Resolves with an object once it exists and meets a condition.
-   * @param condition a status condition that must be True, such as "Available", or a predicate
+   * @param condition a status condition, such as "Available" or "Ready=False", or a predicate
    * @throws Error after the timeout, by default 30 s, with the object's status and the problems of
    *   its pods. After 3 s, it prints the same as a warning, because a test runner's timeout can
    *   come first.
@@ -123,17 +127,18 @@ export abstract class BaseCluster<B extends BaseBackend<B>> implements AsyncDisp
   }
 
   /**
-   * Resolves once an object does not exist.
+   * Resolves once an object does not exist, or another has taken its name.
+   * @param name or the object, such as the result of `delete`
    * @throws Error after the timeout, by default 30 s, with the object's finalizers
    */
   async waitForDeletion(
     kind: KindOrCollection,
-    name: string,
+    name: string | KubeObject,
     options?: WaitOptions,
   ): Promise<void> {
     const of = collectionOf<Collection>(kind);
-    checkWaitForDeletion(of, name, options);
-    await waitForDeletion(this.client.transport, of, name, options);
+    const awaited = checkWaitForDeletion(of, name, options);
+    await waitForDeletion(this.client.transport, of, awaited, options);
   }
 
   /**

@@ -8,6 +8,7 @@ import {
   checkCollection,
   checkOptions,
   type OptionRules,
+  warnOnce,
 } from "../check-arguments.ts";
 import type { Client } from "../client.ts";
 import type { EventType } from "../events.ts";
@@ -118,15 +119,27 @@ const operatorRules = (): OptionRules<Operator<KubeObject>> => ({
   limits: { ...readLimits, dryRun: [], predicate: [] },
 });
 
-function checkFinalizer(finalizer: unknown, finalize: unknown): void {
-  if (finalizer === undefined) return;
-  if (typeof finalizer !== "string")
-    throw new TypeError("operate: finalizer must be a string (did you mean finalize?)");
-  if (!finalize) throw new TypeError("operate: finalizer needs a finalize function");
-  if (!finalizer.includes("/") || qualifiedName(finalizer).length > 0)
-    throw new TypeError(
-      `operate: finalizer must be a domain, a slash and a name of at most 63 characters, such as "example.com/dns": got ${JSON.stringify(finalizer)}`,
-    );
+/** An instance of a class can have fields of its own. */
+const isPlain = (operator: object): boolean => operator.constructor.name === "Object";
+
+function finalizerProblem(finalizer: unknown, finalize: unknown): string | undefined {
+  if (finalizer === undefined) return undefined;
+  if (typeof finalizer !== "string") return "finalizer must be a string (did you mean finalize?)";
+  if (!finalize) return "finalizer needs a finalize function";
+  if (finalizer.includes("/") && qualifiedName(finalizer).length === 0) return undefined;
+  return `finalizer must be a domain, a slash and a name of at most 63 characters, such as "example.com/dns": got ${JSON.stringify(finalizer)}`;
+}
+
+/**
+ * The option `finalizer`.
+ * @throws TypeError if it is unusable, unless it may be a class's own field
+ */
+export function finalizerOf<T extends KubeObject>(operator: Operator<T>): string | undefined {
+  const problem = finalizerProblem(operator.finalizer, operator.finalize);
+  if (!problem) return operator.finalizer;
+  if (isPlain(operator)) throw new TypeError(`operate: ${problem}`);
+  warnOnce(`operate: ignoring a field of ${operator.constructor.name}: ${problem}`);
+  return undefined;
 }
 
 const cacheRules = (): OptionRules<CacheLimits> => ({
@@ -161,9 +174,8 @@ function checkReconciledKind(of: Collection & CacheLimits, hasFinalizer: boolean
 
 export function checkOperator<T extends KubeObject>(operator: Operator<T>): void {
   checkArgument("operate", "operator", operator, "object");
-  checkFinalizer(operator.finalizer, operator.finalize);
-  // An instance of a class can have fields of its own.
-  if (operator.constructor.name === "Object") checkOptions("operate", operator, operatorRules());
+  finalizerOf(operator);
+  if (isPlain(operator)) checkOptions("operate", operator, operatorRules());
   checkReconciledKind(operator.of, Boolean(operator.finalize));
   const { reconcileTimeout = 1, workers = 1 } = operator;
   if (!(workers > 0)) throw new TypeError(`operate: workers must be at least 1: got ${workers}`);

@@ -11,7 +11,13 @@ import { type Informer, InformerFactory } from "../informer.ts";
 import type { Stored } from "../object-types.ts";
 import { type Collection, keyOf } from "../resources.ts";
 import { type LoopOptions, type Outcome, type QueueMetrics, WorkQueue } from "../workqueue.ts";
-import { type CacheLimits, checkOperator, type Operator, type Tools } from "./definition.ts";
+import {
+  type CacheLimits,
+  checkOperator,
+  finalizerOf,
+  type Operator,
+  type Tools,
+} from "./definition.ts";
 import { Finalizer } from "./finalizer.ts";
 import type { OperatorHealth, ReconcileStatistics } from "./health.ts";
 import { electionProblem, runWhileLeading } from "./shared-election.ts";
@@ -47,7 +53,8 @@ export async function operate<T extends KubeObject>(
   const { environment } = client;
   const stop = AbortSignal.any([signal, environment.signal]);
   if (stop.aborted) return;
-  const { of, namespace = "all namespaces", finalizer, lease, healthAddress } = operator;
+  const { of, namespace = "all namespaces", lease, healthAddress } = operator;
+  const finalizer = finalizerOf(operator);
   const selected = [qualifiedResource(of), of.labelSelector, of.fieldSelector]
     .filter(Boolean)
     .join(" ");
@@ -133,7 +140,7 @@ class Controller<T extends KubeObject> {
   readonly #warnAt = new Map<string, number>();
 
   constructor(client: Client, operator: Operator<T>, leading: AbortSignal, metrics?: QueueMetrics) {
-    const { of, workers, finalize, finalizer } = operator;
+    const { of, workers, finalize } = operator;
     const { name, transport } = client;
     const { clock } = client.environment;
     const log = operatorLogger(name, of.kind);
@@ -151,7 +158,7 @@ class Controller<T extends KubeObject> {
       log,
       loops: this.#loopOptions(),
     });
-    this.#finalizer = finalize && new Finalizer(client, of, finalizer);
+    this.#finalizer = finalize && new Finalizer(client, of, finalizerOf(operator));
     this.#watchdog = new Watchdog({
       clock,
       log,

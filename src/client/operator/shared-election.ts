@@ -1,6 +1,8 @@
 // One leader election for the operators of a program, as a controller-runtime manager has one for
 // its controllers.
+import { dns1123Subdomain } from "../../api/names.ts";
 import type { Settings } from "../../api/options/settings.ts";
+import { fnv32a } from "../../api/rules/hash.ts";
 import { logger } from "../../platform/log.ts";
 import { hostname } from "../../platform/process-info.ts";
 import { randomUUID } from "../../platform/uuid.ts";
@@ -11,8 +13,21 @@ import type { electionOptions } from "../settings.ts";
 
 type Durations = Partial<Settings<typeof electionOptions>>;
 
+/** Replicas of different releases must agree on this, so the result for a name must never change. */
+function leaseName(clientName: string): string {
+  // What follows a slash in a User-Agent is a version.
+  const name = clientName.replace(/\/v?\d.*/, "");
+  if (dns1123Subdomain(name).length === 0) return name;
+  const words =
+    name
+      .slice(0, 50)
+      .toLowerCase()
+      .match(/[a-z\d]+/g) ?? [];
+  return [...words, fnv32a(name).toString(16)].join("-");
+}
+
 class SharedElection {
-  /** The name of the Lease. */
+  /** The name of the client. */
   readonly name: string;
   /** What the members reconcile. */
   readonly #subjects = new Set<string>();
@@ -32,7 +47,7 @@ class SharedElection {
     const identity = `${hostname()}_${randomUUID()}`;
     this.#elector = new LeaderElector(transport, {
       namespace,
-      name,
+      name: leaseName(name),
       identity,
       clock: environment.clock,
       onStartedLeading: this.#elected.resolve,
@@ -43,7 +58,7 @@ class SharedElection {
         this.#hasSeenLease = true;
         if (holder && holder !== identity)
           logger(name).warn("Waiting for the Lease, which another replica holds", {
-            lock: `${namespace}/${name}`,
+            lock: `${namespace}/${leaseName(name)}`,
             holder,
           });
       },
