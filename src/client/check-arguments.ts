@@ -64,9 +64,13 @@ export function checkedVerdict(predicate: string, result: unknown): boolean {
 
 /** So that a call in a loop warns once. */
 const warnings = new Set<string>();
+/** A server's warnings can name objects, of which an operator sees ever new ones. */
+const MAX_WARNINGS = 10_000;
 
 export function warnOnce(message: string): void {
-  if (!warnings.has(message)) console.warn(`kubun: ${message}`);
+  if (warnings.has(message)) return;
+  console.warn(`kubun: ${message}`);
+  if (warnings.size >= MAX_WARNINGS) warnings.clear();
   warnings.add(message);
 }
 

@@ -10,6 +10,7 @@ import {
   checkOptions,
   checkSurplus,
   type OptionRules,
+  warnOnce,
 } from "./check-arguments.ts";
 import { CheckedResource, checkName } from "./checked-resource.ts";
 import { ClientEnvironment } from "./environment.ts";
@@ -43,6 +44,8 @@ export interface ApplyOptions {
   dryRun?: boolean;
   /** With false, changing a field that another manager has set is a conflict. Default true. */
   force?: boolean;
+  /** The manager of the applied fields. The default is the client's name. */
+  fieldManager?: string;
 }
 
 /**
@@ -57,6 +60,7 @@ export const connectRules: OptionRules<ConnectOptions> = {
     namespace: "string",
     bigInts: "boolean",
     protocol: "string",
+    onWarning: "function",
   },
   critical: ["kubeconfig", "context", "server", "namespace"],
   limits: {
@@ -70,7 +74,13 @@ export const connectRules: OptionRules<ConnectOptions> = {
 };
 
 const applyRules: OptionRules<ApplyOptions> = {
-  types: { owner: "object", subresource: "string", dryRun: "boolean", force: "boolean" },
+  types: {
+    owner: "object",
+    subresource: "string",
+    dryRun: "boolean",
+    force: "boolean",
+    fieldManager: "string",
+  },
   critical: ["force", "subresource"],
   limits: { ...writeLimits, ...clusterLimits, force: [] },
 };
@@ -229,7 +239,7 @@ export class Client implements Disposable {
     checkArgument("apply", "metadata", object?.metadata, "object");
     checkSurplus("apply", arguments, 3);
     checkBody("apply", object);
-    const { owner, subresource, dryRun, force = true } = options;
+    const { owner, subresource, dryRun, force = true, fieldManager } = options;
     const defaultNamespace = owner?.metadata?.namespace ?? this.namespace;
     const { name, namespace = of.namespaced ? defaultNamespace : undefined } = object.metadata;
     // Server-side apply always refuses unknown fields.
@@ -239,8 +249,12 @@ export class Client implements Disposable {
       fieldValidation: "Strict",
     });
     if (!name) throw new TypeError(`a ${of.kind} without metadata.name can't be applied`);
-    if (object.kind && object.kind !== of.kind)
-      throw new TypeError(`apply: the object is a ${object.kind}, not a ${of.kind}`);
+    if (object.kind && object.kind !== of.kind) {
+      const mismatch = `apply: the object is a ${object.kind}, not a ${of.kind}`;
+      // A ClusterRole is often the template for Roles, which grant less.
+      if (object.kind !== `Cluster${of.kind}`) throw new TypeError(mismatch);
+      warnOnce(`${mismatch}, and is applied as a ${of.kind}`);
+    }
     if (owner) checkArgument("apply", "owner.metadata", owner.metadata, "object");
     const existing = owner && this.#cachedDependent(of, keyOf({ metadata: { name, namespace } }));
     const isTakeover =
@@ -257,7 +271,7 @@ export class Client implements Disposable {
       subresource,
     };
     const manifest = { ...object, apiVersion: apiVersion(of), kind: of.kind, metadata };
-    const writeOptions = { fieldManager: this.name, force, dryRun };
+    const writeOptions = { fieldManager: fieldManager || this.name, force, dryRun };
     const request = this.transport.patch<KubeObject>(target, "apply", manifest, writeOptions);
     if (!isTakeover || dryRun) return resultOf(target, request);
     return resultOf(target, request).then((stored) => {

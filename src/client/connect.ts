@@ -5,6 +5,7 @@ import { methods } from "./grpc-web/messages.ts";
 import { GrpcWebTransport } from "./grpc-web.ts";
 import { type SendRequest, statusErrorOf } from "./model/requests.ts";
 import { CALLER_AUTHORIZATION } from "./pod-access.ts";
+import { printWarning, reportWarnings } from "./server-warnings.ts";
 
 /** The options of `connect`. */
 export interface WebConnectOptions {
@@ -18,6 +19,8 @@ export interface WebConnectOptions {
   namespace?: string;
   /** Sends the requests in place of the global `fetch`, such as the `fetch` of `createApp`. */
   fetch?: (request: Request) => Response | Promise<Response>;
+  /** Gets each of the server's warnings. By default, each distinct one is printed once. */
+  onWarning?(message: string): void;
 }
 
 const rules: OptionRules<WebConnectOptions> = {
@@ -27,11 +30,15 @@ const rules: OptionRules<WebConnectOptions> = {
     name: "string",
     namespace: "string",
     fetch: "function",
+    onWarning: "function",
   },
   isClosed: true,
 };
 
-function senderFor(server: string, { token, fetch: customFetch }: WebConnectOptions): SendRequest {
+function senderFor(
+  server: string,
+  { token, fetch: customFetch, onWarning }: WebConnectOptions,
+): SendRequest {
   return async ({ method, path, contentType, body, signal }) => {
     const headers = new Headers(contentType ? { "content-type": contentType } : {});
     const bearer = typeof token === "function" ? await token() : token;
@@ -43,6 +50,7 @@ function senderFor(server: string, { token, fetch: customFetch }: WebConnectOpti
       ? customFetch(new Request(server + path, init))
       : // biome-ignore lint/style/noRestrictedGlobals: the runtime decides about proxies and TLS
         fetch(server + path, init));
+    reportWarnings(response, onWarning ?? printWarning);
     if (!response.ok) throw await statusErrorOf(response);
     return response;
   };

@@ -4,6 +4,7 @@ import { clusterGenerationOf } from "../api/rules/generation.ts";
 import { logger } from "../platform/log.ts";
 import { portableFetch } from "../platform/runtime/direct-fetch.ts";
 import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
+import type { Fetch } from "./dialer.ts";
 
 const log = logger("failover");
 
@@ -19,8 +20,6 @@ const CHECK_TIMEOUT = 3000;
  * That server may only be slow.
  */
 const WRITE_GRACE = 10_000;
-
-type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 
 export interface ServerPoolOptions {
   /** URLs without a path, such as "https://10.0.0.1:6443". The first is used until it fails. */

@@ -147,7 +147,8 @@ test("many watches and requests share one HTTP/2 connection", async () => {
   const stop = new AbortController();
   let seen = 0;
   const watches = Array.from({ length: 40 }, async () => {
-    for await (const _ of c.watch(pods, {}, stop.signal)) if (++seen === 40) stop.abort();
+    for await (const _ of c.watch(pods, { allowWatchBookmarks: true }, stop.signal))
+      if (++seen === 40) stop.abort();
   });
   await Promise.all(watches);
   await Promise.all(Array.from({ length: 20 }, () => c.raw("/version")));

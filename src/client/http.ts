@@ -6,12 +6,12 @@ import { jsonSerializer } from "../api/codec/serializer.ts";
 import { deepFreeze } from "../api/equal.ts";
 import { apiVersion, type KubeList, type KubeObject } from "../api/object.ts";
 import { type Status, StatusError } from "../api/status.ts";
-import { portableFetch } from "../platform/runtime/direct-fetch.ts";
 import { FETCH_BUDGET } from "../platform/runtime/fetch-budget.ts";
+import type { FetchOptions } from "../platform/runtime/model/fetch.ts";
 import { isBun } from "../platform/runtime/name.ts";
 import { requestError } from "../platform/runtime/request-error.ts";
 import { streamChunks } from "../platform/stream-chunks.ts";
-import { MAX_TIMER_DELAY, realClock, wait } from "../platform/time/clock.ts";
+import { type Clock, MAX_TIMER_DELAY, realClock, wait } from "../platform/time/clock.ts";
 import { unlessAborted } from "../platform/time/wait.ts";
 import { tlsTrustOptions } from "../platform/tls-trust.ts";
 import { VERSION } from "../platform/version.ts";
@@ -22,12 +22,16 @@ import {
   type Identity,
   impersonationHeaders,
 } from "./credentials.ts";
+import { Dialer, type Fetch } from "./dialer.ts";
 import { acceptMetadata } from "./metadata-only.ts";
 import { type HttpRequest, MAX_RETRIES, REQUEST_TIMEOUT, statusErrorOf } from "./model/requests.ts";
-import { logTarget, patchContentTypes, pathOf, queryOf } from "./path.ts";
+import { logTarget, patchContentTypes, pathOf, queryOf, watchQuery, writeQuery } from "./path.ts";
+import type { ProxySetting } from "./proxy-route.ts";
 import { InFlightLimiter } from "./request-window.ts";
 import { withTypeMeta } from "./resources.ts";
+import { restWatch, type WatchSource } from "./rest-watch.ts";
 import { encodeWithStoredIntegers } from "./rounded-integers.ts";
+import { type OnWarning, reportWarnings } from "./server-warnings.ts";
 import type {
   ApiTransport,
   DeleteOptions,
@@ -39,7 +43,6 @@ import type {
   WatchOptions,
   WriteOptions,
 } from "./transport.ts";
-import { JsonLines } from "./watch-lines.ts";
 
 /**
  * The address and credentials of an API server, like client-go's rest.Config. Certificates are PEM
@@ -52,10 +55,7 @@ export interface RestConfig extends Identity {
   cert?: string;
   key?: string;
   insecureSkipTlsVerify?: boolean;
-  /**
-   * The URL of the proxy to use. Proxy environment variables such as HTTP_PROXY and HTTPS_PROXY are
-   * ignored.
-   */
+  /** The URL of an HTTP, HTTPS or SOCKS5 proxy. */
   proxyUrl?: string;
   /** Name to expect in the server's certificate instead of the host's. */
   tlsServerName?: string;
@@ -82,33 +82,38 @@ export interface HttpTransportOptions {
    */
   bigInts?: boolean;
   /** A function to send requests with, in place of the transport's own connections. */
-  fetch?: (url: string, init: RequestInit) => Promise<Response>;
+  fetch?: Fetch;
+  /** Applies without a `proxyUrl`. The transport itself reads no environment variable. */
+  environmentProxy?: ProxySetting | undefined;
+  /** Gets the text of each Warning header. By default, they are not read. */
+  onWarning?: OnWarning;
+  /** Measures how long a connection has been silent. */
+  clock?: Clock;
 }
 
 /** Milliseconds after a watch's timeoutSeconds at which its connection is considered lost. */
 const WATCH_GRACE = 30_000;
 
-type FetchOptions = RequestInit & {
-  tls?: Record<string, unknown>;
-  protocol?: "http2" | "http1.1";
-  timeout?: boolean;
-  proxy: string | false;
-};
+/** Milliseconds that a request must have waited in vain before its connection is abandoned. */
+const MIN_UNANSWERED = 1000;
 
 export class HttpTransport implements ApiTransport {
   readonly deletesWithStatus = true;
   readonly #config: RestConfig;
   readonly #base: string;
-  #tls: Record<string, unknown> | undefined;
+  #tls: FetchOptions["tls"];
   readonly #credentials: CredentialCache;
   readonly #headers: Record<string, string>;
   readonly #timeout: number;
   readonly #stripManagedFields: boolean;
   readonly #bigInts: boolean;
-  readonly #fetch: NonNullable<HttpTransportOptions["fetch"]>;
+  readonly #dialer: Dialer;
+  readonly #clock: Clock;
+  readonly #onWarning: OnWarning | undefined;
   readonly #inFlightLimiter = new InFlightLimiter(FETCH_BUDGET);
   #protocol: "http2" | undefined;
-  #closed = new AbortController();
+  readonly #closed = new AbortController();
+  #responses = 0;
 
   constructor(config: RestConfig, options: HttpTransportOptions = {}) {
     this.#config = config;
@@ -116,7 +121,10 @@ export class HttpTransport implements ApiTransport {
     this.#timeout = options.timeout ?? REQUEST_TIMEOUT;
     this.#stripManagedFields = options.stripManagedFields ?? false;
     this.#bigInts = options.bigInts ?? false;
-    this.#fetch = options.fetch ?? portableFetch;
+    this.#clock = options.clock ?? realClock;
+    this.#onWarning = options.onWarning;
+    const proxy = config.proxyUrl ? { url: config.proxyUrl } : options.environmentProxy;
+    this.#dialer = new Dialer(this.#base, proxy, this.#closed.signal, options.fetch);
     this.#headers = {
       accept: "application/json",
       "user-agent": options.userAgent ?? `kubun/v${VERSION}`,
@@ -124,7 +132,7 @@ export class HttpTransport implements ApiTransport {
     };
     this.#credentials = credentialsOf(config);
     if (this.#base.startsWith("https:")) {
-      if (!options.http1 && !config.proxyUrl) this.#protocol = "http2";
+      if (!options.http1) this.#protocol = "http2";
       this.#tls = {
         ...tlsTrustOptions(config.ca, config.insecureSkipTlsVerify),
         ...(config.cert ? { cert: config.cert } : {}),
@@ -233,7 +241,7 @@ export class HttpTransport implements ApiTransport {
     );
   }
 
-  async *watch<T = KubeObject>(
+  watch<T = KubeObject>(
     target: Target,
     options: WatchOptions,
     signal: AbortSignal,
@@ -242,50 +250,24 @@ export class HttpTransport implements ApiTransport {
       ? [timeoutSignal(Math.min(options.timeoutSeconds * 1000 + WATCH_GRACE, MAX_TIMER_DELAY))]
       : [];
     const stop = AbortSignal.any([signal, this.#closed.signal, ...limit]);
-    let response: Response;
-    try {
-      const { opened, ...query } = options;
-      // Unlike the other parameters, it means something else when it is absent than when it is false.
-      const sendInitialEvents = query.resourceVersionMatch
-        ? query.sendInitialEvents?.toString()
-        : query.sendInitialEvents;
-      response = await this.#send(
-        "GET",
-        `${pathOf(target)}${queryOf({ watch: "true", ...query, sendInitialEvents })}`,
-        undefined,
-        undefined,
-        stop,
-        false,
-        acceptFor(target, "watch"),
-      );
-      opened?.();
-    } catch (error) {
-      if (stop.aborted) return;
-      throw error;
-    }
-    if (!response.body) return;
-    const lines = new JsonLines();
-    const reader = response.body.getReader();
-    try {
-      for (;;) {
-        const { done, value } = await reader.read();
-        if (done) return;
-        for (const line of lines.push(value)) {
-          const event = await this.#decode(line);
-          if (stop.aborted) return;
-          const { type, object } = event as { type: string; object: unknown };
-          if (type === "ERROR") throw new StatusError(object as Status);
-          if (this.#stripManagedFields) stripManagedFields(object);
-          yield deepFreeze({ type, object }) as WatchEvent<T>;
-        }
-      }
-    } catch (error) {
-      if (stop.aborted) return;
-      if (error instanceof StatusError) throw error;
-      throw requestError("GET", response.url || this.#base + pathOf(target), error);
-    } finally {
-      await reader.cancel().catch(() => undefined); // An aborted body has nothing left to cancel.
-    }
+    const { labelSelector, fieldSelector, shardSelector } = options;
+    const source: WatchSource = {
+      clock: this.#clock,
+      dialer: this.#dialer,
+      open: (query, signal) => {
+        const path = pathOf(target) + watchQuery(query);
+        const accept = acceptFor(target, "watch");
+        return this.#send("GET", path, undefined, undefined, signal, false, accept);
+      },
+      decode: (line) => this.#decodeEvent(line),
+      list: () =>
+        unlessAborted(this.list(target, { labelSelector, fieldSelector, shardSelector }), stop),
+      describe: (error) =>
+        error instanceof StatusError
+          ? error
+          : requestError("GET", this.#base + pathOf(target), error),
+    };
+    return restWatch(source, options, stop) as AsyncIterable<WatchEvent<T>>;
   }
 
   async raw(path: string): Promise<unknown> {
@@ -326,9 +308,7 @@ export class HttpTransport implements ApiTransport {
    * @internal
    */
   async upgradeTarget(path: string, signal: AbortSignal): Promise<DialTarget> {
-    const { ca, cert, key, tlsServerName, insecureSkipTlsVerify, proxyUrl } = this.#config;
-    if (proxyUrl)
-      throw new Error(`${this.#base} has a proxy-url, which exec and portForward cannot use`);
+    const { ca, cert, key, tlsServerName, insecureSkipTlsVerify } = this.#config;
     const { authorization, keyPair } = await unlessAborted(this.#credentials.get(), signal);
     return {
       url: this.#base + path,
@@ -342,6 +322,7 @@ export class HttpTransport implements ApiTransport {
       },
       headers: { ...this.#headers, ...(authorization && { authorization }) },
       signal,
+      connect: this.#dialer.connect,
     };
   }
 
@@ -367,6 +348,20 @@ export class HttpTransport implements ApiTransport {
     const response = await this.#send(method, path, body, contentType, signal, true, accept);
     const value = (await this.#decode(await response.text())) as T;
     return freeze ? deepFreeze(value) : value;
+  }
+
+  #decodeEvent(line: string): WatchEvent | Promise<WatchEvent> {
+    const { value, hasLongIntegers } = jsonSerializer.decodeObject(line);
+    return hasLongIntegers
+      ? this.#decode(line).then((event) => this.#eventOf(event))
+      : this.#eventOf(value);
+  }
+
+  #eventOf(decoded: unknown): WatchEvent {
+    const { type, object } = decoded as { type: string; object: unknown };
+    if (type === "ERROR") throw new StatusError(object as Status);
+    if (this.#stripManagedFields) stripManagedFields(object);
+    return deepFreeze({ type, object }) as WatchEvent;
   }
 
   /** Decodes an object, a list or a watch event. */
@@ -410,22 +405,20 @@ export class HttpTransport implements ApiTransport {
       const { authorization, keyPair } = credential;
       if (authorization) headers.set("authorization", authorization);
       if (body !== undefined && contentType) headers.set("content-type", contentType);
-      const options: FetchOptions = {
-        method,
-        headers,
-        signal,
-        timeout,
-        proxy: this.#config.proxyUrl ?? false,
-      };
+      const options: FetchOptions = { method, headers, signal, timeout };
       if (body !== undefined) options.body = body;
       if (this.#tls) options.tls = keyPair ? { ...this.#tls, ...keyPair } : this.#tls;
       if (protocol) options.protocol = protocol;
+      const { pool } = this.#dialer;
+      const responses = this.#responses;
+      const sentAt = this.#clock.elapsed();
       let response: Response;
       try {
-        const send = (): Promise<Response> =>
-          this.#fetch(this.#base + path, options as RequestInit);
+        const send = (): Promise<Response> => this.#dialer.fetch(this.#base + path, options);
         response = await (timeout ? this.#inFlightLimiter.run(send) : send());
       } catch (error) {
+        const isUnanswered = signal.aborted && this.#clock.elapsed() - sentAt >= MIN_UNANSWERED;
+        if (isUnanswered && responses === this.#responses) this.#dialer.abandon(pool);
         const code = (error as { code?: string }).code;
         // Bun offers only HTTP/2, and a server without it may fail the TLS handshake over that.
         if (protocol && (code === "HTTP2Unsupported" || code === "EPROTO")) {
@@ -442,6 +435,8 @@ export class HttpTransport implements ApiTransport {
         throw error;
       }
       if (!protocol) this.#protocol = undefined;
+      this.#responses++;
+      if (this.#onWarning) reportWarnings(response, this.#onWarning);
       if (response.ok) return response;
       const retryAfter = Number(response.headers.get("retry-after") ?? Number.NaN);
       if (
@@ -485,12 +480,6 @@ const closedConnectionCodes = new Set([
   "HTTP2GoAway",
   "HTTP2RefusedStream",
 ]);
-
-function writeQuery(options?: WriteOptions): string {
-  if (!options) return "";
-  const { fieldManager, force, fieldValidation, dryRun } = options;
-  return queryOf({ fieldManager, force, fieldValidation, dryRun: dryRun ? "All" : undefined });
-}
 
 function deleteBody(options?: DeleteOptions): string {
   return jsonSerializer.encodeObject({ kind: "DeleteOptions", apiVersion: "v1", ...options });

@@ -1,8 +1,10 @@
 // The connection of `Client.connect`. The web build leaves this module out, and REST with it.
+import { environmentProxy } from "../platform/outside-fetch.ts";
 import { GrpcWebTransport } from "./grpc-web.ts";
 import { HttpTransport } from "./http.ts";
 import { findConfig, type KubeconfigOptions, kubeconfigPaths } from "./kubeconfig.ts";
 import type { PodAccess } from "./pod-access.ts";
+import { printWarning } from "./server-warnings.ts";
 import type { ApiTransport } from "./transport.ts";
 
 /** The options of `Client.connect`. */
@@ -21,6 +23,8 @@ export interface ConnectOptions extends KubeconfigOptions {
   bigInts?: boolean;
   /** The default is "rest", which every cluster serves. Only kubun serves "grpc-web". */
   protocol?: "rest" | "grpc-web";
+  /** Gets each of the server's warnings. By default, each distinct one is printed once. */
+  onWarning?(message: string): void;
 }
 
 interface Connection {
@@ -30,6 +34,15 @@ interface Connection {
   kubeconfig: string;
   context: string | undefined;
   close(): void;
+}
+
+function proxyOfEnvironment(server: string): ReturnType<typeof environmentProxy> {
+  try {
+    return environmentProxy(new URL(server));
+  } catch {
+    // Deno may not let the program read the variables. The first request reports an invalid URL.
+    return undefined;
+  }
 }
 
 export async function openConnection(
@@ -42,10 +55,16 @@ export async function openConnection(
       `Client.connect: protocol must be "rest" or "grpc-web": got ${JSON.stringify(protocol)}`,
     );
   const kubeconfig = options.kubeconfig || kubeconfigPaths().join(":");
-  const { config, context } = await findConfig(options.kubeconfig, options);
+  const { config, context, isInCluster } = await findConfig(options.kubeconfig, options);
   const { server } = config;
   const namespace = options.namespace || config.namespace;
-  const http = new HttpTransport(config, { userAgent, bigInts });
+  const http = new HttpTransport(config, {
+    userAgent,
+    bigInts,
+    onWarning: options.onWarning ?? printWarning,
+    // A proxy that a pod was given for the internet cannot reach the cluster's own Service.
+    environmentProxy: isInCluster ? undefined : proxyOfEnvironment(server),
+  });
   const podAccess: PodAccess = {
     run: async (...request) => (await import("./pod-upgrades.ts")).run(http, ...request),
     forward: async (...request) => (await import("./pod-upgrades.ts")).forward(http, ...request),
@@ -69,5 +88,9 @@ export async function openConnection(
       ? (await import("../api/codec/typed-numbers.ts")).withTypedNumbers
       : undefined,
   });
-  return { transport, podAccess, namespace, kubeconfig, context, close: () => closed.abort() };
+  const close = (): void => {
+    closed.abort();
+    http.close();
+  };
+  return { transport, podAccess, namespace, kubeconfig, context, close };
 }

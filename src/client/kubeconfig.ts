@@ -153,7 +153,7 @@ export async function findConfig(
   file?: string,
   { context, server }: KubeconfigOptions = {},
   paths: readonly string[] = kubeconfigPaths(),
-): Promise<{ config: RestConfig; context?: string }> {
+): Promise<{ config: RestConfig; context?: string; isInCluster?: true }> {
   const files = file ? [await readKubeconfigFile(file)] : await readKubeconfigFiles(paths);
   if (context && files.length === 0) throw new Error(whyNoFile(paths));
   const entries = selectEntries(mergeKubeconfigs(files), context);
@@ -165,5 +165,5 @@ export async function findConfig(
   if (!isInPod() || entries.user?.as || entries.cluster?.["proxy-url"]) throw new Error(reason);
   if (files.length > 0 || process.env.KUBECONFIG)
     warnOnce(`using the pod's service account, because ${reason}`);
-  return { config: { ...inClusterConfig(), namespace } };
+  return { config: { ...inClusterConfig(), namespace }, isInCluster: true };
 }

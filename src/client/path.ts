@@ -1,7 +1,7 @@
 // Where a resource lives in the REST API
 // (https://kubernetes.io/docs/reference/using-api/api-concepts/).
 import { notFound } from "../api/status.ts";
-import type { LogRequest, PatchType, Target } from "./transport.ts";
+import type { LogRequest, PatchType, Target, WatchOptions, WriteOptions } from "./transport.ts";
 
 export const patchContentTypes: Readonly<Record<PatchType, string>> = {
   json: "application/json-patch+json",
@@ -46,4 +46,18 @@ export function queryOf(values: Record<string, string | number | boolean | undef
     if (v !== undefined && v !== "" && v !== false) query.set(k, String(v));
   const text = query.toString();
   return text && `?${text}`;
+}
+
+export function writeQuery(options?: WriteOptions): string {
+  if (!options) return "";
+  const { fieldManager, force, fieldValidation, dryRun } = options;
+  return queryOf({ fieldManager, force, fieldValidation, dryRun: dryRun ? "All" : undefined });
+}
+
+export function watchQuery(query: Omit<WatchOptions, "opened">): string {
+  // Unlike the other parameters, it means something else when it is absent than when it is false.
+  const sendInitialEvents = query.resourceVersionMatch
+    ? query.sendInitialEvents?.toString()
+    : query.sendInitialEvents;
+  return queryOf({ watch: "true", ...query, sendInitialEvents });
 }

@@ -1,10 +1,10 @@
 // PodAccess with the exec and portforward subresources, which every API server has.
 import { StatusError } from "../api/status.ts";
 import { type DialTarget, UpgradeRefused } from "../rpc/remotecommand/dial.ts";
-import { dialExec, type RemoteCommand } from "../rpc/remotecommand/exec-client.ts";
+import type { RemoteCommand } from "../rpc/remotecommand/exec-client.ts";
 import { LocalForward } from "../rpc/remotecommand/local-forward.ts";
-import { dialPortForward } from "../rpc/remotecommand/portforward-client.ts";
 import { execQuery, exitCode } from "../rpc/remotecommand/protocol.ts";
+import { openExec, openPortForward } from "../rpc/remotecommand/websocket-client.ts";
 import type { HttpTransport } from "./http.ts";
 import { statusErrorOf } from "./model/requests.ts";
 import { pathOf } from "./path.ts";
@@ -40,7 +40,7 @@ export async function run(
   const path = pathOf({ ...pods, namespace, name: pod, subresource: "exec" });
   const query = execQuery(streams, container, command);
   const remote = await upgrade(http, `${path}?${query}`, signal, (target) =>
-    dialExec(target, streams),
+    openExec(target, streams),
   );
   signal.addEventListener("abort", remote.close);
   try {
@@ -68,7 +68,7 @@ export async function forward(
   signal: AbortSignal,
 ): Promise<PortForward> {
   const path = pathOf({ ...pods, namespace, name: pod, subresource: "portforward" });
-  const dial = () => upgrade(http, path, signal, dialPortForward);
+  const dial = () => upgrade(http, path, signal, openPortForward);
   // Reports a missing pod or permission now, and not at the first connection.
   (await dial()).close();
   const local = new LocalForward({ dial, port, onError });

@@ -5,15 +5,15 @@ import { domainToASCII } from "node:url";
 import { portableFetch } from "./runtime/direct-fetch.ts";
 import type { ClientTlsOptions } from "./runtime/model/sockets.ts";
 import { certificatesIn, systemCAs, tlsTrustOptions } from "./tls-trust.ts";
-import { urlPort } from "./url-port.ts";
+import { hostOf, urlPort } from "./url-port.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/**
- * The proxy for a URL, or undefined for a direct connection. Loopback is always direct.
- * @throws Error for a SOCKS proxy
- */
-export function proxyFor(url: URL, env: Environment = process.env): string | undefined {
+/** The proxy for a URL, or undefined for a direct connection. Loopback is always direct. */
+export function environmentProxy(
+  url: URL,
+  env: Environment = process.env,
+): { url: string; variable: string } | undefined {
   const name = url.protocol === "https:" ? "HTTPS_PROXY" : "HTTP_PROXY";
   const proxy = env[name] || env[name.toLowerCase()];
   if (!proxy) return undefined;
@@ -24,9 +24,23 @@ export function proxyFor(url: URL, env: Environment = process.env): string | und
     .split(",")
     .map((entry) => entry.trim().toLowerCase());
   if (exceptions.some((entry) => matchesNoProxy(entry, host, port))) return undefined;
-  if (/^socks/i.test(proxy))
-    throw new Error(`${name} ${JSON.stringify(proxy)}: SOCKS is not supported; use an HTTP proxy`);
-  return /^https?:\/\//i.test(proxy) ? proxy : `http://${proxy}`;
+  return {
+    url: /^(https?|socks\w*):\/\//i.test(proxy) ? proxy : `http://${proxy}`,
+    variable: name,
+  };
+}
+
+/**
+ * Like `environmentProxy`, for `fetch`.
+ * @throws Error for a SOCKS proxy
+ */
+export function proxyFor(url: URL, env: Environment = process.env): string | undefined {
+  const proxy = environmentProxy(url, env);
+  if (proxy && /^socks/i.test(proxy.url))
+    throw new Error(
+      `${proxy.variable} ${JSON.stringify(proxy.url)}: SOCKS is not supported; use an HTTP proxy`,
+    );
+  return proxy?.url;
 }
 
 const familyOf = (address: string) => (isIP(address) === 6 ? "ipv6" : "ipv4");
@@ -34,8 +48,6 @@ const familyOf = (address: string) => (isIP(address) === 6 ? "ipv6" : "ipv4");
 const loopback = new BlockList();
 loopback.addSubnet("127.0.0.0", 8, "ipv4");
 loopback.addAddress("::1", "ipv6");
-
-const hostOf = (url: URL): string => url.hostname.replace(/^\[|\]$/g, "");
 
 /** Whether a URL names this machine by "localhost" or a loopback address. */
 export function isLoopback(url: URL): boolean {

@@ -7,19 +7,20 @@ import {
 } from "node:http";
 import { request as requestHttps } from "node:https";
 import { Readable } from "node:stream";
+import { obtain } from "../tls/recent.ts";
 import { acquireDialSlot } from "./dial-queue.ts";
 import type { FetchOptions } from "./model/fetch.ts";
 import { isBun, isDeno } from "./name.ts";
 import { verifyingAgent } from "./verifying-agent.ts";
 
 /** Idle connections are closed before the 90 seconds after which API servers close them. */
-const pooling = {
+export const pooling = {
   keepAlive: true,
   maxSockets: Number.POSITIVE_INFINITY,
   maxFreeSockets: 256,
   timeout: 60_000,
 };
-const plainAgent = new HttpAgent(pooling);
+const plainAgents = new Map<string, HttpAgent>();
 /** The limit for a response's headers. A registry's redirect may exceed the default of 16 KiB. */
 const MAX_HEADER_BYTES = 2 ** 20;
 
@@ -51,12 +52,13 @@ function responseOf(message: IncomingMessage): Response {
   return new Response(body, { status, statusText, headers });
 }
 
-function agentFor({ protocol, origin }: URL, { proxy, tls = {} }: FetchOptions): HttpAgent {
+function agentFor({ protocol, origin }: URL, { proxy, tls = {}, pool }: FetchOptions): HttpAgent {
   // Older versions of Node.js would ignore `proxyEnv`, and connect directly.
   if (proxy && !isBun && !isDeno)
     throw new Error(`${origin} is behind a proxy, which kubun cannot use on Node.js`);
-  if (protocol === "https:") return verifyingAgent(tls, proxy || undefined, pooling);
-  return proxy ? new HttpAgent({ proxyEnv: { HTTP_PROXY: proxy } }) : plainAgent;
+  if (protocol === "https:") return verifyingAgent(tls, proxy || undefined, pooling, pool);
+  if (proxy) return new HttpAgent({ proxyEnv: { HTTP_PROXY: proxy } });
+  return obtain(plainAgents, `${pool}`, () => new HttpAgent(pooling));
 }
 
 /**
@@ -80,8 +82,15 @@ function destroyOnAbort(request: ClientRequest, signal: AbortSignal): void {
   request.once("close", () => signal.removeEventListener("abort", abort));
 }
 
+interface NodeFetchOptions extends FetchOptions {
+  /** Opens and verifies the connections. */
+  agent?: HttpAgent;
+  /** For a request to a proxy: the URL that it should forward to. */
+  requestTarget?: string;
+}
+
 /** Like `fetch`, but does not follow redirects. */
-export async function nodeFetch(input: string | URL, init: FetchOptions): Promise<Response> {
+export async function nodeFetch(input: string | URL, init: NodeFetchOptions): Promise<Response> {
   const url = new URL(input);
   const { unix } = init;
   const content = new Request(url, {
@@ -100,11 +109,12 @@ export async function nodeFetch(input: string | URL, init: FetchOptions): Promis
       ? { "content-length": `${body.length}` }
       : {};
   const options = {
-    agent: agentFor(url, init),
+    agent: init.agent ?? agentFor(url, init),
     dialSignal: init.signal ?? undefined,
     maxHeaderSize: MAX_HEADER_BYTES,
     method: content.method,
     headers: { ...Object.fromEntries(content.headers), ...length },
+    ...(init.requestTarget && { path: init.requestTarget }),
     ...(unix ? { socketPath: unix } : {}),
   };
   const onResponse = (message: IncomingMessage) => resolve(responseOf(message));

@@ -38,8 +38,8 @@ interface Client {
 
 const clients = new Map<string, Client>();
 
-function clientOf({ ca, cert, key, serverName }: Tls): Client {
-  return obtain(clients, [ca, cert, key, serverName].join("\0"), () => {
+function clientOf({ ca, cert, key, serverName }: Tls, pool?: number): Client {
+  return obtain(clients, [ca, cert, key, serverName, pool].join("\0"), () => {
     const tls = { ca: usableCAs(ca), allowPartialTrustChain: true, cert, key, serverName };
     const check = (leaf: Uint8Array, name: string): void =>
       void verifyServer(withKnownIntermediates(leaf), name, ca);
@@ -140,7 +140,7 @@ export async function verifiedFetch(input: string | URL, init: FetchOptions): Pr
   const url = new URL(input);
   if (url.protocol !== "https:" || init.tls?.rejectUnauthorized === false)
     return await bunFetch(input, init);
-  const client = clientOf(init.tls ?? {});
+  const client = clientOf(init.tls ?? {}, init.pool);
   const server = obtain<Server>(client.servers, url.origin, () => ({ bypassUntil: 0, pins: [] }));
   // A stream could not be sent a second time.
   if (init.body instanceof ReadableStream || performance.now() < server.bypassUntil)

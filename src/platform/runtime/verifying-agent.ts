@@ -74,17 +74,22 @@ export function verifyingAgent(
   tls: TlsSettings,
   proxy: string | undefined,
   pooling: AgentOptions,
+  pool?: number,
 ): Agent {
   const { ca, cert, key, serverName, rejectUnauthorized } = tls;
-  return obtain(agents, [ca, cert, key, serverName, rejectUnauthorized, proxy].join("\0"), () => {
-    const agent = new Agent(pooling);
-    agent.createConnection = (options, done) => {
-      dial(options, tls, proxy).then(
-        (socket) => done?.(null, socket),
-        (error: Error) => done?.(error, undefined as never),
-      );
-      return undefined;
-    };
-    return agent;
-  });
+  return obtain(
+    agents,
+    [ca, cert, key, serverName, rejectUnauthorized, proxy, pool].join("\0"),
+    () => {
+      const agent = new Agent(pooling);
+      agent.createConnection = (options, done) => {
+        dial(options, tls, proxy).then(
+          (socket) => done?.(null, socket),
+          (error: Error) => done?.(error, undefined as never),
+        );
+        return undefined;
+      };
+      return agent;
+    },
+  );
 }

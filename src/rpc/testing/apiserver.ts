@@ -2,6 +2,7 @@
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
+import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import type { Upgrade } from "../remotecommand/mod.ts";
 import { selfSigned } from "./certificate.ts";
 
@@ -44,8 +45,8 @@ const responses: Record<string, unknown> = {
 
 export async function testApiserver(
   serve: (upgrade: Upgrade, url: URL) => void,
+  { cert, key }: KeyPair = selfSigned("testserver"),
 ): Promise<TestApiserver> {
-  const { cert, key } = selfSigned("testserver");
   const upgrades: string[] = [];
   const sockets = new Set<Duplex>();
   const server = createServer({ cert, key }, (request, response) => {

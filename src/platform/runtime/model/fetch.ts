@@ -14,6 +14,8 @@ export interface FetchOptions extends RequestInit {
    * as Go does. This loads node:http for the first request.
    */
   checksExtraCertificates?: boolean;
+  /** Requests with different numbers share no connection. */
+  pool?: number | undefined;
   /** False for a response that may stay open for hours: see fetch-budget.ts. */
   timeout?: boolean;
 }

@@ -1,4 +1,5 @@
 // Bun's `fetch`, with a check of the server's certificate before the request is sent.
+import { obtain } from "../../../tls/recent.ts";
 import type { FetchOptions } from "../../model/fetch.ts";
 
 type Tls = NonNullable<FetchOptions["tls"]>;
@@ -11,10 +12,15 @@ export type LeafCheck = (leaf: Uint8Array, name: string) => void;
 
 export type Fetch = (input: string | URL, init: FetchOptions) => Promise<Response>;
 
+const sessions = new Map<string, Bun.FetchSession>();
+
+const sessionOf = ({ pool }: FetchOptions): Bun.FetchSession | undefined =>
+  pool === undefined ? undefined : obtain(sessions, `${pool}`, () => new Bun.FetchSession());
+
 /** Callers set their own deadlines. Bun's would end any request after five idle minutes. */
 export const bunFetch: Fetch = (input, init) =>
   // biome-ignore lint/style/noRestrictedGlobals: the options say which proxy, or none
-  fetch(input, { ...init, timeout: false } as RequestInit);
+  fetch(input, { session: sessionOf(init), ...init, timeout: false } as RequestInit);
 
 /** Returns a `fetch` with a connection pool of its own. Bun uses only HTTP/1.1 for it. */
 export function checkingFetch(tls: Tls, check: LeafCheck): Fetch {
