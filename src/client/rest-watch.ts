@@ -64,9 +64,9 @@ class SilenceTimer {
   }
 }
 
-/** An aggregated API may send objects without a UID, or without metadata. */
+/** An aggregated API may send objects without a UID. */
 const identityOf = ({ metadata }: KubeObject): string =>
-  metadata?.uid ?? `${metadata?.namespace}/${metadata?.name}`;
+  metadata.uid ?? `${metadata.namespace}/${metadata.name}`;
 
 /** Where a watch can continue without losing or repeating an event. */
 class Position {
@@ -86,11 +86,13 @@ class Position {
   }
 
   advance({ type, object }: WatchEvent): void {
+    // Nothing checks the events of an aggregated API.
+    if (!object?.metadata) return;
     if (this.resourceVersion === undefined && type === "ADDED") {
       this.#initial?.set(identityOf(object), object);
       return;
     }
-    this.resourceVersion = object.metadata?.resourceVersion;
+    this.resourceVersion = object.metadata.resourceVersion;
     this.#initial = undefined;
   }
 
