@@ -38,22 +38,16 @@ afterAll(() => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-async function listen(
-  kind: "https" | "http",
-  handler: Handler,
-): Promise<{ url: string; connections: () => number }> {
+async function listen(kind: "https" | "http", handler: Handler): Promise<{ url: string }> {
   const tls = { ...server, ca: pki.ca, requestCert: true, rejectUnauthorized: false };
-  let connections = 0;
   const created =
     kind === "http"
       ? createPlainServer(handler)
       : createSecureServer({ ...tls, allowHTTP1: true }, handler as never);
-  created.on(kind === "http" ? "connection" : "secureConnection", () => connections++);
   await new Promise<void>((resolve) => created.listen(0, "127.0.0.1", resolve));
   closers.push(() => created.close());
   return {
     url: `${kind === "http" ? "http" : "https"}://127.0.0.1:${(created.address() as AddressInfo).port}`,
-    connections: () => connections,
   };
 }
 
@@ -135,7 +129,9 @@ for (const http1 of [false, true]) {
 
 test("many watches and requests share one HTTP/2 connection", async () => {
   let open = 0;
+  const clientPorts = new Set<number | undefined>();
   const s = await listen("https", (req, res) => {
+    clientPorts.add(req.socket.remotePort);
     if (!req.url?.includes("watch=true")) return send(res, 200, {});
     open++;
     res.writeHead(200);
@@ -152,8 +148,8 @@ test("many watches and requests share one HTTP/2 connection", async () => {
   });
   await Promise.all(watches);
   await Promise.all(Array.from({ length: 20 }, () => c.raw("/version")));
-  // An earlier one only shows the certificate to the verifier.
-  expect(s.connections()).toBe(2);
+  // The verifier's probe carries no request, and may end before the server counts it.
+  expect([...clientPorts]).toEqual([expect.any(Number)]);
 });
 
 test("stripManagedFields removes managedFields from lists and watches", async () => {
