@@ -1,6 +1,8 @@
 // A load generator's HTTP/2 connection. It sends pre-encoded frames, so that it costs less CPU than
 // the server.
+
 import type { Socket } from "bun";
+import { putUint32 } from "../../src/platform/big-endian.ts";
 import {
   clientPreface,
   DEFAULT_FRAME_SIZE,
@@ -8,7 +10,6 @@ import {
   FrameReader,
   FrameType,
   MAX_WINDOW,
-  putUint32,
   Setting,
   settingsFrame,
   wordFrame,

@@ -26,6 +26,10 @@ export function isReason(error: unknown, reason: string): boolean {
 }
 /** Whether the object or its resource does not exist. */
 export const isNotFound = (e: unknown) => isReason(e, "NotFound");
+/** For `catch`: turns NotFound into undefined, and throws any other error again. */
+export function ignoreNotFound(error: unknown): undefined {
+  if (!isNotFound(error)) throw error;
+}
 /** Whether authorization or admission denied a request. */
 export const isForbidden = (e: unknown) => isReason(e, "Forbidden");
 /**

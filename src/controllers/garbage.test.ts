@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
-import { isNotFound } from "../api/status.ts";
+import { ignoreNotFound } from "../api/status.ts";
 import { DEFAULT_VERSION } from "../api/version.ts";
 import {
   type Collection,
@@ -44,12 +44,9 @@ async function cluster(...controllers: string[]) {
 }
 
 const exists = async (api: MemoryApi, of: Collection, name: string) => {
-  try {
-    return await resource(api, of, of.namespaced ? "default" : undefined).get(name);
-  } catch (error) {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  }
+  return resource(api, of, of.namespaced ? "default" : undefined)
+    .get(name)
+    .catch(ignoreNotFound);
 };
 
 const ref = (of: Collection, owner: KubeObject, block = true) => ({

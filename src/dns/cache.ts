@@ -1,9 +1,10 @@
 // Caches upstream responses, with negative caching (RFC 2308) and serve-stale (RFC 8767). Callers
 // pass the time, in milliseconds.
 
+import { getUint32 } from "../platform/big-endian.ts";
 import { LruCache } from "../platform/lru-cache.ts";
 import { type CacheConfig, isInZones } from "./model/config.ts";
-import { Rcode, RecordType, type ScannedRecord, scanResponse, u32, withoutOpt } from "./wire.ts";
+import { Rcode, RecordType, type ScannedRecord, scanResponse, withoutOpt } from "./wire.ts";
 
 export interface CacheEntry {
   /** The response, without OPT. */
@@ -99,7 +100,9 @@ export class AnswerCache {
     const hasAnswer = records.some((r) => r.section === "answer");
     const failed = rcode !== Rcode.NOERROR && rcode !== Rcode.NXDOMAIN;
     const negative = !hasAnswer || rcode === Rcode.NXDOMAIN;
-    const ttls = records.map((r) => [r.ttlOffset, u32(message, r.ttlOffset) & 0x7fffffff] as const);
+    const ttls = records.map(
+      (r) => [r.ttlOffset, getUint32(message, r.ttlOffset) & 0x7fffffff] as const,
+    );
     const { success, denial, servfailTtl, stale } = this.#config;
     const { ttl, min, capacity, except } = negative ? denial : success;
     const responseTtl = negative ? negativeTtl(message, records, ttl) : minTtl(ttls, ttl);
@@ -138,7 +141,9 @@ function negativeTtl(
   max: number,
 ): number | undefined {
   const soa = records.find((r) => r.type === RecordType.SOA && r.section === "authority");
-  return soa ? Math.min(max, u32(message, soa.ttlOffset), u32(message, soa.end - 4)) : undefined;
+  return soa
+    ? Math.min(max, getUint32(message, soa.ttlOffset), getUint32(message, soa.end - 4))
+    : undefined;
 }
 
 /** The remaining TTLs, or the stale TTL if the entry has expired. */

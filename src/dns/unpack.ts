@@ -1,5 +1,6 @@
 // Decodes a response into records, so that their names can be rewritten (RFC 1035, 2782, 3403,
 // 6672).
+import { getUint32 } from "../platform/big-endian.ts";
 import {
   type RecordData,
   RecordType,
@@ -9,7 +10,6 @@ import {
   type ScannedRecord,
   scanResponse,
   skipName,
-  u32,
   WireError,
 } from "./wire.ts";
 
@@ -63,7 +63,11 @@ export function unpack(b: Uint8Array): Reply {
   const recordsIn = (section: ScannedRecord["section"]): ResourceRecord[] =>
     records
       .filter((r) => r.section === section && r.type !== RecordType.OPT)
-      .map((r) => ({ name: readName(b, r.start), ttl: u32(b, r.ttlOffset), data: dataOf(b, r) }));
+      .map((r) => ({
+        name: readName(b, r.start),
+        ttl: getUint32(b, r.ttlOffset),
+        data: dataOf(b, r),
+      }));
   return {
     rcode,
     authoritative: (b[2]! & 4) !== 0,

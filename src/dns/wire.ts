@@ -1,6 +1,8 @@
 // Encodes and decodes DNS messages (RFC 1035, 6891), as far as needed to parse queries, write
 // responses and relay upstream ones.
 
+import { getUint16 } from "../platform/big-endian.ts";
+
 export const RecordType = {
   A: 1,
   NS: 2,
@@ -52,9 +54,6 @@ export class WireError extends Error {
   }
 }
 
-const u16 = (b: Uint8Array, at: number) => (b[at]! << 8) | b[at + 1]!;
-export const u32 = (b: Uint8Array, at: number) =>
-  ((b[at]! << 24) | (b[at + 1]! << 16) | (b[at + 2]! << 8) | b[at + 3]!) >>> 0;
 export function putU16(b: Uint8Array, at: number, value: number): void {
   b[at] = value >>> 8;
   b[at + 1] = value & 255;
@@ -89,7 +88,7 @@ export function readName(b: Uint8Array, at: number): string {
     if (length === 0) return labels.join(".");
     if (length >= 0xc0) {
       if (++jumps > 32) throw new WireError("compression loop");
-      at = u16(b, at) & 0x3fff;
+      at = getUint16(b, at) & 0x3fff;
       continue;
     }
     if (length > 63 || at + 1 + length > b.length) throw new WireError("bad label");
@@ -120,24 +119,24 @@ export interface Query {
  * than a header.
  */
 export function parseQuery(b: Uint8Array): Query {
-  const flags = u16(b, 2);
+  const flags = getUint16(b, 2);
   const opcode = (flags >> 11) & 15;
   if (opcode !== 0) throw new WireError("opcode", Rcode.NOTIMP);
-  if (u16(b, 4) !== 1 || u16(b, 6) !== 0) throw new WireError("not one question");
+  if (getUint16(b, 4) !== 1 || getUint16(b, 6) !== 0) throw new WireError("not one question");
   const end = skipName(b, 12) + 4;
   if (end > b.length) throw new WireError("question runs past the end");
   let edns: Query["edns"];
   let at = end;
-  for (let i = u16(b, 8) + u16(b, 10); i > 0; i--) {
+  for (let i = getUint16(b, 8) + getUint16(b, 10); i > 0; i--) {
     const name = at;
     at = skipName(b, at);
     if (at + 10 > b.length) throw new WireError("record runs past the end");
-    const length = u16(b, at + 8);
+    const length = getUint16(b, at + 8);
     if (at + 10 + length > b.length) throw new WireError("record runs past the end");
-    if (u16(b, at) === RecordType.OPT) {
+    if (getUint16(b, at) === RecordType.OPT) {
       if (edns || b[name] !== 0) throw new WireError("more than one OPT");
       edns = {
-        size: Math.max(512, u16(b, at + 2)),
+        size: Math.max(512, getUint16(b, at + 2)),
         version: b[at + 5]!,
         dnssecOk: (b[at + 6]! & 0x80) !== 0,
         hasOptions: length > 0,
@@ -146,10 +145,10 @@ export function parseQuery(b: Uint8Array): Query {
     at += 10 + length;
   }
   return {
-    id: u16(b, 0),
+    id: getUint16(b, 0),
     name: readName(b, 12),
-    type: u16(b, end - 4),
-    class: u16(b, end - 2),
+    type: getUint16(b, end - 4),
+    class: getUint16(b, end - 2),
     opcode,
     recursionDesired: (flags & RD) !== 0,
     checkingDisabled: (flags & CD) !== 0,
@@ -239,7 +238,7 @@ class Writer {
     this.#name(name);
     this.#u16(recordTypeOf(data));
     this.#u16(CLASS_IN);
-    this.#u32(ttl);
+    this.#getUint32(ttl);
     const length = this.at;
     this.at += 2;
     this.#data(data);
@@ -283,7 +282,7 @@ class Writer {
       case "SOA":
         this.#name(d.mname);
         this.#name(d.rname);
-        for (const n of d.numbers) this.#u32(n);
+        for (const n of d.numbers) this.#getUint32(n);
     }
   }
 
@@ -292,7 +291,7 @@ class Writer {
     this.at += 2;
   }
 
-  #u32(value: number): void {
+  #getUint32(value: number): void {
     putU32(scratch, this.at, value);
     this.at += 4;
   }
@@ -380,7 +379,7 @@ const flagsOf = (query: Query, rcode: number, extraFlags: number) =>
 export function encodeError(b: Uint8Array, rcode: number): Uint8Array {
   const out = new Uint8Array(12);
   out.set(b.subarray(0, 2));
-  putU16(out, 2, QR | RA | (u16(b, 2) & (0x7800 | RD)) | (rcode & 15));
+  putU16(out, 2, QR | RA | (getUint16(b, 2) & (0x7800 | RD)) | (rcode & 15));
   return out;
 }
 
@@ -440,24 +439,30 @@ const sections = ["answer", "authority", "additional"] as const;
  */
 export function scanResponse(b: Uint8Array): ScannedResponse {
   if (b.length < 12) throw new WireError("shorter than a header");
-  const flags = u16(b, 2);
-  if (!(flags & QR) || u16(b, 4) !== 1) throw new WireError("not a response to one question");
+  const flags = getUint16(b, 2);
+  if (!(flags & QR) || getUint16(b, 4) !== 1) throw new WireError("not a response to one question");
   const questionEnd = skipName(b, 12) + 4;
   const records: ScannedRecord[] = [];
   let at = questionEnd;
   sections.forEach((section, i) => {
-    for (let n = u16(b, 6 + 2 * i); n > 0; n--) {
+    for (let n = getUint16(b, 6 + 2 * i); n > 0; n--) {
       const start = at;
       at = skipName(b, at);
       if (at + 10 > b.length) throw new WireError("record runs past the end");
       const rdataOffset = at + 10;
-      const end = rdataOffset + u16(b, at + 8);
+      const end = rdataOffset + getUint16(b, at + 8);
       if (end > b.length) throw new WireError("record runs past the end");
-      records.push({ section, start, type: u16(b, at), ttlOffset: at + 4, rdataOffset, end });
+      records.push({ section, start, type: getUint16(b, at), ttlOffset: at + 4, rdataOffset, end });
       at = end;
     }
   });
-  return { id: u16(b, 0), rcode: flags & 15, truncated: (flags & TC) !== 0, questionEnd, records };
+  return {
+    id: getUint16(b, 0),
+    rcode: flags & 15,
+    truncated: (flags & TC) !== 0,
+    questionEnd,
+    records,
+  };
 }
 
 /** Removes the OPT record, which is hop-by-hop. */
@@ -468,7 +473,7 @@ export function withoutOpt(b: Uint8Array, scanned: ScannedResponse): Uint8Array 
   out.set(b.subarray(0, opt.start));
   // Only additional records follow, and their compression pointers refer to names before the OPT.
   out.set(b.subarray(opt.end), opt.start);
-  putU16(out, 10, u16(b, 10) - 1);
+  putU16(out, 10, getUint16(b, 10) - 1);
   return out;
 }
 
@@ -482,7 +487,7 @@ export function encodeForwardedReply(
   ttls: readonly (readonly [at: number, ttl: number])[],
   limit: number,
 ): Uint8Array {
-  const rcode = u16(b, 2) & 15;
+  const rcode = getUint16(b, 2) & 15;
   const fits = b.length + (query.edns ? OPT_BYTES : 0) <= limit;
   const body = fits ? b.length : 12 + query.question.length;
   const out = new Uint8Array(body + (query.edns ? OPT_BYTES : 0));
@@ -494,7 +499,7 @@ export function encodeForwardedReply(
   putU16(out, 2, flagsOf(query, rcode, fits ? 0 : TC));
   if (query.edns) {
     writeOpt(out, body, rcode, query.edns.dnssecOk);
-    putU16(out, 10, u16(out, 10) + 1);
+    putU16(out, 10, getUint16(out, 10) + 1);
   }
   return out;
 }

@@ -10,7 +10,7 @@ import type * as storage from "../api/gen/storage/v1.ts";
 import { toBytes } from "../api/quantity.ts";
 import { expandedSize, shouldDelete, volumeName } from "../api/rules/local-volumes.ts";
 import { isClaimed, storageClassOf } from "../api/rules/volumes.ts";
-import { isAlreadyExists, isNotFound } from "../api/status.ts";
+import { ignoreNotFound, isAlreadyExists } from "../api/status.ts";
 import { EventRecorder, referenceTo } from "../client/events.ts";
 import { InformerFactory } from "../client/informer.ts";
 import {
@@ -212,7 +212,7 @@ export class Provisioner implements Component {
     const patch = { metadata: { annotations: { [PATH_ANNOTATION]: path } } };
     await this.#options.transport
       .patch({ ...persistentVolumes, name: metadata.name! }, "merge", patch)
-      .catch(ignoreMissing);
+      .catch(ignoreNotFound);
   }
 
   async #provision(pool: Pool, claim: core.PersistentVolumeClaim): Promise<void> {
@@ -289,7 +289,7 @@ export class Provisioner implements Component {
     if (this.#hasOnlyDirectories(pool) && !volume.spec.nodeAffinity) return;
     await transport
       .delete({ ...persistentVolumes, name }, { preconditions: { uid: live.metadata.uid } })
-      .catch(ignoreMissing);
+      .catch(ignoreNotFound);
     this.#log.info("Deleted volume", { volume: name });
   }
 
@@ -311,14 +311,14 @@ export class Provisioner implements Component {
     if (!name) return false;
     const claim = await this.#options.transport
       .get<core.PersistentVolumeClaim>({ ...persistentVolumeClaims, namespace, name })
-      .catch(ignoreMissing);
+      .catch(ignoreNotFound);
     return claim?.spec.volumeName === metadata.name;
   }
 
   #liveVolume(name: string): Promise<core.PersistentVolume | undefined> {
     return this.#options.transport
       .get<core.PersistentVolume>({ ...persistentVolumes, name })
-      .catch(ignoreMissing);
+      .catch(ignoreNotFound);
   }
 
   async #removeDirectory(pool: Pool, { metadata, spec }: core.PersistentVolume): Promise<void> {
@@ -348,8 +348,4 @@ export class Provisioner implements Component {
     const target = { ...persistentVolumeClaims, namespace, name: name!, subresource: "status" };
     await transport.patch(target, "merge", { status: patch(capacity) });
   }
-}
-
-function ignoreMissing(error: unknown): undefined {
-  if (!isNotFound(error)) throw error;
 }

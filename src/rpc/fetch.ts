@@ -1,9 +1,9 @@
 import { logger, stackOf } from "../platform/log.ts";
 import type { Exchange } from "./model/exchange.ts";
+import { fieldValue } from "./model/fields.ts";
 import { ErrorCode } from "./model/http2-errors.ts";
 import { toHeaders } from "./model/metadata.ts";
 import type { StreamListener } from "./model/stream.ts";
-import { headerValue } from "./web/base.ts";
 
 const log = logger("rpc");
 
@@ -19,9 +19,9 @@ export function serveFetch(
   let sentHead = false;
   let drained: (() => void) | undefined;
   const respond = async () => {
-    const url = `${headerValue(fields, ":scheme")}://${headerValue(fields, ":authority") || "localhost"}${headerValue(fields, ":path")}`;
+    const url = `${fieldValue(fields, ":scheme")}://${fieldValue(fields, ":authority") || "localhost"}${fieldValue(fields, ":path")}`;
     const response = await fetch(
-      new Request(url, { method: headerValue(fields, ":method"), headers: toHeaders(fields) }),
+      new Request(url, { method: fieldValue(fields, ":method"), headers: toHeaders(fields) }),
     );
     const head = [":status", String(response.status)];
     for (const [name, value] of response.headers)
@@ -36,7 +36,7 @@ export function serveFetch(
   };
   const failed = (error: unknown) => {
     log.error("Failed to handle request", error, {
-      path: headerValue(fields, ":path"),
+      path: fieldValue(fields, ":path"),
       stack: stackOf(error),
     });
     if (sentHead) exchange.reset(ErrorCode.INTERNAL_ERROR);

@@ -4,6 +4,7 @@
 
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { Heap } from "../platform/heap.ts";
+import { backoffDelay } from "../platform/time/backoff.ts";
 import { eventLabel } from "./event-labels.ts";
 import { type ClusterEvent, isPodWorthRequeuing, PREEMPTION } from "./hints.ts";
 import { isResize, type PodInfo } from "./pod-info.ts";
@@ -328,7 +329,8 @@ export class SchedulingQueue {
   }
 
   #backoffOf(queued: QueuedPodInfo): number {
-    return Math.min(this.#maxBackoff, this.#initialBackoff * 2 ** Math.max(0, queued.attempts - 1));
+    const backoff = { initial: this.#initialBackoff, max: this.#maxBackoff };
+    return backoffDelay(backoff, Math.max(0, queued.attempts - 1));
   }
 
   #retry(queued: QueuedPodInfo, now: number, event: string): void {

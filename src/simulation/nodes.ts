@@ -3,7 +3,7 @@
 import type * as core from "../api/gen/core/v1.ts";
 import { simulationAnnotationKey } from "../api/rules/simulated.ts";
 import { FAKE_NODE_ANNOTATION } from "../api/rules/well-known.ts";
-import { isAlreadyExists, isNotFound } from "../api/status.ts";
+import { ignoreNotFound, isAlreadyExists } from "../api/status.ts";
 import type { KubernetesVersion } from "../api/version.ts";
 import { nodes } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
@@ -130,8 +130,6 @@ export async function ensureNodes(
     await api.patch({ ...nodes, name }, "merge", { metadata: { annotations } });
   });
   await inParallel(surplus, async (name) => {
-    await api.delete({ ...nodes, name }).catch((error: unknown) => {
-      if (!isNotFound(error)) throw error;
-    });
+    await api.delete({ ...nodes, name }).catch(ignoreNotFound);
   });
 }

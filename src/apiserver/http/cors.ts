@@ -1,9 +1,10 @@
 // Implements --cors-allowed-origins. As upstream, CORS precedes authentication, because a preflight
 // has no credentials.
+
 import { RE2JS } from "re2js";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
-import { headerValue } from "../../rpc/web/base.ts";
+import { fieldValue } from "../../rpc/model/fields.ts";
 import {
   corsExposeHeaders,
   corsPreflightHeaders,
@@ -58,7 +59,7 @@ export class AllowedOrigins {
     fields: readonly string[],
     isGrpc: boolean,
   ): Exchange | "answered" | undefined {
-    const origin = headerValue(fields, "origin");
+    const origin = fieldValue(fields, "origin");
     if (
       !origin ||
       origin.length > MAX_ORIGIN_LENGTH ||
@@ -73,7 +74,7 @@ export class AllowedOrigins {
       "vary",
       "origin",
     ];
-    if (headerValue(fields, ":method") !== "OPTIONS")
+    if (fieldValue(fields, ":method") !== "OPTIONS")
       return withResponseHeaders(exchange, (head) => [
         ...allow,
         ...(isGrpc ? corsExposeHeaders(head) : restHeaders),

@@ -2,7 +2,7 @@
 // (k8s.io/component-helpers/apimachinery/lease).
 import type * as coordination from "../../api/gen/coordination/v1.ts";
 import { microTimestamp } from "../../api/rules/time.ts";
-import { isNotFound } from "../../api/status.ts";
+import { ignoreNotFound, isNotFound } from "../../api/status.ts";
 import { createHash } from "../../platform/hash.ts";
 import { randomUUID } from "../../platform/uuid.ts";
 import type { MutableObject } from "../model/object.ts";
@@ -128,8 +128,6 @@ export class IdentityLease {
   }
 
   async #remove(name: string): Promise<void> {
-    await remove(this.#registry, this.#leases, context, NAMESPACE, name).catch((error: unknown) => {
-      if (!isNotFound(error)) throw error;
-    });
+    await remove(this.#registry, this.#leases, context, NAMESPACE, name).catch(ignoreNotFound);
   }
 }

@@ -30,7 +30,8 @@ export interface PodLink {
   limits?: Limits;
 }
 
-const hostCidr = (address: Address) => `${formatAddress(address)}/${addressBits(address.family)}`;
+export const hostCidr = (address: Address) =>
+  `${formatAddress(address)}/${addressBits(address.family)}`;
 
 /**
  * A static neighbour entry is needed, because proxy ARP only answers if the host has a route to the

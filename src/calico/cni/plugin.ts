@@ -1,7 +1,7 @@
 // Calico's CNI plugins: `calico` connects a pod, and `calico-ipam` assigns its addresses. Both run
 // in the caller's process.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { type Address, addressBits, formatAddress, parseAddress } from "../../api/rules/ip.ts";
+import { type Address, formatAddress, parseAddress } from "../../api/rules/ip.ts";
 import { namespaces, pods, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type {
@@ -15,7 +15,7 @@ import { Ipam } from "../ipam/mod.ts";
 import { containerHandle } from "../ipam/model/names.ts";
 import { hostVethName } from "../model/veth-name.ts";
 import type { ContainerEndpoint } from "./endpoints.ts";
-import { check, connect, disconnect, linkExists } from "./link.ts";
+import { check, connect, disconnect, hostCidr, linkExists } from "./link.ts";
 import { type PodRequest, podRequest } from "./request.ts";
 
 export interface CalicoCniOptions {
@@ -35,7 +35,6 @@ const MTU = 1500;
 
 const handleOf = ({ config, containerId }: CniCall) =>
   containerHandle(config.name ?? "", containerId);
-const hostCidr = (address: Address) => `${formatAddress(address)}/${addressBits(address.family)}`;
 
 function requestedAddresses({ args }: CniCall): Address[] {
   if (!args.IP) return [];

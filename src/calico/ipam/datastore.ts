@@ -2,7 +2,7 @@
 
 import { isObject } from "../../api/equal.ts";
 import type { KubeObject } from "../../api/object.ts";
-import { isAlreadyExists, isConflict, isNotFound } from "../../api/status.ts";
+import { ignoreNotFound, isAlreadyExists, isConflict, isNotFound } from "../../api/status.ts";
 import { type Collection, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 
@@ -19,12 +19,7 @@ export class Datastore {
   }
 
   async find<T>(collection: Collection<T>, name: string): Promise<T | undefined> {
-    try {
-      return await resource(this.#transport, collection).get(name);
-    } catch (error) {
-      if (isNotFound(error)) return undefined;
-      throw error;
-    }
+    return resource(this.#transport, collection).get(name).catch(ignoreNotFound);
   }
 
   async list<T>(

@@ -1,6 +1,8 @@
 // The controllers that copy Kubernetes' objects to an etcd datastore.
+
 import { deepEqual } from "../../api/equal.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { ignoreNotFound } from "../../api/status.ts";
 import { type Handler, InformerFactory } from "../../client/informer.ts";
 import {
   type Collection,
@@ -25,7 +27,6 @@ import {
   podEndpointLabels,
   serviceAccountProfile,
 } from "../kubernetes/workloads.ts";
-import { unlessNotFound } from "../model/not-found.ts";
 import {
   ACCOUNT_PROFILE_PREFIX,
   calicoNodes,
@@ -112,7 +113,7 @@ const podEndpoints: Copier = ({ cluster, datastore, clock, queueing, queueAfter 
       if (!deadlines.has(endpoint)) deadlines.set(endpoint, clock.elapsed() + ORPHAN_GRACE);
       const remaining = deadlines.get(endpoint)! - clock.elapsed();
       if (remaining > 0) return queueAfter(key, remaining);
-      if (await resource(cluster.transport, pods, namespace).get(name).catch(unlessNotFound))
+      if (await resource(cluster.transport, pods, namespace).get(name).catch(ignoreNotFound))
         return;
       const preconditions = { resourceVersion: endpoint.metadata.resourceVersion };
       await resource(datastore.transport, workloadEndpoints, namespace).delete(
@@ -171,7 +172,7 @@ const kubernetesNodes: Copier = ({ cluster, datastore, queueing, queueAfter }) =
     // Deleting a node releases its addresses, so a cache that may be behind must not decide it.
     const original =
       originals.lister.get(name) ??
-      (await resource(cluster.transport, nodes).get(name).catch(unlessNotFound));
+      (await resource(cluster.transport, nodes).get(name).catch(ignoreNotFound));
     for (const node of copies.lister.byIndex(INDEX, name)) {
       const desired = original && withKubernetesLabels(node, original.metadata.labels);
       if (!desired) await api.delete(node.metadata.name!);

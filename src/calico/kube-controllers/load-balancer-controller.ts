@@ -3,7 +3,7 @@
 // it is removed from the status. A crash therefore never leaves two Services with the same address.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { type Address, formatAddress } from "../../api/rules/ip.ts";
-import { isNotFound } from "../../api/status.ts";
+import { ignoreNotFound } from "../../api/status.ts";
 import { referenceTo } from "../../client/events.ts";
 import { keyOf, namespaces, services, splitKey } from "../../client/resources.ts";
 import { ExponentialLimiter, WorkQueue } from "../../client/workqueue.ts";
@@ -115,7 +115,7 @@ export function loadBalancerController({ informers, events, clock, log }: Contex
     // Bypass the cache, so that a stale version cannot cause a release.
     const service = await transport
       .get<coreV1.Service>({ ...services, ...splitKey(key) })
-      .catch((error: unknown) => (isNotFound(error) ? undefined : Promise.reject(error)));
+      .catch(ignoreNotFound);
     // Release the addresses of a deleted Service, which may have been recreated with the same name.
     for (const { handle } of allocations)
       if (!service || handle !== handleOf(service)) await ipam.releaseHandle(handle);

@@ -5,21 +5,17 @@ import {
   conditions,
   ignored,
   intOrString,
+  object,
   type Schema,
+  text,
   unsupported,
 } from "./schema.ts";
 
-const text = (overrides: Schema = {}): Schema => ({ type: "string", ...overrides });
 const list = (items: Schema, maxItems?: number, type = "atomic"): Schema => ({
   type: "array",
   items,
   ...(maxItems ? { maxItems } : {}),
   "x-kubernetes-list-type": type,
-});
-const object = (properties: Record<string, Schema>, overrides: Schema = {}): Schema => ({
-  type: "object",
-  properties,
-  ...overrides,
 });
 
 // The selector pattern does not check that parentheses are balanced.

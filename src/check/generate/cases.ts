@@ -1,16 +1,9 @@
 // Combines the changes that are worth a try into a few cases.
+
 import { deepEqual, isObject } from "../../api/equal.ts";
+import { overlap } from "./excuses.ts";
 import { keyOfSettings, type Setting } from "./settings.ts";
-import {
-  allOf,
-  holds,
-  isBlank,
-  keyOfPath,
-  type Path,
-  pathsIn,
-  startsWith,
-  type Term,
-} from "./terms.ts";
+import { allOf, holds, isBlank, keyOfPath, type Path, pathsIn, type Term } from "./terms.ts";
 import { type ChartValues, RENAME, SWITCH } from "./values.ts";
 
 /** A change, with the values that its branch needs. Some of those may only have to stay. */
@@ -25,8 +18,6 @@ export interface Plan {
 
 const MAX_COMBINED_CASES = 12;
 const MAX_FORMER_CASES = 3;
-
-const overlap = (a: Path, b: Path): boolean => startsWith(a, b) || startsWith(b, a);
 
 /**
  * Adds settings with which a condition has the wanted result. Returns nothing if there are none.

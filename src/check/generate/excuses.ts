@@ -60,7 +60,7 @@ export const missesSample = ({ missing = "" }: Problem): boolean => SAMPLE_NAME.
 export const refersToSample = ({ message }: Problem): boolean =>
   SAMPLE_NAME.test(message) && /Not found|already bound|has no (key|port)/.test(message);
 
-const overlap = (a: Path, b: Path): boolean => startsWith(a, b) || startsWith(b, a);
+export const overlap = (a: Path, b: Path): boolean => startsWith(a, b) || startsWith(b, a);
 
 const isInside = (a: Path, b: Path): boolean => a.length > b.length && startsWith(a, b);
 

@@ -1,6 +1,6 @@
 // Passes the requests of Helm and of plain manifests to a cluster, and records its responses.
 import { type KubeObject, parseApiVersion } from "../../api/object.ts";
-import { isNotFound, type Status } from "../../api/status.ts";
+import { ignoreNotFound, type Status } from "../../api/status.ts";
 import type { Target } from "../../client/transport.ts";
 import { refusalProblems, warningProblem } from "../judge/requests.ts";
 import { idOfRef, type ObjectRef } from "../model/manifest.ts";
@@ -47,10 +47,7 @@ export class Recorder {
 
   async get(target: NamedTarget): Promise<KubeObject | undefined> {
     if (![target.name, target.namespace ?? ""].every(isPathSegment)) return undefined;
-    return this.#cluster.api.get(target).catch((error: unknown) => {
-      if (isNotFound(error)) return undefined;
-      throw error;
-    });
+    return this.#cluster.api.get(target).catch(ignoreNotFound);
   }
 
   async fetch(request: Request): Promise<Response> {

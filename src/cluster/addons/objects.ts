@@ -1,7 +1,7 @@
 // Reads and writes of the API objects that add-ons manage.
 import type { KubeObject } from "../../api/object.ts";
 import { DEFAULTS_MANAGER } from "../../api/rules/default-objects.ts";
-import { isAlreadyExists, isNotFound } from "../../api/status.ts";
+import { ignoreNotFound, isAlreadyExists } from "../../api/status.ts";
 import { endpointSlices, namespaces } from "../../client/resources.ts";
 import type { ApiTransport, Target, WriteOptions } from "../../client/transport.ts";
 
@@ -23,10 +23,7 @@ export const getIfExists = (
   api: ApiTransport,
   target: NamedTarget,
 ): Promise<UnstructuredObject | undefined> =>
-  api.get<UnstructuredObject>(target).catch((e: unknown) => {
-    if (!isNotFound(e)) throw e;
-    return undefined;
-  });
+  api.get<UnstructuredObject>(target).catch(ignoreNotFound);
 
 /** Reads first, because admission may refuse a create even if the object exists. */
 export async function createIfMissing(

@@ -1,6 +1,6 @@
 import { LEAVING_ANNOTATION } from "../../api/rules/node-join.ts";
+import { ignoreNotFound } from "../../api/status.ts";
 import { nodes, resource } from "../../client/resources.ts";
-import { ignoreNotFound } from "../../controllers/nodejoin/removal.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { withOfflineFallback } from "../model/offline.ts";

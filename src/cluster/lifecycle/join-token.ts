@@ -2,9 +2,9 @@
 
 import { UsageError } from "../../api/options/usage-error.ts";
 import { familyOf, joinHostPort } from "../../api/rules/ip.ts";
+import { ignoreNotFound } from "../../api/status.ts";
 import { HttpTransport, type RestConfig } from "../../client/http.ts";
 import { configMaps, resource } from "../../client/resources.ts";
-import { ignoreNotFound } from "../../controllers/nodejoin/removal.ts";
 import { listBlockingChains } from "../../network/firewall/firewall.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { urlPort } from "../../platform/url-port.ts";

@@ -1,9 +1,10 @@
 // Takes another machine out of the cluster, for `kubun machines remove`.
 
 import type * as core from "../../api/gen/core/v1.ts";
+import { ignoreNotFound } from "../../api/status.ts";
 import { nodes, persistentVolumes, pods, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { ignoreNotFound, removeNode } from "../../controllers/nodejoin/removal.ts";
+import { removeNode } from "../../controllers/nodejoin/removal.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { isOnNode } from "../../provisioner/core.ts";
 import { adminApi, PROBE_TIMEOUT } from "../control-plane/machines/admin.ts";

@@ -2,7 +2,7 @@
 // So one that has only guessed its cluster first looks for another.
 import { setTimeout as delay } from "node:timers/promises";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
-import { isForbidden, isNotFound } from "../../api/status.ts";
+import { ignoreNotFound, isForbidden, isNotFound } from "../../api/status.ts";
 import { HttpTransport, type RestConfig } from "../../client/http.ts";
 import { builtin, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -27,9 +27,7 @@ function leaseCheck(api: ApiTransport, part: Singleton): () => Promise<boolean> 
   const leases = resource(api, builtin("coordination.k8s.io/v1/Lease"), "kube-system");
   let seen = { renewTime: "", at: 0 };
   return async () => {
-    const lease = await leases.get(`kube-${part}`).catch((error: unknown) => {
-      if (!isNotFound(error)) throw error;
-    });
+    const lease = await leases.get(`kube-${part}`).catch(ignoreNotFound);
     const { holderIdentity, renewTime = "", leaseDurationSeconds = 0 } = lease?.spec ?? {};
     if (renewTime !== seen.renewTime) seen = { renewTime, at: performance.now() };
     return Boolean(holderIdentity) && performance.now() < seen.at + leaseDurationSeconds * 1000;

@@ -1,8 +1,9 @@
 // The credentials in a cluster's objects and settings that a rotation has to replace, or cannot.
+
 import type * as core from "../../api/gen/core/v1.ts";
+import { ignoreNotFound } from "../../api/status.ts";
 import { configMaps, nodes, resource, secrets } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { ignoreNotFound } from "../../controllers/nodejoin/removal.ts";
 import {
   clusterInfo,
   publishClusterInfo,

@@ -4,11 +4,10 @@
 import { existsSync, readFileSync } from "node:fs";
 import { text } from "../../api/options/option.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
-import { isForbidden } from "../../api/status.ts";
+import { ignoreNotFound, isForbidden } from "../../api/status.ts";
 import type { CalicoDatastore } from "../../calico/datastore/model/datastore.ts";
 import { datastoreSettings, usesEtcd } from "../../calico/datastore/settings.ts";
 import { ipPools } from "../../calico/ipam/model/resources.ts";
-import { unlessNotFound } from "../../calico/model/not-found.ts";
 import { MTU_FILE, NODENAME_FILE, readPluginFile } from "../../calico/node/plugin-files.ts";
 import { nodes, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -121,7 +120,7 @@ async function nodeNameFor(config: Config, api: ApiTransport): Promise<string> {
   if (!written || written === hostName) return hostName;
   if (config.nodename_file) return written;
   // 0.5.0 always took the host's name, so its nodes could share /var/lib/calico.
-  return (await resource(api, nodes).get(hostName).catch(unlessNotFound)) ? hostName : written;
+  return (await resource(api, nodes).get(hostName).catch(ignoreNotFound)) ? hostName : written;
 }
 
 /** Upstream's `calicoctl datastore migrate lock` clears the flag, to keep new workloads out. */
@@ -133,7 +132,7 @@ async function checkDatastoreIsReady(api: ApiTransport): Promise<void> {
       resource: "clusterinformations",
       name: "default",
     })
-    .catch((error: unknown) => (isForbidden(error) ? undefined : unlessNotFound(error)));
+    .catch((error: unknown) => (isForbidden(error) ? undefined : ignoreNotFound(error)));
   if (information?.spec?.datastoreReady === false)
     throw new Error(
       "Calico is currently not ready to process requests: datastoreReady is false in the ClusterInformation",

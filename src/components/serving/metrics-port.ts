@@ -16,6 +16,7 @@ import type { RotatingKeyPair } from "../../platform/crypto/certificate.ts";
 import { healthEndpoints, type MonitoredComponent } from "../../platform/health-endpoints.ts";
 import { logger, stackOf } from "../../platform/log.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
+import { fieldValue } from "../../rpc/model/fields.ts";
 import type { Peer } from "../../rpc/model/peer.ts";
 import type { StreamListener } from "../../rpc/model/stream.ts";
 import { scrapeResponse } from "../../rpc/prometheus/scrape.ts";
@@ -40,9 +41,6 @@ export interface MetricsPortOptions {
   /** Called instead of logging a failure to listen. It may throw. */
   onListenError?(error: unknown): void;
 }
-
-const headerValue = (fields: readonly string[], name: string): string | undefined =>
-  fields.find((_, i) => i % 2 === 1 && fields[i - 1] === name);
 
 function matchesPath(pattern: string, path: string): boolean {
   const absolute = pattern.replace(/^\/?/, "/");
@@ -137,7 +135,7 @@ export class MetricsPort implements Component {
       const warning = response.headers.has("warning")
         ? ["warning", response.headers.get("warning")!]
         : [];
-      const isHead = headerValue(fields, ":method") === "HEAD";
+      const isHead = fieldValue(fields, ":method") === "HEAD";
       exchange.sendHeaders(
         [
           ":status",
@@ -155,7 +153,7 @@ export class MetricsPort implements Component {
     void this.#handle(fields, peer)
       .catch((error: Error) => {
         logger(this.#options.name).error("Failed to handle request", error, {
-          path: headerValue(fields, ":path"),
+          path: fieldValue(fields, ":path"),
           stack: stackOf(error),
         });
         return new Response(`${error.message}\n`, { status: 500 });
@@ -168,23 +166,23 @@ export class MetricsPort implements Component {
   }
 
   async #handle(fields: readonly string[], peer: Peer): Promise<Response> {
-    const path = headerValue(fields, ":path")?.split("?")[0] ?? "/";
+    const path = fieldValue(fields, ":path")?.split("?")[0] ?? "/";
     const isAlwaysAllowed = this.#settings.authorizationAlwaysAllowPaths.some((pattern) =>
       matchesPath(pattern, path),
     );
     const denial =
       !isAlwaysAllowed &&
-      (await this.#auth.denialResponse(path, headerValue(fields, "authorization"), peer));
+      (await this.#auth.denialResponse(path, fieldValue(fields, "authorization"), peer));
     if (denial) return denial;
     const { metrics, nativeHistograms } = this.#options.component;
     if (path === "/metrics" && metrics)
       return scrapeResponse(
         { text: metrics, native: nativeHistograms?.() },
-        headerValue(fields, "accept"),
+        fieldValue(fields, "accept"),
       );
     const info = this.#options.componentInfo?.();
     return info && enabledZPagePaths(info.gates).includes(path)
-      ? zPageResponse(info, path, headerValue(fields, "accept"))
+      ? zPageResponse(info, path, fieldValue(fields, "accept"))
       : this.#endpoints(path);
   }
 }

@@ -3,7 +3,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
 import { pvcNameOf } from "../../api/rules/pod-references.ts";
 import { isTerminal } from "../../api/rules/pods.ts";
-import { isAlreadyExists, isConflict, isNotFound } from "../../api/status.ts";
+import { ignoreNotFound, isAlreadyExists, isConflict } from "../../api/status.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
 import {
@@ -134,12 +134,7 @@ class AttachDetachController implements Controller {
   }
 
   async #getLiveNode(name: string): Promise<core.Node | undefined> {
-    try {
-      return await resource(this.#ctx.transport, nodes).get(name);
-    } catch (error) {
-      if (isNotFound(error)) return undefined;
-      throw error;
-    }
+    return resource(this.#ctx.transport, nodes).get(name).catch(ignoreNotFound);
   }
 
   #hasAttachments(node: string): boolean {

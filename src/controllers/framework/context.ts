@@ -2,7 +2,7 @@
 
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type { KubeObject } from "../../api/object.ts";
-import { isNotFound, isReason } from "../../api/status.ts";
+import { ignoreNotFound, isNotFound, isReason } from "../../api/status.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { InformerFactory } from "../../client/informer.ts";
 import type { Collection } from "../../client/resources.ts";
@@ -82,11 +82,9 @@ export async function execute(
         writeOptions,
       );
     case "delete":
-      try {
-        await transport.delete(targetOf(write.collection, write.target), write.options);
-      } catch (error) {
-        if (!isNotFound(error)) throw error;
-      }
+      await transport
+        .delete(targetOf(write.collection, write.target), write.options)
+        .catch(ignoreNotFound);
       return undefined;
     case "event":
       events.event(

@@ -3,7 +3,7 @@ import { afterEach, describe, expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
-import { isNotFound, notFound } from "../../api/status.ts";
+import { ignoreNotFound, notFound } from "../../api/status.ts";
 import { DEFAULT_VERSION } from "../../api/version.ts";
 import {
   type Collection,
@@ -77,12 +77,7 @@ const targetOf = (text: string) => {
 };
 
 async function find(api: MemoryApi, text: string): Promise<KubeObject | undefined> {
-  try {
-    return await api.get(targetOf(text));
-  } catch (error) {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  }
+  return api.get<KubeObject>(targetOf(text)).catch(ignoreNotFound);
 }
 
 type Owner = string | ((api: MemoryApi) => Promise<metaV1.OwnerReference>);

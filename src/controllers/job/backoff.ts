@@ -5,6 +5,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { sidecarsOf } from "../../api/rules/pods.ts";
 import { addSeconds } from "../../api/rules/time.ts";
+import { backoffDelay } from "../../platform/time/backoff.ts";
 
 const INITIAL_BACKOFF = 10_000;
 const MAX_BACKOFF = 600_000;
@@ -60,7 +61,7 @@ export function nextBackoff(
 /** Milliseconds left to wait: 10 s after the first failure, doubling up to 10 minutes. */
 export function getRemainingTime({ failures, lastFailure }: BackoffRecord, now: number): number {
   if (failures === 0) return 0;
-  const wait = Math.min(MAX_BACKOFF, INITIAL_BACKOFF * 2 ** (failures - 1));
+  const wait = backoffDelay({ initial: INITIAL_BACKOFF, max: MAX_BACKOFF }, failures - 1);
   // The cap matters if the clock was set back.
   return Math.min(wait, Math.max(0, lastFailure + wait - now));
 }

@@ -1,5 +1,6 @@
 // Approves the certificates of nodes that join a kubun cluster, and removes the nodes that leave
 // it.
+
 import type * as certificates from "../../api/gen/certificates/v1.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import {
@@ -9,6 +10,7 @@ import {
   removedNodesConfigMap,
   settingsConfigMap,
 } from "../../api/rules/node-join.ts";
+import { ignoreNotFound } from "../../api/status.ts";
 import {
   certificateSigningRequests,
   configMaps,
@@ -29,7 +31,7 @@ import {
 } from "../framework/context.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { type ClusterState, classifyNodeCsr, denialReason } from "./core.ts";
-import { ignoreNotFound, readmitNode, removeNode } from "./removal.ts";
+import { readmitNode, removeNode } from "./removal.ts";
 
 const isPending = ({ metadata, status }: certificates.CertificateSigningRequest): boolean =>
   metadata.labels?.[NODE_REQUEST_LABEL] !== undefined && !status?.conditions?.length;

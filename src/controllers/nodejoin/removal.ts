@@ -2,14 +2,10 @@
 
 import type * as core from "../../api/gen/core/v1.ts";
 import { removedNodesConfigMap, revokedBeforeKey } from "../../api/rules/node-join.ts";
-import { isNotFound } from "../../api/status.ts";
+import { ignoreNotFound } from "../../api/status.ts";
 import { configMaps, nodes, pods, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { BACKDATE } from "../certificates/core.ts";
-
-export function ignoreNotFound(error: unknown): undefined {
-  if (!isNotFound(error)) throw error;
-}
 
 /**
  * Deletes the Node and its pods. The API server refuses the node's certificates from then on.

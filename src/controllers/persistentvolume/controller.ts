@@ -4,7 +4,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { pvcNamesOf } from "../../api/rules/pod-references.ts";
 import { candidateVolumes, storageClassOf, volumeIndexes } from "../../api/rules/volumes.ts";
-import { isNotFound } from "../../api/status.ts";
+import { ignoreNotFound } from "../../api/status.ts";
 import {
   keyOf,
   persistentVolumeClaims,
@@ -35,10 +35,6 @@ const VOLUME = "volume ";
 /** The key of the PV's claimRef, or "" if it has none. */
 const claimKey = ({ spec: { claimRef } }: core.PersistentVolume): string =>
   claimRef ? `${claimRef.namespace}/${claimRef.name}` : "";
-
-function ignoreNotFound(error: unknown): undefined {
-  if (!isNotFound(error)) throw error;
-}
 
 export function persistentVolumeBinder(
   ctx: ControllerContext,

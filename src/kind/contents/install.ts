@@ -3,7 +3,7 @@
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { DEFAULTS_MANAGER } from "../../api/rules/default-objects.ts";
-import { isAlreadyExists } from "../../api/status.ts";
+import { ignoreNotFound, isAlreadyExists } from "../../api/status.ts";
 import { builtin, configMaps } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { removeDnsSlices } from "../../cluster/addons/dns.ts";
@@ -14,7 +14,6 @@ import {
 } from "../../cluster/addons/objects.ts";
 import { removeSystemPods } from "../../cluster/addons/system-pods/publisher.ts";
 import { isAddonEnabled } from "../../cluster/model/spec.ts";
-import { ignoreNotFound } from "../../controllers/nodejoin/removal.ts";
 import { defaultCorefile } from "../../dns/corefile/default.ts";
 import { corednsObjects, kindnetObjects, proxyObjects, storageObjects } from "../kubeadm/addons.ts";
 import { SYSTEM_NAMESPACE } from "../kubeadm/images.ts";

@@ -2,7 +2,7 @@
 // labels (upstream's pkg/volume/csi/nodeinfomanager).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as storageV1 from "../../api/gen/storage/v1.ts";
-import { isNotFound } from "../../api/status.ts";
+import { ignoreNotFound } from "../../api/status.ts";
 import { csiDrivers, csiNodes, nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
@@ -225,11 +225,8 @@ export class CsiDrivers implements PluginHandler {
   }
 
   async #readCsiNode(): Promise<storageV1.CSINode | undefined> {
-    try {
-      return await this.#transport.get<storageV1.CSINode>({ ...csiNodes, name: this.#nodeName });
-    } catch (error) {
-      if (isNotFound(error)) return undefined;
-      throw error;
-    }
+    return this.#transport
+      .get<storageV1.CSINode>({ ...csiNodes, name: this.#nodeName })
+      .catch(ignoreNotFound);
   }
 }

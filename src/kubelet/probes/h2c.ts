@@ -1,8 +1,9 @@
 // A GET in HTTP/2 without TLS, with prior knowledge (RFC 9113, section 3.3), on a connection of its
 // own.
+
 import { Readable } from "node:stream";
+import { fieldValue } from "../../rpc/model/fields.ts";
 import { dial } from "../../rpc/transport/client.ts";
-import { headerValue } from "../../rpc/web/base.ts";
 import type { ProbeRequest, ProbeResponse } from "./http1.ts";
 
 /**
@@ -42,11 +43,11 @@ export function h2cGet(request: ProbeRequest): Promise<ProbeResponse> {
     connection.request(fieldsOf(request), true, {
       headers(fields, end) {
         // Trailers have no status.
-        const status = Number(headerValue(fields, ":status"));
+        const status = Number(fieldValue(fields, ":status"));
         if (status >= 200)
           resolve({
             status,
-            location: headerValue(fields, "location"),
+            location: fieldValue(fields, "location"),
             body,
             [Symbol.dispose]: () => void body.destroy(),
           });

@@ -1,9 +1,11 @@
 // Builds CSI requests from Kubernetes objects, and PVs from the responses (kubernetes-csi's
 // external-provisioner, -attacher and -resizer).
+
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
 import { compareQuantity, fromValue, toValue } from "../../api/quantity.ts";
+import { volumeName } from "../../api/rules/local-volumes.ts";
 import { storageClassOf, volumeAnnotations } from "../../api/rules/volumes.ts";
 import {
   type CreateVolumeRequestSchema,
@@ -19,9 +21,6 @@ type Capability = MessageInitShape<typeof VolumeCapabilitySchema>;
 const deletionSecretAnnotations = ["name", "namespace"].map(
   (what) => `volume.kubernetes.io/provisioner-deletion-secret-${what}`,
 ) as [string, string];
-
-export const volumeName = ({ metadata }: core.PersistentVolumeClaim): string =>
-  `pvc-${metadata.uid}`;
 
 /**
  * Whether the PVC waits for this driver. A WaitForFirstConsumer PVC must have its selected node.

@@ -1,11 +1,13 @@
 // The CSI controller: provisions, deletes, attaches and expands volumes through a driver's socket.
 // It replaces the usual sidecar containers. core.ts builds the requests.
+
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
 import { fromValue, toValue } from "../../api/quantity.ts";
+import { volumeName } from "../../api/rules/local-volumes.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { isClaimed, storageClassOf, volumeAnnotations } from "../../api/rules/volumes.ts";
-import { isAlreadyExists, isNotFound } from "../../api/status.ts";
+import { ignoreNotFound, isAlreadyExists } from "../../api/status.ts";
 import { EventRecorder, type EventType, referenceTo } from "../../client/events.ts";
 import { type Informer, InformerFactory } from "../../client/informer.ts";
 import {
@@ -40,7 +42,6 @@ import {
   shouldDelete,
   shouldProvision,
   volumeFor,
-  volumeName,
 } from "./core.ts";
 import { parametersOf } from "./parameters.ts";
 
@@ -58,10 +59,6 @@ const message = (error: unknown) =>
   error instanceof RpcError
     ? `rpc error: code = ${Code[error.code]} desc = ${error.message}`
     : String((error as Error).message ?? error);
-
-const ignoreMissing = (error: unknown): undefined => {
-  if (!isNotFound(error)) throw error;
-};
 
 export class CsiController implements Component {
   readonly name = "csi-controller";
@@ -263,7 +260,7 @@ export class CsiController implements Component {
     const name = volume.metadata.name!;
     const live = await transport
       .get<core.PersistentVolume>({ ...persistentVolumes, name })
-      .catch(ignoreMissing);
+      .catch(ignoreNotFound);
     if (!live || live.metadata.uid !== volume.metadata.uid || !shouldDelete(live, this.#driver))
       return;
     if (isClaimed(live, this.#claims.lister)) return;
@@ -291,13 +288,13 @@ export class CsiController implements Component {
     }
     await transport
       .delete({ ...persistentVolumes, name }, { preconditions: { uid: live.metadata.uid } })
-      .catch(ignoreMissing);
+      .catch(ignoreNotFound);
   }
 
   async #attach(cached: storage.VolumeAttachment): Promise<void> {
     const target = { ...volumeAttachments, name: cached.metadata.name! };
     const { transport } = this.#options;
-    const attachment = await transport.get<storage.VolumeAttachment>(target).catch(ignoreMissing);
+    const attachment = await transport.get<storage.VolumeAttachment>(target).catch(ignoreNotFound);
     if (!attachment) return;
     const { metadata, spec, status } = attachment;
     const ownFinalizer = finalizer(this.#driver);
@@ -320,7 +317,7 @@ export class CsiController implements Component {
           ...persistentVolumes,
           name: spec.source.persistentVolumeName!,
         })
-        .catch((error: unknown) => (isDeleting ? ignoreMissing(error) : Promise.reject(error)));
+        .catch((error: unknown) => (isDeleting ? ignoreNotFound(error) : Promise.reject(error)));
       // Without the PV, the volume handle to detach is unknown.
       if (!volume) return void (await setFinalizers(otherFinalizers));
       if (!isDeleting && !hasFinalizer) await setFinalizers([...otherFinalizers, ownFinalizer]);
@@ -338,7 +335,7 @@ export class CsiController implements Component {
       const errorCode = error instanceof RpcError ? error.code : null;
       await patchStatus({
         [errorField]: { message: message(error), errorCode, time: timestamp(Date.now()) },
-      }).catch(ignoreMissing);
+      }).catch(ignoreNotFound);
       throw error;
     }
   }

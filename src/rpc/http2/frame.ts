@@ -1,4 +1,5 @@
 // Frames of RFC 9113, section 4 and 6.
+import { getUint32, putUint32 } from "../../platform/big-endian.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { Output } from "../model/output.ts";
 
@@ -59,16 +60,6 @@ export function putHeader(
   b[at + 4] = flags;
   putUint32(b, at + 5, stream);
 }
-
-export function putUint32(b: Uint8Array, at: number, value: number): void {
-  b[at] = value >>> 24;
-  b[at + 1] = value >>> 16;
-  b[at + 2] = value >>> 8;
-  b[at + 3] = value;
-}
-
-export const uint32 = (b: Uint8Array, at: number) =>
-  ((b[at]! << 24) | (b[at + 1]! << 16) | (b[at + 2]! << 8) | b[at + 3]!) >>> 0;
 
 /** Appends a frame whose payload is 32-bit words. */
 export function wordFrame(out: Output, type: number, stream: number, ...words: number[]): void {
@@ -192,6 +183,13 @@ export class FrameReader {
   }
 
   #emit(b: Uint8Array, at: number, end: number): void {
-    this.#handle(b[at + 3]!, b[at + 4]!, uint32(b, at + 5) & MAX_WINDOW, b, at + HEADER_SIZE, end);
+    this.#handle(
+      b[at + 3]!,
+      b[at + 4]!,
+      getUint32(b, at + 5) & MAX_WINDOW,
+      b,
+      at + HEADER_SIZE,
+      end,
+    );
   }
 }

@@ -1,6 +1,7 @@
+import { putUint32 } from "../../platform/big-endian.ts";
 import type { ErrorCode } from "../model/http2-errors.ts";
 import type { Output } from "../model/output.ts";
-import { FrameType, frameHeader, MAX_WINDOW, putUint32 } from "./frame.ts";
+import { FrameType, frameHeader, MAX_WINDOW } from "./frame.ts";
 
 /**
  * Graceful shutdown (RFC 9113, section 6.8): a first GOAWAY, a round trip for streams in flight,

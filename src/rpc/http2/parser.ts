@@ -1,7 +1,8 @@
 // Checks the syntax of frames (RFC 9113, section 6): sizes, padding and stream IDs. Also
 // reassembles header blocks.
+import { getUint32 } from "../../platform/big-endian.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
-import { clientPreface, Flag, FrameReader, FrameType, MAX_WINDOW, uint32 } from "./frame.ts";
+import { clientPreface, Flag, FrameReader, FrameType, MAX_WINDOW } from "./frame.ts";
 import { HeaderBlock } from "./headerblock.ts";
 
 /** Receives parsed frames, and may retain their bytes. */
@@ -87,7 +88,7 @@ export class FrameParser {
       case FrameType.RST_STREAM:
         requireStream(id, "RST_STREAM");
         checkSize(end - start === 4, "RST_STREAM");
-        return this.#target.onReset(id, uint32(b, start));
+        return this.#target.onReset(id, getUint32(b, start));
       case FrameType.SETTINGS:
         requireConnection(id, "SETTINGS");
         checkSize(flags & Flag.ACK ? start === end : (end - start) % 6 === 0, "SETTINGS");
@@ -103,11 +104,15 @@ export class FrameParser {
         requireConnection(id, "GOAWAY");
         checkSize(end - start >= 8, "GOAWAY");
         const debug = new TextDecoder().decode(b.subarray(start + 8, Math.min(end, start + 208)));
-        return this.#target.onGoaway(uint32(b, start) & MAX_WINDOW, uint32(b, start + 4), debug);
+        return this.#target.onGoaway(
+          getUint32(b, start) & MAX_WINDOW,
+          getUint32(b, start + 4),
+          debug,
+        );
       }
       case FrameType.WINDOW_UPDATE:
         checkSize(end - start === 4, "WINDOW_UPDATE");
-        return this.#target.onWindowUpdate(id, uint32(b, start) & MAX_WINDOW);
+        return this.#target.onWindowUpdate(id, getUint32(b, start) & MAX_WINDOW);
       default:
         return this.#target.onIgnored();
     }

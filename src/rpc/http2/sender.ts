@@ -1,5 +1,6 @@
 // The sending half of a connection. It writes frames to `output`, subject to flow control and
 // socket backpressure.
+import { putUint32 } from "../../platform/big-endian.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import { Output } from "../model/output.ts";
 import type { Stream } from "../model/stream.ts";
@@ -12,7 +13,6 @@ import {
   HEADER_SIZE,
   MAX_WINDOW,
   putHeader,
-  putUint32,
 } from "./frame.ts";
 import { HpackEncoder } from "./hpack/encoder.ts";
 

@@ -1,4 +1,5 @@
 // SETTINGS frames (RFC 9113, section 6.5.2) and the connection preface.
+import { getUint32 } from "../../platform/big-endian.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { Output } from "../model/output.ts";
 import {
@@ -9,7 +10,6 @@ import {
   MAX_WINDOW,
   Setting,
   settingsFrame,
-  uint32,
   wordFrame,
 } from "./frame.ts";
 
@@ -64,7 +64,7 @@ export function readSettings(
 ): PeerSettings {
   const settings: PeerSettings = {};
   for (let at = start; at < end; at += 6) {
-    const value = uint32(b, at + 2);
+    const value = getUint32(b, at + 2);
     switch ((b[at]! << 8) | b[at + 1]!) {
       case Setting.HEADER_TABLE_SIZE:
         settings.headerTableSize = value;

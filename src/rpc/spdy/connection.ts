@@ -2,6 +2,7 @@
 // no flow control and treats SETTINGS and WINDOW_UPDATE as errors. So neither is sent, and a slow
 // reader blocks the whole connection.
 
+import { getUint32, putUint32 } from "../../platform/big-endian.ts";
 import type { ByteChannel, ByteStream } from "../model/bytes.ts";
 import { MessageQueue } from "../model/queue.ts";
 import { HeaderReader, HeaderWriter, type SpdyHeaders } from "./headers.ts";
@@ -132,7 +133,7 @@ export class SpdyConnection {
     this.#streams.set(stream.id, stream);
     const block = this.#writer.encode(headers);
     const frame = control(Type.SYN_STREAM, 0, 10 + block.length);
-    put32(frame, 8, stream.id);
+    putUint32(frame, 8, stream.id);
     frame.set(block, 18);
     this.#channel.write(frame);
     return stream;
@@ -164,7 +165,7 @@ export class SpdyConnection {
     if (this.#closed) return;
     const block = this.#writer.encode({});
     const frame = control(Type.SYN_REPLY, 0, 4 + block.length);
-    put32(frame, 8, stream.id);
+    putUint32(frame, 8, stream.id);
     frame.set(block, 12);
     this.#channel.write(frame);
     stream.acceptedResolvers.resolve();
@@ -179,8 +180,8 @@ export class SpdyConnection {
       const part = data.subarray(at, at + MAX_DATA_FRAME);
       at += part.length;
       const header = new Uint8Array(8);
-      put32(header, 0, stream.id);
-      put32(header, 4, part.length);
+      putUint32(header, 0, stream.id);
+      putUint32(header, 4, part.length);
       if (fin) header[4] = FIN;
       writable = this.#channel.write(header);
       if (part.length > 0) writable = this.#channel.write(part);
@@ -210,8 +211,8 @@ export class SpdyConnection {
 
   #sendReset(id: number, status: number): void {
     const frame = control(Type.RST_STREAM, 0, 8);
-    put32(frame, 8, id);
-    put32(frame, 12, status);
+    putUint32(frame, 8, id);
+    putUint32(frame, 12, status);
     this.#channel.write(frame);
   }
 
@@ -286,9 +287,9 @@ export class SpdyConnection {
       return take;
     }
     if (available < 8) return 0;
-    const first = get32(b, at);
+    const first = getUint32(b, at);
     const flags = b[at + 4]!;
-    const length = get32(b, at + 4) & 0xffffff;
+    const length = getUint32(b, at + 4) & 0xffffff;
     if (first >>> 31 === 0) {
       const data = { id: first, left: length, fin: (flags & FIN) !== 0 };
       if (length === 0) this.#onDataChunk(data, b.subarray(at, at));
@@ -331,7 +332,7 @@ export class SpdyConnection {
     const need = minLengths[type];
     if (need === undefined) return;
     if (b.length < need) throw new SpdyError(`a frame of type ${type} with ${b.length} bytes`);
-    const id = get32(b, 0) & 0x7fffffff;
+    const id = getUint32(b, 0) & 0x7fffffff;
     switch (type) {
       case Type.SYN_STREAM: {
         // Decode even if the stream is refused, because the compression state belongs to the
@@ -366,7 +367,7 @@ export class SpdyConnection {
         const stream = this.#streams.get(id);
         if (!stream) return;
         this.#streams.delete(id);
-        const status = get32(b, 4);
+        const status = getUint32(b, 4);
         const error = new SpdyError(`the peer reset the stream with status ${status}`);
         stream.localEnded = stream.remoteEnded = true;
         stream.acceptedResolvers.reject(error);
@@ -403,18 +404,8 @@ const minLengths: Record<number, number> = {
 /** Allocates a control frame with a payload of `length` bytes. */
 function control(type: number, flags: number, length: number): Uint8Array {
   const frame = new Uint8Array(8 + length);
-  put32(frame, 0, (0x80030000 | type) >>> 0);
-  put32(frame, 4, length);
+  putUint32(frame, 0, (0x80030000 | type) >>> 0);
+  putUint32(frame, 4, length);
   frame[4] = flags;
   return frame;
 }
-
-function put32(b: Uint8Array, at: number, value: number): void {
-  b[at] = value >>> 24;
-  b[at + 1] = value >>> 16;
-  b[at + 2] = value >>> 8;
-  b[at + 3] = value;
-}
-
-const get32 = (b: Uint8Array, at: number) =>
-  ((b[at]! << 24) | (b[at + 1]! << 16) | (b[at + 2]! << 8) | b[at + 3]!) >>> 0;

@@ -1,6 +1,8 @@
 // An HTTP/2 peer that sends arbitrary frames over a real socket, and records one line per received
 // frame.
+
 import type { Socket } from "bun";
+import { getUint32 } from "../../platform/big-endian.ts";
 import { until } from "../../testing/until.ts";
 import {
   clientPreface,
@@ -10,7 +12,6 @@ import {
   frameHeader,
   Setting,
   settingsFrame,
-  uint32,
   wordFrame,
 } from "../http2/frame.ts";
 import { HpackDecoder } from "../http2/hpack/decoder.ts";
@@ -214,11 +215,11 @@ export class RawPeer {
       case FrameType.CONTINUATION:
         return this.#part(flags, b.slice(start, end));
       case FrameType.RST_STREAM:
-        return void this.lines.push(`RST_STREAM ${id} ${ErrorCode[uint32(b, start)]}`);
+        return void this.lines.push(`RST_STREAM ${id} ${ErrorCode[getUint32(b, start)]}`);
       case FrameType.GOAWAY: {
         const debug = new TextDecoder().decode(b.subarray(start + 8, end));
         return void this.lines.push(
-          `GOAWAY ${ErrorCode[uint32(b, start + 4)]}${debug === "too_many_pings" ? ` ${debug}` : ""}`,
+          `GOAWAY ${ErrorCode[getUint32(b, start + 4)]}${debug === "too_many_pings" ? ` ${debug}` : ""}`,
         );
       }
       case FrameType.PING:

@@ -1,6 +1,7 @@
 // A gRPC channel: it connects on demand, and reconnects after a failure (grpc/grpc,
 // doc/connectivity-semantics-and-api.md).
 
+import { backoffDelay } from "../../platform/time/backoff.ts";
 import { type Clock, realClock, type Timer } from "../../platform/time/clock.ts";
 import type { ConnectionOptions } from "../http2/options.ts";
 import { TooManyPings } from "../http2/pings.ts";
@@ -207,7 +208,9 @@ export class Channel {
     const failing = this.#pending.filter((call) => !call.waitForReady);
     this.#pending = waiting;
     const { initial, max } = this.options.backoff ?? { initial: 100, max: 5000 };
-    const delay = Math.min(max, initial * 1.6 ** this.#failures++) * (0.8 + Math.random() * 0.4);
+    // gRPC's jitter is 20% in both directions.
+    const jitter = 0.8 + Math.random() * 0.4;
+    const delay = jitter * backoffDelay({ initial, max, factor: 1.6 }, this.#failures++);
     const retry = (): void => {
       // If no call is waiting, go idle. The next call triggers the reconnect.
       if (this.#pending.length === 0) this.#state = "idle";

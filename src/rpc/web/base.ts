@@ -111,9 +111,3 @@ export abstract class WebCall implements StreamListener, CallSink {
   abstract send(message: RawMessage): boolean;
   abstract finish(error: RpcError | undefined): void;
 }
-
-/** The value of the first field with the name. */
-export function headerValue(fields: readonly string[], name: string): string | undefined {
-  for (let i = 0; i < fields.length; i += 2) if (fields[i] === name) return fields[i + 1];
-  return undefined;
-}

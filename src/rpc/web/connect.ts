@@ -6,6 +6,7 @@ import { decompress, listsGzip, unsupportedEncoding } from "../grpc/compression.
 import { Deframer, prefix, tooLarge } from "../grpc/framing.ts";
 import { binaryCodec, type Codec } from "../model/call.ts";
 import type { Exchange } from "../model/exchange.ts";
+import { fieldValue } from "../model/fields.ts";
 import { ErrorCode } from "../model/http2-errors.ts";
 import { appendHeaders, encodeBinary } from "../model/metadata.ts";
 import type { Peer } from "../model/peer.ts";
@@ -13,7 +14,7 @@ import type { RawMessage } from "../model/raw.ts";
 import type { BoundMethod } from "../model/service.ts";
 import type { StreamListener } from "../model/stream.ts";
 import { Code, RpcError } from "../model/types.ts";
-import { headerValue, WebCall, type WebOptions } from "./base.ts";
+import { WebCall, type WebOptions } from "./base.ts";
 import { jsonCodecOf } from "./connect-json.ts";
 
 const protoCodec: Codec = { ...binaryCodec, decodeErrorCode: Code.InvalidArgument };
@@ -54,14 +55,14 @@ const codecOf = (contentType: string, { method }: BoundMethod): Codec =>
 
 /** Validates the headers that all Connect requests share. */
 function validateHeaders(fields: readonly string[]): RpcError | undefined {
-  const version = headerValue(fields, "connect-protocol-version");
+  const version = fieldValue(fields, "connect-protocol-version");
   if (version !== undefined && version !== "1") {
     return new RpcError(
       Code.InvalidArgument,
       `connect-protocol-version must be "1": got ${JSON.stringify(version)}`,
     );
   }
-  const timeout = headerValue(fields, "connect-timeout-ms");
+  const timeout = fieldValue(fields, "connect-timeout-ms");
   if (timeout === undefined || /^\d{1,10}$/.test(timeout)) return undefined;
   return new RpcError(
     Code.InvalidArgument,
@@ -70,7 +71,7 @@ function validateHeaders(fields: readonly string[]): RpcError | undefined {
 }
 
 function timeoutOf(fields: readonly string[]): number | undefined {
-  const value = headerValue(fields, "connect-timeout-ms");
+  const value = fieldValue(fields, "connect-timeout-ms");
   return value === undefined ? undefined : Number(value);
 }
 
@@ -93,14 +94,14 @@ export class ConnectUnaryCall extends WebCall {
     peer: Peer,
     options: WebOptions,
     body: { contentType: string; encoding: string | undefined } = {
-      contentType: headerValue(fields, "content-type")!,
-      encoding: headerValue(fields, "content-encoding"),
+      contentType: fieldValue(fields, "content-type")!,
+      encoding: fieldValue(fields, "content-encoding"),
     },
   ) {
     super(exchange, fields, bound, codecOf(body.contentType, bound), peer, options);
     this.#contentType = body.contentType;
     this.#encoding = body.encoding;
-    this.#acceptsGzip = listsGzip(headerValue(fields, "accept-encoding"));
+    this.#acceptsGzip = listsGzip(fieldValue(fields, "accept-encoding"));
     this.headerError = validateHeaders(fields);
     this.timeout = this.headerError ? undefined : timeoutOf(fields);
   }
@@ -185,15 +186,15 @@ export class ConnectStreamCall extends WebCall {
     peer: Peer,
     options: WebOptions,
   ) {
-    const contentType = headerValue(fields, "content-type")!;
+    const contentType = fieldValue(fields, "content-type")!;
     super(exchange, fields, bound, codecOf(contentType, bound), peer, options);
     this.#contentType = contentType;
     this.headerError = validateHeaders(fields);
     this.timeout = this.headerError ? undefined : timeoutOf(fields);
     this.#acceptsGzip =
       options.compressFrom < Number.POSITIVE_INFINITY &&
-      listsGzip(headerValue(fields, "connect-accept-encoding"));
-    const encoding = headerValue(fields, "connect-content-encoding");
+      listsGzip(fieldValue(fields, "connect-accept-encoding"));
+    const encoding = fieldValue(fields, "connect-content-encoding");
     this.headerError ??= unsupportedEncoding(encoding);
     const frame = (flags: number, data: Uint8Array, cost: number) =>
       this.call.message(

@@ -1,6 +1,7 @@
 // CORS for gRPC-Web and Connect (Fetch, section 3.2).
+
 import type { Exchange } from "../model/exchange.ts";
-import { headerValue } from "./base.ts";
+import { fieldValue } from "../model/fields.ts";
 
 /** The protocol headers that are always exposed. */
 const exposedHeaders = [
@@ -18,7 +19,7 @@ const MAX_AGE = "7200";
  * The preflight response's headers. Every request header is allowed, because any may be metadata.
  */
 export function corsPreflightHeaders(request: readonly string[]): string[] {
-  const requested = headerValue(request, "access-control-request-headers");
+  const requested = fieldValue(request, "access-control-request-headers");
   const headers = requested === undefined ? [] : ["access-control-allow-headers", requested];
   return [
     "access-control-allow-methods",
@@ -47,7 +48,7 @@ export class Cors {
 
   /** The CORS headers for a request, or undefined if its origin is not allowed. */
   #allow(fields: readonly string[]): string[] | undefined {
-    const origin = headerValue(fields, "origin");
+    const origin = fieldValue(fields, "origin");
     if (origin === undefined || !(this.#allowsAnyOrigin || this.#origins.has(origin)))
       return undefined;
     return ["access-control-allow-origin", this.#allowsAnyOrigin ? "*" : origin, "vary", "origin"];
@@ -56,7 +57,7 @@ export class Cors {
   /** The response to an OPTIONS request, if it is a preflight from an allowed origin. */
   preflight(fields: readonly string[]): string[] | undefined {
     const allow = this.#allow(fields);
-    if (!allow || headerValue(fields, "access-control-request-method") === undefined)
+    if (!allow || fieldValue(fields, "access-control-request-method") === undefined)
       return undefined;
     return [":status", "204", ...allow, ...corsPreflightHeaders(fields)];
   }

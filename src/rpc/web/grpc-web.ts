@@ -7,12 +7,13 @@ import { Deframer, prefix } from "../grpc/framing.ts";
 import { parseTimeout, statusFields } from "../grpc/protocol.ts";
 import { binaryCodec } from "../model/call.ts";
 import type { Exchange } from "../model/exchange.ts";
+import { fieldValue } from "../model/fields.ts";
 import { appendHeaders } from "../model/metadata.ts";
 import type { Peer } from "../model/peer.ts";
 import type { RawMessage } from "../model/raw.ts";
 import type { BoundMethod } from "../model/service.ts";
 import { Code, RpcError } from "../model/types.ts";
-import { headerValue, WebCall, type WebOptions } from "./base.ts";
+import { WebCall, type WebOptions } from "./base.ts";
 
 const TRAILERS = 0x80;
 
@@ -34,12 +35,12 @@ export class GrpcWebCall extends WebCall {
     options: WebOptions,
   ) {
     super(exchange, fields, bound, binaryCodec, peer, options);
-    this.#contentType = headerValue(fields, "content-type")!;
+    this.#contentType = fieldValue(fields, "content-type")!;
     this.#isBase64 = this.#contentType.startsWith("application/grpc-web-text");
     this.#acceptsGzip =
       options.compressFrom < Number.POSITIVE_INFINITY &&
-      listsGzip(headerValue(fields, "grpc-accept-encoding"));
-    const encoding = headerValue(fields, "grpc-encoding");
+      listsGzip(fieldValue(fields, "grpc-accept-encoding"));
+    const encoding = fieldValue(fields, "grpc-encoding");
     this.headerError = unsupportedEncoding(encoding);
     const frame = (flags: number, data: Uint8Array, cost: number) =>
       this.call.message(
@@ -47,7 +48,7 @@ export class GrpcWebCall extends WebCall {
         this.#isBase64 ? 0 : cost,
       );
     this.#deframer = new Deframer(options.maxReceiveSize, { frame });
-    const timeout = headerValue(fields, "grpc-timeout");
+    const timeout = fieldValue(fields, "grpc-timeout");
     this.timeout = timeout === undefined ? undefined : parseTimeout(timeout);
   }
 

@@ -1,11 +1,13 @@
 // Writes a built image as an OCI layout in a tar (image-spec, image-layout.md).
+
 import { createReadStream, createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import { digestOf, type Index, type Manifest, MediaType } from "../../api/rules/image-manifest.ts";
 import { normalizeReference } from "../../api/rules/image-reference.ts";
+import { blobName } from "../images/archive.ts";
 import { toByteString } from "../images/bytes.ts";
-import { architecture, digestHex, type ImageConfig } from "../images/oci.ts";
+import { architecture, type ImageConfig } from "../images/oci.ts";
 import type { ImageFiles } from "./image-root.ts";
 import type { BuiltLayer } from "./layer.ts";
 import { TarFile } from "./tar-file.ts";
@@ -41,8 +43,6 @@ export interface BuiltImage {
   archive: string;
   id: string;
 }
-
-const blobName = (digest: string) => `blobs/sha256/${digestHex(digest)}`;
 
 function indexOf(manifest: Uint8Array, name: string): Index {
   const full = normalizeReference(name);

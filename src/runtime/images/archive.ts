@@ -90,7 +90,7 @@ export interface ArchivedImage<Layer = string> {
   layers: (Layer | undefined)[];
 }
 
-const blobName = (digest: string) => `blobs/sha256/${digestHex(digest)}`;
+export const blobName = (digest: string) => `blobs/sha256/${digestHex(digest)}`;
 
 function nameOf(descriptor: Descriptor): string | undefined {
   const a = descriptor.annotations ?? {};

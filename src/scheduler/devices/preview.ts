@@ -1,7 +1,7 @@
 // Simulates the claims that a pod's templates would generate, for explaining a pod.
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
-import { isNotFound } from "../../api/status.ts";
+import { ignoreNotFound } from "../../api/status.ts";
 import { resourceClaimTemplates } from "../../client/resources.ts";
 import type { Lister } from "../../client/store.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -26,10 +26,7 @@ export async function withGeneratedClaims(
     if (!template || known.has(podClaimName)) continue;
     const found = await api
       .get<resource.ResourceClaimTemplate>({ ...resourceClaimTemplates, namespace, name: template })
-      .catch((error: unknown) => {
-        if (!isNotFound(error)) throw error;
-        return undefined;
-      });
+      .catch(ignoreNotFound);
     if (!found) continue;
     const claim = `${name}-${podClaimName}`;
     const ownerReferences = [{ apiVersion: "v1", kind: "Pod", name: name!, uid, controller: true }];

@@ -89,7 +89,7 @@ function putLease(lease: bigint, into: Uint8Array, at: number): number {
 }
 
 const lengthSize = (length: number) => (length === 0 ? 0 : 1 + varintSize(length) + length);
-const numberSize = (n: number) => (n === 0 ? 0 : 1 + varintSize(n));
+export const numberSize = (n: number) => (n === 0 ? 0 : 1 + varintSize(n));
 
 /** The size in bytes of a version encoded as an mvccpb.KeyValue. */
 export function keyValueSize(v: Version): number {

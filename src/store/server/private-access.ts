@@ -1,9 +1,10 @@
 // Keeps web pages and the machine's other users out of a store that has no authentication.
+
 import { isIP } from "../../platform/ip-version.ts";
 import { socketOwner } from "../../platform/socket-owner.ts";
+import { fieldValue } from "../../rpc/model/fields.ts";
 import { ipOf, type Peer } from "../../rpc/model/peer.ts";
 import type { Refusal } from "../../rpc/server.ts";
-import { headerValue } from "../../rpc/web/base.ts";
 
 export interface AccessPolicy {
   /** The UIDs that may always connect. */
@@ -20,13 +21,13 @@ export interface AccessPolicy {
 const MONITORING_PATH = /^\/(health|livez|readyz|metrics|version)(\?|$)/;
 
 function isFromWebPage(fields: readonly string[], origins: readonly string[]): boolean {
-  const origin = headerValue(fields, "origin");
+  const origin = fieldValue(fields, "origin");
   if (origin !== undefined) return !origins.includes(origin);
   // A browser leaves out Origin only for GET and HEAD.
-  if (headerValue(fields, ":method") === "POST") return false;
-  if ((headerValue(fields, "sec-fetch-site") ?? "none") !== "none") return true;
+  if (fieldValue(fields, ":method") === "POST") return false;
+  if ((fieldValue(fields, "sec-fetch-site") ?? "none") !== "none") return true;
   // After DNS rebinding, the store has the page's own origin and host name.
-  const host = ipOf(headerValue(fields, ":authority") ?? "localhost");
+  const host = ipOf(fieldValue(fields, ":authority") ?? "localhost");
   return host !== "localhost" && isIP(host) === 0;
 }
 
@@ -52,7 +53,7 @@ export function privateAccess(policy: AccessPolicy): Refusal {
   function objection(fields: readonly string[], peer: Peer): string | undefined {
     if (isFromWebPage(fields, policy.origins)) return "web pages cannot use it";
     if (!trusted.has(peer)) trusted.set(peer, isTrusted(peer, policy.users));
-    if (trusted.get(peer) || MONITORING_PATH.test(headerValue(fields, ":path") ?? ""))
+    if (trusted.get(peer) || MONITORING_PATH.test(fieldValue(fields, ":path") ?? ""))
       return undefined;
     return "only its owner and root can use it";
   }

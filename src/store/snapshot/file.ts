@@ -17,7 +17,7 @@ import { syncDirectory } from "../../platform/files.ts";
 import type { Histogram } from "../../platform/metrics.ts";
 import { crc32c } from "../wal/crc32c.ts";
 import { readAt } from "../wal/files.ts";
-import { CorruptFile, checkFormatVersion } from "../wal/format.ts";
+import { CorruptFile, checkFormatVersion, viewOf } from "../wal/format.ts";
 
 const magic = new TextEncoder().encode("kubunsnp");
 /** Version 1 has no membership. Before version 3, chunks are lists of items. */
@@ -209,9 +209,6 @@ export function checkSnapshotHeader(path: string, header: Uint8Array): void {
     throw new CorruptFile(path, 8, "checksum of the header");
   checkFormatVersion(path, view.getUint32(8, true), FORMAT_VERSION);
 }
-
-const viewOf = (bytes: Uint8Array) =>
-  new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
 const isEnd = (chunk: unknown): chunk is { end: number } =>
   typeof chunk === "object" && chunk !== null && "end" in chunk;

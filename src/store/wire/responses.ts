@@ -1,5 +1,6 @@
 // Encodes KV and Watch responses directly from the store's types. It computes the size first, and
 // then fills one array.
+import { numberSize } from "../backend/record.ts";
 import { writeKey } from "../mvcc/key.ts";
 import type {
   Event,
@@ -22,8 +23,6 @@ function idSize(id: bigint): number {
   return n < 0x100_0000_0000_0000n ? 8 : n < 0x8000_0000_0000_0000n ? 9 : 10;
 }
 
-/** The size of a varint field, which is omitted for 0. */
-const numberSize = (n: number) => (n === 0 ? 0 : 1 + varintSize(n));
 /** The size of a length-delimited field. */
 const delimitedFieldSize = (length: number) => 1 + varintSize(length) + length;
 

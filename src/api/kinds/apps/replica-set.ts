@@ -1,14 +1,6 @@
 import { defaultPodTemplate } from "../../defaults/pod.ts";
 import type * as apps from "../../gen/apps/v1.ts";
-import {
-  age,
-  ageColumn,
-  containerCells,
-  name,
-  nameColumn,
-  number,
-  wide,
-} from "../../printers/column.ts";
+import { replicasTable } from "../../printers/replicas.ts";
 import { formatLabelSelector } from "../../rules/selectors.ts";
 import { validateCounts, validateReplicas } from "../../validation/counts.ts";
 import { validateSelectorAndTemplate } from "../../validation/workload.ts";
@@ -34,25 +26,5 @@ export const replicaSet: Rules<apps.ReplicaSet> = {
     validateSelectorAndTemplate("ReplicaSet", r, old, errors);
   },
   warnings: (object, old) => (old ? [] : nameWarnings(object)),
-  table: {
-    columns: [
-      nameColumn,
-      number("Desired"),
-      number("Current"),
-      number("Ready"),
-      ageColumn,
-      wide("Containers"),
-      wide("Images"),
-      wide("Selector"),
-    ],
-    cells: (r) => [
-      name(r),
-      r.spec.replicas ?? 0,
-      r.status?.replicas ?? 0,
-      r.status?.readyReplicas ?? 0,
-      age(r),
-      ...containerCells(r.spec.template?.spec),
-      formatLabelSelector(r.spec.selector),
-    ],
-  },
+  table: replicasTable((r) => formatLabelSelector(r.spec.selector)),
 };

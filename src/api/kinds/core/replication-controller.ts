@@ -1,14 +1,6 @@
 import { defaultPodTemplate } from "../../defaults/pod.ts";
 import type * as core from "../../gen/core/v1.ts";
-import {
-  age,
-  ageColumn,
-  containerCells,
-  name,
-  nameColumn,
-  number,
-  wide,
-} from "../../printers/column.ts";
+import { replicasTable } from "../../printers/replicas.ts";
 import { formatLabelSelector, selectorFromSet } from "../../rules/selectors.ts";
 import { validateCounts, validateReplicas } from "../../validation/counts.ts";
 import { validatePodTemplate } from "../../validation/pod.ts";
@@ -55,25 +47,5 @@ export const replicationController: Rules<core.ReplicationController> = {
     }
   },
   warnings: (object, old) => (old ? [] : nameWarnings(object)),
-  table: {
-    columns: [
-      nameColumn,
-      number("Desired"),
-      number("Current"),
-      number("Ready"),
-      ageColumn,
-      wide("Containers"),
-      wide("Images"),
-      wide("Selector"),
-    ],
-    cells: (r) => [
-      name(r),
-      r.spec.replicas ?? 0,
-      r.status?.replicas ?? 0,
-      r.status?.readyReplicas ?? 0,
-      age(r),
-      ...containerCells(r.spec.template?.spec),
-      formatLabelSelector({ matchLabels: r.spec.selector }),
-    ],
-  },
+  table: replicasTable((r) => formatLabelSelector({ matchLabels: r.spec.selector })),
 };

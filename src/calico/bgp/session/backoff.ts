@@ -1,6 +1,8 @@
 // The IdleHoldTime after a failure (DampPeerOscillations, RFC 4271 section 8.1.1). It doubles each
 // time, until a session is stable.
 
+import { backoffDelay } from "../../../platform/time/backoff.ts";
+
 export class Backoff {
   readonly #first: number;
   readonly #max: number;
@@ -22,6 +24,6 @@ export class Backoff {
    */
   nextIdleHoldTime(uptime: number): number {
     if (uptime > this.#max) this.#failures = 0;
-    return Math.min(this.#max, this.#first * 2 ** this.#failures++);
+    return backoffDelay({ initial: this.#first, max: this.#max }, this.#failures++);
   }
 }

@@ -1,4 +1,6 @@
 // OPEN, and the capabilities in it (RFC 4271 section 4.2, RFC 5492).
+
+import { getUint16, getUint32 } from "../../../platform/big-endian.ts";
 import { afiOf, type Family, families, familyOf, IPV4, IPV6, UNICAST } from "../model/family.ts";
 import { BgpError, Code, Open } from "../model/notification.ts";
 import { frame, MessageType } from "./frame.ts";
@@ -52,11 +54,8 @@ const CAPABILITIES = 2;
 /** Marks extended, two-byte parameter lengths (RFC 9072). */
 const EXTENDED = 255;
 
-const u16 = (b: Uint8Array, at: number) => (b[at]! << 8) | b[at + 1]!;
-const u32 = (b: Uint8Array, at: number) =>
-  ((b[at]! << 24) | (b[at + 1]! << 16) | (b[at + 2]! << 8) | b[at + 3]!) >>> 0;
-const encodeU16 = (n: number) => [n >> 8, n & 0xff];
-const encodeU32 = (n: number) => [n >>> 24, (n >>> 16) & 0xff, (n >>> 8) & 0xff, n & 0xff];
+export const encodeU16 = (n: number) => [n >> 8, n & 0xff];
+export const encodeU32 = (n: number) => [n >>> 24, (n >>> 16) & 0xff, (n >>> 8) & 0xff, n & 0xff];
 
 /**
  * Decodes an OPEN body, and throws BgpError if it is invalid. The caller checks the result against
@@ -65,9 +64,9 @@ const encodeU32 = (n: number) => [n >>> 24, (n >>> 16) & 0xff, (n >>> 8) & 0xff,
 export function decodeOpen(body: Uint8Array): OpenMessage {
   if (body[0] !== VERSION)
     throw new BgpError(Code.open, Open.unsupportedVersion, Uint8Array.from(encodeU16(VERSION)));
-  const holdTime = u16(body, 3);
+  const holdTime = getUint16(body, 3);
   if (holdTime === 1 || holdTime === 2) throw new BgpError(Code.open, Open.unacceptableHoldTime);
-  const identifier = u32(body, 5);
+  const identifier = getUint32(body, 5);
   if (identifier === 0) throw new BgpError(Code.open, Open.badIdentifier);
   const parser = new CapabilityParser();
   for (const { type, value } of parameters(body)) {
@@ -79,18 +78,23 @@ export function decodeOpen(body: Uint8Array): OpenMessage {
       at = end;
     }
   }
-  return { as: parser.as ?? u16(body, 1), holdTime, identifier, capabilities: parser.result() };
+  return {
+    as: parser.as ?? getUint16(body, 1),
+    holdTime,
+    identifier,
+    capabilities: parser.result(),
+  };
 }
 
 function parameters(body: Uint8Array): { type: number; value: Uint8Array }[] {
   const extended = body[9] === EXTENDED && body[10] === EXTENDED;
   const start = extended ? 13 : 10;
-  const length = extended ? u16(body, 11) : body[9]!;
+  const length = extended ? getUint16(body, 11) : body[9]!;
   if (body.length !== start + length) throw new BgpError(Code.open);
   const found = [];
   const head = extended ? 3 : 2;
   for (let at = start; at < body.length; ) {
-    const end = at + head + (extended ? u16(body, at + 1) : body[at + 1]!);
+    const end = at + head + (extended ? getUint16(body, at + 1) : body[at + 1]!);
     // If the parameter is truncated, `end` is NaN or too large. The negated comparison catches both
     // cases.
     if (!(end <= body.length)) throw new BgpError(Code.open);
@@ -114,31 +118,31 @@ class CapabilityParser {
     const { length } = value;
     if (code === CapabilityCode.multiprotocol && length === 4) {
       this.#hasMultiprotocol = true;
-      const family = familyOf(u16(value, 0), value[3]!);
+      const family = familyOf(getUint16(value, 0), value[3]!);
       if (family !== undefined) this.#families.add(family);
     } else if (code === CapabilityCode.routeRefresh && length === 0) this.#routeRefresh = true;
-    else if (code === CapabilityCode.fourOctetAs && length === 4) this.as = u32(value, 0);
+    else if (code === CapabilityCode.fourOctetAs && length === 4) this.as = getUint32(value, 0);
     else if (code === CapabilityCode.extendedNextHop && length % 6 === 0) {
       for (let at = 0; at < length; at += 6)
         if (
-          familyOf(u16(value, at), u16(value, at + 2)) === IPV4 &&
-          u16(value, at + 4) === afiOf[IPV6]
+          familyOf(getUint16(value, at), getUint16(value, at + 2)) === IPV4 &&
+          getUint16(value, at + 4) === afiOf[IPV6]
         )
           this.#extendedNextHop = true;
     } else if (code === CapabilityCode.gracefulRestart && length % 4 === 2) {
       const forwardingState = new Map<Family, boolean>();
       for (let at = 2; at < length; at += 4) {
-        const family = familyOf(u16(value, at), value[at + 2]!);
+        const family = familyOf(getUint16(value, at), value[at + 2]!);
         if (family !== undefined) forwardingState.set(family, (value[at + 3]! & 0x80) !== 0);
       }
       this.#gracefulRestart = {
         restarted: (value[0]! & 0x80) !== 0,
-        time: u16(value, 0) & 0x0fff,
+        time: getUint16(value, 0) & 0x0fff,
         families: forwardingState,
       };
     } else if (code === CapabilityCode.addPath && length % 4 === 0) {
       for (let at = 0; at < length; at += 4) {
-        const family = familyOf(u16(value, at), value[at + 2]!);
+        const family = familyOf(getUint16(value, at), value[at + 2]!);
         const modes = value[at + 3]!;
         if (family !== undefined && modes >= 1 && modes <= 3)
           this.#addPath.set(family, { receive: (modes & 1) !== 0, send: (modes & 2) !== 0 });

@@ -1,4 +1,5 @@
 // Decodes UPDATE messages (RFC 4271 section 4.3, RFC 4760).
+import { getUint16 } from "../../../platform/big-endian.ts";
 import type { Attributes } from "../model/attributes.ts";
 import { type Family, familyOf, IPV4, IPV6 } from "../model/family.ts";
 import { BgpError, Code, Update } from "../model/notification.ts";
@@ -21,8 +22,6 @@ export interface UpdateMessage {
   faults: string[];
 }
 
-const u16 = (b: Uint8Array, at: number) => (b[at]! << 8) | b[at + 1]!;
-
 function validateNlri(nlri: Nlri, subcode: number): Nlri {
   if (!isWellFormed(nlri)) throw new BgpError(Code.update, subcode);
   return nlri;
@@ -30,10 +29,10 @@ function validateNlri(nlri: Nlri, subcode: number): Nlri {
 
 /** Decodes the body. Throws BgpError if the session must be reset. */
 export function decodeUpdate(body: Uint8Array, session: Session): UpdateMessage {
-  const withdrawnLength = u16(body, 0);
+  const withdrawnLength = getUint16(body, 0);
   const attributesAt = 4 + withdrawnLength;
   if (attributesAt > body.length) throw new BgpError(Code.update, Update.malformedAttributes);
-  const nlriAt = attributesAt + u16(body, attributesAt - 2);
+  const nlriAt = attributesAt + getUint16(body, attributesAt - 2);
   if (nlriAt > body.length) throw new BgpError(Code.update, Update.malformedAttributes);
   if (body.length === 4) return { withdrawn: [], announced: [], endOfRib: IPV4, faults: [] };
 
@@ -101,7 +100,7 @@ function isHost(address: Uint8Array): boolean {
 
 function decodeUnreach(value: Uint8Array, session: Session): Nlri | undefined {
   if (value.length < 3) throw new BgpError(Code.update, Update.optionalAttribute);
-  const family = familyOf(u16(value, 0), value[2]!);
+  const family = familyOf(getUint16(value, 0), value[2]!);
   if (family === undefined) return undefined;
   return validateNlri(
     { family, bytes: value.subarray(3), hasPathIds: session.addPathReceive.has(family) },
@@ -115,7 +114,7 @@ function decodeReach(
 ): { nlri: Nlri; nextHop: Uint8Array } | undefined {
   const attributeError = () => new BgpError(Code.update, Update.optionalAttribute);
   if (value.length < 5) throw attributeError();
-  const family = familyOf(u16(value, 0), value[2]!);
+  const family = familyOf(getUint16(value, 0), value[2]!);
   if (family === undefined) return undefined;
   const length = value[3]!;
   const isIpv6Length = length === 16 || length === 32;

@@ -3,7 +3,7 @@ import { type AsSegment, type Attributes, AttributeType } from "../model/attribu
 import { afiOf, type Family, IPV4, UNICAST } from "../model/family.ts";
 import { frame, HEADER_LENGTH, MAX_MESSAGE_LENGTH, MessageType } from "./frame.ts";
 import { MAX_PREFIX_BYTES } from "./nlri.ts";
-import { AS_TRANS } from "./open.ts";
+import { AS_TRANS, encodeU16, encodeU32 } from "./open.ts";
 
 /** The session parameters that the encoding depends on. */
 export interface Encoding {
@@ -22,9 +22,6 @@ const TRANSITIVE = 0x40;
 const OPTIONAL = 0x80;
 const OPTIONAL_TRANSITIVE = OPTIONAL | TRANSITIVE;
 const EXTENDED = 0x10;
-
-const encodeU16 = (n: number) => [n >> 8, n & 0xff];
-const encodeU32 = (n: number) => [n >>> 24, (n >>> 16) & 0xff, (n >>> 8) & 0xff, n & 0xff];
 
 const twoOctetAs = (as: number) => (as > 0xffff ? AS_TRANS : as);
 const encodeAsPath = (segments: readonly AsSegment[], fourOctets: boolean) =>

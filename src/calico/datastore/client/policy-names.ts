@@ -1,11 +1,16 @@
 // Calico before 3.32 stored the policy "web" of the default tier as "default.web". Felix enforces it
 // under either name. For calicoctl it is "web", and an update moves it there.
 import type { KubeObject } from "../../../api/object.ts";
-import { alreadyExists, conflict, isForbidden, isNotFound } from "../../../api/status.ts";
+import {
+  alreadyExists,
+  conflict,
+  ignoreNotFound,
+  isForbidden,
+  isNotFound,
+} from "../../../api/status.ts";
 import { keyOf } from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
 import type { CalicoPolicy } from "../../felix/convert/calico.ts";
-import { unlessNotFound } from "../../model/not-found.ts";
 import { MODIFIED, type NamedTarget, routedTransport, type Verbs } from "../model/requests.ts";
 
 /** Upstream's clients record a policy's name in this annotation, as JSON. */
@@ -72,7 +77,7 @@ function policyVerbs(api: ApiTransport): Verbs {
       if (!old) return api.update(target, policy, options);
       const { name, ...collection } = target;
       const { resourceVersion, uid: _, ...metadata } = policy.metadata;
-      const current = await api.get(target).catch(unlessNotFound);
+      const current = await api.get(target).catch(ignoreNotFound);
       if (!current && resourceVersion !== old.metadata.resourceVersion)
         throw conflict(target, name, MODIFIED);
       const written = await (current
@@ -83,7 +88,7 @@ function policyVerbs(api: ApiTransport): Verbs {
     },
     async delete(target, options) {
       if (!(await findOld(target))) return api.delete(target, options);
-      await api.delete(target, options).catch(unlessNotFound);
+      await api.delete(target, options).catch(ignoreNotFound);
       return api.delete(oldTarget(target), options);
     },
   };

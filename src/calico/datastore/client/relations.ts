@@ -5,6 +5,7 @@ import { overlaps, parseNetwork } from "../../../api/rules/ip.ts";
 import {
   badRequest,
   type FieldError,
+  ignoreNotFound,
   invalid,
   isForbidden,
   isNotFound,
@@ -18,7 +19,6 @@ import { allocationsOf } from "../../ipam/block.ts";
 import { Ipam } from "../../ipam/mod.ts";
 import { type IpamBlock, type IpPool, ipamBlocks, ipPools } from "../../ipam/model/resources.ts";
 import { poolOf } from "../../ipam/pools.ts";
-import { unlessNotFound } from "../../model/not-found.ts";
 import { type WorkloadEndpoint, workloadEndpoints } from "../../resources/workloads.ts";
 import { InvalidValueError } from "../model/invalid-value.ts";
 import { datastoreKinds, isTieredPolicy } from "../model/kinds.ts";
@@ -106,7 +106,7 @@ async function checkTierIsUnused(api: ApiTransport, name: string): Promise<void>
   if (builtinTiers.has(name)) throw badRequest(`cannot delete the built-in tier ${name}`);
   for (const kind of datastoreKinds.values().filter(({ kind }) => isTieredPolicy(kind))) {
     // Earlier versions of Calico have no CRDs for staged policies.
-    const list = await api.list<CalicoPolicy>(kind).catch(unlessNotFound);
+    const list = await api.list<CalicoPolicy>(kind).catch(ignoreNotFound);
     const policy = list?.items.find(({ spec }) => spec?.tier === name);
     if (policy)
       throw badRequest(

@@ -2,7 +2,7 @@
 // API servers from it.
 
 import type * as core from "../../../api/gen/core/v1.ts";
-import { isNotFound } from "../../../api/status.ts";
+import { ignoreNotFound } from "../../../api/status.ts";
 import { Informer, type InformerOptions } from "../../../client/informer.ts";
 import { configMaps } from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
@@ -53,10 +53,6 @@ export function parseMachineRecords(configMap: core.ConfigMap | undefined): Mach
   }
   return records;
 }
-
-const ignoreNotFound = (error: unknown): undefined => {
-  if (!isNotFound(error)) throw error;
-};
 
 /**
  * Reads the records. There are none in a cluster that has only ever had one control plane machine.

@@ -11,10 +11,9 @@ import {
   SETTINGS_KEY,
   settingsConfigMap,
 } from "../../../api/rules/node-join.ts";
-import { isAlreadyExists } from "../../../api/status.ts";
+import { ignoreNotFound, isAlreadyExists } from "../../../api/status.ts";
 import { builtin, type Collection, configMaps, resource } from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
-import { ignoreNotFound } from "../../../controllers/nodejoin/removal.ts";
 import type { ClusterSettings } from "../../model/cluster-settings.ts";
 import { withOfflineFallback } from "../../model/offline.ts";
 import { type Problem, problem } from "../../model/problems.ts";

@@ -1,4 +1,5 @@
 // Join tokens in the cluster: Secrets in the format of Kubernetes' bootstrap tokens.
+
 import { randomInt } from "node:crypto";
 import type * as core from "../../../api/gen/core/v1.ts";
 import {
@@ -8,9 +9,9 @@ import {
   bootstrapTokenExpiration,
 } from "../../../api/rules/bootstrap-tokens.ts";
 import { boundNodeName, JOIN_GROUP, nodeBoundTokenGroup } from "../../../api/rules/node-join.ts";
+import { ignoreNotFound } from "../../../api/status.ts";
 import { resource, secrets } from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
-import { ignoreNotFound } from "../../../controllers/nodejoin/removal.ts";
 
 /** The label on the tokens that `up` keeps for the nodes in its network namespaces. */
 const LOCAL_LABEL = "kubun.dev/local-node";

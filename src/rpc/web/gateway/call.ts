@@ -11,12 +11,13 @@ import { tooLarge } from "../../grpc/framing.ts";
 import { parseTimeout } from "../../grpc/protocol.ts";
 import { binaryCodec } from "../../model/call.ts";
 import type { Exchange } from "../../model/exchange.ts";
+import { fieldValue } from "../../model/fields.ts";
 import type { Peer } from "../../model/peer.ts";
 import { PreparedMessage, type RawMessage } from "../../model/raw.ts";
 import type { BoundMethod } from "../../model/service.ts";
 import type { StreamListener } from "../../model/stream.ts";
 import { Code, RpcError } from "../../model/types.ts";
-import { headerValue, WebCall, type WebOptions } from "../base.ts";
+import { WebCall, type WebOptions } from "../base.ts";
 import { JsonError, messageFromJson, messageToJson } from "./message.ts";
 import type { Gateway } from "./routes.ts";
 
@@ -83,7 +84,7 @@ export function serveGateway(
     options,
     clientStreaming,
   );
-  call.begin(headerValue(fields, "grpc-timeout"), end);
+  call.begin(fieldValue(fields, "grpc-timeout"), end);
   return call;
 }
 
