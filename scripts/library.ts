@@ -156,19 +156,25 @@ async function compileTypes(outdir: string): Promise<void> {
     writeFileSync(join(all, "tsconfig.json"), JSON.stringify(config));
     await Bun.$`${process.execPath} ${join(root, "node_modules/typescript/bin/tsc")} -p ${all}`;
     const needed = new Set(typed.map((file) => join(all, "src", file.replace(/\.ts$/, ""))));
+    const importers = new Map<string, string>();
     for (const module of needed) {
       const text = readFileSync(`${module}.d.ts`, "utf8").replace(
         RELATIVE_IMPORT,
         (_, start: string, path: string) => {
-          needed.add(resolve(dirname(module), path));
+          const imported = resolve(dirname(module), path);
+          if (!needed.has(imported)) importers.set(imported, module);
+          needed.add(imported);
           return `${start}${path}.js"`;
         },
       );
       const name = relative(join(all, "src"), module);
-      if (RUNTIME_IMPORT.test(text))
+      if (RUNTIME_IMPORT.test(text)) {
+        const chain = [module];
+        while (importers.has(chain[0]!)) chain.unshift(importers.get(chain[0]!)!);
         throw new Error(
-          `the exported types reach src/${name}.ts, which needs the types of Node.js or Bun: mark what leads there @internal`,
+          `the exported types need those of Node.js or Bun through ${chain.map((each) => `${relative(all, each)}.ts`).join(" → ")}: mark what leads there @internal`,
         );
+      }
       const file = join(outdir, `${name}.d.ts`);
       mkdirSync(dirname(file), { recursive: true });
       // Projects with an older `target` do not have these types.

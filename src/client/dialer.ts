@@ -2,9 +2,8 @@
 import { portableFetch } from "../platform/runtime/direct-fetch.ts";
 import type { FetchOptions } from "../platform/runtime/model/fetch.ts";
 import type { DialTarget } from "../rpc/remotecommand/dial.ts";
-import type { ProxyRoute, ProxySetting } from "./proxy-route.ts";
-
-export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
+import type { Fetch, ProxySetting } from "./dial-options.ts";
+import type { ProxyRoute } from "./proxy-route.ts";
 
 let pools = 0;
 

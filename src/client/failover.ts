@@ -4,7 +4,7 @@ import { clusterGenerationOf } from "../api/rules/generation.ts";
 import { logger } from "../platform/log.ts";
 import { portableFetch } from "../platform/runtime/direct-fetch.ts";
 import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
-import type { Fetch } from "./dialer.ts";
+import type { Fetch } from "./dial-options.ts";
 
 const log = logger("failover");
 

@@ -57,7 +57,7 @@ export interface FaultRule {
    */
   readonly resources?: readonly string[];
   readonly namespaces?: readonly string[];
-  /** Object names. A create request has no name in its URL, so it does not match. */
+  /** Object names. A create matches by the name in its body. */
   readonly names?: readonly string[];
   /** From 400 to 599. Default 500 for `error`, and 504 for `lost`. */
   readonly code?: number;

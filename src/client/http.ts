@@ -22,11 +22,11 @@ import {
   type Identity,
   impersonationHeaders,
 } from "./credentials.ts";
-import { Dialer, type Fetch } from "./dialer.ts";
+import type { Fetch, ProxySetting } from "./dial-options.ts";
+import { Dialer } from "./dialer.ts";
 import { acceptMetadata } from "./metadata-only.ts";
 import { type HttpRequest, MAX_RETRIES, REQUEST_TIMEOUT, statusErrorOf } from "./model/requests.ts";
 import { logTarget, patchContentTypes, pathOf, queryOf, watchQuery, writeQuery } from "./path.ts";
-import type { ProxySetting } from "./proxy-route.ts";
 import { InFlightLimiter } from "./request-window.ts";
 import { withTypeMeta } from "./resources.ts";
 import { restWatch, type WatchSource } from "./rest-watch.ts";

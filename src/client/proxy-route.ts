@@ -10,12 +10,7 @@ import { requestError } from "../platform/runtime/request-error.ts";
 import { realClock } from "../platform/time/clock.ts";
 import { unlessAborted } from "../platform/time/wait.ts";
 import { warnOnce } from "./check-arguments.ts";
-
-export interface ProxySetting {
-  url: string;
-  /** The environment variable that named it. Undefined for a kubeconfig's proxy-url. */
-  variable?: string;
-}
+import type { ProxySetting } from "./dial-options.ts";
 
 type Tls = FetchOptions["tls"];
 
