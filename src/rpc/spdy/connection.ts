@@ -142,7 +142,7 @@ export class SpdyConnection {
   /** The peer echoes it. */
   ping(): void {
     const frame = control(Type.PING, 0, 4);
-    put32(frame, 8, this.#client ? 1 : 2);
+    putUint32(frame, 8, this.#client ? 1 : 2);
     this.#channel.write(frame);
   }
 
