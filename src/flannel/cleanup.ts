@@ -5,11 +5,11 @@ import { rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { formatNetwork } from "../api/rules/ip.ts";
 import { Firewall } from "../network/firewall/firewall.ts";
+import { readSubnetFile } from "../network/flannel-subnet-file.ts";
 import { logger } from "../platform/log.ts";
 import { removeDirIfEmpty } from "../platform/remove-tree.ts";
 import { Host } from "./host.ts";
 import { defaultTableNames } from "./masquerade.ts";
-import { readSubnetFile } from "./subnets/subnet-file.ts";
 
 /** The backends' default device names. */
 const DEFAULT_DEVICE_PATTERN = /^flannel(-wg)?(-v6)?[.\d]*$/;

@@ -2,6 +2,7 @@
 // and keeps the routes to other hosts in line with their leases.
 import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { formatNetwork, type Network } from "../api/rules/ip.ts";
+import { readSubnetFile } from "../network/flannel-subnet-file.ts";
 import { isInside } from "../network/kernel/routes.ts";
 import { Resync } from "../network/resync.ts";
 import { StaticTables } from "../network/static-tables.ts";
@@ -23,7 +24,7 @@ import type {
   SubnetManager,
 } from "./model/types.ts";
 import { flannelOptions } from "./settings.ts";
-import { readSubnetFile, writeSubnetFile } from "./subnets/mod.ts";
+import { writeSubnetFile } from "./subnets/mod.ts";
 
 export interface FlannelOptions extends Partial<Settings<typeof flannelOptions>> {
   subnets: SubnetManager;

@@ -6,6 +6,7 @@ import type { SubnetManager } from "../../flannel/model/types.ts";
 import { flannelOptions } from "../../flannel/settings.ts";
 import { etcdLeaseOptions, nodeLeaseOptions } from "../../flannel/subnets/settings.ts";
 import { FLANNEL_VERSION } from "../../flannel/version.ts";
+import { readSubnetFile } from "../../network/flannel-subnet-file.ts";
 import { announceServer, clusterTransport } from "../model/server-config.ts";
 import type { FlannelValues } from "./flags.ts";
 
@@ -15,8 +16,9 @@ async function openSubnets(
   nodeName: string | undefined,
   resources: AsyncDisposableStack,
 ): Promise<SubnetManager> {
-  const { EtcdSubnetManager, findNodeName, NodeSubnetManager, openStore, readSubnetFile } =
-    await import("../../flannel/mod.ts");
+  const { EtcdSubnetManager, findNodeName, NodeSubnetManager, openStore } = await import(
+    "../../flannel/mod.ts"
+  );
   if (o["kube-subnet-mgr"]) {
     const server = { kubeconfig: o["kubeconfig-file"], master: o["kube-api-url"] };
     const transport = await clusterTransport(server, `flannel/${FLANNEL_VERSION}`);

@@ -3,4 +3,4 @@ export { EtcdSubnetManager } from "./etcd.ts";
 export { NodeSubnetManager } from "./kube.ts";
 export { findNodeName } from "./node-name.ts";
 export { openStore } from "./store.ts";
-export { readSubnetFile, writeSubnetFile } from "./subnet-file.ts";
+export { writeSubnetFile } from "./subnet-file.ts";

@@ -3,9 +3,10 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseNetwork } from "../../api/rules/ip.ts";
+import { readSubnetFile } from "../../network/flannel-subnet-file.ts";
 import { parseNetworkConfig } from "../model/config.ts";
 import type { Lease } from "../model/types.ts";
-import { readSubnetFile, writeSubnetFile } from "./subnet-file.ts";
+import { writeSubnetFile } from "./subnet-file.ts";
 
 let dir: string;
 beforeEach(() => {

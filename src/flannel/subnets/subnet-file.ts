@@ -1,29 +1,10 @@
-// Reads and writes subnet.env, from which the flannel CNI plugin and the daemon's next run learn
+// Writes subnet.env, from which the flannel CNI plugin and the daemon's next run learn
 // the host's subnet (pkg/subnet.WriteSubnetFile).
 import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
-import {
-  type Family,
-  formatAddress,
-  formatNetwork,
-  type Network,
-  nthAddress,
-  parseNetwork,
-} from "../../api/rules/ip.ts";
-import { readText, writeAtomic } from "../../platform/files.ts";
+import { formatAddress, formatNetwork, type Network, nthAddress } from "../../api/rules/ip.ts";
+import { writeAtomic } from "../../platform/files.ts";
 import type { Lease, NetworkConfig } from "../model/types.ts";
-
-export interface SubnetFile {
-  /** The whole pod network. */
-  network?: Network;
-  /** This host's subnet of the pod network. */
-  subnet?: Network;
-  ipv6Network?: Network;
-  ipv6Subnet?: Network;
-  /** The pods' MTU. */
-  mtu?: number;
-  ipMasq?: boolean;
-}
 
 /** A subnet is written with its first host address, which is the bridge's. */
 const gateway = (subnet: Network) => `${formatAddress(nthAddress(subnet, 1))}/${subnet.prefix}`;
@@ -50,32 +31,4 @@ export function writeSubnetFile(
   lines.push(`FLANNEL_MTU=${mtu}`, `FLANNEL_IPMASQ=${ipMasq}`);
   mkdirSync(dirname(path), { recursive: true });
   writeAtomic(path, `${lines.join("\n")}\n`);
-}
-
-/** A missing file and invalid values are ignored, because they only describe the previous run. */
-export function readSubnetFile(path: string): SubnetFile {
-  const values = new Map<string, string>();
-  for (const line of (readText(path) ?? "").split("\n")) {
-    const [, name, value] = /^\s*(?:export\s+)?(FLANNEL_\w+)\s*=\s*(.*?)\s*$/.exec(line) ?? [];
-    if (name) values.set(name, value!.replace(/^(["'])(.*)\1$/, "$2"));
-  }
-  const network = (name: string, family: Family): Network | undefined => {
-    try {
-      const found = parseNetwork(values.get(name) ?? "");
-      return found.family === family ? found : undefined;
-    } catch (error) {
-      if (error instanceof RangeError) return undefined;
-      throw error;
-    }
-  };
-  const mtu = values.get("FLANNEL_MTU");
-  const ipMasq = values.get("FLANNEL_IPMASQ");
-  return {
-    network: network("FLANNEL_NETWORK", "IPv4"),
-    subnet: network("FLANNEL_SUBNET", "IPv4"),
-    ipv6Network: network("FLANNEL_IPV6_NETWORK", "IPv6"),
-    ipv6Subnet: network("FLANNEL_IPV6_SUBNET", "IPv6"),
-    mtu: mtu && /^\d{1,6}$/.test(mtu) ? Number(mtu) : undefined,
-    ipMasq: ipMasq === undefined ? undefined : ipMasq === "true",
-  };
 }

@@ -8,6 +8,7 @@ import { run } from "../../platform/process.ts";
 import { inProcessBridgePlugin } from "./bridge/plugin.ts";
 import type { Capabilities } from "./capabilities.ts";
 import { type CniConfig, type CniPlugin, isVersionAtLeast } from "./config.ts";
+import { invokeFlannel } from "./flannel.ts";
 import { decodeError, decodeResult, decodeVersions } from "./replies.ts";
 
 export type { CniResult };
@@ -50,6 +51,10 @@ function pluginPath(type: string, binDirs: readonly string[]): string {
   throw new Error(`failed to find plugin ${JSON.stringify(type)} in path [${binDirs.join(" ")}]`);
 }
 
+/** An installed flannel plugin takes precedence over the built-in one. */
+const isBuiltInFlannel = ({ type }: CniPlugin, binDirs: readonly string[]): boolean =>
+  type === "flannel" && !binDirs.some((dir) => existsSync(join(dir, type)));
+
 /** Returns the runtimeConfig for the capabilities that the plugin declares. */
 function runtimeConfig(plugin: CniPlugin, target: CniTarget): Record<string, unknown> | undefined {
   const offered = {
@@ -70,6 +75,10 @@ async function invoke(
   binDirs: readonly string[],
   prevResult: CniResult | undefined,
 ): Promise<CniResult | undefined> {
+  if (isBuiltInFlannel(plugin, binDirs))
+    return invokeFlannel(command, plugin, target.containerId, (delegate) =>
+      invoke(command, config, delegate, target, binDirs, prevResult),
+    );
   const { capabilities: _, ...rest } = plugin;
   const input = {
     ...rest,
@@ -206,9 +215,12 @@ export interface PluginSources {
   cniPrograms?: InProcessCniPlugins | undefined;
 }
 
-const executablesOf = ({ name, plugins }: CniConfig, { cniPrograms }: PluginSources): CniPlugin[] =>
+const executablesOf = ({ name, plugins }: CniConfig, sources: PluginSources): CniPlugin[] =>
   plugins.filter(
-    (plugin) => !cniPrograms?.has(plugin.type) && !inProcessBridgePlugin({ ...plugin, name }),
+    (plugin) =>
+      !sources.cniPrograms?.has(plugin.type) &&
+      !inProcessBridgePlugin({ ...plugin, name }) &&
+      !isBuiltInFlannel(plugin, sources.cniBinDirs),
   );
 
 /**
