@@ -109,6 +109,9 @@ const kubunRoles: Rules = {
   "system:calico-kube-controllers": [
     rule(READ, "core", "nodes namespaces services"),
     rule("update", "core", "services/status"),
+    // With etcd as Calico's datastore, the controllers copy these to it.
+    rule(READ, "core", "pods serviceaccounts"),
+    rule("list watch", "networking.k8s.io", "networkpolicies"),
     rule("create patch update", "core", "events"),
     rule("list watch", "apiextensions.k8s.io", "customresourcedefinitions"),
     rule("get list watch create", CALICO, "kubecontrollersconfigurations"),
