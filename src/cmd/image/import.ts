@@ -3,11 +3,10 @@ import { createReadStream, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { isatty } from "node:tty";
 import { standardInput } from "../../platform/runtime/stdin.ts";
-import { clusterFlags } from "../model/find-cluster.ts";
 import { command, text, UsageError } from "../model/flags.ts";
 import { type ImportDestination, importAndPrint, spool } from "./progress.ts";
 import { scratchDirectory } from "./scratch.ts";
-import { openAllNodes } from "./targets.ts";
+import { nodeFlags, openAllNodes } from "./targets.ts";
 
 const stdinNames = ["-", "/dev/stdin"];
 
@@ -46,7 +45,7 @@ It may be compressed with gzip or zstd.`,
   ],
   maxArguments: 1,
   flags: {
-    ...clusterFlags,
+    ...nodeFlags,
     tag: {
       ...text("NAME", "", "name and tag of the image (default: those in the archive)"),
       short: "t",

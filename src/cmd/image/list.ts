@@ -5,12 +5,11 @@ import { layerCacheDir } from "../../cluster/images/layer-sharing.ts";
 import { listNodeImages } from "../../cluster/images/nodes.ts";
 import { formatMebibytes } from "../../platform/byte-size.ts";
 import { formatColumns } from "../../platform/text-table.ts";
-import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";
 import { tableColumns } from "../model/table-columns.ts";
 import { describeTransfers } from "./progress.ts";
-import { openAllNodes } from "./targets.ts";
+import { nodeFlags, openAllNodes } from "./targets.ts";
 
 export default command({
   name: "image list",
@@ -20,7 +19,7 @@ export default command({
     ["kubun image list -o json", "List the images as JSON"],
   ],
   flags: {
-    ...clusterFlags,
+    ...nodeFlags,
     output,
   },
   async run(values) {

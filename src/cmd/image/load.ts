@@ -10,12 +10,11 @@ import {
   inspectImage,
 } from "../../cluster/images/builders/engines.ts";
 import { digestHex } from "../../runtime/images/oci.ts";
-import { clusterFlags } from "../model/find-cluster.ts";
 import { choice, command, UsageError } from "../model/flags.ts";
 import { checkedName } from "./names.ts";
 import { type ImportDestination, importAndPrint, printName, spool } from "./progress.ts";
 import { scratchDirectory } from "./scratch.ts";
-import { openAllNodes } from "./targets.ts";
+import { nodeFlags, openAllNodes } from "./targets.ts";
 
 const IMAGE_ID = /^(sha256:)?[0-9a-f]+$/;
 
@@ -82,7 +81,7 @@ export default command({
   ],
   maxArguments: Number.POSITIVE_INFINITY,
   flags: {
-    ...clusterFlags,
+    ...nodeFlags,
     from: choice(
       ["auto", ...engines],
       "auto",

@@ -5,9 +5,8 @@ import { Buildah } from "../../cluster/images/builders/buildah.ts";
 import { layerDigestsDir } from "../../cluster/images/builders/builder.ts";
 import { Docker } from "../../cluster/images/builders/docker.ts";
 import { clearLayerCache } from "../../cluster/images/layer-cache.ts";
-import { clusterFlags } from "../model/find-cluster.ts";
 import { bool, command } from "../model/flags.ts";
-import { openAllNodes } from "./targets.ts";
+import { nodeFlags, openAllNodes } from "./targets.ts";
 
 export default command({
   name: "image prune",
@@ -20,7 +19,7 @@ Images that were pulled by digest have no tag either. 'kubun image list' shows b
     ["kubun image prune --layer-cache", "Free the layers that are kept for later clusters"],
   ],
   flags: {
-    ...clusterFlags,
+    ...nodeFlags,
     all: {
       ...bool(false, "also remove tagged images that no container on any node uses"),
       short: "a",
@@ -38,7 +37,11 @@ Images that were pulled by digest have no tag either. 'kubun image list' shows b
     if (values["layer-cache"]) {
       await clearLayerCache();
       const hasOtherFlags =
-        values.all || values["build-cache"] || values.name || values["data-dir"];
+        values.all ||
+        values["build-cache"] ||
+        values.name ||
+        values["data-dir"] ||
+        values["container-runtime-endpoint"];
       if (!hasOtherFlags) return;
     }
     if (values["build-cache"]) {

@@ -2,11 +2,10 @@
 import { normalizeReference } from "../../api/rules/image-reference.ts";
 import { dockerLogin } from "../../cluster/images/docker-login.ts";
 import type { NodeImages } from "../../runtime/targets/target.ts";
-import { clusterFlags } from "../model/find-cluster.ts";
 import { command, UsageError } from "../model/flags.ts";
 import { checkedName } from "./names.ts";
 import { withTransferProgress } from "./progress.ts";
-import { openAllNodes } from "./targets.ts";
+import { nodeFlags, openAllNodes } from "./targets.ts";
 
 /** A login that cannot be read or has expired does not keep a public image from being pulled. */
 async function pullWithLogin(nodes: NodeImages, name: string): Promise<void> {
@@ -28,7 +27,7 @@ export default command({
     ["kubun image pull postgres:17", "Pull an image before a pod needs it, and show the progress"],
   ],
   maxArguments: Number.POSITIVE_INFINITY,
-  flags: clusterFlags,
+  flags: nodeFlags,
   async run(values, names) {
     if (names.length === 0) throw new UsageError("expected the names of the images to pull");
     for (const name of names) checkedName(name, "NAME");

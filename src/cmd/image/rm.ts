@@ -1,8 +1,8 @@
 // `kubun image rm`
 
-import { clusterFlags, findCluster } from "../model/find-cluster.ts";
+import { findCluster } from "../model/find-cluster.ts";
 import { command, UsageError } from "../model/flags.ts";
-import { openAllNodes, openFirstNode } from "./targets.ts";
+import { nodeFlags, openAllNodes, openFirstNode } from "./targets.ts";
 
 export default command({
   name: "image rm",
@@ -10,7 +10,7 @@ export default command({
   usage: "NAME...",
   examples: [["kubun image rm app:1 3f57d9401f8d", "Remove one image by name and one by ID"]],
   maxArguments: Number.POSITIVE_INFINITY,
-  flags: clusterFlags,
+  flags: nodeFlags,
   async validArgs(values) {
     const { dir, cluster } = await findCluster(values, { allowsLocal: true });
     await using node = await openFirstNode(dir, cluster);

@@ -1,6 +1,7 @@
 // Opens the image stores of a cluster's nodes, in whichever runtime they use.
 
 import { existsSync } from "node:fs";
+import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { parseKubeconfig } from "../../client/kubeconfig.ts";
 import { adminKubeconfig } from "../../cluster/credentials/kubeconfig/admin.ts";
 import { layerSharing } from "../../cluster/images/layer-sharing.ts";
@@ -17,8 +18,26 @@ import { clusterTitle } from "../../cluster/model/title.ts";
 import { embeddedPaths, runtimeSocket } from "../../cluster/node/runtime.ts";
 import { setDefaultUmask } from "../../platform/files.ts";
 import type { ImageTarget, NodeImages } from "../../runtime/targets/target.ts";
-import { type ClusterSelector, findCluster, type LocateOptions } from "../model/find-cluster.ts";
-import { UsageError } from "../model/flags.ts";
+import {
+  type ClusterSelector,
+  clusterFlags,
+  findCluster,
+  type LocateOptions,
+} from "../model/find-cluster.ts";
+import { optionalText, UsageError } from "../model/flags.ts";
+
+/** The flags that choose whose images a command works on. */
+export const nodeFlags = {
+  ...clusterFlags,
+  "container-runtime-endpoint": optionalText(
+    "SOCKET",
+    "CRI socket of one node on this machine, instead of a cluster: that of 'kubun cri-runtime' or containerd",
+  ),
+};
+
+interface NodeSelector extends ClusterSelector {
+  "container-runtime-endpoint"?: string | undefined;
+}
 
 const hasKubelet = (dir: DataDir, { index }: NodeHome): boolean =>
   runningProcess(dir, { part: "kubelet", index }) !== undefined;
@@ -94,11 +113,34 @@ export interface OpenNodes extends ClusterImages {
   hasAllReadyNodes: boolean;
 }
 
+/** Opens a runtime that belongs to no cluster of this machine. */
+async function openRuntime(endpoint: string, choice: ClusterSelector): Promise<OpenNodes> {
+  if (choice.name !== undefined || choice["data-dir"] !== undefined)
+    throw new UsageError(
+      "--container-runtime-endpoint cannot be combined with --name or --data-dir",
+    );
+  const socket = endpoint.replace(/^unix:\/\//, "");
+  if (!existsSync(socket))
+    throw new UsageError(
+      `--container-runtime-endpoint ${endpoint}: no such socket, or only root may use it`,
+    );
+  const { remoteTarget } = await import("../../runtime/targets/runtime.ts");
+  const node = await remoteTarget(socket);
+  return {
+    ...combineNodes(node, []),
+    byName: new Map([[nodeNameOf(), node]]),
+    hasAllReadyNodes: true,
+    [Symbol.asyncDispose]: () => node[Symbol.asyncDispose](),
+  };
+}
+
 /** Opens all nodes of a cluster as one image target. */
 export async function openAllNodes(
-  choice: ClusterSelector,
+  choice: NodeSelector,
   options: LocateOptions = {},
 ): Promise<OpenNodes> {
+  const endpoint = choice["container-runtime-endpoint"];
+  if (endpoint !== undefined) return openRuntime(endpoint, choice);
   const { dir, cluster } = await findCluster(choice, {
     writes: true,
     ...options,
