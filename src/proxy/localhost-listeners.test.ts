@@ -18,7 +18,11 @@ async function backend(name: string) {
 test("a TCP NodePort is forwarded while it has endpoints, as soon as its port is free", async () => {
   const [a, b, holder] = await Promise.all([backend("a"), backend("b"), backend("holder")]);
   let failures = 0;
-  const metrics = { setListenerCount() {}, listenFailed: () => void failures++ };
+  const metrics = {
+    setListenerCount() {},
+    observeKernel() {},
+    listenFailed: () => void failures++,
+  };
   const listeners = new LocalhostListeners("IPv4", {
     log: { error() {} } as unknown as Logger,
     metrics,

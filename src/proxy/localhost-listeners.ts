@@ -10,7 +10,7 @@ import { externalEndpoints, type ServicePort } from "./service-ports.ts";
 
 export interface ListenerOptions {
   log: Logger;
-  metrics: Pick<Metrics, "setListenerCount" | "listenFailed">;
+  metrics: Pick<Metrics, "setListenerCount" | "listenFailed" | "observeKernel">;
 }
 
 export class LocalhostListeners {
@@ -22,6 +22,7 @@ export class LocalhostListeners {
     this.#family = family;
     this.#options = options;
     this.#relay = new Relay({ log: options.log });
+    options.metrics.observeKernel(() => this.#relay.kernelCounts);
   }
 
   /**

@@ -3,7 +3,7 @@ import { componentMetrics, enableNativeHistograms } from "../api/features/compon
 import type { FeatureGates } from "../api/features/gates.ts";
 import type { Family } from "../api/rules/ip.ts";
 import { RestClientMetrics } from "../client/request-metrics.ts";
-import type { RelayCounts } from "../network/relay/relay.ts";
+import type { KernelCounts, RelayCounts } from "../network/relay/relay.ts";
 import { exponentialBuckets, type Histogram, MetricSet } from "../platform/metrics.ts";
 
 export class Metrics {
@@ -65,6 +65,15 @@ export class Metrics {
     "kubun_proxy_userspace_over_limit_total",
     "TCP connections that the userspace mode reset because too many were open",
   );
+  readonly #tables = this.#set.counter(
+    "kubun_proxy_wasm_tables_total",
+    "Maglev tables that the WebAssembly kernel has built",
+  );
+  readonly #picks = this.#set.counter(
+    "kubun_proxy_wasm_picks_total",
+    "Endpoints that the WebAssembly kernel has picked for connections and flows that kube-proxy relays itself",
+  );
+  readonly #kernels: (() => KernelCounts)[] = [];
   #relayCounts: (() => RelayCounts) | undefined;
   #countedOverLimit = 0;
 
@@ -107,6 +116,15 @@ export class Metrics {
   observeRelay(counts: () => RelayCounts): void {
     this.#relayCounts = counts;
   }
+  /** Adds the counts of one instance of the kernel, which are read at each scrape. */
+  observeKernel(counts: () => KernelCounts): void {
+    this.#kernels.push(counts);
+  }
+  #readKernels(): void {
+    const counts = this.#kernels.map((read) => read());
+    this.#tables.set(counts.reduce((sum, { tables }) => sum + tables, 0));
+    this.#picks.set(counts.reduce((sum, { picks }) => sum + picks, 0));
+  }
   #readRelay({ connections, flows, overLimit }: RelayCounts): void {
     this.#relayed.set(connections, { protocol: "TCP" });
     this.#relayed.set(flows, { protocol: "UDP" });
@@ -114,6 +132,7 @@ export class Metrics {
     this.#countedOverLimit = overLimit;
   }
   text(): string {
+    this.#readKernels();
     if (this.#relayCounts) this.#readRelay(this.#relayCounts());
     return this.#set.text() + this.requests.text() + componentMetrics(this.#gates);
   }

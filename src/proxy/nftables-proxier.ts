@@ -82,6 +82,7 @@ export class NftablesProxier implements Proxier {
       loadBalancing: options.serviceLoadBalancing,
       sharedPorts: options.sharedPorts,
     };
+    options.metrics.observeKernel(() => ({ tables: common.maglev.tables, picks: 0 }));
     this.#tables = [new FamilyTable("IPv4", common), new FamilyTable("IPv6", common)];
     for (const table of this.#tables)
       if (this.#listensOnLocalhost(table.family))

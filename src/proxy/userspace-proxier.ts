@@ -88,6 +88,7 @@ export class UserspaceProxier implements Proxier {
     this.#relay = new Relay({ log: options.log, netns: namespaceOf(this.#prefix) || undefined });
     this.#addresses = new VirtualAddresses(serviceLink(options.tableName), this.#prefix);
     options.metrics.observeRelay(() => this.#relay.counts);
+    options.metrics.observeKernel(() => this.#relay.kernelCounts);
   }
 
   async prepare(): Promise<void> {

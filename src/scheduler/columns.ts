@@ -29,6 +29,8 @@ export interface Usage {
 
 export class Columns {
   readonly podsOffset = PODS_AT;
+  /** How often the kernel has run, and for how many pods. */
+  readonly counts = { calls: 0, pods: 0 };
   readonly #memory = new WebAssembly.Memory({ initial: 1 });
   readonly #kernel: Kernel;
   readonly #slots = new Map(fixedSlotResources.map((name, i) => [name, i]));
@@ -157,6 +159,8 @@ export class Columns {
 
   /** Runs the kernel over the first `count` pods. */
   run(count: number, commit: boolean): void {
+    this.counts.calls++;
+    this.counts.pods += count;
     this.#kernel(HEADER_AT, PODS_AT, count, commit);
   }
 

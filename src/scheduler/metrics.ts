@@ -62,10 +62,27 @@ function queueMetrics(queue: SchedulingQueue): string {
   );
 }
 
+type KernelCounts = Readonly<Record<"calls" | "pods", number>>;
+
+const kernelMetrics = ({ calls, pods }: KernelCounts): string =>
+  metricFamily(
+    "kubun_scheduler_wasm_calls_total",
+    "Number of calls of the WebAssembly kernel. One call filters and scores all nodes for a batch of pods.",
+    "counter",
+    [[{}, calls]],
+  ) +
+  metricFamily(
+    "kubun_scheduler_wasm_pods_total",
+    "Number of pods in the calls of the WebAssembly kernel.",
+    "counter",
+    [[{}, pods]],
+  );
+
 /** What is read only at a scrape. */
 interface MetricSources {
   queue(): SchedulingQueue;
   pods(): Iterable<coreV1.Pod>;
+  kernel?: KernelCounts;
 }
 
 export class Metrics {
@@ -192,6 +209,7 @@ export class Metrics {
     return (
       this.#set.text() +
       queueMetrics(this.#sources.queue()) +
+      (this.#sources.kernel ? kernelMetrics(this.#sources.kernel) : "") +
       this.requests.text() +
       componentMetrics(this.#gates)
     );

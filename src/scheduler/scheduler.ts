@@ -123,6 +123,7 @@ export class Scheduler implements Component {
     const { gates } = this.described;
     this.metrics = new Metrics(gates, {
       queue: () => this.#queue,
+      kernel: this.#cache.columns.counts,
       pods: () => this.#sources.pods.lister.list(),
     });
     this.#clock = options.clock ?? realClock;

@@ -27,7 +27,7 @@ export function metricsText(count: (worker: 0 | 1, counter: number) => bigint): 
   const metrics = new MetricSet();
   const packets = metrics.counter(
     "flannel_udp_packets_total",
-    "Packets forwarded between this host's pods and other hosts.",
+    "Packets that the WebAssembly kernel has forwarded between this host's pods and other hosts.",
   );
   const bytes = metrics.counter(
     "flannel_udp_bytes_total",

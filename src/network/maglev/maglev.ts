@@ -36,6 +36,8 @@ export interface Kernel {
 export const START = 1024;
 
 export class Maglev {
+  /** The number of tables that it has built. */
+  tables = 0;
   readonly #memory = new WebAssembly.Memory({ initial: 1 });
   readonly #kernel: Kernel;
   readonly #encoder = new TextEncoder();
@@ -65,6 +67,7 @@ export class Maglev {
       end += b.length;
       u32[ends / 4 + i] = end;
     });
+    this.tables++;
     this.#kernel.build(ends, namesAt, names.length, scratch, table, size);
     return new Int32Array(this.#memory.buffer, table, size).slice();
   }

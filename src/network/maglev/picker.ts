@@ -22,6 +22,8 @@ export class PickerTable {
 }
 
 export class Picker {
+  /** The number of backends that it has picked. */
+  picks = 0;
   readonly #memory = new WebAssembly.Memory({ initial: 1 });
   readonly #kernel: Kernel;
   #bytes = new Uint8Array(this.#memory.buffer);
@@ -39,6 +41,7 @@ export class Picker {
   pick(table: PickerTable, key: Uint8Array, length: number): number {
     if (table.epoch !== this.#epoch) this.#load(table);
     for (let i = 0; i < length; i++) this.#bytes[START + i] = key[i]!;
+    this.picks++;
     return this.#kernel.pick(START, length, table.offset, table.size);
   }
 

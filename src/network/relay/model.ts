@@ -55,7 +55,14 @@ export interface Limits {
 }
 
 /** The indexes of `WorkerTask.counters`. */
-export const counters = { posted: 0, connections: 1, flows: 2, overLimit: 3 } as const;
+export const counters = {
+  posted: 0,
+  connections: 1,
+  flows: 2,
+  overLimit: 3,
+  tables: 4,
+  picks: 5,
+} as const;
 
 export interface WorkerTask {
   /** An eventfd that wakes the worker for a message. */

@@ -123,6 +123,13 @@ test("a server can speak first, and read on after it has closed its side", async
   await eventually(() => expect(relay.counts.connections).toBe(0));
 });
 
+test("the WebAssembly kernel's tables and picks are counted", async () => {
+  const backends = [await tcpServer(echo), await tcpServer(echo)];
+  const { dial, relay } = await relayTo(backends, { hash: "flow-hash" });
+  for (const text of ["a", "b", "c"]) await exchange(dial(), text);
+  await eventually(() => expect(relay.kernelCounts).toEqual({ tables: 1, picks: 3 }));
+});
+
 test("a reset by the server reaches the client as a reset", async () => {
   const server = await tcpServer((socket) => socket.once("data", () => socket.resetAndDestroy()));
   const client = (await relayTo([server])).dial();

@@ -27,6 +27,9 @@ export interface ListenFailure {
 /** The open sockets, connections and flows, and the connections that the limit has refused. */
 export type RelayCounts = Record<"listeners" | "connections" | "flows" | "overLimit", number>;
 
+/** The Maglev tables that the WebAssembly kernel has built, and the backends that it has picked. */
+export type KernelCounts = Record<"tables" | "picks", number>;
+
 interface OpenSocket {
   fd: number;
   frontend: Frontend;
@@ -71,6 +74,11 @@ export class Relay {
       flows: shared?.[counters.flows] ?? 0,
       overLimit: shared?.[counters.overLimit] ?? 0,
     };
+  }
+
+  get kernelCounts(): KernelCounts {
+    const read = (index: number): number => (this.#thread?.counters[index] ?? 0) >>> 0;
+    return { tables: read(counters.tables), picks: read(counters.picks) };
   }
 
   /** Replaces the frontends of an owner, such as a Service, with the next `apply`. */

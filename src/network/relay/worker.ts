@@ -69,6 +69,8 @@ class RelayWorker {
         }
         shared[counters.connections] = connections.size;
         shared[counters.flows] = flows.size;
+        shared[counters.tables] = this.#balancing.maglev.tables;
+        shared[counters.picks] = this.#balancing.picker.picks;
       }
     } finally {
       this.#close();
