@@ -14,7 +14,7 @@ const sourceOnlyPaths: readonly RegExp[] = [
   /^configmaps\/(kube-system\/(extension-apiserver-authentication|kubun-cluster)|kube-public\/cluster-info)$/,
   /^secrets\/kube-system\/(bootstrap-token|kubun-control-plane)-[a-z0-9]{6}$/,
   /^(services\/endpoints|endpointslices)\/default\/kubernetes$/,
-  /^leases\/kube-system\/apiserver-[a-z0-9]{26}$/,
+  /^leases\/kube-system\/(apiserver-[a-z0-9]{26}|kube-controller-manager|kube-scheduler)$/,
 ];
 
 /**

@@ -6,6 +6,8 @@ import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import { realClock, wait } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
+import { randomUUID } from "../../platform/uuid.ts";
+import type { SoleLease } from "./sole-lease.ts";
 
 /** The timeout for releasing the lease, in milliseconds. */
 const RELEASE_TIMEOUT = 1000;
@@ -21,6 +23,8 @@ export interface LeaderElectedOptions {
    * `enableLeaderElection`.
    */
   identity?: string | undefined;
+  /** Held while there is no election. If another candidate has it, this one stands for election. */
+  soleLease?: SoleLease | undefined;
   /** Overrides the durations of the election. */
   timing?: Partial<Settings<typeof electionOptions>>;
   transport: ApiTransport;
@@ -34,6 +38,8 @@ export class LeaderElected implements Component {
   readonly name: string;
   readonly #options: LeaderElectedOptions;
   readonly #stop = new AbortController();
+  readonly #stopHolding = new AbortController();
+  #holding: Promise<void> | undefined;
   #component: Component | undefined;
   #elector: LeaderElector | undefined;
   /** Why the last term ended, until the next candidacy. */
@@ -54,19 +60,28 @@ export class LeaderElected implements Component {
 
   /** Starts the component. With leader election, resolves without waiting for the lease. */
   async start(): Promise<void> {
-    const { identity, make } = this.#options;
+    const { identity, make, soleLease } = this.#options;
     if (identity !== undefined) return this.enableLeaderElection(identity);
+    const standBy = (): Promise<void> => this.enableLeaderElection(`kubun_${randomUUID()}`);
+    if (soleLease && (await soleLease.isTaken())) return standBy();
+    const { signal } = this.#stopHolding;
+    if (signal.aborted) return;
     this.#component = make();
     this.#leading = true;
+    this.#holding = soleLease?.hold(signal);
     await this.#component.start();
+    this.#holding
+      ?.then(() => (signal.aborted ? undefined : standBy()))
+      .catch((error: unknown) => logger(this.name).error("Failed to stand by", error));
   }
 
   /** Enables leader election. Resolves once the component runs only while it holds the lease. */
   async enableLeaderElection(identity: string): Promise<void> {
     if (this.#running) return;
     this.#leading = false;
+    this.#stopHolding.abort();
     await this.#component?.stop();
-    this.#running = this.#run(identity);
+    this.#running ??= this.#run(identity);
   }
 
   /** A standby counts as ready if it could take over. */
@@ -75,6 +90,8 @@ export class LeaderElected implements Component {
   }
 
   async stop(): Promise<void> {
+    // The sole Lease needs no release, because the API server stops too.
+    this.#stopHolding.abort();
     // The component stops before another candidate can become leader.
     await this.#component?.stop();
     this.#stop.abort();
@@ -84,7 +101,11 @@ export class LeaderElected implements Component {
 
   async #run(identity: string): Promise<void> {
     const { signal } = this.#stop;
-    const { lease, namespace = "kube-system", timing, transport, make } = this.#options;
+    const { lease, namespace = "kube-system", timing, transport, make, soleLease } = this.#options;
+    if (soleLease) {
+      await this.#holding;
+      await soleLease.release();
+    }
     while (!signal.aborted) {
       const component = make();
       this.#component = component;

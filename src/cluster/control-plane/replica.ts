@@ -199,6 +199,7 @@ export async function startReplica(
       listen: (plane.listen ?? [host, "127.0.0.1"]).map((host) => ({ host, port: plane.port })),
       advertiseAddress: host,
       servesComponentMetrics: true,
+      holdsLeases: true,
       health: () => fetchHealth(cluster),
       controllerOptions: { deleteHostPath: (path: string) => deleteHostPath(cluster, path) },
     };

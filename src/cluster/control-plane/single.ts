@@ -106,6 +106,7 @@ export async function startControlPlane(
       listen: listen.map((host) => ({ host, port: cluster.port })),
       advertiseAddress: ips[0],
       servesComponentMetrics: true,
+      holdsLeases: true,
       health: () => fetchHealth(cluster),
       controllerOptions: { deleteHostPath: (path: string) => deleteHostPath(cluster, path) },
       electionIdentity: membership && electionIdentity(memberOptions.name, membership),

@@ -19,11 +19,7 @@ export const standaloneOnlyFlags: UnusedFlags = {
     "authentication-kubeconfig authorization-kubeconfig",
     ignoredFlag("the port always asks the cluster's own API server"),
   ),
-  "leader-elect": clusterManagedFlag(
-    "replicas always elect a leader, and a single control plane does not",
-    "true",
-    "false",
-  ),
+  "leader-elect": clusterManagedFlag("the cluster always holds the Lease", "true", "false"),
   ...forFlags(
     "leader-elect-lease-duration leader-elect-renew-deadline leader-elect-retry-period leader-elect-resource-name leader-elect-resource-namespace",
     clusterManagedFlag("leader election has upstream's defaults"),

@@ -115,7 +115,7 @@ test("a guessed cluster gets no second controller manager, and commands agree on
       says --node-monitor-grace-period=20s 'already runs the controller manager'
       says --leader-elect=false 'already runs the scheduler'
       prints '7443, from .*/.kube/config' cat ~/terminals/--leader-elect=false
-      prints NotFound kubectl get lease -n kube-system kube-controller-manager
+      prints kubun-up kubectl get lease -n kube-system kube-controller-manager
       start store; start apiserver
       says --node-monitor-grace-period=20s 'follows https://127.0.0.1:6443'
       says --leader-elect=false 'follows https://127.0.0.1:6443'`),

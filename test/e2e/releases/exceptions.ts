@@ -63,6 +63,15 @@ const usesBunLayerFirst = (release: string): Exception => ({
   today: `"mkdir bun; echo 'FROM kubun.dev/bun' >bun/Dockerfile; kubun image build bun -t bun:1 >/dev/null; stat -c %i .kubun/node*/`,
 });
 
+const holdsLeases = (release: string): Exception => ({
+  release,
+  file: "test/e2e/components/local-flags.test.ts",
+  kind: "corrected result",
+  reason: "up held no Lease, so a second controller manager was active beside its own",
+  released: "prints NotFound kubectl get lease",
+  today: "prints kubun-up kubectl get lease",
+});
+
 /** Any failure is a break, whatever the changelog says. */
 export const exceptions: readonly Exception[] = [
   ...movesStore("eda5ec37f", "test/e2e/components/outside-store.test.ts", moveOutcomes),
@@ -71,6 +80,8 @@ export const exceptions: readonly Exception[] = [
   namesNoNewPrivs("b9ad24351", "test/e2e/kind/kind.test.ts"),
   usesBunLayerFirst("eda5ec37f"),
   usesBunLayerFirst("b9ad24351"),
+  holdsLeases("eda5ec37f"),
+  holdsLeases("b9ad24351"),
 ];
 
 /** The files of test/e2e/ that use more than commands and the API, and what that is. */
