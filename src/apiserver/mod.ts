@@ -6,7 +6,7 @@ import { createPublicKey } from "../platform/crypto/x509/keys.ts";
 export { admissionPlugins } from "./admission/mod.ts";
 export { proxiedHeaders } from "./aggregation/trust.ts";
 export { parseTokenFile } from "./auth/authenticator.ts";
-export type { Explainers } from "./model/explainers.ts";
+export type { ClusterHealth, ComponentHealth, Explainers } from "./model/explainers.ts";
 export type { ApiServerOptions } from "./options.ts";
 export { ApiServer } from "./server.ts";
 

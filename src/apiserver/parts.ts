@@ -182,7 +182,7 @@ export function createServerComponents(
     authorizer,
     virtual: [
       ...reviewResources({ authorizer, authenticator, gates: registry.gates }),
-      ...coreVirtualResources(registry, options.store, colocated),
+      ...coreVirtualResources(registry, options, colocated),
       ...metricsApiResources(resources, clientTls.kubelet, now),
     ],
     whenServed: (group) => customResources.whenServed(group),

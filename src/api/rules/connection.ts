@@ -25,3 +25,19 @@ export interface BlockedPort {
   closedToGateway: string;
   gatewayAddress: string;
 }
+
+export interface Reachability {
+  allowed: boolean;
+  /** Explanations of the source's egress verdict and of the destination's ingress verdict. */
+  egress: string;
+  ingress: string;
+  /** Why there is no verdict. `allowed` is then false. */
+  unknown?: string;
+}
+
+/** The explanations stay, because they are true of the policies that were seen. */
+export const withoutVerdict = (result: Reachability, unknown: string | undefined): Reachability =>
+  unknown ? { ...result, allowed: false, unknown } : result;
+
+export const POLICIES_IN_ETCD =
+  "Calico keeps its policies in etcd, where the API does not show them";

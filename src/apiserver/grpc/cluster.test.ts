@@ -1,7 +1,9 @@
 // The Cluster gRPC service.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Code, connectServices, type RpcError, type Services } from "../../client/services.ts";
+import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
+import { readStoredNetwork } from "./stored-network.ts";
 import { topologyOf } from "./topology.ts";
 
 let s: TestApiServer;
@@ -174,8 +176,8 @@ test("requires permission to read the underlying objects", async () => {
 test("reports the topology", async () => {
   const { nodes, pending } = await services.cluster.topology({});
   expect(nodes.map(({ name, ready, network }) => [name, ready, network])).toEqual([
-    ["large", true, "routes"],
-    ["small", true, "routes"],
+    ["large", true, "unknown"],
+    ["small", true, "unknown"],
   ]);
   expect(pending.map(({ name, ips }) => [name, ips])).toEqual([
     ["client", ["10.0.0.1"]],
@@ -220,6 +222,7 @@ test("reads a node's overlay and its BGP sessions where flannel and Calico write
         node("c", { "projectcalico.org/IPv4Address": "192.0.2.3/24" }),
       ],
       pods: [],
+      stored: undefined,
       nodeStatuses: [
         status("2026-01-01T00:00:00Z", "Idle"),
         status("2026-01-01T00:01:00Z", "Established"),
@@ -241,4 +244,57 @@ test("reads a node's overlay and its BGP sessions where flannel and Calico write
   expect(of([])[2]!.peers).toEqual([
     { ip: "192.0.2.9", type: "NodeMesh", state: "Established", since: "10:00" },
   ]);
+});
+
+test("names the network of Flannel and Calico on etcd, and the default one", async () => {
+  await using undo = new AsyncDisposableStack();
+  const store = undo.adopt(new MemoryStore(), (each) => each.stop()).client();
+  const put = (key: string, value: unknown) =>
+    store.txn(
+      [],
+      [{ type: "put", key: Buffer.from(key), value: Buffer.from(JSON.stringify(value)) }],
+    );
+  const calico = "/calico/resources/v3/projectcalico.org";
+  await put("/coreos.com/network/subnets/a", { PublicIP: "192.0.2.1", BackendType: "udp" });
+  await put("/coreos.com/network/subnets/b", { PublicIP: "192.0.2.2" });
+  await put("/coreos.com/network/subnets/c", null);
+  await put(`${calico}/nodes/b`, { spec: { bgp: { ipv4Address: "192.0.2.2/24" } } });
+  await put(`${calico}/ippools/p`, { spec: { vxlanMode: "Always" } });
+  const nodes = [1, 2, 3].map((n) => ({
+    metadata: { name: `n${n}`, labels: { "kubun.dev/machine": n < 3 ? "true" : "" } },
+    spec: {},
+    status: { addresses: [{ type: "InternalIP", address: `192.0.2.${n}` }] },
+  }));
+  const networks = (stored?: Awaited<ReturnType<typeof readStoredNetwork>>) =>
+    topologyOf({ nodes, pods: [], nodeStatuses: [], pools: [], stored }).nodes!.map(
+      ({ network }) => network,
+    );
+  expect(networks(await readStoredNetwork(store))).toEqual([
+    "flannel udp",
+    "calico vxlan",
+    "unknown",
+  ]);
+  expect(networks()).toEqual(["vxlan", "vxlan", "routes"]);
+});
+
+test("componentstatuses judge a scheduler in another process by its Lease", async () => {
+  const leases = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
+  const health = async () =>
+    (await s.call("GET", "/api/v1/componentstatuses/scheduler")).body.conditions[0].status;
+  expect(await health()).toBe("Unknown");
+  // Its clock is years behind.
+  const spec = {
+    holderIdentity: "a_1",
+    leaseDurationSeconds: 3600,
+    renewTime: "2020-01-01T00:00:00.000000Z",
+  };
+  await s.call("POST", leases, { metadata: { name: "kube-scheduler" }, spec });
+  expect(await health()).toBe("True");
+  await s.call(
+    "PATCH",
+    `${leases}/kube-scheduler`,
+    { spec: { holderIdentity: "" } },
+    "application/merge-patch+json",
+  );
+  expect(await health()).toBe("False");
 });

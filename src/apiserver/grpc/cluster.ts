@@ -1,7 +1,12 @@
 // kubun.cluster.v1.Cluster: topology, status, and explanations of scheduling and network policy.
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
-import type { Connection, PodName } from "../../api/rules/connection.ts";
+import {
+  type Connection,
+  POLICIES_IN_ETCD,
+  type PodName,
+  withoutVerdict,
+} from "../../api/rules/connection.ts";
 import { isNotFound, StatusError } from "../../api/status.ts";
 import { type StoreClient, StoreError } from "../../client/etcd/store-client.ts";
 import { type Collection, collection, nodes, pods } from "../../client/resources.ts";
@@ -16,7 +21,8 @@ import type { Explainers } from "../model/explainers.ts";
 import { readLatency, type StatsRecorder } from "../usage/recorder.ts";
 import { invalidArgument, rpcErrorFromStatus } from "./errors.ts";
 import type { RestBridge } from "./rest.ts";
-import { type NodeStatus, type Pool, topologyOf } from "./topology.ts";
+import { readStoredNetwork } from "./stored-network.ts";
+import { isCalicoHost, type NodeStatus, type Pool, topologyOf } from "./topology.ts";
 
 const calico = <T extends KubeObject>(plural: string, kind: string) =>
   collection<T>("projectcalico.org", "v3", plural, kind, "Cluster");
@@ -96,20 +102,30 @@ export function clusterService(
     return explainers;
   };
 
+  const storedNetwork = async () =>
+    explainers?.hasBridgeNetwork ? undefined : await readStoredNetwork(store);
+  const hasPoliciesInEtcd = async (api: ApiTransport): Promise<boolean> => {
+    const stored = await storedNetwork();
+    if (!stored?.pools.length) return false;
+    return (await listAll(api, nodes)).some((node) => isCalicoHost(node, stored));
+  };
+
   return service(Cluster, {
     topology: (_, context) =>
       asCaller(context, async (api) => {
-        const [nodeList, running, statuses, poolList] = await Promise.all([
+        const [nodeList, running, statuses, poolList, stored] = await Promise.all([
           listAll(api, nodes),
           listAll(api, pods),
           emptyIfNotFound(listAll(api, nodeStatuses)),
           emptyIfNotFound(listAll(api, pools)),
+          storedNetwork(),
         ]);
         return topologyOf({
           nodes: nodeList,
           pods: running,
           nodeStatuses: statuses,
           pools: poolList,
+          stored,
         });
       }),
 
@@ -123,7 +139,13 @@ export function clusterService(
       }),
 
     explainReachability: (request, context) =>
-      asCaller(context, (api) => requireExplainers().reachability(api, connectionOf(request))),
+      asCaller(context, async (api) => {
+        const result = await requireExplainers().reachability(api, connectionOf(request));
+        return withoutVerdict(
+          result,
+          (await hasPoliciesInEtcd(api)) ? POLICIES_IN_ETCD : undefined,
+        );
+      }),
 
     listBlockedPorts: ({ namespace }, context) =>
       asCaller(context, async (api) => ({

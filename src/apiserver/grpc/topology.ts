@@ -3,6 +3,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { MACHINE_LABEL } from "../../api/rules/node-join.ts";
 import type { TopologyResponseSchema } from "../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
 
 type Topology = MessageInitShape<typeof TopologyResponseSchema>;
@@ -29,40 +30,72 @@ export interface Pool extends KubeObject {
   spec: { vxlanMode?: string; ipipMode?: string };
 }
 
+export interface StoredHost {
+  address: string | undefined;
+  /** Absent for a host of Calico. */
+  flannelBackend?: string;
+}
+
+/** What Flannel and Calico have in etcd. */
+export interface StoredNetwork {
+  /** By address. */
+  hosts: ReadonlyMap<string | undefined, StoredHost>;
+  pools: readonly Pool[];
+}
+
 export interface ClusterObjects {
   nodes: readonly core.Node[];
   pods: readonly core.Pod[];
   nodeStatuses: readonly NodeStatus[];
   pools: readonly Pool[];
+  /** Undefined in a cluster with kubun's default network. */
+  stored: StoredNetwork | undefined;
 }
+
+type Network = Pick<Node, "network" | "tunnelAddress">;
 
 const FLANNEL = "flannel.alpha.coreos.com/";
 const CALICO = "projectcalico.org/";
 
 const isOn = (mode: string | undefined) => mode !== undefined && mode !== "Never";
 
-/** A node's pod network backend and tunnel address. */
-function networkOf(
-  { metadata: { annotations = {} } }: core.Node,
-  pools: readonly Pool[],
-): Pick<Node, "network" | "tunnelAddress"> {
-  const flannel = annotations[`${FLANNEL}backend-type`];
-  if (flannel) {
-    const isOverlay = flannel !== "host-gw";
-    return {
-      network: `flannel ${flannel}`,
-      tunnelAddress: isOverlay ? (annotations[`${FLANNEL}public-ip`] ?? "") : "",
-    };
-  }
-  const address = (
-    annotations[`${CALICO}IPv4Address`] ?? annotations[`${CALICO}IPv6Address`]
-  )?.split("/")[0];
-  if (!address) return { network: "routes", tunnelAddress: "" };
+const flannelNetwork = (backend: string, address = ""): Network => ({
+  network: `flannel ${backend}`,
+  tunnelAddress: backend === "host-gw" ? "" : address,
+});
+
+function calicoNetwork(pools: readonly Pool[], address = ""): Network {
   if (pools.some(({ spec }) => isOn(spec.vxlanMode)))
     return { network: "calico vxlan", tunnelAddress: address };
   if (pools.some(({ spec }) => isOn(spec.ipipMode)))
     return { network: "calico ipip", tunnelAddress: address };
   return { network: "calico bgp", tunnelAddress: "" };
+}
+
+const storedHostOf = (node: core.Node, { hosts }: StoredNetwork): StoredHost | undefined =>
+  node.status?.addresses?.map(({ address }) => hosts.get(address)).find(Boolean);
+
+export function isCalicoHost(node: core.Node, stored: StoredNetwork): boolean {
+  const host = storedHostOf(node, stored);
+  return host !== undefined && host.flannelBackend === undefined;
+}
+
+const isMachine = ({ metadata }: core.Node): boolean => Boolean(metadata.labels?.[MACHINE_LABEL]);
+
+/** A node's pod network backend and tunnel address. */
+function networkOf(node: core.Node, { pools, stored }: ClusterObjects, machines: number): Network {
+  const { annotations = {} } = node.metadata;
+  const flannel = annotations[`${FLANNEL}backend-type`];
+  if (flannel) return flannelNetwork(flannel, annotations[`${FLANNEL}public-ip`]);
+  const calico = annotations[`${CALICO}IPv4Address`] ?? annotations[`${CALICO}IPv6Address`];
+  if (calico) return calicoNetwork(pools, calico.split("/")[0]);
+  if (!stored)
+    return { network: machines > 1 && isMachine(node) ? "vxlan" : "routes", tunnelAddress: "" };
+  const host = storedHostOf(node, stored);
+  if (!host) return { network: "unknown", tunnelAddress: "" };
+  return host.flannelBackend
+    ? flannelNetwork(host.flannelBackend, host.address)
+    : calicoNetwork(stored.pools, host.address);
 }
 
 const podOf = ({ metadata, spec, status }: core.Pod) => ({
@@ -73,7 +106,9 @@ const podOf = ({ metadata, spec, status }: core.Pod) => ({
   hostNetwork: spec.hostNetwork ?? false,
 });
 
-export function topologyOf({ nodes, pods, nodeStatuses, pools }: ClusterObjects): Topology {
+export function topologyOf(objects: ClusterObjects): Topology {
+  const { nodes, pods, nodeStatuses } = objects;
+  const machines = nodes.filter(isMachine).length;
   const byNode = Map.groupBy(pods, (pod) => pod.spec.nodeName ?? "");
   const nodeOf = (node: core.Node): Node => {
     const name = node.metadata.name!;
@@ -96,7 +131,7 @@ export function topologyOf({ nodes, pods, nodeStatuses, pools }: ClusterObjects)
         .filter(({ type }) => type === "InternalIP")
         .map(({ address }) => address),
       podCidrs: node.spec?.podCIDRs ?? [],
-      ...networkOf(node, pools),
+      ...networkOf(node, objects, machines),
       networkProblem: unavailable && (unavailable.message || unavailable.reason || "not available"),
       peers: [...(peersV4 ?? []), ...(peersV6 ?? [])].map(({ peerIP: ip, type, state, since }) => ({
         ip,

@@ -1,7 +1,8 @@
 // Explanations of scheduling and network policy decisions. The implementations are injected by
 // src/components/apiserver/explainers.ts.
 import type { Pod } from "../../api/gen/core/v1.ts";
-import type { BlockedPort, Connection } from "../../api/rules/connection.ts";
+import type { BlockedPort, Connection, Reachability } from "../../api/rules/connection.ts";
+import type { Health } from "../../api/rules/leases.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 
 export interface SchedulingExplanation {
@@ -28,15 +29,21 @@ export interface SchedulingExplanation {
 export interface Explainers {
   /** Unlike the others, it reads with the cluster's own permissions. */
   health?: (() => Promise<ClusterHealth>) | undefined;
+  /** Whether the cluster has kubun's default pod network, which leaves no mark on a Node. */
+  hasBridgeNetwork?: boolean;
   scheduling(api: ApiTransport, pod: Pod): Promise<SchedulingExplanation>;
-  reachability(
-    api: ApiTransport,
-    connection: Connection,
-  ): Promise<{ allowed: boolean; egress: string; ingress: string }>;
+  reachability(api: ApiTransport, connection: Connection): Promise<Reachability>;
   blockedPorts(api: ApiTransport, namespace: string): Promise<BlockedPort[]>;
+}
+
+export interface ComponentHealth extends Health {
+  name: string;
+  /** The node or host that it runs on, or "". */
+  node: string;
 }
 
 export interface ClusterHealth {
   ready: boolean;
+  components: ComponentHealth[];
   problems: Record<"code" | "severity" | "message" | "remedy", string>[];
 }

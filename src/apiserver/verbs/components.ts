@@ -1,28 +1,32 @@
 // componentstatuses and bindings: resources of the core group that are not stored.
 
+import type * as coordination from "../../api/gen/coordination/v1.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { kindNamed } from "../../api/kinds/mod.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { type Health, holderHealth } from "../../api/rules/leases.ts";
 import { badRequest } from "../../api/status.ts";
 import type { StoreClient } from "../../client/etcd/store-client.ts";
 import type { Component } from "../../platform/component.ts";
+import type { Explainers } from "../model/explainers.ts";
 import type { Registry } from "../registry/registry.ts";
 import { Entry } from "../storage/entry.ts";
+import { objectKey } from "../storage/keys.ts";
 import { binding } from "../subresources/binding.ts";
 import type { VirtualResource } from "./virtual.ts";
 
-const health = (problem: string | undefined) => ({
-  status: problem ? "False" : "True",
-  message: problem ?? "ok",
+const healthOf = (problem: string | undefined): Health => ({
+  healthy: !problem,
+  message: problem ?? "",
 });
-const notColocated = { status: "Unknown", message: "does not run in the API server's process" };
 
-function entryOf(name: string, condition: { status: string; message: string }): Entry {
+function entryOf(name: string, { healthy, message }: Health): Entry {
+  const status = healthy === undefined ? "Unknown" : healthy ? "True" : "False";
   const object = {
     kind: "ComponentStatus",
     apiVersion: "v1",
     metadata: { name },
-    conditions: [{ type: "Healthy", ...condition }],
+    conditions: [{ type: "Healthy", status, message: healthy ? "ok" : message }],
   };
   return new Entry(name, 0, object as KubeObject);
 }
@@ -33,19 +37,33 @@ function entryOf(name: string, condition: { status: string; message: string }): 
  */
 export function coreVirtualResources(
   registry: Registry,
-  store: StoreClient,
+  { store, explainers }: { store: StoreClient; explainers?: Explainers },
   colocated: readonly Component[],
 ): VirtualResource[] {
+  const componentHealth = async (name: string): Promise<Health> => {
+    const component = colocated.find((c) => c.name === name);
+    if (component) return healthOf(component.notReady());
+    const { watchCache } = registry.resources.mustFind("coordination.k8s.io", "v1", "leases");
+    const lease = watchCache.get(objectKey("kube-system", name))?.object as
+      | coordination.Lease
+      | undefined;
+    const published = holderHealth(lease, registry.now());
+    if (published.healthy) return published;
+    // Those of a local cluster hold no Lease, but can be asked.
+    const { components = [] } = (await explainers?.health?.()) ?? {};
+    return components.find((c) => c.name === name) ?? published;
+  };
   const list = async () => {
-    const entries = ["controller-manager", "scheduler"].map((name) => {
-      const component = colocated.find((c) => c.name === `kube-${name}`);
-      return entryOf(name, component ? health(component.notReady()) : notColocated);
-    });
+    const entries = await Promise.all(
+      ["controller-manager", "scheduler"].map(async (name) =>
+        entryOf(name, await componentHealth(`kube-${name}`)),
+      ),
+    );
     const problem = await store.status().then(
       ({ errors }) => errors[0],
       (error: Error) => error.message,
     );
-    return { entries: [entryOf("etcd-0", health(problem)), ...entries], resourceVersion: "" };
+    return { entries: [entryOf("etcd-0", healthOf(problem)), ...entries], resourceVersion: "" };
   };
   return [
     { info: kindNamed("v1/ComponentStatus"), list },

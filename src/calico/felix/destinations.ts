@@ -17,12 +17,21 @@ interface Dialed {
 }
 
 interface Objects {
+  nodes: readonly coreV1.Node[];
   pods: readonly coreV1.Pod[];
   services: readonly coreV1.Service[];
   endpointSlices: readonly discoveryV1.EndpointSlice[];
 }
 
-type Endpoint = Pick<Dialed, "address" | "port"> & Pick<ReachQuery, "isMasqueraded">;
+type Endpoint = Pick<Dialed, "address" | "port"> &
+  Pick<ReachQuery, "isMasqueraded"> & {
+    /** The node that translates the dialed address. */
+    entry?: string | undefined;
+  };
+
+export const nodeAt = (nodes: readonly coreV1.Node[], address: string): string | undefined =>
+  nodes.find(({ status }) => status?.addresses?.some((each) => each.address === address))?.metadata
+    .name;
 
 /** The addresses of a Service that kube-proxy translates. */
 const addressesOf = ({ spec, status }: coreV1.Service): (string | undefined)[] => [
@@ -33,20 +42,27 @@ const addressesOf = ({ spec, status }: coreV1.Service): (string | undefined)[] =
     .map(({ ip }) => ip),
 ];
 
-/** The ready endpoints behind an address of a Service. */
-function endpointsOf(dialed: Dialed, objects: Objects): Endpoint[] {
-  const dialedPortOf = ({ spec }: coreV1.Service) =>
-    spec.ports?.find(
-      ({ port, protocol = "TCP" }) => port === dialed.port && protocol === dialed.protocol,
-    );
-  const service = objects.services.find(
-    (each) => addressesOf(each).includes(dialed.address) && dialedPortOf(each),
-  );
+/**
+ * The ready endpoints behind an address of a Service, or behind a node port.
+ * @param node the node that has the dialed address
+ */
+function endpointsOf(dialed: Dialed, node: string | undefined, objects: Objects): Endpoint[] {
+  const dialedPortOf = (service: coreV1.Service) =>
+    service.spec.ports?.find(({ port, nodePort, protocol = "TCP" }) => {
+      if (protocol !== dialed.protocol) return false;
+      if (node !== undefined && nodePort === dialed.port) return true;
+      return port === dialed.port && addressesOf(service).includes(dialed.address);
+    });
+  const service = objects.services.find(dialedPortOf);
   const servicePort = service && dialedPortOf(service);
   if (!service || !servicePort) return [];
   const isClusterIp = service.spec.clusterIPs?.includes(dialed.address);
   const isMasqueraded = !isClusterIp && service.spec.externalTrafficPolicy !== "Local";
-  const isLocal = isClusterIp && service.spec.internalTrafficPolicy === "Local";
+  // The client's own node translates every address of a Service, but only its own node ports.
+  const entry = servicePort.nodePort === dialed.port ? (node ?? dialed.node) : dialed.node;
+  const isLocal = isClusterIp
+    ? service.spec.internalTrafficPolicy === "Local"
+    : !isMasqueraded && entry !== dialed.node;
   return objects.endpointSlices
     .filter((slice) => serviceKeyOf(slice) === keyOf(service))
     .filter(({ addressType }) => addressType === familyOf(dialed.address))
@@ -55,8 +71,23 @@ function endpointsOf(dialed: Dialed, objects: Objects): Endpoint[] {
       if (port === undefined) return [];
       return (endpoints ?? [])
         .filter(({ conditions }) => conditions?.ready !== false)
-        .filter(({ nodeName }) => !isLocal || nodeName === dialed.node)
-        .map(({ addresses }) => ({ address: addresses[0]!, port, isMasqueraded }));
+        .filter(({ nodeName }) => !isLocal || nodeName === entry)
+        .map(({ addresses }) => ({ address: addresses[0]!, port, isMasqueraded, entry }));
+    });
+}
+
+/** The pod that has the dialed port as a host port. */
+function hostPortOf(dialed: Dialed, node: string | undefined, { pods }: Objects): Endpoint[] {
+  const isDialed = ({ hostPort, hostIP, protocol = "TCP" }: coreV1.ContainerPort): boolean =>
+    hostPort === dialed.port &&
+    protocol === dialed.protocol &&
+    (!hostIP || ["0.0.0.0", "::", dialed.address].includes(hostIP));
+  return pods
+    .filter(({ spec }) => node !== undefined && spec.nodeName === node && !spec.hostNetwork)
+    .flatMap((pod) => {
+      const port = pod.spec.containers.flatMap(({ ports }) => ports ?? []).find(isDialed);
+      const address = podAddresses(pod).find((ip) => familyOf(ip) === familyOf(dialed.address));
+      return port && address ? [{ address, port: port.containerPort, entry: node }] : [];
     });
 }
 
@@ -64,16 +95,21 @@ function endpointsOf(dialed: Dialed, objects: Objects): Endpoint[] {
 export function destinationsOf(
   dialed: Dialed,
   objects: Objects,
-): Pick<ReachQuery, "to" | "family" | "port" | "isMasqueraded">[] {
+): Pick<ReachQuery, "to" | "family" | "port" | "isMasqueraded" | "via">[] {
   const owners = new Map(
     objects.pods.flatMap((pod) => podAddresses(pod).map((address) => [address, pod] as const)),
   );
-  const endpoints = endpointsOf(dialed, objects);
+  const node = nodeAt(objects.nodes, dialed.address);
+  const endpoints = [...endpointsOf(dialed, node, objects), ...hostPortOf(dialed, node, objects)];
   const reached: Endpoint[] = endpoints.length > 0 ? endpoints : [dialed];
-  return reached.map(({ address, port, isMasqueraded }) => ({
+  return reached.map(({ address, port, isMasqueraded, entry }) => ({
     to: owners.get(address) ?? address,
     family: familyOf(address),
     port,
     isMasqueraded,
+    via:
+      entry !== undefined && entry !== dialed.node
+        ? { node: entry, address: dialed.address, port: dialed.port }
+        : undefined,
   }));
 }

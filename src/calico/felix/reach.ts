@@ -2,6 +2,7 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import type * as networkingV1 from "../../api/gen/networking/v1.ts";
+import { type Reachability, withoutVerdict } from "../../api/rules/connection.ts";
 import { type Family, familyOf } from "../../api/rules/ip.ts";
 import { badRequest } from "../../api/status.ts";
 import { keyOf } from "../../client/resources.ts";
@@ -55,13 +56,8 @@ export interface ReachQuery {
   port: number;
   /** Set if the connection leaves the source's node with the node's address. */
   isMasqueraded?: boolean;
-}
-
-export interface ReachResult {
-  allowed: boolean;
-  /** Explanations of the source's egress verdict and of the destination's ingress verdict. */
-  egress: string;
-  ingress: string;
+  /** Set if another node than the source's translates the destination, as for its node port. */
+  via?: { node: string; address: string; port: number };
 }
 
 export function explainVerdict(verdict: Verdict | undefined): string {
@@ -136,11 +132,44 @@ export function policyGraph(objects: PolicyObjects): PolicyGraph {
   return { graph, addPod };
 }
 
+const nodeAddressOf = ({ status }: coreV1.Pod, family: Family): string | undefined =>
+  status?.hostIPs?.find(({ ip }) => ip && familyOf(ip) === family)?.ip;
+
+/** The source's node sees the dialed address, and the destination sees what arrives from `via`. */
+function evaluateThroughNode(
+  graph: Graph,
+  flow: Parameters<typeof verdicts>[1],
+  { from, to }: ReachQuery,
+  via: NonNullable<ReachQuery["via"]>,
+): Reachability {
+  const dialed = { ...flow, destination: via.address, destinationPort: via.port };
+  const { egress } = verdicts(graph, dialed);
+  const isOnThatNode = typeof to !== "string" && to.spec.nodeName === via.node;
+  // Whether a pod's traffic to another node is masqueraded depends on the pod network.
+  const sources = isOnThatNode
+    ? [flow.source, nodeAddressOf(from, flow.family) ?? flow.source]
+    : [via.address];
+  const ingress = sources.map((source) => verdicts(graph, { ...flow, source }).ingress);
+  const admitted = ingress.map((verdict) => verdict?.allowed ?? true);
+  const mayLeave = egress?.allowed ?? true;
+  const result = {
+    allowed: mayLeave && admitted[0]!,
+    egress: explainVerdict(egress),
+    ingress:
+      explainVerdict(ingress[0]) +
+      (isOnThatNode ? "" : ` (from the node's address ${via.address})`),
+  };
+  return mayLeave && new Set(admitted).size > 1
+    ? withoutVerdict(
+        result,
+        `policies admit only one of ${sources.join(" and ")}, and the pod network decides which is the source`,
+      )
+    : result;
+}
+
 /** @throws {StatusError} if a pod has no IP address yet */
-export function evaluateReachability(
-  { from, to, family: wanted, protocol, port, isMasqueraded }: ReachQuery,
-  objects: PolicyObjects,
-): ReachResult {
+export function evaluateReachability(query: ReachQuery, objects: PolicyObjects): Reachability {
+  const { from, to, family: wanted, protocol, port, isMasqueraded } = query;
   const { graph, addPod } = policyGraph(objects);
   const source = addPod(from, typeof to === "string" ? familyOf(to) : wanted);
   const destination = typeof to === "string" ? to : addPod(to, wanted);
@@ -150,11 +179,12 @@ export function evaluateReachability(
     typeof to !== "string" && from.spec.hostNetwork && from.spec.nodeName === to.spec.nodeName;
   const isSelf = source === destination;
   const flow = { family, protocol, source, destination, destinationPort: port };
+  if (query.via) return evaluateThroughNode(graph, flow, query, query.via);
   const results = verdicts(graph, flow);
   // On the source's own node, policies apply before the address changes.
   const nodeAddress =
     isMasqueraded && typeof to !== "string" && from.spec.nodeName !== to.spec.nodeName
-      ? from.status?.hostIPs?.find(({ ip }) => ip && familyOf(ip) === family)?.ip
+      ? nodeAddressOf(from, family)
       : undefined;
   if (nodeAddress) results.ingress = verdicts(graph, { ...flow, source: nodeAddress }).ingress;
   const verdictFor = (direction: Direction): Verdict | undefined =>

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { endpointSlices, networkPolicies, pods, services } from "../../client/resources.ts";
+import { endpointSlices, networkPolicies, nodes, pods, services } from "../../client/resources.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { reachability } from "./reachability.ts";
 
@@ -65,4 +65,109 @@ test("behind a load balancer IP, a pod sees the client's node unless the traffic
   expect(await isAllowed("203.0.113.1", "10.0.0.2", node)).toBe(true);
   expect(await isAllowed("203.0.113.1", "10.0.0.2", client, "Local")).toBe(true);
   expect(await isAllowed("203.0.113.1", "10.0.0.2", node, "Local")).toBe(false);
+});
+
+/** The client is on n1. The server is on n2, behind the node port 30080 and the host port 8080. */
+async function clusterWith(ingress: object[], externalTrafficPolicy = "Cluster") {
+  const api = new MemoryApi();
+  for (const n of [1, 2, 3]) {
+    const status = { addresses: [{ type: "InternalIP", address: `192.0.2.${n}` }] };
+    await api.create(nodes, { metadata: { name: `n${n}` }, status });
+  }
+  for (const [name, n, ports] of [
+    ["client", 1, []],
+    ["server", 2, [{ containerPort: 80, hostPort: 8080 }]],
+  ] as const)
+    await api.create(
+      { ...pods, namespace },
+      {
+        metadata: { name, labels: { app: name } },
+        spec: { nodeName: `n${n}`, containers: [{ name, ports }] },
+        status: { phase: "Running", podIP: `10.0.0.${n}`, hostIPs: [{ ip: `192.0.2.${n}` }] },
+      },
+    );
+  await api.create(
+    { ...services, namespace },
+    {
+      metadata: { name: "s" },
+      spec: { ports: [{ port: 80, nodePort: 30_080 }], externalTrafficPolicy },
+    },
+  );
+  await api.create(
+    { ...endpointSlices, namespace },
+    {
+      metadata: { name: "s", labels: { "kubernetes.io/service-name": "s" } },
+      addressType: "IPv4",
+      ports: [{ port: 80 }],
+      endpoints: [{ addresses: ["10.0.0.2"], nodeName: "n2" }],
+    },
+  );
+  const spec = {
+    podSelector: { matchLabels: { app: "server" } },
+    policyTypes: ["Ingress"],
+    ingress,
+  };
+  await api.create({ ...networkPolicies, namespace }, { metadata: { name: "p" }, spec });
+  const ask = async (to: string, port = "30080"): Promise<boolean | string> => {
+    const from = { namespace, name: "client" };
+    const { allowed, unknown } = await reachability(api, { from, to, protocol: "TCP", port });
+    return unknown ?? allowed;
+  };
+  return { api, ask };
+}
+
+const fromNode = (n: number) => ({ from: [{ ipBlock: { cidr: `192.0.2.${n}/32` } }] });
+
+test("a node port leads to the Service's pods, which see the node that was dialed", async () => {
+  const { ask } = await clusterWith([fromNode(3)]);
+  expect(await Promise.all([1, 2, 3].map((n) => ask(`192.0.2.${n}`)))).toEqual([
+    false,
+    false,
+    true,
+  ]);
+  expect(await (await clusterWith([fromNode(1)])).ask("192.0.2.1")).toBe(true);
+  // That port of an address that is no node's is outside the cluster.
+  expect(await ask("203.0.113.9")).toBe(true);
+});
+
+test("a Local node port of the client's own node keeps the client's address", async () => {
+  const policy = [{ from: peers("client") }];
+  expect(await (await clusterWith(policy, "Local")).ask("192.0.2.1")).toBe(true);
+  expect(await (await clusterWith(policy)).ask("192.0.2.1")).toBe(false);
+});
+
+test("at a node port or host port of the server's node, the source may be the client or its node", async () => {
+  for (const port of ["30080", "8080"]) {
+    const ask = async (...ingress: object[]) => (await clusterWith(ingress)).ask("192.0.2.2", port);
+    expect(await ask()).toBe(false);
+    expect(await ask({ from: peers("client") })).toMatch(/only one of 10.0.0.1 and 192.0.2.1/);
+    expect(await ask({ from: peers("client") }, fromNode(1))).toBe(true);
+  }
+});
+
+test("there is no verdict if Calico keeps its policies in etcd", async () => {
+  const { api, ask } = await clusterWith([{}]);
+  const status = {
+    conditions: [{ type: "NetworkUnavailable", status: "False", reason: "CalicoIsUp" }],
+  };
+  const annotations = { "projectcalico.org/IPv4Address": "192.0.2.4/24" };
+  await api.create(nodes, { metadata: { name: "on-kubernetes", annotations }, status });
+  expect(await ask("10.0.0.2", "80")).toBe(true);
+  await api.create(nodes, { metadata: { name: "on-etcd" }, status });
+  expect(await ask("10.0.0.2", "80")).toMatch(/in etcd/);
+});
+
+test("there is no verdict if policies of another kind may apply", async () => {
+  const { api, ask } = await clusterWith([{}]);
+  const endpoints = { group: "projectcalico.org", version: "v3", resource: "hostendpoints" };
+  await api.create(endpoints, { metadata: { name: "h" } });
+  expect(await ask("10.0.0.2", "80")).toBe(true);
+  expect(await ask("192.0.2.3", "22")).toMatch(/hostendpoints/);
+  const cilium = {
+    group: "cilium.io",
+    version: "v2",
+    resource: "ciliumclusterwidenetworkpolicies",
+  };
+  await api.create(cilium, { metadata: { name: "c" } });
+  expect(await ask("10.0.0.2", "80")).toMatch(/cilium.io/);
 });

@@ -2,9 +2,15 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { protocols } from "../../api/rules/calico-values.ts";
-import type { BlockedPort, Connection, PodName } from "../../api/rules/connection.ts";
+import {
+  type BlockedPort,
+  type Connection,
+  type PodName,
+  type Reachability,
+  withoutVerdict,
+} from "../../api/rules/connection.ts";
 import { formatAddress, parseAddress } from "../../api/rules/ip.ts";
-import { badRequest, isNotFound, StatusError } from "../../api/status.ts";
+import { badRequest, isForbidden, isNotFound, StatusError } from "../../api/status.ts";
 import {
   type Collection,
   collection,
@@ -20,11 +26,12 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { collectionsOf, withUnpackedMetadata } from "../model/either-group.ts";
 import type { ClusterNetworkPolicy } from "../resources/cluster-policy.ts";
 import { GROUP, VERSION } from "../resources/policies.ts";
+import { findBlindSpot, runsCalicoOnEtcd } from "./blind-spots.ts";
 import { findBlockedPorts } from "./blocked-ports.ts";
 import { clusterDnsBackends } from "./cluster-dns.ts";
 import type { CalicoNetworkSet, CalicoPolicy, CalicoTier } from "./convert/calico.ts";
-import { destinationsOf } from "./destinations.ts";
-import { evaluateReachability, type PolicyObjects, type ReachResult } from "./reach.ts";
+import { destinationsOf, nodeAt } from "./destinations.ts";
+import { evaluateReachability, type PolicyObjects, type ReachQuery } from "./reach.ts";
 
 function portOf({ port, protocol }: Connection, pod: coreV1.Pod | undefined): number {
   if (/^\d+$/.test(port) && Number(port) >= 1 && Number(port) <= 65_535) return Number(port);
@@ -94,11 +101,54 @@ async function policiesOf(api: ApiTransport): Promise<PolicyObjects> {
   };
 }
 
+/** Undefined if the user may not list them. */
+const nodesOf = (api: ApiTransport): Promise<readonly coreV1.Node[] | undefined> =>
+  api.list<coreV1.Node>(nodes, { resourceVersion: "0" }).then(
+    ({ items }) => items,
+    (error: unknown) => {
+      if (isForbidden(error)) return undefined;
+      throw error;
+    },
+  );
+
+/** @param protocol the name of the query's protocol */
+async function evaluateAddress(
+  api: ApiTransport,
+  query: ReachQuery & { to: string },
+  protocol: string,
+  objects: PolicyObjects & { nodes: readonly coreV1.Node[] | undefined },
+): Promise<Reachability> {
+  const [podList, serviceList] = await Promise.all([
+    api.list<coreV1.Pod>(pods),
+    api.list<coreV1.Service>(services),
+  ]);
+  const known = { ...objects, pods: podList.items, services: serviceList.items };
+  const destinations = destinationsOf(
+    { address: query.to, protocol, port: query.port, node: query.from.spec.nodeName },
+    { ...known, nodes: objects.nodes ?? [] },
+  );
+  const hostBackends = clusterDnsBackends(known);
+  const results = destinations.map((destination) =>
+    evaluateReachability({ ...query, ...destination }, { ...objects, hostBackends }),
+  );
+  // Any of a Service's endpoints may get the connection.
+  const refusals = results.filter(({ allowed }) => !allowed);
+  const result = refusals.find(({ unknown }) => !unknown) ?? refusals[0] ?? results[0]!;
+  const mayBeNodePort =
+    !objects.nodes &&
+    destinations[0]!.to === query.to &&
+    known.services.some(({ spec }) => spec.ports?.some(({ nodePort }) => nodePort === query.port));
+  return withoutVerdict(
+    result,
+    mayBeNodePort ? "this may be a node port, and the user may not list the nodes" : undefined,
+  );
+}
+
 /** @throws {StatusError} for a missing pod or port, or if the user may not read the policies */
 export async function reachability(
   api: ApiTransport,
   connection: Connection,
-): Promise<ReachResult> {
+): Promise<Reachability> {
   const find = ({ namespace, name }: PodName): Promise<coreV1.Pod> =>
     api.get<coreV1.Pod>({ ...pods, namespace, name }).catch((error: unknown) => {
       if (!isNotFound(error)) throw error;
@@ -110,25 +160,27 @@ export async function reachability(
   const { from, to, protocol } = connection;
   if (typeof to === "string" && !parseAddress(to))
     throw badRequest(`${JSON.stringify(to)} is not an IP address`);
-  const [source, target] = await Promise.all([find(from), typeof to === "string" ? to : find(to)]);
+  const [source, target] = await Promise.all([
+    find(from),
+    typeof to === "string" ? formatAddress(parseAddress(to)!) : find(to),
+  ]);
   const port = portOf(connection, typeof target === "string" ? undefined : target);
   const query = { from: source, to: target, protocol: protocols[protocol.toLowerCase()]!, port };
-  const objects = await policiesOf(api);
-  if (typeof target !== "string") return evaluateReachability(query, objects);
-  const [podList, serviceList] = await Promise.all([
-    api.list<coreV1.Pod>(pods),
-    api.list<coreV1.Service>(services),
-  ]);
-  const destinations = destinationsOf(
-    { address: formatAddress(parseAddress(target)!), protocol, port, node: source.spec.nodeName },
-    { pods: podList.items, services: serviceList.items, endpointSlices: objects.endpointSlices },
-  );
-  const hostBackends = clusterDnsBackends({ ...objects, services: serviceList.items });
-  const results = destinations.map((destination) =>
-    evaluateReachability({ ...query, ...destination }, { ...objects, hostBackends }),
-  );
-  // Any of a Service's endpoints may get the connection.
-  return results.find(({ allowed }) => !allowed) ?? results[0]!;
+  const [objects, nodeList] = await Promise.all([policiesOf(api), nodesOf(api)]);
+  const result =
+    typeof target === "string"
+      ? await evaluateAddress(api, { ...query, to: target }, protocol, {
+          ...objects,
+          nodes: nodeList,
+        })
+      : evaluateReachability(query, objects);
+  const isToHost =
+    typeof target === "string" ? nodeAt(nodeList ?? [], target) : target.spec.hostNetwork;
+  const policesForwarding = objects.policies?.some(({ spec }) => spec?.applyOnForward);
+  // A host endpoint can only add a denial.
+  const involvesHosts =
+    result.allowed && Boolean(isToHost || source.spec.hostNetwork || policesForwarding);
+  return withoutVerdict(result, await findBlindSpot(api, nodeList ?? [], involvesHosts));
 }
 
 /**
@@ -141,5 +193,7 @@ export async function blockedPorts(api: ApiTransport, namespace: string): Promis
     api.list<coreV1.Pod>(pods, { resourceVersion: "0" }),
     api.list<coreV1.Node>(nodes, { resourceVersion: "0" }),
   ]);
+  // A policy in etcd may open a port that those of the API close.
+  if (nodeList.items.some(runsCalicoOnEtcd)) return [];
   return findBlockedPorts(namespace, { ...policies, pods: podList.items, nodes: nodeList.items });
 }

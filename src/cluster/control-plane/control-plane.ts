@@ -37,6 +37,7 @@ import {
 } from "../model/spec.ts";
 import { LeaderElected } from "./leader-elected.ts";
 import { Monitoring, monitoredComponents } from "./monitoring.ts";
+import { SoleLease } from "./sole-lease.ts";
 
 /** Where and how one instance of the control plane runs. */
 export interface ControlPlaneOptions extends Files {
@@ -53,6 +54,8 @@ export interface ControlPlaneOptions extends Files {
    * scheduler run unconditionally.
    */
   electionIdentity?: string;
+  /** Whether the controller manager and the scheduler hold their Leases without an election too. */
+  holdsLeases?: boolean;
   clock?: Clock | undefined;
   /** Only for a cluster that was started for testing. */
   testControls?: ApiServerOptions["testing"];
@@ -138,6 +141,10 @@ export async function controlPlane(
         lease: name,
         identity: electionIdentity,
         transport: transport(`system:${name}`),
+        soleLease:
+          options.holdsLeases && name.startsWith("kube-")
+            ? new SoleLease(transport(`system:${name}`), name)
+            : undefined,
         make,
       }),
   );
@@ -169,7 +176,11 @@ export const clusterApiServerOptions = (
 ): Partial<ApiServerOptions> => ({
   generation: spec.generation,
   policyExemption: options.policyExemption,
-  explainers: { ...explainersFor(clusterFeatures(spec)), health: options.health },
+  explainers: {
+    ...explainersFor(clusterFeatures(spec)),
+    health: options.health,
+    hasBridgeNetwork: (spec.network?.name ?? "bridge") === "bridge",
+  },
   history: historyOptions(spec, options.history),
   console: isAddonEnabled(spec, "console")
     ? (request) => serveConsole(request, () => consoleClusterInfo(spec))

@@ -8,7 +8,7 @@ import { loadKubeconfig } from "../../client/kubeconfig.ts";
 import { nodes, pods } from "../../client/resources.ts";
 import { conflictProblems } from "../health/conflicts.ts";
 import { runDirProblems } from "../health/data-dir.ts";
-import { observe } from "../health/examine.ts";
+import { type HealthReport, observe } from "../health/examine.ts";
 import { nodeProblems } from "../health/nodes.ts";
 import { dnsProblems, fromCache, PROBE_TIMEOUT } from "../health/probes.ts";
 import {
@@ -111,7 +111,11 @@ async function rowOf(
   return { ...row, address: store.members?.find(({ name }) => name === row.node)?.role ?? "" };
 }
 
-export async function localStatus(local: LocalCluster): Promise<ClusterStatus> {
+/** @param isQuick leaves out the checks that cost too much for the console to repeat */
+export async function localStatus(
+  local: LocalCluster,
+  { isQuick = false } = {},
+): Promise<HealthReport> {
   const { dir, cluster } = local;
   const problems: Problem[] = [];
   const store = await storeState(local);
@@ -140,16 +144,16 @@ export async function localStatus(local: LocalCluster): Promise<ClusterStatus> {
     nodes: registered ?? [],
   };
   if (api && registered && !store.failure) {
-    const observed = await observe(api, cluster, status);
-    problems.push(...observed.problems);
-    status.notTested = observed.notTested;
-    if (!observed.hasDns) problems.push(...(await dnsProblems(api, cluster, components)));
+    const observed = isQuick ? undefined : await observe(api, cluster, status);
+    problems.push(...(observed?.problems ?? []));
+    status.notTested = observed?.notTested;
+    if (!observed?.hasDns) problems.push(...(await dnsProblems(api, cluster, components)));
   }
   api?.close();
   problems.push(
     ...runDirProblems(cluster),
     ...findingProblems(components),
-    ...(await conflictProblems(cluster)),
+    ...(isQuick ? [] : await conflictProblems(cluster)),
   );
   const unhealthy = instances.flatMap(({ part, index }, i) => {
     const row = components[i]!;

@@ -2,6 +2,8 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { loadKubeconfig } from "../../client/kubeconfig.ts";
+import { kubectlConfig } from "../../cluster/credentials/kubeconfig/user-config.ts";
 import {
   checkDataDirFiles,
   checkRunningCluster,
@@ -21,9 +23,10 @@ import {
   missingClusterMessage,
   runningAlternative,
 } from "../model/find-cluster.ts";
-import { command } from "../model/flags.ts";
+import { command, text, UsageError } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";
-import { renderProblems, renderStatus } from "./status/render.ts";
+import { renderApiStatus, renderProblems, renderStatus } from "./status/render.ts";
+import type { ApiStatus } from "./status/through-api.ts";
 
 const json = (value: object): string => `${JSON.stringify(value, null, 2)}\n`;
 
@@ -32,12 +35,25 @@ export default command({
   examples: [
     ["kubun status --name dev", "Show the cluster's health; the exit code is 1 if it is not ready"],
     ["kubun status -o json", "Print every component, node and problem as JSON"],
+    ["kubun status --kubeconfig admin.kubeconfig", "Show what any cluster's API says about it"],
   ],
   flags: {
     ...clusterFlags,
+    kubeconfig: text("FILE", "", "kubeconfig of any cluster, to judge it through its API alone"),
     output,
   },
   async run(values) {
+    const printThroughApi = (status: ApiStatus): number => {
+      process.stdout.write(values.output === "json" ? json(status) : renderApiStatus(status));
+      return status.ready ? 0 : 1;
+    };
+    const isNamed = (values.name ?? values["data-dir"]) !== undefined;
+    if (values.kubeconfig) {
+      if (isNamed)
+        throw new UsageError("--kubeconfig cannot be combined with --name or --data-dir");
+      const { statusThroughApi } = await import("./status/through-api.ts");
+      return printThroughApi(await statusThroughApi(await loadKubeconfig(values.kubeconfig)));
+    }
     const located = await locateCluster(values, { allowsLocal: true });
     const { dir } = located;
     const cluster = located.orphan ? undefined : dir.read();
@@ -47,7 +63,19 @@ export default command({
       else process.stderr.write(`${message}\n${renderProblems(problems)}`);
       return 1;
     };
-    if (!cluster) return unavailable(missingClusterMessage(located), []);
+    if (!cluster) {
+      const isChosen = isNamed || process.env.KUBUN_CLUSTER || located.orphan || located.missing;
+      const config =
+        !isChosen && process.env.KUBECONFIG
+          ? await kubectlConfig().catch(() => undefined)
+          : undefined;
+      if (!config) return unavailable(missingClusterMessage(located), []);
+      const { statusOfSeparateComponents } = await import("./status/through-api.ts");
+      const status = await statusOfSeparateComponents(config);
+      if (status) return printThroughApi(status);
+      const hint = `The API server ${config.server} of $KUBECONFIG is down, or is not a separate component of kubun; --kubeconfig FILE checks it.`;
+      return unavailable(`${missingClusterMessage(located)}\n${hint}`, []);
+    }
     if (cluster.operation?.kind === "delete") return unavailable(halfDeletedMessage(dir), []);
     const print = (status: ClusterStatus): number => {
       process.stdout.write(

@@ -1,4 +1,4 @@
-import type { ApiServer } from "../../apiserver/mod.ts";
+import type { ApiServer, ClusterHealth } from "../../apiserver/mod.ts";
 import type { StoreClient } from "../../client/etcd/store-client.ts";
 import type { Component } from "../../platform/component.ts";
 
@@ -6,6 +6,8 @@ import type { Component } from "../../platform/component.ts";
 export interface ApiServerLifecycle {
   /** Replaces the connection to --etcd-servers. */
   readonly store?: StoreClient;
+  /** Replaces the verdict from what the components publish, for a host that can ask them. */
+  health?(): Promise<ClusterHealth>;
   /** Resolves when the server is asked to stop. */
   waitForShutdown(): Promise<void>;
   /**

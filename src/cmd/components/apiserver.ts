@@ -1,7 +1,8 @@
 // `kubun apiserver`: kube-apiserver with upstream's flags.
 
+import type { ApiServerOptions, ClusterHealth } from "../../apiserver/mod.ts";
 import { waitForStore } from "../../client/etcd/external.ts";
-import { apiServerFromFlags } from "../../components/apiserver/command-line.ts";
+import { apiServerFromFlags, type OpenApiServer } from "../../components/apiserver/command-line.ts";
 import { apiServerDefinition } from "../../components/apiserver/definition.ts";
 import { announceServer } from "../../components/model/server-config.ts";
 import { setVerbosity } from "../../platform/log.ts";
@@ -25,7 +26,16 @@ export const apiServerCommand = (lifecycle: ApiServerLifecycle): AnyCommand =>
       await using resources = new AsyncDisposableStack();
       resources.defer(() => lifecycle.store?.close());
       const envtest = process.env.KUBUN_ENVTEST ? await import("./envtest/server.ts") : undefined;
-      const opened = await apiServerFromFlags(
+      const health = async ({ store }: ApiServerOptions): Promise<ClusterHealth> => {
+        if (lifecycle.health) return lifecycle.health();
+        const { publishedHealth } = await import("../../cluster/health/published.ts");
+        const api = opened!.server.transport({
+          name: "system:apiserver",
+          groups: ["system:masters"],
+        });
+        return publishedHealth(api, store);
+      };
+      const opened: OpenApiServer | undefined = await apiServerFromFlags(
         { values, given, texts },
         {
           resources,
@@ -34,6 +44,10 @@ export const apiServerCommand = (lifecycle: ApiServerLifecycle): AnyCommand =>
             announceServer(`etcd at ${values["etcd-servers"].join()}`, "--etcd-servers");
             return waitForStore(store, lifecycle.waitForShutdown());
           },
+          complete: (options) => ({
+            ...options,
+            explainers: { ...options.explainers!, health: () => health(options) },
+          }),
           create: envtest?.envtestServer,
         },
       );

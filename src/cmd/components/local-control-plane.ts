@@ -180,6 +180,10 @@ export async function runApiServer(
   return run(
     apiServerCommand({
       waitForShutdown: waitForShutdownSignal,
+      async health() {
+        const { localStatus } = await import("../../cluster/local/status.ts");
+        return localStatus(reread(local), { isQuick: true });
+      },
       run(component, server) {
         void componentStarted.then(() =>
           Promise.all([listenForNodes(local, server), finishStart()]),

@@ -1,9 +1,16 @@
 // `kubun reach POD POD:PORT`: whether policies let one pod reach another.
 
 import { optionalText } from "../../api/options/option.ts";
-import type { Connection, PodName } from "../../api/rules/connection.ts";
+import {
+  type Connection,
+  POLICIES_IN_ETCD,
+  type PodName,
+  type Reachability,
+  withoutVerdict,
+} from "../../api/rules/connection.ts";
 import { parseAddress } from "../../api/rules/ip.ts";
 import { StatusError } from "../../api/status.ts";
+import { datastoreSettings, usesEtcd } from "../../calico/datastore/settings.ts";
 import { HttpTransport } from "../../client/http.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { anyClusterConfig } from "../model/api-config.ts";
@@ -21,6 +28,22 @@ async function podNamed(api: ApiTransport, word: string, namespace: string): Pro
   const pod = pods.find(({ status }) => status?.podIP) ?? pods[0];
   if (!pod) throw new UsageError(`found no pod of ${word}`);
   return { namespace: pod.metadata.namespace!, name: pod.metadata.name! };
+}
+
+/** 1 is a denial, and 2 a usage error. */
+const CANNOT_TELL = 3;
+
+/** Only kubun's API server can say whether its own etcd holds Calico's data. */
+async function blindSpotOf(
+  api: HttpTransport,
+  { to, ...rest }: Connection,
+): Promise<string | undefined> {
+  if (usesEtcd(datastoreSettings(process.env))) return POLICIES_IN_ETCD;
+  const request = { ...rest, ...(typeof to === "string" ? { ip: to } : { pod: to }) };
+  const answer = await api
+    .post("/kubun.cluster.v1.Cluster/ExplainReachability", request)
+    .catch(() => undefined);
+  return (answer as Reachability | undefined)?.unknown;
 }
 
 export default command({
@@ -67,14 +90,19 @@ export default command({
       port,
     };
     const { reachability } = await import("../../calico/felix/reachability.ts");
-    const verdict = await reachability(api, connection).catch((error: unknown) => {
+    const seen = await reachability(api, connection).catch((error: unknown) => {
       const isUsageError =
         error instanceof StatusError && (error.code === 400 || error.code === 404);
       throw isUsageError ? new UsageError(error.message) : error;
     });
-    const verb = verdict.allowed ? "may reach" : "may not reach";
+    const verdict = withoutVerdict(seen, seen.unknown ?? (await blindSpotOf(api, connection)));
+    const attempt = `reach ${target} over ${o.protocol}`;
+    if (verdict.unknown) {
+      process.stdout.write(`cannot tell whether ${source} may ${attempt}: ${verdict.unknown}\n`);
+      return CANNOT_TELL;
+    }
     process.stdout.write(
-      `${source} ${verb} ${target} over ${o.protocol}\negress of ${source}: ${verdict.egress}\ningress of ${destination}: ${verdict.ingress}\n`,
+      `${source} ${verdict.allowed ? "may" : "may not"} ${attempt}\negress of ${source}: ${verdict.egress}\ningress of ${destination}: ${verdict.ingress}\n`,
     );
     return verdict.allowed ? 0 : 1;
   },

@@ -16,6 +16,22 @@ import { ALL, ANSWERS_BY_NAME, DEPLOY_EXAMPLE, followTour, start, step } from ".
 const RUN_EXAMPLE = `for name in ${ALL}; do start $name; done
 ${DEPLOY_EXAMPLE}`;
 
+test("the console's verdict and componentstatuses name the components that have stopped", async () => {
+  await followTour([
+    step(start("bin/kubun")),
+    step(`for name in ${ALL}; do start $name; done
+      export KUBECONFIG=$PWD/.kubun-local/admin.kubeconfig
+      health() { curl -s -H 'Content-Type: application/json' -d {} 127.0.0.1:8001/kubun.cluster.v1.Cluster/Health; }
+      terminal kubectl --kubeconfig $KUBECONFIG proxy --port=8001; started --port=8001; PROXY=$!
+      retry prints '"ready":true' health
+      prints '^scheduler +Healthy' kubectl get componentstatuses
+      stop scheduler INT; stop flannel INT
+      prints '"ready":false.*kube-scheduler is not healthy.*flannel on vm is not healthy' health
+      prints '^scheduler +Unhealthy +not running' kubectl get componentstatuses
+      kill $PROXY`),
+  ]);
+}, 300_000);
+
 test("the executable's components keep the pods through restarts, each as its own user", async () => {
   await followTour([
     step(`cp /run/checkout/dist/kubun ~/kubun\n${start("~/kubun")}\n${RUN_EXAMPLE}`),

@@ -2,6 +2,8 @@ import type * as core from "../../gen/core/v1.ts";
 import { name, nameColumn, text } from "../../printers/column.ts";
 import type { Rules } from "../model/kind.ts";
 
+const statusNames: Readonly<Record<string, string>> = { True: "Healthy", False: "Unhealthy" };
+
 export const componentStatus: Rules<core.ComponentStatus> = {
   virtual: true,
   verbs: ["get", "list"],
@@ -12,7 +14,7 @@ export const componentStatus: Rules<core.ComponentStatus> = {
       const healthy = c.conditions?.find((x) => x.type === "Healthy");
       return [
         name(c),
-        healthy?.status === "True" ? "Healthy" : "Unhealthy",
+        statusNames[healthy?.status ?? ""] ?? "Unknown",
         healthy?.message ?? "",
         healthy?.error ?? "",
       ];

@@ -15,6 +15,7 @@ import { rowTitle } from "../../../components/model/component-names.ts";
 import { formatColumns } from "../../../platform/text-table.ts";
 import { consoleLine } from "../../model/console-line.ts";
 import { tableColumns } from "../../model/table-columns.ts";
+import type { ApiStatus } from "./through-api.ts";
 
 /**
  * Above this number, problems with the same code, or instances of the same component, are collapsed
@@ -155,6 +156,36 @@ export function renderStatus(s: ClusterStatus, cluster: ClusterFile): string {
     renderNotTested(s.notTested ?? []),
     `${kubernetesVersionLabel(cluster)}${kubunVersion ? ` on kubun ${kubunVersion}` : ""}, ${usage}\n`,
     consoleLine(cluster, s.server),
+    ...tables.map((table) => `\n${table}\n`),
+  ].join("");
+}
+
+function apiComponentTable(components: ApiStatus["components"]): string {
+  const groups = Map.groupBy(components, ({ name, healthy }) => `${name} ${healthy}`);
+  const rowOf = ({ name, node, healthy, message }: ApiStatus["components"][number]): string[] => [
+    name,
+    node || "-",
+    healthy === null ? `unknown: ${message}` : healthy ? "ok" : "not healthy",
+  ];
+  const rows = [...groups.values()].flatMap((group) =>
+    group.length > MAX_UNGROUPED
+      ? [rowOf({ ...group[0]!, node: `${group.length} nodes` })]
+      : group.map(rowOf),
+  );
+  return formatColumns([tableColumns.statusComponents.slice(0, 3), ...rows]);
+}
+
+export function renderApiStatus({ server, ready, components, nodes, problems }: ApiStatus): string {
+  const isComplete = components.every(({ healthy }) => healthy !== null);
+  const state =
+    ready && !isComplete ? "no error in what can be seen" : ready ? "ready" : "not ready";
+  const tables = [
+    ...(components.length > 0 ? [apiComponentTable(components)] : []),
+    ...(nodes.length > 0 ? [nodeTable(nodes)] : []),
+  ];
+  return [
+    `cluster at ${server}: ${state}\n`,
+    renderProblems(problems),
     ...tables.map((table) => `\n${table}\n`),
   ].join("");
 }

@@ -18,7 +18,7 @@ import { lazy } from "../ui/lazy.tsx";
 import { Card } from "../ui/parts.tsx";
 import { linkTo, useNamespace } from "../ui/route.ts";
 import { Attention, Unread } from "./attention.tsx";
-import { ApiHealth, ClusterErrors, StoreMembers } from "./store.tsx";
+import { ApiHealth, ClusterHealth, StoreMembers } from "./store.tsx";
 import { MachineTable, UsageTiles, useMachines } from "./usage.tsx";
 
 const LastHour = lazy(async () => (await import("./last-hour.tsx")).LastHour);
@@ -79,7 +79,7 @@ export function Overview() {
           <ApiHealth />
         </div>
       </div>
-      <ClusterErrors />
+      <ClusterHealth />
       {diagnosis && <Unread of={diagnosis} />}
       <ul class="tiles">
         {diagnosis?.listings.map(

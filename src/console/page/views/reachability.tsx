@@ -119,6 +119,13 @@ function Verdict({ of: { from, to, port, protocol } }: { of: Connection }) {
   );
   if (problem) return <p role="alert">{problem.message}</p>;
   if (!value) return null;
+  if (value.unknown)
+    return (
+      <p class="card answer" role="status">
+        <strong class="busy">Cannot tell</strong> whether {from} may reach {to} on port {port}:{" "}
+        {value.unknown}.
+      </p>
+    );
   return (
     <div class="card" role="status">
       <p class="answer">

@@ -7,6 +7,8 @@ import { usePolled } from "../client/objects.ts";
 import { callCluster } from "../client/rpc.ts";
 import { Alert, Badge, Card, Table } from "../ui/parts.tsx";
 
+type Health = Awaited<ReturnType<typeof callCluster<"Health">>>;
+
 /** Milliseconds. */
 const POLL_INTERVAL_MS = 10_000;
 const MAX_ERRORS = 5;
@@ -35,11 +37,8 @@ export function ApiHealth() {
   );
 }
 
-/** The errors of `kubun status`. Only kubun's clusters report them, and not to every user. */
-export function ClusterErrors() {
-  const { value } = usePolled((signal) => callCluster("Health", {}, signal), [], POLL_INTERVAL_MS);
-  if (value?.ready !== false) return null;
-  const errors = (value.problems ?? []).filter(({ severity }) => severity === "error");
+function ClusterErrors({ problems = [] }: Pick<Health, "problems">) {
+  const errors = problems.filter(({ severity }) => severity === "error");
   return (
     <div class="notice">
       <strong class="bad">The cluster is not ready.</strong>
@@ -50,6 +49,31 @@ export function ClusterErrors() {
         <code>kubun status</code> lists every problem with its remedy.
       </small>
     </div>
+  );
+}
+
+/** Names each component once, because there may be thousands of nodes. */
+function UnknownComponents({ components = [] }: Pick<Health, "components">) {
+  const unknown = components.filter(({ healthy }) => healthy === undefined);
+  const names = Array.from(
+    Map.groupBy(unknown, ({ name }) => name),
+    ([name, rows]) => {
+      if (rows.length > 1) return `${name} on ${rows.length} nodes`;
+      return rows[0]!.node ? `${name} on ${rows[0]!.node}` : name;
+    },
+  );
+  if (names.length === 0) return null;
+  return <p class="notice">The console cannot see the health of: {names.join(", ")}.</p>;
+}
+
+/** The result of `kubun status`. Only kubun's API server reports it, and not to every user. */
+export function ClusterHealth() {
+  const { value } = usePolled((signal) => callCluster("Health", {}, signal), [], POLL_INTERVAL_MS);
+  return (
+    <>
+      {value?.ready === false && <ClusterErrors problems={value.problems} />}
+      <UnknownComponents components={value?.components} />
+    </>
   );
 }
 

@@ -1,0 +1,58 @@
+// Finds policies that decide about a connection, but that `reach` cannot read or does not evaluate.
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { POLICIES_IN_ETCD } from "../../api/rules/connection.ts";
+import { isForbidden, isNotFound } from "../../api/status.ts";
+import type { ApiTransport, Target } from "../../client/transport.ts";
+import { GROUP, VERSION } from "../resources/policies.ts";
+
+const foreignPolicies: readonly Target[] = [
+  ["policy.networking.k8s.io", "v1alpha1", "adminnetworkpolicies"],
+  ["policy.networking.k8s.io", "v1alpha1", "baselineadminnetworkpolicies"],
+  ["cilium.io", "v2", "ciliumnetworkpolicies"],
+  ["cilium.io", "v2", "ciliumclusterwidenetworkpolicies"],
+  ["crd.antrea.io", "v1beta1", "networkpolicies"],
+  ["crd.antrea.io", "v1beta1", "clusternetworkpolicies"],
+].map(([group, version, resource]) => ({ group: group!, version: version!, resource: resource! }));
+
+const hostEndpoints: readonly Target[] = [
+  { group: GROUP, version: VERSION, resource: "hostendpoints" },
+  { group: "crd.projectcalico.org", version: "v1", resource: "hostendpoints" },
+];
+
+/** RBAC also forbids kinds that are not installed, so a refusal does not show that there are any. */
+async function firstInUse(
+  api: ApiTransport,
+  kinds: readonly Target[],
+): Promise<Target | undefined> {
+  const isUsed = await Promise.all(
+    kinds.map((kind) =>
+      api.list(kind, { limit: 1 }).then(
+        ({ items }) => items.length > 0,
+        (error: unknown) => {
+          if (isNotFound(error) || isForbidden(error)) return false;
+          throw error;
+        },
+      ),
+    ),
+  );
+  return kinds.find((_, i) => isUsed[i]);
+}
+
+/** With Kubernetes as its datastore, Calico also annotates the Node. */
+export const runsCalicoOnEtcd = ({ metadata, status }: coreV1.Node): boolean =>
+  (status?.conditions ?? []).some(({ reason }) => /^CalicoIs(Up|Down)$/.test(reason ?? "")) &&
+  !Object.keys(metadata.annotations ?? {}).some((key) => key.startsWith("projectcalico.org/"));
+
+/**
+ * Returns why the policies that were read may not decide.
+ * @param involvesHosts whether the policies of a host endpoint would apply
+ */
+export async function findBlindSpot(
+  api: ApiTransport,
+  nodes: readonly coreV1.Node[],
+  involvesHosts: boolean,
+): Promise<string | undefined> {
+  if (nodes.some(runsCalicoOnEtcd)) return POLICIES_IN_ETCD;
+  const kind = await firstInUse(api, [...foreignPolicies, ...(involvesHosts ? hostEndpoints : [])]);
+  return kind && `the cluster has ${kind.resource}.${kind.group}, which are not evaluated`;
+}
