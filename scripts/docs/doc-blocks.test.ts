@@ -72,10 +72,10 @@ test("every block of the pages is run by a test, or says why not", () => {
 test("no block of the manual relies on kubectl's current context", () => {
   const usesCurrentContext =
     /(?:^|[|(;&]) *(?:kubectl|helm(?! create )) (?!config |--context |--kube-context |--kubeconfig )/m;
-  // The README and the tour are each one sequence, whose first commands select the context.
+  // The README and the two tours are each one sequence, whose first commands select the context.
   const blocks = pages
     .flatMap((page) => blocksOf(page))
-    .filter(({ page, test }) => page !== "README.md" && test !== "tour");
+    .filter(({ page, test }) => page !== "README.md" && test !== "tour" && test !== "hosts");
   const unpinned = blocks.filter(({ text }) =>
     usesCurrentContext.test(text.split(/^export KUBECONFIG=|^kubun run /m)[0]!),
   );

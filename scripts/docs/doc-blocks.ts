@@ -7,6 +7,7 @@
 //   <!-- test: alone, first: LINE --> after setup commands that a reader does not need
 //   <!-- test: alone, then: LINE -->  before commands that check what the page claims
 //   <!-- test: tour -->               in test/e2e/components/tour.test.ts, with a terminal for each component
+//   <!-- test: on each host -->       in test/e2e/components/three-hosts.test.ts, or "on host-1"
 //   <!-- no test: REASON -->
 // A text block directly below a shell block is its output, and is compared with what it prints.
 import { readdirSync, readFileSync } from "node:fs";
@@ -19,7 +20,9 @@ export interface Block {
   /** The line number of the block's first line. */
   readonly line: number;
   readonly text: string;
-  readonly test?: "cluster" | "alone" | "tour";
+  readonly test?: "cluster" | "alone" | "tour" | "hosts";
+  /** Of the three hosts, the only one that runs it. */
+  readonly host?: string;
   readonly asRoot?: true;
   /** The output that the page shows. */
   readonly shown?: string;
@@ -43,9 +46,12 @@ export const pages = [
 /** Parses the comment before a block. */
 function markOf(
   comment = "",
-): Pick<Block, "test" | "asRoot" | "stays" | "first" | "check" | "untested"> {
+): Pick<Block, "test" | "host" | "asRoot" | "stays" | "first" | "check" | "untested"> {
   const [, untested] = /^no test: (.+)$/.exec(comment) ?? [];
   if (untested) return { untested };
+  if (comment === "test: on each host") return { test: "hosts" };
+  const [, host] = /^test: on (host-\d)$/.exec(comment) ?? [];
+  if (host) return { test: "hosts", host };
   const [, where, asRoot, stays, first, check] =
     /^test: (cluster|alone|tour)(, as root)?(, stays)?(?:, first: (.+?))?(?:, then: (.+))?$/.exec(
       comment,
