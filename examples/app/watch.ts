@@ -1,6 +1,6 @@
 // `bun watch.ts DIRECTORY COMMAND...` restarts a command whenever a file in the directory changes.
 // Bun's own --hot and --watch lose a file that an editor renames as it saves, so this compares the
-// files' timestamps.
+// files' timestamps. Run it with --no-env-file, or the command inherits an outdated .env.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync, statSync } from "node:fs";

@@ -15,6 +15,8 @@ export interface ClusterImages extends ImageTarget {
    * manifest or index.
    */
   hasImage(name: string, id: string): Promise<boolean>;
+  /** The IDs of the images that a container on any node uses, and of the built-in ones. */
+  usedIds(): Promise<ReadonlySet<string>>;
   /** Removes the tagged images that no container on any node uses, and returns their IDs. */
   removeUnused(): Promise<string[]>;
 }
@@ -63,6 +65,13 @@ export function combineNodes(first: ImageTarget, others: readonly NodeImages[]):
         );
       });
       return results.every(Boolean);
+    },
+    async usedIds() {
+      const used = await onAllNodes(async (node) => {
+        const unused = new Set(await node.unused());
+        return (await node.list()).map(({ id }) => id).filter((id) => !unused.has(id));
+      });
+      return new Set(used.flat());
     },
     async removeUnused() {
       const nodes = await onAllNodes(async (node) => ({

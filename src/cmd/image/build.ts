@@ -2,7 +2,7 @@
 
 import { existsSync, mkdtempSync, statSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { normalizeReference } from "../../api/rules/image-reference.ts";
 import { type BaseSources, openBase } from "../../cluster/images/builders/bases.ts";
 import { type BuildFlag, layerDigestsDir } from "../../cluster/images/builders/builder.ts";
@@ -207,6 +207,8 @@ function openDirectory(
 /** Creates a file that belongs to the user, also under sudo, unless it exists. */
 async function createForUser(file: string): Promise<void> {
   if (existsSync(file)) return;
+  if (!existsSync(dirname(file)))
+    throw new UsageError(`cannot write ${file}: the directory ${dirname(file)} does not exist`);
   await using created = await open(realPath(file), "wx");
   chownToSudoUser(created.fd);
 }

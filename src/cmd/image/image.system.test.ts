@@ -171,6 +171,17 @@ describe.skipIf(lacks(...containers))("kubun image", () => {
     await host.runtime.removePodSandbox({ podSandboxId: pod.id });
   });
 
+  test("rm warns of an image that a container uses, and no registry is asked for its ID", async () => {
+    await script("kubun image build app -t removed:1 --iidfile removed.id");
+    const image = { image: (await script("cat removed.id")).stdout.trim() };
+    const pod = await runPod(host);
+    await waitForExit(host, await startContainer(host, pod, "", { image, command: [] } as never));
+    const { stderr } = await script(`kubun image rm ${image.image}`);
+    expect(stderr).toContain("Warning: a container uses");
+    await expect(host.images.pullImage({ image })).rejects.toThrow("no image with this ID");
+    await host.runtime.removePodSandbox({ podSandboxId: pod.id });
+  });
+
   test("prunes untagged images that no container uses", () =>
     expectPruning(host, dataDir(join(dir, "data"), host, "embedded")));
 

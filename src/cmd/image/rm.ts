@@ -25,12 +25,20 @@ export default command({
       throw new UsageError("expected the names or IDs of the images to remove");
     await using target = await openAllNodes(values, { isDestructive: true });
     let code = 0;
+    // This is only for a warning, and a node of an earlier release may not know.
+    const used = await target.usedIds().catch(() => new Set<string>());
     for (const name of args) {
-      if (await target.remove(name)) process.stdout.write(`${name}\n`);
-      else {
+      const image = used.size > 0 ? await target.find(name) : undefined;
+      if (!(await target.remove(name))) {
         process.stderr.write(`kubun: ${name}: no such image\n`);
         code = 1;
+        continue;
       }
+      process.stdout.write(`${name}\n`);
+      if (image && used.has(image.id) && !(await target.find(image.id)))
+        process.stderr.write(
+          `Warning: a container uses ${name}, and cannot start again until you build, load or pull that image.\n`,
+        );
     }
     return code;
   },

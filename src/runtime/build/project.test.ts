@@ -92,6 +92,28 @@ test("a missing tool, an ignored file and a link that leaves the project get war
   );
 });
 
+test("a link to a sibling directory of its own name gets a warning", () => {
+  for (const path of ["node_modules/a/index.js", "../shared/index.js"]) write(path);
+  symlinkSync("../shared", join(dir, "shared"));
+  expect(openProject(dir)!.warnings).toEqual([expect.stringContaining("the link shared")]);
+});
+
+test.each([
+  ["^5.1.0", "4.16.4", 1],
+  ["^5.10.0", "5.9.0", 1],
+  ["^4.1.0", "5.0.0", 1],
+  ["^5.9.0", "5.10.0", 0],
+  ["5", "5.2.0", 0],
+  [">=4", "5.0.0", 0],
+])("a dependency %s that is installed as %s gets %d warnings", (range, version, count) => {
+  write(
+    "package.json",
+    JSON.stringify({ scripts: { start: "bun ." }, dependencies: { a: range } }),
+  );
+  write("node_modules/a/package.json", JSON.stringify({ version }));
+  expect(openProject(dir)!.warnings).toHaveLength(count);
+});
+
 test("sources that get no command are told the remedy", () => {
   const reason = () => whyNoCommand(new BuildContext(dir));
   write("package.json", '{"workspaces": ["apps/*"]}');

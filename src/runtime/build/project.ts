@@ -7,6 +7,7 @@ import { ignoreLines, readBuildFile } from "./patterns.ts";
 import { projectCopies, rootCopies } from "./project-copies.ts";
 
 interface PackageJson {
+  version?: unknown;
   scripts?: Record<string, unknown>;
   dependencies?: Record<string, unknown>;
   devDependencies?: Record<string, unknown>;
@@ -42,8 +43,14 @@ function readPackageJson(file: string): PackageJson | null {
 }
 
 /** Follows links as they resolve in the image. @param path a byte string */
-const isInImage = (context: BuildContext, path: string): boolean =>
-  context.find(resolveSymlinks(path, (at) => context.find(at)?.linkname)) !== undefined;
+function isInImage(context: BuildContext, path: string): boolean {
+  try {
+    return context.find(resolveSymlinks(path, (at) => context.find(at)?.linkname)) !== undefined;
+  } catch {
+    // A loop, such as shared → ../shared, in which ".." stays at the root.
+    return false;
+  }
+}
 
 /** @param from the directory of the package that imports it */
 const isInstalled = (context: BuildContext, from: string, name: string): boolean =>
@@ -89,6 +96,22 @@ function* startWarnings(context: BuildContext, manifest: PackageJson): Generator
       !isInstalled(context, "/", word)
     )
       yield `the start script uses ${word}, which is not installed: run 'bun install'`;
+  }
+}
+
+/** Compares only with a range such as ^5.1.0 or ~5.1, which is how package managers write them. */
+function* versionWarnings({ dir }: BuildContext, { dependencies }: PackageJson): Generator<string> {
+  for (const [name, range] of Object.entries(dependencies ?? {})) {
+    const [, lowest, major] = /^[~^]?((\d+)(?:\.\d+)*)$/.exec(String(range)) ?? [];
+    const file = join(dir, "node_modules", name, "package.json");
+    if (lowest === undefined || !existsSync(file)) continue;
+    const version = readPackageJson(file)?.version;
+    if (typeof version !== "string") continue;
+    if (
+      version.split(".")[0] !== major ||
+      version.localeCompare(lowest, "en", { numeric: true }) < 0
+    )
+      yield `package.json asks for ${name} ${range}, but the image gets the installed ${version}: run 'bun install'`;
   }
 }
 
@@ -144,6 +167,10 @@ export function openProject(dir: string): Project | undefined {
   for (const from of ["/", ...membersOf(context, manifest)]) checkInstalled(context, from);
   const copies = [...projectCopies(context), ...rootCopies(context)];
   const lines = ["FROM kubun.dev/bun", "WORKDIR /app", ...copies, 'CMD ["bun", "run", "start"]'];
-  const warnings = [...startWarnings(context, manifest), ...linkWarnings(context)];
+  const warnings = [
+    ...startWarnings(context, manifest),
+    ...versionWarnings(context, manifest),
+    ...linkWarnings(context),
+  ];
   return { context, dockerfile: lines.join("\n"), warnings };
 }

@@ -7,7 +7,7 @@ import { type Service, service } from "../../rpc/model/service.ts";
 import type { Containers } from "../container/containers.ts";
 import { BUN_IMAGE } from "../images/bun.ts";
 import { ensureBunImage } from "../images/ensure-bun.ts";
-import { wrapPullError } from "../images/errors.ts";
+import { ImageNotFound, wrapPullError } from "../images/errors.ts";
 import type { Puller } from "../images/registry.ts";
 import type { ImageStore } from "../images/store.ts";
 import * as layout from "../model/layout.ts";
@@ -86,6 +86,9 @@ export function imageService(o: ImageServiceOptions): Service {
           await images.keep(known);
           return { imageRef: known.id };
         }
+        // No registry can resolve an ID, though it looks like the name "sha256" with a tag.
+        if (known === undefined && /^sha256:[0-9a-f]{64}$/.test(name))
+          throw new ImageNotFound("this node has no image with this ID: build or load it again");
         const puller = await o.puller();
         // Only a kubelet pulls for a pod.
         return { imageRef: (await puller.pull(name, auth, sandboxConfig === undefined)).id };
