@@ -64,6 +64,9 @@ export function checkWaitForDeletion(
   checkArgument("waitForDeletion", "name", name, "string");
   if (name!.includes("/"))
     throw new TypeError("waitForDeletion: a name has no slash; pass the namespace as an option");
+  // No object has such a name, so the wait would succeed at once.
+  if (/[\r\n]/.test(name!))
+    throw new TypeError("waitForDeletion: the name has a line break; trim it");
   checkOptions("waitForDeletion", options, { ...optionRules, isClosed: true });
   return { name: name!, namespace, uid };
 }
@@ -73,7 +76,7 @@ export function checkWaitForDeletion(
  * `waitFor` opens another. A list that fails repeats the last result.
  * A server that was never reached is reported at once.
  */
-function reconnecting(transport: ApiTransport): Pick<ApiTransport, "get" | "list" | "watch"> {
+function reconnecting(transport: ApiTransport): Pick<ApiTransport, "get" | "watch"> & waits.Lister {
   let hasConnected = false;
   const opened = (): void => {
     hasConnected = true;
@@ -81,14 +84,18 @@ function reconnecting(transport: ApiTransport): Pick<ApiTransport, "get" | "list
   const isTemporary = (error: unknown): boolean =>
     hasConnected && !(error instanceof StatusError && error.code < 429);
   let lastList: unknown;
+  let listFailure: Error | undefined;
   return {
+    listFailure: () => listFailure,
     get: (target) => transport.get(target),
     async list<T>(target: Target, options?: ListOptions) {
       try {
         lastList = await transport.list(target, options);
+        listFailure = undefined;
         opened();
       } catch (error) {
         if (!isTemporary(error)) throw error;
+        listFailure = error as Error;
       }
       return lastList as KubeList<T>;
     },

@@ -90,6 +90,23 @@ test.each(["http", "socks5"] as const)(
   },
 );
 
+test.each(["pass#1", "p@localhost#1", "100%sure", "a/b"])(
+  "the proxy password %s is refused with the remedy, and not shown",
+  async (password) => {
+    const proxyUrl = `http://me:${password}@127.0.0.1:1`;
+    using transport = transportFor({ server: "https://api.test", proxyUrl });
+    await expect(transport.get(pod)).rejects.toThrow(
+      "through proxy-url http://127.0.0.1:1: percent-encode",
+    );
+  },
+);
+
+test("a CA bundle without a certificate is named as the cause", async () => {
+  await using server = await startPod();
+  using transport = transportFor({ server: server.url, ca: btoa(pki.ca) });
+  await expect(transport.get(pod)).rejects.toThrow("unable to parse bytes as PEM block");
+});
+
 test("HTTP_PROXY is bypassed if it cannot forward to a plain server", async () => {
   using _ = spyOn(console, "warn").mockImplementation(() => {});
   using server = Bun.serve({

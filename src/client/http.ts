@@ -294,7 +294,8 @@ export class HttpTransport implements ApiTransport {
       const { body } = await this.send({ method: "GET", path, signal: stop, isStream: true });
       for await (const chunk of streamChunks(body)) yield decoder.decode(chunk, { stream: true });
     } catch (error) {
-      if (!stop.aborted) throw error;
+      if (stop.aborted) return;
+      throw error instanceof StatusError ? error : requestError("GET", this.#base + path, error);
     }
   }
 

@@ -19,6 +19,10 @@ const DIAL_TIMEOUT = 30_000;
 /** A proxy may try an unreachable address for minutes, and the request needs time to go direct. */
 const FALLBACK_TIMEOUT = 10_000;
 
+/** A URL parser would take a part of such a password for the host, or fail to decode it. */
+const hasUnescapedLogin = (url: string): boolean =>
+  /^[^/]*\/\/.*([#/?]|%(?![0-9a-f]{2})).*@/is.test(url);
+
 export class ProxyRoute {
   readonly #server: URL;
   readonly #setting: ProxySetting;
@@ -68,6 +72,8 @@ export class ProxyRoute {
   /** @throws Error without the URL, which may hold a password */
   get #proxy(): URL {
     const { url } = this.#setting;
+    if (hasUnescapedLogin(url))
+      throw new Error("percent-encode the characters % # / and ? in its user and password");
     if (!/^(https?|socks5h?):\/\//i.test(url) || !URL.canParse(url))
       throw new Error("it is not an http://, https:// or socks5:// URL");
     return new URL(url);
@@ -158,7 +164,9 @@ export class ProxyRoute {
   #failure(cause: Error): Error {
     const { url, variable = "proxy-url" } = this.#setting;
     const address = url.replace(/\/\/.*@/s, "//");
-    return new Error(`through ${variable} ${address}: ${cause.message}`, { cause });
+    const isPlain = /wrong.version.number/i.test(cause.message);
+    const reason = isPlain ? "tls: first record does not look like a TLS handshake" : cause.message;
+    return new Error(`through ${variable} ${address}: ${reason}`, { cause });
   }
 
   async #within<T>(timeout: number, work: (signal: AbortSignal) => Promise<T>): Promise<T> {

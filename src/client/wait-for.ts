@@ -175,9 +175,14 @@ export interface ObjectIdentity {
   uid?: string | undefined;
 }
 
+export interface Lister extends Pick<ApiTransport, "list"> {
+  /** Why the last result of `list` is an earlier one, if it is. */
+  listFailure?(): Error | undefined;
+}
+
 /** Resolves once the object does not exist. Throws an Error with its finalizers after the timeout. */
 export async function waitForDeletion(
-  transport: Pick<ApiTransport, "list">,
+  transport: Lister,
   of: Collection,
   awaited: ObjectIdentity,
   { namespace = of.namespaced ? "default" : undefined, timeout = 30_000, signal }: WaitOptions = {},
@@ -199,9 +204,11 @@ export async function waitForDeletion(
   if (await pollUntil(isDeleted, { interval, timeout, signal })) return;
   signal?.throwIfAborted();
   const { deletionTimestamp, finalizers = [] } = last!.metadata;
-  const state = deletionTimestamp
+  const failure = transport.listFailure?.();
+  const lastState = deletionTimestamp
     ? `is terminating with the finalizers [${finalizers.join(", ")}]`
     : "nothing has deleted";
+  const state = failure ? `cannot be read: ${failure.message}` : lastState;
   throw new Error(
     `waited ${timeout / 1000} s for the deletion of ${of.kind} ${keyOf(last!)}, which ${state}`,
   );

@@ -39,6 +39,20 @@ test("waitForDeletion follows the UID of the object that it first saw, or was gi
   ).rejects.toThrow("default/replaced, which nothing has deleted");
 });
 
+test("waitForDeletion says so if it has lost the server, and refuses an untrimmed name", async () => {
+  await configMaps().create({ metadata: { name: "unseen" } });
+  let lists = 0;
+  const failing = intercept(cluster.client.transport, {
+    async before() {
+      if (++lists > 1) throw new Error("connection refused");
+    },
+  });
+  await expect(
+    waitForDeletion(new Client(failing, "test"), "v1/ConfigMap", "unseen", { timeout: 1000 }),
+  ).rejects.toThrow("which cannot be read: connection refused");
+  await expect(cluster.waitForDeletion("v1/ConfigMap", "unseen\n")).rejects.toThrow("line break");
+});
+
 test("waitFor matches a condition in any case, and with a status", async () => {
   const { name } = (await cluster.in("v1/Node").list()).items[0]!.metadata;
   await cluster.waitFor("v1/Node", name, "ready");

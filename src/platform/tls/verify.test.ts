@@ -19,7 +19,9 @@ test("no certificate, an empty name and an empty bundle are refused", () => {
   const { presented, ca } = serverChain("a plain leaf");
   expect(() => verifyServer([], HOST, ca)).toThrow("sent no certificate");
   expect(() => verifyServer(presented, "", ca)).toThrow("certificate is valid for");
-  expect(() => verifyServer(presented, HOST, "no PEM")).toThrow("unknown authority");
+  expect(() => verifyServer(presented, HOST, "no PEM")).toThrow(
+    "unable to parse bytes as PEM block",
+  );
   expect(() => verifyClient(presented, "")).toThrow("unknown authority");
 });
 

@@ -101,7 +101,11 @@ export function verifyServer(
   name: string,
   ca: string | undefined,
 ): Validity {
-  const { roots } = bundleOf(ca || systemCAs());
+  const { roots, pem } = bundleOf(ca || systemCAs());
+  if (ca && !pem)
+    throw new CertificateError(
+      "tls: unable to load root certificates: unable to parse bytes as PEM block",
+    );
   const validity = verify(
     presented,
     { roots, usage: "serverAuth", name, now: Date.now() },

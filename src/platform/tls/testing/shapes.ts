@@ -275,7 +275,10 @@ export const invalidShapes: Readonly<Record<string, readonly [Change, string]>> 
   "an RSA root of 768 bits": [set(root, { keyType: "RSA-768" }), "768-bit keys are insecure"],
   "an RSA leaf of 768 bits": [set(leaf, { keyType: "RSA-768" }), "768-bit RSA keys are insecure"],
   "a negative serial number": [set(leaf, { serial: [0x80, 1] }), "negative serial number"],
-  "a root with a negative serial number": [set(root, { serial: [0x80, 1] }), UNKNOWN],
+  "a root with a negative serial number": [
+    set(root, { serial: [0x80, 1] }),
+    "unable to load root certificates",
+  ],
   "an unrelated certificate that is malformed": [
     alter({ send: (cas) => [...cas, [{ ...stranger, serial: [0xf0] }, stranger]] }),
     "negative serial number",
