@@ -14,7 +14,8 @@ import { dirname } from "node:path";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { writeAtomic, writeDurable } from "../../../platform/files.ts";
 import { identifyProcess } from "../../../platform/process.ts";
-import { isExecutable } from "../../../platform/program.ts";
+import { isExecutable, launcher } from "../../../platform/program.ts";
+import { isSamePath } from "../../../platform/real-path.ts";
 import { isDeno } from "../../../platform/runtime/name.ts";
 import { readTextFile } from "../../../platform/text-file.ts";
 import { pollUntil } from "../../../platform/time/wait.ts";
@@ -90,12 +91,13 @@ async function replaceProgram({ root, copyProgram }: Installation, undo: Undo): 
 
 /**
  * Links `kubun` on PATH to the installed program, and returns whether that succeeded. Another file
- * of that name is kept.
+ * of that name is kept. If it leads to this program, as a link to its clone does, that is a success.
  */
 export function linkProgram(root: string): boolean {
   const link = underRoot(root, PATH_SYMLINK);
   const existing = lstatSync(link, { throwIfNoEntry: false });
-  if (existing) return existing.isSymbolicLink() && readlinkSync(link) === INSTALLED_EXECUTABLE;
+  if (existing?.isSymbolicLink() && readlinkSync(link) === INSTALLED_EXECUTABLE) return true;
+  if (existing) return isSamePath(link, launcher());
   mkdirSync(dirname(link), { recursive: true });
   symlinkSync(INSTALLED_EXECUTABLE, link);
   return true;
