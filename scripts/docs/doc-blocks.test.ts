@@ -3,7 +3,7 @@
 // @reads README.md ARCHITECTURE.md CONTRIBUTING.md docs/ src/
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { withConfigFlag } from "../../src/cmd/model/flag-file.ts";
 import { parseFlags } from "../../src/cmd/model/flags.ts";
 import { commandOf } from "../../src/cmd/names.ts";
@@ -18,7 +18,7 @@ test("kubun commands are found in shell text", () => {
     "kubun none",
     "END",
     "npm run up -- --detach",
-    "sudo bin/kubun down",
+    "sudo kubun down",
     "",
   ].join("\n");
   expect(callsOf(text)).toEqual([
@@ -82,17 +82,16 @@ test("no block of the manual relies on kubectl's current context", () => {
   expect(unpinned.map(({ page, line }) => `${page}:${line}`)).toEqual([]);
 });
 
-test("each guide spells the program in one way", () => {
-  const spellings = [/bin\/kubun [a-z]/, /npx kubun [a-z]/, /(?:^|`|\$\(|[|&;] )kubun [a-z]/m];
-  // The page on installation compares the ways to run the program.
-  const guides = pages.filter((page) => dirname(page) === "docs" && page !== "docs/install.md");
-  const mixed = ["README.md", ...guides].filter((page) => {
-    const markdown = readFileSync(join(import.meta.dirname, "../..", page), "utf8");
-    const inSentences = markdown.replace(/```.*?```|<!--.*?-->/gs, "").match(/`[^`\n]+`/g) ?? [];
-    const commands = [...inSentences, ...blocksOf(page).map(({ text }) => text)].join("\n");
-    return spellings.filter((spelling) => spelling.test(commands)).length > 1;
-  });
-  expect(mixed).toEqual([]);
+test("the manual spells the program kubun", () => {
+  // The page on installation also shows how to run an npm dependency.
+  const found = pages
+    .filter((page) => page !== "docs/install.md" && !page.includes("/internals/"))
+    .filter((page) =>
+      /(?:bin\/|npx |bunx )kubun [a-z]/.test(
+        readFileSync(join(import.meta.dirname, "../..", page), "utf8"),
+      ),
+    );
+  expect(found).toEqual([]);
 });
 
 test("every command in the docs exists, and accepts its flags and values", async () => {

@@ -1,5 +1,6 @@
 // The shell blocks of README.md and docs/. A comment before each block says how
 // test/e2e/install/docs.test.ts runs it:
+//   <!-- test: install -->            before all others; it installs the command kubun
 //   <!-- test: cluster -->            on the cluster that the README starts
 //   <!-- test: alone -->              on the page's own machine, without a cluster
 //   <!-- test: alone, as root -->     the page's shell is root's, not that of a user with sudo
@@ -20,7 +21,7 @@ export interface Block {
   /** The line number of the block's first line. */
   readonly line: number;
   readonly text: string;
-  readonly test?: "cluster" | "alone" | "tour" | "hosts";
+  readonly test?: "install" | "cluster" | "alone" | "tour" | "hosts";
   /** Of the three hosts, the only one that runs it. */
   readonly host?: string;
   readonly asRoot?: true;
@@ -53,7 +54,7 @@ function markOf(
   const [, host] = /^test: on (host-\d)$/.exec(comment) ?? [];
   if (host) return { test: "hosts", host };
   const [, where, asRoot, stays, first, check] =
-    /^test: (cluster|alone|tour)(, as root)?(, stays)?(?:, first: (.+?))?(?:, then: (.+))?$/.exec(
+    /^test: (install|cluster|alone|tour)(, as root)?(, stays)?(?:, first: (.+?))?(?:, then: (.+))?$/.exec(
       comment,
     ) ?? [];
   if (!where) return {};
@@ -81,6 +82,9 @@ export const blocksOf = (
     ...(match[3] ? { shown: match[3] } : {}),
     ...markOf(match[1]),
   }));
+
+/** The README's step after which `kubun` and `sudo kubun` work. */
+export const installBlock: Block = blocksOf("README.md").find(({ test }) => test === "install")!;
 
 /**
  * `…` stands for any text. A word with a digit, such as an age or an ID, stands for any word,
@@ -119,7 +123,7 @@ export function callsOf(text: string): string[][] {
   for (const line of lines.split("\n")) {
     for (const part of line.replace(/(^|\s)#.*$/, "").split(/[;|]|&&|\$\(|\)$|\s&(?:\s|$)/)) {
       const call =
-        /^\s*(?:sudo +)?(?:\w+=\S* +)*(?:npx +|bin\/)?kubun +(.*)$/.exec(part)?.[1] ??
+        /^\s*(?:sudo +)?(?:\w+=\S* +)*(?:npx +)?kubun +(.*)$/.exec(part)?.[1] ??
         /^\s*npm run kubun -- +(.*)$/.exec(part)?.[1];
       const up = /^\s*(?:sudo +)?npm run up(?: --)?(.*)$/.exec(part)?.[1];
       const words = call ?? (up === undefined ? undefined : `up${up}`);
@@ -138,6 +142,6 @@ export function callsOf(text: string): string[][] {
 export function proseCommandsOf(page: string): string[] {
   const prose = readFileSync(join(root, page), "utf8").replace(/```.*?```|<!--.*?-->/gs, "");
   return Array.from(prose.matchAll(/`([^`\n]+)`/g), (match) => match[1]!).filter((text) =>
-    /^(sudo )?(bin\/)?kubun \S+ /.test(text),
+    /^(sudo )?kubun \S+ /.test(text),
   );
 }

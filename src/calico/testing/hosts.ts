@@ -12,8 +12,7 @@ export function recipe(page: string, heading = "# "): string[] {
   const text = readFileSync(join(import.meta.dir, "../../../docs", page), "utf8");
   return Array.from(
     text.slice(text.indexOf(heading)).matchAll(/^```sh\n(.*?)^```/gms),
-    // The hosts have kubun on their PATH, and no clone.
-    ([, block]) => block!.replaceAll("bin/kubun ", "kubun "),
+    ([, block]) => block!,
   );
 }
 

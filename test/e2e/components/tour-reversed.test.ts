@@ -17,7 +17,7 @@ import {
 test("the components start in reverse, with Calico", async () => {
   const commands = componentCommands
     .map((command) => command.replace("flannel", "calico node"))
-    .map((command) => command.replace("sudo bin/kubun", 'sudo "$(command -v bun)" run'));
+    .map((command) => command.replace("sudo kubun", 'sudo "$(command -v bun)" run'));
   const [store, ...others] = commands;
   const nameOf = (command: string): string => command.split(" ").at(-1)!;
   const waitsFor = (command: string): string =>
@@ -32,7 +32,7 @@ test("the components start in reverse, with Calico", async () => {
       kubectl rollout status deployment/hello --timeout=2m
       ${ANSWERS_BY_NAME}
       kubectl get ipamblocks -o name | grep .
-      refused 'pod network is calico' sudo bin/kubun flannel
+      refused 'pod network is calico' sudo kubun flannel
       refused 'runs already' bun run scheduler`),
     firstPart.at(-1)!,
     // The clean-up also works after a `git clean`.

@@ -15,7 +15,7 @@ await bytecodeExecutable();
 const useBytecode = step(`sudo cp -a ${CHECKOUT}/dist/bytecode .bytecode
 sudo cp -P --remove-destination ${CHECKOUT}/dist/.bun .bytecode
 sudo mount --bind .bytecode ${CHECKOUT}/dist
-bin/kubun version | grep -x 'build bytecode'`);
+kubun version | grep -x 'build bytecode'`);
 
 const IS_PRIVATE = `
 [ -z "$(find .kubun-local/pki .kubun-local/admin.kubeconfig \\( -name '*.key' -o -name '*.kubeconfig' \\) \\( ! -perm 600 -o ! -user jo \\))" ]
@@ -36,7 +36,7 @@ done`;
 const KERNELS_WORKED = `ask
 [ $(grep '^ *10 Hello' said | sort -u | wc -l) = 1 ]
 grep -qE '^flannel_udp_packets_total.*received.* [1-9]' said
-bin/kubun status`;
+kubun status`;
 
 test("bun start runs the example", async () => {
   const start = step(`sudo "$(command -v bun)" start | grep 'Hello from hello-'`);

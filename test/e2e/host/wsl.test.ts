@@ -3,7 +3,7 @@
 // @long
 // @peers helm
 // @reads src/proxy src/network/mirrored-loopback.ts src/runtime/cni/hostport
-// @not-on-deno the README's bin/kubun runs the executable
+// @not-on-deno the README's kubun runs the executable
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";

@@ -1,7 +1,7 @@
 // The commands of the whole manual. readme.test.ts has those of the README alone.
 //
 // @peers helm
-// @not-on-deno the manual's bin/kubun runs the executable
+// @not-on-deno the manual's kubun runs the executable
 // @long
 // @reads README.md docs/ examples/ src/cmd/ src/components/calico/ src/components/etcd/
 // @reads src/components/serving/health-server.ts

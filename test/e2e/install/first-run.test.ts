@@ -8,7 +8,7 @@
 // @reads README.md bin/ scripts/run package.json src/cmd/executable/ src/cluster/lifecycle/service/
 import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { blocksOf } from "../../../scripts/docs/doc-blocks.ts";
+import { blocksOf, installBlock } from "../../../scripts/docs/doc-blocks.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { ok, until } from "../support/cluster.ts";
 import { visitConsole } from "../support/console.ts";
@@ -25,6 +25,8 @@ useradd --create-home --home-dir /var/lib/home --no-log-init --shell /bin/bash n
 echo 'newcomer ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/newcomer
 ${SUDO_KEEPS_TUNING}
 cp "$3" /run/bin/kubectl
+# A developer's own link. /usr is an overlay here.
+rm -f /usr/local/bin/kubun
 # The way to the npm registry, which sudo would drop if it is in the environment.
 npm config get registry cafile proxy https-proxy | sed '/=null$/d' >/var/lib/home/.npmrc
 [ -z "$NODE_EXTRA_CA_CERTS" ] || echo "cafile=$NODE_EXTRA_CA_CERTS" >>/var/lib/home/.npmrc
@@ -45,7 +47,7 @@ const asUser = (...command: string[]): string[] => [
   ],
   ...[
     "HOME=/var/lib/home",
-    "PATH=/run/bin:/usr/local/bin:/usr/bin:/bin:/var/lib/home/kubun/bin",
+    "PATH=/run/bin:/usr/local/bin:/usr/bin:/bin",
     ...tuningAssignments,
     ...command,
   ],
@@ -78,11 +80,12 @@ test.skipIf(lacks("sudo", "chromium", "git"))(
         (await user(before + example)).includes("Hello from hello-"),
       );
 
+    await user(installBlock.text);
     // Outside the machine's network, which reaches no npm registry.
     const twoAtOnce = asUser(
       "bash",
       "-ec",
-      "exec 2>&1; sudo bin/kubun version & sudo bin/kubun version; wait $!",
+      "exec 2>&1; sudo kubun version & sudo kubun version; wait $!",
     );
     const first = await ok(machine.inside(twoAtOnce, ["mount", "pid", "uts"]), {
       timeout: 400_000,
@@ -112,12 +115,13 @@ test.skipIf(lacks("sudo", "chromium", "git"))(
     await until("the same processes", async () => (await processes()) === before);
     expect(await user("find ~ ! -user newcomer")).toBe("");
 
-    await user("sudo bin/kubun down --name dev --purge --grace-period 0");
-    const installed = await user("sudo bin/kubun install");
-    expect(await user("command -v kubun")).toBe("/usr/local/bin/kubun\n");
+    await user("sudo kubun down --name dev --purge --grace-period 0");
+    const installed = await user("sudo kubun install");
+    expect(installed).not.toContain("another program");
     await exampleAnswers(`${/export KUBECONFIG=\S+/.exec(installed)?.[0] ?? ""}\n`);
     await visitConsole(machine, asUser("kubun", "console"));
     await user("sudo kubun uninstall");
+    expect(await user("readlink /usr/local/bin/kubun")).toBe("/var/lib/home/kubun/bin/kubun\n");
   },
   900_000,
 );

@@ -1,7 +1,7 @@
 // The commands of the README and the first image build, as a user with sudo types them.
 //
 // @peers helm
-// @not-on-deno the README's bin/kubun runs the executable
+// @not-on-deno the README's kubun runs the executable
 import { test } from "bun:test";
 import { blocksOf } from "../../../scripts/docs/doc-blocks.ts";
 import { followOnCluster } from "../support/manual.ts";

@@ -1,7 +1,7 @@
 // "Get started" without sudo. docs.test.ts follows it as a user with sudo.
 //
 // @peers helm
-// @not-on-deno the manual's bin/kubun runs the executable
+// @not-on-deno the manual's kubun runs the executable
 // @long
 // @reads docs/tutorial.md examples/app/ src/cmd/image/ src/runtime/build/ src/runtime/images/bun
 import { test } from "bun:test";

@@ -14,7 +14,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { type Block, firstLineNotPrinted } from "../../../scripts/docs/doc-blocks.ts";
+import { type Block, firstLineNotPrinted, installBlock } from "../../../scripts/docs/doc-blocks.ts";
 import { addUser, UID, userCommand } from "./ordinary-user.ts";
 import { OwnMachine } from "./own-machine.ts";
 import { ADD_USER, asUser } from "./sudo-user.ts";
@@ -61,12 +61,18 @@ mount --bind "$2" /run/tools/helm
 mount -t tmpfs tmpfs /tmp
 [ -d "$1" ] || { mkdir -p "$1" && mount --rbind ${CHECKOUT} "$1"; }`;
 
+/** The README links kubun into this directory. The link, and hiding a developer's, stay in /run. */
+const OWN_LOCAL_BIN = `mkdir /run/local-bin /run/local-bin-work
+mount -t overlay overlay -o lowerdir=/usr/local/bin,upperdir=/run/local-bin,workdir=/run/local-bin-work /usr/local/bin
+rm -f /usr/local/bin/kubun`;
+
 /** For the machine's own /etc. Tests that follow the README at the same time share dpkg's lock. */
 const APT_WAITS = `[ ! -d /etc/apt ] || echo 'DPkg::Lock::Timeout "120";' >/etc/apt/apt.conf.d/wait`;
 
 async function furnish(machine: OwnMachine, clone: Clone): Promise<void> {
   await machine.ok(["sh", "-ec", OWN_TMP, "sh", root, helm()]);
   await machine.ok(["sh", "-ec", OWN_STATE, "sh", join(clone.dir, "state")]);
+  await machine.ok(["sh", "-ec", OWN_LOCAL_BIN]);
   await machine.ok([
     "sh",
     "-ec",
@@ -130,8 +136,9 @@ async function follow(
   const said = join(clone.dir, "said");
   const begin = [
     `cd "${clone.dir}"`,
-    // As the README says.
+    // The README's alternative for a reader without sudo. It also supplies the command bun.
     "PATH=$PATH:$PWD/bin",
+    ...(logIn === rootless ? [] : [scriptOf(installBlock)]),
     ...tuningAssignments.map((assignment) => `export ${assignment}`),
     // A store that was started in the line before may not be there yet.
     `etcdctl() { for attempt in $(seq 20); do command etcdctl "$@" && return; sleep 0.2; done; return 1; }`,

@@ -4,10 +4,10 @@
 mkdir -p ~/.bun/bin ~/system ~/terminals
 ln -s "$(bin/bun -p process.execPath)" ~/.bun/bin/bun
 for directory in ${PATH//:/ }; do cp -sn "$directory"/* ~/system 2>/dev/null || true; done
-rm -f ~/system/{node,nodejs,npm,npx,bun,kubun}
+rm -f ~/system/{node,nodejs,npm,npx,bun}
 echo "Defaults secure_path=$HOME/system" | sudo tee /etc/sudoers.d/zz-path >/dev/null
 PATH=~/.bun/bin:~/system
-trap '[ $? = 0 ] || sudo bin/kubun down --data-dir .kubun-local --purge' EXIT
+trap '[ $? = 0 ] || sudo kubun down --data-dir .kubun-local --purge' EXIT
 
 # `says NAME PATTERN` waits for a line in the terminal of the command whose last word is NAME.
 says() {

@@ -5,7 +5,7 @@ read -r BUN_CONFIG_REGISTRY < <(bin/bun test/e2e/support/npm-registry.ts 2>/dev/
 export BUN_CONFIG_REGISTRY
 
 # The machine's cgroups outlast a test that fails.
-trap '[ $? = 0 ] || $([ -n "$KUBUN_CGROUP" ] || echo sudo) bin/kubun down --name dev --purge' EXIT
+trap '[ $? = 0 ] || $([ -n "$KUBUN_CGROUP" ] || echo sudo) kubun down --name dev --purge' EXIT
 
 # Saves as Vim does: the file is renamed, and is missing for a moment.
 edit() {
@@ -33,7 +33,7 @@ check_spread() {
 build_postgres() {
   context=$(mktemp -d)
   bin/bun test/e2e/support/postgres-stand-in.ts "$context"
-  bin/kubun image build "$context" -t postgres:17 --name dev
+  kubun image build "$context" -t postgres:17 --name dev
 }
 
 check_breakpoint() {
