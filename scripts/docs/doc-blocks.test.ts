@@ -125,7 +125,7 @@ test("every command in a sentence exists, and has only flags that it knows", asy
     for (const words of proseCommandsOf(page).flatMap(callsOf)) {
       const row = commandOf(words);
       const found = row && withConfigFlag(await row.load());
-      if (found?.forwardsArguments || /^[A-Z]/.test(words[0]!)) continue;
+      if (found?.forwardsArguments || /^([A-Z]|help$)/.test(words[0]!)) continue;
       const flags = words.flatMap((word) => /^--([\w-]+)/.exec(word)?.[1] ?? []);
       if (!found || flags.some((flag) => flag !== "help" && !found.flags[flag]))
         wrong.push(`${page}: kubun ${words.join(" ")}`);

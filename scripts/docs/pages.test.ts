@@ -7,12 +7,12 @@ import { join } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
 import { renderWithFlagNames } from "../../src/cmd/cluster/up/request.ts";
 import { SpecError } from "../../src/components/model/spec-error.ts";
-import { upToDate } from "./component-pages.ts";
+import { specPages } from "./spec-pages.ts";
 
 const root = join(import.meta.dirname, "../..");
 
-test("the components' pages have the metrics that are declared; 'sh scripts/run exec scripts/docs/component-pages.ts' writes them", () => {
-  for (const { file, before, after } of upToDate())
+test("the ClusterSpec's schema and table have the settings that are declared; 'sh scripts/run exec scripts/docs/spec-pages.ts' writes them", () => {
+  for (const { file, before, after } of specPages())
     expect({ file, text: before }).toEqual({ file, text: after });
 });
 

@@ -13,6 +13,7 @@ import {
   recordedApi,
   recordedColumns,
 } from "./public-api.ts";
+import { currentMetrics, recordedMetrics } from "./public-metrics.ts";
 import { currentObjects, recordedObjects } from "./public-objects.ts";
 
 const names = (api: PublicApi): string[] =>
@@ -42,6 +43,12 @@ test("every released column of a command's table keeps its position", () => {
   const current = currentColumns();
   expect(recordedColumns()).toContain("statusComponents 5 PID");
   expect(recordedColumns().filter((column) => !current.includes(column))).toEqual([]);
+});
+
+test("every released metric keeps its name", () => {
+  const current = new Set(currentMetrics());
+  expect(recordedMetrics()).toContain("apiserver_request_total");
+  expect(recordedMetrics().filter((name) => !current.has(name))).toEqual([]);
 });
 
 test("a new cluster of the library has exactly the objects in public-objects.txt", async () => {

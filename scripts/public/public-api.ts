@@ -1,5 +1,5 @@
 // Lists the names that other programs can import from kubun. Run it before a release, to add the
-// new ones to public-api.txt, and new table columns to public-columns.txt.
+// new ones to public-api.txt, and new table columns and metrics to their records.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,6 +13,7 @@ import {
 } from "typescript/async";
 import manifest from "../../package.json";
 import { tableColumns } from "../../src/cmd/model/table-columns.ts";
+import { currentMetrics, metricsFile, recordedMetrics } from "./public-metrics.ts";
 
 const root = join(import.meta.dirname, "../..");
 const recordFile = join(import.meta.dirname, "public-api.txt");
@@ -147,6 +148,8 @@ export const recordedColumns = (): string[] =>
 if (import.meta.main) {
   const columns = new Set([...recordedColumns(), ...currentColumns()]);
   writeFileSync(columnsFile, `${[...columns].sort().join("\n")}\n`);
+  const metrics = new Set([...recordedMetrics(), ...currentMetrics()]);
+  writeFileSync(metricsFile, `${[...metrics].sort().join("\n")}\n`);
   const api = recordedApi();
   for (const [name, members] of await currentApi())
     api.set(name, [...new Set([...(api.get(name) ?? []), ...members])].sort());

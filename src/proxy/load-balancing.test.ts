@@ -117,7 +117,7 @@ describe("the flows that move", () => {
     return `| ${count} | ${gone} | ${percent(gone / count)} | ${percent(mean("flow-hash"))} | ${percent(mean("client-hash"))} |`;
   }
 
-  test("are those that docs/reference/components/proxy.md lists", async () => {
+  test("are those that docs/reference/networking.md lists", async () => {
     const rows = [
       row(3, 1),
       row(6, 1),
@@ -129,7 +129,7 @@ describe("the flows that move", () => {
       row(7, 1),
     ];
     expect(
-      await Bun.file(new URL("../../docs/reference/components/proxy.md", import.meta.url)).text(),
+      await Bun.file(new URL("../../docs/reference/networking.md", import.meta.url)).text(),
     ).toContain(rows.join("\n"));
   });
 });

@@ -32,9 +32,9 @@ const notFollowed: Readonly<Record<string, RegExp>> = {
 };
 
 test("the commands in the manual's sentences work on the quick start's cluster", async () => {
-  // remedies.test.ts follows those of health.md.
+  // The commands of health.md are for clusters that have a fault.
   const found = pages
-    .filter((page) => !/internals|reference\/(commands|health|components\/)/.test(page))
+    .filter((page) => !/internals|reference\/health/.test(page))
     .flatMap(proseCommandsOf)
     .filter((text) => !Object.values(notFollowed).some((pattern) => pattern.test(text)));
   // More nodes would slow down every later restart.
