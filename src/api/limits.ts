@@ -1,5 +1,5 @@
 // Size limits for requests and decoded objects, and the functions that measure the size of a JSON
-// value. docs/reference/differences.md#size-limits lists the limits for users.
+// value. docs/reference/limitations.md#size-limits lists the limits for users.
 
 /** Bytes of a request body (upstream's MaxRequestBodyBytes). */
 export const MAX_BODY_BYTES = 3 * 1024 * 1024;

@@ -1,4 +1,4 @@
-// The limits of docs/reference/differences.md#size-limits that bound what a request expands to, and
+// The limits of docs/reference/limitations.md#size-limits that bound what a request expands to, and
 // that a large request, which the worker handles, gets the same response as a small one.
 //
 // @integration

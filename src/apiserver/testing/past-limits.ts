@@ -1,4 +1,4 @@
-// Requests that exceed the limits in docs/reference/differences.md#size-limits, used by the tests
+// Requests that exceed the limits in docs/reference/limitations.md#size-limits, used by the tests
 // and the event loop stall benchmark.
 import type { TestApiServer } from "../../testing/api-server.ts";
 import { times } from "./dimensions.ts";
