@@ -36,6 +36,13 @@ export interface Side {
 const compactionArgument = ({ compactionSeconds }: Size): string =>
   `etcd-compaction-interval=${compactionSeconds}s`;
 
+/**
+ * A pod with its share of Events and endpoints takes 13 kB, so 150,000 fill the default quota. The
+ * rollouts write 4 GB in two intervals: with much less room, early compactions would come first, and
+ * leave nothing to the periodic ones.
+ */
+const quotaFlags = ({ pods }: Size): string[] => (pods > 100_000 ? ["--etcd-quota=16Gi"] : []);
+
 /** Three members with etcd's defaults. Unlike those of the tests, they sync their writes. */
 async function startMembers(
   parts: AsyncDisposableStack,
@@ -73,7 +80,7 @@ export const kubunSide = (title: string, program: string, etcd?: Peer): Side => 
       "--control-plane-only",
       `--simulated-nodes=${size.nodes}`,
       `--apiserver-arg=${compactionArgument(size)}`,
-      ...(members ? [`--etcd-servers=${members.urls.join()}`] : []),
+      ...(members ? [`--etcd-servers=${members.urls.join()}`] : quotaFlags(size)),
     ]);
     const run = (...args: string[]): Promise<string> =>
       ok([program, ...args, `--data-dir=${data}`]);
