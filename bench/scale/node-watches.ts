@@ -26,8 +26,32 @@ export async function watcherToken(api: ApiTransport): Promise<string> {
   return status.token;
 }
 
+/** Resolves with the status of the response, or with undefined if the connection closes first. */
+async function openWatch(
+  host: string,
+  token: string,
+  node: string,
+  onEnd: () => void,
+): Promise<number | undefined> {
+  const response = Promise.withResolvers<number | undefined>();
+  let isOpen = false;
+  const end = (): void => (isOpen ? onEnd() : response.resolve(undefined));
+  const head = (_: number, status: number): void => {
+    isOpen = true;
+    response.resolve(status);
+  };
+  const path = `/api/v1/pods?watch=1&allowWatchBookmarks=true&resourceVersion=0&timeoutSeconds=${DAY}&fieldSelector=spec.nodeName%3D${node}`;
+  const accept = "application/vnd.kubernetes.protobuf";
+  Connection.open(host, { head, data() {}, end, failed: end }).then((connection) => {
+    connection.request(new Template({ method: "GET", path, accept }, host, token), 0);
+    connection.flush();
+  }, response.reject);
+  return response.promise;
+}
+
 /**
- * Resolves when all watches are open. They end with the server.
+ * Resolves when all watches are open, with the number of connections that the server closed first.
+ * As a kubelet does, it then connects again. The watches end with the server.
  * @param onEnd called for each watch that the server ends
  */
 export async function openNodeWatches(
@@ -35,23 +59,13 @@ export async function openNodeWatches(
   token: string,
   nodes: readonly string[],
   onEnd: () => void,
-): Promise<void> {
+): Promise<number> {
+  let closed = 0;
   await inParallel(nodes, async (node) => {
-    const response = Promise.withResolvers<number>();
-    const connection = await Connection.open(host, {
-      head: (_, status) => response.resolve(status),
-      data() {},
-      end: onEnd,
-      failed(error) {
-        response.reject(error);
-        onEnd();
-      },
-    });
-    const path = `/api/v1/pods?watch=1&allowWatchBookmarks=true&resourceVersion=0&timeoutSeconds=${DAY}&fieldSelector=spec.nodeName%3D${node}`;
-    const accept = "application/vnd.kubernetes.protobuf";
-    connection.request(new Template({ method: "GET", path, accept }, host, token), 0);
-    connection.flush();
-    const status = await response.promise;
+    let status = await openWatch(host, token, node, onEnd);
+    for (; status === undefined && closed < nodes.length; closed++)
+      status = await openWatch(host, token, node, onEnd);
     if (status !== 200) throw new Error(`the watch of ${node} was answered with ${status}`);
   });
+  return closed;
 }

@@ -125,7 +125,8 @@ export async function runScenario(side: Side, size: Size, quick: boolean): Promi
   await untilNodes(run, names, true);
   const { host } = new URL((await loadKubeconfig(plane.kubeconfig)).server);
   let endedWatches = 0;
-  const watchPods = (): Promise<void> => openNodeWatches(host, token, names, () => endedWatches++);
+  const watchPods = (): Promise<number> =>
+    openNodeWatches(host, token, names, () => endedWatches++);
   await watchPods();
 
   await measureWorkload(run, apps, size);
@@ -139,7 +140,9 @@ export async function runScenario(side: Side, size: Size, quick: boolean): Promi
   if (plane.crash) {
     report(await secondsOf(plane.crash), "restart", "s");
     await phase(run, "after the restart", async () => {
-      await watchPods();
+      const start = performance.now();
+      report(await watchPods(), "after the restart: connections that timed out", "", "0");
+      report((performance.now() - start) / 1000, "after the restart: all watches open", "s");
       await Bun.sleep(quick ? 0 : NOT_READY_DELAY);
       await untilAllReady(api, apps);
     });
