@@ -168,7 +168,7 @@ export function clusterService(
         const allErrors =
           latency === undefined ? [...errors, "no quorum confirmed a read"] : errors;
         return {
-          members: members.map(({ urls, ...member }) => ({ ...member, urls: [...urls] })),
+          members: members.map(({ urls, error: _, ...member }) => ({ ...member, urls: [...urls] })),
           readLatency: latency ?? 0,
           size: BigInt(dbSize),
           version,

@@ -182,7 +182,7 @@ export class EtcdClient implements StoreClient {
     );
     const leader = responses.find(({ leader: id }) => id)?.leader;
     return members.map(({ ID, name, clientURLs: urls, isLearner }, i) => {
-      const { latency, problem } = responses[i]!;
+      const { latency, problem, error } = responses[i]!;
       const role = ID === leader ? "leader" : isLearner ? "learner" : "follower";
       return {
         id: ID.toString(16),
@@ -190,13 +190,14 @@ export class EtcdClient implements StoreClient {
         role,
         urls,
         ...(problem === undefined ? { latency } : { problem }),
+        ...(error && { error }),
       };
     });
   }
 
   async #statusAt(
     url: string | undefined,
-  ): Promise<{ leader?: bigint; latency?: number; problem?: string }> {
+  ): Promise<{ leader?: bigint; latency?: number; problem?: string; error?: string | undefined }> {
     if (url === undefined) return { problem: "has not started" };
     using channel = this.#endpoints.openChannel(url);
     const { status } = createClient(Maintenance, channel);
@@ -204,8 +205,8 @@ export class EtcdClient implements StoreClient {
       // The first call includes connecting, so only the second is timed.
       await status({}, { timeout: STATUS_TIMEOUT });
       const start = performance.now();
-      const { leader } = await status({}, { timeout: STATUS_TIMEOUT });
-      return { leader, latency: performance.now() - start };
+      const { leader, errors } = await status({}, { timeout: STATUS_TIMEOUT });
+      return { leader, latency: performance.now() - start, error: errors[0] };
     } catch (error) {
       return { problem: (error as Error).message };
     }

@@ -168,6 +168,8 @@ export interface StoreMember {
   readonly latency?: number;
   /** Why the member is unreachable. */
   readonly problem?: string;
+  /** What a reachable member reports, such as an alarm or that it has no leader. */
+  readonly error?: string;
 }
 
 export interface StoreClient {

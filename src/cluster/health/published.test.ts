@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import type * as coordination from "../../api/gen/coordination/v1.ts";
-import { judgePublished, type PublishedObjects } from "./published.ts";
+import { MemoryApi } from "../../testing/memory-api.ts";
+import { judgePublished, type PublishedObjects, publishedHealth } from "./published.ts";
 
 const NOW = Date.parse("2026-01-01T12:00:00Z");
 const ago = (seconds: number): string => new Date(NOW - seconds * 1000).toISOString();
@@ -78,4 +79,17 @@ test("a silent API server is unknown, because another may have replaced it", () 
     judge("kube-apiserver", { systemLeases: [lease("x", age, { labels })] });
   expect(after(20)).toMatchObject({ healthy: true, node: "b" });
   expect(after(60)).toMatchObject({ ready: true, healthy: undefined, node: "b" });
+});
+
+test.each([
+  ["etcdserver: no leader", "start a majority"],
+  ["memberID:1 alarm:NOSPACE", "alarm disarm"],
+])("an etcd member that answers with %p is the first error", async (error, remedy) => {
+  const member = { id: "1", name: "a", role: "follower", urls: [], error } as const;
+  const { ready, problems } = await publishedHealth(new MemoryApi(), {
+    members: async () => [member],
+  });
+  expect(ready).toBe(false);
+  expect(problems[0]!.message).toBe(`etcd on a is not healthy: ${error}`);
+  expect(problems[0]!.remedy).toContain(remedy);
 });

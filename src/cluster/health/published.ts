@@ -66,9 +66,18 @@ function kubeletRows(objects: PublishedObjects, now: number): ComponentHealth[] 
   }));
 }
 
-function componentProblem({ name, node, message }: ComponentHealth): Problem {
+function repairOf({ name, message }: ComponentHealth): string {
+  if (name === "etcd" && message.includes("NOSPACE"))
+    return "raise --quota-backend-bytes, or run 'etcdctl compact' and 'etcdctl defrag'; then run 'etcdctl alarm disarm'";
+  if (name === "etcd" && message.includes("no leader"))
+    return "start a majority of the members, or repair the network between their peer URLs";
+  return "start it, or see its log on its host";
+}
+
+function componentProblem(row: ComponentHealth): Problem {
+  const { name, node, message } = row;
   const found = problem("ComponentUnhealthy", node ? `${name} on ${node}` : name, message);
-  return { ...found, remedy: "start it, or see its log on its host" };
+  return { ...found, remedy: repairOf(row) };
 }
 
 /** @param now in milliseconds since the epoch */
@@ -96,12 +105,14 @@ export function judgePublished(
   return { ready: !problems.some(isError), components, problems };
 }
 
-async function etcdRows(store: StoreClient | undefined): Promise<ComponentHealth[]> {
+async function etcdRows(
+  store: Pick<StoreClient, "members"> | undefined,
+): Promise<ComponentHealth[]> {
   if (!store?.members) return [unknown("etcd", "the API server does not report its members")];
   try {
     const members = await store.members();
     return members
-      .map(({ name, id, problem: failure }) => ({
+      .map(({ name, id, error, problem: failure = error }) => ({
         name: "etcd",
         node: name || id,
         healthy: failure === undefined,
@@ -116,7 +127,7 @@ async function etcdRows(store: StoreClient | undefined): Promise<ComponentHealth
 /** @param store the API server's, if this runs in its process */
 export async function publishedHealth(
   api: ApiTransport,
-  store?: StoreClient,
+  store?: Pick<StoreClient, "members">,
 ): Promise<ClusterHealth & { problems: Problem[] }> {
   // This may wait for a member, so the Leases are read afterwards.
   const etcd = await etcdRows(store);

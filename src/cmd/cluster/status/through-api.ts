@@ -1,5 +1,7 @@
 // `kubun status` for a cluster that this machine does not manage, from what its API server knows.
 import type * as core from "../../../api/gen/core/v1.ts";
+import { UsageError } from "../../../api/options/usage-error.ts";
+import { isForbidden } from "../../../api/status.ts";
 import type { ClusterHealth, ComponentHealth } from "../../../apiserver/mod.ts";
 import { HttpTransport, type RestConfig } from "../../../client/http.ts";
 import { nodes, pods } from "../../../client/resources.ts";
@@ -61,6 +63,10 @@ export async function statusThroughApi(config: RestConfig): Promise<ApiStatus> {
     const health = (await reportedHealth(api)) ?? (await publishedHealth(api));
     return { server, ...(await statusFrom(api, health)) };
   } catch (error) {
+    if (isForbidden(error))
+      throw new UsageError(
+        `status needs to list nodes, pods and Leases in all namespaces: ${(error as Error).message}`,
+      );
     const failure = problem("ComponentUnhealthy", "kube-apiserver", (error as Error).message);
     const remedy =
       "check the kubeconfig, and the API server's log; without it, nothing else can be seen";
