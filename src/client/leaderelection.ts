@@ -110,13 +110,17 @@ export class LeaderElector {
 
   /** Runs until the signal aborts or leadership is lost. On an abort, it releases the lease. */
   async run(signal: AbortSignal): Promise<void> {
+    const lock = `${this.#options.namespace}/${this.#options.name}`;
+    let loggedHolder: string | undefined;
     while (!signal.aborted && !(await this.#tryAcquireOrRenew())) {
+      const holder = this.#observed.lease?.spec.holderIdentity;
+      if (holder && holder !== loggedHolder)
+        this.#log.info("Standing by, because another candidate holds the lease", { lock, holder });
+      loggedHolder = holder;
       await wait(this.#clock, this.#retryPeriod * (1 + Math.random() * JITTER_FACTOR), signal);
     }
     if (signal.aborted && !this.isLeader) return;
-    this.#log.info("Successfully acquired lease", {
-      lock: `${this.#options.namespace}/${this.#options.name}`,
-    });
+    this.#log.info("Successfully acquired lease", { lock });
     const leading = new AbortController();
     const stopLeading = () => leading.abort();
     signal.addEventListener("abort", stopLeading, { once: true });

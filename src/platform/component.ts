@@ -46,6 +46,7 @@ export type Absence = "missing" | "failed" | "removed" | "replaced" | "unschedul
 export interface ComponentFinding {
   /** One of the problem codes of `kubun status`. */
   code:
+    | "LeaseTaken"
     | "NodeCannotStartPods"
     | "PodSandboxFailing"
     | "PodStartFailing"

@@ -2,7 +2,7 @@ import type { Settings } from "../../api/options/settings.ts";
 import { checkElectionTiming, LeaderElector } from "../../client/leaderelection.ts";
 import type { electionOptions } from "../../client/settings.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import type { Component } from "../../platform/component.ts";
+import type { Component, ComponentFinding } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import { realClock, wait } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
@@ -45,6 +45,8 @@ export class LeaderElected implements Component {
   /** Why the last term ended, until the next candidacy. */
   #failure: string | undefined;
   #leading = false;
+  /** Whether it stands for election only because another candidate took the sole Lease. */
+  #isDisplaced = false;
   #running: Promise<void> | undefined;
 
   constructor(options: LeaderElectedOptions) {
@@ -58,11 +60,19 @@ export class LeaderElected implements Component {
     return this.#leading ? "leader" : "standby";
   }
 
+  get findings(): readonly ComponentFinding[] {
+    return this.#isDisplaced && !this.#leading ? [{ code: "LeaseTaken", detail: this.name }] : [];
+  }
+
   /** Starts the component. With leader election, resolves without waiting for the lease. */
   async start(): Promise<void> {
     const { identity, make, soleLease } = this.#options;
     if (identity !== undefined) return this.enableLeaderElection(identity);
-    const standBy = (): Promise<void> => this.enableLeaderElection(`kubun_${randomUUID()}`);
+    const standBy = (): Promise<void> => {
+      const enabled = this.enableLeaderElection(`kubun_${randomUUID()}`);
+      this.#isDisplaced = true;
+      return enabled;
+    };
     if (soleLease && (await soleLease.isTaken())) return standBy();
     const { signal } = this.#stopHolding;
     if (signal.aborted) return;
@@ -77,6 +87,7 @@ export class LeaderElected implements Component {
 
   /** Enables leader election. Resolves once the component runs only while it holds the lease. */
   async enableLeaderElection(identity: string): Promise<void> {
+    this.#isDisplaced = false;
     if (this.#running) return;
     this.#leading = false;
     this.#stopHolding.abort();

@@ -91,6 +91,10 @@ test("it stops its component when another candidate has taken the Lease", async 
   plane.clock.advance(10_000);
   await eventually(() => expect(elected.address).toBe("standby"));
   expect(plane.state.running).toBe(0);
+  expect(elected.findings).toMatchObject([{ code: "LeaseTaken" }]);
+  // With several control planes, a standby is normal.
+  await elected.enableLeaderElection("one_1");
+  expect(elected.findings).toEqual([]);
 });
 
 test("an election does not wait for the single control plane's Lease", async () => {

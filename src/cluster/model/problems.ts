@@ -43,6 +43,12 @@ export const problemKinds = {
     message: (name, how) => `${name} was removed: ${how}`,
     remedy: () => "restore it, unless something else does its job",
   },
+  LeaseTaken: {
+    severity: "warning",
+    message: (_, name) => `the built-in ${name} does nothing, because another one holds its Lease`,
+    remedy: () =>
+      "unless that one replaces it, stop it, or give it its own --leader-elect-resource-name",
+  },
   DnsFailing: {
     severity: "error",
     message: (name, why) => `kube-dns does not resolve ${name}: ${why}`,

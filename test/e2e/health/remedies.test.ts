@@ -66,6 +66,7 @@ const MACHINE_FAULTS = { testedIn: "machine-faults.test.ts" };
 const cases: Record<ProblemCode, Case> = {
   NotResponding: { cause: () => machine.ok(["kill", "-STOP", String(cluster.state.pid)]) },
   ComponentUnhealthy: {},
+  LeaseTaken: { testedIn: "src/cluster/control-plane/sole-lease.test.ts" },
   ComponentRemoved: { testedIn: "broken-components.test.ts" },
   DnsFailing: {},
   UpstreamDnsFailing: MACHINE_FAULTS,
