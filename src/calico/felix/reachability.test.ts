@@ -130,6 +130,15 @@ test("a node port leads to the Service's pods, which see the node that was diale
   expect(await ask("203.0.113.9")).toBe(true);
 });
 
+test("there is no verdict for a node port at an address of this machine that no Node lists", async () => {
+  const { api } = await clusterWith([fromNode(3)]);
+  const ask = (to: string, port: string) =>
+    reachability(api, { from: { namespace, name: "client" }, to, protocol: "TCP", port }, true);
+  expect((await ask("203.0.113.9", "30080")).unknown).toMatch(/no Node lists this address/);
+  expect((await ask("203.0.113.9", "443")).allowed).toBe(true);
+  expect((await ask("192.0.2.3", "30080")).allowed).toBe(true);
+});
+
 test("a Local node port of the client's own node keeps the client's address", async () => {
   const policy = [{ from: peers("client") }];
   expect(await (await clusterWith(policy, "Local")).ask("192.0.2.1")).toBe(true);

@@ -117,6 +117,7 @@ async function evaluateAddress(
   query: ReachQuery & { to: string },
   protocol: string,
   objects: PolicyObjects & { nodes: readonly coreV1.Node[] | undefined },
+  isOwnAddress: boolean,
 ): Promise<Reachability> {
   const [podList, serviceList] = await Promise.all([
     api.list<coreV1.Pod>(pods),
@@ -134,20 +135,28 @@ async function evaluateAddress(
   // Any of a Service's endpoints may get the connection.
   const refusals = results.filter(({ allowed }) => !allowed);
   const result = refusals.find(({ unknown }) => !unknown) ?? refusals[0] ?? results[0]!;
+  const isUnlisted = isOwnAddress && !nodeAt(objects.nodes ?? [], query.to);
+  const doubt = objects.nodes
+    ? isUnlisted && "no Node lists this address of this machine; use the Node's"
+    : "the user may not list the nodes";
   const mayBeNodePort =
-    !objects.nodes &&
+    doubt &&
     destinations[0]!.to === query.to &&
     known.services.some(({ spec }) => spec.ports?.some(({ nodePort }) => nodePort === query.port));
   return withoutVerdict(
     result,
-    mayBeNodePort ? "this may be a node port, and the user may not list the nodes" : undefined,
+    mayBeNodePort ? `this may be a node port, and ${doubt}` : undefined,
   );
 }
 
-/** @throws {StatusError} for a missing pod or port, or if the user may not read the policies */
+/**
+ * @param isOwnAddress whether the destination is an address of this machine, which may be a node
+ * @throws {StatusError} for a missing pod or port, or if the user may not read the policies
+ */
 export async function reachability(
   api: ApiTransport,
   connection: Connection,
+  isOwnAddress = false,
 ): Promise<Reachability> {
   const find = ({ namespace, name }: PodName): Promise<coreV1.Pod> =>
     api.get<coreV1.Pod>({ ...pods, namespace, name }).catch((error: unknown) => {
@@ -169,10 +178,16 @@ export async function reachability(
   const [objects, nodeList] = await Promise.all([policiesOf(api), nodesOf(api)]);
   const result =
     typeof target === "string"
-      ? await evaluateAddress(api, { ...query, to: target }, protocol, {
-          ...objects,
-          nodes: nodeList,
-        })
+      ? await evaluateAddress(
+          api,
+          { ...query, to: target },
+          protocol,
+          {
+            ...objects,
+            nodes: nodeList,
+          },
+          isOwnAddress,
+        )
       : evaluateReachability(query, objects);
   const isToHost =
     typeof target === "string" ? nodeAt(nodeList ?? [], target) : target.spec.hostNetwork;

@@ -13,6 +13,7 @@ import { StatusError } from "../../api/status.ts";
 import { datastoreSettings, usesEtcd } from "../../calico/datastore/settings.ts";
 import { HttpTransport } from "../../client/http.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { isOwnAddress } from "../../cluster/machine/address.ts";
 import { anyClusterConfig } from "../model/api-config.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { findPods } from "../model/find-pod.ts";
@@ -44,6 +45,21 @@ async function blindSpotOf(
     .post("/kubun.cluster.v1.Cluster/ExplainReachability", request)
     .catch(() => undefined);
   return (answer as Reachability | undefined)?.unknown;
+}
+
+async function verdictOf(api: HttpTransport, connection: Connection): Promise<Reachability> {
+  const { reachability } = await import("../../calico/felix/reachability.ts");
+  const { to } = connection;
+  const seen = await reachability(api, connection, typeof to === "string" && isOwnAddress(to));
+  return withoutVerdict(seen, seen.unknown ?? (await blindSpotOf(api, connection)));
+}
+
+/** A failed request must not get the exit code of a denial. */
+function failureAsVerdict(error: Error): Reachability {
+  if (error instanceof UsageError) throw error;
+  if (error instanceof StatusError && (error.code === 400 || error.code === 404))
+    throw new UsageError(error.message);
+  return { allowed: false, egress: "", ingress: "", unknown: error.message };
 }
 
 export default command({
@@ -83,19 +99,14 @@ export default command({
     const config = await anyClusterConfig(o.kubeconfig, o);
     const namespace = o.namespace ?? (config.namespace || "default");
     const api = new HttpTransport(config);
-    const connection: Connection = {
-      from: await podNamed(api, source!, namespace),
-      to: parseAddress(address) ? address : await podNamed(api, destination, namespace),
-      protocol: o.protocol as Connection["protocol"],
-      port,
-    };
-    const { reachability } = await import("../../calico/felix/reachability.ts");
-    const seen = await reachability(api, connection).catch((error: unknown) => {
-      const isUsageError =
-        error instanceof StatusError && (error.code === 400 || error.code === 404);
-      throw isUsageError ? new UsageError(error.message) : error;
-    });
-    const verdict = withoutVerdict(seen, seen.unknown ?? (await blindSpotOf(api, connection)));
+    const ask = async (): Promise<Reachability> =>
+      verdictOf(api, {
+        from: await podNamed(api, source!, namespace),
+        to: parseAddress(address) ? address : await podNamed(api, destination, namespace),
+        protocol: o.protocol as Connection["protocol"],
+        port,
+      });
+    const verdict = await ask().catch(failureAsVerdict);
     const attempt = `reach ${target} over ${o.protocol}`;
     if (verdict.unknown) {
       process.stdout.write(`cannot tell whether ${source} may ${attempt}: ${verdict.unknown}\n`);
