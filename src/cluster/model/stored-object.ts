@@ -36,3 +36,6 @@ export const storePrefixOf = ({
   storePrefix = "/registry",
 }: Pick<ClusterFile, "etcd" | "storePrefix">): string =>
   `${(etcd?.prefix ?? storePrefix).replace(/\/$/, "")}/`;
+
+/** A running cluster writes its leases to a wiped etcd, but these only when it starts. */
+export const BOOTSTRAPPED_RESOURCES: readonly string[] = ["priorityclasses", "clusterroles"];

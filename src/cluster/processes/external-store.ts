@@ -7,7 +7,7 @@ import { prefixEnd } from "../../client/etcd/prefix.ts";
 import { ShiftedStore } from "../../client/etcd/shifted.ts";
 import type { StoreClient } from "../../client/etcd/store-client.ts";
 import type { EtcdSettings } from "../model/spec.ts";
-import { MOVE_RECORD_KEY, storePrefixOf } from "../model/stored-object.ts";
+import { BOOTSTRAPPED_RESOURCES, MOVE_RECORD_KEY, storePrefixOf } from "../model/stored-object.ts";
 
 export interface MoveRecord {
   version: 1;
@@ -41,9 +41,6 @@ export async function readMoveRecord(
     throw new UsageError(`${describeEtcd(etcd)} was written by a newer version of kubun`);
   return { ...record, modRevision: pair.modRevision };
 }
-
-/** A running cluster writes its leases to a wiped etcd, but these only when it starts. */
-const BOOTSTRAPPED_RESOURCES: readonly string[] = ["priorityclasses", "clusterroles"];
 
 /** Meaningful only for a cluster that has started before. */
 export async function isWiped(client: StoreClient, etcd: EtcdSettings): Promise<boolean> {

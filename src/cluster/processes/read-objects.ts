@@ -12,7 +12,13 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import { readManifestEdits } from "../model/manifest-edits.ts";
 import { lockMembers, memberDirs } from "../model/members.ts";
 import { remedy } from "../model/remedy.ts";
-import { type ObjectBatch, storePrefixOf } from "../model/stored-object.ts";
+import {
+  BOOTSTRAPPED_RESOURCES,
+  type ObjectBatch,
+  relativeKeyOf,
+  type StoredObject,
+  storePrefixOf,
+} from "../model/stored-object.ts";
 import { objectsOf, readPages } from "./store-pages.ts";
 import { type StoreReader, storeReaders } from "./store-socket.ts";
 
@@ -57,8 +63,7 @@ export const hasStoreQuorum = (cluster: ClusterFile): Promise<boolean> =>
     () => false,
   );
 
-/** @param note receives progress messages for the user */
-export async function* readObjects(
+async function* readStore(
   dir: { path: string },
   cluster: ClusterFile,
   note: (line: string) => void,
@@ -91,4 +96,32 @@ export async function* readObjects(
     );
   });
   yield* objectsOf(state, prefix);
+}
+
+/**
+ * Throws UsageError after the last batch if the store has lost the cluster's objects, so that the
+ * remains never pass for a copy. It judges what was read, since etcd can be wiped at any moment.
+ *
+ * @param note receives progress messages for the user
+ */
+export async function* readObjects(
+  dir: { path: string },
+  cluster: ClusterFile,
+  note: (line: string) => void,
+): AsyncGenerator<ObjectBatch> {
+  const prefix = storePrefixOf(cluster);
+  // The built-in etcd can't be replaced under a running cluster, so any object will do there.
+  const provesIntact = (object: StoredObject): boolean =>
+    !cluster.etcd || BOOTSTRAPPED_RESOURCES.includes(relativeKeyOf(object, prefix).split("/")[0]!);
+  // Before its first start, a cluster has nothing to lose.
+  let isLost = cluster.server !== undefined;
+  for await (const batch of readStore(dir, cluster, note)) {
+    isLost &&= !batch.objects.some(provesIntact);
+    yield batch;
+  }
+  if (!isLost) return;
+  const store = cluster.etcd ? `the etcd at ${cluster.etcd.servers.join()}` : "the built-in etcd";
+  throw new UsageError(
+    `${store} has lost the cluster's objects: if the cluster still runs, export them with kubectl first; then restore etcd's data or a backup`,
+  );
 }
