@@ -28,7 +28,7 @@ export interface RepairOptions {
 }
 
 /** Returns the cluster whose data directory or etcd member directory this is. */
-function clusterAt(path: string): DataDir | undefined {
+export function clusterAt(path: string): DataDir | undefined {
   const [, root = path] = new RegExp(`^(.*?)(?:/${CONTROL_PLANE_DIR})?/etcd$`).exec(path) ?? [];
   return [path, root]
     .map((candidate) => new DataDir(candidate))

@@ -2,9 +2,9 @@
 
 import { statSync } from "node:fs";
 import { dirname } from "node:path";
-import { repairStore } from "../../../backup/repair.ts";
+import { clusterAt, repairStore } from "../../../backup/repair.ts";
 import { chownTree, isRealRoot } from "../../../cluster/model/owner.ts";
-import { remedy } from "../../../cluster/model/remedy.ts";
+import { remedy, startRemedy } from "../../../cluster/model/remedy.ts";
 import { checkMayChange } from "../../../cluster/model/sudo.ts";
 import { DirectoryLocked } from "../../../store/wal/lock.ts";
 import {
@@ -44,9 +44,13 @@ export default command({
     checkMayChange(cluster);
     const options = { forceNewCluster: values["force-new-cluster"], walDir: values["wal-dir"] };
     const repaired = await repairStore(located.dir.path, options).catch((error: unknown) => {
-      throw error instanceof DirectoryLocked
-        ? new UsageError(`${error.message}: stop it first, a cluster with ${remedy("down")}`)
-        : error;
+      if (!(error instanceof DirectoryLocked)) throw error;
+      // --data-dir may name a member's directory, where `down` finds no cluster.
+      const dir = clusterAt(located.dir.path);
+      const steps = dir
+        ? ` with ${remedy("down", dir)}, then run ${remedy("etcd repair", dir)} and ${startRemedy(dir)}`
+        : "";
+      throw new UsageError(`${error.message}: stop it first${steps}`);
     });
     if (!repaired)
       return void process.stdout.write(
