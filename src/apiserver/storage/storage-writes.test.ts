@@ -95,6 +95,23 @@ test("a write records its author in the same transaction, except for an Event", 
   expect(await lastAuthor()).toEqual(["deleter", entry!.revision]);
 });
 
+test("a delete goes without its author if etcd is full, and an update fails", async () => {
+  using s = await startStorage({ recordsAuthors: true });
+  const { storage, watchCache, store } = s;
+  await storage.create(watchCache, "a", thing("a"));
+  const txn = store.txn.bind(store);
+  spyOn(store, "txn").mockImplementation((compare, ops, otherwise) =>
+    ops.some(({ type }) => type === "put")
+      ? Promise.reject(new StoreError("no-space", "etcdserver: mvcc: database space exceeded"))
+      : txn(compare, ops, otherwise),
+  );
+  await expect(storage.update(watchCache, "a", () => ({ put: thing("b") }))).rejects.toThrow(
+    "space exceeded",
+  );
+  expect((await storage.update(watchCache, "a", () => ({ delete: true }))).deleted).toBe(true);
+  expect(await store.read("a")).toBeUndefined();
+});
+
 test("a write returns what it wrote, even if the cache has a later change by then", async () => {
   using s = await startStorage();
   s.store.pauseWatch();

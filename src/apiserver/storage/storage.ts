@@ -573,15 +573,27 @@ export class Storage {
         : { type: "delete", key: storeKey };
       let result: TxnResult;
       try {
-        result = await this.#call(
+        const compare: Compare[] = [
+          { key: storeKey, target: "modRevision", op: "=", value: current?.revision ?? 0 },
+          ...txnPart.compare,
+        ];
+        const commit = (author: Op[]) =>
           this.client.txn(
-            [
-              { key: storeKey, target: "modRevision", op: "=", value: current?.revision ?? 0 },
-              ...txnPart.compare,
-            ],
-            [op, ...txnPart.ops, ...this.#authorOps(watchCache, writer)],
+            compare,
+            [op, ...txnPart.ops, ...author],
             [{ type: "range", key: storeKey }],
-          ),
+          );
+        const author = this.#authorOps(watchCache, writer);
+        const committed = commit(author);
+        // A full etcd refuses any transaction with a put. Deleting is how space is freed, so a
+        // delete then goes without its author.
+        result = await this.#call(
+          value || author.length === 0
+            ? committed
+            : committed.catch((error: unknown) => {
+                if (error instanceof StoreError && error.reason === "no-space") return commit([]);
+                throw error;
+              }),
         );
         if (result.succeeded) await this.#waitForEvent(result.revision);
       } finally {
