@@ -57,3 +57,21 @@ test("a member serves no read before it has joined, and afterwards also without 
   await members.stopAll();
   expect(await read(await members.start("a"))).toBe(1);
 });
+
+test("members that restart with a larger quota accept writes once they have waited for the alarm", async () => {
+  const names = ["a", "b", "c"];
+  await using members = await Members.start(names, { quotaBackendBytes: 1_000_000 });
+  const large = { type: "put", key, value: new Uint8Array(1_000_000) } as const;
+  await expect((await members.leader()).client().txn([], [large])).rejects.toThrow(
+    "space exceeded",
+  );
+  await members.stopAll();
+  const options = { quotaBackendBytes: 10_000_000, autoMaintenance: true };
+  const stores = await Promise.all(names.map((name) => members.start(name, options)));
+  await members.leader();
+  for (const store of stores) {
+    await store.client().range(key);
+    await store.waitForDisarm();
+    expect((await put(store)).succeeded).toBe(true);
+  }
+});

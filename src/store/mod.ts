@@ -9,7 +9,7 @@ import type { Component } from "../platform/component.ts";
 import type { KeyPair } from "../platform/crypto/certificate.ts";
 import type { RpcListener, RpcServer } from "../rpc/server.ts";
 import { DirectClient } from "./direct.ts";
-import { AutoMaintenance } from "./member/auto-maintenance.ts";
+import { AutoMaintenance, waitForDisarm } from "./member/auto-maintenance.ts";
 import { type AutoCompaction, startAutoCompaction } from "./member/autocompact.ts";
 import { Member } from "./member/member.ts";
 import type { MemberOptions } from "./member/options.ts";
@@ -149,6 +149,11 @@ export class Store implements Component {
    */
   get joined(): Promise<boolean> {
     return this.#published;
+  }
+
+  /** Resolves once there is no NOSPACE alarm, or the leader has had time to clear it. */
+  waitForDisarm(): Promise<void> {
+    return waitForDisarm(this.member);
   }
 
   async #checkCorruption(atStart: boolean, interval: number): Promise<void> {

@@ -187,6 +187,7 @@ export async function startReplica(
       componentStatuses: () => statusesOf(name, group.members, client),
     };
     if (!(await waitForStore(client, stopRequested))) return running;
+    await builtIn?.waitForDisarm();
     const host = plane.hosts[plane.index]!;
     const pki = watchApiServerCertificates(renewal, Pki.open(dir.file("pki")), dir);
     const spec = { ...cluster, ...clusterFeatures(plane) };

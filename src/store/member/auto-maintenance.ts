@@ -4,7 +4,7 @@
 import { isCompactionDue } from "../../client/etcd/compaction.ts";
 import { FailureLog } from "../../platform/failure-log.ts";
 import { logger } from "../../platform/log.ts";
-import { type Timer, UNREF } from "../../platform/time/clock.ts";
+import { type Timer, UNREF, wait } from "../../platform/time/clock.ts";
 import type { Member } from "./member.ts";
 
 /** Milliseconds between two rounds. */
@@ -14,6 +14,22 @@ const INTERVAL = 1000;
  * raising it again.
  */
 const DISARM_THRESHOLD = 0.9;
+
+/** Milliseconds that a leader gets to compact and to clear the alarm, which takes a few rounds. */
+const DISARM_TIMEOUT = 5 * INTERVAL;
+/** Milliseconds between two checks of the alarm. */
+const DISARM_POLL_INTERVAL = 50;
+
+/**
+ * Gives the leader time to clear a NOSPACE alarm from before a restart, as after the quota was
+ * raised. Call it once the member has caught up. The alarm remains if the store is still full.
+ */
+export async function waitForDisarm(member: Member): Promise<void> {
+  const { clock } = member;
+  const deadline = clock.elapsed() + DISARM_TIMEOUT;
+  while (member.running && member.state.hasNoSpaceAlarm && clock.elapsed() < deadline)
+    await wait(clock, DISARM_POLL_INTERVAL);
+}
 
 export class AutoMaintenance {
   readonly #failureLog = new FailureLog({

@@ -122,6 +122,7 @@ export class StoreMember implements Component {
     await (progress && !readMembership(dir)!.joining
       ? progress.run(QUORUM_STEP, joinQuorum)
       : joinQuorum());
+    await this.store.waitForDisarm();
   }
 
   /**
