@@ -16,6 +16,7 @@ import { deferJitUntilReady, markReady } from "../platform/runtime/jit.ts";
 import { lowerOomScore, oomScores } from "../platform/runtime/oom-score.ts";
 import { runtime } from "../platform/runtime/runtime.ts";
 import { QUORUM_STEP, readMembership } from "./control-plane/machines/membership.ts";
+import { explainFullEtcd } from "./health/repairs.ts";
 import { startLogRotation } from "./logs/rotation.ts";
 import { moveToSystemdScope } from "./machine/systemd.ts";
 import { type Change, handOverDir, UnhealthyChange } from "./model/change.ts";
@@ -341,10 +342,13 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
     withDeadline(interrupt.signal, main),
   ).catch((error: Error) => {
     if (interrupt.signal.aborted) return undefined;
-    throw explainFullDisk(
-      error,
-      dir.path,
-      stored.server === undefined ? "choose another --data-dir" : "",
+    throw (
+      explainFullEtcd(error, dir.path, stored.etcd) ??
+      explainFullDisk(
+        error,
+        dir.path,
+        stored.server === undefined ? "choose another --data-dir" : "",
+      )
     );
   });
   markReady();

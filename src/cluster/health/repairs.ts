@@ -1,4 +1,6 @@
 // The remedies for unhealthy components whose cause is known.
+import { statfsSync } from "node:fs";
+import { UsageError } from "../../api/options/usage-error.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
 import { remedy } from "../model/remedy.ts";
 import type { EtcdSettings } from "../model/spec.ts";
@@ -18,6 +20,11 @@ function reclaimCommands({ servers, caFile, certFile, keyFile }: EtcdSettings): 
   ].join("; ");
 }
 
+const quotaRemedy = (etcd: EtcdSettings | undefined): string =>
+  etcd
+    ? `raise etcd's --quota-backend-bytes if the objects themselves fill it, and run: ${reclaimCommands(etcd)}`
+    : `raise the quota with ${remedy("up --detach --etcd-quota SIZE")}`;
+
 /** @param etcd undefined for the built-in etcd */
 export function repairOf(
   { name, message }: Pick<ComponentStatus, "name" | "message">,
@@ -27,6 +34,30 @@ export function repairOf(
     return "fix that cause; the replica then starts by itself within 30 s, and a majority serves without it";
   if (name !== "etcd" || !message.includes("NOSPACE")) return undefined;
   return etcd
-    ? `raise etcd's --quota-backend-bytes if the objects themselves fill it, and run: ${reclaimCommands(etcd)}`
-    : `delete objects until a tenth of the quota is free, or raise it with ${remedy("up --detach --etcd-quota SIZE")}`;
+    ? quotaRemedy(etcd)
+    : `${quotaRemedy(etcd)}, or delete objects until a tenth of it is free (pods, namespaces and objects with finalizers cannot be deleted until then)`;
+}
+
+/** Bytes. With less free space, the built-in etcd may be unable to allocate a WAL segment. */
+const MIN_FREE_SPACE = 64 * 2 ** 20;
+
+function freeSpace(path: string): number {
+  const { bavail, bsize } = statfsSync(path);
+  return bavail * bsize;
+}
+
+/**
+ * Explains a start that failed at etcd's quota. Returns undefined for other errors, including a
+ * full disk, which the built-in etcd reports in the same words.
+ * @param etcd undefined for the built-in etcd
+ */
+export function explainFullEtcd(
+  { message }: Error,
+  dataDir: string,
+  etcd: EtcdSettings | undefined,
+  freeBytes = freeSpace,
+): UsageError | undefined {
+  if (!message.includes("database space exceeded")) return undefined;
+  if (!etcd && freeBytes(dataDir) < MIN_FREE_SPACE) return undefined;
+  return new UsageError(`etcd has reached its quota (${message}): ${quotaRemedy(etcd)}`);
 }
