@@ -17,7 +17,7 @@ export interface ClusterImages extends ImageTarget {
   hasImage(name: string, id: string): Promise<boolean>;
   /** The IDs of the images that a container on any node uses, and of the built-in ones. */
   usedIds(): Promise<ReadonlySet<string>>;
-  /** Removes the tagged images that no container on any node uses, and returns their IDs. */
+  /** Removes the images that no container on any node uses, and returns their IDs. */
   removeUnused(): Promise<string[]>;
 }
 
@@ -36,10 +36,37 @@ export function combineNodes(first: ImageTarget, others: readonly NodeImages[]):
     ]);
     return others.filter((_, i) => results[i]!.status === "rejected");
   }
+  async function removeUnused(isSelected: (image: ListedImage) => boolean): Promise<string[]> {
+    const nodes = await onAllNodes(async (node) => ({
+      node,
+      images: await node.list(),
+      unused: await node.unused(),
+    }));
+    // Keep images that any node uses: a pod may move to another node, and an imported image cannot
+    // be pulled again.
+    const needed = new Set(
+      nodes.flatMap(({ images, unused }) =>
+        images.flatMap(({ id, names }) => (unused.includes(id) ? [] : [id, ...names])),
+      ),
+    );
+    const isNeeded = ({ id, names }: ListedImage): boolean =>
+      [id, ...names].some((name) => needed.has(name));
+    const removed = new Set<string>();
+    for (const { node, images } of nodes)
+      for (const image of images)
+        if (isSelected(image) && !isNeeded(image) && (await node.remove(image.id)))
+          removed.add(image.id);
+    return [...removed];
+  }
   return {
     import: async (file, names) => (await onAllNodes((node) => node.import(file, names)))[0]!,
     remove: async (name) => (await onAllNodes((node) => node.remove(name))).includes(true),
-    prune: async () => [...new Set((await onAllNodes((node) => node.prune())).flat())],
+    async prune() {
+      // The nodes of a stopped cluster have no containers, and refuse to say what is unused.
+      const unused = await onAllNodes((node) => node.unused()).catch(() => undefined);
+      if (unused) return removeUnused(({ names }) => names.length === 0);
+      return [...new Set((await onAllNodes((node) => node.prune())).flat())];
+    },
     async pull(name, login) {
       // Copy the image to nodes that cannot pull it, such as those whose localhost is not the
       // machine's.
@@ -73,30 +100,7 @@ export function combineNodes(first: ImageTarget, others: readonly NodeImages[]):
       });
       return new Set(used.flat());
     },
-    async removeUnused() {
-      const nodes = await onAllNodes(async (node) => ({
-        node,
-        images: await node.list(),
-        unused: await node.unused(),
-      }));
-      // Keep images that any node uses: a pod may move to another node, and an imported image
-      // cannot be pulled again.
-      const needed = new Set(
-        nodes.flatMap(({ images, unused }) =>
-          images.flatMap(({ id, names }) => (unused.includes(id) ? [] : names)),
-        ),
-      );
-      const removed: string[] = [];
-      for (const { node, images, unused } of nodes)
-        for (const { id, names } of images)
-          if (
-            unused.includes(id) &&
-            !names.some((name) => needed.has(name)) &&
-            (await node.remove(id))
-          )
-            removed.push(id);
-      return removed;
-    },
+    removeUnused: () => removeUnused(() => true),
     [Symbol.asyncDispose]: async () =>
       void (await onAllNodes(async (node) => node[Symbol.asyncDispose]())),
   };

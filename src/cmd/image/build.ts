@@ -262,6 +262,11 @@ Without either, DIR becomes the image's root file system.`,
   maxArguments: 1,
   flags,
   async run(values, [directory]) {
+    if (values.iidfile !== "") {
+      // After a failed build, a script must not deploy the previous image.
+      await createForUser(values.iidfile);
+      writeFileSync(values.iidfile, "");
+    }
     if (directory === undefined) throw new UsageError("expected the directory to build");
     if (values.tag.length === 0)
       throw new UsageError("image build needs a name for the image: -t NAME");
@@ -276,11 +281,6 @@ Without either, DIR becomes the image's root file system.`,
     const scratch = resources.use(await scratchDirectory()).path;
     const dir = resolve(directory);
     const ownDockerfile = findDockerfile(dir, await givenDockerfile(values.file, scratch));
-    if (values.iidfile !== "") {
-      // After a failed build, a script must not deploy the previous image.
-      await createForUser(values.iidfile);
-      writeFileSync(values.iidfile, "");
-    }
     const { context, dockerfile } = openDirectory(dir, ownDockerfile, scratch, (choice) => {
       if (!values.quiet) process.stderr.write(`Without a Dockerfile, building ${choice}.\n`);
     });

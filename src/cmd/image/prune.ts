@@ -50,7 +50,7 @@ Images that were pulled by digest have no tag either. 'kubun image list' shows b
       await Docker.clearCache();
     }
     await using target = await openAllNodes(values, { isDestructive: true });
-    const removed = [...(values.all ? await target.removeUnused() : []), ...(await target.prune())];
-    for (const id of new Set(removed)) process.stdout.write(`${id}\n`);
+    const removed = await (values.all ? target.removeUnused() : target.prune());
+    for (const id of removed) process.stdout.write(`${id}\n`);
   },
 });
