@@ -67,6 +67,9 @@ export function checkWaitForDeletion(
   // No object has such a name, so the wait would succeed at once.
   if (/[\r\n]/.test(name!))
     throw new TypeError("waitForDeletion: the name has a line break; trim it");
+  const { kind = of.kind } = given as KubeObject;
+  if (kind !== of.kind && kind !== "PartialObjectMetadata")
+    throw new TypeError(`waitForDeletion: the object is a ${kind}, not a ${of.kind}`);
   checkOptions("waitForDeletion", options, { ...optionRules, isClosed: true });
   return { name: name!, namespace, uid };
 }

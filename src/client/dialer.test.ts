@@ -215,3 +215,13 @@ test.each(["rest", "grpc-web"] as const)(
     expect(warn.mock.calls).toEqual([[`kubun: Warning: ${warning}`]]);
   },
 );
+
+test("a proxy's sign-in page is no list, watch or log", async () => {
+  const page = () => new Response("<html>", { headers: { "content-type": "text/html" } });
+  await using server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: page });
+  using transport = transportFor({ server: server.url.origin });
+  const log = transport.logs({ namespace: "default", pod: "p" }, signal);
+  await expect(transport.list(pods)).rejects.toThrow("a web page");
+  await expect(Array.fromAsync(transport.watch(pods, {}, signal))).rejects.toThrow("a web page");
+  await expect(Array.fromAsync(log)).rejects.toThrow("a web page");
+});

@@ -257,7 +257,9 @@ export class HttpTransport implements ApiTransport {
       open: (query, signal) => {
         const path = pathOf(target) + watchQuery(query);
         const accept = acceptFor(target, "watch");
-        return this.#send("GET", path, undefined, undefined, signal, false, accept);
+        return this.#send("GET", path, undefined, undefined, signal, false, accept).then(
+          refusePage,
+        );
       },
       decode: (line) => this.#decodeEvent(line),
       list: () =>
@@ -291,7 +293,8 @@ export class HttpTransport implements ApiTransport {
     const stop = AbortSignal.any([signal, this.#closed.signal]);
     const decoder = new TextDecoder();
     try {
-      const { body } = await this.send({ method: "GET", path, signal: stop, isStream: true });
+      const sent = this.send({ method: "GET", path, signal: stop, isStream: true });
+      const { body } = refusePage(await sent);
       for await (const chunk of streamChunks(body)) yield decoder.decode(chunk, { stream: true });
     } catch (error) {
       if (stop.aborted) return;
@@ -347,7 +350,7 @@ export class HttpTransport implements ApiTransport {
   ): Promise<T> {
     const signal = AbortSignal.any([timeoutSignal(this.#timeout), this.#closed.signal]);
     const response = await this.#send(method, path, body, contentType, signal, true, accept);
-    const value = (await this.#decode(await response.text())) as T;
+    const value = (await this.#decode(await refusePage(response).text())) as T;
     return freeze ? deepFreeze(value) : value;
   }
 
@@ -453,6 +456,13 @@ export class HttpTransport implements ApiTransport {
       throw await statusErrorOf(response);
     }
   }
+}
+
+/** A proxy's sign-in page would pass for a log, or for a watch without events. */
+function refusePage(response: Response): Response {
+  if (!response.headers.get("content-type")?.startsWith("text/html")) return response;
+  response.body?.cancel().catch(() => undefined);
+  throw new Error("the response is a web page; check the server's URL, and any proxy before it");
 }
 
 /**

@@ -51,6 +51,8 @@ test("waitForDeletion says so if it has lost the server, and refuses an untrimme
     waitForDeletion(new Client(failing, "test"), "v1/ConfigMap", "unseen", { timeout: 1000 }),
   ).rejects.toThrow("which cannot be read: connection refused");
   await expect(cluster.waitForDeletion("v1/ConfigMap", "unseen\n")).rejects.toThrow("line break");
+  const pod = { kind: "Pod", metadata: { name: "unseen" } };
+  await expect(cluster.waitForDeletion("v1/ConfigMap", pod as never)).rejects.toThrow("is a Pod");
 });
 
 test("waitFor matches a condition in any case, and with a status", async () => {
