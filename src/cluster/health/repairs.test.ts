@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { EtcdSettings } from "../model/spec.ts";
-import { explainFullEtcd } from "./repairs.ts";
+import { explainFullEtcd, repairOf } from "./repairs.ts";
 
 const full = new Error("etcdserver: mvcc: database space exceeded");
 const explain = (error: Error, free: number, etcd?: EtcdSettings) =>
@@ -18,4 +18,9 @@ test("a start that fails at an external etcd's quota names the etcdctl commands"
 test("a full disk and other errors are not blamed on the quota", () => {
   expect(explain(full, 4096)).toBeUndefined();
   expect(explain(new Error("interrupted"), 2 ** 30)).toBeUndefined();
+});
+
+test("a wiped etcd's remedy starts with an export", () => {
+  const message = "it does not have the cluster's objects";
+  expect(repairOf({ name: "etcd", message }, undefined)).toStartWith("export the objects");
 });

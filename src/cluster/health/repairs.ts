@@ -32,6 +32,8 @@ export function repairOf(
 ): string | undefined {
   if (name === "control-plane" && message.startsWith("could not start"))
     return "fix that cause; the replica then starts by itself within 30 s, and a majority serves without it";
+  if (name === "etcd" && message.includes("does not have the cluster's objects"))
+    return "export the objects with kubectl before you stop the cluster, since the API server's cache may hold the last copy; then restore etcd's data, or create a cluster from a backup with 'kubun restore FILE --name NEW'";
   if (name !== "etcd" || !message.includes("NOSPACE")) return undefined;
   return etcd
     ? quotaRemedy(etcd)
