@@ -4,6 +4,10 @@ import { usableCAs, verifyServer } from "../tls/verify.ts";
 import type { ClientTlsOptions, HostPort, Socket, SocketHandler } from "./model/sockets.ts";
 import { runtime } from "./runtime.ts";
 
+/** A failure of the connection or of the protocol has a code such as EPROTO, or none. */
+const isAboutCertificate = (error: NodeJS.ErrnoException | null): boolean =>
+  typeof error?.code === "string" && !/^(E[A-Z]+$|ERR_SSL_)/.test(error.code);
+
 /**
  * Like `runtime.connect`, with or without TLS. The caller writes nothing until `handshake` reports a
  * success, which means that the server is verified. A connection that is refused is closed.
@@ -28,11 +32,10 @@ export async function connectSocket<T>(
     ...handler,
     handshake(socket, succeeded, error) {
       // Bun also reports a failure if the handshake is complete, but its own check of the name fails.
-      const code = (error as NodeJS.ErrnoException | null)?.code;
-      const isComplete = succeeded || code === "ERR_TLS_CERT_ALTNAME_INVALID";
-      const refusal = isComplete
-        ? refusalOf(socket)
-        : explainHandshakeError(error ?? new Error("TLS handshake failed"));
+      const refusal =
+        succeeded || isAboutCertificate(error)
+          ? refusalOf(socket)
+          : explainHandshakeError(error ?? new Error("TLS handshake failed"));
       isAccepted = !refusal;
       handler.handshake?.(socket, isAccepted, refusal ?? null);
       if (refusal) socket.terminate();
