@@ -26,7 +26,7 @@ export const libraryDirectory: string | undefined = globalThis.kubunLibraryDirec
 export const isBundled =
   isExecutable ||
   libraryDirectory !== undefined ||
-  !existsSync(join(import.meta.dirname, "../platform/program.ts"));
+  !import.meta.url.endsWith("/platform/program.ts");
 /**
  * Whether `require` is unavailable, as when Deno runs the sources. In a bundle, the bundler has
  * already resolved all `require` calls.

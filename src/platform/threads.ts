@@ -18,9 +18,16 @@ export const threadFiles = [
 ] as const;
 
 /** False in the bundle or the executable of a program that imports kubun, which lacks those files. */
-export const canStartThreads: boolean = isExecutable
-  ? ownBuild !== undefined
-  : existsSync(entryFile(threadFiles[0]));
+export const canStartThreads: boolean = isExecutable ? ownBuild !== undefined : hasThreadFiles();
+
+function hasThreadFiles(): boolean {
+  try {
+    return existsSync(entryFile(threadFiles[0]));
+  } catch {
+    // An edge function on Deno may read no file.
+    return false;
+  }
+}
 
 export const startThread = (file: (typeof threadFiles)[number], options: ThreadOptions): Thread =>
   runtime.startThread(isExecutable ? `./${file}` : entryFile(file), options);
