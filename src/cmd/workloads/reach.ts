@@ -55,11 +55,11 @@ async function verdictOf(api: HttpTransport, connection: Connection): Promise<Re
 }
 
 /** A failed request must not get the exit code of a denial. */
-function failureAsVerdict(error: Error): Reachability {
+function reportFailure(error: Error): undefined {
   if (error instanceof UsageError) throw error;
   if (error instanceof StatusError && (error.code === 400 || error.code === 404))
     throw new UsageError(error.message);
-  return { allowed: false, egress: "", ingress: "", unknown: error.message };
+  process.stderr.write(`kubun: ${error.message}\n`);
 }
 
 export default command({
@@ -106,7 +106,8 @@ export default command({
         protocol: o.protocol as Connection["protocol"],
         port,
       });
-    const verdict = await ask().catch(failureAsVerdict);
+    const verdict = await ask().catch(reportFailure);
+    if (!verdict) return CANNOT_TELL;
     const attempt = `reach ${target} over ${o.protocol}`;
     if (verdict.unknown) {
       process.stdout.write(`cannot tell whether ${source} may ${attempt}: ${verdict.unknown}\n`);

@@ -26,9 +26,7 @@ test("the repair of a running member says how to stop its cluster, if it has one
     expect(await repair(dataDir)).toContain("stop it first\n");
     const cluster = { format: 1, id: "0000000a", runDir: "/dev/null/run", controlPlanes: 3 };
     writeFileSync(join(root, "cluster.json"), JSON.stringify(cluster));
-    const refusal = await repair(dataDir);
-    for (const command of ["down", "etcd repair", "up --detach"])
-      expect(refusal).toContain(`${command} --data-dir ${root}'`);
+    expect(await repair(dataDir)).toContain(`down --data-dir ${root}'`);
   } finally {
     await store.stop();
   }

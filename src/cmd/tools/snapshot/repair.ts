@@ -4,7 +4,7 @@ import { statSync } from "node:fs";
 import { dirname } from "node:path";
 import { clusterAt, repairStore } from "../../../backup/repair.ts";
 import { chownTree, isRealRoot } from "../../../cluster/model/owner.ts";
-import { remedy, startRemedy } from "../../../cluster/model/remedy.ts";
+import { remedy } from "../../../cluster/model/remedy.ts";
 import { checkMayChange } from "../../../cluster/model/sudo.ts";
 import { DirectoryLocked } from "../../../store/wal/lock.ts";
 import {
@@ -47,9 +47,7 @@ export default command({
       if (!(error instanceof DirectoryLocked)) throw error;
       // --data-dir may name a member's directory, where `down` finds no cluster.
       const dir = clusterAt(located.dir.path);
-      const steps = dir
-        ? ` with ${remedy("down", dir)}, then run ${remedy("etcd repair", dir)} and ${startRemedy(dir)}`
-        : "";
+      const steps = dir ? ` with ${remedy("down", dir)}, and repeat this command` : "";
       throw new UsageError(`${error.message}: stop it first${steps}`);
     });
     if (!repaired)
