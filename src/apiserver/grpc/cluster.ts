@@ -154,7 +154,8 @@ export function clusterService(
 
     async health(_, context) {
       await checkMetrics(context);
-      return (await explainers?.health?.()) ?? {};
+      const health = await explainers?.health?.();
+      return { ...health, components: health?.components && { items: health.components } };
     },
 
     async store(_, context) {

@@ -27,10 +27,9 @@ const TIMEOUT = 10_000;
 /** Undefined if the server is not kubun's, is of an earlier release, or fails. */
 async function reportedHealth(api: HttpTransport): Promise<ClusterHealth | undefined> {
   const answer = await api.post("/kubun.cluster.v1.Cluster/Health", {}).catch(() => undefined);
-  const health = answer as Partial<ClusterHealth> | undefined;
-  return (
-    health?.components && { ready: false, problems: [], ...health, components: health.components }
-  );
+  const health = answer as { components?: { items?: ComponentHealth[] } } | undefined;
+  const components = health?.components?.items;
+  return components && { ready: false, problems: [], ...health, components };
 }
 
 async function statusFrom(

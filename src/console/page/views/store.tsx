@@ -53,8 +53,8 @@ function ClusterErrors({ problems = [] }: Pick<Health, "problems">) {
 }
 
 /** Names each component once, because there may be thousands of nodes. */
-function UnknownComponents({ components = [] }: Pick<Health, "components">) {
-  const unknown = components.filter(({ healthy }) => healthy === undefined);
+function UnknownComponents({ components }: Pick<Health, "components">) {
+  const unknown = (components?.items ?? []).filter(({ healthy }) => healthy === undefined);
   const names = Array.from(
     Map.groupBy(unknown, ({ name }) => name),
     ([name, rows]) => {
