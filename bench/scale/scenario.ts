@@ -107,7 +107,7 @@ export async function runScenario(side: Side, size: Size, quick: boolean): Promi
   parts.defer(() => informers.stop());
   const run: Run = { plane, api, report, nodes: informers.for(nodes) };
   const names = range(size.nodes).map((i) => `simulated-${i}`);
-  const lost = names.slice(0, quick ? 0 : size.nodes / 10);
+  const lost = names.slice(0, quick || plane.cannotLoseNodes ? 0 : size.nodes / 10);
   let becameNotReady = 0;
   run.nodes.on({
     update(before, after) {
@@ -130,7 +130,7 @@ export async function runScenario(side: Side, size: Size, quick: boolean): Promi
   await watchPods();
 
   await measureWorkload(run, apps, size);
-  if (!quick)
+  if (lost.length > 0)
     await phase(run, "loss and return of nodes", async () => {
       await setNodesAlive(run, lost, false);
       await setNodesAlive(run, lost, true);

@@ -23,6 +23,8 @@ export interface ControlPlane {
   kubeconfig: string;
   /** The processes whose CPU time and memory count, with those of etcd. */
   pids(): readonly number[];
+  /** KWOK goes on renewing the Lease of a node that has lost its annotation. */
+  cannotLoseNodes?: boolean;
   backUp?(): Promise<unknown>;
   /** Sends SIGKILL, and resolves when the whole cluster is ready again. */
   crash?(): Promise<unknown>;
@@ -143,7 +145,7 @@ export function upstreamSide(kubun: string): Side | undefined {
           `--kubeconfig=${kubeconfig}`,
           `--simulated-nodes=${size.nodes}`,
         ]);
-      return { kubeconfig, pids: () => pids };
+      return { kubeconfig, pids: () => pids, cannotLoseNodes: kwok !== undefined };
     },
   };
 }
