@@ -38,6 +38,12 @@ async function removeAbandoned(): Promise<void> {
   }
 }
 
+/** Deletes this user's temporary directories whose process is gone. Never rejects. */
+export const removeAbandonedDirectories = (): Promise<void> =>
+  removeAbandoned().catch((err: unknown) =>
+    logger("kubun").info("Failed to delete an abandoned temporary directory", { err }, 1),
+  );
+
 /**
  * Creates a private directory in TMPDIR, and deletes the abandoned ones of this user. Disposing of
  * the result deletes it, and so does `process.exit`.
@@ -45,9 +51,7 @@ async function removeAbandoned(): Promise<void> {
  * @param purpose lowercase letters for its name
  */
 export async function temporaryDirectory(purpose: string): Promise<TemporaryDirectory> {
-  await removeAbandoned().catch((err: unknown) =>
-    logger("kubun").info("Failed to delete an abandoned temporary directory", { err }, 1),
-  );
+  await removeAbandonedDirectories();
   for (;;) {
     const random = crypto.getRandomValues(Buffer.alloc(8)).toString("hex");
     const path = join(tmpdir(), `kubun-${purpose}-${random}.tmp`);

@@ -1,6 +1,7 @@
 // Applies image operations to several nodes at once.
 
 import { parseReference, repository } from "../../api/rules/image-reference.ts";
+import { removeAbandonedDirectories } from "../../platform/temporary-directory.ts";
 import type { ImageTarget, ListedImage, Login, NodeImages } from "../../runtime/targets/target.ts";
 import { copyImage } from "./copy.ts";
 
@@ -68,6 +69,8 @@ export function combineNodes(first: ImageTarget, others: readonly NodeImages[]):
       return [...new Set((await onAllNodes((node) => node.prune())).flat())];
     },
     async pull(name, login) {
+      // A pull that was killed after its copy leaves nothing to repeat, but its directory.
+      await removeAbandonedDirectories();
       // Copy the image to nodes that cannot pull it, such as those whose localhost is not the
       // machine's.
       await copyImage(name, first, await pullWherePossible(name, login));
