@@ -13,7 +13,21 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        area: ["", auth, storage, log, garbage, volumes, policies]
+        area:
+          - ""
+          - auth
+          - storage
+          - log
+          - garbage
+          - volumes
+          - policies
+          - raft
+          - mvcc
+          - backups
+          - record
+          - encryption
+          - probes
+          - status
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:

@@ -1,4 +1,5 @@
-// The code in which a bug loses data or lets someone in. All of its mutants run each night.
+// The code in which a bug loses data, lets someone in, or kills or misreports a healthy pod. All of
+// its mutants run each night.
 import { sourceOf } from "./run.ts";
 
 /** The share of an area's mutants with an effect that its tests must notice. */
@@ -88,6 +89,71 @@ export const areas: Readonly<Record<string, Area>> = {
       "src/calico/kube-controllers/",
       "src/calico/kubernetes/",
     ],
+  },
+  raft: {
+    files: [
+      "src/store/raft/candidate.ts",
+      "src/store/raft/election.ts",
+      "src/store/raft/follower.ts",
+      "src/store/raft/leader.ts",
+      "src/store/raft/log.ts",
+      "src/store/raft/quorum.ts",
+      "src/store/raft/reads.ts",
+      "src/store/member/changer.ts",
+    ],
+    tests: ["src/store/raft/", "src/store/member/changer"],
+  },
+  mvcc: {
+    files: [
+      "src/store/mvcc/keyspace.ts",
+      "src/store/mvcc/mvcc.ts",
+      "src/store/mvcc/txn.ts",
+      "src/store/mvcc/watch.ts",
+    ],
+    tests: ["src/store/mvcc/"],
+  },
+  backups: {
+    files: [
+      "src/backup/archive.ts",
+      "src/backup/encryption.ts",
+      "src/backup/from-snapshot.ts",
+      "src/backup/names.ts",
+      "src/backup/read-state.ts",
+      "src/backup/write-state.ts",
+    ],
+    tests: ["src/backup/"],
+  },
+  record: {
+    files: [
+      "src/cluster/model/cluster-file.ts",
+      "src/cluster/model/data-dir.ts",
+      "src/cluster/model/format.ts",
+      "src/cluster/model/next-step.ts",
+      "src/cluster/model/transitions.ts",
+      "src/cluster/purge.ts",
+    ],
+    tests: ["src/cluster/deletion", "src/cluster/model/"],
+  },
+  encryption: {
+    files: [
+      "src/apiserver/encryption/ciphers.ts",
+      "src/apiserver/encryption/envelope.ts",
+      "src/apiserver/encryption/providers.ts",
+      "src/apiserver/encryption/store.ts",
+    ],
+    tests: ["src/apiserver/encryption/"],
+  },
+  probes: {
+    files: [
+      "src/kubelet/probes/counter.ts",
+      "src/kubelet/probes/manager.ts",
+      "src/kubelet/probes/schedule.ts",
+    ],
+    tests: ["src/kubelet/probes/"],
+  },
+  status: {
+    files: ["src/kubelet/pod/status-manager.ts", "src/pod/status-patch.ts", "src/pod/status.ts"],
+    tests: ["src/kubelet/pod/status-manager", "src/pod/"],
   },
 };
 
