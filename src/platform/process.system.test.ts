@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lacks } from "../testing/needs.ts";
 import { until } from "../testing/until.ts";
-import { identifyProcess, isProcessAlive, reactsToSignal, run } from "./process.ts";
+import { identifyProcess, isExiting, isProcessAlive, reactsToSignal, run } from "./process.ts";
 
 const stateOf = (pid: number) =>
   /^.*\) (\S)/s.exec(readFileSync(`/proc/${pid}/stat`, "latin1"))![1];
@@ -22,6 +22,8 @@ test("a process is alive until its last thread exits, and then gone even if it i
     const id = identifyProcess(child.pid)!;
     await until("the first thread to end", () => stateOf(child.pid) === "Z");
     expect(isProcessAlive(id)).toBe(true);
+    expect(isExiting(id)).toBe(true);
+    expect(isExiting(identifyProcess(process.pid)!)).toBe(false);
     child.kill("SIGKILL");
     await until("all to end", () => !isProcessAlive(id));
   } finally {

@@ -44,6 +44,15 @@ export function isProcessAlive(id: ProcessId): boolean {
   return identifyProcess(id.pid)?.start === id.start;
 }
 
+/** The kernel's flag in field 9 of /proc/pid/stat. */
+const PF_EXITING = 0x4;
+
+/** Whether the process has begun to exit. Closing a TUN device can then take a while. */
+export function isExiting(id: ProcessId): boolean {
+  const fields = isLinux ? procStat(id.pid) : undefined;
+  return fields?.[19] === id.start && (Number(fields[6]) & PF_EXITING) !== 0;
+}
+
 /** Whether the process has exited, and is no longer a zombie. Linux only. */
 export const isReaped = (id: ProcessId): boolean => procStat(id.pid)?.[19] !== id.start;
 

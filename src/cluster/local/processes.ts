@@ -5,8 +5,14 @@ import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { Component } from "../../platform/component.ts";
 import { writeAtomic } from "../../platform/files.ts";
-import { identifyProcess, isProcessAlive, type ProcessId } from "../../platform/process.ts";
+import {
+  identifyProcess,
+  isExiting,
+  isProcessAlive,
+  type ProcessId,
+} from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
+import { pollUntil } from "../../platform/time/wait.ts";
 import { VERSION } from "../../platform/version.ts";
 import { knownClusters } from "../catalog/catalog.ts";
 import { markHostSettingsInUse } from "../machine/changes.ts";
@@ -39,6 +45,8 @@ import { hasSocketRoot, makeSocketDir, socketDirOf, socketRootOf } from "./socke
 const PROCESS_DIR = ".kubun-processes";
 /** Milliseconds. */
 const INTERVAL = 100;
+/** Milliseconds that a component has to exit. */
+const GRACE = 15_000;
 
 /** kubun 0.5.0 records no version. */
 type ProcessRecord = ProcessId & { version?: string; proxyMode?: string };
@@ -120,6 +128,13 @@ export async function register(
   components: readonly Component[],
 ): Promise<Disposable> {
   const { dir, part } = local;
+  // A process that was just killed still holds its devices and ports.
+  const previous = runningProcess(dir, local);
+  if (previous)
+    await pollUntil(() => !(isExiting(previous) && isProcessAlive(previous)), {
+      interval: INTERVAL,
+      timeout: GRACE,
+    });
   using _ = await lockDirectory(dir.path);
   const other = runningProcess(dir, local);
   // A process registers again after it has entered its node's namespace.
@@ -187,9 +202,6 @@ function otherStoreNote(): string {
   if (!conflictingListener(ETCD_PORT, listeners(), false)) return "";
   return `\nThe store on port ${ETCD_PORT} is not this local cluster's: that one runs in this directory, without --data-dir. Stop the other first, or use it with the API server's --etcd-servers=http://127.0.0.1:${ETCD_PORT}.`;
 }
-
-/** Milliseconds that a component has to exit. */
-const GRACE = 15_000;
 
 /** Stops the components that still run, clients before their servers. */
 export async function stopParts(local: LocalCluster): Promise<void> {
