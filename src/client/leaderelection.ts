@@ -22,6 +22,7 @@ export interface LeaderElectionOptions extends Partial<Settings<typeof electionO
   /** Called when this instance becomes the leader. The signal aborts when it stops leading. */
   onStartedLeading(signal: AbortSignal): void;
   onStoppedLeading(): void;
+  /** Replaces the elector's own message about standing by. */
   onNewLeader?(identity: string): void;
   /**
    * What the leader runs. If it has an `apiProblem` for `renewDeadline` although the Lease can be
@@ -114,7 +115,7 @@ export class LeaderElector {
     let loggedHolder: string | undefined;
     while (!signal.aborted && !(await this.#tryAcquireOrRenew())) {
       const holder = this.#observed.lease?.spec.holderIdentity;
-      if (holder && holder !== loggedHolder)
+      if (holder && holder !== loggedHolder && !this.#options.onNewLeader)
         this.#log.info("Standing by, because another candidate holds the lease", { lock, holder });
       loggedHolder = holder;
       await wait(this.#clock, this.#retryPeriod * (1 + Math.random() * JITTER_FACTOR), signal);
