@@ -1,6 +1,5 @@
 // The packet rates of the WebAssembly kernel and its TypeScript twin, without system calls.
 
-import { compileKernel } from "../../scripts/bundles/kernels.ts";
 import { parseNetwork } from "../../src/api/rules/ip.ts";
 import { loadKernel } from "../../src/flannel/udp/kernel.ts";
 import { createKernelTwin, type KernelTwin } from "../../src/flannel/udp/kernel-twin.ts";
@@ -46,34 +45,6 @@ function sendAll(kernel: KernelTwin): boolean {
   const messages = kernel.messagesOut(0);
   kernel.moreOut();
   return messages > 0;
-}
-
-/** Looks up random addresses in a tight loop on both sides. */
-function compareLookups(
-  code: WebAssembly.Module,
-  memory: OverlayMemory,
-  routes: number,
-  milliseconds: number,
-): Pick<Comparison, "wasm" | "twin"> {
-  const count = 4096;
-  const table = new Int32Array(memory.memory.buffer)[L.TABLE / 4]!;
-  const addresses = new Uint32Array(memory.memory.buffer, L.AREA_IN + L.ARENA, count);
-  for (let i = 0; i < count; i++)
-    addresses[i] = NET + Math.floor(Math.random() * (routes + 1) * 256);
-  const instance = new WebAssembly.Instance(code, { env: { memory: memory.memory } });
-  const lookups = instance.exports.lookups as (
-    table: number,
-    addresses: number,
-    count: number,
-  ) => number;
-  const { lookup4 } = createKernelTwin(memory.memory);
-  const wasm = () => (lookups(table, addresses.byteOffset, count) > 0 ? count : 0);
-  const typeScript = () => {
-    let found = 0;
-    for (const address of addresses) if (lookup4(table, address) >= 0) found++;
-    return found > 0 ? count : 0;
-  };
-  return { wasm: bestRate(wasm, milliseconds), twin: bestRate(typeScript, milliseconds) };
 }
 
 /** A full batch of small packets to random hosts. */
@@ -158,14 +129,5 @@ export async function compareOverlay(quick: boolean): Promise<Comparison[]> {
   const memory = await memoryWith(10);
   compare("segmentation of TCP", memory, (k) => segmenting(memory, k));
   compare("coalescing of TCP", memory, (k) => coalescing(memory, k));
-  // These come last, because the AssemblyScript compiler keeps the JIT's threads busy for a while
-  // after it has run.
-  const code = new WebAssembly.Module(new Uint8Array(await compileKernel("overlay", "lookups.ts")));
-  // This run only warms up.
-  compareLookups(code, memory, 10, 2 * milliseconds);
-  for (const routes of routeCounts) {
-    const rates = compareLookups(code, await memoryWith(routes), routes, milliseconds);
-    found.push({ workload: `route lookups, ${routes} routes`, unit: "lookups/s", ...rates });
-  }
   return found;
 }

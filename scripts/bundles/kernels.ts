@@ -21,14 +21,9 @@ export const kernels = readdirSync(join(root, "wasm"))
 
 /**
  * Throws if compilation fails, or if the kernel imports anything but memory.
- * @param entry the entry point in the kernel's directory
  * @param simd the value of ASC_FEATURE_SIMD in the source
  */
-export async function compileKernel(
-  name: string,
-  entry = "index.ts",
-  simd = true,
-): Promise<Uint8Array> {
+async function compileKernel(name: string, simd: boolean): Promise<Uint8Array> {
   let errors = "";
   const built: { wasm?: Uint8Array } = {};
   const flags = [
@@ -46,7 +41,7 @@ export async function compileKernel(
   if (pages !== undefined)
     flags.push("--enable", "threads", "--sharedMemory", "--maximumMemory", String(pages));
   const { error } = await asc.main(
-    [`wasm/${name}/${entry}`, "--baseDir", root, "--outFile", "kernel.wasm", ...flags],
+    [`wasm/${name}/index.ts`, "--baseDir", root, "--outFile", "kernel.wasm", ...flags],
     {
       stdout: { write: () => true },
       stderr: {
@@ -73,6 +68,6 @@ export async function compileKernel(
 
 /** A kernel's builds in base64: with SIMD, then without it if that differs. */
 export async function buildsOf(name: string): Promise<string[]> {
-  const builds = [await compileKernel(name), await compileKernel(name, "index.ts", false)];
+  const builds = [await compileKernel(name, true), await compileKernel(name, false)];
   return [...new Set(builds.map((code) => Buffer.from(code).toString("base64")))];
 }

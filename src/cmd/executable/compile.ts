@@ -23,7 +23,7 @@ export const bytecodeOrderFile: string = sourceFile("cmd/executable/bytecode.ord
 /** The same for the native build, written by scripts/bundles/native-order.ts. */
 export const nativeOrderFile: string = sourceFile("cmd/executable/native.order");
 
-const buildFlags: Readonly<Record<Build, readonly string[]>> = {
+export const buildFlags: Readonly<Record<Build, readonly string[]>> = {
   // Scheduler plugins are code from disk.
   native: ["--aot", "--aot-harden=bounds-checks", "--aot-allow-code-from-disk"],
   bytecode: ["--minify-syntax", "--minify-whitespace", "--bytecode"],
