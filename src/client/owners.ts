@@ -84,7 +84,7 @@ export class Handovers {
     const { uid = "", resourceVersion } = stored.metadata;
     const takeovers = this.#takeovers.get(uid) ?? this.#takeovers.set(uid, new Map());
     const wasEdited = takeovers.has(owner.metadata.uid);
-    const wasSettled = takeovers.values().every(({ at }) => now - at > DISPUTE_TIME);
+    const wasSettled = [...takeovers.values()].every(({ at }) => now - at > DISPUTE_TIME);
     if (wasEdited || wasSettled) takeovers.clear();
     takeovers.set(owner.metadata.uid, {
       ownerVersion: versionOf(owner),
