@@ -106,4 +106,4 @@ export const notPrograms: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Matches the names of the tests that run. Those on Deno would run the release's own sources. */
-export const PROGRAM_TESTS = "^(?!.*Deno)";
+export const PROGRAM_TESTS = "^(?!.*(Deno|deno task))";
