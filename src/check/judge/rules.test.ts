@@ -103,6 +103,8 @@ describe("an object that can never work", () => {
     ],
     ["no pod has the labels app=api", scraped("api", "http"), scraped("web", "http")],
     ['in the API group "apps"', [role("")], [role("extensions", "apps")]],
+    ['not in "apps/v1"', [role("apps/v1")], [role("apps")]],
+    ['not in "k8s.io/v1"', [role("k8s.io/v1")], [role("example.com")]],
     ["uses $(HOST) before", [web({ env: env.toReversed() })], [web({ env })]],
     ["has %!s(float64),", [web({ args: ["db:%!s(float64=5432)"] })], [web({ args: ["100%!"] })]],
     [

@@ -19,7 +19,7 @@ import {
   titleOf,
 } from "../model/manifest.ts";
 import { listOf, type Problem } from "../model/problem.ts";
-import { isBuiltin } from "../plan/kinds.ts";
+import { isBuiltinGroup } from "../plan/kinds.ts";
 import { monitorProblems } from "./monitors.ts";
 import type { ReleaseGraph } from "./references.ts";
 
@@ -124,9 +124,7 @@ function roleProblems(role: KubeObject): Problem[] {
     const right = kindsByResource.get(resource)?.map(({ group }) => group);
     const groups = same.flatMap((grant) => grant.groups);
     const mayServe = (group: string): boolean =>
-      group === "*" ||
-      right!.includes(group) ||
-      !isBuiltin({ apiVersion: `${group}/v1`, metadata: {} });
+      group === "*" || right!.includes(group) || !isBuiltinGroup(group);
     if (!right || groups.some(mayServe)) return [];
     const message = `grants nothing on ${resource}, which are in the API group "${right[0]}" and not in "${groups[0]}"`;
     return warn(role, message, same[0]!.field);

@@ -6,11 +6,12 @@ import { CRD, groupOf, isKind, type Manifest, type ServedKind } from "../model/m
 
 const builtinGroups = new Set(builtinKinds.map(({ group }) => group));
 
-/** Whether no CRD can add this object's kind. The group of a CRD has a dot. */
-export function isBuiltin(object: KubeObject): boolean {
-  const group = groupOf(object);
-  return !group.includes(".") || builtinGroups.has(group);
-}
+/** Whether no CRD can have this group. That of a CRD has a dot, and no slash. */
+export const isBuiltinGroup = (group: string): boolean =>
+  !group.includes(".") || group.includes("/") || builtinGroups.has(group);
+
+/** Whether no CRD can add this object's kind. */
+export const isBuiltin = (object: KubeObject): boolean => isBuiltinGroup(groupOf(object));
 
 /** The custom resources that ordinary applications bring, and that lead to no pods or Services. */
 const PASSIVE_KIND =

@@ -8,7 +8,7 @@ import { isTerminating, operatorFinalizers } from "../judge/deletions.ts";
 import { idOf, refOf, titleOf } from "../model/manifest.ts";
 import type { ClusterState } from "../model/state.ts";
 import { type Assumption, assumeVolumes } from "../plan/assumptions.ts";
-import { isBuiltin, Kinds } from "../plan/kinds.ts";
+import { isBuiltinGroup, Kinds } from "../plan/kinds.ts";
 import { NodePlanner } from "../plan/nodes.ts";
 import type { CheckCluster } from "./cluster.ts";
 import type { NamedTarget, Recorder } from "./recorder.ts";
@@ -125,7 +125,7 @@ export class StandIns {
     const served = this.#cluster.kinds();
     const kinds = new Kinds(served);
     const customGroups = served
-      .filter(({ group }) => !isBuiltin({ apiVersion: `${group}/v1`, metadata: {} }))
+      .filter(({ group }) => !isBuiltinGroup(group))
       .map(({ group }) => group);
     let hasChanged = false;
     for (const object of new Set([...objects, ...claims, ...allPods].filter(isTerminating))) {
