@@ -71,6 +71,23 @@ test("shows every node with its scores or the reasons against it", async () => {
   expect(lines[4]).toMatch(/^small +- .* NodeResourcesFit: Insufficient cpu$/);
 });
 
+test("warns if the pod fits, although its scheduler found no node", async () => {
+  const api = server.api.transport({ name: "admin", groups: ["system:masters"] });
+  const target = { ...pods, namespace: "default" };
+  const spec = { containers: [{ name: "c", image: "x" }] };
+  const made = await api.create<object>(target, { metadata: { name: "refused" }, spec });
+  expect((await explain("refused")).err).toBe("");
+  const message = "0/2 nodes are available: 2 node(s) were too expensive.";
+  const conditions = [{ type: "PodScheduled", status: "False", reason: "Unschedulable", message }];
+  await api.update(
+    { ...target, name: "refused", subresource: "status" },
+    { ...made, status: { conditions } },
+  );
+  const { out, err } = await explain("refused");
+  expect(out).toContain("fits 2 of 2 nodes");
+  expect(err).toContain(`the scheduler's last attempt failed: ${message}`);
+});
+
 test("says why a claim cannot be allocated on each node, including a claim from a template", async () => {
   const api = server.api.transport({ name: "admin", groups: ["system:masters"] });
   const size = (least: string) => [

@@ -4,12 +4,16 @@ import { nearestVersion } from "../../api/version.ts";
 import { HttpTransport } from "../../client/http.ts";
 import { pods } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { knownClusters } from "../../cluster/catalog/catalog.ts";
+import { splitArgument } from "../../components/model/arguments.ts";
 import { parseConfig } from "../../components/model/component-config.ts";
+import { configureScheduler } from "../../components/scheduler/flags.ts";
 import { loadPlugins, pluginFlag } from "../../components/scheduler/scheduler-plugins.ts";
 import { schedulerConfig } from "../../components/scheduler/upstream.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { formatColumns } from "../../platform/text-table.ts";
 import type { Explanation } from "../../scheduler/explain.ts";
+import type { SchedulerOptions } from "../../scheduler/scheduler.ts";
 import { anyClusterConfig } from "../model/api-config.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { findPods } from "../model/find-pod.ts";
@@ -80,6 +84,32 @@ function fromTemplate(
   return api.create<coreV1.Pod>({ ...pods, namespace }, dryRunPod, { dryRun: true });
 }
 
+const warn = (text: string): void => void process.stderr.write(`kubun: warning: ${text}\n`);
+
+/** The configuration that `up` gave the scheduler, if the server is a cluster of this machine. */
+async function savedConfiguration(server: string): Promise<SchedulerOptions["configuration"]> {
+  const { cluster, path } =
+    knownClusters().find((each) => each.state === "running" && each.cluster?.server === server) ??
+    {};
+  if (!cluster) return {};
+  const args = cluster.schedulerArgs ?? [];
+  // Under sudo, loading them would run another user's code as root.
+  if (args.some((argument) => splitArgument(argument)[0] === "plugin")) {
+    warn("the scheduler has plugins, which are left out: pass its --config and --plugin");
+    return {};
+  }
+  const options = { args, cluster, dataDir: path, warn: () => undefined };
+  return (await configureScheduler(cluster.schedulerConfig, options)).configuration;
+}
+
+/** Why the scheduler last found no node for the pod. */
+const refusalOf = ({ spec, status }: coreV1.Pod): string | undefined =>
+  spec.nodeName
+    ? undefined
+    : status?.conditions?.find(
+        ({ type, reason }) => type === "PodScheduled" && reason === "Unschedulable",
+      )?.message;
+
 function formatExplanation(e: Explanation): string {
   const feasible = e.nodes.filter((n) => n.total !== undefined);
   const best = feasible[0]?.total;
@@ -128,7 +158,10 @@ export default command({
       ),
       short: "f",
     },
-    config: optionalText("FILE", "the scheduler's KubeSchedulerConfiguration file, if it uses one"),
+    config: optionalText(
+      "FILE",
+      "the scheduler's KubeSchedulerConfiguration file (default: the one that was given to 'up')",
+    ),
     plugin: pluginFlag,
     output,
   },
@@ -146,7 +179,9 @@ export default command({
       ? await fromFile(api, o.filename, name, podNamespace ?? namespace)
       : await fromCluster(api, word!, namespace);
     const { explainPod } = await import("../../scheduler/explain-pod.ts");
-    const configuration = o.config ? await parseConfig(o.config, schedulerConfig) : {};
+    const configuration = o.config
+      ? await parseConfig(o.config, schedulerConfig)
+      : await savedConfiguration(config.server);
     try {
       const { gitVersion } = (await api.raw("/version")) as { gitVersion: string };
       const explanation = await explainPod(pod, {
@@ -160,7 +195,13 @@ export default command({
           ? `${JSON.stringify(explanation, null, 2)}\n`
           : formatExplanation(explanation),
       );
-      return explanation.nodes.some((n) => n.total !== undefined) ? 0 : 1;
+      if (explanation.nodes.every((n) => n.total === undefined)) return 1;
+      const refusal = refusalOf(pod);
+      if (refusal && !o.config)
+        warn(
+          `the scheduler's last attempt failed: ${refusal}\nIf the pod stays Pending, pass the scheduler's --config and --plugin.`,
+        );
+      return 0;
     } finally {
       api.close();
     }

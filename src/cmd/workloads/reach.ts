@@ -25,7 +25,15 @@ async function podNamed(api: ApiTransport, word: string, namespace: string): Pro
   const [first = "", second, more] = word.split("/");
   if (first === "" || second === "" || more !== undefined)
     throw new UsageError(`${JSON.stringify(word)} is not a pod: use NAME or NAMESPACE/NAME`);
-  const { pods } = await findPods(api, word, namespace);
+  const { pods } = await findPods(api, word, namespace).catch((error: unknown) => {
+    const isService = second !== undefined && ["svc", "service", "services"].includes(first);
+    if (!(error instanceof UsageError) || !(isService || parseAddress(word))) throw error;
+    throw new UsageError(
+      isService
+        ? `${word} is not a pod: give the Service's cluster IP`
+        : `${word} is an address, and the source must be a pod`,
+    );
+  });
   const pod = pods.find(({ status }) => status?.podIP) ?? pods[0];
   if (!pod) throw new UsageError(`found no pod of ${word}`);
   return { namespace: pod.metadata.namespace!, name: pod.metadata.name! };

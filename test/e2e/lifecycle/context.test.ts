@@ -46,6 +46,19 @@ test("kubectl works whatever the hostname, and commands follow its context's nam
   expect((await kubun("explain-scheduling web --name other")).stderr).toContain(
     "not found in namespace default",
   );
+  const profiles = [{ plugins: { score: { disabled: [{ name: "ImageLocality" }] } } }];
+  const header = {
+    apiVersion: "kubescheduler.config.k8s.io/v1",
+    kind: "KubeSchedulerConfiguration",
+  };
+  await machine.ok(["sh", "-c", `echo '${JSON.stringify({ ...header, profiles })}' >/run/s.yaml`]);
+  const scoresOf = async () => (await kubun("explain-scheduling web")).stdout.split("\n")[2];
+  expect(await scoresOf()).toContain("ImageLocality");
+  expect(await kubun("up --name dev --scheduler-arg config=/run/s.yaml")).toMatchObject({
+    code: 0,
+  });
+  expect(await scoresOf()).not.toContain("ImageLocality");
+  expect((await kubun("reach web service/web:80")).stderr).toContain("the Service's cluster IP");
 
   await kubectl(
     `config set-credentials nobody --token ${(await kubectl("create token default")).trim()}`,
