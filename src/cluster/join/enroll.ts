@@ -9,6 +9,7 @@ import { ignoreNotFound, isAlreadyExists, StatusError } from "../../api/status.t
 import { nodes, resource } from "../../client/resources.ts";
 import { SpecError } from "../../components/model/spec-error.ts";
 import { bearerOf, isOwnCa, type JoinToken } from "../credentials/tokens/text.ts";
+import { removeSharedDir } from "../machine/changes.ts";
 import { cidrsUsedOnMachine, type UsedCidr } from "../machine/claims.ts";
 import { lockNetworkAllocation } from "../machine/neighbours.ts";
 import { chooseAddress, uplinkWithAddress } from "../machine/uplink.ts";
@@ -142,6 +143,8 @@ export async function enroll(
     return { isNewNode: node !== undefined };
   } catch (error) {
     await dir.purge({ keepsVolumes: true });
+    // The lock of createExclusively created it.
+    removeSharedDir();
     throw explainFullDisk(error, dir.path);
   }
 }
