@@ -51,6 +51,7 @@ test("merging a leader's entries yields the leader's log, and keeps matching ent
 test("a committed entry is never truncated", () => {
   const log = logOf([1, 1, 2]);
   expect(() => log.merge([entry(2, 3)], 2)).toThrow("contradicts entry 2");
+  expect(() => log.merge([entry(2, 3)], 3)).toThrow("entry 2, and 3 are committed");
   expect(termsOf(log)).toEqual([1, 1, 2]);
 });
 
@@ -178,4 +179,21 @@ test("in-flight messages and bytes are counted correctly when the ring wraps", (
       }
     }),
   );
+});
+
+test("a log with a gap is refused", () => {
+  expect(() => new Log({ index: 4, term: 1 }, [entry(5, 1), entry(8, 1)])).toThrow(
+    "entry 8 of a log stands at 6",
+  );
+});
+
+test("compacted entries can be neither read nor taken back, and no longer count as memory", () => {
+  const log = logOf([1, 2, 3]);
+  log.compact(2);
+  expect(() => log.at(2)).toThrow("entry 2 is not in memory");
+  expect(() => log.truncate(2)).toThrow("entry 2 is in the state already");
+  expect(log.findConflictByTerm(3, 1)).toEqual(log.base);
+  expect([termsOf(log), log.bytes]).toEqual([[3], bytesOf(entry(3, 3))]);
+  log.reset({ index: 9, term: 3 });
+  expect(log.bytes).toBe(0);
 });
