@@ -269,3 +269,13 @@ test("a load that never returns to the event loop holds at most 17 batches uncom
   expect(100 * plain.length).toBeLessThanOrEqual(17 * smallLimits.batchBytes + 100);
   expect(valuesOf(store.list({ key: bytes("key-7"), end: undefined }))).toEqual(["7".padEnd(100)]);
 });
+
+test("the values of a compacted snapshot are compressed after it is loaded", () => {
+  const store = filledStore();
+  store.mvcc.compact(store.mvcc.revision);
+  const pairs = store.list();
+  const loaded = new CompressedStore(smallLimits);
+  loaded.mvcc.restore(store.mvcc.revision, pairs, []);
+  loaded.tasks.runAll();
+  expect(loaded.blockCount).toBe(160);
+});
