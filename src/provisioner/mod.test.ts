@@ -334,6 +334,35 @@ test("the data of a PV that vanishes on its release is deleted, also if a new PV
   expect(setQuota.mock.calls).toEqual([[path, quotaProjectId("pvc-1"), 0]]);
 });
 
+test("the data of a vanished PV without a claimRef is deleted, and no PVC is asked for", async () => {
+  const path = await createVolume("Bound");
+  await start();
+  await settle();
+  const gets = spyOn(api, "get");
+  await deleteOnRelease({ spec: { claimRef: null } });
+  await settle();
+  expect(existsSync(path)).toBe(false);
+  expect(gets.mock.calls.map(([{ resource }]) => resource)).not.toContain(claims.resource);
+});
+
+test("a PV that vanishes again while its data is being deleted is cleaned up once", async () => {
+  const path = await createVolume("Bound");
+  const [{ metadata, spec }] = volumes() as [Volume];
+  const responds = Promise.withResolvers<void>();
+  await start();
+  await settle();
+  using check = spyOn(remoteMounts, "checkMountResponsive").mockReturnValue(responds.promise);
+  await deleteOnRelease();
+  await untilTrue(() => check.mock.calls.length > 0);
+  const { name, annotations } = metadata;
+  await api.create(persistentVolumes, { metadata: { name, annotations }, spec });
+  await deleteOnRelease();
+  await api.idle();
+  responds.resolve();
+  await settle();
+  expect([existsSync(path), check.mock.calls.length, errors]).toEqual([false, 1, []]);
+});
+
 test.each<[string, () => Promise<unknown>]>([
   ["was still bound", () => api.delete({ ...persistentVolumes, name: "pvc-1" })],
   ["was retained", () => deleteOnRelease({ spec: { persistentVolumeReclaimPolicy: "Retain" } })],
