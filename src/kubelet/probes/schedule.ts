@@ -100,7 +100,6 @@ export class ProbeSchedule {
         this.#dueAt += this.#period;
       return;
     }
-    if (this.#type === "Liveness") return;
     const retryAt = now + (outcome.refused ? this.#nextRefusedDelay() : RELIST_PERIOD);
     // Early probes must not make up a successThreshold.
     if (!outcome.ok && retryAt < this.#earlyUntil) this.#earlyAt = Math.min(this.#earlyAt, retryAt);
