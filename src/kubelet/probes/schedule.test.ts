@@ -5,6 +5,7 @@ import { SimulatedClock } from "../../platform/time/clock.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
 import { container, makePod, runtimePod, sandbox } from "../../pod/testing.ts";
 import { ProbeManager } from "./manager.ts";
+import { ProbeSchedule } from "./schedule.ts";
 
 type Probes = Partial<Record<"startup" | "readiness" | "liveness", coreV1.Probe>>;
 
@@ -118,4 +119,32 @@ test("a change of the pod probes an unready container, but a sync without one do
   await t.until(5);
   t.sync({ changed: "yes" });
   expect((await t.until(6)).changes).toEqual(["ready at 5"]);
+});
+
+test.each<[coreV1.Probe, number]>([
+  [{ periodSeconds: 1 }, 2],
+  [{ initialDelaySeconds: 12 }, 12],
+])("with %j, the first readiness failure that counts is at %d s", async (readiness, second) => {
+  expect((await probed({ readiness }, () => false).until(25)).events[0]).toBe(second);
+});
+
+test("a long period is shortened neither for a ready container nor for a starting one", async () => {
+  const probe = { periodSeconds: 300 };
+  const ready = await probed({ readiness: probe }, () => true).until(310);
+  const starting = await probed({ startup: probe }, () => false).until(310);
+  expect([ready.runs.readiness, starting.runs.startup]).toEqual([
+    [0, 302],
+    [0, 1, 300],
+  ]);
+});
+
+test("probes of a refused connection slow down to four a second", async () => {
+  const { runs } = await probed({ readiness: {} }, () => "refused").until(1.9);
+  const [before, last] = runs.readiness!.slice(-2);
+  expect(last! - before!).toBeCloseTo(0.25);
+});
+
+test("a probe counts although its timer fires a little early", () => {
+  const schedule = new ProbeSchedule("Liveness", {}, { startedAt: 0, reportedAt: 0 });
+  expect(schedule.begin(schedule.nextAt - 1)).toBe(false);
 });
