@@ -102,7 +102,9 @@ test.each(["remove", "promote"] as const)(
     const { lone: single, change } = leader();
     await write(single);
     expect(await change({ kind, id: 9n, peerUrls: [] })).toBe("etcdserver: member not found");
-    spyOn(single.consensus, "readBarrier").mockRejectedValue(new Refused("leader-changed"));
+    spyOn(single.consensus, "readBarrier").mockImplementation(() =>
+      Promise.reject(new Refused("leader-changed")),
+    );
     expect(await change({ kind, id: 9n, peerUrls: [] })).toBe("etcdserver: leader changed");
     // Other changes do not wait for that.
     expect(await change({ kind, id: own.id, peerUrls: [] })).not.toContain("leader changed");
@@ -159,7 +161,7 @@ test.each([
 
 test("a follower that is taken for the leader says so, and judges no change", async () => {
   const { consensus, changer } = follower();
-  spyOn(consensus, "readBarrier").mockRejectedValue(new Refused("timeout"));
+  spyOn(consensus, "readBarrier").mockImplementation(() => Promise.reject(new Refused("timeout")));
   await expect(changer.changeAsLeader({ kind: "remove", id: 9n, peerUrls: [] })).rejects.toThrow(
     "etcdserver: not leader",
   );
