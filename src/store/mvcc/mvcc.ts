@@ -209,7 +209,7 @@ export class Mvcc {
     const to = Math.min(this.#compacted, from + revisions - 1);
     for (let r = from; r <= to; r++)
       this.log.visit(r, (event) => this.#pruneKey(event.kv.keyString, r));
-    if (to >= from) this.#pruned = to;
+    this.#pruned = to;
     // The compacted revision itself can still be watched from.
     this.log.trim(this.#pruned);
     return to === this.#compacted;

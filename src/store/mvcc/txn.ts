@@ -45,10 +45,10 @@ export function applyTxn(context: TxnContext, txn: TxnRequest): MvccTxnResult {
   return context.mvcc.write(() => runPlan(context.mvcc, plan));
 }
 
-/** Returns the put if the transaction consists of nothing else, which is the common case. */
-export function asSinglePut({ compare, success, failure }: TxnRequest): PutInPlace | undefined {
+/** Returns the put if the transaction runs nothing else, which is the common case. */
+export function asSinglePut({ compare, success }: TxnRequest): PutInPlace | undefined {
   const put = success[0];
-  const only = success.length === 1 && compare.length === 0 && failure.length === 0;
+  const only = success.length === 1 && compare.length === 0;
   return only && put instanceof PutInPlace && !put.ignoreValue && !put.ignoreLease
     ? put
     : undefined;

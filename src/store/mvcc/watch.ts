@@ -31,7 +31,7 @@ export class Watcher {
   readonly spec: WatchSpec;
   readonly span: Span & { single: boolean };
   readonly sink: WatchSink;
-  /** The next revision to deliver. */
+  /** The next revision to deliver. It does not advance while the watcher is synced. */
   nextRevision: number;
   synced = false;
   /** Set for a slow client. Its events wait in the log. */
@@ -191,7 +191,6 @@ export class WatchHub {
       // Another watcher's sink removed or paused this one.
       if (!batch) continue;
       w.batch = undefined;
-      w.nextRevision = to + 1;
       w.sink.events(batch, to);
     }
   }
