@@ -82,8 +82,8 @@ test.each([
   ["value", "l", "m", "ma"],
 ] as const)(
   "a key's %s is compared with a lower, an equal and a higher one",
-  (target, ...values) => {
-    expect(values.map((value) => operatorsThatHold("a", target, value))).toEqual([
+  (target, lower, equal, higher) => {
+    expect([lower, equal, higher].map((value) => operatorsThatHold("a", target, value))).toEqual([
       "> !=",
       "=",
       "< !=",
