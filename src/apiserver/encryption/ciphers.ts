@@ -84,7 +84,6 @@ export function derivedGcm(seed: Bytes): Cipher {
       return Buffer.concat([info, cipherFor(info).seal(key, plain)]);
     },
     open(key, sealed) {
-      if (sealed.length < INFO_LENGTH) throw tooShort();
       return cipherFor(sealed.subarray(0, INFO_LENGTH)).open(key, sealed.subarray(INFO_LENGTH));
     },
   };

@@ -117,7 +117,7 @@ export class EncryptedStore implements TransformingStore {
       }
       this.#decrypted.set(kv.value, plain);
     }
-    return plain === kv.value && !kv.decryptionError ? kv : withValue(kv, plain);
+    return withValue(kv, plain);
   }
 
   /** Fetches the keys for these values. Returns undefined if all are available. */
