@@ -14,7 +14,7 @@ import type { DataDir } from "../cluster/model/data-dir.ts";
 import { cidrsOf, nodeSubnetV6 } from "../cluster/model/dual-stack.ts";
 import { explainFullDisk } from "../cluster/model/full-disk.ts";
 import { isClusterFile, RESTORE_MARKER } from "../cluster/model/layout.ts";
-import { nodeName, podCidrOf, RUNTIME_FS } from "../cluster/model/node-layout.ts";
+import { nodeName, podCidrOf } from "../cluster/model/node-layout.ts";
 import { makeDirectories } from "../cluster/model/owner.ts";
 import { type StoredObject, storePrefixOf } from "../cluster/model/stored-object.ts";
 import { stateOfObjects } from "../cluster/processes/store-pages.ts";
@@ -135,7 +135,7 @@ async function commitCluster(dir: DataDir, draft: PreparedCluster): Promise<Clus
 
 async function removeUnfinished(dir: DataDir): Promise<void> {
   if (!existsSync(dir.file(RESTORE_MARKER))) return;
-  if (existsSync(dir.file(RUNTIME_FS))) unmountRuntimeFs(dir);
+  unmountRuntimeFs(dir);
   const leftovers = dir.contents().filter((name) => name !== RESTORE_MARKER && isClusterFile(name));
   for (const name of [...leftovers, RESTORE_MARKER]) await removeTree(dir.file(name));
 }
