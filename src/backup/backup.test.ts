@@ -1,163 +1,40 @@
 // @integration
 import { afterEach, describe, expect, test } from "bun:test";
 import * as fs from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { PersistentVolume } from "../api/gen/core/v1.ts";
 import { protobufSerializer } from "../apiserver/stored-form.ts";
-import type { StoreClient } from "../client/etcd/store-client.ts";
-import type { ClusterFile } from "../cluster/model/cluster-file.ts";
-import { DataDir, ownProcess } from "../cluster/model/data-dir.ts";
+import { DataDir } from "../cluster/model/data-dir.ts";
 import type { StoredObject } from "../cluster/model/stored-object.ts";
 import { readPages } from "../cluster/processes/store-pages.ts";
 import { mkfifo } from "../platform/ffi.ts";
-import { REVISION_BUMP } from "../store/backup/create.ts";
 import { offlineSnapshot } from "../store/backup/offline.ts";
 import { MemoryStore } from "../store/memory.ts";
-import { Store } from "../store/mod.ts";
 import { Members } from "../store/testing/members.ts";
-import { decodeArchive, encodeArchive } from "./archive.ts";
 import { stateOfSnapshot } from "./from-snapshot.ts";
-import { backupsToPrune } from "./names.ts";
-import { headerOf, readRestorableState, readState } from "./read-state.ts";
+import { headerOf } from "./read-state.ts";
 import { renumber, swapPodCidrs } from "./renumber.ts";
 import { repairStore } from "./repair.ts";
-import type { BackupPart, FileEntry } from "./state.ts";
+import type { BackupPart } from "./state.ts";
 import { Summary } from "./summary.ts";
+import {
+  backUp,
+  bytes,
+  keysOf,
+  note,
+  put,
+  removeTemporaries,
+  restore,
+  settings,
+  stoppedCluster,
+  stream,
+  temporary,
+  tree,
+  withStore,
+} from "./testing.ts";
 import { writeState } from "./write-state.ts";
 
-const dirs: string[] = [];
-afterEach(() => {
-  for (const dir of dirs.splice(0)) fs.rmSync(dir, { recursive: true, force: true });
-});
-
-function temporary(): string {
-  dirs.push(fs.mkdtempSync(join(tmpdir(), "kubun-backup-")));
-  process.env.KUBUN_HOME ??= join(dirs.at(-1)!, "home");
-  return dirs.at(-1)!;
-}
-
-const bytes = (text: string) => Buffer.from(text);
-const put = (client: StoreClient, key: string, value: string) =>
-  client.txn([], [{ type: "put", key: bytes(key), value: bytes(value) }]);
-const note = () => {};
-
-async function* stream<T>(...items: T[]): AsyncGenerator<T> {
-  yield* items;
-}
-
-const settings: ClusterFile = {
-  format: 1,
-  id: "0000000a",
-  runDir: "/dev/null/run",
-  createdAt: "",
-  runtime: "none",
-  nodeName: "first",
-  podCidr: "10.244.0.0/16",
-  serviceCidr: "10.96.0.0/12",
-  clusterDomain: "cluster.local",
-};
-
-async function withStore<T>(dataDir: string, use: (client: StoreClient) => Promise<T>): Promise<T> {
-  const store = new Store({ dataDir, unsafeNoFsync: true });
-  await store.start();
-  return use(store.client()).finally(() => store.stop());
-}
-
-const keysOf = (dir: DataDir): Promise<string[]> =>
-  withStore(dir.file("etcd"), async (client) =>
-    (await client.range(bytes("/"), { end: bytes("0") })).kvs.map(({ key }) =>
-      Buffer.from(key).toString(),
-    ),
-  );
-
-async function stoppedCluster(): Promise<DataDir> {
-  const dir = new DataDir(join(temporary(), "original"));
-  for (const path of ["pki/etcd", "node/volumes/pvc-1/deep", "node/kubelet"])
-    fs.mkdirSync(dir.file(path), { recursive: true });
-  for (const path of [
-    "pki/ca.key",
-    "pki/etcd/ca.key",
-    "node/kubelet/state",
-    "node/volumes/pvc-1/deep/table",
-  ])
-    fs.writeFileSync(dir.file(path), path);
-  await withStore(dir.file("etcd"), async (client) => {
-    await put(client, "/registry/secrets/default/a", "k8s:enc:aesgcm:v1:key:sealed");
-    await put(client, "/registry/configmaps/kube-system/kubun-control-planes", "{}");
-  });
-  return dir;
-}
-
-const backUp = async (dir: DataDir, volumes = true): Promise<Buffer> =>
-  Buffer.concat(await Array.fromAsync(encodeArchive(readState(dir, settings, { volumes, note }))));
-
-async function restore(
-  file: Uint8Array,
-  path: string = join(temporary(), "copy"),
-): Promise<DataDir> {
-  const dir = new DataDir(path);
-  await writeState(decodeArchive(stream(file), "the file"), dir, { note });
-  return dir;
-}
-
-const tree = (dir: string): string[] =>
-  (fs.readdirSync(dir, { recursive: true }) as string[]).sort();
-
-test("a restored cluster has the objects, keys and volumes, a new ID, and a higher revision than clients have seen", async () => {
-  const copy = await restore(await backUp(await stoppedCluster()));
-  expect(copy.read()).toMatchObject({
-    nodeName: "first",
-    serviceCidr: "10.96.0.0/12",
-    restoredFrom: "0000000a",
-  });
-  expect(copy.read()!.id).not.toBe("0000000a");
-  expect([tree(copy.file("pki")), tree(copy.file("node"))]).toEqual([
-    ["ca.key"],
-    ["volumes", "volumes/pvc-1", "volumes/pvc-1/deep", "volumes/pvc-1/deep/table"],
-  ]);
-  expect(await keysOf(copy)).toEqual(["/registry/secrets/default/a"]);
-  await withStore(copy.file("etcd"), async (client) => {
-    const { kvs, revision } = await client.range(bytes("/registry/secrets/default/a"));
-    expect([Buffer.from(kvs[0]!.value).toString(), kvs[0]!.modRevision]).toEqual([
-      "k8s:enc:aesgcm:v1:key:sealed",
-      2,
-    ]);
-    expect(revision).toBeGreaterThanOrEqual(REVISION_BUMP + 3);
-    await expect(client.range(bytes("/"), { revision: 3 })).rejects.toThrow("compacted");
-  });
-});
-
-test("a backup fails if the cluster is deleted before its last file is read", async () => {
-  const dir = new DataDir(temporary());
-  await withStore(dir.file("etcd"), (client) => put(client, "/registry/configmaps/a/b", "{}"));
-  dir.initialize(settings);
-  const parts = readRestorableState(dir, settings, { volumes: true, note });
-  await parts.next();
-  dir.set({ operation: { kind: "delete", process: ownProcess(), keepsVolumes: false } });
-  await expect(Array.fromAsync(parts)).rejects.toThrow("was deleted before it was copied");
-});
-
-test("a backup keeps the Kubernetes version, in a format that earlier releases refuse", async () => {
-  const dir = await stoppedCluster();
-  const parts = readState(
-    dir,
-    { ...settings, kubernetesVersion: "1.37" },
-    { volumes: false, note },
-  );
-  const file = Buffer.concat(await Array.fromAsync(encodeArchive(parts)));
-  expect(
-    [await backUp(dir), file].map((archive) => archive.readUInt32LE("kubunbak".length)),
-  ).toEqual([1, 2]);
-  expect((await restore(file)).read()).toMatchObject({ kubernetesVersion: "1.37", format: 5 });
-});
-
-test("without their contents, volumes are restored as empty directories", async () => {
-  expect(tree((await restore(await backUp(await stoppedCluster(), false))).file("node"))).toEqual([
-    "volumes",
-    "volumes/pvc-1",
-  ]);
-});
+afterEach(removeTemporaries);
 
 test("a volume keeps modes, times, links, holes, pipes and names that are not UTF-8", async () => {
   const original = await stoppedCluster();
@@ -189,69 +66,6 @@ test("a volume keeps modes, times, links, holes, pipes and names that are not UT
       .slice(5 * 2 ** 30, 5 * 2 ** 30 + 6)
       .text(),
   ).toBe("middle");
-});
-
-test("no damaged byte and no truncation goes unnoticed", async () => {
-  const file = await backUp(await stoppedCluster());
-  const decode = (damaged: Uint8Array) =>
-    Array.fromAsync(decodeArchive(stream(damaged), "the file"));
-  for (let at = 0; at < file.length; at++) {
-    await expect(decode(file.with(at, file[at]! ^ 1))).rejects.toThrow(/damaged/);
-    await expect(decode(file.subarray(0, at))).rejects.toThrow(/damaged/);
-  }
-  await expect(decode(Buffer.concat([file, file]))).rejects.toThrow("data after its end");
-});
-
-test("a truncated file leaves no trace, and existing data is never overwritten", async () => {
-  const original = await stoppedCluster();
-  const [file, parent] = [await backUp(original), temporary()];
-  await expect(restore(file.subarray(0, -1), join(parent, "copy"))).rejects.toThrow("truncated");
-  expect(tree(parent)).toEqual([]);
-  await expect(restore(file, original.path)).rejects.toThrow("is not empty");
-  await expect(restore(file, (await restore(file)).path)).rejects.toThrow(
-    "already holds a cluster",
-  );
-});
-
-describe("a backup can't write outside the data directory", () => {
-  const entry = (path: string, content: object = { kind: "directory" }) =>
-    ({
-      type: "entry",
-      path: bytes(path),
-      mode: 0o700,
-      uid: process.getuid!(),
-      gid: process.getgid!(),
-      modified: 0n,
-      xattrs: [],
-      ...content,
-    }) as unknown as FileEntry;
-  const volume = ["node", "node/volumes", "node/volumes/v"].map((path) => entry(path));
-  const file = { kind: "file", size: 0 };
-  test.each<[string, BackupPart[]]>([
-    ["by ..", [entry("pki"), entry("pki/..")]],
-    ["by an absolute path", [entry("/pki")]],
-    ["as another file of the cluster", [entry("cluster.json", file)]],
-    [
-      "through a symbolic link",
-      [
-        ...volume,
-        entry("node/volumes/v/l", { kind: "symlink", target: bytes("..") }),
-        entry("node/volumes/v/l/x", file),
-      ],
-    ],
-    [
-      "through a hard link",
-      [...volume, entry("node/volumes/v/l", { kind: "hardlink", target: bytes("../../other") })],
-    ],
-  ])("%s", async (_, parts) => {
-    await expect(
-      writeState(
-        stream<BackupPart>(headerOf(settings, true), ...parts),
-        new DataDir(join(temporary(), "copy")),
-        { note },
-      ),
-    ).rejects.toThrow("unexpected");
-  });
 });
 
 test("pages are of one revision, whatever is written meanwhile", async () => {
@@ -379,17 +193,6 @@ describe("renumbering", () => {
       moved([object("pods/default/a", bytes("k8s:enc:x"))], ["10.1.0.0/16", "10.2.0.0/16"]),
     ).toThrow("pods/default/a is encrypted");
   });
-});
-
-test("retention deletes only this cluster's oldest backups, and its leftovers", () => {
-  const name = (id: string, day: number) => `dev-${id}-2030010${day}T000000Z.backup`;
-  const names = [3, 1, 4, 2].map((day) => name("0000000a", day));
-  const others = [name("0000000b", 1), "notes.backup", `${names[1]}.0123abcd.partial`];
-  expect(backupsToPrune([...names, ...others], settings, name("0000000a", 4), 2)).toEqual([
-    names[3],
-    names[1],
-    others[2],
-  ] as string[]);
 });
 
 describe("with several members", () => {

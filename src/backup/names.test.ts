@@ -16,3 +16,28 @@ test("--keep keeps the last backups, whatever the clock said when they were take
   expect(taken[1]).toBe("dev-0000000a-20310101T000000Z.backup");
   expect(taken[4]).toBe("dev-0000000a-20320101T000000Z.1.backup");
 });
+
+test("retention deletes only this cluster's oldest backups, and its leftovers", () => {
+  const name = (id: string, day: number) => `dev-${id}-2030010${day}T000000Z.backup`;
+  const names = [3, 1, 4, 2].map((day) => name("0000000a", day));
+  const others = [name("0000000b", 1), "notes.backup", `${names[1]}.0123abcd.partial`];
+  expect(backupsToPrune([...names, ...others], { id: "0000000a" }, name("0000000a", 4), 2)).toEqual(
+    [names[3], names[1], others[2]] as string[],
+  );
+});
+
+test("the partial file of a backup that may still be running is kept", () => {
+  const name = (day: number) => `dev-0000000a-2030010${day}T000000Z.backup`;
+  const partial = [name(2), name(3), "notes"].map((each) => `${each}.0123abcd.partial`);
+  expect(backupsToPrune([name(1), name(2), ...partial], { id: "0000000a" }, name(2), 2)).toEqual(
+    [],
+  );
+});
+
+test("a second backup within one second begins no new series", () => {
+  const [cluster, now] = [{ id: "0000000a" }, new Date(Date.UTC(2030, 0))];
+  const name = backupName(cluster, now, []);
+  expect([name, backupName(cluster, now, [name])]).toEqual(
+    Array(2).fill("kubun-0000000a-20300101T000000Z.backup"),
+  );
+});

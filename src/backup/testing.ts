@@ -1,0 +1,121 @@
+// Small clusters and their backups, for the tests of this directory.
+import * as fs from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import type { StoreClient } from "../client/etcd/store-client.ts";
+import type { ClusterFile } from "../cluster/model/cluster-file.ts";
+import { DataDir } from "../cluster/model/data-dir.ts";
+import type { StoredObject } from "../cluster/model/stored-object.ts";
+import { Store } from "../store/mod.ts";
+import { decodeArchive, encodeArchive } from "./archive.ts";
+import { readState } from "./read-state.ts";
+import { writeState } from "./write-state.ts";
+
+const dirs: string[] = [];
+
+export function temporary(): string {
+  dirs.push(fs.realpathSync(fs.mkdtempSync(join(tmpdir(), "kubun-backup-"))));
+  return dirs.at(-1)!;
+}
+
+export function removeTemporaries(): void {
+  for (const dir of dirs.splice(0)) fs.rmSync(dir, { recursive: true, force: true });
+}
+
+export const bytes = (text: string): Buffer => Buffer.from(text);
+export const put = (client: StoreClient, key: string, value: string): Promise<unknown> =>
+  client.txn([], [{ type: "put", key: bytes(key), value: bytes(value) }]);
+export const note = (): void => {};
+
+export async function* stream<T>(...items: T[]): AsyncGenerator<T> {
+  yield* items;
+}
+
+export const settings: ClusterFile = {
+  format: 1,
+  id: "0000000a",
+  runDir: "/dev/null/run",
+  createdAt: "",
+  runtime: "none",
+  nodeName: "first",
+  podCidr: "10.244.0.0/16",
+  serviceCidr: "10.96.0.0/12",
+  clusterDomain: "cluster.local",
+};
+
+/** @param path the key below /registry/ */
+export const storedObject = (path: string, value: string | object): StoredObject => ({
+  key: bytes(`/registry/${path}`),
+  value: bytes(typeof value === "string" ? value : JSON.stringify(value)),
+  createRevision: 1,
+  modRevision: 1,
+  version: 1,
+  isLeased: false,
+});
+
+/** An EncryptionConfiguration for Secrets, with a key that is derived from its name. */
+export function encryptionConfig(name: string): string {
+  const keys = [{ name, secret: Buffer.alloc(32, name).toString("base64") }];
+  return JSON.stringify({
+    apiVersion: "apiserver.config.k8s.io/v1",
+    kind: "EncryptionConfiguration",
+    resources: [{ resources: ["secrets"], providers: [{ aesgcm: { keys } }] }],
+  });
+}
+
+/** Also creates the file's directory. */
+export function write(path: string, content = ""): void {
+  fs.mkdirSync(dirname(path), { recursive: true });
+  fs.writeFileSync(path, content);
+}
+
+export const tree = (dir: string): string[] =>
+  (fs.readdirSync(dir, { recursive: true }) as string[]).sort();
+
+export async function withStore<T>(
+  dataDir: string,
+  use: (client: StoreClient) => Promise<T>,
+): Promise<T> {
+  const store = new Store({ dataDir, unsafeNoFsync: true });
+  await store.start();
+  return use(store.client()).finally(() => store.stop());
+}
+
+/** The stored values by key. */
+export const valuesOf = (dir: DataDir): Promise<Record<string, string>> =>
+  withStore(dir.file("etcd"), async (client) => {
+    const { kvs } = await client.range(bytes("/"), { end: bytes("0") });
+    return Object.fromEntries(kvs.map(({ key, value }) => [key, value].map(textOf)));
+  });
+
+export const textOf = (value: Uint8Array): string => Buffer.from(value).toString();
+
+export const keysOf = async (dir: DataDir): Promise<string[]> => Object.keys(await valuesOf(dir));
+
+export async function stoppedCluster(): Promise<DataDir> {
+  const dir = new DataDir(join(temporary(), "original"));
+  for (const path of [
+    "pki/ca.key",
+    "pki/etcd/ca.key",
+    "node/kubelet/state",
+    "node/volumes/pvc-1/deep/table",
+  ])
+    write(dir.file(path), path);
+  await withStore(dir.file("etcd"), async (client) => {
+    await put(client, "/registry/secrets/default/a", "k8s:enc:aesgcm:v1:key:sealed");
+    await put(client, "/registry/configmaps/kube-system/kubun-control-planes", "{}");
+  });
+  return dir;
+}
+
+export const backUp = async (dir: DataDir, volumes = true): Promise<Buffer> =>
+  Buffer.concat(await Array.fromAsync(encodeArchive(readState(dir, settings, { volumes, note }))));
+
+export async function restore(
+  file: Uint8Array,
+  path: string = join(temporary(), "copy"),
+): Promise<DataDir> {
+  const dir = new DataDir(path);
+  await writeState(decodeArchive(stream(file), "the file"), dir, { note });
+  return dir;
+}
