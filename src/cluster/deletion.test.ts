@@ -1,11 +1,16 @@
-import { afterAll, expect, test } from "bun:test";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { afterAll, expect, spyOn, test } from "bun:test";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type Membership, writeMembership } from "./control-plane/machines/membership.ts";
 import { checkDeletion, checkScaleDown, deletionImpactOf } from "./deletion.ts";
+import type { LocalCluster } from "./local/directory.ts";
+import { prepareStoreData } from "./local/store-data.ts";
+import * as idMap from "./machine/namespaces/id-map.ts";
 import type { ClusterFile, Worker } from "./model/cluster-file.ts";
 import { DataDir } from "./model/data-dir.ts";
+import { storeDirOf } from "./model/local-cluster.ts";
+import { deleteData } from "./purge.ts";
 
 const root = mkdtempSync(join(tmpdir(), "kubun-deletion-"));
 process.env.KUBUN_HOME ??= join(root, "home");
@@ -86,4 +91,39 @@ test("a local node that has volumes is not removed", () => {
   expect(() => checkScaleDown(dir, dir.read()!, 1)).toThrow(
     "one-2 holds the data of the PersistentVolumes pvc-2",
   );
+});
+
+test("a deletion takes the volumes unless it is told to keep them, and never the user's files", async () => {
+  const [dir, other] = [stoppedMachine({}), stoppedMachine({})];
+  writeFileSync(dir.file("notes"), "");
+  expect([await deleteData(dir), readdirSync(dir.path)]).toEqual([["notes"], ["notes"]]);
+  expect([await deleteData(dir), readdirSync(dir.path)]).toEqual([[], ["notes"]]);
+  await deleteData(other, true);
+  expect(readdirSync(other.file("node/volumes"))).toEqual(["pvc-1"]);
+});
+
+test.each([
+  ["is deleted with the local cluster that it was made for", true, true, false, ""],
+  ["of another program stays, and the user is told", true, false, true, "keeping"],
+  ["beside another kind of cluster stays", false, false, true, ""],
+])("default.etcd %s", async (_, hasSeparateComponents, isOwn, stays, message) => {
+  const dir = new DataDir(join(mkdtempSync(join(root, "project-")), "cluster"));
+  const cluster = dir.create({ ...spec, hasSeparateComponents });
+  if (isOwn) prepareStoreData({ dir, cluster } as LocalCluster);
+  else mkdirSync(storeDirOf(dir));
+  using print = spyOn(process.stdout, "write").mockReturnValue(true);
+  await deleteData(dir);
+  const printed = print.mock.calls.join().split(" ")[0];
+  expect([existsSync(storeDirOf(dir)), printed]).toEqual([stays, message]);
+});
+
+test("only a rootless cluster's nodes are deleted in a user namespace, after the record says so", async () => {
+  const dir = stoppedMachine({ rootless: {} });
+  const calls: unknown[] = [];
+  using _ = spyOn(idMap, "removeAsMappedRoot").mockImplementation(async (paths) => {
+    calls.push([dir.read()?.operation?.kind, ...paths]);
+  });
+  await deleteData(stoppedMachine({}));
+  await deleteData(dir);
+  expect(calls).toEqual([["delete", dir.file("node"), dir.file("node2")]]);
 });

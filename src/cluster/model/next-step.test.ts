@@ -4,7 +4,7 @@
 import { expect, test } from "bun:test";
 import { seed, seeded } from "../../testing/seed.ts";
 import type { ClusterFile } from "./cluster-file.ts";
-import { type Intent, nextStep, type Refusal } from "./next-step.ts";
+import { type Intent, nextStep, type Refusal, type Situation } from "./next-step.ts";
 import type { SpecValues } from "./spec.ts";
 import { decodeValues, encodeValues, specFromValues, specToValues } from "./spec-values.ts";
 import {
@@ -296,4 +296,63 @@ test("a repeated deletion keeps volumes only if the first did too", () => {
   expect(keeps(true, true)).toMatchObject({ keepsVolumes: true });
   expect(keeps(false, true)).toMatchObject({ keepsVolumes: false });
   expect(keeps(true, false)).toMatchObject({ keepsVolumes: false });
+});
+
+const stopping = { ...recordOf({}), operation: { kind: "stop", process: self } as const };
+const creating = { ...recordOf({}), operation: { kind: "create", request: "[]" } as const };
+const onTrial = beginTrial(recordOf({}), recordOf({}), specFromValues({}), self.pid);
+const [isOperationActive, hasMainProcess] = [true, true];
+
+test.each<[string, Partial<Situation>, Intent, string]>([
+  ["a start finishes an interrupted deletion", { record: deleting }, { kind: "start" }, "finish"],
+  [
+    "a start waits for a stop in progress",
+    { record: stopping, isOperationActive },
+    { kind: "start" },
+    "wait",
+  ],
+  ["a start finishes an interrupted stop", { record: stopping }, { kind: "start" }, "finish"],
+  ["a backup does not finish a stop", { record: stopping }, { kind: "copy-from" }, "proceed"],
+  ["a backup does not finish a creation", { record: creating }, { kind: "copy-from" }, "proceed"],
+  [
+    "a creation that still runs is not resumed",
+    { record: creating, hasMainProcess },
+    { kind: "start" },
+    "proceed",
+  ],
+  ["a backup first undoes an abandoned trial", { record: onTrial }, { kind: "copy-from" }, "undo"],
+  [
+    "a trial that still runs is not undone",
+    { record: onTrial, hasMainProcess },
+    { kind: "start" },
+    "proceed",
+  ],
+  ["a deletion does not need a trial undone", { record: onTrial }, { kind: "delete" }, "proceed"],
+  [
+    "a command that only uses a cluster undoes nothing",
+    { record: onTrial },
+    { kind: "use" },
+    "proceed",
+  ],
+  [
+    "a restore does not finish another operation",
+    { record: stopping },
+    { kind: "copy-into" },
+    "refuse",
+  ],
+  [
+    "a start finishes the removal of nodes",
+    { record: removing },
+    { kind: "start", nodes: 1 },
+    "proceed",
+  ],
+  [
+    "not even one of several half-removed nodes comes back",
+    { record: commitTrial(recordOf({}), [1, 2]) },
+    { kind: "start", nodes: 2 },
+    "refuse",
+  ],
+])("%s", (_, situation, intent, action) => {
+  const idle = { record: undefined, hasMainProcess: false, isOperationActive: false };
+  expect<string>(nextStep({ ...idle, ...situation }, intent).action).toBe(action);
 });
