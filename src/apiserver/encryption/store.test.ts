@@ -1,3 +1,4 @@
+import { heapStats } from "bun:jsc";
 import { afterEach, expect, test } from "bun:test";
 import type { Compare, KeyValue, Op } from "../../client/etcd/store-client.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
@@ -191,7 +192,7 @@ test("only the latest mebibyte of encrypted writes is kept for comparisons", asy
   expect(await kept()).toEqual([true, false, true, true, true]);
 });
 
-test("a watch decrypts values and previous values, in the turn of their write", async () => {
+test("a watch decrypts values and previous values", async () => {
   const { store, other } = setUp();
   const { take } = watchAll(store);
   await other.txn([], [put("secrets/n/a", "1")]);
@@ -235,4 +236,30 @@ test("a plugin that hangs delays each event by a second, and the order stays", a
   expect(await take()).toEqual([]);
   clock.advance(500);
   expect(await take()).toEqual(["put >no key yet", "put >3"]);
+});
+
+test("once the key is there, events arrive as early as without encryption", async () => {
+  const { store, other, etcd, plugin } = setUp(new Plugin("a"));
+  const order: string[] = [];
+  for (const [name, client] of Object.entries({ store, etcd }))
+    client.watch(keyOf("secrets/n/a"), {}, { events: () => order.push(name), closed() {} });
+  for (const value of "12") {
+    await other.txn([], [put("secrets/n/a", value)]);
+    await nextTurn();
+    plugin.answer();
+    await nextTurn();
+  }
+  expect(order).toEqual(["etcd", "store", "store", "etcd"]);
+});
+
+test("memory does not grow with the number of namespaces that have been read", async () => {
+  const { store } = setUp();
+  const liveObjects = () => {
+    Bun.gc(true);
+    return heapStats().objectCount;
+  };
+  const kv = { value: Buffer.from("{}"), createRevision: 1, modRevision: 1, version: 1, lease: 0n };
+  const before = liveObjects();
+  for (let i = 0; i < 31_000; i++) await store.decrypt([{ ...kv, key: keyOf(`pods/${i}/a`) }]);
+  expect(liveObjects() - before).toBeLessThan(20_000);
 });
