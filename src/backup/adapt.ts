@@ -6,9 +6,11 @@ import { isAbsolute } from "node:path";
 import { UsageError } from "../api/options/usage-error.ts";
 import { familyOf, formatNetwork, overlaps, parseNetwork } from "../api/rules/ip.ts";
 import { LOCAL_PROVISIONER } from "../api/rules/local-volumes.ts";
+import { knownClusters } from "../cluster/catalog/catalog.ts";
 import { isOwnAddress } from "../cluster/machine/address.ts";
 import { checkNetworks, chooseNetworks } from "../cluster/machine/choose-networks.ts";
 import { cidrsUsedByClusters, cidrsUsedOnMachine } from "../cluster/machine/claims.ts";
+import { hostCidrOf } from "../cluster/machine/hosts/addresses.ts";
 import { type ClusterAllocation, localClusterAllocations } from "../cluster/machine/neighbours.ts";
 import { boundAddress } from "../cluster/model/bind-address.ts";
 import { checkClusterCidrs } from "../cluster/model/cidr.ts";
@@ -45,6 +47,7 @@ export function clusterFileForCopy(
     createdAt: original.createdAt,
     restoredFrom: original.id,
     ignoredEdits: original.ignoredEdits,
+    hostCidr: original.hostCidr,
     rootless,
   };
   if (etcd) {
@@ -172,6 +175,21 @@ export function cidrsForCopy(
   };
   checkIPv6(ipv6, []);
   return { ...networks, ipv6 };
+}
+
+/**
+ * The network of the nodes' hosts, which policies name to admit the Ingress controller. It stays
+ * unless the machine or another cluster has it, also one that is stopped.
+ */
+export function hostCidrForCopy(cluster: ClusterFile): string | undefined {
+  if (cluster.hostCidr === undefined) return undefined;
+  const ofClusters = knownClusters().flatMap(({ cluster: other }) =>
+    other?.hostCidr
+      ? { cidr: parseNetwork(other.hostCidr), link: "", description: "", cluster: other.id }
+      : [],
+  );
+  const onMachine = cluster.isolateNodes ? [] : cidrsUsedOnMachine(undefined);
+  return hostCidrOf(cluster, [...onMachine, ...ofClusters]);
 }
 
 /** The provisioners whose volumes each cluster has in its own data directory. */

@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, describe, expect, mock, spyOn, test } from "bun:test";
 import { existsSync, mkdirSync, rmdirSync, statSync } from "node:fs";
 import { join } from "node:path";
+import * as catalog from "../cluster/catalog/catalog.ts";
 import { isEtcdScalingUp } from "../cluster/control-plane/store-growth.ts";
 import * as claims from "../cluster/machine/claims.ts";
 import * as neighbours from "../cluster/machine/neighbours.ts";
@@ -89,6 +90,14 @@ function leaveKilledRestore(): void {
 }
 
 describe("a restore", () => {
+  test("keeps the network of the nodes' hosts", async () => {
+    using _ = spyOn(catalog, "knownClusters").mockReturnValue([]);
+    using _routes = spyOn(claims, "cidrsUsedOnMachine").mockReturnValue([]);
+    const cluster = { ...settings, hostCidr: "100.99.187.0/24" };
+    await restore([headerOf(cluster, true), batch]);
+    expect(dir.read()!.hostCidr).toBe("100.99.187.0/24");
+  });
+
   test("keeps the Kubernetes version, and continues above the backup's revision", async () => {
     const revision = 1000 * REVISION_BUMP;
     await restore([
@@ -341,6 +350,22 @@ describe("a copy's networks", () => {
     expect(Object.values(await valuesOf(dir))).toEqual([
       `{"ip":"${serviceCidr.replace(/0\/\d+$/, "10")}"}`,
     ]);
+  });
+
+  test.each([
+    ["stays if it is free", "100.99.1.0/24", "100.99.187", 0],
+    ["moves away from a stopped cluster's", "100.99.187.0/24", "100.64.10", 1],
+  ])("that of the hosts %s, and so do policies that name it", async (_, other, net, count) => {
+    spies.use(
+      spyOn(catalog, "knownClusters").mockReturnValue([
+        { path: "/other", state: "stopped", cluster: { ...settings, hostCidr: other } },
+      ]),
+    );
+    const policy = storedObject("networkpolicies/default/a", { cidr: "100.99.187.1/32" });
+    const cluster = { ...settings, hostCidr: "100.99.187.0/24" };
+    expect(await create({ cluster, objects: [policy] })).toMatchObject({ hostCidr: `${net}.0/24` });
+    expect(Object.values(await valuesOf(dir))).toEqual([`{"cidr":"${net}.1/32"}`]);
+    expect(notes).toHaveLength(count);
   });
 
   test("stay if the objects can't be changed, and the user is told", async () => {

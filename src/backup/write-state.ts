@@ -24,7 +24,7 @@ import { removeDefaultAcl } from "../platform/linux/acl.ts";
 import { removeTree } from "../platform/remove-tree.ts";
 import { isLinux } from "../platform/system.ts";
 import { createStore, singleMemberCluster } from "../store/backup/create.ts";
-import { cidrsForCopy } from "./adapt.ts";
+import { cidrsForCopy, hostCidrForCopy } from "./adapt.ts";
 import { type CidrChange, RenumberError, renumber, swapPodCidrs } from "./renumber.ts";
 import { restoredCluster, restoredObjects, restoredRevision } from "./restored.ts";
 import type { BackupHeader, BackupPart } from "./state.ts";
@@ -79,10 +79,14 @@ function moveNetworks({
   ...options
 }: PreparedCluster): [ClusterFile, StoredObject[]] {
   const moved = { ...cluster, ...cidrsForCopy(cluster, options, options.reservedClusters?.()) };
-  const moves = (["podCidr", "serviceCidr"] as const)
-    .flatMap((kind) =>
-      cidrsOf(cluster, kind).map((from, i): CidrChange => [from, cidrsOf(moved, kind)[i]!]),
-    )
+  moved.hostCidr = hostCidrForCopy(moved);
+  const networksOf = (each: ClusterFile): string[] => [
+    ...cidrsOf(each, "podCidr"),
+    ...cidrsOf(each, "serviceCidr"),
+    ...(each.hostCidr ? [each.hostCidr] : []),
+  ];
+  const moves = networksOf(cluster)
+    .map((from, i): CidrChange => [from, networksOf(moved)[i]!])
     .filter(([from, to]) => from !== to);
   try {
     const renumbered = renumber(objects, storePrefixOf(cluster), moves);
