@@ -97,9 +97,12 @@ export async function removeAllPods(
   }
   // Unmount staged CSI volumes, so that their data is not deleted.
   detachAllUnder(join(rootDir, "plugins"));
+  // On a kind node this is a link to /var/log/containers, which the next start needs.
+  const logLinks = join(rootDir, "container-logs");
+  if (!keepsRecords || !lstatSync(logLinks, { throwIfNoEntry: false })?.isSymbolicLink())
+    await removeTree(logLinks);
   await Promise.all(
     [
-      "container-logs",
       "plugins",
       "plugins_registry",
       "device-plugins",

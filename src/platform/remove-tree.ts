@@ -148,12 +148,16 @@ export async function removeTree(path: string): Promise<void> {
   if (remover.errors.length > 0) throw remover.errors[0]!;
 }
 
-/** Removes a directory, unless it is not empty or is a mount point. */
+/** Removes a directory, unless it is not empty, or is a mount point or a symbolic link. */
 export function removeDirIfEmpty(path: string): void {
   try {
     rmdirSync(path);
   } catch (error) {
-    if (!["ENOENT", "ENOTEMPTY", "EBUSY"].includes((error as NodeJS.ErrnoException).code ?? ""))
+    if (
+      !["ENOENT", "ENOTEMPTY", "EBUSY", "ENOTDIR"].includes(
+        (error as NodeJS.ErrnoException).code ?? "",
+      )
+    )
       throw error;
   }
 }
