@@ -4,7 +4,15 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import { computePodActions } from "./actions.ts";
 import type { RuntimeContainer } from "./runtime-pod.ts";
 import { podStatus } from "./status.ts";
-import { container, exited, makePod, probeResults, runtimePod, sandbox } from "./testing.ts";
+import {
+  container,
+  exited,
+  makePod,
+  probeResults,
+  runtimePod,
+  sandbox,
+  statusInput,
+} from "./testing.ts";
 
 const restartPolicyRules: coreV1.ContainerRestartRule[] = [
   { action: "RestartAllContainers", exitCodes: { operator: "In", values: [42] } },
@@ -86,4 +94,26 @@ test("another exit code restarts the sidecar alone", () => {
     undefined,
     ["watcher"],
   ]);
+});
+
+test("with the feature gate of 1.35, a pod also stays initialized while it starts over", () => {
+  const gates = new FeatureGates(
+    { RestartAllContainersOnContainerExits: true, NodeDeclaredFeatures: true },
+    "1.35",
+  );
+  const due = sync(watched, container("a"), exited("watcher", 42), exited("init", 0));
+  const { conditions } = podStatus(due.pod, runtimePod([sandbox()], []), statusInput({ gates }));
+  expect(conditions?.find((c) => c.type === "Initialized")?.status).toBe("True");
+});
+
+test("a pod whose containers have all started is Running, even if its restart is already due", () => {
+  const pending = sync(watched, container("init"));
+  const due = sync(pending.pod, container("a"), exited("watcher", 42), exited("init", 0));
+  expect([pending.status.phase, due.status.phase]).toEqual(["Pending", "Running"]);
+});
+
+test("the condition of the restart names no generation, as upstream", () => {
+  const { status } = sync({ ...watched, metadata: { ...watched.metadata, generation: 2 } });
+  const without = status.conditions?.filter((c) => c.observedGeneration === undefined);
+  expect(without?.map((c) => c.type)).toEqual(["AllContainersRestarting"]);
 });

@@ -3,25 +3,19 @@ import fc from "fast-check";
 import { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { defaultGates } from "../testing/default-version.ts";
-import type { WaitReason } from "./container-status.ts";
 import { podResourcesStatus } from "./pod-resources-status.ts";
-import type { RuntimePod } from "./runtime-pod.ts";
+import type { RuntimeContainer, RuntimePod } from "./runtime-pod.ts";
 import { podStatus, type StatusInput } from "./status.ts";
-import { container, exited, makePod, probeResults, runtimePod, sandbox } from "./testing.ts";
+import {
+  container,
+  exited,
+  statusInput as input,
+  makePod,
+  runtimePod,
+  sandbox,
+} from "./testing.ts";
 
-const now = Date.UTC(2026, 0, 2);
-const input = (overrides: Partial<StatusInput> = {}): StatusInput => ({
-  runtimeName: "containerd",
-  reasons: new Map<string, WaitReason>(),
-  started: () => true,
-  ready: () => true,
-  gates: defaultGates,
-  probeResults: probeResults(),
-  now,
-  hostIPs: ["192.0.2.1"],
-  terminal: false,
-  ...overrides,
-});
+const { now } = input();
 const up = [sandbox()];
 const two: Partial<coreV1.PodSpec> = {
   containers: [
@@ -546,3 +540,120 @@ test.each([
     expect(last.containerStatuses?.[0]?.state).toMatchObject(state);
   },
 );
+
+test("in 1.35, an init container that runs when its pod is deleted has not initialized it", () => {
+  const pod = makePod({ initContainers: [{ name: "i" }] });
+  const statusAtDeletion = podStatus(pod, runtimePod(up, [container("i")]), input());
+  const last = podStatus(
+    { ...pod, status: statusAtDeletion },
+    runtimePod(up, [exited("i", 143)]),
+    input({ terminal: true, gates: new FeatureGates({}, "1.35"), statusAtDeletion }),
+  );
+  expect(last.containerStatuses?.[0]?.state).toEqual({ waiting: { reason: "PodInitializing" } });
+});
+
+test("a pod keeps its start time, and the QoS class that it was created with", () => {
+  const status = { startTime: "2025-01-01T00:00:00Z", qosClass: "Burstable" } as const;
+  expect(podStatus({ ...makePod(), status }, runtimePod(up, []), input())).toMatchObject(status);
+});
+
+test("empty lists and unknown addresses are left out of the status", () => {
+  const status = podStatus(makePod(), runtimePod([], []), input({ hostIPs: [] }));
+  expect(Object.keys(JSON.parse(JSON.stringify(status))).sort()).toEqual([
+    "conditions",
+    "containerStatuses",
+    "phase",
+    "qosClass",
+    "startTime",
+  ]);
+});
+
+test("an ephemeral container has a status of its own", () => {
+  const pod = makePod({ ephemeralContainers: [{ name: "debug" }] });
+  const status = podStatus(pod, runtimePod(up, [container("a"), container("debug")]), input());
+  expect(status.ephemeralContainerStatuses).toMatchObject([
+    { name: "debug", state: { running: {} } },
+  ]);
+});
+
+test("from 1.36, a pod reports its cgroup's resources while it runs, and the allocated ones before", () => {
+  const limited = (memory: string) =>
+    makePod({ containers: [{ name: "a", resources: { limits: { memory } } }] });
+  const limits = (version: "1.35" | "1.36", containers: RuntimeContainer[]) =>
+    podStatus(
+      limited("2Gi"),
+      runtimePod(up, containers),
+      input({ gates: new FeatureGates({}, version), podResources: limited("1Gi").spec }),
+    ).resources?.limits;
+  expect(limits("1.36", [container("a")])).toEqual({ memory: "1Gi" });
+  expect(limits("1.36", [])).toEqual({ memory: "2Gi" });
+  expect(limits("1.35", [container("a")])).toBeUndefined();
+});
+
+describe("a pod whose sandbox has stopped", () => {
+  const withStatus = (pod: coreV1.Pod) => ({
+    ...pod,
+    status: podStatus(pod, runtimePod(up, [container("a")]), input()),
+  });
+  const stopped = runtimePod([sandbox({ ready: false })], [exited("a", 0)]);
+  const deleted = makePod({}, { deletionTimestamp: "2026-01-02T00:00:00Z" });
+
+  test("has no address after a reboot until the next is ready, because another pod may get it", () => {
+    const status = podStatus(withStatus(makePod()), stopped, input());
+    expect([status.podIP, status.podIPs]).toEqual([undefined, undefined]);
+  });
+
+  test.each<[string, coreV1.Pod, Partial<StatusInput>]>([
+    ["has completed", makePod({ restartPolicy: "Never" }), {}],
+    ["is deleted", deleted, {}],
+    ["is being stopped", makePod(), { terminating: true }],
+  ])("keeps its address if it %s", (_, pod, overrides) => {
+    expect(podStatus(withStatus(pod), stopped, input(overrides)).podIP).toBe("10.0.0.2");
+  });
+
+  test("keeps its address if it is deleted and the network is torn down first", () => {
+    const rt = runtimePod([sandbox({ ips: [] })], [exited("a", 0)]);
+    expect(podStatus(withStatus(deleted), rt, input()).podIP).toBe("10.0.0.2");
+  });
+});
+
+describe("the status of a failed pod is still updated", () => {
+  const pod = makePod({ ...two, restartPolicy: "Never" });
+  const after = (before: RuntimePod, rt: RuntimePod) => {
+    const status = { ...podStatus(pod, before, input()), phase: "Failed" as const };
+    return podStatus({ ...pod, status }, rt, input({ terminal: true }));
+  };
+  const exitCodes = ({ containerStatuses }: coreV1.PodStatus) =>
+    containerStatuses?.map((s) => s.state?.terminated?.exitCode);
+  const creating = runtimePod(up, [exited("a", 1)]);
+
+  test("if it shows a running container that the runtime has lost", () => {
+    const before = runtimePod(up, [exited("a", 1), container("b")]);
+    expect(exitCodes(after(before, runtimePod([], [])))).toEqual([1, 137]);
+  });
+
+  test("while the runtime has its containers", () => {
+    const rt = runtimePod([], [exited("a", 1), exited("b", 2)]);
+    expect(exitCodes(after(creating, rt))).toEqual([1, 2]);
+  });
+
+  test("while the runtime has its sandbox", () => {
+    const { conditions } = after(creating, runtimePod([sandbox({ ready: false })], []));
+    expect(conditions?.find((c) => c.type === "PodReadyToStartContainers")?.status).toBe("False");
+  });
+});
+
+test("a pod whose containers were removed after it ended keeps the address that its node had", () => {
+  const pod = makePod({ restartPolicy: "Never" });
+  const status = podStatus(pod, runtimePod(up, [exited("a", 0)]), input({ terminal: true }));
+  const moved = input({ terminal: true, hostIPs: ["192.0.2.9"] });
+  expect(podStatus({ ...pod, status }, runtimePod([], []), moved).hostIP).toBe("192.0.2.1");
+});
+
+test("a pod that has no sandbox yet fails when it is deleted", () => {
+  const nothing = runtimePod([], []);
+  const status = podStatus(makePod(), nothing, input());
+  expect(podStatus({ ...makePod(), status }, nothing, input({ terminal: true })).phase).toBe(
+    "Failed",
+  );
+});

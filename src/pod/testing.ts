@@ -6,6 +6,7 @@ import { defaultGates } from "../testing/default-version.ts";
 import { containerHash } from "./labels.ts";
 import type { ProbeResults } from "./probe-results.ts";
 import type { RuntimeContainer, RuntimePod, RuntimeSandbox } from "./runtime-pod.ts";
+import type { StatusInput } from "./status.ts";
 
 /** Returns a pod as the API server would serve it. */
 export function makePod(
@@ -77,5 +78,19 @@ export const probeResults = (overrides: Partial<ProbeResults> = {}): ProbeResult
   livenessFailed: () => false,
   startupFailed: () => false,
   started: () => true,
+  ...overrides,
+});
+
+/** The input for the status of an active pod whose probes all pass. */
+export const statusInput = (overrides: Partial<StatusInput> = {}): StatusInput => ({
+  runtimeName: "containerd",
+  reasons: new Map(),
+  started: () => true,
+  ready: () => true,
+  gates: defaultGates,
+  probeResults: probeResults(),
+  now: Date.UTC(2026, 0, 2),
+  hostIPs: ["192.0.2.1"],
+  terminal: false,
   ...overrides,
 });
