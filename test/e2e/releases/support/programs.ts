@@ -70,7 +70,7 @@ function useTodaysPackage(dir: string): void {
   symlinkSync(tools.root, join(dir, "node_modules/kubun"));
   shareHono(dir);
   // Some of its tests make a project of their own, and link the package there.
-  for (const file of new Bun.Glob("test/e2e/**/*.test.ts").scanSync(dir))
+  for (const file of new Bun.Glob("test/e2e/**/*.ts").scanSync(dir))
     edit(join(dir, file), (text) =>
       text.replaceAll(
         /(?<=symlinkSync\()root(?=, join\(\w+, "node_modules\/kubun"\)\))/g,
