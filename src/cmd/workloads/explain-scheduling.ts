@@ -99,7 +99,13 @@ async function savedConfiguration(server: string): Promise<SchedulerOptions["con
     return {};
   }
   const options = { args, cluster, dataDir: path, warn: () => undefined };
-  return (await configureScheduler(cluster.schedulerConfig, options)).configuration;
+  try {
+    return (await configureScheduler(cluster.schedulerConfig, options)).configuration;
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    warn(`the scheduler's configuration is left out: ${error.message}\nPass it with --config.`);
+    return {};
+  }
 }
 
 /** Why the scheduler last found no node for the pod. */

@@ -58,6 +58,16 @@ test("kubectl works whatever the hostname, and commands follow its context's nam
     code: 0,
   });
   expect(await scoresOf()).not.toContain("ImageLocality");
+  await machine.ok(["mv", "/run/s.yaml", "/run/moved.yaml"]);
+  expect(await scoresOf()).not.toContain("ImageLocality");
+  // Only root can read the cluster's copies.
+  const copies = "/run/state/clusters/dev/spec-files";
+  await machine.ok(["mv", copies, "/run/copies"]);
+  expect(await kubun("explain-scheduling web")).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining("configuration is left out"),
+  });
+  await machine.ok(["mv", "/run/copies", copies]);
   expect((await kubun("reach web service/web:80")).stderr).toContain("the Service's cluster IP");
 
   await kubectl(
