@@ -6,13 +6,7 @@ import { copy, deepEqual } from "../../api/equal.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { isUnchangedDefault, withoutDefaultsManager } from "../../api/rules/default-objects.ts";
 import { generateName } from "../../api/rules/generated-names.ts";
-import {
-  alreadyExists,
-  ClientMistakeError,
-  conflict,
-  isAlreadyExists,
-  notFound,
-} from "../../api/status.ts";
+import { alreadyExists, ClientMistakeError, isAlreadyExists, notFound } from "../../api/status.ts";
 import type { MutableObject, Stored } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import { Entry } from "../storage/entry.ts";
@@ -26,7 +20,6 @@ import {
   failedPrecondition,
   fromStored,
   nameMismatch,
-  OPTIMISTIC_LOCK_MESSAGE,
   type Write,
   type WriteOptions,
 } from "./steps.ts";
@@ -295,8 +288,7 @@ export async function update(
     objectToCreate.metadata ??= {};
     if (objectToCreate.metadata.uid)
       throw failedPrecondition({ resource, context }, key, "UID", objectToCreate.metadata.uid);
-    if (objectToCreate.metadata.resourceVersion && objectToCreate.metadata.resourceVersion !== "0")
-      throw conflict(groupResourceOf(resource), name, OPTIMISTIC_LOCK_MESSAGE);
+    // A resourceVersion guards only an existing object, so clients send one to "create if absent".
     delete objectToCreate.metadata.resourceVersion;
     objectToCreate.metadata.name ??= name;
     if (objectToCreate.metadata.name !== name)
