@@ -365,7 +365,8 @@ function unescapeValue(text: string): string {
  */
 export function parseFieldSelector(text: string): FieldSelector {
   const list: FieldRequirement[] = [];
-  for (const term of text.match(/(?:\\.|[^,\\])+|\\$/gs) ?? []) {
+  // Sorted, so that the order of the terms makes no difference to authorizers and their caches.
+  for (const term of text.match(/(?:\\.|[^,\\])+|\\$/gs)?.sort() ?? []) {
     const m = /^((?:\\.|[^=!\\])*?)(!=|==|=)(.*)$/s.exec(term);
     if (!m) throw new SelectorError(`invalid selector: '${text}'; can't understand '${term}'`);
     list.push({ field: m[1]!, operator: m[2] === "!=" ? "!=" : "=", value: unescapeValue(m[3]!) });
@@ -382,6 +383,17 @@ export function fieldRequirements(text: string | undefined): readonly FieldRequi
   if (!text) return [];
   try {
     return parseFieldSelector(text).requirements;
+  } catch (error) {
+    if (error instanceof SelectorError) return [];
+    throw error;
+  }
+}
+
+/** Like {@link fieldRequirements}, for a label selector. */
+export function labelRequirements(text: string | undefined): readonly Requirement[] {
+  if (!text) return [];
+  try {
+    return parseLabelSelector(text).requirements;
   } catch (error) {
     if (error instanceof SelectorError) return [];
     throw error;

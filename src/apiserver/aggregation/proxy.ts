@@ -9,7 +9,7 @@ import { fieldValue } from "../../rpc/model/fields.ts";
 import type { Incoming } from "../http/incoming.ts";
 import { isLegacyWatchPath, type ResourcePath, resourcePath } from "../http/path.ts";
 import { Reply, textReply } from "../http/reply.ts";
-import { resourceVerb } from "../http/request-info.ts";
+import { attributesOf, resourceVerb } from "../http/request-info.ts";
 import type { RequestInfo } from "../http/request-state.ts";
 import type { UserInfo } from "../model/request.ts";
 import type { Api } from "../verbs/api.ts";
@@ -207,13 +207,8 @@ export class AggregationProxy {
   }
 
   /** This server authorizes the request before the aggregated server does. */
-  async #authorize({
-    incoming,
-    user,
-    path,
-    target: parsedTarget,
-    watch,
-  }: ProxiedRequest): Promise<void> {
+  async #authorize(request: ProxiedRequest): Promise<void> {
+    const { incoming, user, path, target: parsedTarget, watch } = request;
     // The backend could resolve dot segments to a path that was not authorized.
     if (path.split("/").some((part) => part === "." || part === ".."))
       throw badRequest("the path has a segment that consists only of dots");
@@ -223,7 +218,7 @@ export class AggregationProxy {
     const verb = resourceVerb(incoming.method, target, watch || isLegacyWatchPath(path));
     if (!verb) throw methodNotAllowed();
     await this.#api.authorizeAttributes(
-      { user, verb, resource: target, path: "" },
+      attributesOf({ ...request, target, verb }, incoming.method, user),
       incoming.state.audit,
     );
   }

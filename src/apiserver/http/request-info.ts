@@ -1,9 +1,11 @@
 // Derives a request's RequestInfo, authorization attributes and metric labels from its method and
 // URL.
+
+import { decodeParameters } from "../../api/codec/query.ts";
 import type { Mutable } from "../../api/equal.ts";
-import { fieldRequirements } from "../../api/rules/selectors.ts";
 import { badRequest, StatusError } from "../../api/status.ts";
-import type { Attributes, UserInfo } from "../model/request.ts";
+import type { Attributes, ResourceAttributes, UserInfo } from "../model/request.ts";
+import { withSelectors } from "../model/selection.ts";
 import type { Incoming } from "./incoming.ts";
 import type { RequestLabels } from "./metrics.ts";
 import {
@@ -81,23 +83,24 @@ export function resourceVerb(
   return name === undefined && method === "DELETE" ? "deletecollection" : verbs[method];
 }
 
+const verbsWithSelectors = new Set(["list", "watch", "deletecollection"]);
+
 /** The authorization attributes of a request. The resource need not exist. */
 export function attributesOf(requestInfo: RequestInfo, method: string, user: UserInfo): Attributes {
   const { path, query, target, verb = method.toLowerCase() } = requestInfo;
   if (!target) return { user, verb, path };
-  const { group, version, resource, subresource, namespace } = target;
-  const hasSelector = verb === "list" || (verb === "watch" && !requestInfo.isLegacyWatch);
-  const selector = hasSelector ? fieldRequirements(query.get("fieldSelector") ?? "") : [];
-  const name =
-    target.name ?? selector.find((r) => r.field === "metadata.name" && r.operator === "=")?.value;
+  const { group, version, resource, subresource, namespace, name } = target;
   // A Namespace is authorized within its own namespace.
   const effectiveNamespace =
     namespace ?? (group === "" && resource === "namespaces" ? target.name : undefined);
-  const attributes: Mutable<NonNullable<Attributes["resource"]>> = { group, version, resource };
+  const attributes: Mutable<ResourceAttributes> = { group, version, resource };
   if (subresource) attributes.subresource = subresource;
   if (effectiveNamespace) attributes.namespace = effectiveNamespace;
   if (name) attributes.name = name;
-  return { user, verb, path, resource: attributes };
+  if (query.size === 0 || requestInfo.isLegacyWatch || !verbsWithSelectors.has(verb))
+    return { user, verb, path, resource: attributes };
+  const selectors = decodeParameters(query, ["fieldSelector", "labelSelector"]);
+  return { user, verb, path, resource: withSelectors(attributes, verb, selectors) };
 }
 
 const methods = new Set([

@@ -22,7 +22,7 @@ import type { ListResult } from "../registry/read.ts";
 import type { Watcher } from "../registry/watch.ts";
 import type { Entry } from "../storage/entry.ts";
 import { successMeta } from "../subresources/success.ts";
-import { type Api, listAuthorizationTarget, unknownPath } from "../verbs/api.ts";
+import { type Api, unknownPath } from "../verbs/api.ts";
 import { patchOf, readBody } from "./body.ts";
 import {
   EventEncoder,
@@ -42,6 +42,7 @@ import type { Incoming } from "./incoming.ts";
 import type { ResourcePath } from "./path.ts";
 import { deleteOptions, listOptions, watchOptions, writeOptions } from "./query.ts";
 import { Reply } from "./reply.ts";
+import { attributesOf } from "./request-info.ts";
 import type { Warnings } from "./warnings.ts";
 
 /** The longest delay of setTimeout. A longer one would fire immediately. */
@@ -160,7 +161,7 @@ export async function handleResource(
   request: ResourceRequest,
   handler: VerbHandler,
 ): Promise<Reply> {
-  const { incoming, target, query, verb, warnings } = request;
+  const { incoming, target, verb, warnings } = request;
   const { audit, markActive, waitTracker, requestInfo } = incoming.state;
   let kind = api.kind(target);
   if (!kind) {
@@ -189,7 +190,7 @@ export async function handleResource(
       context,
       verb,
       target,
-      listAuthorizationTarget(context, target, decodeParameters(query, ["fieldSelector"])),
+      attributesOf(requestInfo, incoming.method, request.user).resource,
     );
     throw error;
   }

@@ -1,6 +1,6 @@
 // The transport-independent types of a request: user, context and authorization attributes.
 
-import type { FieldRequirement } from "../../api/rules/selectors.ts";
+import type { FieldRequirement, Requirement } from "../../api/rules/selectors.ts";
 import type { AuditContext } from "./audit.ts";
 import type { WaitTracker } from "./waits.ts";
 
@@ -41,7 +41,7 @@ export interface RequestContext {
   readonly fieldValidation?: "Ignore" | "Warn" | "Strict";
   /** Takes over fields that another manager owns; apply only. */
   readonly force?: boolean;
-  /** A watch is authorized without its field selector, as on the deprecated /watch/ paths. */
+  /** A watch is authorized without its selectors, as on the deprecated /watch/ paths. */
   readonly authorizesWithoutSelector?: boolean;
   /** Set if the request is audited. */
   readonly audit?: AuditContext | undefined;
@@ -55,21 +55,24 @@ export interface RequestContext {
   warn?(text: string): void;
 }
 
+export interface ResourceAttributes {
+  readonly group: string;
+  readonly version: string;
+  readonly resource: string;
+  readonly subresource?: string;
+  readonly namespace?: string;
+  readonly name?: string;
+  /** The selectors of a list, watch or deletecollection, if they can be parsed. */
+  readonly fieldSelector?: readonly FieldRequirement[];
+  readonly labelSelector?: readonly Requirement[];
+}
+
 /** The authorization attributes of a request. */
 export interface Attributes {
   readonly user: UserInfo;
   readonly verb: string;
   /** Absent for a non-resource URL. */
-  readonly resource?: {
-    readonly group: string;
-    readonly version: string;
-    readonly resource: string;
-    readonly subresource?: string;
-    readonly namespace?: string;
-    readonly name?: string;
-    /** The field selector of a list, watch or deletecollection, if it can be parsed. */
-    readonly fieldSelector?: readonly FieldRequirement[];
-  };
+  readonly resource?: ResourceAttributes;
   readonly path: string;
 }
 
@@ -96,5 +99,5 @@ export type AuthorizationCheck = (attributes: Attributes) => boolean | Promise<b
 export interface Grant {
   readonly user: UserInfo;
   /** Whether the same caller may use the same verb on a wider target. This check is not audited. */
-  covers(resource: NonNullable<Attributes["resource"]>): Promise<boolean>;
+  covers(resource: ResourceAttributes): Promise<boolean>;
 }

@@ -6,7 +6,6 @@ import { copy } from "../../api/equal.ts";
 import { type Kind, patchTypesOf } from "../../api/kinds/model/kind.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { valuesAddedByPatch } from "../../api/patch/json.ts";
-import { type FieldRequirement, fieldRequirements } from "../../api/rules/selectors.ts";
 import {
   badRequest,
   internalError,
@@ -21,7 +20,8 @@ import type { ListOptions, PatchType, Target, WatchOptions } from "../../client/
 import { nodeNameOfUser } from "../auth/node-identity.ts";
 import { forbiddenFor } from "../auth/rbac.ts";
 import type { AuditContext } from "../model/audit.ts";
-import type { Attributes, Decision, RequestContext } from "../model/request.ts";
+import type { Attributes, Decision, RequestContext, ResourceAttributes } from "../model/request.ts";
+import { withSelectors } from "../model/selection.ts";
 import { runAdmission } from "../registry/admit.ts";
 import type { Body, RequestScope } from "../registry/body.ts";
 import {
@@ -70,8 +70,6 @@ type NamedTarget = Target & { name: string };
  */
 type LazyBody<T> = T | (() => Promise<T>);
 
-type AuthorizationTarget = Target & { fieldSelector?: readonly FieldRequirement[] };
-
 /** Subresources that any kind can have. */
 const commonSubresources: Readonly<Record<string, Subresource>> = {
   status: { read: readWholeObject },
@@ -109,7 +107,7 @@ export class Api {
     context: RequestContext,
     verb: string,
     target: Target,
-    authorizedTarget: AuthorizationTarget = target,
+    authorizedTarget: ResourceAttributes = target,
   ): Promise<void> | void {
     const resource = isNamespaceRequest(authorizedTarget)
       ? { ...authorizedTarget, namespace: authorizedTarget.name! }
@@ -133,7 +131,7 @@ export class Api {
     context: RequestContext,
     verb: string,
     target: Target,
-    authorizedTarget?: AuthorizationTarget,
+    authorizedTarget?: ResourceAttributes,
   ): Promise<void> | void {
     const retryWhenFresh = async (error: unknown) => {
       if (nodeNameOfUser(context.user) === undefined || !isForbidden(error)) throw error;
@@ -250,7 +248,7 @@ export class Api {
       context,
       "list",
       target,
-      listAuthorizationTarget(context, target, options),
+      withSelectors(target, "list", options),
     );
     if (wait) await wait;
     const virtual = this.virtual(target);
@@ -274,7 +272,7 @@ export class Api {
       context,
       "watch",
       target,
-      listAuthorizationTarget(context, target, options),
+      context.authorizesWithoutSelector ? target : withSelectors(target, "watch", options),
     );
     if (wait) await wait;
     return watch(
@@ -527,10 +525,8 @@ export class Api {
     lazyBody: LazyBody<DeleteOptions>,
     selection: ListOptions,
   ) {
-    await this.authorize(context, "deletecollection", target, {
-      ...target,
-      fieldSelector: fieldRequirements(selection.fieldSelector),
-    });
+    const selected = withSelectors(target, "deletecollection", selection);
+    await this.authorize(context, "deletecollection", target, selected);
     const options = typeof lazyBody === "function" ? await lazyBody() : lazyBody;
     const resource = this.resource(target);
     if (!resource.info.deleteCollection) throw methodNotAllowed();
@@ -579,22 +575,6 @@ function checkScope(
   if (namespaced === (namespace !== undefined)) return;
   if (!namespaced || name !== undefined) throw unknownPath();
   if (verb !== "list" && verb !== "watch") throw methodNotAllowed();
-}
-
-/**
- * The target of a list or watch. Selecting a single name requires permission only for that name.
- */
-export function listAuthorizationTarget(
-  context: RequestContext,
-  target: Target,
-  options: ListOptions,
-): AuthorizationTarget {
-  if (!options.fieldSelector || context.authorizesWithoutSelector) return target;
-  const fieldSelector = fieldRequirements(options.fieldSelector);
-  const name =
-    target.name ??
-    fieldSelector.find((r) => r.field === "metadata.name" && r.operator === "=")?.value;
-  return name ? { ...target, name, fieldSelector } : { ...target, fieldSelector };
 }
 
 /** Builds upstream's 404 error for an unknown URL path. */

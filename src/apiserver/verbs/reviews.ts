@@ -10,10 +10,13 @@ import type { Kind } from "../../api/kinds/model/kind.ts";
 import { labelValue, qualifiedName } from "../../api/names.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
 import {
+  expressionOperators,
   type FieldRequirement,
   fieldRequirements,
+  labelRequirements,
   parseFieldSelector,
   parseLabelSelector,
+  type Requirement,
 } from "../../api/rules/selectors.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { badRequest, invalid } from "../../api/status.ts";
@@ -179,6 +182,7 @@ function attributes(spec: authz.SubjectAccessReviewSpec, user: UserInfo): Attrib
     namespace,
     name,
     fieldSelector,
+    labelSelector,
   } = r!;
   return {
     user,
@@ -186,12 +190,13 @@ function attributes(spec: authz.SubjectAccessReviewSpec, user: UserInfo): Attrib
     path: "",
     resource: {
       group,
-      version,
+      version: version || "*",
       resource,
       ...(subresource ? { subresource } : {}),
       ...(namespace ? { namespace } : {}),
       ...(name ? { name } : {}),
       ...(fieldSelector ? { fieldSelector: exactRequirements(fieldSelector) } : {}),
+      ...(labelSelector ? { labelSelector: knownRequirements(labelSelector) } : {}),
     },
   };
 }
@@ -215,6 +220,21 @@ const exactRequirements = ({
         const operator = fieldOperators[given];
         return operator && values.length === 1 ? [{ field: key, operator, value: values[0]! }] : [];
       });
+
+/** The label requirements whose operators this server knows. */
+const knownRequirements = ({
+  rawSelector,
+  requirements = [],
+}: authz.LabelSelectorAttributes): readonly Requirement[] =>
+  requirements.length === 0
+    ? labelRequirements(rawSelector)
+    : requirements
+        .filter(({ operator }) => operators.includes(operator))
+        .map(({ key, operator, values = [] }) => ({
+          key,
+          operator: expressionOperators[operator]!,
+          values,
+        }));
 
 const subject = (spec: authz.SubjectAccessReviewSpec): UserInfo => ({
   name: spec.user ?? "",

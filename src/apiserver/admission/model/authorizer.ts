@@ -7,7 +7,7 @@ import { boolType, opaque, stringType } from "../../../api/cel/model/types.ts";
 import { Opaque } from "../../../api/cel/model/values.ts";
 import type { AdmissionRequest } from "../../../api/gen/admission/v1.ts";
 import { dns1123Label, dns1123Subdomain } from "../../../api/names.ts";
-import { fieldRequirements } from "../../../api/rules/selectors.ts";
+import { fieldRequirements, labelRequirements } from "../../../api/rules/selectors.ts";
 import type { Attributes, UserInfo } from "../../model/request.ts";
 
 const type = (name: string) => opaque(`kubernetes.authorization.${name}`);
@@ -148,13 +148,12 @@ export const authorizerFunctions: Functions = {
       unitCost,
     ),
   ],
-  // No authorizer uses label selectors.
   labelSelector: [
     memberOverload(
       "resourcecheck_labelselector",
       [resourceType, stringType],
       resourceType,
-      (c: Check) => c,
+      (c: Check, text: string) => c.withAttributes({ labelSelector: labelRequirements(text) }),
       unitCost,
     ),
   ],

@@ -47,6 +47,45 @@ const spec = {
 
 const options = { variables: { request: typeOfSchema(spec)! } };
 
+type Selector = authorization.LabelSelectorAttributes | authorization.FieldSelectorAttributes;
+
+const selectorWithZeroValues = ({ requirements = [] }: Selector): object => ({
+  requirements: requirements.map((one) => ({ values: [], ...one })),
+});
+
+const emptyResource = {
+  namespace: "",
+  verb: "",
+  group: "",
+  version: "",
+  resource: "",
+  subresource: "",
+  name: "",
+};
+
+/**
+ * A condition sees every string, list and map, even an empty one. Only the two kinds of attributes
+ * and the selectors can be absent.
+ */
+function withZeroValues(request: authorization.SubjectAccessReviewSpec): object {
+  const { resourceAttributes: r, nonResourceAttributes: n } = request;
+  const resourceAttributes = r && {
+    ...emptyResource,
+    ...r,
+    ...(r.fieldSelector && { fieldSelector: selectorWithZeroValues(r.fieldSelector) }),
+    ...(r.labelSelector && { labelSelector: selectorWithZeroValues(r.labelSelector) }),
+  };
+  return {
+    user: "",
+    uid: "",
+    groups: [],
+    extra: {},
+    ...request,
+    ...(resourceAttributes && { resourceAttributes }),
+    ...(n && { nonResourceAttributes: { path: "", verb: "", ...n } }),
+  };
+}
+
 /** Whether to call the webhook. Throws if an expression fails. */
 export type Matcher = (request: authorization.SubjectAccessReviewSpec) => boolean;
 
@@ -63,7 +102,7 @@ export function compileMatchConditions(
     return found;
   });
   return (request) => {
-    const value = fromJson(request as never, spec);
+    const value = fromJson(withZeroValues(request) as never, spec);
     let problem: unknown;
     for (const { program } of compiled)
       try {

@@ -3,7 +3,8 @@ import type * as authorization from "../../../api/gen/authorization/v1.ts";
 import { fieldRequirements } from "../../../api/rules/selectors.ts";
 import { SimulatedClock } from "../../../platform/time/clock.ts";
 import type { Attributes } from "../../model/request.ts";
-import { AuthorizationWebhook, type AuthorizationWebhookOptions, specOf } from "./webhook.ts";
+import { specOf } from "./spec.ts";
+import { AuthorizationWebhook, type AuthorizationWebhookOptions } from "./webhook.ts";
 
 type Status = Partial<authorization.SubjectAccessReviewStatus>;
 
@@ -30,7 +31,7 @@ function setUp(status: Status, options: Partial<AuthorizationWebhookOptions> = {
 }
 
 describe("a SubjectAccessReview", () => {
-  const pods = { group: "", version: "v1", resource: "pods", namespace: "team" };
+  const pods = { group: "metrics.k8s.io", version: "v1", resource: "pods", namespace: "team" };
 
   test("has only the fields that the request has", () => {
     expect(specOf(request)).toStrictEqual(spec);

@@ -7,6 +7,7 @@ import { LruCache } from "../../../platform/lru-cache.ts";
 import type { Attributes, Decision } from "../../model/request.ts";
 import type { Matcher } from "./conditions.ts";
 import type { ReviewClient } from "./review-client.ts";
+import { specOf } from "./spec.ts";
 
 const log = logger("kube-apiserver");
 const MAX_CACHED = 8192;
@@ -35,36 +36,6 @@ interface CacheEntry {
 }
 
 const noOpinion: Decision = { allowed: false, reason: "" };
-
-/** Converts attributes to a SubjectAccessReview spec. */
-export function specOf({
-  user,
-  verb,
-  path,
-  resource,
-}: Attributes): authorization.SubjectAccessReviewSpec {
-  const { fieldSelector, ...names } = resource ?? {};
-  const requirements = fieldSelector?.map(({ field, operator, value }) => ({
-    key: field,
-    operator: operator === "=" ? "In" : "NotIn",
-    values: [value],
-  }));
-  return {
-    user: user.name,
-    groups: [...user.groups],
-    ...(user.uid ? { uid: user.uid } : {}),
-    ...(user.extra ? { extra: user.extra as Record<string, string[]> } : {}),
-    ...(resource
-      ? {
-          resourceAttributes: {
-            verb,
-            ...names,
-            ...(requirements?.length ? { fieldSelector: { requirements } } : {}),
-          },
-        }
-      : { nonResourceAttributes: { path, verb } }),
-  };
-}
 
 export class AuthorizationWebhook {
   readonly #options: AuthorizationWebhookOptions;

@@ -116,7 +116,6 @@ test("a webhook can allow, deny or have no opinion", async () => {
   expect(reviews.map(({ user }) => user)).not.toContain("unasked");
   expect(reviews.find((a) => a.resourceAttributes?.verb === "get")?.resourceAttributes).toEqual({
     verb: "get",
-    group: "",
     version: "v1",
     resource: "configmaps",
     namespace: "default",
@@ -233,4 +232,50 @@ test("an invalid configuration is rejected with the reason", async () => {
   await expect(Authorization.open(path)).rejects.toThrow(
     "authorizers[0].matchConditions[0].expression: Invalid value",
   );
+});
+
+test.each([
+  ["list", "GET", ""],
+  ["watch", "GET", "&watch=1&timeoutSeconds=1"],
+  ["deletecollection", "DELETE", ""],
+])("a webhook gets the label and field selectors of a %s", async (verb, method, more) => {
+  const labels = encodeURIComponent("tier notin (b,a),!old,app=web,size>1");
+  await code(
+    "jane",
+    method,
+    `${MAPS}?labelSelector=${labels}&fieldSelector=metadata.name=b${more}`,
+  );
+  expect(reviews.at(-1)?.resourceAttributes).toEqual({
+    verb,
+    version: "v1",
+    resource: "configmaps",
+    namespace: "default",
+    ...(method === "GET" && { name: "b" }),
+    fieldSelector: { requirements: [{ key: "metadata.name", operator: "In", values: ["b"] }] },
+    labelSelector: {
+      requirements: [
+        { key: "app", operator: "In", values: ["web"] },
+        { key: "old", operator: "DoesNotExist" },
+        { key: "tier", operator: "NotIn", values: ["a", "b"] },
+      ],
+    },
+  });
+});
+
+test("a webhook gets the label selector of a SubjectAccessReview, and * for no version", async () => {
+  const requirements = [{ key: "app", operator: "In", values: ["web"] }];
+  const selectors = [
+    { rawSelector: "app=web" },
+    { requirements: [...requirements, { key: "size", operator: "Newer" }] },
+  ];
+  for (const [i, labelSelector] of selectors.entries()) {
+    const user = `reviewed-${i}`;
+    await api.call("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", {
+      spec: { user, resourceAttributes: { verb: "list", labelSelector } },
+    });
+    expect(reviews.at(-1)).toEqual({
+      user,
+      resourceAttributes: { verb: "list", version: "*", labelSelector: { requirements } },
+    });
+  }
 });
