@@ -14,8 +14,8 @@ import {
   runtimeClasses,
   serviceAccounts,
 } from "../../client/resources.ts";
+import { QUIET_PERIOD, QuietPeriods } from "../../platform/time/quiet-period.ts";
 import type { ControllerContext } from "./context.ts";
-import { QUIET_PERIOD, QuietPeriods } from "./quiet-period.ts";
 
 interface Refusal {
   readonly error: unknown;

@@ -13,6 +13,7 @@ import {
   storageClasses,
 } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
+import { QuietPeriods } from "../../platform/time/quiet-period.ts";
 import {
   type Controller,
   type ControllerContext,
@@ -20,7 +21,6 @@ import {
   queueOptions,
 } from "../framework/context.ts";
 import { Expectations } from "../framework/expectations.ts";
-import { QuietPeriods } from "../framework/quiet-period.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { remove, type Write } from "../framework/write.ts";
 import { syncClaim } from "./claim.ts";

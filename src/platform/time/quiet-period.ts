@@ -1,6 +1,6 @@
 // Waits for the end of a user's change. A file or a script is applied one object at a time, and a
 // choice that cannot be undone must not be made between two of them.
-import type { Clock, Timer } from "../../platform/time/clock.ts";
+import type { Clock, Timer } from "./clock.ts";
 
 /** Milliseconds without a change. Two kubectl commands of a script are closer, on a busy machine too. */
 export const QUIET_PERIOD = 2000;

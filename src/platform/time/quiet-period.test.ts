@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { SimulatedClock } from "../../platform/time/clock.ts";
+import { SimulatedClock } from "./clock.ts";
 import { MAX_WAIT, QUIET_PERIOD, QuietPeriods } from "./quiet-period.ts";
 
 /** When the work runs, after this many changes that are 500 ms apart. */
