@@ -3,6 +3,7 @@ import { afterEach, expect, test } from "bun:test";
 import { generateKeyPairSync } from "node:crypto";
 import type * as rbac from "../api/gen/rbac/v1.ts";
 import { DEFAULT_VERSION } from "../api/version.ts";
+import { controllerRules } from "../controllers/table.ts";
 import { MemoryStore } from "../store/memory.ts";
 import { revokedRules } from "./auth/bootstrap-roles.ts";
 import { AUTOUPDATE } from "./auth/reconcile.ts";
@@ -16,6 +17,7 @@ afterEach(async () => {
 
 async function start(store: MemoryStore) {
   const api = new ApiServer({
+    controllerRules,
     kubernetesVersion: DEFAULT_VERSION,
     store,
     listen: [],

@@ -5,6 +5,7 @@ import type { FeatureGates } from "../api/features/gates.ts";
 import type * as rbac from "../api/gen/rbac/v1.ts";
 import { kindOf } from "../api/kinds/mod.ts";
 import { type KubeObject, parseApiVersion } from "../api/object.ts";
+import type { ControllerRules } from "../api/rules/rbac.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { SYSTEM_CLUSTER_CRITICAL, SYSTEM_NODE_CRITICAL } from "../api/rules/well-known.ts";
 import { randomUUID } from "../platform/uuid.ts";
@@ -47,7 +48,10 @@ const systemObjects = (creationTimestamp: string, gates: FeatureGates): KubeObje
   ...bootstrapFlowControlObjects(creationTimestamp, gates),
 ];
 
-function startupObjects(gates: FeatureGates): KubeObject[] {
+function startupObjects(
+  gates: FeatureGates,
+  controllers: ControllerRules | undefined,
+): KubeObject[] {
   return [
     ...priorityClasses.map(([name, value, description]) => ({
       kind: "PriorityClass",
@@ -57,7 +61,7 @@ function startupObjects(gates: FeatureGates): KubeObject[] {
       description,
       preemptionPolicy: "PreemptLowerPriority",
     })),
-    ...bootstrapRbac(gates),
+    ...bootstrapRbac(gates, controllers),
   ];
 }
 
@@ -71,10 +75,11 @@ export async function bootstrap(
   resources: Resources,
   now: number,
   gates: FeatureGates,
+  controllers?: ControllerRules,
 ): Promise<void> {
   const all = [
     ...systemObjects(timestamp(now), gates),
-    ...startupObjects(gates),
+    ...startupObjects(gates, controllers),
     ...builtinServices(now, resources.disabled),
   ];
   const { watchCache: roles } = resources.mustFind(

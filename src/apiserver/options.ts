@@ -1,4 +1,6 @@
+import type { FeatureGates } from "../api/features/gates.ts";
 import type { FlagValues } from "../api/options/settings.ts";
+import type { ControllerRules } from "../api/rules/rbac.ts";
 import type { KubernetesVersion } from "../api/version.ts";
 import type { StoreClient } from "../client/etcd/store-client.ts";
 import type { TimeSlicer } from "../platform/time/time-slicer.ts";
@@ -90,6 +92,8 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   disabledAdmission?: readonly string[];
   /** The configuration of admission plugins, by name. */
   admissionConfig?: PluginConfigurations;
+  /** Returns the RBAC rules of the controllers. Without it, they get no ClusterRoles. */
+  controllerRules?: (gates: FeatureGates) => ControllerRules;
   /** Explains scheduling and network policy decisions. */
   explainers?: Explainers;
   /** Serves /console; without it that path is not found. */

@@ -91,7 +91,8 @@ export class ApiServer implements Component {
     await this.#options.encryption?.waitForStart();
     await this.#coreComponents.start(groupMember("watch cache", storages));
     // The RBAC roles must exist before the first request, or it would be denied.
-    await bootstrap(registry.resources, registry.now(), registry.gates);
+    const controllerRules = this.#options.controllerRules?.(registry.gates);
+    await bootstrap(registry.resources, registry.now(), registry.gates, controllerRules);
     if (this.#options.history) await this.#startHistory(this.#options.history);
     await this.#coreComponents.start(groupMember("custom resources", customResources));
     await appLoaded;

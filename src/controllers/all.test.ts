@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 const text = (file: string) => readFileSync(join(import.meta.dirname, file), "utf8");
@@ -12,10 +12,10 @@ const loadedAlone = [
 ];
 
 test("all.ts imports every other controller in the table", () => {
-  const inTable = Array.from(
-    text("table.ts").matchAll(/import\("([^"]+)"\)/g),
-    ([, file]) => file!,
-  );
+  const descriptors = readdirSync(join(import.meta.dirname, "descriptors"))
+    .map((file) => text(`descriptors/${file}`))
+    .join();
+  const inTable = Array.from(descriptors.matchAll(/import\("\.([^"]+)"\)/g), ([, file]) => file!);
   const together = Array.from(text("all.ts").matchAll(/^import "([^"]+)"/gm), ([, file]) => file!);
   expect([...together, ...loadedAlone].sort()).toEqual([...new Set(inTable)].sort());
 });

@@ -1,9 +1,9 @@
 // kube-controller-manager: runs upstream's controllers, under upstream's names, on one set of
 // shared informers.
 //
-// Start with table.ts, which lists them. Each controller has a directory, where core.ts makes the
-// decisions without I/O and controller.ts watches and writes. replicaset/ is a short example, and
-// framework/ has the shared code.
+// Start with descriptors/, which lists them. Each controller has a directory, where core.ts makes
+// the decisions without I/O and controller.ts watches and writes. replicaset/ is a short example,
+// and framework/ has the shared code.
 
 import { gatesOf } from "../api/features/gates.ts";
 import { type ComponentInfo, componentInfo } from "../api/features/z-pages.ts";

@@ -11,6 +11,7 @@ import { ApiServer } from "../apiserver/mod.ts";
 import { nodes, pods, resource, services } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { ControllerManager } from "../controllers/mod.ts";
+import { controllerRules } from "../controllers/table.ts";
 import type { Component } from "../platform/component.ts";
 import { Proxy as KubeProxy } from "../proxy/mod.ts";
 import { MemoryStore } from "../store/memory.ts";
@@ -63,6 +64,7 @@ describe.skipIf(lacks(...hosts, "nft", "curl", "conntrack"))("Services between h
       await server.stdout.getReader().read();
     }
     const server = new ApiServer({
+      controllerRules,
       kubernetesVersion: DEFAULT_VERSION,
       store: new MemoryStore(),
       listen: [],

@@ -10,6 +10,7 @@ import type { StoreClient } from "../client/etcd/store-client.ts";
 import { type KeyPair, Pki } from "../cluster/credentials/pki.ts";
 import { explainersFor } from "../components/apiserver/explainers.ts";
 import { serveConsole } from "../console/mod.ts";
+import { controllerRules } from "../controllers/table.ts";
 import { stringifyJson } from "../platform/bigint-json.ts";
 import { MemoryStore } from "../store/memory.ts";
 
@@ -66,6 +67,7 @@ export async function startApiServer({
     organizations: ["system:masters"],
   });
   const api = new ApiServer({
+    controllerRules,
     kubernetesVersion,
     store: new MemoryStore(),
     listen: [{ host: "127.0.0.1", port: 0 }],

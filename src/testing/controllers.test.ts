@@ -28,6 +28,7 @@ import {
 import { ServiceAccountTransports } from "../client/service-account.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { ControllerManager } from "../controllers/mod.ts";
+import { controllerRules } from "../controllers/table.ts";
 import { MemoryStore } from "../store/memory.ts";
 import { testPki } from "./certificates.ts";
 import { lacks } from "./needs.ts";
@@ -50,6 +51,7 @@ async function cluster(over: "direct" | "http"): Promise<TestCluster> {
     pki.issue("admin", "system:masters"),
   ]);
   const api = new ApiServer({
+    controllerRules,
     kubernetesVersion: DEFAULT_VERSION,
     store: new MemoryStore(),
     listen: [{ host: "127.0.0.1", port: 0 }],

@@ -2,6 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 import { StatusError } from "../../api/status.ts";
+import { controllerRules } from "../../controllers/table.ts";
 import { issueCertificate } from "../../platform/crypto/certificate.ts";
 import { defaultGates } from "../../testing/default-version.ts";
 import type { Attributes, UserInfo } from "../model/request.ts";
@@ -168,7 +169,7 @@ describe("service account tokens", () => {
 });
 
 describe("role-based access control", () => {
-  const objects = bootstrapRbac(defaultGates);
+  const objects = bootstrapRbac(defaultGates, controllerRules(defaultGates));
   const roles = new Map(
     objects
       .filter((o) => o.kind === "ClusterRole")

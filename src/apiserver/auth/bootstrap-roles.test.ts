@@ -1,14 +1,15 @@
 import { expect, test } from "bun:test";
 import { FeatureGates } from "../../api/features/gates.ts";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
-import { bootstrapRbac } from "./bootstrap-roles.ts";
+import { controllerRules } from "../../controllers/table.ts";
+import { bootstrapRbac, CONTROLLER_ROLE_PREFIX } from "./bootstrap-roles.ts";
 import { uncoveredRules } from "./covers.ts";
-import { CONTROLLER_ROLE_PREFIX } from "./roles/by-version.ts";
 
-const rolesOf = (version: "1.35" | "1.36" | "1.37" | "1.38"): rbac.ClusterRole[] =>
-  bootstrapRbac(new FeatureGates({}, version)).filter(
-    ({ kind }) => kind === "ClusterRole",
-  ) as rbac.ClusterRole[];
+const rolesOf = (version: "1.35" | "1.36" | "1.37" | "1.38"): rbac.ClusterRole[] => {
+  const gates = new FeatureGates({}, version);
+  const objects = bootstrapRbac(gates, controllerRules(gates));
+  return objects.filter(({ kind }) => kind === "ClusterRole") as rbac.ClusterRole[];
+};
 const ofControllers = (roles: rbac.ClusterRole[]): rbac.PolicyRule[] =>
   roles.flatMap(({ metadata, rules }) =>
     metadata.name!.startsWith(CONTROLLER_ROLE_PREFIX) ? rules! : [],
@@ -31,3 +32,16 @@ test.each(["1.36", "1.37", "1.38"] as const)(
     expect(uncoveredRules(shared.rules!, [publishes])).toHaveLength(version === "1.36" ? 1 : 0);
   },
 );
+
+test("a new controller's rules reach its service account and the shared identity", () => {
+  const rules = [{ apiGroups: [""], resources: ["limitranges"], verbs: ["create"] }];
+  const controllers = { byServiceAccount: { limits: rules }, ofManager: rules };
+  const objects = bootstrapRbac(new FeatureGates({}, "1.35"), controllers);
+  const named = (name: string) => objects.filter(({ metadata }) => metadata.name === name);
+  expect(named("system:controller:limits")).toMatchObject([
+    { rules },
+    { subjects: [{ kind: "ServiceAccount", namespace: "kube-system", name: "limits" }] },
+  ]);
+  const [shared] = named("system:kube-controller-manager") as rbac.ClusterRole[];
+  expect(uncoveredRules(shared!.rules!, rules)).toEqual([]);
+});

@@ -7,15 +7,23 @@ import type * as rbac from "../../api/gen/rbac/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { aggregatedRules } from "../../api/rules/aggregation.ts";
 import { AGENT_GROUP, JOIN_GROUP } from "../../api/rules/node-join.ts";
+import {
+  ALL,
+  type ControllerRules,
+  nonResourceRule,
+  READ,
+  type Rules,
+  rule,
+  WRITE,
+} from "../../api/rules/rbac.ts";
 import { uncoveredRules } from "./covers.ts";
 import { AUTOUPDATE } from "./reconcile.ts";
-import { CONTROLLER_ROLE_PREFIX, rulesByVersion, TRUST_BUNDLE_READER } from "./roles/by-version.ts";
+import { rulesByVersion, TRUST_BUNDLE_READER } from "./roles/by-version.ts";
 import { componentRoles } from "./roles/components.ts";
-import { controllers } from "./roles/controllers.ts";
 import { namespacedRoles } from "./roles/namespaced.ts";
-import { ALL, nonResourceRule, READ, type Rules, rule, WRITE } from "./roles/rule.ts";
 import { userFacingRoles } from "./roles/user-facing.ts";
 
+export const CONTROLLER_ROLE_PREFIX = "system:controller:";
 const GROUP = "rbac.authorization.k8s.io";
 const CALICO = "projectcalico.org crd.projectcalico.org";
 const METRICS_READER = "system:aggregate-metrics-to-view";
@@ -29,13 +37,7 @@ export const nodeRules = (gates: FeatureGates): readonly rbac.PolicyRule[] => [
   ...(rulesByVersion(gates)["system:node"] ?? []),
 ];
 
-/** Load balancer addresses are allocated as IPAddress objects. */
-const ipAddressRules = [rule("get list watch create delete", "networking.k8s.io", "ipaddresses")];
-
-/**
- * The rules for kubun's controllers, which share one identity. Upstream uses one service account
- * per controller.
- */
+/** The rules of kube-controller-manager's identity, to which those of its controllers are added. */
 const controllerManagerRules: readonly rbac.PolicyRule[] = [
   rule(READ, "*", "*"),
   rule(
@@ -53,16 +55,6 @@ const controllerManagerRules: readonly rbac.PolicyRule[] = [
   // any kind.
   rule("update patch delete deletecollection", "*", "*"),
   rule("escalate", GROUP, "clusterroles"),
-  ...controllers["certificate-controller"]!,
-  // Needed to approve the CSRs of nodes that are added with `kubun join`.
-  rule(
-    "approve",
-    "certificates.k8s.io",
-    "signers",
-    "kubernetes.io/kubelet-serving kubernetes.io/kube-apiserver-client",
-  ),
-  ...controllers["horizontal-pod-autoscaler"]!,
-  ...ipAddressRules,
   rule(ALL, "coordination.k8s.io", "leases"),
 ];
 
@@ -143,7 +135,6 @@ const kubunRoles: Rules = {
     ),
   ],
   "system:kube-controller-manager": controllerManagerRules,
-  [`${CONTROLLER_ROLE_PREFIX}service-controller`]: ipAddressRules,
   // metrics-server's manifest normally provides these rules.
   [METRICS_READER]: [rule(READ, "metrics.k8s.io", "nodes pods")],
 };
@@ -227,23 +218,25 @@ const clusterRole = (
   rules: [...rules],
 });
 
-const controllerRoles: Rules = Object.fromEntries(
-  Object.entries(controllers).map(([name, rules]) => [CONTROLLER_ROLE_PREFIX + name, rules]),
-);
-
-function clusterRoles(gates: FeatureGates): rbac.ClusterRole[] {
-  const versioned = rulesByVersion(gates);
-  // kubun's controllers share one identity, which needs every rule that a version or a feature gate
-  // adds to any controller.
-  const added = Object.entries(versioned).flatMap(([name, rules]) =>
-    name.startsWith(CONTROLLER_ROLE_PREFIX) ? rules : [],
+function controllerRoles({ byServiceAccount, ofManager }: ControllerRules): Rules {
+  const roles = Object.entries(byServiceAccount).map(([name, rules]) => [
+    CONTROLLER_ROLE_PREFIX + name,
+    rules,
+  ]);
+  const uncovered = ofManager.filter(
+    (rule) => uncoveredRules(controllerManagerRules, [rule]).length > 0,
   );
-  const shared: Rules = {
-    "system:kube-controller-manager": added.filter(
-      (rule) => uncoveredRules(controllerManagerRules, [rule]).length > 0,
-    ),
-  };
-  const tables = [componentRoles, userFacingRoles, controllerRoles, versioned, kubunRoles, shared];
+  return { ...Object.fromEntries(roles), "system:kube-controller-manager": uncovered };
+}
+
+function clusterRoles(gates: FeatureGates, controllers: ControllerRules): rbac.ClusterRole[] {
+  const tables = [
+    componentRoles,
+    userFacingRoles,
+    kubunRoles,
+    controllerRoles(controllers),
+    rulesByVersion(gates),
+  ];
   const names = new Set(tables.flatMap(Object.keys));
   const roles = [...names].map((name) =>
     clusterRole(
@@ -298,8 +291,11 @@ const namespacedRbac = (gates: FeatureGates): KubeObject[] =>
   );
 
 /** Builds the bootstrap roles and bindings from the tables above. */
-export function bootstrapRbac(gates: FeatureGates): KubeObject[] {
-  const roles = clusterRoles(gates);
+export function bootstrapRbac(
+  gates: FeatureGates,
+  controllers: ControllerRules = { byServiceAccount: {}, ofManager: [] },
+): KubeObject[] {
+  const roles = clusterRoles(gates, controllers);
   const names = roles.map((role) => role.metadata.name!);
   return [
     ...roles,

@@ -17,6 +17,7 @@ import {
   serviceAccounts,
 } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { controllerRules } from "../../controllers/table.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { testPki } from "../../testing/certificates.ts";
 import { until } from "../../testing/until.ts";
@@ -35,6 +36,7 @@ beforeAll(async () => {
   ]);
   const keys = generateKeyPairSync("ec", { namedCurve: "P-256" });
   api = new ApiServer({
+    controllerRules,
     kubernetesVersion: DEFAULT_VERSION,
     store: new MemoryStore(),
     listen: [{ host: "127.0.0.1", port: 0 }],

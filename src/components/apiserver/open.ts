@@ -7,7 +7,9 @@ export async function openApiServer(
   { args = [], warn = warnAs("kube-apiserver"), ...files }: UserArguments = {},
 ): Promise<ApiServer> {
   const { ApiServer } = await import("../../apiserver/mod.ts");
-  if (args.length === 0) return new ApiServer(options);
+  const { controllerRules } = await import("../../controllers/table.ts");
+  if (args.length === 0) return new ApiServer({ ...options, controllerRules });
   const { configureApiServer } = await import("./configure.ts");
-  return new ApiServer({ ...options, ...(await configureApiServer(options, args, warn, files)) });
+  const configured = await configureApiServer(options, args, warn, files);
+  return new ApiServer({ ...options, ...configured, controllerRules });
 }

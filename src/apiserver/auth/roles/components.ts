@@ -1,5 +1,12 @@
 // The roles of cluster components and administrators.
-import { ALL, eventsRule, nonResourceRule, READ, type Rules, rule } from "./rule.ts";
+import {
+  ALL,
+  eventsRule,
+  nonResourceRule,
+  READ,
+  type Rules,
+  rule,
+} from "../../../api/rules/rbac.ts";
 
 export const componentRoles: Rules = {
   "cluster-admin": [rule("*", "*", "*"), nonResourceRule("*", "*")],

@@ -2,8 +2,8 @@
 
 import type * as rbac from "../../../api/gen/rbac/v1.ts";
 import { AGENT_GROUP, JOIN_GROUP, settingsConfigMap } from "../../../api/rules/node-join.ts";
+import { eventsRule, READ, rule } from "../../../api/rules/rbac.ts";
 import { existsIn, type KubernetesVersion } from "../../../api/version.ts";
-import { eventsRule, READ, rule } from "./rule.ts";
 
 export interface NamespacedRole {
   readonly namespace: string;

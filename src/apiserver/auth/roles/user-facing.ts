@@ -1,5 +1,5 @@
 // The rules of the user-facing roles admin, edit and view.
-import { ALL, READ, type Rules, rule, WRITE } from "./rule.ts";
+import { ALL, READ, type Rules, rule, WRITE } from "../../../api/rules/rbac.ts";
 
 export const userFacingRoles: Rules = {
   "system:aggregate-to-admin": [

@@ -1,8 +1,15 @@
 // A shorthand for RBAC rules: lists are space-separated, and "core" is the empty API group.
-import type * as rbac from "../../../api/gen/rbac/v1.ts";
+import type * as rbac from "../gen/rbac/v1.ts";
 
 /** Rules by the name of their role. */
 export type Rules = Readonly<Record<string, readonly rbac.PolicyRule[]>>;
+
+/** What the controllers may do. */
+export interface ControllerRules {
+  readonly byServiceAccount: Rules;
+  /** For kube-controller-manager's own identity, as which any controller may have to act. */
+  readonly ofManager: readonly rbac.PolicyRule[];
+}
 
 export const READ = "get list watch";
 export const WRITE = "create update patch delete deletecollection";
