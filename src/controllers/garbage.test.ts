@@ -17,11 +17,11 @@ import {
   secrets,
 } from "../client/resources.ts";
 import type { DeleteOptions, ListOptions, Target } from "../client/transport.ts";
+import { CheckedManager } from "../testing/checked-manager.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { until } from "../testing/until.ts";
-import { ControllerManager } from "./mod.ts";
 
-const running: ControllerManager[] = [];
+const running: CheckedManager[] = [];
 afterEach(async () => {
   for (const m of running.splice(0)) await m.stop();
 });
@@ -30,7 +30,7 @@ async function cluster(...controllers: string[]) {
   const api = new MemoryApi();
   for (const of of [configMaps, secrets, pods, replicaSets, deployments, jobs, namespaces, nodes])
     api.resources.push(of);
-  const manager = new ControllerManager({
+  const manager = new CheckedManager({
     kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers,
@@ -282,7 +282,7 @@ describe("a namespace", () => {
       };
       return { ...found, items: [{ ...old, status: { phase: "Terminating" } }] as T[] };
     };
-    const manager = new ControllerManager({
+    const manager = new CheckedManager({
       kubernetesVersion: DEFAULT_VERSION,
       transport: api,
       controllers: ["namespace-controller"],
@@ -352,7 +352,7 @@ test.each([
   "in %s with a mask size of %d, a node gets %j",
   async (clusterCidr, nodeCidrMaskSize, wanted) => {
     const api = new MemoryApi();
-    const manager = new ControllerManager({
+    const manager = new CheckedManager({
       kubernetesVersion: DEFAULT_VERSION,
       transport: api,
       controllers: ["node-ipam-controller"],

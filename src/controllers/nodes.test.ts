@@ -6,8 +6,8 @@ import { formatNetwork, type Network, parseNetwork } from "../api/rules/ip.ts";
 import { DEFAULT_VERSION } from "../api/version.ts";
 import { nodes, resource } from "../client/resources.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
+import { CheckedManager } from "../testing/checked-manager.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
-import { ControllerManager } from "./mod.ts";
 import { CidrSet } from "./nodeipam/cidr-set.ts";
 import {
   computeZoneState,
@@ -134,7 +134,7 @@ test("many nodes lost at once slow eviction down", () => {
 });
 
 describe("the node controller", () => {
-  const running: ControllerManager[] = [];
+  const running: CheckedManager[] = [];
   afterEach(async () => {
     for (const m of running.splice(0)) await m.stop();
   });
@@ -145,7 +145,7 @@ describe("the node controller", () => {
       const created = await resource(api, nodes).create({ ...node(), metadata: { name: `n${i}` } });
       await resource(api, nodes).updateStatus({ ...created, status: node(status).status });
     }
-    const manager = new ControllerManager({
+    const manager = new CheckedManager({
       kubernetesVersion: DEFAULT_VERSION,
       transport: api,
       controllers: ["node-lifecycle-controller"],

@@ -15,18 +15,18 @@ import {
   resource,
   services,
 } from "../client/resources.ts";
+import { CheckedManager } from "../testing/checked-manager.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { eventually, until } from "../testing/until.ts";
-import { ControllerManager } from "./mod.ts";
 
-const running: ControllerManager[] = [];
+const running: CheckedManager[] = [];
 afterEach(async () => {
   for (const m of running.splice(0)) await m.stop();
 });
 
 async function cluster(controller: string) {
   const api = new MemoryApi();
-  const manager = new ControllerManager({
+  const manager = new CheckedManager({
     kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers: [controller],
@@ -209,7 +209,7 @@ test("a PDB reports an unknown scale, and a pod with two PDBs gets a warning", a
 
 test("LoadBalancer Services get unique addresses, which are reused after their deletion", async () => {
   const api = new MemoryApi();
-  const manager = new ControllerManager({
+  const manager = new CheckedManager({
     kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers: ["service-lb-controller"],

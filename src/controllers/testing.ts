@@ -9,9 +9,9 @@ import { DEFAULT_VERSION } from "../api/version.ts";
 import { type Collection, pods, resource } from "../client/resources.ts";
 import type { ApiTransport, Target } from "../client/transport.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
+import { CheckedManager } from "../testing/checked-manager.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import type { ManagerSettings } from "./framework/settings.ts";
-import { ControllerManager } from "./mod.ts";
 
 const quietLog = { info() {}, warn() {}, error() {} };
 /** The cluster has settled after this many milliseconds without a write. */
@@ -34,7 +34,7 @@ export class Cluster {
   readonly #check: (cluster: Cluster) => string | undefined;
   /** The messages that `check` returned. */
   readonly violations: string[] = [];
-  #manager: ControllerManager | undefined;
+  #manager: CheckedManager | undefined;
   /** Increases with each start. Requests from earlier incarnations fail. */
   #incarnation = 0;
   #writesUntilCrash = Number.POSITIVE_INFINITY;
@@ -58,7 +58,7 @@ export class Cluster {
     this.#writesUntilCrash = writesUntilCrash;
     const incarnation = ++this.#incarnation;
     const transport = this.#transport(incarnation);
-    this.#manager = new ControllerManager({
+    this.#manager = new CheckedManager({
       kubernetesVersion: DEFAULT_VERSION,
       transport,
       clock: this.clock,
@@ -79,12 +79,14 @@ export class Cluster {
     this.#incarnation++;
     this.#pausedResources.clear();
     this.#faults = [];
-    await manager?.stop();
+    await manager?.kill();
     await this.start(writesUntilCrash);
   }
 
+  /** Throws if the controllers have left work undone. */
   async stop(): Promise<void> {
     this.#pausedResources.clear();
+    this.#faults = [];
     await this.#manager?.stop();
   }
 

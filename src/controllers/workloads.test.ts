@@ -15,20 +15,20 @@ import {
   resource,
   statefulSets,
 } from "../client/resources.ts";
+import { CheckedManager } from "../testing/checked-manager.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { eventually, until } from "../testing/until.ts";
 import { nodeShouldRunDaemonPod } from "./daemonset/placement.ts";
 import { formatIndexes, parseIndexes } from "./job/indexes.ts";
-import { ControllerManager } from "./mod.ts";
 
-const running: ControllerManager[] = [];
+const running: CheckedManager[] = [];
 afterEach(async () => {
   for (const m of running.splice(0)) await m.stop();
 });
 
 async function cluster(...controllers: string[]) {
   const api = new MemoryApi();
-  const manager = new ControllerManager({
+  const manager = new CheckedManager({
     kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers,

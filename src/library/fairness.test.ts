@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import { setLogWriter } from "../platform/log.ts";
 import { nextTurn } from "../platform/time/timers.ts";
 import { eventually } from "../testing/until.ts";
+import { takeWakeLoops } from "../testing/wake-loops.ts";
 import { builtin, Cluster, InformerFactory, type KubeObject, operate, type Stage } from "./mod.ts";
 
 let cluster: Cluster;
@@ -207,5 +208,5 @@ test("Stages that undo each other are slowed down, and logged once", async () =>
   const before = await revision();
   await looping.clock.advance(1000);
   expect((await revision()) - before).toBeWithin(10, (looping.clock.elapsed() - startedAt) / 10);
-  expect(log.match(/keeps waking itself/g)).toHaveLength(1);
+  expect(takeWakeLoops()).toHaveLength(1);
 });

@@ -13,12 +13,12 @@ import {
   volumeAttachments,
 } from "../../client/resources.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
+import { CheckedManager } from "../../testing/checked-manager.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { eventually, until } from "../../testing/until.ts";
-import { ControllerManager } from "../mod.ts";
 import { attachmentName } from "./core.ts";
 
-const running: ControllerManager[] = [];
+const running: CheckedManager[] = [];
 afterEach(async () => {
   for (const m of running.splice(0)) await m.stop();
 });
@@ -44,7 +44,7 @@ async function cluster(attachRequired = true) {
   });
   for (const name of ["one", "two"])
     await resource(api, nodes).create({ metadata: { name }, spec: {} });
-  const manager = new ControllerManager({
+  const manager = new CheckedManager({
     kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     clock,

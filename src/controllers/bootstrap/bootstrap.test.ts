@@ -4,11 +4,11 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { DEFAULT_VERSION } from "../../api/version.ts";
 import { configMaps, resource, secrets } from "../../client/resources.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
+import { CheckedManager } from "../../testing/checked-manager.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { until } from "../../testing/until.ts";
-import { ControllerManager } from "../mod.ts";
 
-const running: ControllerManager[] = [];
+const running: CheckedManager[] = [];
 afterEach(async () => {
   for (const m of running.splice(0)) await m.stop();
 });
@@ -30,7 +30,7 @@ const token = (id: string, overrides: Record<string, string> = {}): core.Secret 
 test("cluster-info is signed with each signing token until the token expires and is deleted", async () => {
   const clock = new SimulatedClock();
   const api = new MemoryApi(clock);
-  const manager = new ControllerManager({
+  const manager = new CheckedManager({
     kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     clock,

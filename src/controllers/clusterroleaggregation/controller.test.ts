@@ -2,13 +2,13 @@ import { expect, test } from "bun:test";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 import { DEFAULT_VERSION } from "../../api/version.ts";
 import { clusterRoles, resource } from "../../client/resources.ts";
+import { CheckedManager } from "../../testing/checked-manager.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { untilTrue } from "../../testing/until.ts";
-import { ControllerManager } from "../mod.ts";
 
 test("an aggregated role follows the roles that carry its label", async () => {
   const api = new MemoryApi();
-  const manager = new ControllerManager({
+  const manager = new CheckedManager({
     kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers: ["clusterrole-aggregation-controller"],

@@ -7,9 +7,9 @@ import { timestamp } from "../../api/rules/time.ts";
 import { DEFAULT_VERSION } from "../../api/version.ts";
 import { cronJobs, jobs, resource } from "../../client/resources.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
+import { CheckedManager } from "../../testing/checked-manager.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { until } from "../../testing/until.ts";
-import { ControllerManager } from "../mod.ts";
 import { type CronPlan, reconcileCronJob, withActiveJob } from "./core.ts";
 
 const at = (text: string) => Date.parse(text);
@@ -268,12 +268,12 @@ test("finished Jobs leave the active list, and the oldest beyond the history lim
 });
 
 describe("the controller", () => {
-  const running: ControllerManager[] = [];
+  const running: CheckedManager[] = [];
   afterEach(async () => {
     for (const m of running.splice(0)) await m.stop();
   });
   const start = async (api: MemoryApi, clock: SimulatedClock) => {
-    const manager = new ControllerManager({
+    const manager = new CheckedManager({
       kubernetesVersion: DEFAULT_VERSION,
       transport: api,
       controllers: ["cronjob-controller"],
@@ -297,7 +297,7 @@ describe("the controller", () => {
     await start(api, clock);
     const listJobs = async () => (await resource(api, jobs, "default").list()).items;
     await until("a Job", async () => (await listJobs()).length === 1);
-    await running.pop()!.stop();
+    await running.pop()!.kill();
     api.beforeWrite = undefined;
     await start(api, clock);
     await until(

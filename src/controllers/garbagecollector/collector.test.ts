@@ -15,13 +15,13 @@ import {
   secrets,
 } from "../../client/resources.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
+import { CheckedManager } from "../../testing/checked-manager.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { until } from "../../testing/until.ts";
-import { ControllerManager } from "../mod.ts";
 import { Graph, noEffects } from "./graph.ts";
 import { identityOf } from "./identity.ts";
 
-const running: ControllerManager[] = [];
+const running: CheckedManager[] = [];
 afterEach(async () => {
   for (const m of running.splice(0)) await m.stop();
 });
@@ -45,7 +45,7 @@ const kinds: Record<string, Collection> = {
 async function start(api = new MemoryApi()) {
   for (const of of [configMaps, secrets, clusterRoles, namespaces, nodes, widgets])
     api.resources.push(of);
-  const manager = new ControllerManager({
+  const manager = new CheckedManager({
     kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers: ["garbage-collector-controller"],
@@ -307,7 +307,7 @@ describe("garbage collection", () => {
     const clock = new SimulatedClock();
     const api = new MemoryApi(clock);
     for (const of of [configMaps, secrets, widgets]) api.resources.push(of);
-    const manager = new ControllerManager({
+    const manager = new CheckedManager({
       kubernetesVersion: DEFAULT_VERSION,
       transport: api,
       controllers: ["garbage-collector-controller"],

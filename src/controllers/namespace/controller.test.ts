@@ -3,15 +3,15 @@ import { DEFAULT_VERSION } from "../../api/version.ts";
 import { configMaps, namespaces, pods, resource } from "../../client/resources.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
+import { CheckedManager } from "../../testing/checked-manager.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { eventually } from "../../testing/until.ts";
-import { ControllerManager } from "../mod.ts";
 
 test("each deletion of a namespace has a grace period of five seconds, which a pod's deletion does not shorten", async () => {
   const api = new MemoryApi();
   api.resources.push(configMaps, pods, namespaces);
   const clock = new SimulatedClock();
-  const manager = new ControllerManager({
+  const manager = new CheckedManager({
     kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     clock,

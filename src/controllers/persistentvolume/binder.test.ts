@@ -13,18 +13,18 @@ import {
   storageClasses,
 } from "../../client/resources.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
+import { CheckedManager } from "../../testing/checked-manager.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { eventually, until } from "../../testing/until.ts";
-import { ControllerManager } from "../mod.ts";
 
-const running: ControllerManager[] = [];
+const running: CheckedManager[] = [];
 afterEach(async () => {
   for (const m of running.splice(0)) await m.stop();
 });
 
 async function cluster(...controllers: string[]) {
   const api = new MemoryApi();
-  const manager = new ControllerManager({
+  const manager = new CheckedManager({
     kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers,

@@ -3,12 +3,12 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import type * as core from "../../api/gen/core/v1.ts";
 import { DEFAULT_VERSION } from "../../api/version.ts";
 import { persistentVolumes, resource } from "../../client/resources.ts";
+import { CheckedManager } from "../../testing/checked-manager.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { eventually } from "../../testing/until.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
-import { ControllerManager } from "../mod.ts";
 
-let manager: ControllerManager;
+let manager: CheckedManager;
 afterEach(() => manager.stop());
 
 /**
@@ -20,7 +20,7 @@ async function release(
   deleteHostPath?: ManagerSettings["deleteHostPath"],
 ): Promise<() => Promise<unknown[]>> {
   const transport = new MemoryApi();
-  manager = new ControllerManager({
+  manager = new CheckedManager({
     kubernetesVersion: DEFAULT_VERSION,
     transport,
     controllers: ["persistentvolume-binder-controller"],

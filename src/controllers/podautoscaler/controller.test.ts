@@ -8,9 +8,9 @@ import { DEFAULT_VERSION } from "../../api/version.ts";
 import { deployments, horizontalPodAutoscalers, pods, resource } from "../../client/resources.ts";
 import type { Target } from "../../client/transport.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
+import { CheckedManager } from "../../testing/checked-manager.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { until } from "../../testing/until.ts";
-import { ControllerManager } from "../mod.ts";
 
 /** The in-memory API, plus the scale subresource of Deployments and pod metrics. */
 class ScalingApi extends MemoryApi {
@@ -59,7 +59,7 @@ class ScalingApi extends MemoryApi {
   }
 }
 
-const running: ControllerManager[] = [];
+const running: CheckedManager[] = [];
 afterEach(async () => {
   for (const m of running.splice(0)) await m.stop();
 });
@@ -114,7 +114,7 @@ async function cluster(
       ...spec,
     },
   });
-  const manager = new ControllerManager({
+  const manager = new CheckedManager({
     kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers: ["horizontal-pod-autoscaler-controller"],
@@ -247,7 +247,7 @@ test("since 1.37 an HPA scales to zero and back, but ignores a target that a use
     kubernetesVersion: "1.37",
     horizontalPodAutoscalerDownscaleStabilization: 0,
   } as const;
-  const manager = new ControllerManager({
+  const manager = new CheckedManager({
     transport: api,
     clock,
     controllers: ["horizontal-pod-autoscaler-controller"],

@@ -3,9 +3,9 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { forbidden } from "../../api/status.ts";
 import { DEFAULT_VERSION } from "../../api/version.ts";
 import { pods, replicaSets, resource } from "../../client/resources.ts";
+import { CheckedManager } from "../../testing/checked-manager.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { until } from "../../testing/until.ts";
-import { ControllerManager } from "../mod.ts";
 
 const labels = { app: "web" };
 const template = (image: string): coreV1.PodTemplateSpec => ({
@@ -19,7 +19,7 @@ test.each([
 ])("slow start %s", async (_, image, firstBatch) => {
   const api = new MemoryApi();
   const log = { info() {}, warn() {}, error() {} };
-  const manager = new ControllerManager({
+  const manager = new CheckedManager({
     kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers: ["replicaset-controller"],

@@ -4,18 +4,18 @@ import type * as core from "../../api/gen/core/v1.ts";
 import type * as dra from "../../api/gen/resource/v1.ts";
 import { DEFAULT_VERSION } from "../../api/version.ts";
 import { pods, resource, resourceClaims, resourceClaimTemplates } from "../../client/resources.ts";
+import { CheckedManager } from "../../testing/checked-manager.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { until } from "../../testing/until.ts";
-import { ControllerManager } from "../mod.ts";
 
-const running: ControllerManager[] = [];
+const running: CheckedManager[] = [];
 afterEach(async () => {
   for (const m of running.splice(0)) await m.stop();
 });
 
 async function cluster() {
   const api = new MemoryApi();
-  const manager = new ControllerManager({
+  const manager = new CheckedManager({
     kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers: ["resourceclaim-controller"],

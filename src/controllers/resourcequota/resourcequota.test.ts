@@ -5,20 +5,20 @@ import { fromMilli, toMilli } from "../../api/quantity.ts";
 import { DEFAULT_VERSION } from "../../api/version.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
+import { CheckedManager } from "../../testing/checked-manager.ts";
 import { seeded } from "../../testing/seed.ts";
 import { until } from "../../testing/until.ts";
-import { ControllerManager } from "../mod.ts";
 import { syncDelay } from "./core.ts";
 
 let servers: TestApiServer[] = [];
-let manager: ControllerManager;
+let manager: CheckedManager;
 
-async function startController(resourceQuotaSyncPeriod: number): Promise<ControllerManager> {
+async function startController(resourceQuotaSyncPeriod: number): Promise<CheckedManager> {
   const transport = servers[1]!.api.transport({
     name: "system:kube-controller-manager",
     groups: ["system:authenticated"],
   });
-  const started = new ControllerManager({
+  const started = new CheckedManager({
     kubernetesVersion: DEFAULT_VERSION,
     transport,
     controllers: ["resourcequota"],

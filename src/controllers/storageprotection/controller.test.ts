@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
 import { DEFAULT_VERSION } from "../../api/version.ts";
 import { persistentVolumeClaims, pods, resource } from "../../client/resources.ts";
+import { CheckedManager } from "../../testing/checked-manager.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { untilTrue } from "../../testing/until.ts";
-import { ControllerManager } from "../mod.ts";
 
 test("a claim that is deleted stays until no pod uses it", async () => {
   const api = new MemoryApi();
-  const manager = new ControllerManager({
+  const manager = new CheckedManager({
     kubernetesVersion: DEFAULT_VERSION,
     transport: api,
     controllers: ["persistentvolumeclaim-protection-controller"],
