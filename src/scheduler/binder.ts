@@ -6,6 +6,7 @@ import type { ApiTransport } from "../client/transport.ts";
 import type { Extender } from "./extenders/extender.ts";
 import type { Attempt } from "./framework/plugin.ts";
 import type { ExtensionPoint, ExtensionStatus, Metrics } from "./metrics.ts";
+import { runPlugin } from "./plugin-runner.ts";
 import type { PodInfo } from "./pod-info.ts";
 import type { VolumeBinding } from "./volume-binding.ts";
 import type { BindingInfo, Volumes } from "./volumes.ts";
@@ -75,9 +76,11 @@ export class Binder {
         }
       });
     await this.#timed(info, "PreBind", async () => {
-      await runPreBindPlugin("VolumeBinding", () => this.#bindVolumes(info, node, nodeName));
+      await runPlugin('PreBind plugin "VolumeBinding"', () =>
+        this.#bindVolumes(info, node, nodeName),
+      );
       for (const { name, plugin } of plugins.preBind)
-        await runPreBindPlugin(name, () => plugin.preBind!(attempt, nodeName));
+        await runPlugin(`PreBind plugin "${name}"`, () => plugin.preBind!(attempt, nodeName));
     });
   }
 
@@ -107,23 +110,25 @@ export class Binder {
     const { volumes, volumeBinding } = this.#options;
     const bindings = this.#delayedBindings(info, node);
     if (bindings.length === 0) return;
-    const holder = info.pod.metadata.uid ?? info.key;
-    volumes.reserve(holder, bindings);
-    try {
-      await volumeBinding.bind(bindings, nodeName, 1000 * info.profile.volumeBindTimeoutSeconds);
-    } finally {
-      volumes.release(holder);
-    }
+    using _ = volumes.assume(bindings, nodeName);
+    const timeout = 1000 * info.profile.volumeBindTimeoutSeconds;
+    await volumeBinding.bind({ pod: info.pod, node: nodeName, bindings }, timeout);
   }
 
   bind(
     info: PodInfo,
     nodeName: string,
     attempt: Attempt | undefined,
-    extender: Extender | undefined,
+    extenders: readonly Extender[],
   ): Promise<void> {
-    if (extender) return extender.bind(info.pod, nodeName);
-    return this.#timed(info, "Bind", () => this.#runBindPlugins(info, nodeName, attempt));
+    const index = extenders.findIndex((extender) => extender.isBinder);
+    const extender = extenders[index];
+    if (!extender)
+      return this.#timed(info, "Bind", () => this.#runBindPlugins(info, nodeName, attempt));
+    return extender.bind(info.pod, nodeName).catch((error) => {
+      if (!extender.ignorable) throw error;
+      return this.bind(info, nodeName, attempt, extenders.slice(index + 1));
+    });
   }
 
   async #runBindPlugins(
@@ -131,8 +136,8 @@ export class Binder {
     nodeName: string,
     attempt: Attempt | undefined,
   ): Promise<void> {
-    for (const { plugin } of profile.plugins.bind)
-      if (await plugin.bind!(attempt!, nodeName)) return;
+    for (const { name, plugin } of profile.plugins.bind)
+      if (await runPlugin(`Bind plugin "${name}"`, () => plugin.bind!(attempt!, nodeName))) return;
     const { namespace, name, uid } = pod.metadata;
     if (!profile.enabledPlugins.bind.has("DefaultBinder"))
       throw new Error(`no bind plugin has bound pod ${namespace}/${name}`);
@@ -142,19 +147,9 @@ export class Binder {
       metadata: { namespace, name, uid },
       target: { kind: "Node", name: nodeName },
     };
-    await this.#options.transport.create(
-      { ...pods, namespace, name, subresource: "binding" },
-      binding,
-    );
-  }
-}
-
-async function runPreBindPlugin(plugin: string, work: () => Promise<void>): Promise<void> {
-  try {
-    await work();
-  } catch (error) {
-    throw new Error(
-      `running PreBind plugin ${JSON.stringify(plugin)}: ${error instanceof Error ? error.message : String(error)}`,
+    const target = { ...pods, namespace, name, subresource: "binding" };
+    await runPlugin('Bind plugin "DefaultBinder"', () =>
+      this.#options.transport.create(target, binding),
     );
   }
 }

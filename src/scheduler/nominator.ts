@@ -14,6 +14,10 @@ export class Nominator {
     return this.#pods.size;
   }
 
+  nodeOf(key: string): string | undefined {
+    return this.#pods.get(key)?.node;
+  }
+
   /** Returns whether it replaced a nomination to another node, or one with other labels. */
   add(info: PodInfo, node: string): boolean {
     const before = this.#pods.get(info.key);

@@ -133,18 +133,20 @@ export class PluginRunner {
 
   /**
    * `feasible` has passed the kernel's filters. Throws if a plugin, or an extender that is not
-   * ignorable, fails.
+   * ignorable, fails. The search begins at the `nominated` node, so that it is never left out.
    */
   async evaluate(
     info: PodInfo,
     attempt: Attempt,
     feasible: readonly NodeInfo[],
+    nominated?: NodeInfo,
   ): Promise<PluginEvaluation> {
     const { profile, pod } = info;
     const rejected = new Map<NodeInfo, Rejection>();
     const nodesToFind = numFeasibleNodesToFind(this.#cache.size, profile.percentageOfNodesToScore);
     let passed: NodeInfo[] = [];
-    const from = this.#nextStartNodeIndex % Math.max(1, feasible.length);
+    const first = nominated ? feasible.indexOf(nominated) : -1;
+    const from = first >= 0 ? first : this.#nextStartNodeIndex % Math.max(1, feasible.length);
     let evaluated = 0;
     for (; evaluated < feasible.length && passed.length < nodesToFind; evaluated++) {
       const nodeInfo = feasible[(from + evaluated) % feasible.length]!;

@@ -100,7 +100,9 @@ export class PodWrites {
     const { transport, clock, recorder } = this.#options;
     const cause = `${preemptor.profile.schedulerName}: preempting to accommodate a higher priority pod`;
     const condition = disruptionTarget(victim.pod, "PreemptionByScheduler", cause, clock.now());
-    await this.#patchStatus("mark a pod for preemption", victim, { conditions: [condition] });
+    // Without the condition, a Job's podFailurePolicy would count the victim as a failure.
+    const status = { conditions: [condition] };
+    if (!(await this.#patchStatus("mark a pod for preemption", victim, status))) return false;
     const done = await this.#try("preempt a pod", victim, () =>
       transport.delete(targetOf(victim), { preconditions: { uid: metadata.uid } }),
     );

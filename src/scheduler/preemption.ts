@@ -47,12 +47,13 @@ export interface Candidate {
 export type OtherFilters = (nodeInfo: NodeInfo) => string | undefined;
 
 /** More important first: higher priority, then longer running. */
-function byImportance(a: PodFootprint, b: PodFootprint): number {
+export function byImportance(a: PodFootprint, b: PodFootprint): number {
   if (a.priority !== b.priority) return b.priority - a.priority;
   return startOf(a).localeCompare(startOf(b));
 }
-const startOf = (info: PodFootprint) =>
-  info.pod.status?.startTime ?? info.pod.metadata.creationTimestamp ?? "9999";
+/** A pod that has not started loses no work, so it counts as the youngest. */
+const startOf = ({ pod }: PodFootprint): string =>
+  pod.status?.startTime ?? `9999 ${pod.metadata.creationTimestamp}`;
 
 /** Whether the pod fits alongside the pods that the cache currently has on the node. */
 function fits(
@@ -175,7 +176,8 @@ export function ineligibleToPreempt(
 
 /**
  * Returns the nodes on which preemption helps, or upstream's reason if there are none. The search
- * starts at a random node, and stops at the profile's number of candidates.
+ * starts at a random node, and stops at the profile's number of candidates if one of them violates
+ * no PodDisruptionBudget.
  */
 export function findCandidates(
   info: PodInfo,
@@ -190,7 +192,8 @@ export function findCandidates(
   const { percentage, absolute } = info.profile.minCandidateNodes;
   const numCandidates = Math.max(absolute, Math.floor((nodes.length * percentage) / 100));
   const from = nodes.length > numCandidates ? Math.floor(random() * nodes.length) : 0;
-  for (let i = 0; i < nodes.length && found.length < numCandidates; i++) {
+  let sparesBudgets = false;
+  for (let i = 0; i < nodes.length && !(sparesBudgets && found.length >= numCandidates); i++) {
     const candidate = selectVictimsOnNode(
       info,
       nodes[(from + i) % nodes.length]!,
@@ -200,7 +203,10 @@ export function findCandidates(
     );
     if (Array.isArray(candidate))
       for (const reason of candidate) reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
-    else found.push(candidate);
+    else {
+      found.push(candidate);
+      sparesBudgets ||= candidate.numPdbViolations === 0;
+    }
   }
   if (found.length > 0) return found;
   const [nodeCount, purpose] = isResize(info) ? [1, "pod resize"] : [cache.size, "scheduling"];

@@ -252,8 +252,8 @@ export class ResultHandler {
     try {
       // A report that arrived after the binding would mark a running pod as unschedulable.
       if (this.#reports.has(info.key)) await this.#reports.get(info.key);
-      const extender = this.#options.pluginRunner.extendersFor(info.pod).find((e) => e.isBinder);
-      await this.#options.binder.bind(info, node, attempt, extender);
+      const extenders = this.#options.pluginRunner.extendersFor(info.pod);
+      await this.#options.binder.bind(info, node, attempt, extenders);
       if (!this.#isReplaced(queued)) this.#onBound(queued, node, startedAt);
       for (const { plugin } of attempt ? info.profile.plugins.postBind : [])
         plugin.postBind!(attempt!, node);
@@ -261,7 +261,8 @@ export class ResultHandler {
       this.#unreserveAndForget(queued, node, attempt);
       if (this.#isReplaced(queued)) return;
       // The pod was deleted or is already bound. The informer will remove it from the queue.
-      if (isNotFound(error) || isConflict(error) || isNamespaceTerminating(error)) {
+      const cause = error instanceof Error ? error.cause : undefined;
+      if (isNotFound(cause) || isConflict(cause) || isNamespaceTerminating(cause)) {
         this.#options.metrics.observeAttempt(
           info.profile.schedulerName,
           "error",
@@ -275,11 +276,7 @@ export class ResultHandler {
         this.#options.queue.requeueAfterError(info.key, this.#options.clock.elapsed());
       } else {
         this.#options.log.error("Failed to bind pod; will retry", error, { pod: info.key, node });
-        this.handleError(
-          queued,
-          startedAt,
-          `binding rejected: ${error instanceof Error ? error.message : String(error)}`,
-        );
+        this.handleError(queued, startedAt, (error as Error).message);
       }
       this.#options.emitClusterEvent({ resource: "pod", change: "removed", pod: info.pod });
     } finally {

@@ -3,10 +3,11 @@ import type * as policyV1 from "../api/gen/policy/v1.ts";
 import type { Lister } from "../client/store.ts";
 import { PluginRejectedError } from "./binder.ts";
 import type { Cache } from "./cache.ts";
-import type { Cycle } from "./cycle.ts";
+import type { Cycle, PluginResults } from "./cycle.ts";
 import { diagnoseResize, withKubeletNodeView } from "./deferred-resize.ts";
 import { DYNAMIC_RESOURCES_PLUGIN } from "./devices/profile.ts";
 import { type Diagnosis, diagnose } from "./diagnosis.ts";
+import { reviseCandidates } from "./extender-preemption.ts";
 import type { Attempt } from "./framework/plugin.ts";
 import { PREEMPTION } from "./hints.ts";
 import type { NodeInfo } from "./node-info.ts";
@@ -86,7 +87,7 @@ export class SchedulingAlgorithm {
       );
     }
     this.findNode(info);
-    return pluginRunner.evaluate(info, attempt, cycle.feasible());
+    return pluginRunner.evaluate(info, attempt, cycle.feasible(), this.#nominatedNode(info));
   }
 
   /**
@@ -94,45 +95,46 @@ export class SchedulingAlgorithm {
    * nodes.
    */
   findNode(info: PodInfo): NodeInfo | undefined {
-    return this.#options.nominator.withNominatedPods(
-      info,
-      this.#options.cache,
-      () => this.#options.cycle.run([info], false)[0],
-    );
+    const { nominator, cache } = this.#options;
+    return nominator.withNominatedPods(info, cache, () => this.#selectNode(info));
   }
 
-  /**
-   * Filters the preemption candidates and their victims through the extenders that support
-   * preemption.
-   */
-  async callExtenders({ pod }: PodInfo, candidatesWithVictims: Candidate[]): Promise<Candidate[]> {
-    for (const extender of this.#options.pluginRunner.extendersFor(pod)) {
-      if (!extender.supportsPreemption || candidatesWithVictims.length === 0) continue;
-      const victims = new Map(
-        candidatesWithVictims.map((c) => [
-          c.nodeInfo.name,
-          { pods: c.victims.map((v) => v.pod), violations: c.numPdbViolations },
-        ]),
-      );
-      try {
-        const victimsByNode = await extender.preempt(pod, victims);
-        candidatesWithVictims = candidatesWithVictims.flatMap((c) => {
-          const uids = victimsByNode.get(c.nodeInfo.name);
-          return uids
-            ? [{ ...c, victims: c.victims.filter((v) => uids.includes(v.pod.metadata.uid!)) }]
-            : [];
-        });
-      } catch (error) {
-        if (!extender.ignorable) throw error;
-      }
-    }
-    return candidatesWithVictims;
+  /** The nominated node goes before the best one, or else its victims were preempted in vain. */
+  #selectNode(info: PodInfo, pluginResults?: PluginResults): NodeInfo | undefined {
+    const { cycle, cache } = this.#options;
+    const [best] = cycle.run([info], false, pluginResults);
+    const nominated = best && this.#nominatedNode(info);
+    return nominated?.node && cache.columns.verdict(nominated.row) === 0 ? nominated : best;
+  }
+
+  #nominatedNode({ key }: PodInfo): NodeInfo | undefined {
+    const name = this.#options.nominator.nodeOf(key);
+    return name === undefined ? undefined : this.#options.cache.node(name);
+  }
+
+  /** Lets the extenders that support preemption revise the candidates in `outcome`. */
+  async callExtenders(info: PodInfo, outcome: SchedulingFailure): Promise<void> {
+    if (!outcome.candidatesWithVictims) return;
+    const { pluginRunner, cache } = this.#options;
+    const extenders = pluginRunner.extendersFor(info.pod);
+    const revised = await reviseCandidates(
+      info.pod,
+      outcome.candidatesWithVictims,
+      extenders,
+      cache,
+    );
+    outcome.candidatesWithVictims = revised;
+    if (revised.length > 0) return;
+    const reason = "preemption: no candidate node for preemption";
+    const before = outcome.postFilterMessage;
+    outcome.postFilterMessage = before ? `${before}, ${reason}` : withDraMessage(info, reason);
+    outcome.keepsNomination = true;
   }
 
   /** Returns the best node, or why there is none. */
   schedulePod(info: PodInfo, run?: PluginRun): NodeInfo | SchedulingFailure {
     return this.#options.nominator.withNominatedPods(info, this.#options.cache, () => {
-      const [nodeInfo] = this.#options.cycle.run([info], false, run?.evaluation.results);
+      const nodeInfo = this.#selectNode(info, run?.evaluation.results);
       if (nodeInfo) return nodeInfo;
       const topology = this.#options.topology.rules(info);
       const volumes = info.hasPvcs

@@ -443,7 +443,7 @@ describe("Scheduler", () => {
     expect(failures).toBeLessThan(0);
     expect(
       (await c.events()).some(
-        (e) => e === "Warning FailedScheduling binding rejected: etcd is away",
+        (e) => e === 'Warning FailedScheduling running Bind plugin "DefaultBinder": etcd is away',
       ),
     ).toBe(true);
   });

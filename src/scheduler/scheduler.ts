@@ -102,6 +102,7 @@ export class Scheduler implements Component {
   readonly #stopController = new AbortController();
   readonly #sources: SchedulerInformers;
   readonly #volumes: Volumes;
+  readonly #volumeBinding: VolumeBinding;
   readonly #namespaces = new Namespaces();
   readonly #devices: Devices;
   readonly #removeHandlers: (() => void)[] = [];
@@ -161,9 +162,9 @@ export class Scheduler implements Component {
     });
     const { pvcs, defaultSelectorListers, storage } = this.#sources;
     this.#volumes = new Volumes(storage);
-    const volumeBinding = new VolumeBinding(
+    this.#volumeBinding = new VolumeBinding(
       transport,
-      pvcs,
+      this.#sources,
       this.#clock,
       this.#stopController.signal,
     );
@@ -221,7 +222,7 @@ export class Scheduler implements Component {
       binder: new Binder({
         transport,
         volumes: this.#volumes,
-        volumeBinding,
+        volumeBinding: this.#volumeBinding,
         metrics: this.metrics,
       }),
       podWrites: new PodWrites({ transport, ...common, recorder: recorderOf }),
@@ -249,6 +250,7 @@ export class Scheduler implements Component {
       wake: () => this.#wake(),
     });
     this.#removeHandlers.push(...handlers.addAllEventHandlers(this.#sources));
+    this.#removeHandlers.push(...this.#volumeBinding.addEventHandlers());
     if (this.#ownsInformers) this.#informers.start();
     await this.#sources.synced();
     this.#ready = true;
@@ -419,11 +421,7 @@ export class Scheduler implements Component {
       if ("row" in outcome) return this.#results.assumeAndBind(queued, outcome, startedAt, attempt);
       const failedAt = performance.now();
       await this.#algorithm.postFilter(info, { attempt, evaluation }, outcome);
-      if (outcome.candidatesWithVictims)
-        outcome.candidatesWithVictims = await this.#algorithm.callExtenders(
-          info,
-          outcome.candidatesWithVictims,
-        );
+      await this.#algorithm.callExtenders(info, outcome);
       this.#observePostFilter(info, outcome, failedAt);
       if (!isObsolete()) this.#results.handleSchedulingFailure(queued, outcome, startedAt);
     } catch (error) {

@@ -41,6 +41,15 @@ export interface BindingInfo {
   capacity?: number;
 }
 
+/** Holds until the cache shows the binding, so that all pods with that PVC follow one choice. */
+interface AssumedBinding {
+  readonly node: string;
+  /** Without it, the PV is provisioned for `node`. */
+  readonly volume: Volume | undefined;
+  /** The number of pods that wait for the binding. */
+  waiting: number;
+}
+
 /** The requirements that a pod's PVCs place on nodes. */
 export interface PodVolumes {
   /** Set if the pod is unschedulable on every node. */
@@ -72,8 +81,8 @@ const unschedulable = (preFilterReason: string): PodVolumes => ({
 
 export class Volumes {
   readonly #listers: StorageListers;
-  /** The pod for which each PV is reserved, until the cache shows the binding. */
-  readonly #reserved = new Map<string, string>();
+  /** The choices for PVCs that are being bound, by the PVC's UID. */
+  readonly #assumed = new Map<string, AssumedBinding>();
 
   constructor(listers: StorageListers) {
     this.#listers = listers;
@@ -160,13 +169,24 @@ export class Volumes {
     node: core.Node,
   ): { chosen?: BindingInfo[]; rejection?: string } {
     const chosen: BindingInfo[] = [];
-    const excludedVolumes = new Set(this.#reserved.keys());
+    const excludedVolumes = new Set<string>();
+    for (const { volume } of this.#assumed.values())
+      if (volume) excludedVolumes.add(volume.metadata.name!);
     for (const { claim, candidates, checkCapacity } of claims) {
-      const selected = claim.metadata.annotations?.[volumeAnnotations.selectedNode];
+      const assumed = this.#assumed.get(claim.metadata.uid!);
+      if (assumed?.volume) {
+        if (!volumeMatchesNode(assumed.volume, node)) return { rejection: REASON_BIND_CONFLICT };
+        const latest = this.#listers.volumes.get(assumed.volume.metadata.name!);
+        chosen.push({ claim, volume: latest ?? assumed.volume });
+        continue;
+      }
+      const selected =
+        assumed?.node ?? claim.metadata.annotations?.[volumeAnnotations.selectedNode];
       // The volume is already being provisioned for another node.
       if (selected !== undefined && selected !== node.metadata.name)
         return { rejection: REASON_BIND_CONFLICT };
-      const volume = findVolume(claim, candidates, { node, excludedVolumes });
+      const volume =
+        selected === undefined && findVolume(claim, candidates, { node, excludedVolumes });
       if (volume) {
         excludedVolumes.add(volume.metadata.name!);
         chosen.push({ claim, volume });
@@ -208,13 +228,24 @@ export class Volumes {
     return missing || attachLimits ? (at) => missing?.(at) ?? attachLimits?.(at) : undefined;
   }
 
-  /** Reserves the PVs, so that pods that are scheduled meanwhile do not choose them. */
-  reserve(pod: string, delayed: readonly BindingInfo[]): void {
-    for (const { volume } of delayed) if (volume) this.#reserved.set(volume.metadata.name!, pod);
-  }
-
-  release(pod: string): void {
-    for (const [name, holder] of this.#reserved) if (holder === pod) this.#reserved.delete(name);
+  /**
+   * Makes pods that are scheduled meanwhile leave these PVs alone, or follow the same choice if
+   * they share a PVC. Dispose the result when the bindings have ended.
+   */
+  assume(bindings: readonly BindingInfo[], node: string): Disposable {
+    const uids = bindings.map(({ claim, volume }) => {
+      const uid = claim.metadata.uid!;
+      const assumed = this.#assumed.get(uid) ?? { node, volume, waiting: 0 };
+      assumed.waiting++;
+      this.#assumed.set(uid, assumed);
+      return uid;
+    });
+    return {
+      [Symbol.dispose]: () => {
+        for (const uid of uids)
+          if (--this.#assumed.get(uid)!.waiting === 0) this.#assumed.delete(uid);
+      },
+    };
   }
 }
 

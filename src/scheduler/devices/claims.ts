@@ -5,12 +5,10 @@ import type * as resource from "../../api/gen/resource/v1.ts";
 import { parseQuantity } from "../../api/quantity.ts";
 import { keyOf } from "../../client/resources.ts";
 import type { Lister } from "../../client/store.ts";
+import { isOlder } from "../is-older.ts";
 import { type AllocatedState, type DeviceId, deviceId } from "./model.ts";
 
 type Claim = resource.ResourceClaim;
-
-const isOlder = (a: Claim, b: Claim) =>
-  BigInt(a.metadata.resourceVersion ?? 0) < BigInt(b.metadata.resourceVersion ?? 0);
 
 export class ClaimTracker {
   readonly #lister: Lister<Claim>;

@@ -207,8 +207,8 @@ test("an extender's replies are read as Go reads them", async () => {
   ]);
   reply = { nodeNameToMetaVictims: { a: null, b: { pods: [{ uid: "1" }] } } };
   expect([...(await client.preempt(web, new Map()))]).toEqual([
-    ["a", []],
-    ["b", ["1"]],
+    ["a", { uids: [], violations: 0 }],
+    ["b", { uids: ["1"], violations: 0 }],
   ]);
   reply = null;
   await client.bind(web, "a");

@@ -31,6 +31,12 @@ export interface Victims {
   violations: number;
 }
 
+/** An extender's choice of victims, which can be any pods of the node. */
+export interface RevisedVictims {
+  uids: readonly string[];
+  violations: number;
+}
+
 /** The result of an extender's filter, by node name. */
 export interface FilterResult {
   feasible: ReadonlySet<string>;
@@ -130,7 +136,7 @@ export class Extender {
   async preempt(
     pod: core.Pod,
     victims: ReadonlyMap<string, Victims>,
-  ): Promise<ReadonlyMap<string, readonly string[]>> {
+  ): Promise<ReadonlyMap<string, RevisedVictims>> {
     const encode = (pods: (v: Victims) => object[]) =>
       Object.fromEntries(
         [...victims].map(([node, v]) => [node, { Pods: pods(v), NumPDBViolations: v.violations }]),
@@ -145,7 +151,10 @@ export class Extender {
     );
     const accepted = Object.entries(result.NodeNameToMetaVictims ?? {});
     return new Map(
-      accepted.map(([node, { Pods = [] }]) => [node, Pods.map(({ UID = "" }) => UID)]),
+      accepted.map(([node, { Pods = [], NumPDBViolations = 0 }]) => [
+        node,
+        { uids: Pods.map(({ UID = "" }) => UID), violations: Number(NumPDBViolations) },
+      ]),
     );
   }
 

@@ -32,6 +32,7 @@ export const hostPriorityList: GoType = [
 
 interface MetaVictims {
   readonly Pods?: readonly { readonly UID?: string }[];
+  readonly NumPDBViolations?: number;
 }
 
 export interface ExtenderPreemptionResult {
