@@ -6,7 +6,7 @@ import { fetchFromCondaForge } from "../../test/e2e/support/conda-forge.ts";
 import * as tools from "../../test/e2e/support/tools.ts";
 import { firefox, machinePackages, testPackages } from "./debian.ts";
 
-// These four modules need iproute2 as they load, and `npm test` does not.
+// These modules need iproute2 as they load, and `npm test` does not.
 
 async function fetchReleases(): Promise<void> {
   const { fetchReleasePackages, releaseInHistory, releases } = await import(
@@ -19,6 +19,11 @@ async function fetchReleases(): Promise<void> {
 async function buildCompiledClients(): Promise<void> {
   const { prepareCompiledClients } = await import("../../test/e2e/support/compiled-clients.ts");
   await prepareCompiledClients();
+}
+
+async function buildJavaOperator(): Promise<void> {
+  const { prepareJavaOperator } = await import("../../test/e2e/support/compiled-clients.ts");
+  await prepareJavaOperator();
 }
 
 async function buildExampleSuites(): Promise<void> {
@@ -48,6 +53,7 @@ export const peers = {
   "grpc-web": tools.grpcWeb,
   grpcurl: () => fetchFromCondaForge("grpcurl"),
   helm: tools.helm,
+  "java-operator": buildJavaOperator,
   "kubectl-1.35": tools.kubectl135,
   minio: () => fetchFromCondaForge("minio"),
   nodejs: () => fetchFromCondaForge("nodejs"),
