@@ -7,6 +7,7 @@ import { isPartName } from "../cluster/local/parts.ts";
 import { chooseDistributionsBy } from "../cluster/model/distribution.ts";
 import { checkCommandSupportsOs } from "../cluster/model/needs-linux.ts";
 import { recordOriginalArgs } from "../cluster/model/typed-words.ts";
+import { parseAllFlags } from "../components/model/parse-flags.ts";
 import { SpecError } from "../components/model/spec-error.ts";
 import { guardOutput } from "../platform/output.ts";
 import { deferJitWhileIdle, restoreJitAfter } from "../platform/runtime/jit.ts";
@@ -15,7 +16,6 @@ import { extendPath } from "../platform/runtime/which.ts";
 import { installCrashHandlers } from "./crash-handler.ts";
 import { describeFailure } from "./model/failure.ts";
 import { mergeConfigFile, withConfigFlag } from "./model/flag-file.ts";
-import { parseFlags } from "./model/flags.ts";
 import { helpText, shortHelpText, terminalWidth } from "./model/help.ts";
 import { localRequest } from "./model/local-request.ts";
 import { withProgressMessages } from "./model/working.ts";
@@ -93,7 +93,7 @@ async function run(invocation: Invocation, service?: ServiceSettings): Promise<n
   if (rest.length === 1 && rest[0] === "version" && !command.maxArguments) rest = ["--version"];
   if (rest.length === 1 && rest[0] === "--version" && !command.flags.version)
     return printVersions();
-  const typed = parseFlags(command, rest);
+  const typed = await parseAllFlags(command, rest);
   if (service && typed.values.config)
     typed.values.config = service.flagFile(String(typed.values.config));
   const parsed = await mergeConfigFile(command, typed);

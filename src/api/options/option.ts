@@ -19,6 +19,8 @@ export interface Option<T> {
   /** Parses the value. Throws an Error that describes the valid values. */
   readonly parse: (text: string) => T;
   readonly boolean?: boolean;
+  /** See `unsetIfEmpty`. */
+  readonly isUnsetIfEmpty?: true;
   /** See `lenient`. */
   readonly isLenient?: true;
   /** Lets the flag be repeated: `parse` gets each value, and `merge` combines the results. */
@@ -151,6 +153,12 @@ export const lenient = <T>(option: Option<T>): Option<T> => ({
   ...option,
   isLenient: true,
   parse: (s) => (s === "" ? option.fallback : option.parse(s)),
+});
+
+/** Marks a component's flag whose empty value selects the default, as it does upstream. */
+export const unsetIfEmpty = <T>(option: Option<T>): Option<T> => ({
+  ...option,
+  isUnsetIfEmpty: true,
 });
 
 /** "key=value" or "key". */

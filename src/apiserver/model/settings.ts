@@ -22,6 +22,7 @@ const portRange: Option<{ from: number; to: number }> = {
   fallback: { from: 30_000, to: 32_767 },
   help: "port range for NodePort Services, inclusive",
   show: ({ from, to }) => `${from}-${to}`,
+  isUnsetIfEmpty: true,
   parse: (s) => {
     const m = /^(\d+)([-+])(\d+)$/.exec(s);
     const from = Number(m?.[1]);
@@ -52,6 +53,9 @@ const authorizationModes: Option<readonly AuthorizationMode[]> = {
   fallback: ["Node", "RBAC"],
   help: `ordered list of authorizers: ${modes.join(", ")}`,
   show: (given) => given.join(),
+  isUnsetIfEmpty: true,
+  // Upstream refuses a mode that is repeated. Earlier releases took the last flag, so it is dropped.
+  merge: (before, next) => [...new Set([...before, ...next])],
   parse: (s) => {
     const given = s.split(",").filter((x) => x !== "");
     if (given.length === 0) throw new Error("at least one mode must be passed");

@@ -3,12 +3,7 @@
 
 import type { FlagValues } from "../../api/options/settings.ts";
 import type { ConfigKind } from "../../components/model/component-config.ts";
-import {
-  allFlagsOf,
-  configOf,
-  featuresIn,
-  resolveFlags,
-} from "../../components/model/definition.ts";
+import { configOf, featuresIn, resolveFlags, syntaxOf } from "../../components/model/definition.ts";
 import type { UnusedFlags } from "../../components/model/unused-flags.ts";
 import {
   type AnyCommand,
@@ -42,9 +37,11 @@ export function componentCommand<F extends FlagTable>({
     unused,
     config,
   };
+  const syntax = syntaxOf(definition);
   return command<FlagTable>({
     ...(c as unknown as AnyCommand),
-    flags: { ...allFlagsOf(definition), version: versionFlag },
+    ...syntax,
+    flags: { ...syntax.flags, version: versionFlag },
     flagsInConfig: async (parsed) => (await configOf(definition, parsed))?.values,
     async run(values, args, given) {
       const { kubernetesVersion } = featuresIn({ values, given });

@@ -30,6 +30,7 @@ export const flannelCommand = (local?: LocalFlannel): AnyCommand =>
     ],
     flags: flannelFlags,
     settings: flannelSettings,
+    problemsOf: () => [],
     async run(commandLine, _, given) {
       if (commandLine.version) {
         process.stdout.write(`v${FLANNEL_VERSION}\n`);

@@ -6,6 +6,8 @@ import { setUpLog } from "../../components/etcd/logging.ts";
 import { openEtcd } from "../../components/etcd/open.ts";
 import { buildEtcdConfig } from "../../components/etcd/options.ts";
 import { readSettings } from "../../components/etcd/sources.ts";
+import { unusedEtcdFlags } from "../../components/etcd/unused.ts";
+import { refusalsOf } from "../../components/model/unused-flags.ts";
 import { sdNotify } from "../../platform/linux/systemd.ts";
 import { logger } from "../../platform/log.ts";
 import { VERSION as KUBUN } from "../../platform/version.ts";
@@ -61,6 +63,7 @@ export const storeCommand = (local?: LocalMember): AnyCommand =>
       ],
     ],
     flags: etcdFlags,
+    problemsOf: ({ values }) => refusalsOf(unusedEtcdFlags, (name) => values[name]),
     async run(flagValues, _, given) {
       if (flagValues.version) {
         process.stdout.write(`etcd Version: ${VERSION}\nkubun Version: ${KUBUN}\n`);

@@ -3,7 +3,7 @@
 import type { Option } from "../../api/options/option.ts";
 import { flagsOf, type Options } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
-import type { GivenFlags } from "../../components/model/parse-flags.ts";
+import type { GivenFlags, Syntax } from "../../components/model/parse-flags.ts";
 
 export {
   bool,
@@ -99,6 +99,8 @@ export interface Command<F extends FlagTable> {
   adjustServiceFlags?(texts: RawFlagValues): Promise<RawFlagValues>;
   /** The flags that a component's configuration file stands for, if --config names one. */
   flagsInConfig?(parsed: GivenFlags): Promise<ReadonlyMap<string, string> | undefined>;
+  /** See `Syntax.problemsOf`. */
+  problemsOf?: Syntax["problemsOf"];
   run(values: FlagValues<F>, args: string[], given: ReadonlySet<keyof F>): Promise<number | void>;
 }
 

@@ -1,6 +1,14 @@
 // The API server's flags for OIDC, webhook and bootstrap token authentication.
 
-import { bool, choice, duration, list, optionalText, text } from "../../api/options/option.ts";
+import {
+  bool,
+  choice,
+  duration,
+  list,
+  optionalText,
+  text,
+  unsetIfEmpty,
+} from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { Authentication } from "../../apiserver/auth/tokens/mod.ts";
@@ -23,14 +31,16 @@ export const authenticationFlags = {
     "FILE",
     "CA file to verify the OIDC issuer's certificate (default: the system's CAs)",
   ),
-  "oidc-username-claim": text("NAME", "sub", "OIDC claim to use as the user name"),
+  "oidc-username-claim": unsetIfEmpty(text("NAME", "sub", "OIDC claim to use as the user name")),
   "oidc-username-prefix": optionalText(
     "TEXT",
     'prefix for OIDC user names; "-" for none (default: the issuer URL and "#", or none if the claim is email)',
   ),
   "oidc-groups-claim": optionalText("NAME", "OIDC claim to use as the user's groups"),
   "oidc-groups-prefix": optionalText("TEXT", "prefix for OIDC group names"),
-  "oidc-signing-algs": list("NAMES", ["RS256"], "accepted signing algorithms of OIDC tokens"),
+  "oidc-signing-algs": unsetIfEmpty(
+    list("NAMES", ["RS256"], "accepted signing algorithms of OIDC tokens"),
+  ),
   "oidc-required-claim": list(
     "KEY=VALUE",
     [],

@@ -1,4 +1,5 @@
 // Opens kube-apiserver from its flags, for its command and for its manifest.
+
 import { networkInterfaces } from "node:os";
 import { type FeatureGates, gatesOf } from "../../api/features/gates.ts";
 import { settingsOf } from "../../api/options/settings.ts";
@@ -13,7 +14,8 @@ import { serveConsole } from "../../console/mod.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import { urlPort } from "../../platform/url-port.ts";
-import { checkFlags, type ResolvedFlags, unpaired } from "../model/definition.ts";
+import { type ResolvedFlags, unpaired } from "../model/definition.ts";
+import { checkFlags } from "../model/flag-errors.ts";
 import { readFlagFile, readPemFile } from "../model/flag-file.ts";
 import { servingCertificate } from "../serving/certificate.ts";
 import {

@@ -1,5 +1,5 @@
 // All flags of kube-apiserver.
-import { integer, list, optionalText, text } from "../../api/options/option.ts";
+import { integer, list, optionalText, text, unsetIfEmpty } from "../../api/options/option.ts";
 import { storageMediaType } from "../../api/options/storage-media-type.ts";
 import { apiServerOptions } from "../../apiserver/model/settings.ts";
 import type { ComponentDefinition } from "../model/definition.ts";
@@ -50,10 +50,12 @@ export const apiServerDefinition = {
       "SOCKET",
       "Unix socket of an external signer of service account tokens, in place of the key files; @NAME is an abstract socket",
     ),
-    "service-cluster-ip-range": text(
-      "CIDRS",
-      "10.0.0.0/24",
-      "CIDR of Service cluster IPs; for dual-stack, one IPv4 and one IPv6 CIDR separated by a comma",
+    "service-cluster-ip-range": unsetIfEmpty(
+      text(
+        "CIDRS",
+        "10.0.0.0/24",
+        "CIDR of Service cluster IPs; for dual-stack, one IPv4 and one IPv6 CIDR separated by a comma",
+      ),
     ),
     "kubelet-certificate-authority": optionalText(
       "FILE",
@@ -77,11 +79,13 @@ export const apiServerDefinition = {
       "IP",
       "IP address at which other API servers reach this one (default: --advertise-address)",
     ),
-    "peer-advertise-port": integer(
-      "N",
-      0,
-      "port at which other API servers reach this one; 0 uses --secure-port",
-      [0, 65_535],
+    "peer-advertise-port": unsetIfEmpty(
+      integer(
+        "N",
+        0,
+        "port at which other API servers reach this one; 0 uses --secure-port",
+        [0, 65_535],
+      ),
     ),
     ...requestHeaderFlags,
     ...apiServerFlags.flags,

@@ -16,6 +16,8 @@ export const serversOverrides: Option<ServersOverrides> = {
   placeholder: "LIST",
   fallback: new Map(),
   show: () => "",
+  isUnsetIfEmpty: true,
+  merge: (before, next) => new Map([...before, ...next]),
   help: 'comma-separated per-resource etcd servers, such as "/events#https://10.0.0.9:2379;https://10.0.0.10:2379"',
   parse(text) {
     const found = new Map<string, readonly string[]>();

@@ -8,12 +8,8 @@ import { managerOptions } from "../../controllers/framework/settings.ts";
 import { logger } from "../../platform/log.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { clientFlags } from "../model/client-flags.ts";
-import {
-  type ComponentDefinition,
-  checkFlags,
-  type ResolvedFlags,
-  unpaired,
-} from "../model/definition.ts";
+import { type ComponentDefinition, type ResolvedFlags, unpaired } from "../model/definition.ts";
+import { checkFlags } from "../model/flag-errors.ts";
 import { readNamedFile } from "../model/flag-file.ts";
 import { verbosity } from "../model/parse-flags.ts";
 import {

@@ -9,6 +9,7 @@ import {
   list,
   optionalText,
   text,
+  unsetIfEmpty,
 } from "../../api/options/option.ts";
 import { flagsOf, type Options, type Settings } from "../../api/options/settings.ts";
 import { DEFAULT_PEER_URL } from "../../store/member/cluster-options.ts";
@@ -24,6 +25,7 @@ const retention: Option<string> = {
     "0",
     "history to keep: a duration or a number of hours in periodic mode, a number of revisions in revision mode; 0 disables auto compaction",
   ),
+  isUnsetIfEmpty: true,
   parse: (s) => {
     if (/^\d+$/.test(s)) return s;
     duration(0, "").parse(s);
@@ -110,10 +112,12 @@ const implementedFlags = {
     "whether --auto-compaction-retention is a duration (periodic) or a number of revisions",
   ),
   "auto-compaction-retention": retention,
-  "auth-token": text(
-    "TYPE",
-    "simple",
-    "type of auth tokens: simple, or jwt,sign-method=M[,pub-key=FILE][,priv-key=FILE][,ttl=5m]",
+  "auth-token": unsetIfEmpty(
+    text(
+      "TYPE",
+      "simple",
+      "type of auth tokens: simple, or jwt,sign-method=M[,pub-key=FILE][,priv-key=FILE][,ttl=5m]",
+    ),
   ),
   "auth-token-ttl": integer(
     "SECONDS",
@@ -184,8 +188,9 @@ const implementedFlags = {
     "basic",
     "level of detail of metrics; extensive adds gRPC latency histograms",
   ),
-  "feature-gates": optionalText(
+  "feature-gates": list(
     "GATE=BOOL,…",
+    [],
     "etcd feature gates; InitialCorruptCheck compares data with the other members before serving",
   ),
   "log-level": choice(
@@ -193,7 +198,9 @@ const implementedFlags = {
     "info",
     "minimum log level",
   ),
-  "log-outputs": list("TARGETS", ["default"], "log destinations: stderr, stdout or file paths"),
+  "log-outputs": unsetIfEmpty(
+    list("TARGETS", ["default"], "log destinations: stderr, stdout or file paths"),
+  ),
   version: bool(false, "print etcd's and kubun's version and exit"),
   v: verbosity,
 };

@@ -143,11 +143,11 @@ async function buildClusterOptions(
 
 function parseFeatureGates(v: EtcdFlagValues, warnings: string[]): ReadonlyMap<string, boolean> {
   const gates = new Map<string, boolean>();
-  for (const pair of (v["feature-gates"] ?? "").split(",").filter((p) => p.trim() !== "")) {
+  for (const pair of v["feature-gates"].filter((p) => p.trim() !== "")) {
     const [name = "", value] = pair.split("=").map((s) => s.trim());
     const invalid = (why: string) =>
       new UsageError(
-        `invalid value ${JSON.stringify(v["feature-gates"])} for flag --feature-gates: ${why}`,
+        `invalid value ${JSON.stringify(v["feature-gates"].join())} for flag --feature-gates: ${why}`,
       );
     if (value === undefined) throw invalid(`missing bool value for ${name}`);
     if (!/^(true|t|1|false|f|0)$/i.test(value)) throw invalid(`invalid value of ${name}=${value}`);

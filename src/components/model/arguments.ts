@@ -15,18 +15,21 @@ import {
 import { UsageError } from "../../api/options/usage-error.ts";
 import {
   type ConfigKind,
-  checkFields,
   configDirFlag,
   configFlag,
+  fieldProblems,
   flagsOfConfig,
   readConfig,
 } from "./component-config.ts";
 import { clusterFeatures, type FeatureSpec, versionOf } from "./features.ts";
+import { checkFlags, problemsIn } from "./flag-errors.ts";
 import { gateWarnings } from "./gate-warnings.ts";
+import { meansUnset } from "./parse-flags.ts";
 import { SpecError } from "./spec-error.ts";
 import {
   checkUnused,
   notEnforced,
+  refusalsOf,
   rejectedFlag,
   type UnusedFlag,
   type UnusedFlags,
@@ -98,11 +101,16 @@ export async function withFieldInErrors<T>(
 export const withoutFieldInErrors = (error: Error): string =>
   error instanceof SpecError ? error.message.replace(/^\w+\.args: /, "") : error.message;
 
-/** Returns the arguments' values by flag name, without defaults. */
-function parse(c: ComponentFlags, args: readonly string[], warn?: Warn): Record<string, unknown> {
+/** Returns the arguments' values by flag name, without defaults, and what is wrong with them. */
+function parse(
+  c: ComponentFlags,
+  args: readonly string[],
+  warn?: Warn,
+): { values: Record<string, unknown>; problems: string[] } {
   const table = flagTableOf(c);
   const values: Record<string, unknown> = {};
-  for (const [name, rawValue] of args.map(splitArgument)) {
+  const parseOne = ([spelled, rawValue]: ReturnType<typeof splitArgument>): void => {
+    const name = spelled.replaceAll("_", "-");
     if (!Object.hasOwn(table, name)) {
       const suggestion = closestMatch(name, Object.keys(table));
       throw new UsageError(
@@ -113,23 +121,28 @@ function parse(c: ComponentFlags, args: readonly string[], warn?: Warn): Record<
     const text = rawValue ?? (flag.boolean || name in c.managed ? "true" : undefined);
     if (text === undefined)
       throw new UsageError(`${name} needs a value, as in ${name}=${flag.placeholder}`);
+    if (meansUnset(flag, text)) {
+      if (!flag.merge) delete values[name];
+      return;
+    }
     try {
       values[name] =
         flag.merge && name in values
           ? flag.merge(values[name], flag.parse(text))
           : flag.parse(text);
     } catch (error) {
-      if (flag.isLenient) {
-        warn?.(notEnforced(`--${name}=${text}`, (error as Error).message));
-        continue;
-      }
+      if (flag.isLenient) return warn?.(notEnforced(`--${name}=${text}`, (error as Error).message));
       throw new UsageError(
         `invalid value ${JSON.stringify(text)} for flag --${name}: ${(error as Error).message}`,
       );
     }
-  }
-  return values;
+  };
+  const problems = args.flatMap((each) => problemsIn(() => parseOne(splitArgument(each))));
+  return { values, problems };
 }
+
+const refusalsIn = (c: ComponentFlags, values: Record<string, unknown>): string[] =>
+  refusalsOf({ ...c.unused, ...c.managed }, (name) => values[name]);
 
 export type Warn = (warning: string) => void;
 
@@ -147,7 +160,7 @@ export async function expandConfig(
   { checksFields = false } = {},
 ): Promise<string[]> {
   if (!c.config) return [...args];
-  const values = parse(c, args);
+  const { values, problems } = parse(c, args);
   const [file, dir] = [values.config, values["config-dir"]] as (string | undefined)[];
   if (inline && (file || dir))
     throw new UsageError(`the ClusterSpec has ${c.name}.config already: use either that or a file`);
@@ -160,7 +173,11 @@ export async function expandConfig(
   const fields = [...read.values].filter(
     ([name]) => !(name in values) || table[name]!.mergesWithConfig,
   );
-  if (checksFields) checkFields(fields, read, table);
+  const strictFields = checksFields ? fields.filter(([name]) => !table[name]!.isLenient) : [];
+  problems.push(...strictFields.flatMap((field) => fieldProblems(field, read, table)));
+  // Without other problems, the refusals are left to `resolveArguments`.
+  if (problems.length > 0)
+    checkFlags([...problems, ...refusalsIn(c, { ...Object.fromEntries(fields), ...values })]);
   return [
     ...fields.map((field) => field.join("=")),
     ...args.filter((arg) => !/^config(-dir)?$/.test(splitArgument(arg)[0])),
@@ -196,7 +213,8 @@ export async function resolveArguments<F extends Options, S extends Options>(
   warn: Warn,
 ): Promise<ResolvedArguments<F, S>> {
   const parsed = args.filter((each) => !cluster.isFileOnlyFlag?.(c, splitArgument(each)[0]));
-  const overrides = parse(c, parsed, warn);
+  const { values: overrides, problems } = parse(c, parsed, warn);
+  checkFlags([...problems, ...refusalsIn(c, overrides)]);
   const values = {
     ...Object.fromEntries(
       Object.entries(flagTableOf(c)).map(([name, { fallback }]) => [name, fallback]),

@@ -8,7 +8,7 @@ import { kebabCase, type Options } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { applyMergePatch } from "../../api/patch/merge.ts";
 import { readTextFile } from "../../platform/text-file.ts";
-import { withUsageError } from "./flag-errors.ts";
+import { problemsIn, withUsageError } from "./flag-errors.ts";
 
 export interface ConfigKind extends ParseOptions {
   kind: string;
@@ -20,6 +20,8 @@ export interface ConfigKind extends ParseOptions {
   flags: Readonly<Record<string, string>>;
   /** Fields without a flag, which the command reads itself with `parseConfig`. */
   fieldsWithoutFlag?: readonly string[];
+  /** Whether a field has no effect because of another, as do the sections of other proxy modes. */
+  isInactive?(path: string, config: Readonly<Record<string, unknown>>): boolean;
   /** The command takes --config-dir. */
   dropIns?: boolean;
 }
@@ -43,18 +45,15 @@ export interface ConfigFlags {
   warnings: string[];
 }
 
-/** Throws a UsageError for an invalid value, which names its field: the user wrote no such flag. */
-export function checkFields(
-  fields: readonly (readonly [flag: string, text: string])[],
+/** The problem of an invalid value, if any. It names the field: the user wrote no such flag. */
+export function fieldProblems(
+  [name, text]: readonly [flag: string, text: string],
   { origins }: ConfigFlags,
   flags: Options,
-): void {
-  for (const [name, text] of fields) {
-    const flag = flags[name]!;
-    if (flag.isLenient) continue;
-    const subject = `${origins.get(name)}: invalid value ${JSON.stringify(text)}`;
-    withUsageError(subject, () => flag.parse(text));
-  }
+): string[] {
+  const flag = flags[name]!;
+  const subject = `${origins.get(name)}: invalid value ${JSON.stringify(text)}`;
+  return problemsIn(() => withUsageError(subject, () => flag.parse(text)));
 }
 
 /** Yields fields by path. Skips empty values and "0s", which upstream replaces with defaults. */
@@ -176,6 +175,7 @@ export function flagsOfConfig(
   const origins = new Map<string, string>();
   const warnings: string[] = [];
   for (const [path, value] of fields(rest, (p) => flagOf(p) in flags)) {
+    if (configKind.isInactive?.(path, rest)) continue;
     const flag = flags[flagOf(path)];
     // Generated files list every field, with 0 for unset ones.
     const isUnset = Number(value) === 0 && (!flag || (flag.hidden && typeof value !== "boolean"));

@@ -1,5 +1,6 @@
 // A component's whole command line. Its command and its static pod manifest both read it here, and
 // pass the result to the component's `open`.
+
 import type { Features } from "../../api/features/gates.ts";
 import type { GateOverrides } from "../../api/features/option.ts";
 import {
@@ -16,14 +17,15 @@ import { logger } from "../../platform/log.ts";
 import {
   type ConfigFlags,
   type ConfigKind,
-  checkFields,
   configDirFlag,
   configFlag,
+  fieldProblems,
   readConfig,
 } from "./component-config.ts";
+import { checkFlags } from "./flag-errors.ts";
 import { gateWarnings } from "./gate-warnings.ts";
-import { type GivenFlags, mergeFlagSources, parseFlags } from "./parse-flags.ts";
-import { checkUnused, type UnusedFlags, unusedFlags } from "./unused-flags.ts";
+import { type GivenFlags, mergeFlagSources, parseFlags, type Syntax } from "./parse-flags.ts";
+import { checkUnused, refusalsOf, type UnusedFlags, unusedFlags } from "./unused-flags.ts";
 
 export interface ComponentDefinition<F extends Options = Options> {
   /** The name of the component's command. */
@@ -89,19 +91,40 @@ export async function configOf(
 async function mergeConfig(
   definition: ComponentDefinition,
   commandLine: GivenFlags,
-): Promise<{ values: Record<string, unknown>; warnings: string[] }> {
+): Promise<{ values: Record<string, unknown>; warnings: string[]; problems: string[] }> {
   const config = await configOf(definition, commandLine);
-  if (!config) return { values: { ...commandLine.values }, warnings: [] };
+  const refusalsIn = (values: GivenFlags["values"]): string[] =>
+    refusalsOf(definition.unused, (flag) => values[flag]);
+  if (!config) {
+    const values = { ...commandLine.values };
+    return { values, warnings: [], problems: refusalsIn(values) };
+  }
   const { name } = definition;
   const flags = allFlagsOf(definition);
   const fields = [...config.values].filter(
     ([flag]) => !commandLine.given.has(flag) || flags[flag]!.mergesWithConfig,
   );
-  checkFields(fields, config, flags);
-  const words = fields.map(([flag, text]) => `--${flag}=${text}`);
+  const problems: string[] = [];
+  const words: string[] = [];
+  for (const field of fields) {
+    const found = fieldProblems(field, config, flags);
+    problems.push(...found);
+    if (found.length === 0) words.push(`--${field.join("=")}`);
+  }
   const { values } = mergeFlagSources(flags, commandLine, parseFlags({ name, flags }, words));
-  return { values, warnings: config.warnings };
+  return { values, warnings: config.warnings, problems: [...problems, ...refusalsIn(values)] };
 }
+
+/** The component's command line for `parseAllFlags`. */
+export const syntaxOf = (definition: ComponentDefinition): Syntax => ({
+  name: definition.name,
+  flags: allFlagsOf(definition),
+  problemsOf: (commandLine) =>
+    mergeConfig(definition, commandLine).then(
+      ({ problems }) => problems,
+      (error: Error) => [error.message],
+    ),
+});
 
 /**
  * Merges the configuration file into the command line. Logs the warnings, and returns them too.
@@ -113,7 +136,8 @@ export async function resolveFlags<F extends Options>(
 ): Promise<ResolvedFlags<F> & { warnings: string[] }> {
   const { name, unused } = definition;
   const { given } = commandLine;
-  const { values, warnings } = await mergeConfig(definition, commandLine);
+  const { values, warnings, problems } = await mergeConfig(definition, commandLine);
+  checkFlags(problems);
   const features = featuresIn({ values, given });
   values["kubernetes-version"] = features.kubernetesVersion;
   const implemented = implementedFlagsOf(definition);
@@ -121,13 +145,6 @@ export async function resolveFlags<F extends Options>(
   warnings.push(...checkUnused(unused, (flag) => values[flag]));
   for (const warning of warnings) logger(name === "kubelet" ? name : `kube-${name}`).warn(warning);
   return { values: values as Settings<F>, given, texts: flagValues(implemented, values), warnings };
-}
-
-/** @throws UsageError with all the problems at once, as upstream lists them */
-export function checkFlags(problems: readonly (string | false | undefined)[]): void {
-  const found = problems.filter((problem) => problem);
-  if (found.length > 0)
-    throw new UsageError(found.length > 1 ? `[${found.join(", ")}]` : `${found[0]}`);
 }
 
 /** The problem, if only one of two flags that belong together is set. */

@@ -6,7 +6,7 @@ import { integer, type Option } from "../../api/options/option.ts";
 import type { Options } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { displayName } from "./component-names.ts";
-import { parseFlagValue } from "./flag-errors.ts";
+import { checkFlags, parseFlagValue, problemsIn } from "./flag-errors.ts";
 
 /** `--v` and `-v`: how much is logged, as in every Kubernetes component. */
 export const verbosity: Option<number> = {
@@ -25,12 +25,17 @@ export const repeated = (placeholder: string, help: string): Option<readonly str
 });
 
 /** The part of a command that describes its command line. */
-interface Syntax {
+export interface Syntax {
   readonly name: string;
   readonly flags: Options;
   readonly maxArguments?: number;
   readonly forwardsArguments?: true | "flags too";
   readonly suggestions?: Readonly<Record<string, string>>;
+  /**
+   * Only a component has this. It returns what is wrong with the flags that did parse, so that one
+   * message can name everything. A component also reads empty values by `meansUnset`.
+   */
+  problemsOf?(parsed: GivenFlags): Promise<string[]> | string[];
 }
 
 /** Parsed flags, and the names of those that were given. */
@@ -47,8 +52,33 @@ export interface ParsedFlags {
   help: boolean;
 }
 
-/** Parses argv by a table. Throws UsageError naming the flag and the value. */
+/**
+ * Whether a value leaves a component's flag unset. Deployers' templates write `--wal-dir=` for a
+ * variable without a value. Other commands refuse that, or `down --data-dir=` would take a default.
+ */
+export function meansUnset(flag: Option<unknown>, text: string): boolean {
+  if (text !== "" || flag.boolean) return false;
+  const hasNoDefault = flag.fallback === undefined;
+  const isChoice = flag.choices !== undefined;
+  return hasNoDefault || isChoice || flag.placeholder === "IP" || flag.isUnsetIfEmpty === true;
+}
+
+/** Parses argv by a table. Throws a UsageError that names each invalid flag and its value. */
 export function parseFlags(c: Syntax, argv: readonly string[]): ParsedFlags {
+  const { problems, ...parsed } = scanFlags(c, argv);
+  checkFlags(problems);
+  return parsed;
+}
+
+/** Like `parseFlags`, but an error also names the component's other problems. */
+export async function parseAllFlags(c: Syntax, argv: readonly string[]): Promise<ParsedFlags> {
+  const { problems, ...parsed } = scanFlags(c, argv);
+  if (problems.length > 0) checkFlags([...problems, ...((await c.problemsOf?.(parsed)) ?? [])]);
+  return parsed;
+}
+
+function scanFlags(c: Syntax, argv: readonly string[]): ParsedFlags & { problems: string[] } {
+  const problems: string[] = [];
   const shorts = new Map(
     Object.entries(c.flags).flatMap(([name, f]) => (f.short ? [[f.short, name] as const] : [])),
   );
@@ -94,8 +124,11 @@ export function parseFlags(c: Syntax, argv: readonly string[]): ParsedFlags {
       args.push(...argv.slice(i));
       break;
     }
-    if (!flag || name === undefined)
-      throw unknownFlag(c, arg.slice(0, eq < 0 ? undefined : eq), rawName);
+    if (!flag || name === undefined) {
+      problems.push(unknownFlag(c, arg.slice(0, eq < 0 ? undefined : eq), rawName));
+      if (c.problemsOf) continue;
+      break;
+    }
     let value = attached ? arg.slice(2).replace(/^=/, "") : eq < 0 ? undefined : arg.slice(eq + 1);
     if (value === undefined) {
       const next = argv[i + 1];
@@ -105,11 +138,23 @@ export function parseFlags(c: Syntax, argv: readonly string[]): ParsedFlags {
       else if (i + 1 < argv.length) value = argv[++i]!;
       else throw new UsageError(`flag needs an argument: ${arg}`);
     }
-    const parsed = parseFlagValue(name, value, (text) => flag.parse(text));
-    values[name] = flag.merge && given.has(name) ? flag.merge(values[name], parsed) : parsed;
-    given.add(name);
+    if (c.problemsOf && meansUnset(flag, value)) {
+      // An empty list adds nothing to the lists before it.
+      if (flag.merge) continue;
+      values[name] = flag.fallback;
+      given.delete(name);
+      continue;
+    }
+    const set = (text: string): void => {
+      const parsed = flag.parse(text);
+      values[name] = flag.merge && given.has(name) ? flag.merge(values[name], parsed) : parsed;
+      given.add(name);
+    };
+    problems.push(...problemsIn(() => parseFlagValue(name, value, set)));
+    if (problems.length > 0 && !c.problemsOf) break;
   }
-  if (!help && args.length > (c.maxArguments ?? 0)) {
+  // After an unknown flag, an argument is probably its value.
+  if (!help && problems.length === 0 && args.length > (c.maxArguments ?? 0)) {
     const extra = args[c.maxArguments ?? 0]!;
     const isName =
       c.flags.name && !c.maxArguments && !given.has("name") && /^[a-z0-9][-a-z0-9.]*$/.test(extra);
@@ -117,10 +162,10 @@ export function parseFlags(c: Syntax, argv: readonly string[]): ParsedFlags {
       `unexpected argument ${JSON.stringify(extra)} (${isName ? `did you mean --name ${extra}?` : seeHelp(c.name)})`,
     );
   }
-  return { values, args, given, help };
+  return { values, args, given, help, problems };
 }
 
-function unknownFlag(c: Syntax, arg: string, rawName: string): UsageError {
+function unknownFlag(c: Syntax, arg: string, rawName: string): string {
   const known = Object.entries(c.flags).flatMap(([name, flag]) => (flag.hidden ? [] : [name]));
   // A single letter is too little for a suggestion, unless only one flag begins with it.
   const prefixMatches = known.filter((name) => name.startsWith(rawName));
@@ -132,9 +177,7 @@ function unknownFlag(c: Syntax, arg: string, rawName: string): UsageError {
         : undefined;
   const suggestion = c.suggestions?.[arg] ?? (name && `--${name}`);
   const hint = suggestion ? `did you mean ${suggestion}?` : seeHelp(c.name);
-  return new UsageError(
-    `unknown ${arg.startsWith("--") ? "flag" : "shorthand flag"}: ${arg} (${hint})`,
-  );
+  return `unknown ${arg.startsWith("--") ? "flag" : "shorthand flag"}: ${arg} (${hint})`;
 }
 
 const seeHelp = (command: string): string => `see 'kubun ${displayName(command)} --help'`;

@@ -1,8 +1,8 @@
-// Upstream's flags that kubun does not implement. Tuning flags are ignored with a warning. Flags
-// that restrict access, lifetimes or cryptography are rejected or, if an earlier release accepted
-// them, reported as a problem in `status`.
+// Upstream's flags that kubun does not implement. One that tunes something that kubun lacks is
+// ignored with a warning. One that needs a missing feature, or that is a protection, is refused; if
+// an earlier release accepted such a protection, `status` reports it as a problem instead.
 import type { Option } from "../../api/options/option.ts";
-import { UsageError } from "../../api/options/usage-error.ts";
+import { checkFlags } from "./flag-errors.ts";
 
 export interface UnusedFlag {
   /** The values that cause no warning: what kubun does anyway, or upstream's default. */
@@ -69,18 +69,25 @@ export const unusedFlags = (unused: UnusedFlags): Record<string, Option<string |
     ]),
   );
 
-/** Returns warnings for the flags that were set. Throws UsageError for a refused value. */
-export function checkUnused(unused: UnusedFlags, valueOfFlag: (name: string) => unknown): string[] {
-  const warnings: string[] = [];
-  for (const [name, { acceptedValues, isRejected, isSecurityRelevant, reason }] of Object.entries(
-    unused,
-  )) {
+type FlagLookup = (name: string) => unknown;
+
+function flagsInUse(unused: UnusedFlags, valueOfFlag: FlagLookup): [string, UnusedFlag][] {
+  return Object.entries(unused).filter(([name, { acceptedValues }]) => {
     const value = valueOfFlag(name) as string | undefined;
-    if (value === undefined || acceptedValues.includes(value)) continue;
-    if (isRejected) throw new UsageError(`--${name}=${value} is not supported: ${reason}`);
-    warnings.push(
-      isSecurityRelevant ? notEnforced(`--${name}`, reason) : `--${name} is ignored: ${reason}`,
-    );
-  }
-  return warnings;
+    return value !== undefined && !acceptedValues.includes(value);
+  });
+}
+
+/** A message for each flag whose value is refused. */
+export const refusalsOf = (unused: UnusedFlags, valueOfFlag: FlagLookup): string[] =>
+  flagsInUse(unused, valueOfFlag)
+    .filter(([, { isRejected }]) => isRejected)
+    .map(([name, { reason }]) => `--${name}=${valueOfFlag(name)} is not supported: ${reason}`);
+
+/** Returns warnings for the flags that were set. Throws one UsageError for all refused values. */
+export function checkUnused(unused: UnusedFlags, valueOfFlag: FlagLookup): string[] {
+  checkFlags(refusalsOf(unused, valueOfFlag));
+  return flagsInUse(unused, valueOfFlag).map(([name, { isSecurityRelevant, reason }]) =>
+    isSecurityRelevant ? notEnforced(`--${name}`, reason) : `--${name} is ignored: ${reason}`,
+  );
 }

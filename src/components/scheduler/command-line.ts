@@ -1,14 +1,11 @@
 // Opens kube-scheduler from its flags, for its command and for its manifest.
+
 import { settingsOf } from "../../api/options/settings.ts";
 import { schedulerOptions } from "../../scheduler/settings.ts";
 import { clientFlags } from "../model/client-flags.ts";
 import { configFlag } from "../model/component-config.ts";
-import {
-  type ComponentDefinition,
-  checkFlags,
-  type ResolvedFlags,
-  unpaired,
-} from "../model/definition.ts";
+import { type ComponentDefinition, type ResolvedFlags, unpaired } from "../model/definition.ts";
+import { checkFlags } from "../model/flag-errors.ts";
 import { verbosity } from "../model/parse-flags.ts";
 import {
   connect,

@@ -11,14 +11,14 @@ import { controllerManagerDefinition } from "../../components/controller-manager
 import { controllerManagerFlags } from "../../components/controller-manager/flags.ts";
 import { type ComponentFlags, splitArgument } from "../../components/model/arguments.ts";
 import {
-  allFlagsOf,
   type ComponentDefinition,
   featuresIn,
   type ResolvedFlags,
   resolveFlags,
+  syntaxOf,
 } from "../../components/model/definition.ts";
 import { versionOf } from "../../components/model/features.ts";
-import { parseFlags } from "../../components/model/parse-flags.ts";
+import { parseAllFlags } from "../../components/model/parse-flags.ts";
 import { isRejected, locatePath, mapPaths, type PathUse } from "../../components/model/paths.ts";
 import { notEnforced } from "../../components/model/unused-flags.ts";
 import { schedulerDefinition } from "../../components/scheduler/command-line.ts";
@@ -140,7 +140,8 @@ export async function readManifestFlags<N extends OpenedName>(
   const definition = components[name].definition as ComponentDefinition<
     (typeof components)[N]["definition"]["flags"]
   >;
-  const flags = allFlagsOf(definition);
+  const syntax = syntaxOf(definition);
+  const { flags } = syntax;
   const fixed = fixedArgumentsOf(source);
   const lenientWarnings = args.rest.flatMap((each) => lenientWarningOf(each, flags) ?? []);
   // The user cannot act on a warning about kubeadm's own arguments.
@@ -153,7 +154,7 @@ export async function readManifestFlags<N extends OpenedName>(
     // Upstream takes any level, and 0.4.0 and earlier did in a manifest.
     .map((argument) => argument.replace(/^v=[1-9]\d+$/, "v=10"))
     .map((argument) => `--${argument}`);
-  const { values, given } = parseFlags({ name: definition.name, flags }, words);
+  const { values, given } = await parseAllFlags(syntax, words);
   const version = versionOf(host.cluster);
   if (!given.has("kubernetes-version")) values["kubernetes-version"] = version;
   const { kubernetesVersion, featureGates } = featuresIn({ values, given });
