@@ -42,6 +42,8 @@ const FRESH_CONTAINER_AGE = 60_000;
  * noise.
  */
 const MIN_WINDOW = 500;
+/** A shorter window is used only if there is no other: it can hold one burst of work, or none. */
+const STEADY_WINDOW = 10_000;
 
 /** Adds a scrape to a node's history. */
 export function addScrape(
@@ -54,22 +56,33 @@ export function addScrape(
   return next;
 }
 
-function windowStart(
-  previous: SamplePair | undefined,
-  last: MetricsPoint,
-): MetricsPoint | undefined {
+/**
+ * Adds a scrape between two regular ones, which is for new containers. The others keep their
+ * samples, so that their usage does not depend on what else starts on the node.
+ */
+export function addEarlyScrape(previous: ScrapeHistory, points: MetricsBatch): ScrapeHistory {
+  const next = new Map(addScrape(previous, points));
+  for (const [key, last] of points) {
+    const known = previous.get(key);
+    if (known?.before && isSameRun(known.last, last)) next.set(key, known);
+  }
+  return next;
+}
+
+/** A restart resets the CPU counter. */
+const isSameRun = (earlier: MetricsPoint, later: MetricsPoint): boolean =>
+  earlier.start === later.start && earlier.cpu <= later.cpu;
+
+function windowStart(known: SamplePair | undefined, last: MetricsPoint): MetricsPoint | undefined {
   const { start } = last;
   if (start !== undefined && last.time - start < MIN_CONTAINER_AGE) return undefined;
-  // Use the previous sample only if the container has not restarted, because a restart resets its
-  // CPU counter.
-  if (previous && previous.last.start === start && previous.last.cpu <= last.cpu) {
-    // Some runtimes update their counters less often than they are scraped.
-    const before = last.time - previous.last.time >= MIN_WINDOW ? previous.last : previous.before;
-    if (before) return before;
-  }
-  return start !== undefined && last.time - start <= FRESH_CONTAINER_AGE
-    ? { ...last, time: start, cpu: 0 }
-    : undefined;
+  const previous = known && isSameRun(known.last, last) ? known : undefined;
+  const sincePrevious = previous ? last.time - previous.last.time : 0;
+  if (sincePrevious >= STEADY_WINDOW) return previous?.last;
+  if (previous?.before) return previous.before;
+  if (start !== undefined && last.time - start <= FRESH_CONTAINER_AGE)
+    return { ...last, time: start, cpu: 0 };
+  return sincePrevious >= MIN_WINDOW ? previous?.last : undefined;
 }
 
 /**

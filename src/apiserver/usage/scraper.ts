@@ -1,7 +1,13 @@
 // Scrapes the resource metrics of nodes on demand.
 
 import { sleep } from "../../platform/time/timers.ts";
-import { addScrape, type MetricsBatch, type ScrapeHistory, timeUntilUsable } from "./history.ts";
+import {
+  addEarlyScrape,
+  addScrape,
+  type MetricsBatch,
+  type ScrapeHistory,
+  timeUntilUsable,
+} from "./history.ts";
 
 /** Milliseconds for which a scrape is cached: the usual --metric-resolution of metrics-server. */
 const RESOLUTION = 15_000;
@@ -13,6 +19,7 @@ const INITIAL_WINDOW = 1000;
 type Clock = { now(): number; delay(milliseconds: number): Promise<unknown> };
 
 interface CachedScrape {
+  /** The time of the last regular scrape. */
   readonly scrapedAt: number;
   /** When the cached result expires. */
   readonly expiresAt: number;
@@ -52,6 +59,8 @@ export class Scraper {
     this.#evictStale();
     const known = this.#nodes.get(name);
     if (known && this.#clock.now() < known.expiresAt) return known.history;
+    if (known?.history && this.#clock.now() < known.scrapedAt + RESOLUTION)
+      return this.#scrapeEarly(name, known.scrapedAt, known.history);
     let history = await this.#scrape(name, known?.history);
     if (history && !known?.history) {
       await this.#clock.delay(INITIAL_WINDOW);
@@ -64,6 +73,20 @@ export class Scraper {
       expiresAt: scrapedAt + Math.min(RESOLUTION, history ? timeUntilUsable(history) : RESOLUTION),
       history,
     });
+    return history;
+  }
+
+  /** Adds the containers that have become old enough, and leaves the regular scrapes their times. */
+  async #scrapeEarly(
+    name: string,
+    scrapedAt: number,
+    known: ScrapeHistory,
+  ): Promise<ScrapeHistory> {
+    const points = await this.#read(name);
+    const history = points ? addEarlyScrape(known, points) : known;
+    const usableAt = this.#clock.now() + (points ? timeUntilUsable(history) : RESOLUTION);
+    const expiresAt = Math.min(scrapedAt + RESOLUTION, usableAt);
+    this.#nodes.set(name, { scrapedAt, expiresAt, history });
     return history;
   }
 
