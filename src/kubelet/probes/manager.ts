@@ -54,6 +54,10 @@ interface Entry {
   workers: Map<ProbeType, Worker>;
 }
 
+/** The time until which a status that says "started" may rest on an early probe. */
+const confirmedBy = (probe: coreV1.Probe, startedAt: number): number =>
+  new ProbeSchedule("Startup", probe, { startedAt, reportedAt: startedAt }).dueAt;
+
 /** Runs one probe of one container periodically, while the container is running. */
 class Worker {
   readonly counter: ProbeCounter;
@@ -63,6 +67,11 @@ class Worker {
   readonly duration = new Series(defaultBuckets);
   /** Set once a liveness or startup probe has reached its failure threshold. */
   failed = false;
+  /**
+   * Whether a startup probe has passed early, and none has been due since. What answered may be a
+   * temporary server, such as the one with which a database image sets itself up.
+   */
+  hasPassedEarly = false;
   readonly #options: ProbeManagerOptions;
   readonly #probe: coreV1.Probe;
   readonly #entry: Entry;
@@ -97,6 +106,10 @@ class Worker {
 
   get subject(): ProbedContainer {
     return this.#entry.subject;
+  }
+
+  get isPassing(): boolean {
+    return this.hasPassedEarly || this.counter.result === "success";
   }
 
   /** Runs an extra probe, unless the result is a success. */
@@ -136,9 +149,9 @@ class Worker {
     let hasChanged = false;
     if (outcome.ok || !isEarly) {
       this.#report(outcome, now - startedAt);
-      hasChanged = !outcome.errored && this.#count(outcome);
+      hasChanged = !outcome.errored && this.#count(outcome, isEarly);
     }
-    this.#schedule.end(now, outcome, this.counter.result === "success");
+    this.#schedule.end(now, outcome, this.isPassing);
     this.#setTimer();
     if (hasChanged) this.#onResultChanged(isEarly ? this.#schedule.dueAt : now);
   }
@@ -156,9 +169,12 @@ class Worker {
   }
 
   /** Counts an outcome toward its threshold, and returns whether the result has changed. */
-  #count({ ok }: ProbeOutcome): boolean {
+  #count({ ok }: ProbeOutcome, isEarly: boolean): boolean {
     const before = this.counter.result;
-    if (!this.counter.record(ok ? "success" : "failure")) return false;
+    const hadPassedEarly = this.hasPassedEarly;
+    this.hasPassedEarly = isEarly && this.type === "Startup";
+    if (this.hasPassedEarly) return !hadPassedEarly;
+    if (!this.counter.record(ok ? "success" : "failure")) return hadPassedEarly;
     this.failed = !ok && this.type !== "Readiness";
     // A container that is about to be killed is not probed again.
     if (this.failed || this.type === "Startup") this.stop();
@@ -176,7 +192,7 @@ export class ProbeManager implements ProbeResults {
 
   started(id: string): boolean {
     const worker = this.#entries.get(id)?.workers.get("Startup");
-    return worker === undefined || worker.counter.result === "success";
+    return worker === undefined || worker.isPassing;
   }
 
   ready(id: string): boolean {
@@ -243,9 +259,10 @@ export class ProbeManager implements ProbeResults {
     const { clock } = this.#options;
     const reportedAt = clock.elapsed();
     const startedAt = reportedAt - Math.max(0, clock.now() - runtime.startedAt);
+    const isSidecar = pod.spec.initContainers?.includes(container) ?? false;
     const entry: Entry = {
       subject,
-      times: { startedAt, reportedAt },
+      times: { startedAt, reportedAt, isSidecar: isSidecar },
       syncState: undefined,
       workers: new Map(),
     };
@@ -256,26 +273,36 @@ export class ProbeManager implements ProbeResults {
       ...(pod.status?.containerStatuses ?? []),
       ...(pod.status?.initContainerStatuses ?? []),
     ].find((s) => s.containerID?.endsWith(`://${runtime.id}`));
-    if (container.startupProbe && !before?.started) this.#addWorker(entry, "Startup", "failure");
-    else this.#addWorkersAfterStartup(entry, before?.ready === true);
+    const { startupProbe } = container;
+    const isStarted = !startupProbe || before?.started === true;
+    const isConfirmed =
+      isStarted && (!startupProbe || reportedAt > confirmedBy(startupProbe, startedAt));
+    if (!isConfirmed) this.#addWorker(entry, "Startup", "failure")!.hasPassedEarly = isStarted;
+    if (isStarted) this.#addWorker(entry, "Readiness", before?.ready ? "success" : "failure");
+    if (isConfirmed) this.#addWorker(entry, "Liveness", "success");
     return entry;
   }
 
-  #addWorkersAfterStartup(entry: Entry, isReady: boolean): void {
-    this.#addWorker(entry, "Readiness", isReady ? "success" : "failure");
-    this.#addWorker(entry, "Liveness", "success");
+  /** Readiness follows each result of the startup probe, and liveness only a success that was due. */
+  #startupChanged(entry: Entry, startup: Worker, dueAt: number): void {
+    if (!startup.isPassing) {
+      entry.workers.get("Readiness")?.stop();
+      entry.workers.delete("Readiness");
+      return;
+    }
+    entry.times.startupDueAt = dueAt;
+    if (!entry.workers.has("Readiness")) this.#addWorker(entry, "Readiness", "failure");
+    if (!startup.hasPassedEarly) this.#addWorker(entry, "Liveness", "success");
   }
 
-  #addWorker(entry: Entry, type: ProbeType, initial: ProbeResult): void {
-    if (!specs[type](entry.subject.container)) return;
+  #addWorker(entry: Entry, type: ProbeType, initial: ProbeResult): Worker | undefined {
+    if (!specs[type](entry.subject.container)) return undefined;
     const worker: Worker = new Worker(type, entry, initial, this.#options, (dueAt) => {
-      if (type === "Startup" && !worker.failed) {
-        entry.times.startupDueAt = dueAt;
-        this.#addWorkersAfterStartup(entry, false);
-      }
+      if (type === "Startup") this.#startupChanged(entry, worker, dueAt);
       this.#options.onResultChanged(entry.subject.pod.metadata.uid!);
     });
     entry.workers.set(type, worker);
+    return worker;
   }
 
   #removeWhere(podUid: string, matches: (containerId: string) => boolean): void {

@@ -18,6 +18,7 @@ function probed(
   probes: Probes,
   answer: (second: number, type: string) => boolean | "refused",
   hookSeconds = 0,
+  role: "container" | "sidecar" | "adopted" = "container",
 ) {
   const clock = new SimulatedClock();
   const startedAt = clock.now();
@@ -36,7 +37,8 @@ function probed(
     onResultChanged() {
       const isKilled = manager.livenessFailed("a-0") || manager.startupFailed("a-0");
       const state = isKilled ? "killed" : manager.ready("a-0") ? "ready" : "unready";
-      changes.push(`${state} at ${Math.floor(second())}`);
+      if (!changes.at(-1)?.startsWith(state) || state === "unready")
+        changes.push(`${state} at ${Math.floor(second())}`);
     },
     warn: () => events.push(second()),
   });
@@ -44,7 +46,14 @@ function probed(
     `${type}Probe`,
     { ...probe, exec: { command: [type] } },
   ]);
-  const pod = makePod({ containers: [{ name: "a", ...Object.fromEntries(fields) }] });
+  const spec = { name: "a", ...Object.fromEntries(fields) };
+  const pod = makePod(
+    role === "sidecar"
+      ? { initContainers: [{ ...spec, restartPolicy: "Always" }] }
+      : { containers: [spec] },
+  );
+  const status = { containerID: "test://a-0", started: true, ready: true };
+  if (role === "adopted") pod.status = { containerStatuses: [status as coreV1.ContainerStatus] };
   const rt = runtimePod([sandbox()], [container("a", { startedAt })]);
   const sync = (labels?: Record<string, string>): void =>
     manager.sync({ ...pod, metadata: { ...pod.metadata, labels } }, rt, false);
@@ -105,7 +114,7 @@ test("a container that is ready early is next probed a period later", async () =
 test("an early startup probe does not bring the other probes' failures forward", async () => {
   const probes = { startup: {}, readiness: { periodSeconds: 60 }, liveness: {} };
   const { runs } = await probed(probes, (_, type) => type === "startup").until(25);
-  expect(runs).toEqual({ startup: [0], readiness: [0, 1, 10], liveness: [20] });
+  expect(runs).toEqual({ startup: [0, 10], readiness: [0, 1, 10], liveness: [20] });
 });
 
 test("the first liveness probe after a postStart hook is the next tick of its timer", async () => {
@@ -147,4 +156,37 @@ test("probes of a refused connection slow down to four a second", async () => {
 test("a probe counts although its timer fires a little early", () => {
   const schedule = new ProbeSchedule("Liveness", {}, { startedAt: 0, reportedAt: 0 });
   expect(schedule.begin(schedule.nextAt - 1)).toBe(false);
+});
+
+const database: Probes = { startup: { failureThreshold: 30 }, readiness: {}, liveness: {} };
+/** A temporary server answers for 4 s, and the real one from 44 s. */
+const setsItselfUp = (second: number) => second < 4 || second >= 44 || "refused";
+
+test("liveness waits for a startup probe that was due, and its failure takes an early success back", async () => {
+  const { runs, changes } = await probed(database, setsItselfUp).until(65);
+  expect(runs.liveness).toEqual([60]);
+  expect(changes).toEqual([
+    "unready at 0",
+    "ready at 0",
+    "unready at 10",
+    "unready at 50",
+    "ready at 50",
+  ]);
+});
+
+test("a container that passes only an early startup probe is killed when upstream's is", async () => {
+  const { changes } = await probed({ startup: {} }, (second) => second < 4).until(65);
+  expect(changes).toEqual(["ready at 0", "unready at 10", "killed at 30"]);
+});
+
+test("a kubelet that restarts does not trust a startup probe that may have been early", async () => {
+  const early = await probed(database, setsItselfUp, 5, "adopted").until(65);
+  expect(early.runs.liveness).toEqual([60]);
+  const late = await probed(database, () => true, 15, "adopted").until(25);
+  expect(late.runs).toMatchObject({ startup: [], liveness: [20] });
+});
+
+test("a sidecar gets no early startup probe, whose success would start the next container", async () => {
+  const { runs } = await probed(database, setsItselfUp, 0, "sidecar").until(65);
+  expect(runs.startup).toEqual([10, 20, 30, 40, 50]);
 });

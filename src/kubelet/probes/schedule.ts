@@ -1,6 +1,6 @@
 // When one probe of one container runs, and whether its failure counts. A probe is due when
 // upstream's prober usually runs it. Early probes shorten the wait for a success, and their failures
-// are ignored.
+// are ignored. Their successes decide only what a later probe can take back.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { ProbeOutcome } from "./outcome.ts";
@@ -14,6 +14,8 @@ export interface ContainerTimes {
   reportedAt: number;
   /** When the startup probe that it has passed was due. */
   startupDueAt?: number;
+  /** Whether its startup probe lets other containers start, which cannot be undone. */
+  isSidecar?: boolean;
 }
 
 /** Milliseconds that upstream takes to see a container run: its relist period. */
@@ -48,9 +50,10 @@ export class ProbeSchedule {
     this.#type = type;
     this.#period = (probe.periodSeconds || 10) * 1000;
     this.#notBefore = startedAt + (probe.initialDelaySeconds ?? 0) * 1000;
-    this.#earlyUntil = reportedAt + EARLY_PERIOD;
-    this.#untilReadyAt = startupDueAt ?? this.#earlyUntil;
-    this.#earlyAt = type === "Liveness" ? NEVER : this.#notBefore;
+    this.#untilReadyAt = startupDueAt ?? reportedAt + EARLY_PERIOD;
+    const hasEarlyProbes = type === "Readiness" || (type === "Startup" && !times.isSidecar);
+    this.#earlyAt = hasEarlyProbes ? this.#notBefore : NEVER;
+    this.#earlyUntil = hasEarlyProbes ? reportedAt + EARLY_PERIOD : reportedAt;
     if (type === "Readiness") {
       // Each extra probe restarts upstream's timer.
       const isDelayed = this.#notBefore > this.#untilReadyAt;
