@@ -75,3 +75,33 @@ test("a volume that repeats one key beyond the limit writes nothing", async () =
   await expect(writeAtomically(dir, repeated)).rejects.toThrow("exceed the limit of 64 MiB");
   expect(readdirSync(dir)).toEqual([]);
 });
+
+test.each([
+  ["./a", "a"],
+  ["a/", "a"],
+  ["a/.", "a"],
+  ["d//a", "d/a"],
+  ["./d/./a//", "d/a"],
+  ["./..a", "..a"],
+  ["d/..a", "d/..a"],
+])(
+  "the item path %j is the file %j, which is written once and removed with its item",
+  async (path, file) => {
+    await writeAtomically(dir, payload({ [path]: "1" }));
+    expect(readFileSync(join(dir, file), "utf8")).toBe("1");
+    expect(await writeAtomically(dir, payload({ [path]: "1" }))).toBe(false);
+    await writeAtomically(dir, payload({}));
+    expect(readdirSync(dir)).toHaveLength(2);
+  },
+);
+
+test("of two spellings of one path, the later wins", async () => {
+  await writeAtomically(dir, payload({ a: "1", "./a": "2" }));
+  expect(readFileSync(join(dir, "a"), "utf8")).toBe("2");
+});
+
+test("paths that cannot be files leave nothing behind", async () => {
+  await expect(writeAtomically(dir, payload({ "./": "" }))).rejects.toThrow('invalid path: "./"');
+  await expect(writeAtomically(dir, payload({ a: "", "a/b": "" }))).rejects.toThrow();
+  expect(readdirSync(dir)).toEqual([]);
+});

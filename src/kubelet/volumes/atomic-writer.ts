@@ -29,6 +29,7 @@ const MAX_PAYLOAD = 64 << 20;
 const TIME_SLICE = 4;
 
 const DATA_LINK = "..data";
+const NEXT_DATA_LINK = "..data_tmp";
 /**
  * Matches valid targets of `..data`. In 0.2.0 and earlier, containers could write to these volumes
  * and change the link.
@@ -88,7 +89,7 @@ async function syncVisibleLinks(dir: string, payload: Payload): Promise<boolean>
   const names = new Set(present.map((p) => p.name));
   const missing = [...topLevelNames].filter((t) => !names.has(t));
   const stale = present.filter(
-    (p) => p.isSymbolicLink() && !p.name.startsWith("..") && !topLevelNames.has(p.name),
+    (p) => p.isSymbolicLink() && p.name !== DATA_LINK && !topLevelNames.has(p.name),
   );
   await Promise.all([
     ...missing.map((t) => symlink(join(DATA_LINK, t), join(dir, t))),
@@ -125,20 +126,35 @@ async function writeInside(
   }
 }
 
+/** Returns the shortest spelling of a path: "./a//b/" is "a/b". Throws RangeError if it escapes. */
+function cleanPath(path: string): string {
+  const parts = path.split("/").filter((part) => part !== "" && part !== ".");
+  if (path.startsWith("/") || path.startsWith("..") || parts.includes("..") || parts.length === 0)
+    throw new RangeError(`invalid path: ${JSON.stringify(path)}`);
+  return parts.join("/");
+}
+
+async function writeFiles(root: PathHandle, payload: Payload, ownership: Ownership): Promise<void> {
+  if (ownership.fsGroup !== undefined) await chown(root.path, 0, ownership.fsGroup);
+  let since = performance.now();
+  for (const [path, content] of payload) {
+    await writeInside(root, path.split("/"), content, ownership);
+    if (performance.now() - since < TIME_SLICE) continue;
+    await nextTurn();
+    since = performance.now();
+  }
+}
+
 /**
  * Makes a directory contain exactly the payload. Returns false if it already does. Throws
  * RangeError for an escaping path or too much data.
  */
 export async function writeAtomically(
   dir: string,
-  payload: Payload,
+  files: Payload,
   ownership: Ownership = {},
 ): Promise<boolean> {
-  for (const path of payload.keys()) {
-    const parts = path.split("/");
-    if (path.startsWith("/") || parts.includes("..") || path.startsWith("..") || path === "")
-      throw new RangeError(`invalid path: ${JSON.stringify(path)}`);
-  }
+  const payload: Payload = new Map(Array.from(files, ([path, file]) => [cleanPath(path), file]));
   if (payload.values().reduce((bytes, { data }) => bytes + data.length, 0) > MAX_PAYLOAD)
     throw new RangeError(`the files of the volume exceed the limit of ${MAX_PAYLOAD >> 20} MiB`);
   using top = new PathHandle(dir);
@@ -150,16 +166,15 @@ export async function writeAtomically(
 
   const name = timeName(new Date());
   using root = top.ensureDirectory(name, ownership.fsGroup === undefined ? 0o755 : 0o2775);
-  if (ownership.fsGroup !== undefined) await chown(root.path, 0, ownership.fsGroup);
-  let since = performance.now();
-  for (const [path, content] of payload) {
-    await writeInside(root, path.split("/"), content, ownership);
-    if (performance.now() - since < TIME_SLICE) continue;
-    await nextTurn();
-    since = performance.now();
+  try {
+    await writeFiles(root, payload, ownership);
+  } catch (error) {
+    // Each retry would leave another directory behind.
+    await removeTree(join(dir, name));
+    throw error;
   }
 
-  const next = join(dir, "..data_tmp");
+  const next = join(dir, NEXT_DATA_LINK);
   await rm(next, { force: true });
   await symlink(name, next);
   await rename(next, join(dir, DATA_LINK));
