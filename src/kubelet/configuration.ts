@@ -58,6 +58,7 @@ export function kubeletConfiguration(
     tlsCurvePreferences: fields.tlsCurvePreferences.map(Number),
     streamingConnectionIdleTimeout: duration(fields.streamingConnectionIdleTimeout),
     imageMaximumGCAge: duration(fields.imageMaximumGCAge),
+    syncFrequency: duration(fields.syncFrequency),
     cgroupsPerQOS: true,
     cpuCFSQuota: true,
     cpuCFSQuotaPeriod: duration(fields.cpuCFSQuotaPeriod),

@@ -275,6 +275,7 @@ export class Kubelet implements Component {
       deviceDrivers: this.#deviceDrivers,
       devices: this.#devices,
       onProbeResultChanged: (uid) => this.#pods?.probeResultChanged(uid),
+      fetchNode: () => this.#node!.fetchNode(),
       volumesChanged: () => void this.#node?.update(),
       cri,
       runtimeName: version.runtimeName,
@@ -422,7 +423,7 @@ export class Kubelet implements Component {
     const clockWatch = onClockStep(this.#clock, (step) => {
       this.#log.info("The wall clock has jumped", { seconds: Math.round(step / 1000) });
       // The pods' tokens and certificates may have expired, or not be valid yet.
-      for (const { metadata } of manager.activePods) manager.objectChanged(metadata.uid!);
+      for (const { metadata } of manager.activePods) manager.refreshVolumes(metadata.uid!);
     });
     this.#background.push({ stop: () => clockWatch.cancel() });
     if (this.#shutdownGroups.length > 0) this.#shutdown = this.#watchShutdown(manager, node);

@@ -63,6 +63,7 @@ export interface PodContextDependencies {
   devices: DeviceManager;
   /** Called when a probe result changes. */
   onProbeResultChanged(uid: string): void;
+  fetchNode(): Promise<coreV1.Node>;
   /** Called when the volumes in use change. */
   volumesChanged(): void;
   cri: Cri;
@@ -178,6 +179,8 @@ export function podContext(
         nodeName: o.nodeName,
         onVolumesInUseChanged: deps.volumesChanged,
       }),
+      node: deps.fetchNode,
+      warn: (pod, reason, message) => recorder(context, pod)("Warning", reason, message),
       allocatable: () => resources,
       addresses: (uid) => ({ podIPs: pleg.get(uid).sandboxes[0]?.ips ?? [], hostIPs }),
       claim: (namespace, name) =>
@@ -214,6 +217,7 @@ export function podContext(
       },
       log,
     ),
+    syncFrequency: o.syncFrequency,
     removalsInFlight: new Set(),
     backoff: new Backoff(crashLoopBackoff.initial, crashLoopBackoff.max),
     node: {

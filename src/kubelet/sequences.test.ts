@@ -214,7 +214,11 @@ test("an optional ConfigMap that is deleted and created again leaves its files i
   // From here on, time passes only when the test says so.
   clock[Symbol.dispose]();
   const target = (name: string) => ({ ...configMaps, namespace: "default", name });
-  const shows = (text: string) => until(text, () => readFileSync(file("one"), "utf8") === text);
+  const shows = (text: string) =>
+    until(text, () => {
+      clock.advance(500);
+      return readFileSync(file("one"), "utf8") === text;
+    });
   for (const name of names) await node.api.delete(target(name));
   await node.configMap("one", { key: "new" });
   await shows("new");
@@ -222,5 +226,8 @@ test("an optional ConfigMap that is deleted and created again leaves its files i
   await shows("newer");
   expect(readFileSync(file("two"), "utf8")).toBe("old");
   clock.advance(30_000);
-  await until("the files of the deleted one are gone", () => !existsSync(file("two")));
+  await until("the files of the deleted one are gone", () => {
+    clock.advance(500);
+    return !existsSync(file("two"));
+  });
 });

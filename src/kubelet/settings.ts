@@ -243,6 +243,12 @@ export const kubeletOptions = {
     ...optionalText("PATH", "directory or file with static pod manifests"),
     flag: "pod-manifest-path",
   },
+  syncFrequency: lenient(
+    duration(
+      0,
+      "refresh the ConfigMap and Secret volumes of running pods this often, plus up to half, as upstream does with 1m (default: 2s after a change)",
+    ),
+  ),
   evictionHard: pairs(
     THRESHOLDS,
     {

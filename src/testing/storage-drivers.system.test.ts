@@ -76,6 +76,8 @@ beforeAll(async () => {
     objects: {} as never,
     tokens,
     allocatable: () => ({ cpu: "1", memory: "1Gi", "ephemeral-storage": "1Gi" }),
+    node: async () => ({ metadata: {}, spec: {} }),
+    warn() {},
     addresses: () => ({ podIPs: [], hostIPs: [] }),
     claim: (namespace, name) => kubelet.get({ ...persistentVolumeClaims, namespace, name }),
     persistentVolume: (name) => kubelet.get({ ...persistentVolumes, name }),

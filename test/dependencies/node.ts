@@ -77,6 +77,8 @@ export const csiNode: Row["start"] = async (fixture) => {
     objects: {} as never,
     tokens,
     allocatable: () => ({ cpu: "1", memory: "1Gi", "ephemeral-storage": "1Gi" }),
+    node: async () => ({ metadata: {}, spec: {} }),
+    warn() {},
     addresses: () => ({ podIPs: [], hostIPs: [] }),
     claim: () => Promise.reject(new Error("the pods have no PVCs")),
     persistentVolume: () => Promise.reject(new Error("the pods have no PVCs")),

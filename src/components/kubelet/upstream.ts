@@ -109,7 +109,6 @@ export const unusedKubeletFlags: UnusedFlags = {
     "20s",
   ),
   "http-check-frequency": ignoredFlag("static pods are not fetched from a URL"),
-  "sync-frequency": ignoredFlag("a pod is synced when it, its containers or its volumes change"),
   "volume-plugin-dir": ignoredFlag("FlexVolume is not supported"),
   "volume-stats-agg-period": ignoredFlag("volume usage is measured on demand"),
 };
@@ -140,6 +139,7 @@ export const kubeletConfig: ConfigKind = {
     enableContentionProfiling: "contention-profiling",
     contentType: "kube-api-content-type",
     kubeAPIQPS: "kube-api-qps",
+    kubeAPIBurst: "kube-api-burst",
     "logging.flushFrequency": "log-flush-frequency",
     "logging.verbosity": "v",
   },

@@ -20,6 +20,8 @@ import { withTimeout } from "../../platform/time/wait.ts";
 interface Entry {
   informer: Informer<KubeObject>;
   users: Set<string>;
+  /** The immutable object that each pod has read. It keeps that one if another takes its name. */
+  pinned: Map<string, KubeObject>;
   /** The object that was just deleted, and the pods whose volumes still show it. */
   deleted?: { object: KubeObject; users: ReadonlySet<string>; timer: Timer } | undefined;
 }
@@ -61,7 +63,7 @@ export class ObjectCache {
     return this.#get(secrets, pod, name);
   }
 
-  /** The same for volumes, where a deletion takes effect later. */
+  /** The same for volumes, where a deletion takes effect later and an immutable object stays. */
   readonly forVolumes: Pick<ObjectCache, "configMap" | "secret"> = {
     configMap: (pod, name) => this.#get(configMaps, pod, name, true),
     secret: (pod, name) => this.#get(secrets, pod, name, true),
@@ -89,19 +91,21 @@ export class ObjectCache {
     });
   }
 
-  async #get<T extends KubeObject>(
+  async #get<T extends KubeObject & { immutable?: boolean }>(
     collection: Collection<T>,
     pod: coreV1.Pod,
     name: string,
-    mayBeDeleted = false,
+    isForVolume = false,
   ): Promise<T> {
     const namespace = pod.metadata.namespace ?? "";
     const selection = { namespace, fieldSelector: `metadata.name=${name}` };
     const lister = await this.#watch(collection, pod, selection);
     const object = lister.get(`${namespace}/${name}`);
-    const deleted = this.#entries.get(keyOf(collection, selection))?.deleted;
-    if (!object && mayBeDeleted && deleted?.users.has(pod.metadata.uid ?? ""))
-      return deleted.object as T;
+    const uid = pod.metadata.uid ?? "";
+    const { deleted, pinned } = this.#entries.get(keyOf(collection, selection)) ?? {};
+    if (object?.immutable && !pinned?.has(uid)) pinned?.set(uid, object);
+    if (pinned?.has(uid) && (isForVolume || !object)) return pinned.get(uid) as T;
+    if (!object && isForVolume && deleted?.users.has(uid)) return deleted.object as T;
     // Upstream's kubelet uses the singular resource name in this message: secret "foo" not found.
     if (!object)
       throw notFound(
@@ -135,7 +139,7 @@ export class ObjectCache {
 
   #startWatch<T extends KubeObject>(collection: Collection<T>, selection: Selection): Entry {
     const informer = new Informer<KubeObject>(this.#transport, collection, selection);
-    const entry: Entry = { informer, users: new Set() };
+    const entry: Entry = { informer, users: new Set(), pinned: new Map() };
     const notify = (deleted?: Entry["deleted"]): void => {
       entry.deleted?.timer.cancel();
       entry.deleted = deleted;
@@ -153,8 +157,14 @@ export class ObjectCache {
     return entry;
   }
 
+  /** Lets a pod read the objects that have replaced its immutable ones. */
+  unpin(podUid: string): void {
+    for (const { pinned } of this.#entries.values()) pinned.delete(podUid);
+  }
+
   /** Stops the watches that only this pod used. */
   release(podUid: string): void {
+    this.unpin(podUid);
     for (const [key, entry] of this.#entries) {
       if (!entry.users.delete(podUid) || entry.users.size > 0) continue;
       this.#entries.delete(key);

@@ -64,6 +64,8 @@ function volumeManager(): VolumeManager {
     objects: {} as never,
     tokens,
     allocatable: () => ({ cpu: "1", memory: "1Gi", "ephemeral-storage": "1Gi" }),
+    node: async () => ({ metadata: {}, spec: {} }),
+    warn() {},
     addresses: () => ({ podIPs: [], hostIPs: [] }),
     claim: (namespace, name) => resource(api, persistentVolumeClaims, namespace).get(name),
     persistentVolume: (name) => resource(api, persistentVolumes).get(name),

@@ -40,6 +40,8 @@ export interface PodContext {
   /** Set only with the feature gate InPlacePodVerticalScalingMemoryBackedVolumes. */
   memoryVolumes?: MemoryVolumes | undefined;
   objects: ObjectCache;
+  /** Milliseconds between refreshes of a pod's volumes, or 0 to refresh them after each change. */
+  syncFrequency: number;
   probes: ProbeManager;
   cgroups: PodCgroups;
   devices: Pick<DeviceManager, "admit" | "allocate">;

@@ -335,6 +335,10 @@ export class PodManager {
     this.#workers.get(uid)?.objectChanged();
   }
 
+  refreshVolumes(uid: string): void {
+    this.#workers.get(uid)?.refreshVolumes();
+  }
+
   probeResultChanged(uid: string): void {
     this.#workers.get(uid)?.probeResultChanged();
   }

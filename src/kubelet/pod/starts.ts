@@ -65,6 +65,8 @@ export class PodStarter {
     signal: AbortSignal,
   ): Promise<boolean> {
     const { ctx, attempts, volumes, withGrace } = this.#o;
+    // A pod may be waiting for the user to replace an immutable object that lacks a key.
+    if (rt.containers.length === 0) ctx.objects.unpin(pod.metadata.uid!);
     await unlessAborted(volumes.setUp(pod, signal), signal);
     this.#o.scheduleVolumeRefresh();
     const candidates = toStart.filter((c) => !this.#isBackingOff(c));
@@ -94,6 +96,7 @@ export class PodStarter {
       if (signal.aborted) return true;
       try {
         const image = await unlessAborted(images.get(container.name)!, signal);
+        await unlessAborted(volumes.catchUp(pod), signal);
         await startContainer(ctx, { pod, container, sandbox, image, rt, signal, withGrace });
         attempts.recordSuccess(container);
         ctx.startFailures.succeeded(pod, `container ${container.name}`);

@@ -12,13 +12,16 @@ const mounting = (name: string): coreV1.Container => ({
 });
 const spec = { volumes: [{ name: "main" }, { name: "debug" }], containers: [mounting("main")] };
 const volumesWith = (volumes: object): PodVolumes =>
-  new PodVolumes({
-    volumes,
-    startFailures: new StartFailures(),
-    clock: realClock,
-    events: { event() {} },
-    log: { warn() {} },
-  } as unknown as PodContext);
+  new PodVolumes(
+    {
+      volumes,
+      startFailures: new StartFailures(),
+      clock: realClock,
+      events: { event() {} },
+      log: { warn() {} },
+    } as unknown as PodContext,
+    () => {},
+  );
 
 test("a volume is set up once, when the first container uses it", async () => {
   const mounted: string[] = [];

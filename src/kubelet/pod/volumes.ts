@@ -1,10 +1,12 @@
 // The volumes of one pod. Those in use are set up before its sandbox, and projected ones are
-// refreshed when their API objects change.
+// refreshed together: some time after their API objects change, and at once when the pod changes or
+// one of its containers starts.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { usedVolumes } from "../../pod/volumes.ts";
-import { AttachLimitError, MissingSourceError } from "../volumes/plugin.ts";
+import { AttachLimitError, MissingSourceError, NodeAffinityError } from "../volumes/plugin.ts";
 import { type PodContext, recorder } from "./context.ts";
+import { RefreshTimer } from "./refresh-timer.ts";
 
 /**
  * Thrown when some volumes cannot be set up yet. A FailedMount event has already been recorded for
@@ -23,19 +25,47 @@ export class PodVolumes {
    * outdated volume content.
    */
   #stale = true;
+  /** The names of the volumes whose last refresh failed. */
+  readonly #failed = new Set<string>();
+  readonly #timer: RefreshTimer;
 
-  constructor(ctx: PodContext) {
+  /** @param onStale called when a change has become due, and needs a `refresh` */
+  constructor(ctx: PodContext, onStale: () => void) {
     this.#ctx = ctx;
+    this.#timer = new RefreshTimer(ctx.clock, ctx.syncFrequency, () => {
+      this.invalidate();
+      onStale();
+    });
   }
 
-  /** Marks the volumes' content as stale. */
+  /** Makes the next `refresh` rewrite the volumes. */
   invalidate(): void {
     this.#stale = true;
   }
 
+  /** The same, unless it would show half of a user's change. A refresh follows that anyway. */
+  invalidateIfQuiet(): void {
+    if (!this.#timer.isInQuietPeriod) this.invalidate();
+  }
+
+  objectChanged(): void {
+    this.#timer.changed();
+  }
+
   /** Whether the volumes need a refresh, for example because the last refresh failed. */
   get isStale(): boolean {
-    return this.#stale;
+    return this.#stale || this.#failed.size > 0;
+  }
+
+  stop(): void {
+    this.#timer.reset();
+  }
+
+  /** Applies the changes that are not due yet, so that a container starts with the newest files. */
+  async catchUp(pod: coreV1.Pod): Promise<void> {
+    if (!this.#timer.isPending) return;
+    this.invalidate();
+    await this.refresh(pod);
   }
 
   /**
@@ -65,9 +95,12 @@ export class PodVolumes {
     pod: coreV1.Pod,
     volumes: readonly coreV1.Volume[] = usedVolumes(pod),
   ): Promise<void> {
-    if (!this.#stale) return;
+    if (!this.#stale && (this.#failed.size === 0 || this.#timer.isInQuietPeriod)) return;
+    const due = this.#stale ? volumes : volumes.filter(({ name }) => this.#failed.has(name));
+    if (this.#stale) this.#timer.reset();
     this.#stale = false;
-    const failed = await this.#forEachVolume(pod, volumes, (volume) =>
+    this.#failed.clear();
+    const failed = await this.#forEachVolume(pod, due, (volume) =>
       this.#ctx.volumes.refresh(pod, volume),
     );
     // Running containers keep the old content.
@@ -83,7 +116,7 @@ export class PodVolumes {
       if (error instanceof MissingSourceError) this.#ctx.log.info(message, fields, 2);
       else {
         this.#ctx.log.warn(message, fields);
-        this.#stale = true;
+        this.#failed.add(volume);
       }
     }
   }
@@ -112,7 +145,9 @@ export class PodVolumes {
           recorder(this.#ctx, pod)(
             "Warning",
             "FailedMount",
-            `MountVolume.SetUp failed for volume ${JSON.stringify(volume.name)} : ${message}`,
+            error instanceof NodeAffinityError
+              ? message
+              : `MountVolume.SetUp failed for volume ${JSON.stringify(volume.name)} : ${message}`,
           );
         }
       }),

@@ -40,7 +40,7 @@ function flakyNode(clock = new SimulatedClock()) {
     },
     cgroups: { updateQosShares: async () => {}, remove: async () => {} },
     claims: { unprepare: () => step("unprepare") },
-    objects: { release() {} },
+    objects: { release() {}, unpin() {} },
     backoff: { resetByPrefix() {} },
     events: { event() {} },
     log: logger("worker-test"),

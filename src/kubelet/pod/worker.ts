@@ -152,7 +152,7 @@ export class PodWorker {
     this.#firstSeen = ctx.clock.elapsed();
     this.#attempts = new StartAttempts(ctx.clock);
     this.#resizes = new ResizeActuator(ctx.memoryVolumes);
-    this.#volumes = new PodVolumes(ctx);
+    this.#volumes = new PodVolumes(ctx, () => this.requestSync());
     this.#starter = new PodStarter({
       ctx,
       attempts: this.#attempts,
@@ -179,12 +179,14 @@ export class PodWorker {
     const before = this.#pod;
     this.#pod = pod;
     if (this.#syncType === "sync") this.#syncType = "update";
+    const hasNewSpec = !deepEqual(pod.spec, before.spec);
     if (
-      pod.metadata.labels !== before.metadata.labels ||
-      pod.metadata.annotations !== before.metadata.annotations
+      hasNewSpec ||
+      !deepEqual(pod.metadata.labels, before.metadata.labels) ||
+      !deepEqual(pod.metadata.annotations, before.metadata.annotations)
     )
       this.#volumes.invalidate();
-    if (!deepEqual(pod.spec, before.spec)) this.#attempts.resetDelays();
+    if (hasNewSpec) this.#attempts.resetDelays();
     if (pod.metadata.deletionTimestamp) {
       this.#statusAtDeletion ??= pod.status;
       this.#abort.abort();
@@ -238,9 +240,14 @@ export class PodWorker {
 
   /** An object that the pod refers to changed. */
   objectChanged(): void {
-    this.#volumes.invalidate();
+    this.#volumes.objectChanged();
     this.#attempts.resetConfigErrors();
     this.#retry.reset();
+    this.requestSync();
+  }
+
+  refreshVolumes(): void {
+    this.#volumes.invalidate();
     this.requestSync();
   }
 
@@ -266,6 +273,7 @@ export class PodWorker {
     this.#stopped = true;
     this.#dirty = false;
     this.#timer?.cancel();
+    this.#volumes.stop();
     this.#abort.abort();
     await waitAtMost(this.#running, 200, this.#ctx.clock);
   }
@@ -458,6 +466,7 @@ export class PodWorker {
       if (next === "cleaned") this.#cleaned.resolve();
       if (next === "finished") {
         this.#timer?.cancel();
+        this.#volumes.stop();
         this.#onRemoved(this.uid);
       }
     }
@@ -615,7 +624,7 @@ export class PodWorker {
     const at = this.#ctx.volumes.nextRenewalTime(this.uid);
     if (at === undefined) return;
     const left = at - this.#ctx.clock.now();
-    if (left <= 0) this.#volumes.invalidate();
+    if (left <= 0) this.#volumes.invalidateIfQuiet();
     this.#scheduleSyncForDeadline(Math.max(1000, left));
   }
 

@@ -4,10 +4,12 @@ import { stat } from "node:fs/promises";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { localPathOf } from "../../api/rules/local-volumes.ts";
 import { pvcNameOf } from "../../api/rules/pod-references.ts";
+import { volumeMatchesNode } from "../../api/rules/volumes.ts";
 import { storageFinalizers } from "../../api/rules/well-known.ts";
 import { checkMountResponsive } from "../../platform/linux/remote-mounts.ts";
 import {
   type ClaimPlugin,
+  NodeAffinityError,
   type ResolvedClaim,
   VolumeError,
   type VolumeHost,
@@ -80,6 +82,9 @@ async function resolve(
   const volume = await host.persistentVolume(volumeName);
   if (volume.spec.claimRef?.uid !== claim.metadata.uid)
     throw new VolumeError(`PV ${volumeName} is not bound to ${description}`);
+  // A pod with a nodeName has bypassed the scheduler, and the same path may have other data here.
+  if (volume.spec.nodeAffinity?.required && !volumeMatchesNode(volume, await host.node()))
+    throw new NodeAffinityError(volume);
   const isBlock = volume.spec.volumeMode === "Block";
   if (isBlock && !volume.spec.local && !volume.spec.csi)
     throw new VolumeError(`${description}: only local and CSI volumes can be block volumes`);
@@ -88,13 +93,7 @@ async function resolve(
     throw new VolumeError(
       `${description}: mount options are not supported for a bind-mounted directory of the node`,
     );
-  return {
-    source,
-    claim: name,
-    volume,
-    readOnly,
-    fsGroup: volume.spec.local !== undefined && !isBlock && !readOnly,
-  };
+  return { source, claim: name, volume, readOnly };
 }
 
 export const persistentVolumeClaim: ClaimPlugin<"persistentVolumeClaim"> = {

@@ -1,7 +1,7 @@
 // The volume manager sets up, refreshes and tears down volumes in <root>/pods/<uid>/volumes.
 // Plugins implement each volume type.
 
-import { lstat, mkdir } from "node:fs/promises";
+import { lstat } from "node:fs/promises";
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { pvcNameOf } from "../../api/rules/pod-references.ts";
@@ -14,7 +14,7 @@ import { volumeModeError } from "../../pod/volumes.ts";
 import type { TokenManager } from "../config/tokens.ts";
 import { KeyedLock } from "../model/keyed-lock.ts";
 import { metrics } from "../model/metrics.ts";
-import { setVolumeOwnership } from "./ownership.ts";
+import { LOCAL_VOLUMES_DIR, type LocalVolume, LocalVolumeUsers } from "./local-users.ts";
 import {
   type MountPlugin,
   type ResolvedClaim,
@@ -58,8 +58,8 @@ interface ResolvedVolume extends Volume {
   target: VolumeTarget;
   /** The name of the PVC, if any. */
   claim?: string;
-  /** Whether the pod's fsGroup applies. */
-  fsGroup?: boolean;
+  /** Set for a local PersistentVolume with a file system. */
+  local?: LocalVolume | undefined;
   source: VolumeSource<VolumeType>;
 }
 
@@ -124,9 +124,11 @@ export class VolumeManager {
   readonly #holders = new Map<string, string>();
   /** Serializes plugin calls per volume path. */
   readonly #lock = new KeyedLock();
+  readonly #localUsers: LocalVolumeUsers;
 
   constructor(options: VolumeOptions) {
     this.#options = options;
+    this.#localUsers = new LocalVolumeUsers(join(options.rootDir, "pods"));
     this.#plugins = new Map(
       (options.plugins ?? volumePlugins).map((plugin) => [plugin.type, plugin]),
     );
@@ -172,8 +174,9 @@ export class VolumeManager {
     const known = this.#volumes.get(pod.metadata.uid!)?.get(volume.name);
     if (known && !known.isProjected) return;
     const resolved = await this.#resolve(pod, volume);
-    if (resolved.isProjected) await this.#setUp(pod, volume.name, resolved);
-    else this.#markSetUp(pod, volume.name, resolved);
+    if (resolved.isProjected) return this.#setUp(pod, volume.name, resolved);
+    if (resolved.local) await this.#localUsers.adopt(resolved.local);
+    this.#markSetUp(pod, volume.name, resolved);
   }
 
   /** Returns the usage of a pod's volumes by name, except hostPath volumes. */
@@ -223,8 +226,7 @@ export class VolumeManager {
         resolved.plugin.setUp(resolved.source as never, resolved.target),
       );
     });
-    if (resolved.fsGroup && !resolved.target.signal?.aborted)
-      await this.#applyFsGroup(pod, name, resolved);
+    if (resolved.local) await this.#localUsers.add(resolved.local);
     this.#markSetUp(pod, name, resolved);
   }
 
@@ -258,24 +260,6 @@ export class VolumeManager {
     this.#holders.set(name, uid);
   }
 
-  /** Applies fsGroup once per pod, so that a container restart preserves permission changes. */
-  async #applyFsGroup(
-    { metadata, spec }: coreV1.Pod,
-    name: string,
-    { path, readOnly }: ResolvedVolume,
-  ): Promise<void> {
-    const { fsGroup: group, fsGroupChangePolicy: policy } = spec.securityContext ?? {};
-    const markerDir = join(
-      this.podDir(metadata.uid!),
-      "volumes",
-      "kubernetes.io~local-volume",
-      name,
-    );
-    if (group === undefined || (await lstat(markerDir).catch(() => undefined))) return;
-    await setVolumeOwnership(path, { group, policy, readOnly });
-    await mkdir(markerDir, { recursive: true });
-  }
-
   #markSetUp(pod: coreV1.Pod, name: string, resolved: ResolvedVolume): void {
     if (resolved.target.signal?.aborted) return;
     this.#claimExclusive(resolved.target);
@@ -303,7 +287,7 @@ export class VolumeManager {
       if (modeError) throw new VolumeError(modeError);
       return this.#resolve(pod, { ...claimSource.source, name }, claimSource, signal);
     }
-    const { readOnly = false, claim, fsGroup, volume: pv } = claimed ?? {};
+    const { readOnly = false, claim, volume: pv } = claimed ?? {};
     const volumeDir = () =>
       join(this.#pluginDir(pod.metadata.uid!, plugin), pv?.metadata.name ?? name);
     const specPath = plugin.path?.(source as never);
@@ -334,7 +318,10 @@ export class VolumeManager {
       readOnly: isProjected || readOnly || isSourceReadOnly,
       block,
       claim,
-      fsGroup,
+      local:
+        pv?.spec.local && !block
+          ? { target, source: specPath === undefined ? pv.spec.local.path : path, readOnly }
+          : undefined,
     };
   }
 
@@ -393,7 +380,8 @@ export class VolumeManager {
     if (!keepPodDir) return removePodDir(this.#options.rootDir, uid);
     const dir = this.podDir(uid);
     detachAllUnder(dir);
-    await Promise.all(["volumes", "volume-subpaths"].map((d) => removeTree(join(dir, d))));
+    const subdirectories = ["volumes", "volume-subpaths", LOCAL_VOLUMES_DIR];
+    await Promise.all(subdirectories.map((name) => removeTree(join(dir, name))));
   }
 
   /** Lists the plugin of each desired volume and of each mounted one. */

@@ -31,6 +31,16 @@ export class VolumeError extends Error {
 /** The Secret or ConfigMap that a volume refers to does not exist. */
 export class MissingSourceError extends VolumeError {}
 
+/** A PersistentVolume belongs to other nodes. The message is that of upstream's Event. */
+export class NodeAffinityError extends VolumeError {
+  constructor({ metadata, spec }: coreV1.PersistentVolume) {
+    const operation = spec.volumeMode === "Block" ? "MapVolume" : "MountVolume";
+    super(
+      `${operation}.NodeAffinity check failed for volume ${JSON.stringify(metadata.name)} : no matching NodeSelectorTerms`,
+    );
+  }
+}
+
 /**
  * The node has reached a driver's attach limit although the scheduler found capacity. The pod must
  * run elsewhere.
@@ -51,6 +61,10 @@ export interface VolumeHost {
   addresses(podUid: string): PodAddresses;
   claim(namespace: string, name: string): Promise<coreV1.PersistentVolumeClaim>;
   persistentVolume(name: string): Promise<coreV1.PersistentVolume>;
+  /** Returns the Node with its current labels. */
+  node(): Promise<coreV1.Node>;
+  /** Records a Warning event for a pod. */
+  warn(pod: coreV1.Pod, reason: string, message: string): void;
   csi: CsiHost;
   /** Whether CSI volumes are mounted with the SELinux label of their pod. */
   seLinuxMountEnabled?: boolean;
@@ -138,8 +152,6 @@ export interface ResolvedClaim {
   volume?: coreV1.PersistentVolume;
   /** Whether the volume is read-only for all containers. */
   readOnly?: boolean;
-  /** Whether the pod's fsGroup applies. */
-  fsGroup?: boolean;
 }
 
 export type VolumePlugin<T extends VolumeType = VolumeType> = MountPlugin<T> | ClaimPlugin<T>;

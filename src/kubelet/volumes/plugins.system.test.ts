@@ -49,6 +49,8 @@ function pod(volumes: coreV1.Volume[], claim?: ClaimPlugin) {
     addresses: () => ({ podIPs: [], hostIPs: [] }),
     claim: async (_, name) => claims[name]!,
     persistentVolume: async (name) => persistentVolumes[name]!,
+    node: async () => ({ metadata: {}, spec: {} }),
+    warn() {},
     csi: {} as never,
     plugins: claim ? [...volumePlugins, claim] : volumePlugins,
   });
