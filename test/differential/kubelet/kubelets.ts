@@ -14,6 +14,8 @@ import { RecordingRuntime } from "./recording-runtime.ts";
 export interface Side extends AsyncDisposable {
   /** Of its node, its pods' namespace, its directory and its cgroup. Both have the same length. */
   readonly name: string;
+  /** Its --root-dir, with the mounts that it sees. */
+  readonly rootDir: string;
   readonly runtime: RecordingRuntime;
   readonly drivers: RecordingDrivers;
   /** Kills the kubelet, and starts another after `meanwhile`. */
@@ -22,8 +24,6 @@ export interface Side extends AsyncDisposable {
 
 export interface UpstreamSide extends Side {
   log(): string;
-  /** Its --root-dir, with the mounts of its own mount namespace. */
-  readonly rootDir: string;
 }
 
 export const NODE_IP = "192.0.2.10";
@@ -84,7 +84,14 @@ export async function startOurs(
     kubelet = create();
     await kubelet.start();
   };
-  return { name, runtime, drivers, restart, [Symbol.asyncDispose]: () => kept.disposeAsync() };
+  return {
+    name,
+    rootDir,
+    runtime,
+    drivers,
+    restart,
+    [Symbol.asyncDispose]: () => kept.disposeAsync(),
+  };
 }
 
 /** Upstream's kubelet sets these for the whole machine, so it gets plain files in their place. */
@@ -133,6 +140,10 @@ export async function startUpstream(
   };
   writeFileSync(join(dir, "config.json"), JSON.stringify(configuration));
   const mounts = [
+    // Only a shared mount of `parent` passes its mounts on.
+    ...["/var/lib", "/var/log", "/proc/sys"].map(
+      (path) => `mount --make-private "$(findmnt -no TARGET -T ${path} | tail -1)"`,
+    ),
     // It writes to /var/lib/kubelet and /var/log/containers whatever its settings are.
     "mount -t tmpfs tmpfs /var/lib",
     "mount -t tmpfs tmpfs /var/log",
@@ -158,11 +169,12 @@ export async function startUpstream(
   const log = join(dir, "kubelet.log");
   // The shell keeps the mount namespace. Lines of its input kill and start the kubelet in turn.
   const supervise = 'while :; do "$@" >&2 & read _; kill -9 $!; wait; echo; read _ || exit; done';
-  const script = `ip address add ${NODE_IP}/32 dev lo && ${mounts.join(" && ")} && ${supervise}`;
+  const script = `ip address replace ${NODE_IP}/32 dev lo && ${mounts.join(" && ")} && ${supervise}`;
   const child = Bun.spawn(
     [
       "unshare",
       "--mount",
+      "--propagation=unchanged",
       "sh",
       "-c",
       script,
