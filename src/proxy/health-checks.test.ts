@@ -40,6 +40,7 @@ test("a health check reports the number of ready local endpoints", async () => {
   const set = (...backends: Parameters<typeof slice>[1]) => {
     const slices = [slice("web", backends, [{ port: 8080, protocol: "TCP" }])];
     checks.set("default/web", s, healthCheckOf(s, slices, "n1"));
+    checks.apply();
   };
   const body = (localEndpoints: number) => ({
     service: { namespace: "default", name: "web" },
@@ -60,6 +61,7 @@ test("a health check reports the number of ready local endpoints", async () => {
   expect(await probe(port)).toEqual([503, "1", body(1)]);
   healthy = true;
   checks.set("default/web", undefined, undefined);
+  checks.apply();
   expect(await probe(port).catch(() => "refused")).toBe("refused");
 });
 
@@ -67,6 +69,7 @@ test("a port that is in use is reported once, and opened when it is free", async
   const other = Bun.serve({ hostname: "0.0.0.0", port: 0, fetch: () => new Response("other") });
   const port = other.port!;
   checks.set("default/web", balancer(port), { port, endpoints: 1 });
+  checks.apply();
   checks.retry();
   expect(failures).toEqual([`web ${port}`]);
   await other.stop(true);
@@ -83,6 +86,7 @@ test("a health check listens only on the addresses of --nodeport-addresses", asy
     );
   listed = ["198.51.100.0/24", "2001:db8::/64"];
   checks.set("default/web", balancer(port), { port, endpoints: 1 });
+  checks.apply();
   expect(await status()).toBe("refused");
   listed = ["127.0.0.0/8", "2001:db8::/64"];
   checks.retry();

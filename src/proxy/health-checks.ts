@@ -85,13 +85,24 @@ const close = ({ servers }: ServedHealthCheck): Promise<unknown> =>
 export class HealthChecks {
   readonly #options: HealthChecksOptions;
   readonly #served = new Map<string, ServedHealthCheck>();
+  readonly #pending = new Map<string, Omit<ServedHealthCheck, "servers"> | undefined>();
 
   constructor(options: HealthChecksOptions) {
     this.#options = options;
   }
 
-  /** Starts, updates or stops a Service's health check. */
+  /** Starts, updates or stops a Service's health check with the next `apply`. */
   set(key: string, service: coreV1.Service | undefined, desired: HealthCheck | undefined): void {
+    this.#pending.set(key, service && desired && { ...desired, service });
+  }
+
+  /** Call it once the rules are in effect, because a load balancer sends traffic at the first 200. */
+  apply(): void {
+    for (const [key, desired] of this.#pending) this.#serve(key, desired);
+    this.#pending.clear();
+  }
+
+  #serve(key: string, desired: Omit<ServedHealthCheck, "servers"> | undefined): void {
     const before = this.#served.get(key);
     if (before && before.port === desired?.port) {
       before.endpoints = desired.endpoints;
@@ -99,11 +110,11 @@ export class HealthChecks {
     }
     if (before) void close(before);
     this.#served.delete(key);
-    if (!service || !desired) return;
-    const served: ServedHealthCheck = { ...desired, service, servers: new Map() };
+    if (!desired) return;
+    const served: ServedHealthCheck = { ...desired, servers: new Map() };
     this.#served.set(key, served);
     const reason = this.#open(served, this.#options.hosts());
-    if (reason !== undefined) this.#options.onListenError(service, desired.port, reason);
+    if (reason !== undefined) this.#options.onListenError(desired.service, desired.port, reason);
   }
 
   /** Retries the ports that could not be opened, and follows the node's addresses. */

@@ -3,6 +3,7 @@ import { componentMetrics, enableNativeHistograms } from "../api/features/compon
 import type { FeatureGates } from "../api/features/gates.ts";
 import type { Family } from "../api/rules/ip.ts";
 import { RestClientMetrics } from "../client/request-metrics.ts";
+import { staleCacheMetric } from "../client/stale-cache-metric.ts";
 import type { KernelCounts, RelayCounts } from "../network/relay/relay.ts";
 import { exponentialBuckets, type Histogram, MetricSet } from "../platform/metrics.ts";
 
@@ -73,11 +74,23 @@ export class Metrics {
     "kubun_proxy_wasm_picks_total",
     "Endpoints that the WebAssembly kernel has picked for connections and flows that kube-proxy relays itself",
   );
+  readonly #healthChecks = {
+    "/healthz": this.#set.counter(
+      "kubeproxy_proxy_healthz_total",
+      "Cumulative proxy healthz HTTP status",
+    ),
+    "/livez": this.#set.counter(
+      "kubeproxy_proxy_livez_total",
+      "Cumulative proxy livez HTTP status",
+    ),
+  };
+  readonly #apiProblem: () => string | undefined;
   readonly #kernels: (() => KernelCounts)[] = [];
   #relayCounts: (() => RelayCounts) | undefined;
   #countedOverLimit = 0;
 
-  constructor(gates: FeatureGates) {
+  constructor(gates: FeatureGates, apiProblem: () => string | undefined) {
+    this.#apiProblem = apiProblem;
     this.#gates = gates;
     this.native = enableNativeHistograms(gates, this.#set, this.requests);
   }
@@ -93,6 +106,9 @@ export class Metrics {
   }
   recordSyncFailure(): void {
     this.#failures.inc();
+  }
+  recordHealthCheck(path: "/healthz" | "/livez", code: number): void {
+    this.#healthChecks[path].inc(1, { code: String(code) });
   }
   recordDriftRepair(): void {
     this.#drift.inc();
@@ -134,6 +150,7 @@ export class Metrics {
   text(): string {
     this.#readKernels();
     if (this.#relayCounts) this.#readRelay(this.#relayCounts());
-    return this.#set.text() + this.requests.text() + componentMetrics(this.#gates);
+    const stale = staleCacheMetric(this.#apiProblem());
+    return this.#set.text() + stale + this.requests.text() + componentMetrics(this.#gates);
   }
 }

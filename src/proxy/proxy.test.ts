@@ -181,7 +181,7 @@ test("a Service is synced again until its node port is free", async () => {
   expect(await synced(3000)).toEqual([]);
 });
 
-test("the health ports fail while the rules cannot be applied, and retries back off", async () => {
+async function startWithHealthCheck() {
   const healthCheckNodePort = freePort();
   await resource(api, endpointSlices, "default").create(
     slice("web", [{ ip: "10.0.0.1" }], [{ port: 80 }]),
@@ -189,15 +189,60 @@ test("the health ports fail while the rules cannot be applied, and retries back 
   await resource(api, services, "default").patch("web", "merge", {
     spec: { type: "LoadBalancer", externalTrafficPolicy: "Local", healthCheckNodePort },
   });
-  const { proxier, synced } = await start();
   const health = async () => (await fetch(`http://127.0.0.1:${healthCheckNodePort}`)).status;
-  expect(await health()).toBe(200);
+  return { ...(await start()), health };
+}
+
+test("the health ports fail once a change has failed for two sync periods, and retries back off", async () => {
+  const { proxy, proxier, synced, health } = await startWithHealthCheck();
   proxier.apply.mockRejectedValue(new Error("no memory"));
   await annotate({ a: "b" });
   await synced(3);
   await synced(10);
   expect(proxier.apply).toHaveBeenCalledTimes(1);
+  expect(proxy.notReady()).toContain("no memory");
+  await synced(59_000);
+  expect(await health()).toBe(200);
+  await synced(1000);
   expect(await health()).toBe(503);
+  proxier.apply.mockResolvedValue();
+  await synced(40_000);
+  expect(await health()).toBe(200);
+});
+
+test("the health ports fail while a sync hangs, and count only endpoints that have rules", async () => {
+  const { proxier, synced, health } = await startWithHealthCheck();
+  const hung = Promise.withResolvers<void>();
+  proxier.apply.mockReturnValueOnce(hung.promise);
+  await resource(api, endpointSlices, "default").delete("web-1");
+  await synced();
+  expect(await health()).toBe(200);
+  await synced(60_000);
+  expect(await health()).toBe(503);
+  hung.resolve();
+});
+
+test("without the API server, the health ports pass, and the metrics show a stale cache", async () => {
+  const { proxy, synced, health } = await startWithHealthCheck();
+  expect(proxy.metrics.text()).toContain("\nkubun_cache_stale 0\n");
+  const trouble = { get: () => "watch of services: connection refused" };
+  const original = Object.getOwnPropertyDescriptor(InformerFactory.prototype, "trouble")!;
+  Object.defineProperty(InformerFactory.prototype, "trouble", trouble);
+  stack.defer(() => void Object.defineProperty(InformerFactory.prototype, "trouble", original));
+  await synced(120_000);
+  expect(await health()).toBe(200);
+  expect(proxy.notReady()).toBe(trouble.get());
+  expect(proxy.metrics.text()).toContain("\nkubun_cache_stale 1\n");
+});
+
+test("a deleted Node is not eligible for load balancers until it is back", async () => {
+  const { proxy, synced } = await start();
+  await api.delete({ ...nodes, name: "n1" });
+  await synced();
+  expect(proxy.isNodeTerminating).toBe(true);
+  await api.create(nodes, { metadata: { name: "n1" } });
+  await synced();
+  expect(proxy.isNodeTerminating).toBe(false);
 });
 
 test("the start fails with the first sync", async () => {

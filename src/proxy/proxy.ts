@@ -40,6 +40,7 @@ import {
   type StatusAddresses,
   serveStatus,
 } from "./status.ts";
+import { SyncHealth } from "./sync-health.ts";
 import type { LocalNode } from "./topology.ts";
 import { cleanUpUserspace } from "./userspace-cleanup.ts";
 import { UserspaceProxier } from "./userspace-proxier.ts";
@@ -96,6 +97,7 @@ export class KubeProxy implements Component, ProxyStatus {
   readonly mode: ProxyMode;
   readonly metrics: Metrics;
   readonly componentInfo: ComponentInfo;
+  readonly syncHealth: SyncHealth;
   readonly #options: ProxyOptions & ProxySettings;
   readonly #informers: InformerFactory;
   readonly #clock: Clock;
@@ -131,13 +133,14 @@ export class KubeProxy implements Component, ProxyStatus {
       "/metrics",
       "/proxyMode",
     ]);
-    this.metrics = new Metrics(this.componentInfo.gates);
+    this.metrics = new Metrics(this.componentInfo.gates, () => this.#informers.trouble);
     this.#clock = options.clock ?? realClock;
     const settings = withDefaults(proxyOptions, options);
     const measured = this.metrics.requests.wrap(options.transport);
     const transport = rateLimited(measured, settings, this.#clock, this.#stop.signal);
     this.#options = { ...options, ...settings, transport };
     this.#syncLimit = new TokenBucket(1000 / this.#options.nftablesMinSyncPeriod, BURST);
+    this.syncHealth = new SyncHealth(this.#clock, 2 * settings.nftablesSyncPeriod);
     this.#log = options.log ?? logger("kube-proxy");
     this.#informers =
       options.informers ?? new InformerFactory(transport, { clock: this.#clock, log: this.#log });
@@ -150,7 +153,7 @@ export class KubeProxy implements Component, ProxyStatus {
       log: this.#log,
     });
     this.#healthChecks = new HealthChecks({
-      isHealthy: () => this.notReady() === undefined,
+      isHealthy: () => !this.syncHealth.isStuck,
       hosts: () => healthCheckHosts(settings.nodeportAddresses, this.#localNode.addresses),
       onListenError: (service, port, reason) => {
         const message = `node ${nodeName} failed to start healthcheck "${keyOf(service)}" on port ${port}: ${reason}`;
@@ -215,6 +218,7 @@ export class KubeProxy implements Component, ProxyStatus {
       nodeInformer.on({
         add: (n) => this.#onNodeChange(n),
         update: (_, n) => this.#onNodeChange(n),
+        delete: () => (this.#isNodeTerminating = true),
       }),
       cidrInformer.on({ add: networksChanged, update: networksChanged, delete: networksChanged }),
     );
@@ -338,6 +342,7 @@ export class KubeProxy implements Component, ProxyStatus {
 
   /** Schedules a sync, subject to the rate limit and to the backoff after failures. */
   #schedule(): void {
+    this.syncHealth.changeQueued();
     if (this.#timer || this.#runningSync || this.#stop.signal.aborted) return;
     const backoff = this.#failures === 0 ? 0 : backoffDelay(retryBackoff, this.#failures);
     // Use monotonic time, so that setting the clock back does not delay the sync.
@@ -380,8 +385,11 @@ export class KubeProxy implements Component, ProxyStatus {
   async #syncProxyRules(): Promise<void> {
     const startedAt = this.#clock.now();
     const triggerTimes = this.#triggerTimes.splice(0);
+    this.syncHealth.syncStarted();
     this.#compile();
     await this.#proxier.apply();
+    this.syncHealth.syncSucceeded();
+    this.#healthChecks.apply();
     const now = this.#clock.now();
     this.metrics.recordSync(now - startedAt, now, triggerTimes);
     await this.#proxier.clearStaleFlows?.();

@@ -10,7 +10,8 @@ const status = {
   notReady: () => undefined as string | undefined,
   isNodeTerminating: false,
   mode: "nftables" as const,
-  metrics: { text: () => "kubeproxy_x 1\n" },
+  syncHealth: { isStuck: false, lastUpdated: 0 as number | undefined },
+  metrics: { text: () => "kubeproxy_x 1\n", recordHealthCheck() {} },
 };
 const request = async (
   answer: typeof handleStatusRequest,
@@ -33,9 +34,21 @@ test("/healthz reports whether the node is eligible, and /livez only whether the
     503,
   );
   expect((await request(handleHealthRequest, "/livez", { isNodeTerminating: true }))[0]).toBe(200);
-  expect((await request(handleHealthRequest, "/livez", { notReady: () => "no table" }))[0]).toBe(
-    503,
+});
+
+test.each<[string, Partial<typeof status>, number[]]>([
+  ["the API server is down", { notReady: () => "watch of services: refused" }, [200, 200, 503]],
+  ["a change stays unapplied", { syncHealth: { isStuck: true, lastUpdated: 0 } }, [503, 503, 503]],
+  [
+    "the first sync has not run",
+    { notReady: () => "waiting", syncHealth: { isStuck: false, lastUpdated: undefined } },
+    [503, 200, 503],
+  ],
+])("/healthz, /livez and /readyz while %s", async (_, changed, expected) => {
+  const answers = await Promise.all(
+    ["/healthz", "/livez", "/readyz"].map((path) => request(handleHealthRequest, path, changed)),
   );
+  expect(answers.map(([code]) => code)).toEqual(expected);
 });
 
 test("the proxy mode and metrics are served only on the metrics address", async () => {

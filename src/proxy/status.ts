@@ -7,13 +7,16 @@ import type { Logger } from "../platform/log.ts";
 import { type HttpServer, serveHttp } from "../platform/runtime/serve-http.ts";
 import type { HostPort } from "../platform/sockets.ts";
 import { type MetricSource, scrapeResponse } from "../rpc/prometheus/scrape.ts";
+import type { Metrics } from "./metrics.ts";
+import type { SyncHealth } from "./sync-health.ts";
 
 export interface ProxyStatus {
   readonly mode: ProxyMode;
   notReady(): string | undefined;
+  readonly syncHealth: Pick<SyncHealth, "isStuck" | "lastUpdated">;
   /** Whether the node is about to be deleted, and should get no new connections. */
   readonly isNodeTerminating: boolean;
-  readonly metrics: MetricSource;
+  readonly metrics: MetricSource & Pick<Metrics, "recordHealthCheck">;
   readonly componentInfo: ComponentInfo;
 }
 
@@ -25,23 +28,34 @@ export const isNodeTerminating = ({ metadata, spec }: coreV1.Node): boolean =>
 
 const plain = { "content-type": "text/plain; charset=utf-8" };
 
-function health(status: ProxyStatus, isForBalancers: boolean): Response {
-  const now = new Date().toISOString();
-  const healthy = status.notReady() === undefined && !(isForBalancers && status.isNodeTerminating);
+/** Only /readyz depends on the API server, whose restart must not take nodes off a load balancer. */
+const checks = {
+  "/healthz": ({ syncHealth, isNodeTerminating }: ProxyStatus): boolean =>
+    syncHealth.lastUpdated !== undefined && !syncHealth.isStuck && !isNodeTerminating,
+  "/livez": ({ syncHealth }: ProxyStatus): boolean => !syncHealth.isStuck,
+  "/readyz": (status: ProxyStatus): boolean =>
+    status.notReady() === undefined && !status.syncHealth.isStuck,
+};
+type HealthPath = keyof typeof checks;
+
+function health(status: ProxyStatus, path: HealthPath): Response {
+  const now = Date.now();
+  const healthy = checks[path](status);
+  const code = healthy ? 200 : 503;
+  if (path !== "/readyz") status.metrics.recordHealthCheck(path, code);
   const body = {
-    lastUpdated: now,
-    currentTime: now,
-    ...(isForBalancers ? { nodeEligible: !status.isNodeTerminating } : {}),
+    lastUpdated: new Date(healthy ? now : (status.syncHealth.lastUpdated ?? now)).toISOString(),
+    currentTime: new Date(now).toISOString(),
+    ...(path === "/healthz" ? { nodeEligible: !status.isNodeTerminating } : {}),
     healthy,
   };
-  return Response.json(body, { status: healthy ? 200 : 503 });
+  return Response.json(body, { status: code });
 }
 
 /** Handles requests on the healthz address. */
 export function handleHealthRequest(status: ProxyStatus, { url }: Request): Response {
   const { pathname } = new URL(url);
-  if (["/healthz", "/livez", "/readyz"].includes(pathname))
-    return health(status, pathname === "/healthz");
+  if (Object.hasOwn(checks, pathname)) return health(status, pathname as HealthPath);
   return new Response("404 page not found\n", { status: 404, headers: plain });
 }
 
