@@ -119,6 +119,8 @@ const carryOut = (elements: readonly SetChange[]) =>
     {
       text: "",
       stages: { createsTable: false, before: "", newSetElements: [], elements, after: "" },
+      recreates: false,
+      sets: [],
       changes: 1,
       commit() {},
     },

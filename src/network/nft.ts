@@ -167,21 +167,19 @@ export class Nft {
    * Lists a table without counters and dynamic set elements, or without any elements if `terse`.
    * Returns undefined if it does not exist.
    */
-  async list({ family, name }: NftTableId, terse = false): Promise<string | undefined> {
+  async list(id: NftTableId, terse = false): Promise<string | undefined> {
+    const listing = await this.#list(id, terse ? ["-s", "-t"] : ["-s"]);
+    return listing && withoutDynamic(listing);
+  }
+
+  /** Lists a table with the elements that packets have added, and with their remaining times. */
+  listWithState(id: NftTableId): Promise<string | undefined> {
+    return this.#list(id, []);
+  }
+
+  async #list({ family, name }: NftTableId, flags: readonly string[]): Promise<string | undefined> {
     try {
-      return withoutDynamic(
-        await run([
-          ...this.#prefix,
-          "nft",
-          "-s",
-          "-n",
-          ...(terse ? ["-t"] : []),
-          "list",
-          "table",
-          family,
-          name,
-        ]),
-      );
+      return await run([...this.#prefix, "nft", ...flags, "-n", "list", "table", family, name]);
     } catch (e) {
       if (/No such file or directory/.test((e as Error).message)) return undefined;
       if (lacksNftables()) return undefined;

@@ -42,13 +42,14 @@ export class RoutingTable {
     for (const family of families) {
       const ip = new IpRoute(this.#prefix, [familyFlags[family]]);
       const desired = rules.filter((rule) => rule.family === family).map(({ text }) => text);
+      // The new rules come first, because one may take over the traffic of an obsolete one.
+      await add(ip, "rule add", desired, this.#rules[family]);
       const obsolete = [...this.#rules[family].difference(new Set(desired))];
       await ip.apply(
         "ip",
         obsolete.map((text) => `rule del ${text} table ${this.number}`),
       );
       for (const text of obsolete) this.#rules[family].delete(text);
-      await add(ip, "rule add", desired, this.#rules[family]);
     }
     // A kernel that refuses the rules would put the routes into its main table.
     if (errors.length > 0 && families.every((family) => this.#rules[family].size === 0))

@@ -35,6 +35,10 @@ export interface NftScript {
   readonly stages: NftStages | undefined;
   /** The number of changed sets, chains and elements, plus one for the table. */
   readonly changes: number;
+  /** Whether it replaces the table. */
+  readonly recreates: boolean;
+  /** The fragments' sets that it creates or deletes. */
+  readonly sets: readonly Change[];
   /** Call this when the kernel has accepted the script. */
   commit(): void;
 }
@@ -201,6 +205,8 @@ export class NftTable {
       },
       stages: isSmall || elements.length === 0 ? undefined : stages(),
       changes: size + (recreates ? 1 : 0),
+      recreates,
+      sets: changes.sets,
       commit: () => {
         // The table was invalidated while the script was in flight.
         if (this.#pending !== script) return;

@@ -20,6 +20,8 @@ export interface VirtualPort {
   ip: string;
   protocol: string;
   port: number;
+  /** Limits the route to one connection. */
+  client?: { ip: string; port: number };
 }
 
 export interface VirtualRoutes {
@@ -27,7 +29,7 @@ export interface VirtualRoutes {
   addresses: readonly string[];
   /** Single ports of addresses whose other traffic is routed as before. */
   ports?: readonly VirtualPort[];
-  /** CIDRs whose other addresses are rejected, also after the namespace has ended. */
+  /** CIDRs whose other addresses are rejected. After `stop`, their packets are dropped. */
   unreachable?: readonly string[];
 }
 
@@ -38,6 +40,11 @@ const routeCommands = (before: ReadonlySet<string>, after: ReadonlySet<string>) 
   remove: Array.from(before.difference(after), (route) => `route del ${route}`),
   add: Array.from(after.difference(before), (route) => `route replace ${route}`),
 });
+
+function ruleOf({ ip, protocol, port, client }: VirtualPort): string {
+  const from = client ? ` from ${client.ip} sport ${client.port}` : "";
+  return `priority ${RULE_PRIORITY}${from} to ${ip} ipproto ${protocol} dport ${port}`;
+}
 
 export class VirtualAddresses {
   readonly #link: string;
@@ -77,14 +84,15 @@ export class VirtualAddresses {
     const rejections = unreachable.map((cidr) => this.#unreachableRoute(cidr));
     const portFamilies = new Set(ports.map(({ ip }) => familyOf(ip)));
     try {
-      if (!this.#isConnected) await this.#connect();
+      if (!this.#isConnected) await this.#connect(rejections);
       const local = [...addresses, ...ports.map(({ ip }) => ip)];
       const localRoutes = new Set(local.map((ip) => `local ${ip} dev lo`));
       await this.#change(this.#inside(), this.#localRoutes, localRoutes);
       this.#localRoutes = localRoutes;
+      // The rejections come last, because they would also apply to an address without its route.
       const hostRoutes = new Set([
-        ...rejections,
         ...addresses.map((ip) => `${ip} dev ${this.#link}`),
+        ...rejections,
       ]);
       await this.#change(this.#ip, this.#hostRoutes, hostRoutes);
       this.#hostRoutes = hostRoutes;
@@ -94,10 +102,7 @@ export class VirtualAddresses {
     }
     return this.#table.sync(
       Array.from(portFamilies, (family) => `${defaultRoutes[family]} dev ${this.#link}`),
-      ports.map(({ ip, protocol, port }) => ({
-        family: familyOf(ip),
-        text: `priority ${RULE_PRIORITY} to ${ip} ipproto ${protocol} dport ${port}`,
-      })),
+      ports.map((port) => ({ family: familyOf(port.ip), text: ruleOf(port) })),
     );
   }
 
@@ -116,9 +121,23 @@ export class VirtualAddresses {
     this.#isConnected = false;
   }
 
-  /** Ends the namespace. Only the unreachable routes stay. */
+  /**
+   * Drops the packets that the unreachable routes reject, until the next `sync`. Their addresses
+   * may well exist, and a client tries again after a lost packet.
+   */
+  async suspendRejections(): Promise<void> {
+    if (!this.hasLeftovers()) return;
+    const routes = await this.#listUnreachableRoutes();
+    await this.#ip.apply(
+      "ip",
+      Array.from(routes, (route) => `route replace ${route.replace("unreachable", "blackhole")}`),
+    );
+  }
+
+  /** Ends the namespace. Only the routes of the unreachable CIDRs stay. */
   async stop(): Promise<void> {
     if (this.#namespaceFd === undefined) return;
+    await this.suspendRejections();
     closeSync(this.#namespaceFd);
     this.#namespaceFd = undefined;
     await this.#disconnect();
@@ -139,8 +158,7 @@ export class VirtualAddresses {
   /** Removes everything from the host, also what a killed process has left. */
   async remove(): Promise<void> {
     await this.#disconnect();
-    const routes = await this.#listUnreachableRoutes();
-    await this.#ip.apply("ip", routeCommands(routes, new Set()).remove);
+    await this.#removeRejections(await this.#listUnreachableRoutes());
   }
 
   #inside(): IpRoute {
@@ -155,9 +173,19 @@ export class VirtualAddresses {
     return type === "unreachable" && metric === this.#table.number;
   }
 
+  /** It includes the suspended ones. */
   async #listUnreachableRoutes(): Promise<Set<string>> {
-    const routes = (await this.#ip.routes()).filter((route) => this.#isUnreachableRoute(route));
+    const routes = (await this.#ip.routes()).filter(
+      ({ type, metric }) =>
+        (type === "unreachable" || type === "blackhole") && metric === this.#table.number,
+    );
     return new Set(routes.map(({ dst }) => this.#unreachableRoute(dst)));
+  }
+
+  async #removeRejections(routes: ReadonlySet<string>): Promise<void> {
+    // Without a type, the command also matches a suspended one.
+    const commands = Array.from(routes, (route) => route.replace("unreachable", "route del"));
+    await this.#ip.apply("ip", commands);
   }
 
   async #change(ip: IpRoute, before: Set<string>, after: Set<string>): Promise<void> {
@@ -167,10 +195,11 @@ export class VirtualAddresses {
     await ip.applyOrThrow("ip", add);
   }
 
-  async #connect(): Promise<void> {
+  async #connect(rejections: readonly string[]): Promise<void> {
     // The namespace of a killed process stays until its connections have timed out.
     const [unreachable] = await Promise.all([this.#listUnreachableRoutes(), this.#disconnect()]);
-    this.#hostRoutes = unreachable;
+    await this.#removeRejections(unreachable.difference(new Set(rejections)));
+    this.#hostRoutes = new Set();
     await this.#ip.applyOrThrow("ip", [
       `link add ${this.#link} address ${MAC} type veth peer name eth0 address ${MAC} netns ${this.netns}`,
       `link set ${this.#link} arp off up`,

@@ -8,6 +8,8 @@ import type { Maglev } from "../network/maglev/maglev.ts";
 import { Nft } from "../network/nft.ts";
 import { localNetworks } from "../network/route-sets.ts";
 import { NftTable } from "../network/table.ts";
+import { keepingAffinity } from "./affinity.ts";
+import { UdpChanges } from "./conntrack.ts";
 import { familySyntax, networksOf } from "./family.ts";
 import { serviceFragment } from "./rules.ts";
 import { type ServicePort, servicePorts } from "./service-ports.ts";
@@ -61,10 +63,7 @@ export class FamilyTable {
   readonly #elements = new Map<string, number>();
   /** Whether the table must exist. A cluster without IPv6 has no IPv6 table. */
   #needed: boolean;
-  /** The UDP Services that have changed since the last `takeUdpChanges`. */
-  #udpChanged = new Set<string>();
-  /** Their earlier ports, without endpoints, because a frontend that is gone has only stale flows. */
-  readonly #formerUdpPorts: ServicePort[] = [];
+  readonly #udpChanges = new UdpChanges(this.#ports);
   /** The table as nft listed it after the last sync: the baseline for detecting drift. */
   #baseline: string | undefined;
   #localNetworks: readonly string[] = [];
@@ -99,10 +98,7 @@ export class FamilyTable {
 
   /** The ports of the UDP Services that have changed since the last call. */
   takeUdpChanges(): (readonly ServicePort[])[] {
-    const changed = Array.from(this.#udpChanged, (key) => this.#ports.get(key) ?? []);
-    this.#udpChanged = new Set();
-    // A current port overrides a former one with the same frontend.
-    return [this.#formerUdpPorts.splice(0), ...changed].filter((ports) => ports.length > 0);
+    return this.#udpChanges.take();
   }
 
   /** Adapts the table to an old nft or a small kernel. Call it before the first Service is set. */
@@ -169,9 +165,7 @@ export class FamilyTable {
       : [];
     const before = this.#ports.get(key) ?? [];
     if (JSON.stringify(before) === JSON.stringify(ports)) return;
-    if ([...before, ...ports].some((p) => p.protocol === "udp")) this.#udpChanged.add(key);
-    for (const port of before)
-      if (port.protocol === "udp") this.#formerUdpPorts.push({ ...port, cluster: [], local: [] });
+    this.#udpChanges.record(key, before, ports);
     if (ports.length > 0) {
       this.#ports.set(key, ports);
       this.#needed = true;
@@ -197,7 +191,7 @@ export class FamilyTable {
   async apply(nft: Nft): Promise<number> {
     const script = this.#needed ? this.#table.script() : undefined;
     if (!script) return 0;
-    await nft.applyScripts([script]);
+    await nft.applyScripts([await keepingAffinity(nft, this.#table.id, script)]);
     script.commit();
     this.#baseline = undefined;
     return script.changes;
@@ -231,8 +225,7 @@ export class FamilyTable {
    */
   #invalidate(): void {
     this.#table.invalidate();
-    for (const [key, ports] of this.#ports)
-      if (ports.some((p) => p.protocol === "udp")) this.#udpChanged.add(key);
+    this.#udpChanges.recordAll();
   }
 }
 

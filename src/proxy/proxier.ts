@@ -44,6 +44,8 @@ export interface NetworkOptions {
   setSysctl?: (key: string, value: string) => void;
   /** Where the userspace mode records the clients of the built-in gateway's Services. */
   clientRecordDir?: string | undefined;
+  /** Where the userspace mode keeps session affinity and UDP flows across restarts. */
+  sessionFile?: string | undefined;
   /** A command prefix for nft, conntrack and ip, such as ["ip", "netns", "exec", NAME]. */
   commandPrefix?: readonly string[];
 }

@@ -50,6 +50,11 @@ export interface ServicePort {
   cluster: Endpoint[];
   /** Endpoints for traffic that has to stay on this node. */
   local: Endpoint[];
+  /**
+   * For UDP, the endpoints that keep the flows they have. As with a TCP connection, traffic
+   * policies, hints and termination only decide where a new flow goes.
+   */
+  serving?: Endpoint[] | undefined;
 }
 
 /** The endpoints of a port's cluster IPs. */
@@ -84,6 +89,11 @@ interface Candidate extends Endpoint {
   hints: discoveryV1.EndpointHints | undefined;
 }
 
+const rankOf = ({ ready, servingTerminating }: Candidate): number =>
+  ready ? 2 : Number(servingTerminating);
+
+const endpointOf = ({ ip, port, local }: Candidate): Endpoint => ({ ip, port, local });
+
 function candidates(
   slices: readonly discoveryV1.EndpointSlice[],
   portName: string,
@@ -113,7 +123,7 @@ function candidates(
       };
       const before = found.get(`${ip}:${port}`);
       // A pod may be in two slices for a moment, while it moves.
-      if (!before || (!before.ready && ready)) found.set(`${ip}:${port}`, candidate);
+      if (!before || rankOf(candidate) > rankOf(before)) found.set(`${ip}:${port}`, candidate);
     }
   }
   return [...found.values()].sort((a, b) =>
@@ -127,7 +137,7 @@ function usableEndpoints(
 ): Endpoint[] {
   const ready = all.filter((e) => e.ready);
   const selected = ready.length > 0 ? filterReady(ready) : all.filter((e) => e.servingTerminating);
-  return selected.map(({ ip, port, local }) => ({ ip, port, local }));
+  return selected.map(endpointOf);
 }
 
 /** The loadBalancerSourceRanges of one family. Empty allows all. */
@@ -195,6 +205,7 @@ export function servicePorts(
       isGateway: metadata.labels?.[GATEWAY_SERVICE_LABEL] !== undefined,
       cluster: usableEndpoints(all, (ready) => filterByHints(ready, localNode)),
       local: usableEndpoints(all.filter((e) => e.local)),
+      serving: protocol === "UDP" ? all.filter((e) => rankOf(e) > 0).map(endpointOf) : undefined,
     };
   });
 }

@@ -59,8 +59,8 @@ function externalPools(p: ServicePort, network: NodeNetwork): Pool[] {
 }
 
 /** Without a socket, the kernel refuses the clients. */
-const hasBackends = ({ pools }: Frontend): boolean =>
-  pools.some(({ backends }) => backends.length > 0);
+const hasBackends = ({ pools, serving = [] }: Frontend): boolean =>
+  serving.length > 0 || pools.some(({ backends }) => backends.length > 0);
 
 function addPort(plan: ServicePlan, p: ServicePort, network: NodeNetwork): void {
   const { protocol, port } = p;
@@ -70,14 +70,17 @@ function addPort(plan: ServicePlan, p: ServicePort, network: NodeNetwork): void 
   const group = `${network.family} ${p.namespace}/${p.service}/${protocol}/${p.portName}`;
   const affinity = p.affinity === undefined ? undefined : { group, seconds: p.affinity };
   const at = (ip: string) => ({ ip, port, netns: isOwn(ip) ? undefined : network.netns });
+  const serving = p.serving && backendsOf(p.serving);
   const internal = {
     protocol,
+    serving,
     affinity,
     hash: hashFor(p.loadBalancing, false),
     pools: [{ backends: backendsOf(internalEndpoints(p)) }],
   };
   const external = {
     protocol,
+    serving,
     affinity,
     hash: hashFor(p.loadBalancing, true),
     pools: externalPools(p, network),

@@ -10,3 +10,6 @@ export const idOf = (tableName: string): string =>
 
 /** The interface that leads to the sockets of Service addresses. */
 export const serviceLink = (tableName: string): string => `ks-${idOf(tableName)}`;
+
+/** Has the session files of standalone proxies with this table, one for each node. */
+export const sessionDirOf = (tableName: string): string => `/run/kubun-proxy-${idOf(tableName)}`;

@@ -5,7 +5,7 @@ import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import { type Family, overlaps, parseNetwork } from "../api/rules/ip.ts";
 import { IpRoute } from "../network/iproute.ts";
 import type { ListedRoute } from "../network/kernel/routes.ts";
-import { chooseMasquerade, NO_MASQUERADE } from "../network/masquerade/mod.ts";
+import { chooseMasquerade, NO_MASQUERADE, removeMasquerade } from "../network/masquerade/mod.ts";
 import type { Masquerade } from "../network/masquerade/model.ts";
 import { namespaceOf } from "../network/nft.ts";
 import { describeFailure, type ListenFailure, Relay } from "../network/relay/relay.ts";
@@ -13,6 +13,7 @@ import { localNetworks, withoutOverlaps } from "../network/route-sets.ts";
 import { VirtualAddresses } from "../network/virtual-addresses.ts";
 import { watchNetwork } from "../network/watcher.ts";
 import { canSetSysctl } from "../platform/linux/proc-sys.ts";
+import { listTcpConnections } from "../platform/linux/tcp-connections.ts";
 import type { Timer } from "../platform/time/clock.ts";
 import { deleteTables } from "./family-table.ts";
 import { nodePortNetworks } from "./node-port-addresses.ts";
@@ -21,6 +22,7 @@ import { type ServicePort, servicePorts } from "./service-ports.ts";
 import type { ServiceNetworks } from "./table.ts";
 import type { LocalNode } from "./topology.ts";
 import { masqueradeOptions } from "./userspace-cleanup.ts";
+import { drainingRoutes, type ServiceRoutes } from "./userspace-draining.ts";
 import {
   type NodeNetwork,
   nodePortAddresses,
@@ -28,6 +30,7 @@ import {
   type ServicePlan,
 } from "./userspace-frontends.ts";
 import { serviceLink } from "./userspace-names.ts";
+import { SessionFile } from "./userspace-sessions.ts";
 
 const families: readonly Family[] = ["IPv4", "IPv6"];
 /** Milliseconds between attempts to listen on a port that is in use. */
@@ -74,6 +77,8 @@ export class UserspaceProxier implements Proxier {
   /** The node's own addresses, as CIDRs of both families. */
   #localNetworks: readonly string[] = [];
   #networks: readonly NodeNetwork[] = [];
+  #sessionFile: SessionFile | undefined;
+  #routes: ServiceRoutes = { addresses: [], ports: [] };
   #needsMasqueradeCheck = true;
   /** The problems that have been reported, and still exist. */
   #problems = new Set<string>();
@@ -92,10 +97,14 @@ export class UserspaceProxier implements Proxier {
   }
 
   async prepare(): Promise<void> {
+    const { sessionFile } = this.#options;
+    if (sessionFile) this.#sessionFile = new SessionFile(sessionFile, this.#relay, this.#options);
     const [routes] = await Promise.all([
       new IpRoute(this.#prefix).routes(),
       // The rules of the nftables mode would take the traffic, with outdated endpoints.
       deleteTables(this.#options.tableName, this.#prefix),
+      // A process that was killed could not do this.
+      this.#addresses.suspendRejections(),
       ...families.map((family) => this.#chooseMasquerade(family)),
     ]);
     this.#setLocalNetworks(routes);
@@ -137,6 +146,7 @@ export class UserspaceProxier implements Proxier {
       warn(key, "UnsupportedProtocol", "kube-proxy's userspace mode does not serve SCTP ports");
     if (expectsClientAddress(state) && !expectsClientAddress(before))
       warn(key, "ClientAddressLost", CLIENT_ADDRESS_LOST);
+    if (service?.spec?.sessionAffinity === "ClientIP") this.#sessionFile?.followAffinity();
     if (service) this.#services.set(key, state);
     else this.#services.delete(key);
     this.#plan(key, state);
@@ -150,10 +160,9 @@ export class UserspaceProxier implements Proxier {
     }
     // The sockets come first, so that a new Service refuses no client.
     const failures = await this.#relay.apply();
-    const plans = [...this.#services.values()].flatMap((state) => state.plans);
+    this.#routes = await this.#neededRoutes();
     const routeErrors = await this.#addresses.sync({
-      addresses: plans.flatMap(({ addresses }) => addresses),
-      ports: plans.flatMap(({ ports }) => ports),
+      ...this.#routes,
       unreachable: rejectedCidrs(this.#serviceNetworks),
     });
     this.#report(failures, routeErrors);
@@ -177,10 +186,25 @@ export class UserspaceProxier implements Proxier {
     await this.#unwatchNetwork?.();
     await this.#options.loop.running();
     this.#retry?.cancel();
+    await this.#sessionFile?.close();
     // The resets of open connections need the link.
     await this.#relay.stop();
     await this.#addresses.stop();
     for (const masquerade of this.#masquerades.values()) await masquerade.stop?.();
+  }
+
+  /** The next sync, at the latest that of `resync`, drops the routes whose connections have ended. */
+  async #neededRoutes(): Promise<ServiceRoutes> {
+    const plans = [...this.#services.values()].flatMap((state) => state.plans);
+    const addresses = plans.flatMap((plan) => plan.addresses);
+    const ports = plans.flatMap((plan) => plan.ports);
+    const draining = await drainingRoutes(this.#routes, { addresses, ports }, () =>
+      listTcpConnections(this.#addresses.netns),
+    );
+    return {
+      addresses: [...addresses, ...draining.addresses],
+      ports: [...ports, ...draining.ports],
+    };
   }
 
   #plan(key: string, state: ServiceState): void {
@@ -242,9 +266,13 @@ export class UserspaceProxier implements Proxier {
   }
 
   async #chooseMasquerade(family: Family): Promise<void> {
-    if (this.#masqueradeSources(family).length === 0) return;
-    const { tableName, log } = this.#options;
-    const masquerade = await chooseMasquerade(masqueradeOptions(family, tableName, this.#prefix));
+    const { tableName, podCidrs, log } = this.#options;
+    if (withoutOverlaps(family, podCidrs).length === 0) return;
+    const options = masqueradeOptions(family, tableName, this.#prefix);
+    // An earlier process may have had --masquerade-pod-egress.
+    if (this.#masqueradeSources(family).length === 0)
+      return this.#addresses.hasLeftovers() ? removeMasquerade(options) : undefined;
+    const masquerade = await chooseMasquerade(options);
     if (!masquerade) return log.warn(`Found no way to masquerade; ${NO_MASQUERADE}`, { family });
     log.info("Masquerading the pods' egress", { family, through: masquerade.name });
     this.#masquerades.set(family, masquerade);

@@ -1,6 +1,6 @@
 // The options of the kubelet and kube-proxy that a node decides, before the user's configuration.
 
-import { dirname } from "node:path";
+import { dirname, join } from "node:path";
 import { nthAddressInCidr, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import { SIMULATED_POD_CIDR } from "../../api/rules/simulated.ts";
@@ -119,6 +119,7 @@ export function proxyOptionsOf(
     serviceLoadBalancing: cluster.serviceLoadBalancing,
     portClaims: new PortClaims(host.id),
     clientRecordDir: host.clientRecordDir,
+    sessionFile: join(host.runDir, "proxy-sessions.json"),
     hostRoutedCidrs: usedCidrsWithin(cluster.serviceCidr),
     setSysctl: kernel.setSysctl,
     // The health and metrics endpoints use upstream's ports.

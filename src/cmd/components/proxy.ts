@@ -16,6 +16,7 @@ import { setVerbosity } from "../../platform/log.ts";
 import { lowerOomScore, oomScores } from "../../platform/runtime/oom-score.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
 import { proxyOptions } from "../../proxy/settings.ts";
+import { sessionDirOf } from "../../proxy/userspace-names.ts";
 import { type AnyCommand, bool, list, text, verbosity } from "../model/flags.ts";
 import { clientFlags, hostnameOverride } from "../model/shared-flags.ts";
 import { componentCommand } from "./component-command.ts";
@@ -39,7 +40,7 @@ export const proxyCommand = (
       "cluster-cidr": list(
         "CIDR",
         [],
-        "pod CIDR, or one IPv4 and one IPv6 CIDR for dual-stack; traffic that enters or leaves it is masqueraded",
+        "pod CIDR, or one IPv4 and one IPv6 CIDR for dual-stack; traffic that enters or leaves it is masqueraded, but see --masquerade-pod-egress",
       ),
       "nftables-table": text(
         "NAME",
@@ -71,9 +72,11 @@ export const proxyCommand = (
       const podCidrs = o["cluster-cidr"].map((cidr) =>
         parseFlagValue("cluster-cidr", cidr, () => formatNetwork(parseNetwork(cidr))),
       );
+      const nodeName = o["hostname-override"] || nodeNameOf();
       const options: ProxyOptions = {
         transport: await clusterTransport(o, userAgentOf("kube-proxy", settings.kubernetesVersion)),
-        nodeName: o["hostname-override"] || nodeNameOf(),
+        nodeName,
+        sessionFile: `${sessionDirOf(o["nftables-table"])}/${encodeURIComponent(nodeName)}.json`,
         mode: o["proxy-mode"],
         tableName: o["nftables-table"],
         podCidrs: [...podCidrs, ...(host.hostCidrs ?? [])],

@@ -61,6 +61,10 @@ export const proxyFlags = {
       "serve NodePorts on 127.0.0.1 too; sets net.ipv4.conf.all.route_localnet",
     ),
     "iptables-localhost-nodeports": lenient(bool(true, "upstream's name of --localhost-nodeports")),
+    "masquerade-pod-egress": bool(
+      true,
+      "masquerade traffic that leaves the pod CIDR; false leaves that to the pod network, as upstream does",
+    ),
     "metrics-bind-address": address("127.0.0.1:10249", "IP address and port of /metrics"),
     "healthz-bind-address": address("0.0.0.0:10256", "IP address and port of /healthz and /livez"),
   },
@@ -92,7 +96,12 @@ export function proxyOverridesOf(
   settings: Partial<Settings<typeof proxyOptions>> & Features,
 ): ProxyOverrides {
   const usesLocalhost = values["localhost-nodeports"] && values["iptables-localhost-nodeports"];
-  return (base) => ({ ...base, ...settings, ...(!usesLocalhost && { setSysctl: undefined }) });
+  return (base) => ({
+    ...base,
+    ...settings,
+    ...(!usesLocalhost && { setSysctl: undefined }),
+    ...(!values["masquerade-pod-egress"] && { masqueradeCidrs: [] }),
+  });
 }
 
 /**

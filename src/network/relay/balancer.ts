@@ -3,7 +3,7 @@ import { bytesOf, joinHostPort, parseNetwork } from "../../api/rules/ip.ts";
 import { LruCache } from "../../platform/lru-cache.ts";
 import { type Hash, Maglev, slotCount } from "../maglev/maglev.ts";
 import { Picker, PickerTable } from "../maglev/picker.ts";
-import type { Frontend, Pool } from "./model.ts";
+import type { Backend, Frontend, Pool, Sessions } from "./model.ts";
 import { ipOf, isIPv4, sockaddrOf, type Target } from "./sockets.ts";
 
 /** The clients whose session affinity is remembered, over all frontends. */
@@ -30,6 +30,19 @@ export class BalancerState {
   /** @param seed where the sequence of random choices starts */
   constructor(seed: number) {
     this.counter = Uint32Array.of(seed);
+  }
+
+  /** @param origin the time 0 of `usedAt`, in milliseconds since the epoch */
+  saveAffinities(origin: number): Sessions["affinities"] {
+    return this.affinities
+      .entries()
+      .map(([key, { target, usedAt }]) => [key, target, Math.ceil((origin + usedAt) / 1000)]);
+  }
+
+  restoreAffinities(saved: Sessions["affinities"], origin: number, now: number): void {
+    // The clock may have been set back since.
+    for (const [key, target, usedAt] of saved)
+      this.affinities.set(key, { target, usedAt: Math.min(now, usedAt * 1000 - origin) });
   }
 }
 
@@ -67,20 +80,24 @@ function sourceOf({ source }: Pool): Target["source"] {
   return source.ip ? sockaddrOf({ ip: source.ip, port: 0 }) : "client";
 }
 
+const nameOf = ({ ip, port }: Backend): string => joinHostPort(ip, port);
+
 export class Balancer {
   readonly frontend: Frontend;
   readonly #state: BalancerState;
   readonly #isAllowed: ClientMatcher;
   readonly #pools: readonly CompiledPool[];
+  readonly #serving: ReadonlyMap<string, Backend> | undefined;
 
   constructor(frontend: Frontend, state: BalancerState) {
     this.frontend = frontend;
     this.#state = state;
     this.#isAllowed = matcherOf(frontend.allowedClients);
+    this.#serving = frontend.serving && new Map(frontend.serving.map((b) => [nameOf(b), b]));
     this.#pools = frontend.pools.map((pool) => ({
       includes: matcherOf(pool.clients),
       targets: pool.backends.map((backend) => ({
-        name: joinHostPort(backend.ip, backend.port),
+        name: nameOf(backend),
         sockaddr: sockaddrOf(backend),
         netns: pool.source?.netns ?? frontend.backendNetns,
         source: sourceOf(pool),
@@ -118,7 +135,14 @@ export class Balancer {
 
   /** Whether a client may keep using a backend that an earlier balancer chose. */
   permits(client: Uint8Array, target: Target): boolean {
+    if (this.#serving) return this.#serving.has(target.name);
     return this.#poolOf(client)?.targets.some(({ name }) => name === target.name) ?? false;
+  }
+
+  /** The backend of an earlier relay's flow, if it still serves. */
+  servingTarget(name: string): Target | undefined {
+    const backend = this.#serving?.get(name);
+    return backend && { name, sockaddr: sockaddrOf(backend), netns: this.frontend.backendNetns };
   }
 
   #poolOf(client: Uint8Array): CompiledPool | undefined {

@@ -4,13 +4,15 @@ import { EPOLLET, EPOLLIN, type Watcher } from "../../platform/linux/epoll.ts";
 import type { Balancer } from "./balancer.ts";
 import { Connection, type ConnectionContext } from "./connection.ts";
 import { flowAddresses, payload, receiveFromClient, sendToClient } from "./datagrams.ts";
-import { counters, type Limits } from "./model.ts";
+import { counters, frontendKey, type Limits, type SavedFlow } from "./model.ts";
 import { PortCheck, type PortCheckContext } from "./port-check.ts";
 import {
   backendSocket,
   connectTo,
   DESCRIPTOR_FLAGS,
   listenAgain,
+  portOf,
+  preferSourcePort,
   resetOnClose,
   SOCKADDR_SIZE,
   stopListening,
@@ -161,13 +163,31 @@ export class UdpListener implements Listener {
     }
   }
 
+  saveFlows(): [frontend: string, SavedFlow[]] {
+    const flows = Array.from(this.flows.values(), (flow) => flow.save());
+    return [frontendKey(this.#balancer.frontend), flows];
+  }
+
+  /** Continues the flows of an earlier relay. */
+  restoreFlows(saved: readonly SavedFlow[]): void {
+    for (const { key, target: name, sourcePort } of saved) {
+      const target = this.#balancer.servingTarget(name);
+      flowAddresses.write(key, "latin1");
+      if (target && !this.flows.has(key)) this.#connect(key, target, sourcePort)?.touch();
+    }
+  }
+
   #openFlow(key: string): Flow | undefined {
-    const { flows, limits, epoll } = this.context;
     const target = this.#balancer.choose(flowAddresses, performance.now());
-    if (!target) return undefined;
+    return target && this.#connect(key, target, 0);
+  }
+
+  #connect(key: string, target: Target, sourcePort: number): Flow | undefined {
+    const { flows, limits, epoll } = this.context;
     if (flows.size >= limits.flows) flows.values().next().value?.close();
     const fd = backendSocket(target, "udp", flowAddresses);
     if (fd < 0) return undefined;
+    if (sourcePort > 0) preferSourcePort(fd, target, sourcePort);
     const flow = new Flow(this, key, target, fd);
     this.flows.set(key, flow);
     if (connectTo(fd, target) === 0 && epoll.add(fd, EPOLLIN, flow)) return flow;
@@ -198,12 +218,12 @@ export class Flow implements Watcher {
 
   /** Sends the start of `payload` to the backend. */
   send(length: number): void {
-    this.#touch();
+    this.touch();
     if (libc().send(this.#fd, ptr(payload), length, 0) < 0) this.#onError(errno());
   }
 
   onEvents(): void {
-    this.#touch();
+    this.touch();
     for (let i = 0; i < BATCH; i++) {
       const length = libc().recv(this.#fd, ptr(payload), payload.length, 0);
       if (length < 0) return this.#onError(errno());
@@ -218,7 +238,11 @@ export class Flow implements Watcher {
     context.epoll.close(this.#fd);
   }
 
-  #touch(): void {
+  save(): SavedFlow {
+    return { key: this.#key, target: this.target.name, sourcePort: portOf(this.#fd) };
+  }
+
+  touch(): void {
     const { flows } = this.#listener.context;
     this.#usedAt = performance.now();
     flows.delete(this);

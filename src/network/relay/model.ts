@@ -34,6 +34,8 @@ export interface Frontend {
   allowedClients?: readonly string[] | undefined;
   /** A client uses the first pool that includes it. */
   pools: readonly Pool[];
+  /** The backends that keep their UDP flows, whatever the pools are. Default: the client's pool. */
+  serving?: readonly Backend[] | undefined;
   /** Whether the TCP port is closed while all backends refuse connections, as it is with NAT. */
   followsBackends?: boolean | undefined;
   /** Where each TCP connection's client is recorded. See client-records.ts. */
@@ -64,7 +66,28 @@ export const counters = {
   picks: 5,
 } as const;
 
+/** What a relay has learned from its traffic, as JSON for the relay that follows it. */
+export interface Sessions {
+  /** By affinity group and client. `usedAt` is in seconds since the epoch. */
+  affinities: (readonly [key: string, target: string, usedAt: number])[];
+  /** By `frontendKey`. */
+  flows: Record<string, SavedFlow[]>;
+}
+
+export interface SavedFlow {
+  /** The client's address and the one that it sends to, as the listener encodes them. */
+  key: string;
+  target: string;
+  /** The port from which the backend has received the flow. */
+  sourcePort: number;
+}
+
+/** Identifies a frontend across processes, whose namespaces differ. */
+export const frontendKey = ({ protocol, ip, port }: Frontend): string =>
+  `${protocol} ${ip} ${port}`;
+
 export interface WorkerTask {
+  sessions: Sessions | undefined;
   /** An eventfd that wakes the worker for a message. */
   wakeFd: number;
   counters: Int32Array;
@@ -73,6 +96,12 @@ export interface WorkerTask {
 
 /**
  * Sets or removes the frontends of listening sockets, by descriptor. The main thread owns these
- * sockets. The worker answers each message when it is in effect.
+ * sockets.
  */
-export type WorkerMessage = readonly (readonly [fd: number, Frontend | undefined])[] | "end";
+export type FrontendChanges = readonly (readonly [fd: number, Frontend | undefined])[];
+
+/**
+ * The worker answers each message when it is in effect. It answers "sessions" with them, and
+ * "affinities" with them but without the flows.
+ */
+export type WorkerMessage = FrontendChanges | "affinities" | "sessions" | "end";

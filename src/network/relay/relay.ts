@@ -6,7 +6,13 @@ import { joinHostPort } from "../../api/rules/ip.ts";
 import { closeDescriptor, Errno, SystemError } from "../../platform/ffi.ts";
 import { inNamespace } from "../../platform/linux/netns.ts";
 import type { Logger } from "../../platform/log.ts";
-import { counters, type Frontend, type Limits, type WorkerMessage } from "./model.ts";
+import {
+  counters,
+  type Frontend,
+  type FrontendChanges,
+  type Limits,
+  type Sessions,
+} from "./model.ts";
 import { copySocket, listen } from "./sockets.ts";
 import { defaultLimits, RelayThread } from "./thread.ts";
 
@@ -60,6 +66,7 @@ export class Relay {
   /** It starts with the first socket. */
   #thread: RelayThread | undefined;
   #queue: Promise<unknown> = Promise.resolve();
+  #restored: Sessions | undefined;
 
   constructor(options: RelayOptions) {
     this.#options = options;
@@ -100,6 +107,16 @@ export class Relay {
       await this.#closeSockets(this.#takeObsolete());
       return this.#openPending();
     });
+  }
+
+  /** Continues an earlier relay's sessions. Call it before the first `apply`. */
+  restore(sessions: Sessions): void {
+    this.#restored = sessions;
+  }
+
+  /** Undefined before the first socket. "affinities" leaves out the flows. */
+  sessions(what: "sessions" | "affinities"): Promise<Sessions | undefined> {
+    return this.#enqueue(async () => (await this.#thread?.send(what)) as Sessions | undefined);
   }
 
   /** Closes all sockets, and resets the connections. */
@@ -186,17 +203,21 @@ export class Relay {
     return fd;
   }
 
-  async #send(changes: Exclude<WorkerMessage, "end">): Promise<void> {
-    if (this.#thread) return changes.length > 0 ? this.#thread.send(changes) : undefined;
+  async #send(changes: FrontendChanges): Promise<void> {
+    if (this.#thread) {
+      if (changes.length > 0) await this.#thread.send(changes);
+      return;
+    }
     const sockets = this.#sockets();
     if (sockets.length === 0) return;
     let hasWorked = false;
-    this.#thread = new RelayThread(this.#limits, this.#options.log, () => {
+    this.#thread = new RelayThread(this.#limits, this.#restored, this.#options.log, () => {
       this.#thread = undefined;
       // A thread that fails at its start is left to the caller's next `apply`. Failures are logged.
       if (hasWorked) this.#enqueue(() => this.#send([])).catch(() => undefined);
     });
     await this.#thread.send(sockets.map(({ fd, frontend }) => [fd, frontend]));
     hasWorked = true;
+    this.#restored = undefined;
   }
 }

@@ -110,6 +110,12 @@ export function backendSocket(
   return -1;
 }
 
+/** Chooses the source port of a socket for a target. If that is in use, the kernel picks another. */
+export function preferSourcePort(fd: number, { sockaddr }: Target, port: number): void {
+  const address = socketAddress(new Uint8Array(isIPv4(sockaddr) ? 4 : 16), port);
+  libc().bind(fd, ptr(address), address.length);
+}
+
 /** Starts to connect, or asks how that went. Returns the errno, or 0 once it has succeeded. */
 export const connectTo = (fd: number, { sockaddr }: Target): number =>
   libc().connect(fd, ptr(sockaddr), sockaddr.length) === 0 ? 0 : errno();

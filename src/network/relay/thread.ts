@@ -3,7 +3,13 @@ import { libc, ptr } from "../../platform/ffi.ts";
 import { Waker } from "../../platform/linux/wake.ts";
 import type { Logger } from "../../platform/log.ts";
 import { startThread, type Thread } from "../../platform/threads.ts";
-import { counters, type Limits, type WorkerMessage, type WorkerTask } from "./model.ts";
+import {
+  counters,
+  type Limits,
+  type Sessions,
+  type WorkerMessage,
+  type WorkerTask,
+} from "./model.ts";
 import { MAX_PIPES } from "./pipes.ts";
 
 const RLIMIT_NOFILE = 7;
@@ -32,13 +38,13 @@ export class RelayThread {
   readonly #waker = new Waker();
   readonly #worker: Thread;
   /** One for each message that the worker has not answered, the oldest first. */
-  readonly #unanswered: PromiseWithResolvers<void>[] = [];
+  readonly #unanswered: PromiseWithResolvers<unknown>[] = [];
   #failure: Error | undefined;
 
   /** @param onFailure called after the thread has ended by an error */
-  constructor(limits: Limits, log: Logger, onFailure: () => void) {
+  constructor(limits: Limits, sessions: Sessions | undefined, log: Logger, onFailure: () => void) {
     this.#worker = startThread("network/relay/worker.ts", { name: "relay" });
-    this.#worker.onmessage = () => this.#unanswered.shift()?.resolve();
+    this.#worker.onmessage = ({ data }) => this.#unanswered.shift()?.resolve(data);
     this.#worker.onerror = (event) => {
       event.preventDefault();
       if (this.#failure) return;
@@ -48,16 +54,17 @@ export class RelayThread {
     };
     this.#worker.postMessage({
       limits,
+      sessions,
       wakeFd: this.#waker.fd,
       counters: this.counters,
     } satisfies WorkerTask);
   }
 
-  /** Resolves when the message is in effect. Rejects if the thread has failed. */
-  send(message: WorkerMessage): Promise<void> {
+  /** Resolves with the answer when the message is in effect. Rejects if the thread has failed. */
+  send(message: WorkerMessage): Promise<unknown> {
     if (this.#failure) return Promise.reject(this.#failure);
     this.#worker.postMessage(message);
-    const answer = Promise.withResolvers<void>();
+    const answer = Promise.withResolvers<unknown>();
     this.#unanswered.push(answer);
     Atomics.add(this.counters, counters.posted, 1);
     this.#waker.wake();

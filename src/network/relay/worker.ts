@@ -3,7 +3,14 @@ import { libc, ptr } from "../../platform/ffi.ts";
 import { EPOLLIN, Epoll } from "../../platform/linux/epoll.ts";
 import { Balancer, BalancerState } from "./balancer.ts";
 import { type Listener, type RelayContext, TcpListener, UdpListener } from "./listeners.ts";
-import { counters, type Frontend, type WorkerMessage, type WorkerTask } from "./model.ts";
+import {
+  counters,
+  type Frontend,
+  frontendKey,
+  type Sessions,
+  type WorkerMessage,
+  type WorkerTask,
+} from "./model.ts";
 import { PipePool } from "./pipes.ts";
 
 /** Milliseconds between checks of timeouts, while there is something that can time out. */
@@ -22,6 +29,8 @@ class RelayWorker {
   /** By descriptor. */
   readonly #listeners = new Map<number, Listener>();
   readonly #messages: WorkerMessage[] = [];
+  /** The flows of an earlier relay, until the first frontends are set. */
+  #savedFlows: Sessions["flows"] | undefined;
   #received = 0;
   #sweptAt = 0;
   #probedAt = 0;
@@ -40,6 +49,9 @@ class RelayWorker {
       paused: new Set(),
       portChecks: new Set(),
     };
+    const now = performance.now();
+    this.#balancing.restoreAffinities(task.sessions?.affinities ?? [], Date.now() - now, now);
+    this.#savedFlows = task.sessions?.flows;
   }
 
   /** Leaves the message to `run`, which closes the connections if anything fails. */
@@ -83,8 +95,21 @@ class RelayWorker {
       this.#hasEnded = true;
       return;
     }
+    if (typeof message === "string") return postMessage(this.#sessions(message === "sessions"));
     for (const [fd, frontend] of message) this.#setListener(fd, frontend);
+    this.#savedFlows = undefined;
     postMessage("done");
+  }
+
+  #sessions(withFlows: boolean): Sessions {
+    const listeners = withFlows ? [...this.#listeners.values()] : [];
+    const flows = listeners.flatMap((listener) =>
+      listener instanceof UdpListener && listener.flows.size > 0 ? [listener.saveFlows()] : [],
+    );
+    return {
+      affinities: this.#balancing.saveAffinities(Date.now() - performance.now()),
+      flows: Object.fromEntries(flows),
+    };
   }
 
   #setListener(fd: number, frontend: Frontend | undefined): void {
@@ -101,6 +126,8 @@ class RelayWorker {
     this.#listeners.set(fd, listener);
     if (!this.#context.epoll.add(fd, EPOLLIN, listener))
       throw new Error(`failed to watch port ${frontend.port}`);
+    if (listener instanceof UdpListener)
+      listener.restoreFlows(this.#savedFlows?.[frontendKey(frontend)] ?? []);
   }
 
   #sweep(now: number): void {

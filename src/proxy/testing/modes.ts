@@ -17,6 +17,8 @@ const nftablesOnly: Readonly<Record<string, string>> = {
   "leaves nothing of a service that is deleted": NO_TABLE,
   "either table is recreated after it is deleted, and cleanup removes both": NO_TABLE,
   "nft can list the table, as the periodic check does": NO_TABLE,
+  "a UDP flow outlasts a change of its Service's port, but not its endpoint":
+    "the flow ends with the port's socket",
   "sends an SCTP association to an endpoint": "it serves no SCTP, and records an Event",
 };
 
