@@ -1,7 +1,7 @@
 // Compacts an external etcd before it reaches its quota. The periodic rounds keep five to ten
 // minutes of history, and controllers without a rate limit can write more than the quota in that time.
-import { isCompactionDue } from "../../client/etcd/compaction.ts";
-import { type StoreClient, StoreError } from "../../client/etcd/store-client.ts";
+import { DEFAULT_QUOTA, isCompactionDue } from "../../client/etcd/compaction.ts";
+import { type StoreClient, StoreError, type StoreSpace } from "../../client/etcd/store-client.ts";
 import { FailureLog } from "../../platform/failure-log.ts";
 import { logger } from "../../platform/log.ts";
 import { every, realClock, type Timer, UNREF } from "../../platform/time/clock.ts";
@@ -9,6 +9,11 @@ import { every, realClock, type Timer, UNREF } from "../../platform/time/clock.t
 const log = logger("kube-apiserver");
 /** Milliseconds between two checks. */
 const INTERVAL = 1000;
+/**
+ * The bytes by which etcd must have grown before a guessed quota justifies a compaction. Halfway to
+ * that quota can be only a few writes away.
+ */
+const MIN_GROWTH: number = DEFAULT_QUOTA / 8;
 
 interface Source {
   readonly client: Pick<StoreClient, "space" | "compact">;
@@ -23,6 +28,8 @@ export class EarlyCompactor {
   #baseline = 0;
   /** The previous check's revision, which other watchers have had time to see. */
   #previousRevision = 0;
+  /** Whether etcd has been larger than its default quota, and so has another. */
+  #hasOutgrownDefault = false;
   #timer: Timer | undefined;
 
   constructor(source: Source) {
@@ -53,7 +60,7 @@ export class EarlyCompactor {
     const space = await client.space?.();
     if (!space) return;
     this.#baseline = Math.min(this.#baseline, space.used);
-    if (!isCompactionDue(space.used, this.#baseline, space.quota)) return;
+    if (!this.#isDue(space)) return;
     await client.compact(revision, { physical: true }).catch((error: unknown) => {
       // Another API server was first, or etcd goes on after the request's timeout.
       const isExpected = error instanceof StoreError && /compacted|deadline/.test(error.reason);
@@ -62,5 +69,12 @@ export class EarlyCompactor {
     // etcd reports freed pages some commits later, and the next checks lower this.
     this.#baseline = space.used;
     log.info("Compacted etcd early to stay within its space quota", { revision, ...space });
+  }
+
+  #isDue({ used, quota }: StoreSpace): boolean {
+    if (quota !== undefined) return isCompactionDue(used, this.#baseline, quota);
+    this.#hasOutgrownDefault ||= used > DEFAULT_QUOTA;
+    if (this.#hasOutgrownDefault || used - this.#baseline < MIN_GROWTH) return false;
+    return isCompactionDue(used, this.#baseline, DEFAULT_QUOTA);
   }
 }

@@ -62,7 +62,7 @@ export class EtcdClient implements StoreClient {
   readonly #watches: WatchMux;
   readonly #keepAlives: KeepAlives;
   readonly #options: EtcdClientOptions;
-  #quota: { readAt: number; bytes: number } | undefined;
+  #quota: { readAt: number; bytes: number | undefined } | undefined;
 
   /** Throws StoreError "invalid" for a malformed endpoint. Connects on first use. */
   constructor(options: EtcdClientOptions) {
@@ -155,12 +155,13 @@ export class EtcdClient implements StoreClient {
     return { used: Number(dbSizeInUse), quota };
   }
 
-  async #quotaFromMetrics(): Promise<number> {
+  async #quotaFromMetrics(): Promise<number | undefined> {
     const now = performance.now();
     if (!this.#quota || now - this.#quota.readAt > QUOTA_MAX_AGE) {
       const { quotaFromMetrics } = await import("./quota.ts");
       const { endpoints, tls } = this.#options;
-      this.#quota = { readAt: now, bytes: await quotaFromMetrics(endpoints, tls) };
+      const bytes = (await quotaFromMetrics(endpoints, tls)) ?? this.#quota?.bytes;
+      this.#quota = { readAt: now, bytes };
     }
     return this.#quota.bytes;
   }

@@ -4,10 +4,9 @@ import { logger } from "../../platform/log.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import { tlsTrustOptions } from "../../platform/tls-trust.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
+import { DEFAULT_QUOTA } from "./compaction.ts";
 import { parseEndpoint } from "./grpc-endpoints.ts";
 
-/** etcd's default, in bytes. */
-const DEFAULT_QUOTA = 2 * 2 ** 30;
 /** Milliseconds. */
 const TIMEOUT = 2000;
 
@@ -27,11 +26,11 @@ async function readQuota(endpoint: string, tls: TlsClientOptions = {}): Promise<
   return bytes < 0 ? Number.POSITIVE_INFINITY : bytes || DEFAULT_QUOTA;
 }
 
-/** The smallest quota in the members' metrics, or etcd's default if none can be read. */
+/** The smallest quota in the members' metrics, or undefined if none can be read. */
 export async function quotaFromMetrics(
   endpoints: readonly string[],
   tls: TlsClientOptions | undefined,
-): Promise<number> {
+): Promise<number | undefined> {
   const quotas = await Promise.all(
     endpoints.map((endpoint) =>
       readQuota(endpoint, tls).catch((error: Error) => {
@@ -41,5 +40,5 @@ export async function quotaFromMetrics(
     ),
   );
   const known = quotas.filter((quota) => quota !== undefined);
-  return known.length > 0 ? Math.min(...known) : DEFAULT_QUOTA;
+  return known.length > 0 ? Math.min(...known) : undefined;
 }

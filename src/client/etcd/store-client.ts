@@ -203,5 +203,6 @@ export interface TransformingStore extends StoreClient {
 /** In bytes. */
 export interface StoreSpace {
   used: number;
-  quota: number;
+  /** Undefined if etcd does not reveal it. */
+  quota: number | undefined;
 }
