@@ -177,6 +177,16 @@ describe("an owner's deletionTimestamp", () => {
     expect(graph.get("owner")?.beingDeleted).toBe(true);
   });
 
+  test("orphans the dependents if a second delete request ends a foreground deletion", () => {
+    upsert("owner", terminating("foregroundDeletion"));
+    expect(upsert("owner", terminating("orphan"))).toEqual(["orphan owner"]);
+    expect(upsert("owner", terminating("orphan"))).toEqual([]);
+    expect(upsert("owner", terminating("foregroundDeletion"))).toEqual([
+      "check child",
+      "check owner",
+    ]);
+  });
+
   test("is forgotten after a restore of etcd has undone it", () => {
     upsert("owner", terminating("foregroundDeletion"));
     upsert("owner");
