@@ -1,6 +1,9 @@
 // Counts how often in a row a key of a work queue has woken itself. That does not tell a loop from
 // long work. It has no clock: callers pass the time in milliseconds.
 
+/** The warning about a loop. Tests fail on it. */
+export const WAKE_LOOP = "Reconcile keeps waking itself; limiting its rate";
+
 /** Reconciles of one key, each woken by the one before. */
 interface Streak {
   length: number;

@@ -8,7 +8,7 @@ import { backoffDelay } from "../platform/time/backoff.ts";
 import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
 import { type TimeSlicer, timeSlicerOf } from "../platform/time/time-slicer.ts";
 import { TokenBucket } from "../platform/time/token-bucket.ts";
-import { LoopDetector } from "./loop-detector.ts";
+import { LoopDetector, WAKE_LOOP } from "./loop-detector.ts";
 
 export interface RateLimiter {
   /** Milliseconds that this key should wait now. */
@@ -121,7 +121,12 @@ export interface QueueOptions {
    */
   isPeriodic?: boolean;
   loops?: LoopOptions;
+  /** Whether an error is routine, and logged only if it persists. Default `isStaleWrite`. */
+  isRace?(error: unknown): boolean;
 }
+
+/** Whether another client has changed or deleted the object since it was read. */
+export const isStaleWrite = (error: unknown): boolean => isConflict(error) || isNotFound(error);
 
 /** The result of a reconcile: nothing, or the milliseconds after which to reconcile again. */
 export type Outcome = { requeueAfter?: number } | void;
@@ -132,7 +137,7 @@ export type Outcome = { requeueAfter?: number } | void;
  */
 type DelayCause = "outcome" | "caller" | "retry";
 
-/** A conflict or a NotFound is logged once its key has failed this many times in a row. */
+/** A race is logged once its key has failed this many times in a row. */
 const ROUTINE_FAILURES = 8;
 
 export class WorkQueue {
@@ -144,6 +149,7 @@ export class WorkQueue {
   readonly #metrics: QueueMetrics;
   readonly #log: Logger;
   readonly #isPeriodic: boolean;
+  readonly #isRace: (error: unknown) => boolean;
   /**
    * The keys that need processing: queued keys, and keys that were added again while they were
    * being processed.
@@ -178,6 +184,7 @@ export class WorkQueue {
     this.#metrics = options.metrics ?? {};
     this.#log = options.log ?? logger(name);
     this.#isPeriodic = options.isPeriodic ?? false;
+    this.#isRace = options.isRace ?? isStaleWrite;
     this.#slicer = timeSlicerOf(this.#clock);
     this.#loops = options.loops ?? controllerLoops;
     this.#loopDetector = new LoopDetector(this.#loops.echoTime);
@@ -290,7 +297,7 @@ export class WorkQueue {
 
   #reportLoop(key: string): void {
     if (this.#loops.onSuspected) return this.#loops.onSuspected(key);
-    this.#log.warn("Reconcile keeps waking itself; limiting its rate", { queue: this.name, key });
+    this.#log.warn(WAKE_LOOP, { queue: this.name, key });
   }
 
   #enqueue(key: string): void {
@@ -314,8 +321,7 @@ export class WorkQueue {
   #logFailure(key: string, error: unknown): void {
     const fields = { queue: this.name, key };
     // These errors are routine: another client wrote first, and its watch event will follow.
-    const isRace =
-      (isConflict(error) || isNotFound(error)) && this.requeues(key) + 1 < ROUTINE_FAILURES;
+    const isRace = this.#isRace(error) && this.requeues(key) + 1 < ROUTINE_FAILURES;
     if (isRace || isNamespaceTerminating(error)) {
       this.#log.info("Reconcile hit a conflict; requeuing", { ...fields, err: error }, 4);
       return;

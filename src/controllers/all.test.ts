@@ -19,3 +19,11 @@ test("all.ts imports every other controller in the table", () => {
   const together = Array.from(text("all.ts").matchAll(/^import "([^"]+)"/gm), ([, file]) => file!);
   expect([...together, ...loadedAlone].sort()).toEqual([...new Set(inTable)].sort());
 });
+
+test("no test of a controller goes without CheckedManager's check", () => {
+  const files = readdirSync(import.meta.dirname, { recursive: true, encoding: "utf8" });
+  const unchecked = files.filter(
+    (file) => file.endsWith(".ts") && /new ControllerManager\(/.test(text(file)),
+  );
+  expect(unchecked).toEqual([]);
+});

@@ -2,6 +2,7 @@
 // they come to rest, none has woken itself in a loop, and a forced sync of every object writes
 // nothing.
 
+import { WAKE_LOOP } from "../client/loop-detector.ts";
 import { OffsetClock } from "../client/offset-clock.ts";
 import type { ApiTransport, Target } from "../client/transport.ts";
 import { ControllerManager, type ControllerManagerOptions } from "../controllers/mod.ts";
@@ -9,7 +10,6 @@ import { type Logger, logger } from "../platform/log.ts";
 import { type Clock, SimulatedClock } from "../platform/time/clock.ts";
 import { timeSlicerOf } from "../platform/time/time-slicer.ts";
 import { nextTurn } from "../platform/time/timers.ts";
-import { WAKE_LOOP } from "./wake-loops.ts";
 
 /** The controllers are idle after this many turns of the event loop without a request or an event. */
 const IDLE_TURNS = 8;
@@ -82,7 +82,7 @@ class Run {
       info: (...args) => log.info(...args),
       error: (...args) => log.error(...args),
       warn: (message, fields) => {
-        if (WAKE_LOOP.test(message)) this.loops.push(`${message}: ${JSON.stringify(fields)}`);
+        if (message === WAKE_LOOP) this.loops.push(`${message}: ${JSON.stringify(fields)}`);
         log.warn(message, fields);
       },
     };

@@ -1,8 +1,8 @@
 // bunfig.toml preloads this file. A test fails if a work queue of its process reports a loop.
-import { afterEach } from "bun:test";
-import { onWarningOrError } from "../platform/log.ts";
 
-export const WAKE_LOOP = /Reconcile keeps waking itself/;
+import { afterEach } from "bun:test";
+import { WAKE_LOOP } from "../client/loop-detector.ts";
+import { onWarningOrError } from "../platform/log.ts";
 
 const reports: string[] = [];
 
@@ -10,7 +10,7 @@ const reports: string[] = [];
 export const takeWakeLoops = (): string[] => reports.splice(0);
 
 onWarningOrError((text) => {
-  if (WAKE_LOOP.test(text)) reports.push(text);
+  if (text.includes(WAKE_LOOP)) reports.push(text);
 });
 
 afterEach(() => {

@@ -1,9 +1,10 @@
 // The attach/detach controller: syncs a node whenever the volumes of its pods change.
+
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
 import { pvcNameOf } from "../../api/rules/pod-references.ts";
 import { isTerminal } from "../../api/rules/pods.ts";
-import { ignoreNotFound, isAlreadyExists, isConflict } from "../../api/status.ts";
+import { ignoreNotFound } from "../../api/status.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
 import {
@@ -23,6 +24,7 @@ import {
   execute,
   queueOptions,
 } from "../framework/context.ts";
+import { Failures } from "../framework/failures.ts";
 import { podsByNode } from "../framework/pods-by-node.ts";
 import { attachmentName, reconcileNode, type VolumeToAttach } from "./core.ts";
 
@@ -173,6 +175,7 @@ class AttachDetachController implements Controller {
     // node before a detach.
     if (plan.writes.some(({ op }) => op === "delete"))
       plan = planWith(await this.#getLiveNode(name));
+    const failures = new Failures();
     for (const write of plan.writes) {
       // Record the attachment first: another node may be synced while the request is in flight.
       if (write.op === "create")
@@ -181,10 +184,12 @@ class AttachDetachController implements Controller {
         await execute(this.#ctx.transport, this.#events, write);
       } catch (error) {
         if (write.op === "create") this.#created.delete(write.object.metadata.name!);
-        // The attachment already exists or was replaced. A watch event will requeue the node.
-        if (!isAlreadyExists(error) && !(write.op === "delete" && isConflict(error))) throw error;
+        // No volume is detached while the node's status still offers it to the kubelet.
+        if (write.op === "patch") throw error;
+        failures.add(error);
       }
     }
+    failures.throwFirst();
     return plan.requeueAfter === undefined ? undefined : { requeueAfter: plan.requeueAfter };
   }
 

@@ -1,6 +1,5 @@
 // Deletes expired bootstrap tokens (k8s.io/kubernetes/pkg/controller/bootstrap, tokencleaner.go).
 import { BOOTSTRAP_TOKEN, bootstrapTokenExpiration } from "../../api/rules/bootstrap-tokens.ts";
-import { isConflict } from "../../api/status.ts";
 import { keyOf, secrets } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import {
@@ -24,12 +23,7 @@ export function tokenCleaner(ctx: ControllerContext): Controller {
       if (!token) return;
       const ttl = bootstrapTokenExpiration(token) - ctx.clock.now();
       if (ttl > 0) return Number.isFinite(ttl) ? { requeueAfter: ttl } : undefined;
-      try {
-        await execute(ctx.transport, sink, remove(secrets, token));
-      } catch (error) {
-        // A conflict means that the Secret was recreated.
-        if (!isConflict(error)) throw error;
-      }
+      await execute(ctx.transport, sink, remove(secrets, token));
       return;
     },
     queueOptions(ctx, 1),

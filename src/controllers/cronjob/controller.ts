@@ -1,4 +1,5 @@
 // The CronJob controller: watches CronJobs and Jobs, and executes the plans of core.ts.
+
 import { deepEqual } from "../../api/equal.ts";
 import type * as batchV1 from "../../api/gen/batch/v1.ts";
 import { isAlreadyExists, isNamespaceTerminating, isNotFound } from "../../api/status.ts";
@@ -15,11 +16,18 @@ import {
   queueOptions,
 } from "../framework/context.ts";
 import { byController, controllerOf, isControlledBy } from "../framework/controller-ref-manager.ts";
-import { Expectations } from "../framework/expectations.ts";
+import { Expectations, RECHECK_INTERVAL } from "../framework/expectations.ts";
+import { Failures } from "../framework/failures.ts";
 import { messageOf } from "../framework/pod-control.ts";
-import { create, updateStatus } from "../framework/write.ts";
+import { create, remove, updateStatus } from "../framework/write.ts";
 import { finishedCondition } from "../job/core.ts";
-import { inActiveList, reconcileCronJob, withActiveJob } from "./core.ts";
+import {
+  type CronPlan,
+  inActiveList,
+  reconcileCronJob,
+  withActiveJob,
+  withoutActiveJob,
+} from "./core.ts";
 
 /** Milliseconds between checks for a jump of the wall clock. */
 const CLOCK_PERIOD = 30_000;
@@ -96,18 +104,9 @@ class CronJobController implements Controller {
     );
     const plan = reconcileCronJob(cron, owned, this.#ctx.clock.now());
     await executeAll(this.#ctx.transport, this.#events, plan.writes);
-    let { status } = plan;
-    if (plan.nextJob) {
-      const created = await this.#createJob(cron, plan.nextJob.job);
-      if (created === "namespaceTerminating") return;
-      if (created) {
-        const { scheduledTime } = plan.nextJob;
-        status = withActiveJob(status, created, scheduledTime);
-        const skew = Date.parse(created.metadata.creationTimestamp!) - scheduledTime;
-        // A cluster's clock can be ahead of the timestamps of its API server.
-        this.#ctx.controllerMetrics?.cronJobSkew.observe(Math.max(0, skew) / 1000);
-      }
-    }
+    const failures = new Failures();
+    for (const job of plan.overHistoryLimit) await this.#deleteJob(cron, job, failures);
+    const status = await this.#startNextJob(cron, plan, failures);
     if (!deepEqual(status, cron.status ?? {})) {
       const written = await execute(
         this.#ctx.transport,
@@ -116,7 +115,46 @@ class CronJobController implements Controller {
       );
       if (written) this.#expectations.expectWrite(key, written);
     }
+    // The retry delay must not postpone the next run.
+    if (failures.hasAny && plan.requeueAfter) this.#queue.addAfter(key, plan.requeueAfter);
+    failures.throwFirst();
     return plan.requeueAfter === undefined ? undefined : { requeueAfter: plan.requeueAfter };
+  }
+
+  /** Returns the status with what was done. */
+  async #startNextJob(
+    cron: batchV1.CronJob,
+    plan: CronPlan,
+    failures: Failures,
+  ): Promise<batchV1.CronJobStatus> {
+    let { status } = plan;
+    if (!plan.nextJob) return status;
+    const { job, scheduledTime, replaces } = plan.nextJob;
+    for (const running of replaces) {
+      if (!(await this.#deleteJob(cron, running, failures))) return status;
+      status = withoutActiveJob(status, running);
+    }
+    const created = await failures.attempt(() => this.#createJob(cron, job));
+    if (!created) return status;
+    const skew = Date.parse(created.metadata.creationTimestamp!) - scheduledTime;
+    // A cluster's clock can be ahead of the timestamps of its API server.
+    this.#ctx.controllerMetrics?.cronJobSkew.observe(Math.max(0, skew) / 1000);
+    return withActiveJob(status, created, scheduledTime);
+  }
+
+  /** Returns whether it succeeded. */
+  async #deleteJob(cron: batchV1.CronJob, job: batchV1.Job, failures: Failures): Promise<boolean> {
+    const owner = referenceTo(cron, cronJobs);
+    try {
+      const write = remove(jobs, job, { propagationPolicy: "Background" });
+      await execute(this.#ctx.transport, this.#events, write);
+      this.#events.event(owner, "Normal", "SuccessfulDelete", `Deleted job ${job.metadata.name}`);
+      return true;
+    } catch (error) {
+      this.#events.event(owner, "Warning", "FailedDelete", `Deleted job: ${messageOf(error)}`);
+      failures.add(error);
+      return false;
+    }
   }
 
   /**
@@ -161,13 +199,9 @@ class CronJobController implements Controller {
 
   /**
    * Creates the Job and returns it, even if an interrupted sync already created it. Returns
-   * undefined if the existing Job has another owner or is already in `status.active`, and
-   * "namespaceTerminating" if the namespace is terminating.
+   * undefined if the existing Job has another owner or is already in `status.active`.
    */
-  async #createJob(
-    cron: batchV1.CronJob,
-    job: batchV1.Job,
-  ): Promise<batchV1.Job | "namespaceTerminating" | undefined> {
+  async #createJob(cron: batchV1.CronJob, job: batchV1.Job): Promise<batchV1.Job | undefined> {
     const recordEvent = (type: "Normal" | "Warning", reason: string, message: string) =>
       this.#events.event(referenceTo(cron, cronJobs), type, reason, message);
     try {
@@ -179,13 +213,17 @@ class CronJobController implements Controller {
       recordEvent("Normal", "SuccessfulCreate", `Created job ${created.metadata.name}`);
       return created;
     } catch (error) {
-      if (isNamespaceTerminating(error)) return "namespaceTerminating";
+      if (isNamespaceTerminating(error)) throw error;
       if (!isAlreadyExists(error)) {
         recordEvent("Warning", "FailedCreate", `Error creating job: ${messageOf(error)}`);
         throw error;
       }
       const found = await this.#get(jobs, job.metadata.namespace, job.metadata.name);
-      return found && isControlledBy(found, cron) && !inActiveList(cron, found) ? found : undefined;
+      if (found && isControlledBy(found, cron))
+        return inActiveList(cron, found) ? undefined : found;
+      // The name may become free while the run is still due.
+      this.#queue.addAfter(keyOf(cron), RECHECK_INTERVAL);
+      return undefined;
     }
   }
 }

@@ -9,7 +9,7 @@ import { loadZone } from "../../api/validation/zone.ts";
 import type { EventType } from "../../client/events.ts";
 import { cronJobs, jobs } from "../../client/resources.ts";
 import { controllerReference } from "../framework/controller-ref-manager.ts";
-import { event, remove, type Write } from "../framework/write.ts";
+import { event, type Write } from "../framework/write.ts";
 import { finishedCondition } from "../job/core.ts";
 import { nextScheduleTime, nextScheduleTimeDuration } from "./schedule-times.ts";
 
@@ -17,11 +17,16 @@ type CronJob = batchV1.CronJob;
 type Job = batchV1.Job;
 
 export interface CronPlan {
-  /** The events to record and the Jobs to delete, in execution order. */
+  /** The events to record. */
   writes: Write[];
+  /** The finished Jobs to delete. */
+  overHistoryLimit: Job[];
   status: batchV1.CronJobStatus;
-  /** The Job to create. `withActiveJob` then adds it to the status. */
-  nextJob?: { job: Job; scheduledTime: number };
+  /**
+   * The Job to create, once the active Jobs in `replaces` are deleted. `withActiveJob` and
+   * `withoutActiveJob` then change the status.
+   */
+  nextJob?: { job: Job; scheduledTime: number; replaces: Job[] };
   /** Milliseconds until the next sync. */
   requeueAfter?: number;
 }
@@ -46,12 +51,17 @@ export function reconcileCronJob(cron: CronJob, owned: readonly Job[], now: numb
   let active = (status.active ?? []).filter(
     (a) => !owned.some((job) => job.metadata.uid === a.uid && isManual(job)),
   );
+  const overHistoryLimit = jobsOverHistoryLimit(cron, owned);
   const plan = (overrides: Partial<CronPlan> = {}): CronPlan => {
     const { active: _, ...rest } = status;
-    return { writes, status: { ...rest, ...(active.length > 0 ? { active } : {}) }, ...overrides };
+    return {
+      writes,
+      overHistoryLimit,
+      status: { ...rest, ...(active.length > 0 ? { active } : {}) },
+      ...overrides,
+    };
   };
 
-  const overHistoryLimit = jobsOverHistoryLimit(cron, owned);
   for (const job of owned) {
     const done = finishedCondition(job);
     if (!done) {
@@ -84,10 +94,6 @@ export function reconcileCronJob(cron: CronJob, owned: readonly Job[], now: numb
   for (const missing of active.filter((a) => !owned.some((j) => j.metadata.uid === a.uid))) {
     active = active.filter((a) => a !== missing);
     recordEvent("Normal", "MissingJob", `Active job went missing: ${missing.name}`);
-  }
-  for (const job of overHistoryLimit) {
-    writes.push(remove(jobs, job, { propagationPolicy: "Background" }));
-    recordEvent("Normal", "SuccessfulDelete", `Deleted job ${job.metadata.name}`);
   }
 
   if (cron.metadata.deletionTimestamp) return plan();
@@ -136,23 +142,23 @@ export function reconcileCronJob(cron: CronJob, owned: readonly Job[], now: numb
     );
     return plan(wait);
   }
-  if (policy === "Replace") {
-    for (const a of active) {
-      const running = owned.find((j) => j.metadata.uid === a.uid)!;
-      writes.push(remove(jobs, running, { propagationPolicy: "Background" }));
-      recordEvent("Normal", "SuccessfulDelete", `Deleted job ${a.name}`);
-    }
-    active = [];
-  }
+  const replaces =
+    policy === "Replace" ? active.map((a) => owned.find((j) => j.metadata.uid === a.uid)!) : [];
   const following = nextScheduleTimeDuration(
     { ...cron, status: { ...status, lastScheduleTime: timestamp(scheduledTime) } },
     schedule,
     now,
   );
   return plan({
-    nextJob: { job, scheduledTime },
+    nextJob: { job, scheduledTime, replaces },
     ...(following === undefined ? {} : { requeueAfter: following }),
   });
+}
+
+export function withoutActiveJob(status: batchV1.CronJobStatus, job: Job): batchV1.CronJobStatus {
+  const { active: before = [], ...others } = status;
+  const active = before.filter(({ uid }) => uid !== job.metadata.uid);
+  return { ...others, ...(active.length > 0 ? { active } : {}) };
 }
 
 /** The status after the scheduled Job was created. */

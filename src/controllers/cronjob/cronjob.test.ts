@@ -61,8 +61,9 @@ const active = (...names: string[]) => ({
   })),
 });
 const eventsOf = (plan: CronPlan) => [
-  ...plan.writes.map((w) =>
-    w.op === "event" ? w.reason : w.op === "delete" ? `delete ${w.target.metadata.name}` : w.op,
+  ...plan.writes.map((w) => (w.op === "event" ? w.reason : w.op)),
+  ...[...plan.overHistoryLimit, ...(plan.nextJob?.replaces ?? [])].map(
+    (j) => `delete ${j.metadata.name}`,
   ),
   ...(plan.nextJob ? [`start ${timestamp(plan.nextJob.scheduledTime)}`] : []),
 ];
@@ -170,7 +171,7 @@ describe("a scheduled Job", () => {
       "replaces the previous Job with Replace",
       "01:00:05",
       run(active("old"), { concurrencyPolicy: "Replace" }, [job("old")]),
-      ["delete old", "SuccessfulDelete", "start 2026-01-01T01:00:00Z"],
+      ["delete old", "start 2026-01-01T01:00:00Z"],
       "02:00:00",
     ],
     [
@@ -261,7 +262,7 @@ test("finished Jobs leave the active list, and the oldest beyond the history lim
   expect(eventsOf(plan)).toEqual([
     "SawCompletedJob",
     "UnexpectedJob",
-    ...["ok-1", "bad-1", "bad-2"].flatMap((name) => [`delete ${name}`, "SuccessfulDelete"]),
+    ...["ok-1", "bad-1", "bad-2"].map((name) => `delete ${name}`),
   ]);
   expect(plan.status.lastSuccessfulTime).toBe("2026-01-01T00:30:00Z");
   expect(plan.status.active?.map((a) => a.name)).toEqual(["runs"]);

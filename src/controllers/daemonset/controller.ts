@@ -1,4 +1,5 @@
 // The DaemonSet controller: watches DaemonSets, pods and nodes, and executes the plans of core.ts.
+
 import { deepEqual } from "../../api/equal.ts";
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -11,10 +12,11 @@ import {
   type Controller,
   type ControllerContext,
   execute,
-  executeAll,
+  executeEach,
   queueOptions,
 } from "../framework/context.ts";
 import { RECHECK_INTERVAL } from "../framework/expectations.ts";
+import { Failures } from "../framework/failures.ts";
 import { hashOf, REVISION_LABEL, syncHistory, truncateHistory } from "../framework/history.ts";
 import { PodControl } from "../framework/pod-control.ts";
 import { timeUntilAvailable } from "../framework/pods.ts";
@@ -58,8 +60,12 @@ class DaemonSetController implements Controller {
       enqueue: (key) => this.#queue.add(key),
     });
     this.#replacements = new Replacements(ctx, this.#control, this.#queue);
-    this.#revisions = new Revisions(ctx, this.#events, daemonSets, (ds) =>
-      labelMatcher(ds.spec.selector),
+    this.#revisions = new Revisions(
+      ctx,
+      this.#events,
+      daemonSets,
+      (ds) => labelMatcher(ds.spec.selector),
+      (key) => this.#queue.add(key),
     );
     this.#nodes = ctx.informers.for(nodes);
     const enqueue = (ds: appsV1.DaemonSet) => this.#queue.add(keyOf(ds));
@@ -139,6 +145,9 @@ class DaemonSetController implements Controller {
         return wait <= 0;
       },
     });
+    const requeueAfter = timeUntilAvailable(pods, set.spec.minReadySeconds ?? 0, now);
+    if (requeueAfter !== undefined) this.#queue.addAfter(key, requeueAfter);
+    const failures = new Failures();
     if (satisfied) {
       for (const pod of plan.terminated)
         this.#recordTerminatedPod(set, pod, backoffKey(pod.spec.nodeName ?? ""));
@@ -151,25 +160,22 @@ class DaemonSetController implements Controller {
         mayCreate ? plan.create.slice(0, BURST_REPLICAS) : [],
         plan.remove.slice(0, BURST_REPLICAS),
       );
-      if (failed) throw failed.error;
+      if (failed) failures.add(failed.error);
     }
-    const { conditions: _, ...currentStatus } = set.status ?? {};
-    if (!deepEqual(currentStatus, plan.status))
+    if (!deepEqual(set.status, plan.status))
       await execute(
         this.#ctx.transport,
         this.#events,
         updateStatus(daemonSets, { ...set, status: plan.status }),
       );
+    failures.throwFirst();
     const liveHashes = new Set(pods.map((p) => p.metadata.labels?.[REVISION_LABEL] ?? ""));
-    await executeAll(
+    await executeEach(
       this.#ctx.transport,
       this.#events,
       truncateHistory(history.old, liveHashes, set.spec.revisionHistoryLimit ?? 10, "all"),
     );
-    const requeueAfter = timeUntilAvailable(pods, set.spec.minReadySeconds ?? 0, now);
-    if (!satisfied)
-      return { requeueAfter: Math.min(requeueAfter ?? RECHECK_INTERVAL, RECHECK_INTERVAL) };
-    return requeueAfter === undefined ? undefined : { requeueAfter };
+    return satisfied ? undefined : { requeueAfter: RECHECK_INTERVAL };
   }
 
   #recordTerminatedPod(set: appsV1.DaemonSet, pod: coreV1.Pod, backoffKey: string): void {

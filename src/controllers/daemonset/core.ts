@@ -277,5 +277,6 @@ function statusOf(
     ...(set.status?.collisionCount === undefined
       ? {}
       : { collisionCount: set.status.collisionCount }),
+    ...(set.status?.conditions ? { conditions: set.status.conditions } : {}),
   };
 }

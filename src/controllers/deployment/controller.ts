@@ -1,5 +1,6 @@
 // The Deployment controller: watches Deployments, their ReplicaSets and (for Recreate) their pods,
 // and executes the plans of core.ts.
+
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { labelMatcher } from "../../api/rules/label-matcher.ts";
@@ -23,6 +24,7 @@ import {
   isControlledBy,
 } from "../framework/controller-ref-manager.ts";
 import { Expectations, RECHECK_INTERVAL } from "../framework/expectations.ts";
+import { Failures } from "../framework/failures.ts";
 import { equalIgnoreHash } from "../framework/hash.ts";
 import { updateStatus, type Write } from "../framework/write.ts";
 import { reconcileDeployment } from "./core.ts";
@@ -137,8 +139,8 @@ class DeploymentController implements Controller {
     if (claimed.adopt.length > 0)
       await recheckDeletionTimestamp(this.#ctx.transport, deployments, d);
     await adoptAndRelease(this.#ctx.transport, this.#events, claimed);
-    // Adoption changes the ReplicaSet, and its watch event requeues the Deployment.
-    if (claimed.adopt.length > 0) return;
+    // Adoption changes the ReplicaSet, so the plan needs its watch event.
+    if (claimed.adopt.length > 0) return { requeueAfter: RECHECK_INTERVAL };
     const plan = reconcileDeployment({
       deployment: d,
       sets: claimed.owned,
@@ -146,10 +148,11 @@ class DeploymentController implements Controller {
       reportsTerminating: this.#ctx.gates.enabled("DeploymentReplicaSetTerminatingReplicas"),
       now: this.#ctx.clock.now(),
     });
+    const failures = new Failures();
     for (const write of plan.writes) {
       try {
         if (write.op === "create") {
-          if (!(await this.#createSet(d, write))) return;
+          if (!(await this.#createSet(d, write))) return { requeueAfter: RECHECK_INTERVAL };
           continue;
         }
         const written = await execute(this.#ctx.transport, this.#events, write);
@@ -157,9 +160,12 @@ class DeploymentController implements Controller {
           this.#expectations.expectWrite(key, written);
       } catch (error) {
         this.#expectations.recordFailure(key, error);
-        throw error;
+        // The status does not depend on whether old, empty ReplicaSets are gone.
+        if (write.op !== "delete") throw error;
+        failures.add(error);
       }
     }
+    failures.throwFirst();
     return plan.requeueAfter === undefined ? undefined : { requeueAfter: plan.requeueAfter };
   }
 

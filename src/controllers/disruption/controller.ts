@@ -1,4 +1,5 @@
 // The disruption controller: maintains the status of PodDisruptionBudgets.
+
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
@@ -25,6 +26,7 @@ import {
   queueOptions,
 } from "../framework/context.ts";
 import { byController, controllerOf } from "../framework/controller-ref-manager.ts";
+import { RECHECK_INTERVAL } from "../framework/expectations.ts";
 import { SelectorIndex, selectObjects } from "../framework/selections.ts";
 import { selectorText } from "../framework/selector-text.ts";
 import { updateStatus } from "../framework/write.ts";
@@ -125,7 +127,7 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
         evicted.set(key, new Set(evicted.get(key)).add(name));
   };
 
-  const queue = new WorkQueue(
+  const queue: WorkQueue = new WorkQueue(
     "disruption",
     async (key) => {
       const budget = budgets.lister.get(key);
@@ -145,6 +147,8 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
         );
       else if (needsExpectedScale(budget) && matching.some((p) => !controllerOf(p)))
         recordEvent("Warning", "UnmanagedPods", unmanagedPodsMessage(budget.spec.selector));
+      // No event announces that a custom resource's scale can be read again.
+      if (scale instanceof Error) queue.addAfter(key, RECHECK_INTERVAL);
       const gone = evicted.get(key);
       const { status, requeueAfter } = reconcileBudget({
         budget: gone ? withoutDisruptions(budget, gone) : budget,
@@ -203,6 +207,10 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
   });
   for (const informer of owners.values()) {
     informer.on({
+      // A pod may reach the cache before its controller.
+      add: (owner, initial) => {
+        if (budgets.lister.size > 0 && !initial) enqueueBudgetsBelow(owner);
+      },
       update: (before, after) => {
         if (budgets.lister.size > 0 && replicas(before) !== replicas(after))
           enqueueBudgetsBelow(after);

@@ -1,5 +1,6 @@
 // Creates the PVCs of generic ephemeral volumes
 // (k8s.io/kubernetes/pkg/controller/volume/ephemeral).
+
 import type * as core from "../../api/gen/core/v1.ts";
 import { pvcNameOf } from "../../api/rules/pod-references.ts";
 import { referenceTo } from "../../client/events.ts";
@@ -12,6 +13,7 @@ import {
   queueOptions,
 } from "../framework/context.ts";
 import { controllerReference, isControlledBy } from "../framework/controller-ref-manager.ts";
+import { Failures } from "../framework/failures.ts";
 import { create } from "../framework/write.ts";
 
 const ephemeralOf = (pod: core.Pod) =>
@@ -41,10 +43,13 @@ export function ephemeralVolumeController(ctx: ControllerContext, workers: numbe
     async (key) => {
       const pod = allPods.lister.get(key);
       if (!pod || pod.metadata.deletionTimestamp) return;
+      const failures = new Failures();
       for (const volume of ephemeralOf(pod)) {
         const claim = claims.lister.get(`${pod.metadata.namespace}/${pvcNameOf(pod, volume)}`);
         if (!claim)
-          await execute(ctx.transport, sink, create(persistentVolumeClaims, claimFor(pod, volume)));
+          await failures.attempt(() =>
+            execute(ctx.transport, sink, create(persistentVolumeClaims, claimFor(pod, volume))),
+          );
         else if (!isControlledBy(claim, pod)) {
           const message = `PVC ${keyOf(claim)} was not created for pod ${key} (pod is not owner)`;
           sink.event(
@@ -53,9 +58,10 @@ export function ephemeralVolumeController(ctx: ControllerContext, workers: numbe
             "ProvisioningFailed",
             `ephemeral volume ${volume.name}: ${message}`,
           );
-          throw new Error(message);
+          failures.add(new Error(message));
         }
       }
+      failures.throwFirst();
     },
     queueOptions(ctx, workers),
   );

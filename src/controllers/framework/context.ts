@@ -2,15 +2,21 @@
 
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type { KubeObject } from "../../api/object.ts";
-import { ignoreNotFound, isNotFound, isReason } from "../../api/status.ts";
+import { ignoreNotFound, isAlreadyExists, isNotFound, isReason } from "../../api/status.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { InformerFactory } from "../../client/informer.ts";
 import type { Collection } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { defaultLimiter, type QueueMetrics, type QueueOptions } from "../../client/workqueue.ts";
+import {
+  defaultLimiter,
+  isStaleWrite,
+  type QueueMetrics,
+  type QueueOptions,
+} from "../../client/workqueue.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import type { ClaimResult } from "./controller-ref-manager.ts";
+import { Failures } from "./failures.ts";
 import type { ControllerMetrics } from "./metrics.ts";
 import type { Write } from "./write.ts";
 
@@ -46,6 +52,7 @@ export const queueOptions = (
   clock,
   log,
   metrics,
+  isRace: (error) => isStaleWrite(error) || isAlreadyExists(error),
 });
 
 /** The field manager that is recorded in managedFields for the controllers' writes. */
@@ -107,6 +114,17 @@ export async function executeAll(
   for (const write of writes) await execute(transport, events, write);
 }
 
+/** Executes writes that do not depend on each other. Throws the first error after trying all. */
+export async function executeEach(
+  transport: ApiTransport,
+  events: EventSink,
+  writes: readonly Write[],
+): Promise<void> {
+  const failures = new Failures();
+  for (const write of writes) await failures.attempt(() => execute(transport, events, write));
+  failures.throwFirst();
+}
+
 /**
  * Throws if the live owner is gone or being deleted. A stale cache could otherwise let it adopt
  * objects.
@@ -136,17 +154,19 @@ export async function adoptAndRelease<T extends KubeObject>(
   claimed: ClaimResult<T>,
 ): Promise<Map<string, T>> {
   const adopted = new Map<string, T>();
+  const failures = new Failures();
   for (const write of claimed.adopt) {
-    const child = await execute(transport, events, write);
+    const child = await failures.attempt(() => execute(transport, events, write));
     if (child) adopted.set(child.metadata.uid ?? "", child as T);
   }
   for (const write of claimed.release) {
     try {
       await execute(transport, events, write);
     } catch (error) {
-      if (!isNotFound(error) && !isReason(error, "Invalid")) throw error;
+      if (!isNotFound(error) && !isReason(error, "Invalid")) failures.add(error);
     }
   }
+  failures.throwFirst();
   return adopted;
 }
 

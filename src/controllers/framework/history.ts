@@ -150,6 +150,8 @@ export function truncateHistory(
   limit: number,
   counted: "all" | "unused",
 ): Write[] {
+  // The API server accepts a negative limit for a StatefulSet, and it means none.
+  if (limit < 0) return [];
   const unused = old.filter((r) => !live.has(r.metadata.name ?? "") && !live.has(hashOf(r)));
   return unused
     .slice(0, Math.max(0, (counted === "all" ? old : unused).length - limit))

@@ -51,6 +51,8 @@ export interface PodControlFailure {
   reason: "FailedCreate" | "FailedDelete";
   message: string;
   error: unknown;
+  /** The pods that were not created, or not deleted. */
+  undone: readonly coreV1.Pod[];
 }
 
 export interface PodControlOptions<T extends KubeObject> {
@@ -186,13 +188,21 @@ export class PodControl<T extends KubeObject> {
     toCreate: readonly coreV1.Pod[],
   ): Promise<PodControlFailure | undefined> {
     const refusal = toCreate.length > 0 && this.refusals.standing(owner);
-    if (refusal) return { reason: "FailedCreate", message: messageOf(refusal), error: refusal };
+    if (refusal)
+      return {
+        reason: "FailedCreate",
+        message: messageOf(refusal),
+        error: refusal,
+        undone: toCreate,
+      };
     const { events } = this.#options;
     const { generation } = owner.metadata;
     const before = this.#lastSuccessfulCreate.get(key);
+    const done = new Set<number>();
     const createPod = async (i: number) => {
       try {
         const created = await execute(this.#ctx.transport, events, create(pods, toCreate[i]!));
+        done.add(i);
         if (created) this.#expectations.expectWrite(key, created);
         this.#recordEvent(
           owner,
@@ -223,7 +233,8 @@ export class PodControl<T extends KubeObject> {
     } else if (error !== undefined) this.#lastSuccessfulCreate.delete(key);
     if (error === undefined) return undefined;
     this.refusals.record(owner, error, () => this.#options.enqueue(key, pod!));
-    return { reason: "FailedCreate", message: messageOf(error), error };
+    const undone = toCreate.filter((_, i) => !done.has(i));
+    return { reason: "FailedCreate", message: messageOf(error), error, undone };
   }
 
   /** Calls `prepare` on each pod before deleting it. */
@@ -258,9 +269,14 @@ export class PodControl<T extends KubeObject> {
       }),
     );
     const failed = results.find((r) => r.status === "rejected");
-    return failed
-      ? { reason: "FailedDelete", message: messageOf(failed.reason), error: failed.reason }
-      : undefined;
+    if (!failed) return undefined;
+    const undone = toDelete.filter((_, i) => results[i]!.status === "rejected");
+    return {
+      reason: "FailedDelete",
+      message: messageOf(failed.reason),
+      error: failed.reason,
+      undone,
+    };
   }
 
   /** Creates and deletes pods concurrently. */

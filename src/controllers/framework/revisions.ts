@@ -6,14 +6,14 @@ import type { LabelMatcher } from "../../api/rules/label-matcher.ts";
 import { isAlreadyExists } from "../../api/status.ts";
 import type { EventSink } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
-import { type Collection, controllerRevisions } from "../../client/resources.ts";
+import { type Collection, controllerRevisions, keyOf } from "../../client/resources.ts";
 import {
   adoptAndRelease,
   type ControllerContext,
   execute,
   recheckDeletionTimestamp,
 } from "./context.ts";
-import { byController, claimObjects, isControlledBy } from "./controller-ref-manager.ts";
+import { byController, claimObjects, controllerOf } from "./controller-ref-manager.ts";
 import { type History, haveSameTemplate } from "./history.ts";
 
 export class Revisions<T extends KubeObject> {
@@ -28,6 +28,7 @@ export class Revisions<T extends KubeObject> {
     events: EventSink,
     ownerCollection: Collection<T>,
     matcher: (owner: T) => LabelMatcher,
+    enqueue: (key: string) => void,
   ) {
     this.#ctx = ctx;
     this.#events = events;
@@ -36,6 +37,21 @@ export class Revisions<T extends KubeObject> {
     this.#informer = ctx.informers
       .for(controllerRevisions)
       .addIndex(byController.name, byController.values);
+    const owners = ctx.informers.for(ownerCollection);
+    // The UID is not compared, because a recreated owner waits for the names of its predecessor.
+    const enqueueOwner = (revision: appsV1.ControllerRevision): void => {
+      const { namespace, labels } = revision.metadata;
+      const ref = controllerOf(revision);
+      if (ref?.kind === ownerCollection.kind) enqueue(`${namespace}/${ref.name}`);
+      if (ref) return;
+      for (const owner of owners.lister.list(namespace))
+        if (matcher(owner)(labels)) enqueue(keyOf(owner));
+    };
+    this.#informer.on({
+      add: enqueueOwner,
+      update: (before, after) => [before, after].forEach(enqueueOwner),
+      delete: enqueueOwner,
+    });
   }
 
   /**
@@ -75,12 +91,20 @@ export class Revisions<T extends KubeObject> {
           namespace,
           name,
         });
-        const same =
-          isControlledBy(found, owner) &&
-          haveSameTemplate(found, write.object as appsV1.ControllerRevision);
-        if (!same) return "collision";
+        const wanted = write.object as appsV1.ControllerRevision;
+        if (!haveSameTemplate(found, wanted) || !this.#mayInherit(owner, found)) return "collision";
       }
     }
     return "done";
+  }
+
+  /**
+   * Whether the revision is the owner's, or will be adopted or replaced by one that is. A new hash
+   * would then only restart the pods.
+   */
+  #mayInherit(owner: T, revision: appsV1.ControllerRevision): boolean {
+    const ref = controllerOf(revision);
+    if (!ref) return this.#matcher(owner)(revision.metadata.labels);
+    return ref.kind === this.#ownerCollection.kind && ref.name === owner.metadata.name;
   }
 }

@@ -18,10 +18,11 @@ import {
 } from "../framework/context.ts";
 import { byController, controllerOf } from "../framework/controller-ref-manager.ts";
 import { Expectations, RECHECK_INTERVAL } from "../framework/expectations.ts";
+import { Failures } from "../framework/failures.ts";
 import { PodControl } from "../framework/pod-control.ts";
 import { patch, updateStatus } from "../framework/write.ts";
 import type { BackoffRecord } from "./backoff.ts";
-import { finishedCondition, type JobPlan, reconcileJob } from "./core.ts";
+import { finishedCondition, type JobPlan, reconcileJob, statusAfterFailure } from "./core.ts";
 import { actionOf, recordStatus, recordSync, type SyncAction } from "./metrics.ts";
 import { TRACKING_FINALIZER } from "./template.ts";
 import { hasTrackingFinalizer } from "./tracking.ts";
@@ -217,7 +218,10 @@ class JobController implements Controller {
         : undefined;
       if (patched) this.#expectations.expectWrite(key, patched);
     };
-    await Promise.all(plan.removeFinalizerFrom.map(removeFinalizer));
+    const failures = new Failures();
+    await Promise.all(
+      plan.removeFinalizerFrom.map((pod) => failures.attempt(() => removeFinalizer(pod))),
+    );
     const failed = await this.#control.createAndRemove(
       key,
       job,
@@ -227,18 +231,22 @@ class JobController implements Controller {
         if (uncounted.has(pod)) await removeFinalizer(pod);
       },
     );
-    if (!deepEqual(job.status ?? {}, plan.status)) {
+    if (failed) failures.add(failed.error);
+    const status = failed ? statusAfterFailure(plan.status, failed) : plan.status;
+    if (!deepEqual(job.status ?? {}, status)) {
       const written = await execute(
         this.#ctx.transport,
         this.#events,
-        updateStatus(jobs, { ...job, status: plan.status }),
+        updateStatus(jobs, { ...job, status }),
       );
       if (written) this.#expectations.expectWrite(key, written);
       recordStatus(this.#ctx.controllerMetrics, job, plan);
     }
     this.#backoffs.set(key, plan.backoff);
     this.#recordEvents(job, plan);
-    if (failed) throw failed.error;
+    // The retry delay must not postpone activeDeadlineSeconds.
+    if (failures.hasAny && plan.requeueAfter) this.#queue.addAfter(key, plan.requeueAfter);
+    failures.throwFirst();
     return plan.requeueAfter === undefined ? undefined : { requeueAfter: plan.requeueAfter };
   }
 

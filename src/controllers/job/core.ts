@@ -1,11 +1,13 @@
 // Decides which pods a Job creates and deletes, and computes its status
 // (k8s.io/kubernetes/pkg/controller/job).
+
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as batchV1 from "../../api/gen/batch/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { isActive, isTerminating } from "../../api/rules/pods.ts";
 import { timestamp } from "../../api/rules/time.ts";
+import type { PodControlFailure } from "../framework/pod-control.ts";
 import { podsToDelete } from "../framework/ranking.ts";
 import {
   type BackoffRecord,
@@ -169,6 +171,22 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
     terminating: pods.filter(isTerminating).length + deleting.size,
   };
   return plan;
+}
+
+/** Corrects a planned status after the API server has refused to create or delete these pods. */
+export function statusAfterFailure(
+  planned: batchV1.JobStatus,
+  { reason, undone }: Pick<PodControlFailure, "reason" | "undone">,
+): batchV1.JobStatus {
+  const { active: plannedActive = 0, ready = 0, terminating = 0, ...others } = planned;
+  const kept = reason === "FailedDelete" ? undone : [];
+  const active = plannedActive + (reason === "FailedDelete" ? undone.length : -undone.length);
+  return {
+    ...others,
+    ...(active > 0 ? { active } : {}),
+    ready: ready + kept.filter(isReady).length,
+    terminating: terminating - kept.length,
+  };
 }
 
 const targetType = (target: Condition | undefined) =>

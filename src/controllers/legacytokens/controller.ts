@@ -1,19 +1,21 @@
 // Once a day, invalidates or deletes auto-generated service account tokens that are no longer used.
+
 import {
   INVALID_SINCE_LABEL,
   SERVICE_ACCOUNT_TOKEN_TYPE,
   TOKEN_TRACKING_CONFIG_MAP,
 } from "../../api/rules/account-secrets.ts";
 import { secretsOf } from "../../api/rules/pod-references.ts";
-import { isConflict, isNotFound } from "../../api/status.ts";
+import { isNotFound } from "../../api/status.ts";
 import { configMaps, pods, resource, secrets, serviceAccounts } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import {
   type Controller,
   type ControllerContext,
-  execute,
+  executeEach,
   queueOptions,
 } from "../framework/context.ts";
+import type { Write } from "../framework/write.ts";
 import { patch, remove } from "../framework/write.ts";
 import { dayOf, evaluateToken, isTrackedForFullPeriod } from "./core.ts";
 
@@ -42,6 +44,7 @@ export function legacyTokenCleaner(ctx: ControllerContext, cleanUpPeriod: number
       const now = ctx.clock.now();
       if (!isTrackedForFullPeriod(await trackedSince(), now, cleanUpPeriod))
         return { requeueAfter: INTERVAL };
+      const writes: Write[] = [];
       for (const secret of tokens.lister.list()) {
         const { namespace = "", name = "", uid, resourceVersion } = secret.metadata;
         const account = (accountName: string) => accounts.lister.get(`${namespace}/${accountName}`);
@@ -54,11 +57,9 @@ export function legacyTokenCleaner(ctx: ControllerContext, cleanUpPeriod: number
           action === "mark"
             ? patch(secrets, secret, "merge", label)
             : remove(secrets, secret, { preconditions: { resourceVersion } });
-        await execute(ctx.transport, sink, write).catch((error: unknown) => {
-          // A conflict means that the token has been used or changed since it was read.
-          if (!isConflict(error) && !isNotFound(error)) throw error;
-        });
+        writes.push(write);
       }
+      await executeEach(ctx.transport, sink, writes);
       return { requeueAfter: INTERVAL };
     },
     { ...queueOptions(ctx, 1), isPeriodic: true },

@@ -8,6 +8,7 @@ import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import type { Controller, ControllerContext } from "../framework/context.ts";
 import { FIELD_MANAGER, queueOptions } from "../framework/context.ts";
 import { type ApiResource, type Discovery, discover } from "../framework/discovery.ts";
+import { Failures } from "../framework/failures.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { type DeletionResult, nextConditions } from "./core.ts";
 
@@ -230,13 +231,15 @@ async function deleteCollection(
   if (r.verbs.includes("deletecollection")) {
     await ctx.transport.deleteCollection(target, background);
   } else {
+    const failures = new Failures();
     for (const o of items) {
       try {
         await ctx.transport.delete({ ...target, name: o.metadata.name ?? "" }, background);
       } catch (error) {
-        if (!isNotFound(error) && !isReason(error, "MethodNotAllowed")) throw error;
+        if (!isNotFound(error) && !isReason(error, "MethodNotAllowed")) failures.add(error);
       }
     }
+    failures.throwFirst();
   }
   return (await ctx.transport.list(target)).items;
 }

@@ -61,7 +61,11 @@ export function persistentVolumeBinder(
       const stored = await execute(ctx.transport, sink, write);
       if (!stored) continue;
       expectations.expectWrite(stored.metadata.uid!, stored);
-      queue.add(key);
+      // A webhook may undo the change, and the next sync would then plan the same write.
+      const sent = "object" in write ? write.object : write.target;
+      if (stored.metadata.resourceVersion === sent.metadata.resourceVersion)
+        queue.addAfter(key, MAX_RETRY_DELAY);
+      else queue.add(key);
     }
   };
 

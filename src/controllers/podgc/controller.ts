@@ -26,11 +26,11 @@ export function podGcController(ctx: ControllerContext, threshold: number): Cont
         nodeMissingSince,
         now: ctx.clock.elapsed(),
       });
-      const exists = new Set<string>();
-      for (const name of nodesToVerify) if (await nodeExists(ctx, name)) exists.add(name);
+      const spared = new Set<string>();
+      for (const name of nodesToVerify) if (await mayExist(ctx, name)) spared.add(name);
       await Promise.all(
         toDelete
-          .filter((d) => d.reason !== "orphaned" || !exists.has(d.pod.spec.nodeName ?? ""))
+          .filter((d) => d.reason !== "orphaned" || !spared.has(d.pod.spec.nodeName ?? ""))
           .map(async (d) => {
             try {
               await markFailedAndDeletePod(ctx, d);
@@ -84,12 +84,14 @@ export function podGcController(ctx: ControllerContext, threshold: number): Cont
   };
 }
 
-async function nodeExists(ctx: ControllerContext, name: string): Promise<boolean> {
+/** A node that cannot be read keeps its pods until the next round. */
+async function mayExist(ctx: ControllerContext, name: string): Promise<boolean> {
   try {
     await ctx.transport.get<coreV1.Node>({ ...nodes, name });
     return true;
   } catch (error) {
     if (isNotFound(error)) return false;
-    throw error;
+    ctx.log.error("PodGC failed to get node", error, { node: name });
+    return true;
   }
 }

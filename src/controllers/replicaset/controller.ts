@@ -152,9 +152,9 @@ class ReplicaController<T extends KubeObject> implements Controller {
         this.#events,
         updateStatus(this.#adapter.collection, { ...owner, status }),
       );
-    if (failed) throw failed.error;
     const requeueAfter = nextAvailabilityCheck(spec, owned, now);
-    return requeueAfter === undefined ? undefined : { requeueAfter };
+    if (requeueAfter !== undefined) this.#queue.addAfter(key, requeueAfter);
+    if (failed) throw failed.error;
   }
 
   async #manageReplicas(

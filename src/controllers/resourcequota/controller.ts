@@ -1,5 +1,6 @@
 // Recalculates the usage of ResourceQuotas. Admission charges for new objects, and this controller
 // replenishes the quota when objects are deleted (k8s.io/kubernetes/pkg/controller/resourcequota).
+
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import {
@@ -26,6 +27,7 @@ import {
   queueOptions,
 } from "../framework/context.ts";
 import { discover } from "../framework/discovery.ts";
+import { Failures } from "../framework/failures.ts";
 import {
   calculateUsage,
   hardLimitsChanged,
@@ -158,43 +160,44 @@ class ResourceQuotaController implements Controller {
     );
     const [quota] = items;
     if (!quota) return;
-    const { objects, complete } = await this.#objects(quota);
+    const limited = limitedResources(quota, this.#devices);
+    const failures = new Failures();
+    const objects = new Map<GroupResource, readonly KubeObject[]>();
+    for (const groupResource of limited) {
+      const found = await failures.attempt(() => this.#list(groupResource, namespace));
+      if (found) objects.set(groupResource, found);
+    }
     const status = nextStatus(quota, calculateUsage(quota, objects, clock.now(), this.#devices));
-    if (status)
-      await transport.update(
+    const stored =
+      status &&
+      (await transport.update<core.ResourceQuota>(
         { ...target, subresource: "status" },
         { ...quota, status },
         { fieldManager: FIELD_MANAGER },
-      );
+      ));
     // Admission did not charge against the new limits until now, so the count may have missed an
     // object.
-    if (status && hardLimitsChanged(quota)) return { requeueAfter: 0 };
-    return complete ? undefined : { requeueAfter: DISCOVERY_RETRY_DELAY };
+    if (stored && hardLimitsChanged(quota) && !hardLimitsChanged(stored))
+      return { requeueAfter: 0 };
+    failures.throwFirst();
+    return objects.size === limited.length ? undefined : { requeueAfter: DISCOVERY_RETRY_DELAY };
   }
 
-  /** Lists the objects that the quota limits. `complete` is false if a resource is not served. */
-  async #objects(
-    quota: core.ResourceQuota,
-  ): Promise<{ objects: Map<GroupResource, readonly KubeObject[]>; complete: boolean }> {
-    const { namespace } = quota.metadata;
-    const limited = limitedResources(quota, this.#devices);
-    const objects = new Map<GroupResource, readonly KubeObject[]>();
-    for (const groupResource of limited) {
-      const collection = await this.#collection(groupResource);
-      if (!collection) continue;
-      this.#watch(groupResource, collection);
-      try {
-        objects.set(
-          groupResource,
-          (await this.#ctx.transport.list({ ...collection, namespace })).items,
-        );
-      } catch (error) {
-        // The CRD may have been deleted, or may serve another version now.
-        if (isNotFound(error)) this.#served = undefined;
-        throw error;
-      }
+  /** Returns undefined if the resource is not served. */
+  async #list(groupResource: GroupResource, namespace: string): Promise<KubeObject[] | undefined> {
+    const collection = await this.#collection(groupResource);
+    if (!collection) return undefined;
+    this.#watch(groupResource, collection);
+    // A list that waits for a dead conversion webhook would delay the counts of all other kinds.
+    const { trouble } = this.#ctx.informers.for(collection);
+    if (trouble) throw new Error(trouble);
+    try {
+      return (await this.#ctx.transport.list({ ...collection, namespace })).items;
+    } catch (error) {
+      // The CRD may have been deleted, or may serve another version now.
+      if (isNotFound(error)) this.#served = undefined;
+      throw error;
     }
-    return { objects, complete: objects.size === limited.length };
   }
 
   async #collection(groupResource: GroupResource): Promise<Collection | undefined> {

@@ -83,7 +83,7 @@ const isSame = (a: List = {}, b: List = {}): boolean =>
 
 /** Whether `status.hard`, which admission enforces, differs from the spec. */
 export const hardLimitsChanged = ({ spec, status }: core.ResourceQuota): boolean =>
-  !status?.hard || !isSame(spec.hard, status.hard);
+  !isSame(spec.hard, status?.hard);
 
 /**
  * Whether a resource in `status.hard` is missing from `status.used`. Admission rejects requests for
@@ -103,9 +103,7 @@ export function nextStatus(
   const all = Object.fromEntries(
     Object.entries({ ...status?.used, ...used }).filter(([name]) => hard[name] !== undefined),
   );
-  return hardLimitsChanged(quota) || !status?.used || !isSame(all, status.used)
-    ? { hard, used: all }
-    : undefined;
+  return hardLimitsChanged(quota) || !isSame(all, status?.used) ? { hard, used: all } : undefined;
 }
 
 /** Whether an object uses more or less of the quota than before. */

@@ -1,13 +1,15 @@
 // Runs the controller together with quota admission. The usage must match the existing objects.
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
 import { fromMilli, toMilli } from "../../api/quantity.ts";
 import { DEFAULT_VERSION } from "../../api/version.ts";
+import { configMaps, resource, resourceQuotas, secrets } from "../../client/resources.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { CheckedManager } from "../../testing/checked-manager.ts";
 import { seeded } from "../../testing/seed.ts";
 import { until } from "../../testing/until.ts";
+import { Cluster } from "../testing.ts";
 import { syncDelay } from "./core.ts";
 
 let servers: TestApiServer[] = [];
@@ -215,4 +217,32 @@ test("concurrent creates and deletes through two API servers never exceed a quot
 
 test("a slow sync on a busy machine does not delay the next one for long", () => {
   expect([5, 100, 1000, 5000].map(syncDelay)).toEqual([100, 2000, 2000, 10_000]);
+});
+
+test("a kind that cannot be listed keeps its count, and the others are still counted", async () => {
+  const cluster = new Cluster(["resourcequota"]);
+  const { api } = cluster;
+  api.resources.push(secrets, configMaps);
+  await resource(api, secrets, "default").create({ metadata: { name: "a" } });
+  await resource(api, configMaps, "default").create({ metadata: { name: "a" } });
+  const spec = { hard: { secrets: "3", configmaps: "3" } };
+  await resource(api, resourceQuotas, "default").create({ metadata: { name: "q" }, spec });
+  const usedAfterDeleting = async (of?: typeof secrets | typeof configMaps) => {
+    if (of) await api.delete({ ...of, namespace: "default", name: "a" });
+    await cluster.settle();
+    return cluster.list(resourceQuotas)[0]?.status?.used;
+  };
+  onTestFinished(() => cluster.stop());
+  await cluster.start();
+  expect(await usedAfterDeleting()).toEqual({ secrets: "1", configmaps: "1" });
+
+  const list = api.list.bind(api);
+  api.list = async (target, options) => {
+    if (target.resource === "secrets") throw new Error("conversion webhook failed");
+    return list(target, options);
+  };
+  expect(await usedAfterDeleting(secrets)).toEqual({ secrets: "1", configmaps: "1" });
+  expect(await usedAfterDeleting(configMaps)).toEqual({ secrets: "1", configmaps: "0" });
+  api.list = list;
+  expect(await usedAfterDeleting()).toEqual({ secrets: "0", configmaps: "0" });
 });

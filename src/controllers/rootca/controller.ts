@@ -1,5 +1,5 @@
 // Publishes the ConfigMap kube-root-ca.crt in every namespace. Pods verify the API server with it.
-import { isAlreadyExists, isNamespaceTerminating } from "../../api/status.ts";
+import { isNamespaceTerminating } from "../../api/status.ts";
 import { configMaps, keyOf, namespaces } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import {
@@ -43,7 +43,7 @@ export function rootCaPublisher(ctx: ControllerContext, pem: string): Controller
           await execute(ctx.transport, sink, update(configMaps, { ...present, metadata, data }));
         }
       } catch (error) {
-        if (!isAlreadyExists(error) && !isNamespaceTerminating(error)) throw error;
+        if (!isNamespaceTerminating(error)) throw error;
       }
     },
     queueOptions(ctx, 4),

@@ -1,7 +1,6 @@
 // Publishes the API server's CA as the only ClusterTrustBundle of its signer.
 
 import { apiVersion } from "../../api/object.ts";
-import { isAlreadyExists } from "../../api/status.ts";
 import { trustBundlePrefix } from "../../api/validation/signers.ts";
 import { trustBundlesIn } from "../../client/served-versions.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
@@ -10,6 +9,7 @@ import {
   type Controller,
   type ControllerContext,
   execute,
+  executeEach,
   queueOptions,
 } from "../framework/context.ts";
 import { create, remove, update, type Write } from "../framework/write.ts";
@@ -30,24 +30,24 @@ export function trustBundlePublisher(ctx: ControllerContext, pem: string): Contr
     "ca_cert_publisher_cluster_trust_bundles",
     async () => {
       const present = bundles.lister.get(name);
-      try {
-        if (!present)
-          await write(
-            create(clusterTrustBundles, {
-              apiVersion: apiVersion(clusterTrustBundles),
-              kind: "ClusterTrustBundle",
-              metadata: { name },
-              spec,
-            }),
-          );
-        else if (present.spec.trustBundle !== pem)
-          await write(update(clusterTrustBundles, { ...present, spec }));
-      } catch (error) {
-        if (!isAlreadyExists(error)) throw error;
-      }
+      if (!present)
+        await write(
+          create(clusterTrustBundles, {
+            apiVersion: apiVersion(clusterTrustBundles),
+            kind: "ClusterTrustBundle",
+            metadata: { name },
+            spec,
+          }),
+        );
+      else if (present.spec.trustBundle !== pem)
+        await write(update(clusterTrustBundles, { ...present, spec }));
       // Delete old bundles last, so that pods that select the signer always find one.
-      for (const other of [...bundles.lister.list()])
-        if (other.metadata.name !== name) await write(remove(clusterTrustBundles, other));
+      const old = bundles.lister.list().filter(({ metadata }) => metadata.name !== name);
+      await executeEach(
+        ctx.transport,
+        sink,
+        old.map((other) => remove(clusterTrustBundles, other)),
+      );
     },
     queueOptions(ctx, 1),
   );

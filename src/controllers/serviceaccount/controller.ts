@@ -1,5 +1,5 @@
 // Creates the ServiceAccount "default" in every namespace.
-import { isAlreadyExists, isNamespaceTerminating } from "../../api/status.ts";
+import { isNamespaceTerminating } from "../../api/status.ts";
 import { keyOf, namespaces, serviceAccounts } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import {
@@ -37,7 +37,7 @@ export function serviceAccountController(ctx: ControllerContext): Controller {
           }),
         );
       } catch (error) {
-        if (!isAlreadyExists(error) && !isNamespaceTerminating(error)) throw error;
+        if (!isNamespaceTerminating(error)) throw error;
       }
     },
     queueOptions(ctx, 4),

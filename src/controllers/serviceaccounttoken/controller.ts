@@ -1,5 +1,6 @@
 // Fills Secrets of the type kubernetes.io/service-account-token, and deletes them with their
 // account.
+
 import type * as core from "../../api/gen/core/v1.ts";
 import {
   LEGACY_TOKEN_ISSUER,
@@ -7,7 +8,7 @@ import {
   SERVICE_ACCOUNT_NAME_KEY,
   SERVICE_ACCOUNT_TOKEN_TYPE,
 } from "../../api/rules/account-secrets.ts";
-import { isConflict, isNotFound } from "../../api/status.ts";
+import { isNotFound } from "../../api/status.ts";
 import { keyOf, resource, secrets, serviceAccounts, splitKey } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { jwtHeader } from "../../platform/crypto/jwt.ts";
@@ -16,6 +17,7 @@ import {
   type Controller,
   type ControllerContext,
   execute,
+  executeEach,
   queueOptions,
 } from "../framework/context.ts";
 import { remove, update } from "../framework/write.ts";
@@ -64,11 +66,12 @@ export function serviceAccountTokenController(
 
   /** Legacy ServiceAccounts list their tokens in `secrets`. */
   const removeSecretReference = async (namespace: string, secret: string) => {
-    for (const account of accounts.lister.list(namespace)) {
+    const writes = accounts.lister.list(namespace).flatMap((account) => {
       const left = account.secrets?.filter((s) => s.name !== secret);
-      if (left && left.length < account.secrets!.length)
-        await execute(ctx.transport, sink, update(serviceAccounts, { ...account, secrets: left }));
-    }
+      const isListed = left && left.length < account.secrets!.length;
+      return isListed ? [update(serviceAccounts, { ...account, secrets: left })] : [];
+    });
+    await executeEach(ctx.transport, sink, writes);
   };
 
   const queue = new WorkQueue(
@@ -81,12 +84,7 @@ export function serviceAccountTokenController(
       const account = await accountOf(secret);
       if (!account) return void (await execute(ctx.transport, sink, remove(secrets, secret)));
       const next = await populateSecret(secret, account, rootCaPem, () => sign(account, name));
-      try {
-        if (next) await execute(ctx.transport, sink, update(secrets, next));
-      } catch (error) {
-        // After a concurrent change, the watch event requeues the Secret.
-        if (!isConflict(error) && !isNotFound(error)) throw error;
-      }
+      if (next) await execute(ctx.transport, sink, update(secrets, next));
     },
     queueOptions(ctx, workers),
   );

@@ -1,5 +1,6 @@
 // The StatefulSet controller: watches StatefulSets, pods and PVCs, and executes the plans of
 // core.ts.
+
 import { deepEqual } from "../../api/equal.ts";
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -8,14 +9,16 @@ import { isAlreadyExists } from "../../api/status.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
 import { keyOf, persistentVolumeClaims, pods, statefulSets } from "../../client/resources.ts";
-import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
+import { WorkQueue } from "../../client/workqueue.ts";
 import {
   type Controller,
   type ControllerContext,
   execute,
-  executeAll,
+  executeEach,
   queueOptions,
 } from "../framework/context.ts";
+import { RECHECK_INTERVAL } from "../framework/expectations.ts";
+import { Failures } from "../framework/failures.ts";
 import {
   HASH_LABEL,
   REVISION_LABEL,
@@ -70,23 +73,25 @@ class StatefulSetController implements Controller {
     });
     this.#replacements = new Replacements(ctx, this.#control, this.#queue);
     this.#claims = ctx.informers.for(persistentVolumeClaims);
+    const onClaim = (claim: coreV1.PersistentVolumeClaim): void => this.#onClaim(claim);
     this.#claims.on({
-      add: (claim) => this.#recheckPodOf(claim),
-      update: (_, claim) => this.#recheckPodOf(claim),
-      delete: (claim) => {
-        this.#recheckPodOf(claim);
-        // A new pod may be waiting for the deletion of its predecessor's PVC.
-        for (const set of this.#control.owners.lister.list(claim.metadata.namespace))
-          if (
-            set.spec.volumeClaimTemplates?.some((t) =>
-              claim.metadata.name?.startsWith(`${t.metadata.name}-${set.metadata.name}-`),
-            )
-          )
-            enqueue(set);
+      add: onClaim,
+      update: (before, claim) => {
+        if (!deepEqual(before.metadata.ownerReferences, claim.metadata.ownerReferences))
+          onClaim(claim);
       },
+      delete: onClaim,
     });
-    this.#revisions = new Revisions(ctx, this.#events, statefulSets, (s) =>
-      labelMatcher(s.spec.selector),
+    // Whoever owned the pod, its name is free now.
+    this.#control.pods.on({
+      delete: ({ metadata }) => this.#enqueueSetOf(metadata.namespace, metadata.name),
+    });
+    this.#revisions = new Revisions(
+      ctx,
+      this.#events,
+      statefulSets,
+      (s) => labelMatcher(s.spec.selector),
+      (key) => this.#queue.add(key),
     );
     this.#control.owners.on({ add: enqueue, update: (_, s) => enqueue(s), delete: enqueue });
   }
@@ -101,14 +106,21 @@ class StatefulSetController implements Controller {
   }
 
   /** A PVC is named TEMPLATE-POD, and both parts may have hyphens. */
-  #recheckPodOf({ metadata: { namespace, name = "" } }: coreV1.PersistentVolumeClaim): void {
+  #onClaim({ metadata: { namespace, name = "" } }: coreV1.PersistentVolumeClaim): void {
     for (const { index } of name.matchAll(/-/g)) {
-      const pod = this.#control.pods.lister.get(`${namespace}/${name.slice(index + 1)}`);
+      const podName = name.slice(index + 1);
+      const pod = this.#control.pods.lister.get(`${namespace}/${podName}`);
       if (pod) this.#checked.delete(pod);
+      this.#enqueueSetOf(namespace, podName);
     }
   }
 
-  async #reconcile(key: string): Promise<Outcome> {
+  #enqueueSetOf(namespace: string | undefined, podName = ""): void {
+    const key = `${namespace}/${podName.replace(/-\d+$/, "")}`;
+    if (this.#control.owners.lister.get(key)) this.#queue.add(key);
+  }
+
+  async #reconcile(key: string): Promise<void> {
     const set = this.#control.owners.lister.get(key);
     if (!set) return;
     const revisions = await this.#revisions.claim(set);
@@ -153,30 +165,27 @@ class StatefulSetController implements Controller {
       now,
       gates: this.#ctx.gates,
     });
-    let failure: unknown;
-    try {
-      if (!set.metadata.deletionTimestamp) await this.#executePlan(set, plan, owned);
-    } catch (error) {
-      failure = error;
-    }
+    const requeueAfter = timeUntilAvailable(owned, set.spec.minReadySeconds ?? 0, now);
+    if (requeueAfter !== undefined) this.#queue.addAfter(key, requeueAfter);
+    const failures = new Failures();
+    if (!set.metadata.deletionTimestamp)
+      await failures.attempt(() => this.#executePlan(set, plan, owned));
     if (!deepEqual(set.status, plan.status))
       await execute(
         this.#ctx.transport,
         this.#events,
         updateStatus(statefulSets, { ...set, status: plan.status }),
       );
-    if (failure !== undefined) throw failure;
+    failures.throwFirst();
     const liveRevisions = new Set([
       current.name,
       ...owned.map((p) => p.metadata.labels?.[REVISION_LABEL] ?? ""),
     ]);
-    await executeAll(
+    await executeEach(
       this.#ctx.transport,
       this.#events,
       truncateHistory(history.old, liveRevisions, set.spec.revisionHistoryLimit ?? 10, "unused"),
     );
-    const requeueAfter = timeUntilAvailable(owned, set.spec.minReadySeconds ?? 0, now);
-    return requeueAfter === undefined ? undefined : { requeueAfter };
   }
 
   async #executePlan(
@@ -225,14 +234,12 @@ class StatefulSetController implements Controller {
   ): Promise<void> {
     for (const claim of claims) {
       const existing = this.#claims.lister.get(keyOf(claim));
-      // The PVC's deletion requeues the StatefulSet.
-      if (existing && isClaimStale(set, existing, pod)) return;
+      if (existing && isClaimStale(set, existing, pod))
+        return this.#queue.addAfter(keyOf(set), RECHECK_INTERVAL);
     }
     await this.#withEvent(set, "Create", `Pod ${pod.metadata.name}`, async () => {
       await this.#createClaims(set, pod, claims);
-      return this.#tolerateExisting(() =>
-        execute(this.#ctx.transport, this.#events, create(pods, pod)),
-      );
+      await execute(this.#ctx.transport, this.#events, create(pods, pod));
     });
   }
 
@@ -241,21 +248,21 @@ class StatefulSetController implements Controller {
     pod: coreV1.Pod,
     claims: readonly coreV1.PersistentVolumeClaim[],
   ): Promise<void> {
+    const failures = new Failures();
     for (const claim of claims) {
       const existing = this.#claims.lister.get(keyOf(claim));
       if (existing?.metadata.deletionTimestamp)
-        throw new Error(`pvc ${claim.metadata.name} is being deleted`);
+        failures.add(new Error(`pvc ${claim.metadata.name} is being deleted`));
       if (existing) continue;
       const make = () =>
         execute(this.#ctx.transport, this.#events, create(persistentVolumeClaims, claim));
-      await this.#withEvent(
-        set,
-        "Create",
-        `Claim ${claim.metadata.name} Pod ${pod.metadata.name}`,
-        () => this.#tolerateExisting(make),
-        "success",
-      );
+      const what = `Claim ${claim.metadata.name} Pod ${pod.metadata.name}`;
+      await this.#withEvent(set, "Create", what, make, "success").catch((error: unknown) => {
+        // The pod needs only a PVC of this name, and the cache may be stale.
+        if (!isAlreadyExists(error)) failures.add(error);
+      });
     }
+    failures.throwFirst();
   }
 
   /** Repairs the pod's identity labels, missing PVCs and their owner references. */
@@ -298,7 +305,7 @@ class StatefulSetController implements Controller {
     );
   }
 
-  /** Runs `work` and records its outcome as an event, unless it returns false. */
+  /** Runs `work` and records its outcome as an event. */
   async #withEvent(
     set: appsV1.StatefulSet,
     verb: string,
@@ -311,10 +318,12 @@ class StatefulSetController implements Controller {
     const refusal = verb === "Create" && refusals.standing(set);
     if (refusal) throw refusal;
     try {
-      if ((await work()) === false) return;
+      await work();
       if (verb === "Create") refusals.forget(keyOf(set));
       this.#recordEvent(set, "Normal", `Successful${verb}`, `${message} ${successText}`);
     } catch (error) {
+      // The cache is stale, or a pod of an earlier StatefulSet is still stopping.
+      if (isAlreadyExists(error)) throw error;
       this.#recordEvent(
         set,
         "Warning",
@@ -323,20 +332,6 @@ class StatefulSetController implements Controller {
       );
       refusals.record(set, error, () => this.#queue.add(keyOf(set)));
       throw error;
-    }
-  }
-
-  /**
-   * Returns whether the object was created. Names are deterministic, so AlreadyExists only means
-   * that the cache is stale.
-   */
-  async #tolerateExisting(make: () => Promise<unknown>): Promise<boolean> {
-    try {
-      await make();
-      return true;
-    } catch (error) {
-      if (!isAlreadyExists(error)) throw error;
-      return false;
     }
   }
 

@@ -1,9 +1,10 @@
 // A cluster of its own for a test file, started the way a user does it, with
 // networks that no other cluster of this machine has.
 
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { WAKE_LOOP } from "../../../src/client/loop-detector.ts";
 import { executable } from "../../../src/testing/executable.ts";
 import { until as untilHolds } from "../../../src/testing/until.ts";
 import type { OwnMachine } from "./own-machine.ts";
@@ -253,9 +254,13 @@ export class TestCluster implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     clusters.delete(this);
+    const path = join(this.dataDir, "log/kubun.log");
+    const lines = existsSync(path) ? readFileSync(path, "utf8").split("\n") : [];
+    const loops = lines.filter((line) => line.includes(WAKE_LOOP));
     const r = await this.kubun(["down", "--purge", `--data-dir=${this.dataDir}`]);
     rmSync(this.dir, { recursive: true, force: true });
     await this.#store?.[Symbol.asyncDispose]();
     if (r.code !== 0) throw new Error(`down: exit code ${r.code}\n${r.stdout}${r.stderr}`);
+    if (loops.length > 0) throw new Error(loops.join("\n"));
   }
 }
