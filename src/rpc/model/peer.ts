@@ -4,7 +4,7 @@ export interface Peer {
   readonly address: string;
   /** The name that the client asked for in the TLS handshake (SNI). */
   readonly serverName?: string | undefined;
-  /** The verified certificate in DER. */
+  /** The certificate in DER, if it is valid now. Read it for each request. */
   readonly certificate: Uint8Array | undefined;
   /** Why the client's certificate failed verification, if `admitUnverified` let it connect. */
   readonly certificateError: string | undefined;

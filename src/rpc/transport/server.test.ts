@@ -1,6 +1,9 @@
-import { expect, test } from "bun:test";
+import { expect, setSystemTime, test } from "bun:test";
 import { once } from "node:events";
 import { connect } from "node:tls";
+import { testPki } from "../../testing/certificates.ts";
+import { httpVersions, openConnection } from "../../testing/open-connection.ts";
+import type { Exchange } from "../model/exchange.ts";
 import { selfSigned } from "../testing/certificate.ts";
 import { listen } from "./server.ts";
 
@@ -41,3 +44,29 @@ test("no connection is lost while the certificate changes, and the port is free 
   }
   await expect(servedName(port)).rejects.toThrow("ECONNREFUSED");
 });
+
+test.each([...httpVersions])(
+  "a server that needs valid certificates closes an %s connection whose certificate has expired",
+  async (version) => {
+    const pki = testPki();
+    const request = (exchange: Exchange) => {
+      exchange.sendHeaders([":status", "200"], true);
+      return { headers() {}, data() {}, failed() {} };
+    };
+    const tls = { ...pki.issue("server"), clientCa: pki.ca, requireClientCert: true };
+    const listener = await listen(
+      { host: "127.0.0.1", port: 0 },
+      { tls, request, request1: request },
+    );
+    try {
+      const url = `https://127.0.0.1:${(listener.address as { port: number }).port}`;
+      using connection = await openConnection(version, url, { ca: pki.ca, ...pki.issue("client") });
+      expect(await connection.status("/")).toBe(200);
+      setSystemTime(Date.now() + 2 * 3_600_000);
+      expect(await connection.status("/")).toBe("closed");
+    } finally {
+      setSystemTime();
+      await listener.close();
+    }
+  },
+);

@@ -6,6 +6,7 @@ import type { SecureContext } from "node:tls";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import type { Socket, SocketHandler } from "../../platform/runtime/model/sockets.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
+import { MAX_TIMER_DELAY } from "../../platform/time/clock.ts";
 import { explainHandshakeError } from "../../platform/tls/handshake.ts";
 import { Http1Connection } from "../http1/connection.ts";
 import type { HeaderCasing } from "../http1/names.ts";
@@ -16,11 +17,13 @@ import { ErrorCode } from "../model/http2-errors.ts";
 import type { Peer } from "../model/peer.ts";
 import type { Stream, StreamListener } from "../model/stream.ts";
 import type { Address, TlsServerOptions } from "../model/types.ts";
+import type { ClientCertificate } from "./client-certificate.ts";
 import { type ConnectionLimits, TimeoutTimer } from "./connection-timeouts.ts";
 import { flushIfLarge } from "./flush.ts";
 import { HttpVersionDetector } from "./http-version.ts";
 import { type Keepalive, type Protocol, Session } from "./session.ts";
-import { authenticateClient, type ClientIdentity, serverTls } from "./tls.ts";
+import { addressOf, SocketPeer } from "./socket-peer.ts";
+import { authenticateClient, serverTls } from "./tls.ts";
 import { Tunnel } from "./tunnel.ts";
 
 /** Handles HTTP/1.1 upgrade requests. */
@@ -89,8 +92,8 @@ export interface Http2Listener {
    */
   useCertificate(pair: KeyPair): Promise<void>;
   /**
-   * Replaces the client CA. Existing connections are drained, because clients are verified only
-   * once per connection.
+   * Replaces the client CA. Existing connections are drained, because each keeps the CA of its
+   * handshake.
    */
   useClientCa(clientCa: string): Promise<void>;
   /** While suspended, HTTP/2 connections are closed and refused, and HTTP/1.1 is still served. */
@@ -102,36 +105,6 @@ export interface Http2Listener {
    * milliseconds (default 0).
    */
   close(grace?: number): Promise<void>;
-}
-
-class SocketPeer implements Peer {
-  readonly address: string;
-  readonly #socket: Socket<unknown>;
-  readonly certificate: Uint8Array | undefined;
-  readonly certificateError: string | undefined;
-  readonly unverified: Uint8Array | undefined;
-  readonly intermediates: readonly Uint8Array[] | undefined;
-  goAway: (() => void) | undefined;
-  serverPort: number | undefined;
-  constructor(socket: Socket<unknown>, unix: boolean, identity: ClientIdentity = {}) {
-    this.#socket = socket;
-    this.certificate = identity.certificate;
-    this.certificateError = identity.certificateError;
-    this.unverified = identity.unverified;
-    this.intermediates = identity.intermediates;
-    this.address = unix ? "@" : addressOf(socket);
-  }
-  terminate(): void {
-    this.#socket.terminate();
-  }
-  get serverName(): string | undefined {
-    return this.#socket.getServername();
-  }
-}
-
-/** "127.0.0.1:40000" or "[::1]:40000". */
-function addressOf({ remoteAddress: host, remotePort }: Socket<unknown>): string {
-  return `${host.includes(":") ? `[${host}]` : host}:${remotePort}`;
 }
 
 /** Milliseconds for a client to read a response before its upload is canceled. */
@@ -155,7 +128,8 @@ export async function listen(address: Address, options: ListenOptions): Promise<
   const timeouts = new TimeoutTimer(options.limits ?? {});
   const undetected = new HttpVersionDetector<Socket<Owner | undefined>>(timeouts);
   /** The TLS clients that may send requests. */
-  const identities = new WeakMap<object, ClientIdentity>();
+  const identities = new WeakMap<object, ClientCertificate | undefined>();
+  const expiryTimers = new WeakMap<object, ReturnType<typeof setTimeout>>();
   let { tls } = options;
   const { goawayChance = 0, upgrades } = options;
   let closing = false;
@@ -178,7 +152,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
     if (version === 2 && isHttp2Suspended) return void socket.terminate();
     const peer = new SocketPeer(socket, unix, identities.get(socket));
     peer.serverPort = "port" in bound ? bound.port : undefined;
-    const connection = version === 1 ? http1(socket, peer) : http2(peer);
+    const connection = version === 1 ? http1(socket, peer) : http2(socket, peer);
     const wake = () => session.wake();
     const session: Session = new Session<Protocol>(
       socket,
@@ -193,14 +167,14 @@ export async function listen(address: Address, options: ListenOptions): Promise<
     return session;
   };
 
-  const http2 = (peer: SocketPeer) => (wake: () => void) => {
+  const http2 = (socket: Socket<Owner | undefined>, peer: SocketPeer) => (wake: () => void) => {
     const connection: Connection = new Connection(
       "server",
       {
         wake,
         request(stream, fields, end) {
           if (goawayChance > 0 && Math.random() < goawayChance) connection.drain();
-          return options.request(stream, fields, end, peer);
+          return mayRequest(socket) ? options.request(stream, fields, end, peer) : undefined;
         },
         respondedEarly: options.proxy ? resetLater : undefined,
       },
@@ -215,9 +189,11 @@ export async function listen(address: Address, options: ListenOptions): Promise<
       new Http1Connection(
         {
           wake,
-          request: (exchange, fields, end) => options.request1?.(exchange, fields, end, peer),
+          request: (exchange, fields, end) =>
+            mayRequest(socket) ? options.request1?.(exchange, fields, end, peer) : undefined,
           upgrade(fields, rest, unsent, headerCasing) {
             if (!upgrades?.supports(fields.at(-1)!.toLowerCase(), fields)) return false;
+            if (!mayRequest(socket)) return false;
             const tunnel = new Tunnel(socket, unsent);
             session().detach();
             setOwner(socket, tunnel);
@@ -231,7 +207,27 @@ export async function listen(address: Address, options: ListenOptions): Promise<
         { maxHead: options.maxHeaderListSize, proxy: options.proxy },
       );
 
-  /** Verifies a TLS client once. Closes its connection, and returns false, if it is refused. */
+  /** Closes the connection, and returns false, if its certificate is needed and no longer valid. */
+  const mayRequest = (socket: Socket<Owner | undefined>): boolean => {
+    if (!tls?.clientCa || tls.admitUnverified) return true;
+    const error = identities.get(socket)?.errorAt(Date.now());
+    if (!error) return true;
+    options.handshakeFailed?.(error, addressOf(socket));
+    // The connection is still parsing its input.
+    queueMicrotask(() => socket.terminate());
+    return false;
+  };
+
+  /** One stream of etcd's API can carry new requests for as long as it is open. */
+  const closeAtExpiry = (socket: Socket<Owner | undefined>, identity: ClientCertificate): void => {
+    const check = (): void => {
+      if (mayRequest(socket)) closeAtExpiry(socket, identity);
+    };
+    const delay = Math.min(identity.notAfter + 1 - Date.now(), MAX_TIMER_DELAY);
+    expiryTimers.set(socket, setTimeout(check, Math.max(delay, 0)).unref());
+  };
+
+  /** Verifies a TLS client's handshake. Closes its connection, and returns false, if it is refused. */
   const admit = (socket: Socket<Owner | undefined>): boolean => {
     if (!tls || identities.has(socket)) return true;
     const identity = authenticateClient(socket, tls);
@@ -241,6 +237,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
       return false;
     }
     identities.set(socket, identity);
+    if (identity && !tls.admitUnverified) closeAtExpiry(socket, identity);
     return true;
   };
 
@@ -283,6 +280,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
     close(socket, error) {
       const owner = socket.data;
       undetected.remove(socket);
+      clearTimeout(expiryTimers.get(socket));
       if (!owner) return;
       owner.onSocketClosed(error);
       disown(owner);

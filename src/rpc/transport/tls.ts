@@ -4,10 +4,9 @@ import type {
   Socket,
 } from "../../platform/runtime/model/sockets.ts";
 import { presentedChain } from "../../platform/tls/handshake.ts";
-import { verifyClient } from "../../platform/tls/verify.ts";
 import { tlsTrustOptions } from "../../platform/tls-trust.ts";
-import type { Peer } from "../model/peer.ts";
 import type { TlsClientOptions, TlsServerOptions } from "../model/types.ts";
+import { ClientCertificate } from "./client-certificate.ts";
 
 export function serverTls(options: TlsServerOptions): ServerTlsOptions {
   return {
@@ -29,29 +28,22 @@ export function serverTls(options: TlsServerOptions): ServerTlsOptions {
   };
 }
 
-export type ClientIdentity = Partial<
-  Pick<Peer, "certificate" | "certificateError" | "unverified" | "intermediates">
->;
-
-/** Verifies a client after its handshake. Returns an error if its connection must be closed. */
+/**
+ * Verifies a client after its handshake. Returns its certificate if it has sent one, or an error if
+ * its connection must be closed.
+ */
 export function authenticateClient(
   socket: Socket<unknown>,
   { clientCa, requireClientCert, admitUnverified }: TlsServerOptions,
-): ClientIdentity | Error {
-  if (!clientCa) return {};
+): ClientCertificate | Error | undefined {
+  if (!clientCa) return undefined;
   try {
     const chain = presentedChain(socket);
-    const [certificate, ...intermediates] = chain;
-    if (!certificate)
-      return requireClientCert ? new Error("tls: client didn't provide a certificate") : {};
-    try {
-      verifyClient(chain, clientCa);
-      return { certificate, intermediates };
-    } catch (error) {
-      // A presented certificate must be valid even if certificates are optional.
-      if (!admitUnverified) throw error;
-      return { unverified: certificate, intermediates, certificateError: (error as Error).message };
-    }
+    if (chain.length === 0)
+      return requireClientCert ? new Error("tls: client didn't provide a certificate") : undefined;
+    const certificate = new ClientCertificate(chain, clientCa);
+    // A presented certificate must be valid even if certificates are optional.
+    return admitUnverified ? certificate : (certificate.errorAt(Date.now()) ?? certificate);
   } catch (error) {
     return error as Error;
   }
