@@ -48,7 +48,8 @@ export class Authorizer {
   ): Promise<void> {
     const user = await this.#auth.authenticate(certificate, authorization);
     if (!user) throw new HttpError(401, "Unauthorized");
-    const verb = verbs[method] ?? "get";
+    // The empty verb matches only wildcard rules.
+    const verb = Object.hasOwn(verbs, method) ? verbs[method]! : "";
     const fineGrained = subresources.find(
       ([prefix]) => path === prefix || path.startsWith(`${prefix}/`),
     )?.[1];

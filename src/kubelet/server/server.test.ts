@@ -1,5 +1,5 @@
 import { heapStats } from "bun:jsc";
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, setSystemTime, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,6 +11,7 @@ import { SimulatedClock } from "../../platform/time/clock.ts";
 import { dialExec } from "../../rpc/remotecommand/mod.ts";
 import { OciRuntime } from "../../runtime/oci/runtime.ts";
 import { StreamingServer } from "../../runtime/streaming/server.ts";
+import { httpVersions, openConnection } from "../../testing/open-connection.ts";
 import { RunningClock } from "../../testing/running-clock.ts";
 import { eventually } from "../../testing/until.ts";
 import { KubeletServer, type KubeletServerOptions } from "./server.ts";
@@ -93,6 +94,29 @@ test("only /healthz is served to clients without a certificate from the cluster 
   expect((await get("/configz", untrusted)).status).toBe(401);
   expect(await (await get("/healthz")).text()).toBe("ok");
 });
+
+test.each([
+  ["GET", "/run/ns/p/c"],
+  ["DELETE", "/containerLogs/ns/p/c"],
+  ["POST", "/pods"],
+  ["PUT", "/exec/ns/p/c"],
+])("%s %s is refused, because that verb must not grant it", async (method, path) => {
+  expect((await get(path, admin, method)).status).toBe(405);
+});
+
+test.each([...httpVersions])(
+  "an open %s connection gets 401 once its certificate expires",
+  async (version) => {
+    using connection = await openConnection(version, server.address, { ca, ...admin });
+    expect(await connection.status("/pods")).toBe(200);
+    setSystemTime(Date.now() + 400 * 86_400_000);
+    try {
+      expect(await connection.status("/pods")).toBe(401);
+    } finally {
+      setSystemTime();
+    }
+  },
+);
 
 test("HEAD returns only the length, and unknown paths return 404", async () => {
   const head = await get("/pods", admin, "HEAD");

@@ -180,6 +180,22 @@ const routes: Record<string, Handler> = {
 };
 
 const streams = new Set(["exec", "attach", "portForward"]);
+const GET = ["GET", "HEAD"];
+/** A request is authorized by its method, so a route that reads or runs something serves no other. */
+const methodsByRoute: ReadonlyMap<string, readonly string[]> = new Map<string, readonly string[]>([
+  ...["pods", "runningpods", "containerLogs", "logs", "sockets", "flows"].map(
+    (route) => [route, GET] as const,
+  ),
+  ...[...streams].map((route) => [route, ["GET", "POST"]] as const),
+  ["stats", [...GET, "POST"]],
+  ["run", ["POST"]],
+]);
+
+function checkMethod({ method }: RequestHead, route: string): void {
+  if (methodsByRoute.get(route)?.includes(method) === false)
+    throw new HttpError(405, "405: Method Not Allowed");
+}
+
 /** The routes that --enable-debugging-handlers=false disables. */
 const debugging = new Set([
   ...streams,
@@ -343,6 +359,7 @@ export class KubeletServer {
         return reply.text(page.status, page.body, page.headers["content-type"]);
       }
       const verb = parts.shift() ?? "";
+      checkMethod(head, verb);
       if (streams.has(verb)) throw new HttpError(400, "Upgrade request required");
       const handler = Object.hasOwn(routes, verb) ? routes[verb] : undefined;
       if (!handler) throw new HttpError(404, "404 page not found\n");
@@ -374,6 +391,7 @@ export class KubeletServer {
       await this.#authorize(peer, request, url.pathname);
       this.#checkEnabled(parts[0]);
       const verb = parts.shift() ?? "";
+      checkMethod(request, verb);
       if (!streams.has(verb)) throw new HttpError(404, "404 page not found\n");
       const { streamingConnectionIdleTimeout: timeout } = this.options.settings;
       const upgrade = {
