@@ -14,7 +14,8 @@ test("the client's preferred supported format is chosen", () => {
     ["application/vnd.kubernetes.protobuf,application/json", "protobuf"],
     ["text/html, */*;q=0.1", "json"],
     ["text/html", undefined],
-    ["application/json;q=0", undefined],
+    ["application/json;q=0, application/yaml;q=0.1", "yaml"],
+    ["application/json;q=0", "json"],
     ["application/cbor-seq", "cbor"],
   ];
   for (const [accept, want] of cases)

@@ -53,7 +53,7 @@ export function parseMediaType(text: string): MediaType {
   return { type: type.trim().toLowerCase(), parameters };
 }
 
-/** The clauses of an Accept header in order of preference, without those of quality 0. */
+/** The clauses of an Accept header in order of preference. As upstream, quality 0 only comes last. */
 export function parseAccept(header: string): MediaType[] {
   const clauses = split(header, ",")
     .filter((c) => c.trim() !== "")
@@ -64,10 +64,7 @@ export function parseAccept(header: string): MediaType[] {
       const specific = media.type === "*/*" ? 0 : media.type.endsWith("/*") ? 1 : 2;
       return { media, q: Number.isNaN(q) ? 1 : q, specific };
     });
-  return clauses
-    .filter((c) => c.q > 0)
-    .sort((a, b) => b.q - a.q || b.specific - a.specific)
-    .map((c) => c.media);
+  return clauses.sort((a, b) => b.q - a.q || b.specific - a.specific).map((c) => c.media);
 }
 
 /**
@@ -172,11 +169,10 @@ function parametersOf(
     if (!ok) return undefined;
     out.as = as;
   }
-  if (p.stream !== undefined) {
+  if (p.stream) {
     if (p.stream !== "watch") return undefined;
     out.stream = true;
   }
-  if (p.charset !== undefined && p.charset.toLowerCase() !== "utf-8") return undefined;
   if (p.profile !== undefined) out.profile = p.profile;
   return out;
 }

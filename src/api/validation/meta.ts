@@ -171,7 +171,7 @@ export function validateObjectMetaUpdate(
     "deletionTimestamp",
     "deletionGracePeriodSeconds",
   ] as const) {
-    if (meta[key] !== old[key] && !(key.startsWith("deletion") && old[key] === undefined)) {
+    if (meta[key] !== old[key]) {
       errors.invalid(`metadata.${key}`, meta[key], "field is immutable");
     }
   }

@@ -3,6 +3,7 @@
 import { deepEqual } from "../equal.ts";
 import type * as core from "../gen/core/v1.ts";
 import { isMirrorPod } from "../rules/pods.ts";
+import { describeChanges } from "./changes.ts";
 import type { Errors } from "./errors.ts";
 
 const IMMUTABLE_SPEC_MESSAGE =
@@ -10,7 +11,7 @@ const IMMUTABLE_SPEC_MESSAGE =
 const ONLY_ADDITIONS = "only additions are allowed (no mutations or deletions)";
 
 /** Returns the pod spec without its mutable fields. */
-function immutablePart(spec: core.PodSpec): unknown {
+function immutablePart(spec: core.PodSpec): object {
   const {
     activeDeadlineSeconds: _,
     tolerations: __,
@@ -111,8 +112,17 @@ export function validatePodUpdate(
     gated ? { ...withoutNodeConstraints(s), ...(keepsAffinity && { affinity: s.affinity }) } : s;
   const [period, before] = [spec.terminationGracePeriodSeconds, old.terminationGracePeriodSeconds];
   const changesGracePeriod = period !== before && !(before! < 0 && period === 1);
-  if (changesGracePeriod || !deepEqual(immutablePart(relaxed(spec)), immutablePart(relaxed(old))))
-    errors.forbidden("spec", IMMUTABLE_SPEC_MESSAGE);
+  const fixedPart = (s: core.PodSpec): object => ({
+    ...immutablePart(relaxed(s)),
+    terminationGracePeriodSeconds: changesGracePeriod ? s.terminationGracePeriodSeconds : undefined,
+  });
+  const fixed = fixedPart(spec);
+  const oldFixed = fixedPart(old);
+  if (!deepEqual(fixed, oldFixed))
+    errors.forbidden(
+      "spec",
+      `${IMMUTABLE_SPEC_MESSAGE}\n${describeChanges("spec", oldFixed, fixed)}`,
+    );
   for (const t of old.tolerations ?? []) {
     const { tolerationSeconds: _, ...key } = t;
     if (!(spec.tolerations ?? []).some(({ tolerationSeconds: __, ...k }) => deepEqual(k, key))) {

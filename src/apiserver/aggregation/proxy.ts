@@ -7,7 +7,7 @@ import { logger } from "../../platform/log.ts";
 import { MetricSet } from "../../platform/metrics.ts";
 import { fieldValue } from "../../rpc/model/fields.ts";
 import type { Incoming } from "../http/incoming.ts";
-import { isLegacyWatchPath, type ResourcePath, resourcePath } from "../http/path.ts";
+import { isLegacyWatchPath } from "../http/path.ts";
 import { Reply, textReply } from "../http/reply.ts";
 import { attributesOf, resourceVerb } from "../http/request-info.ts";
 import type { RequestInfo } from "../http/request-state.ts";
@@ -185,7 +185,8 @@ export class AggregationProxy {
     await this.#authorize(request);
     const backend = await this.#backendOf(service);
     if (!backend) return textReply(503, "service unavailable\n");
-    const method = incoming.method === "GET" ? "GET" : "POST";
+    // The backend must see the method that was authorized.
+    const { method } = incoming;
     return forwardUpgrade(incoming, {
       ...backend,
       method,
@@ -208,11 +209,10 @@ export class AggregationProxy {
 
   /** This server authorizes the request before the aggregated server does. */
   async #authorize(request: ProxiedRequest): Promise<void> {
-    const { incoming, user, path, target: parsedTarget, watch } = request;
+    const { incoming, user, path, target, watch } = request;
     // The backend could resolve dot segments to a path that was not authorized.
     if (path.split("/").some((part) => part === "." || part === ".."))
       throw badRequest("the path has a segment that consists only of dots");
-    const target = parsedTarget ?? longestTarget(path);
     // Non-resource URLs have been authorized already.
     if (!target) return;
     const verb = resourceVerb(incoming.method, target, watch || isLegacyWatchPath(path));
@@ -222,16 +222,6 @@ export class AggregationProxy {
       incoming.state.audit,
     );
   }
-}
-
-/** The resource of a path with trailing segments, which only aggregated APIs have. */
-function longestTarget(path: string): ResourcePath | undefined {
-  const parts = path.split("/");
-  for (let length = parts.length - 1; length > 4; length--) {
-    const target = resourcePath(parts.slice(0, length).join("/"));
-    if (target) return target;
-  }
-  return undefined;
 }
 
 /**

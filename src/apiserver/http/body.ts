@@ -79,6 +79,11 @@ export async function readBody(
   );
 }
 
+/** Like `readBody`, but an empty body may have any Content-Type. */
+export async function readOptionalBody(sender: Sender, kind: string): Promise<Body | undefined> {
+  return (await bytesOf(sender.incoming)).length === 0 ? undefined : readBody(sender, kind);
+}
+
 /**
  * The type of a patch, and a function that reads its body. Throws 415 with the supported media
  * types.

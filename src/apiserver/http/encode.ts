@@ -170,6 +170,8 @@ export interface ResponseFormat {
   readonly encoder: Encoder;
   /** The Kubernetes version, which determines the columns of a table. */
   readonly version: KubernetesVersion;
+  /** Replaces the kind's table. */
+  readonly printer?: Printer<KubeObject> | undefined;
   /** The cluster's time, from which a table's ages count. */
   readonly now: () => number;
 }
@@ -194,8 +196,8 @@ interface Row {
 /**
  * Returns a kind's table printer. Every version of a kind uses the columns of the storage version.
  */
-const printerOf = (info: Kind, { version }: ResponseFormat) =>
-  printerForVersion(version, (info.storedAs ?? info).table);
+const printerOf = (info: Kind, { version, printer }: ResponseFormat) =>
+  printer ?? printerForVersion(version, (info.storedAs ?? info).table);
 
 const objectToPrint = (entry: Entry): KubeObject => (entry.storedEntry ?? entry).object;
 
@@ -296,6 +298,9 @@ function sharedBytesOf(
 /** Encodes a single object in the negotiated form. */
 export function encodeEntry(info: Kind, entry: Entry, form: ResponseFormat): Uint8Array {
   const { negotiated: n, encoder } = form;
+  // A Status, which answers an eviction or a binding, is never transformed.
+  if (entry.object.kind !== info.kind && (!n.as || entry.object.kind === "Status"))
+    return encoder.object(entry.object);
   if (isTable(n)) {
     const { resourceVersion } = entry.object.metadata ?? {};
     return encoder.object(table(info, form, resourceVersion ? { resourceVersion } : {}, entry));
@@ -305,7 +310,6 @@ export function encodeEntry(info: Kind, entry: Entry, form: ResponseFormat): Uin
       "you requested PartialObjectMetadataList, but the requested object is not a list",
     );
   if (isPartial(n)) return encoder.object(toPartialMetadata(form, entry.object));
-  if (entry.object.kind !== info.kind) return encoder.object(entry.object);
   if (n.pretty) return encoder.object(asWritten(info, entry.object, form.version));
   return encoder.wrapItem(info, itemOf(info, entry, form));
 }

@@ -5,7 +5,7 @@ import { resourceKinds } from "../../api/kinds/mod.ts";
 import { allFormats } from "../../api/kinds/model/kind.ts";
 import type { Status } from "../../api/status.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
-import { unknownPath } from "../verbs/api.ts";
+import { unknownPath } from "../verbs/served.ts";
 import { encoderOf, wantsPretty } from "./encode.ts";
 import type { Incoming } from "./incoming.ts";
 import { Reply, textReply } from "./reply.ts";

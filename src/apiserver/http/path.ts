@@ -3,7 +3,7 @@ import type { Target } from "../../client/transport.ts";
 import { Buffer } from "../../platform/buffer.ts";
 
 export interface ResourcePath extends Target {
-  /** The path after "proxy", with its leading slash. */
+  /** The path after the subresource, with its leading slash. Proxies and aggregated APIs have one. */
   proxyPath?: string;
 }
 
@@ -95,12 +95,7 @@ export function resourcePath(path: string, raw = path): ResourcePath | undefined
   target.resource = parts[at]!;
   if (parts[at + 1] !== undefined) target.name = parts[at + 1];
   if (parts[at + 2] !== undefined) target.subresource = parts[at + 2];
-  // Subresources cannot be watched.
-  if (watch && target.subresource !== undefined) return undefined;
-  if (parts.length > at + 3) {
-    if (target.subresource !== "proxy") return undefined;
-    target.proxyPath = rawPathSuffix(path, raw, at + 3);
-  }
+  if (parts.length > at + 3) target.proxyPath = rawPathSuffix(path, raw, at + 3);
   return target;
 }
 

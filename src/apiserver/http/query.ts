@@ -215,11 +215,13 @@ function queryDeleteOptions(q: URLSearchParams): DeleteOptions {
 }
 
 function decodeDeleteOptions({ value, duplicates }: Body): DeleteOptions {
-  if (typeof value !== "object" || value === null || Array.isArray(value))
+  // Go decodes null, and so an empty YAML document, as a value without fields.
+  if (value === null || value === undefined) return {};
+  if (typeof value !== "object" || Array.isArray(value))
     throw badRequest("the body of a DELETE must be a DeleteOptions");
   const { kind, apiVersion } = value as { kind?: unknown; apiVersion?: unknown };
   // DeleteOptions exists in every group and version, so only the kind is checked.
-  if (kind !== undefined && kind !== "" && kind !== "DeleteOptions")
+  if ((kind ?? "") !== "" && kind !== "DeleteOptions")
     throw badRequest(
       `no kind ${stringifyJson(kind)} is registered for version ${stringifyJson(apiVersion ?? "")}: the body of a DELETE must be a DeleteOptions`,
     );

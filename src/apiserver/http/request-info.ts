@@ -80,7 +80,8 @@ export function resourceVerb(
 ): string | undefined {
   if (watch) return "watch";
   if (name === undefined && isRead(method)) return "list";
-  return name === undefined && method === "DELETE" ? "deletecollection" : verbs[method];
+  if (name === undefined && method === "DELETE") return "deletecollection";
+  return Object.hasOwn(verbs, method) ? verbs[method] : undefined;
 }
 
 const verbsWithSelectors = new Set(["list", "watch", "deletecollection"]);

@@ -3,14 +3,8 @@
 import { mediaTypes, metaTransforms, negotiate, streamTypes } from "../../api/codec/media.ts";
 import { decodeParameters } from "../../api/codec/query.ts";
 import { allFormats, type Kind, patchTypesOf } from "../../api/kinds/model/kind.ts";
-import {
-  badRequest,
-  methodNotAllowed,
-  notAcceptable,
-  notFound,
-  type Status,
-  StatusError,
-} from "../../api/status.ts";
+import { scaleTable } from "../../api/printers/scale.ts";
+import { badRequest, notAcceptable, type Status, StatusError } from "../../api/status.ts";
 import type { ListOptions, WatchOptions } from "../../client/transport.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
@@ -22,8 +16,9 @@ import type { ListResult } from "../registry/read.ts";
 import type { Watcher } from "../registry/watch.ts";
 import type { Entry } from "../storage/entry.ts";
 import { successMeta } from "../subresources/success.ts";
-import { type Api, unknownPath } from "../verbs/api.ts";
-import { patchOf, readBody } from "./body.ts";
+import type { Api } from "../verbs/api.ts";
+import { checkServed, unknownPath } from "../verbs/served.ts";
+import { patchOf, readBody, readOptionalBody } from "./body.ts";
 import {
   EventEncoder,
   encodeEntry,
@@ -169,10 +164,6 @@ export async function handleResource(
     await api.whenServed(target.group);
     kind = api.kind(target);
   }
-  if (kind?.deprecated) {
-    warnings.add(kind.deprecated);
-    audit?.annotate("k8s.io/deprecated", "true");
-  }
   const context: RequestContext = {
     user: request.user,
     authorizesWithoutSelector: requestInfo.isLegacyWatch,
@@ -235,7 +226,7 @@ export const patchResource: VerbHandler = async (api, request, { context, form, 
 };
 
 async function readDeleteOptions(request: ResourceRequest): Promise<DeleteOptions> {
-  const body = await readBody(request, "DeleteOptions");
+  const body = await readOptionalBody(request, "DeleteOptions");
   if (body) request.incoming.state.audit?.logRequestBody(body.value);
   return deleteOptions(request.query, body);
 }
@@ -276,9 +267,13 @@ async function parse(
   context: RequestContext,
 ): Promise<Parsed> {
   const { incoming, target, query, verb } = request;
-  if (!api.serves(target)) throw kind?.definition ? notFound(target, target.name!) : unknownPath();
-  if (!verb || (target.name === undefined && (verb === "update" || verb === "patch")))
-    throw methodNotAllowed();
+  // Upstream ignores what follows a custom resource's subresource.
+  if (target.proxyPath !== undefined && !kind?.definition) throw unknownPath();
+  checkServed(kind, verb, target);
+  if (kind?.deprecated) {
+    request.warnings.add(kind.deprecated);
+    context.audit?.annotate("k8s.io/deprecated", "true");
+  }
   const isList = verb === "list" || verb === "deletecollection";
   const selection: ListOptions =
     verb === "watch" ? watchOptions(query, api.registry.gates) : isList ? listOptions(query) : {};
@@ -292,6 +287,7 @@ async function parse(
     encoder,
     version: api.registry.gates.version,
     now: api.registry.now,
+    printer: target.subresource === "scale" ? scaleTable(kind!) : undefined,
   };
   const options =
     optionKinds[verb] &&

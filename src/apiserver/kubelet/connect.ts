@@ -44,17 +44,6 @@ type Stream = (typeof streams)[number];
 const isStream = (name: string | undefined): name is Stream =>
   (streams as readonly (string | undefined)[]).includes(name);
 
-const verbs: ReadonlyMap<string, string> = new Map(
-  Object.entries({
-    GET: "get",
-    HEAD: "get",
-    POST: "create",
-    PUT: "update",
-    PATCH: "patch",
-    DELETE: "delete",
-  }),
-);
-
 /** Only the API server sets CORS headers, so those of backends are dropped. */
 const corsHeaders = ["credentials", "headers", "methods", "origin"].map(
   (name) => `access-control-allow-${name}`,
@@ -179,10 +168,11 @@ export class ConnectHandler {
   }
 
   /** Whether the target is a connect subresource. */
-  handles(target: Target): boolean {
+  handles(target: ResourcePath): boolean {
     if (target.group !== "" || !target.name || !target.subresource) return false;
     if (target.subresource === "proxy")
       return ["nodes", "pods", "services"].includes(target.resource);
+    if (target.proxyPath !== undefined) return false;
     return (
       target.resource === "pods" && (target.subresource === "log" || isStream(target.subresource))
     );
@@ -195,7 +185,11 @@ export class ConnectHandler {
       await this.#admit(request, { path: target.proxyPath ?? "" });
       return this.#proxy(request);
     }
-    if (isStream(target.subresource)) throw badRequest("Upgrade request required");
+    if (isStream(target.subresource)) {
+      await this.#admit(request, connectOptions(target.subresource, query));
+      await this.#pod(target);
+      throw badRequest("Upgrade request required");
+    }
     const [pod, node] = [await this.#pod(target), await this.#nodeOf(target)];
     const headers = { "content-type": "text/plain", "cache-control": "no-cache, private" };
     if (node && lacksKubelet(node))
@@ -219,7 +213,7 @@ export class ConnectHandler {
    * upgrade.
    */
   async upgrade(request: ConnectRequest): Promise<UpgradeReply> {
-    const { context, target, query } = request;
+    const { context, target } = request;
     const kind = target.subresource;
     await this.#authorize(request);
     if (kind === "proxy") return this.#proxyUpgrade(request);
@@ -227,11 +221,18 @@ export class ConnectHandler {
     // A WebSocket uses GET, so without this gate the get verb is enough.
     if (this.#api.registry.gates.enabled("AuthorizePodWebsocketUpgradeCreatePermission"))
       await this.#api.authorize(context, "create", target);
+    const location = await this.#streamLocation(request, kind);
+    return new UpgradeReply((upgrade) => this.#kubelets.upgrade(kind, location, upgrade));
+  }
+
+  /** Admits a stream, and finds its kubelet. */
+  async #streamLocation(request: ConnectRequest, kind: Stream): Promise<KubeletLocation> {
+    const { target, query } = request;
+    await this.#admit(request, connectOptions(kind, query));
     const pod = await this.#pod(target);
     const location = podLocation(kind, pod, await this.#nodeOf(target), query);
     if (!location) throw badRequest(`pod ${target.name} does not have a host assigned`);
-    await this.#admit(request, connectOptions(kind, query));
-    return new UpgradeReply((upgrade) => this.#kubelets.upgrade(kind, location, upgrade));
+    return location;
   }
 
   async #proxyUpgrade(request: ConnectRequest): Promise<UpgradeReply> {
@@ -250,17 +251,17 @@ export class ConnectHandler {
    * method.
    */
   async #authorize({ incoming, context, target }: ConnectRequest): Promise<void> {
+    const { method, state } = incoming;
+    const { verb } = state.requestInfo;
     // The empty verb matches only wildcard rules.
-    const verb =
-      incoming.method === "OPTIONS" && target.subresource === "proxy"
-        ? ""
-        : verbs.get(incoming.method);
     await this.#api.authorize(context, verb ?? "", target);
-    if (verb === undefined) throw methodNotAllowed();
+    if (verb === undefined && method !== "OPTIONS") throw methodNotAllowed();
+    if (method === "HEAD" && isStream(target.subresource)) throw methodNotAllowed();
   }
 
   /** Runs admission for a CONNECT operation. */
-  async #admit({ context, target }: ConnectRequest, options: object): Promise<void> {
+  async #admit({ context, target, query }: ConnectRequest, options: object): Promise<void> {
+    if (query.has("dryRun")) throw badRequest("dryRun is not supported");
     const { resource: plural, subresource = "", name, namespace } = target;
     const bodyKind = {
       group: "",
@@ -320,11 +321,11 @@ export class ConnectHandler {
   async #proxy(request: ConnectRequest): Promise<Response> {
     const { incoming, target } = request;
     const { rawPath, query } = splitTarget(incoming);
+    const to = await this.#destination(request);
     // Relative links need the trailing slash.
     if (!target.proxyPath && !rawPath.endsWith("/") && ["GET", "HEAD"].includes(incoming.method))
       return new Reply(301, { location: `${rawPath}/${query}` });
     const prefix = rawPath.slice(0, rawPath.length - (target.proxyPath ?? "/").length);
-    const to = await this.#destination(request);
     const hosts = [incoming.header("host") ?? incoming.header(":authority") ?? "", to.authority];
     try {
       return replyOf(

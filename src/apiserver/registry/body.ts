@@ -95,8 +95,8 @@ const wrongVersion = (info: Kind, given: string): StatusError =>
  * path only for built-in kinds.
  */
 export function requireCustomType(info: Kind, body: unknown): void {
-  if (!isObject(body)) return;
-  if (!body.kind) {
+  if (body !== null && !isObject(body)) return;
+  if (!body?.kind) {
     const text = truncated(stringifyJson(body), MAX_CAUSE_LENGTH);
     throw badRequest(
       `the object provided is unrecognized (must be of type ${info.kind}): Object 'Kind' is missing in '${text}'`,
@@ -128,8 +128,9 @@ export function decodeBody(
   body: Body,
   equivalentVersions: readonly string[] = [],
 ): MutableObject {
-  const { value } = body;
-  if (typeof value !== "object" || value === null || Array.isArray(value))
+  // Go decodes null, and so an empty YAML document, as a value without fields.
+  const value = body.value ?? {};
+  if (typeof value !== "object" || Array.isArray(value))
     throw undecodable(
       info,
       `json: cannot unmarshal ${Array.isArray(value) ? "array" : typeof value} into Go value of type ${info.version}.${info.kind}`,

@@ -9,9 +9,10 @@ import type { ListOptions } from "../../client/transport.ts";
 import type { MutableObject, Stored } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import { Entry } from "../storage/entry.ts";
-import { checkPreconditions, mayHaveBeenApplied, type Preconditions } from "../storage/errors.ts";
+import { mayHaveBeenApplied } from "../storage/errors.ts";
 import { objectKey } from "../storage/keys.ts";
 import type { UpdateAction } from "../storage/storage.ts";
+import { checkPreconditions, type Preconditions } from "./preconditions.ts";
 import { groupResourceOf, list } from "./read.ts";
 import {
   type AdmissionRequest,
@@ -215,6 +216,9 @@ export async function remove(
     attempt = new WriteAttempt();
     if (!current) throw notFound(groupResourceOf(resource), name);
     const old = (await inStrategyVersion(resource, current)) as Stored;
+    const operation = info.group === "" && info.kind === "Namespace" ? "deleteNamespace" : "delete";
+    const at = { resource, context, namespace, name };
+    checkPreconditions(operation, at, options.preconditions, old.metadata);
     const request: AdmissionRequest = {
       operation: "delete",
       kind: info,
@@ -227,7 +231,6 @@ export async function remove(
     };
     await admission.admit(request);
     await admission.validate(request);
-    checkPreconditions(resource.info, old, options.preconditions);
     const step = deletionStep(resource, old, options, registry.now());
     dryRunResult =
       step === "gone" || step === "unchanged"

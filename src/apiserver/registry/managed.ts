@@ -27,6 +27,7 @@ const statusResetFields = ["spec"];
 const statusResetFieldsWithMetadata = {
   labels: ["spec", "metadata.labels"],
   metadata: ["spec", "metadata"],
+  allMetadata: ["spec", "metadata"],
 };
 
 /** Fields that a write to this subresource cannot set or own (upstream's GetResetFields). */

@@ -10,23 +10,13 @@ import type { Kind } from "../../api/kinds/model/kind.ts";
 import { apiVersion, fieldAt, type KubeObject } from "../../api/object.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { type MessageSchema, schemaForVersion } from "../../api/schema.ts";
-import {
-  badRequest,
-  conflict,
-  type FieldError,
-  invalid,
-  type StatusError,
-} from "../../api/status.ts";
+import { badRequest } from "../../api/status.ts";
 import { restoreNulledCollections, withEmptyFields } from "../../api/validation/empty-fields.ts";
-import { IMMUTABLE } from "../../api/validation/errors.ts";
 import { existsIn } from "../../api/version.ts";
-import { stringifyJson } from "../../platform/bigint-json.ts";
-import { Buffer } from "../../platform/buffer.ts";
 import { randomUUID } from "../../platform/uuid.ts";
 import type { MutableObject, Stored } from "../model/object.ts";
-import { objectKey } from "../storage/keys.ts";
 import { withConversions } from "./manager-versions.ts";
-import { groupResourceOf } from "./read.ts";
+import { checkPreconditions, inheritIdentity } from "./preconditions.ts";
 import {
   type AdmissionRequest,
   allocationHookOf,
@@ -47,11 +37,6 @@ export interface WriteOptions {
   /** In a patch the UID is an ordinary field. In an update it is a precondition. */
   readonly isPatch?: boolean;
   /**
-   * Skips the resourceVersion conflict check, for example for a patch that does not specify a
-   * resourceVersion.
-   */
-  readonly unconditional?: boolean;
-  /**
    * Prepares and validates an update as a new object, which inherits no field and may change
    * immutable ones. Admission still sees the update.
    */
@@ -71,9 +56,6 @@ export interface Write extends AdmissionRequest {
   /** Whether the new or the stored object is too large to process in one event loop turn. */
   large?: boolean;
 }
-
-export const OPTIMISTIC_LOCK_MESSAGE =
-  "the object has been modified; please apply your changes to the latest version and try again";
 
 export const toStored = ({ strategy }: Resource, object: MutableObject): MutableObject =>
   strategy.conversion?.toStored(object) ?? object;
@@ -118,13 +100,6 @@ export function checkNamespace(
   object.metadata.namespace = namespace;
 }
 
-/** The error for a changed immutable field. */
-const immutable = (field: string, value: unknown): FieldError => ({
-  reason: "FieldValueInvalid",
-  field,
-  message: `Invalid value: ${stringifyJson(value)}: ${IMMUTABLE}`,
-});
-
 export const nameMismatch = (body: string, path: string) =>
   badRequest(`the name of the object (${body}) does not match the name on the URL (${path})`);
 
@@ -137,73 +112,26 @@ export function setSystemFields(write: Write): void {
 function fillSystemFields({ object: { metadata }, registry }: Write): void {
   metadata.uid = randomUUID();
   metadata.creationTimestamp = timestamp(registry.now());
-  for (const field of ["deletionTimestamp", "deletionGracePeriodSeconds", "selfLink"] as const)
-    delete metadata[field];
+  delete metadata.selfLink;
+  dropDeletion(metadata);
 }
 
-/**
- * Builds the 409 error for a failed UID or resourceVersion precondition. Operators match on the
- * text "StorageError: invalid object".
- */
-export function failedPrecondition(
-  { resource, context }: Pick<Write, "resource" | "context">,
-  key: string,
-  field: "UID" | "ResourceVersion",
-  wanted: string,
-  found = "",
-): StatusError {
-  const { storage, watchCache } = resource;
-  // In upstream's message for a dry run, the key lacks the etcd prefix.
-  const path = context.dryRun
-    ? `/${watchCache.prefix}/${key}`
-    : Buffer.from(storage.key(watchCache, key)).toString();
-  const why = `Precondition failed: ${field} in precondition: ${wanted}, ${field} in object meta: ${found}`;
-  const message = `StorageError: invalid object, Code: 4, Key: ${path}, ResourceVersion: 0, AdditionalErrorMsg: ${why}`;
-  return conflict(groupResourceOf(resource), key.slice(key.indexOf("/") + 1), message);
+function dropDeletion(metadata: MutableObject["metadata"]): void {
+  delete metadata.deletionTimestamp;
+  delete metadata.deletionGracePeriodSeconds;
 }
 
 function checkSystemFieldsUpdate(write: Write, old: Stored): void {
-  const { resource, object, name = "" } = write;
-  const { unconditional, isPatch } = write.options;
-  checkNamespace(resource, object, old.metadata.namespace);
-  const meta = object.metadata;
-  meta.name ??= name;
-  if (meta.name !== name) throw nameMismatch(meta.name, name);
-  const hasOtherUid = meta.uid && meta.uid !== old.metadata.uid;
-  if (hasOtherUid && !isPatch)
-    throw failedPrecondition(
-      write,
-      objectKey(meta.namespace, name),
-      "UID",
-      meta.uid!,
-      old.metadata.uid,
-    );
-  if (meta.resourceVersion && meta.resourceVersion !== "0" && !unconditional) {
-    if (meta.resourceVersion !== old.metadata.resourceVersion)
-      throw conflict(groupResourceOf(resource), name, OPTIMISTIC_LOCK_MESSAGE);
-  } else if (!resource.info.unconditionalUpdate && !unconditional) {
-    throw invalid({ group: resource.info.group, kind: resource.info.plural }, name, [
-      {
-        reason: "FieldValueInvalid",
-        field: "metadata.resourceVersion",
-        message: "Invalid value: 0: must be specified for an update",
-      },
-    ]);
-  }
-  if (hasOtherUid) throw invalid(resource.info, name, [immutable("metadata.uid", meta.uid)]);
-  const changedDeletionFields = (
-    ["deletionTimestamp", "deletionGracePeriodSeconds"] as const
-  ).filter(
-    (field) => (meta[field] ?? undefined) !== undefined && meta[field] !== old.metadata[field],
-  );
-  // Only DELETE may set the deletion fields.
-  if (changedDeletionFields.length > 0)
-    throw invalid(
-      resource.info,
-      name,
-      changedDeletionFields.map((field) => immutable(`metadata.${field}`, meta[field])),
-    );
-  keepSystemFields(meta, old.metadata);
+  const { resource, context, object, name = "" } = write;
+  const { namespace } = old.metadata;
+  checkNamespace(resource, object, namespace);
+  const { metadata } = object;
+  metadata.name ??= name;
+  if (metadata.name !== name) throw nameMismatch(metadata.name, name);
+  const operation = write.options.isPatch ? "patch" : "update";
+  checkPreconditions(operation, { resource, context, namespace, name }, metadata, old.metadata);
+  if (write.options.replacesDefault) dropDeletion(metadata);
+  inheritIdentity(metadata, old.metadata);
 }
 
 export function convertToStorageVersion(write: Write): void {
@@ -312,6 +240,8 @@ export function prepareWithStrategy(write: Write): void {
   else if (subresource === "status") prepareStatus(resource, object, old);
   else prepareSpec(resource, object, old, context, registry.gates);
   if (!subresource) allocationHookOf(registry, resource)?.prepare?.(object, old, registry.gates);
+  // Mutating admission may have changed it since the first step.
+  if (write.old) inheritIdentity(object.metadata, write.old.metadata);
 }
 
 export function dropDisabledFields({ registry, resource, object, old, context }: Write): void {
@@ -400,21 +330,6 @@ function writtenPart(requestBody: unknown, subresource: string): unknown {
   };
 }
 
-/** Preserves the metadata that only the server sets. */
-function keepSystemFields(meta: MutableObject["metadata"], old: KubeObject["metadata"]): void {
-  for (const field of [
-    "uid",
-    "creationTimestamp",
-    "deletionTimestamp",
-    "deletionGracePeriodSeconds",
-  ] as const) {
-    if (old[field] === undefined) delete meta[field];
-    else (meta as Record<string, unknown>)[field] = old[field];
-  }
-  delete meta.selfLink;
-  if (old.generateName && !meta.generateName) meta.generateName = old.generateName;
-}
-
 function prepareSpec(
   resource: Resource,
   next: MutableObject,
@@ -432,7 +347,7 @@ function prepareSpec(
 
 const metadataKeptByStatus = {
   labels: ["labels"],
-  metadata: ["labels", "annotations", "ownerReferences", "finalizers"],
+  metadata: ["labels", "annotations", "ownerReferences", "finalizers", "deletionTimestamp"],
 } as const;
 
 /** A status update changes only the status and the metadata that the kind allows. */
@@ -443,10 +358,13 @@ function prepareStatus(resource: Resource, next: MutableObject, old: Stored): vo
     else next[key] = old[key];
   }
   const { statusUpdatePreserves } = resource.info;
-  for (const key of statusUpdatePreserves ? metadataKeptByStatus[statusUpdatePreserves] : []) {
-    if (old.metadata[key] === undefined) delete next.metadata[key];
-    else (next.metadata as Record<string, unknown>)[key] = old.metadata[key];
-  }
+  if (statusUpdatePreserves === "allMetadata")
+    next.metadata = { ...old.metadata, managedFields: next.metadata.managedFields };
+  else if (statusUpdatePreserves)
+    for (const key of metadataKeptByStatus[statusUpdatePreserves]) {
+      if (old.metadata[key] === undefined) delete next.metadata[key];
+      else (next.metadata as Record<string, unknown>)[key] = old.metadata[key];
+    }
   resource.strategy.prepareStatus?.(next, old);
 }
 

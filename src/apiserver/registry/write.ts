@@ -6,18 +6,24 @@ import { copy, deepEqual } from "../../api/equal.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { isUnchangedDefault, withoutDefaultsManager } from "../../api/rules/default-objects.ts";
 import { generateName } from "../../api/rules/generated-names.ts";
-import { alreadyExists, ClientMistakeError, isAlreadyExists, notFound } from "../../api/status.ts";
+import {
+  alreadyExists,
+  ClientMistakeError,
+  isAlreadyExists,
+  notFound,
+  StatusError,
+} from "../../api/status.ts";
 import type { MutableObject, Stored } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import { Entry } from "../storage/entry.ts";
 import { mayHaveBeenApplied, TxnPartConflict } from "../storage/errors.ts";
 import { objectKey } from "../storage/keys.ts";
 import { runWritePipeline } from "./pipeline.ts";
+import { checkPreconditions } from "./preconditions.ts";
 import { groupResourceOf } from "./read.ts";
 import { allocationHookOf, type Registry, type Resource } from "./registry.ts";
 import {
   checkNamespace,
-  failedPrecondition,
   fromStored,
   nameMismatch,
   type Write,
@@ -116,6 +122,23 @@ async function createNamed(
   }
 }
 
+/** Test frameworks and installers wait and retry if the message says that the object is leaving. */
+function nameTaken(resource: Resource, { metadata }: KubeObject, existing?: Entry): StatusError {
+  const { status } = alreadyExists(groupResourceOf(resource), metadata.name!);
+  if (metadata.generateName) {
+    status.message += ", the server was not able to generate a unique name for the object";
+    status.details = { ...status.details, retryAfterSeconds: 1 };
+  }
+  if (existing?.object.metadata.deletionTimestamp)
+    status.message = `object is being deleted: ${status.message}`;
+  return new StatusError(status);
+}
+
+const existingIfReadable = (
+  { storage, watchCache }: Resource,
+  key: string,
+): Promise<Entry | undefined> => storage.get(watchCache, key).catch(() => undefined);
+
 /** Stores an object that has passed the pipeline, with its hook's allocations. */
 async function insert(
   { registry, resource, context, object, attempt: firstAttempt }: Write,
@@ -133,8 +156,8 @@ async function insert(
       if (reservation) attempt.onFinish((wasStored) => reservation.settle(wasStored));
       const txnPart = await attempt.buildTxnPart(reservation?.txnPart);
       if (context.dryRun) {
-        if (!ignoresExisting && (await storage.get(watchCache, key)))
-          throw alreadyExists(groupResourceOf(resource), object.metadata.name!);
+        const existing = ignoresExisting ? undefined : await storage.get(watchCache, key);
+        if (existing) throw nameTaken(resource, object, existing);
         return loadServedView(
           resource,
           new Entry(key, 0, await convertForStorage(resource, candidate)),
@@ -155,7 +178,7 @@ async function insert(
         txnPart,
         context,
       );
-      if (!entry) throw alreadyExists(groupResourceOf(resource), object.metadata.name!);
+      if (!entry) throw nameTaken(resource, object, await existingIfReadable(resource, key));
       stored = true;
       return await loadServedView(resource, entry);
     } catch (error) {
@@ -206,14 +229,14 @@ export async function update(
       if (!current) {
         // Upstream treats a status write to a missing Service as create-on-update, so a malformed
         // apply or a stale UID is reported instead of 404.
-        if (options.authorizeCreate && options.subresource && info.createOnUpdate) {
-          const { uid } = (await transform(undefined)).metadata;
-          if (uid) throw failedPrecondition({ resource, context }, key, "UID", uid);
-        }
-        if (!options.authorizeCreate || options.subresource)
+        if (!options.authorizeCreate || (options.subresource && !info.createOnUpdate))
           throw notFound(groupResourceOf(resource), name);
-        await options.authorizeCreate();
         objectToCreate = await transform(undefined);
+        const at = { resource, context, namespace, name };
+        const operation = options.isPatch ? "patch" : "update";
+        checkPreconditions(operation, at, objectToCreate.metadata, undefined);
+        if (options.subresource) throw notFound(groupResourceOf(resource), name);
+        await options.authorizeCreate();
         return { keep: true };
       }
       const old = (await inStrategyVersion(resource, current)) as Stored;
@@ -285,10 +308,6 @@ export async function update(
   await attempt.finish(result.changed);
   if (objectToCreate) {
     created = true;
-    objectToCreate.metadata ??= {};
-    if (objectToCreate.metadata.uid)
-      throw failedPrecondition({ resource, context }, key, "UID", objectToCreate.metadata.uid);
-    // A resourceVersion guards only an existing object, so clients send one to "create if absent".
     delete objectToCreate.metadata.resourceVersion;
     objectToCreate.metadata.name ??= name;
     if (objectToCreate.metadata.name !== name)

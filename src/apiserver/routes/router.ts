@@ -10,7 +10,7 @@ import { parseRequestInfo } from "../http/request-info.ts";
 import type { Purpose } from "../http/request-state.ts";
 import type { ConnectHandler } from "../kubelet/connect.ts";
 import type { Grant, UserInfo } from "../model/request.ts";
-import { unknownPath } from "../verbs/api.ts";
+import { unknownPath } from "../verbs/served.ts";
 import { grantOf } from "./grants.ts";
 import { routePath } from "./route-path.ts";
 import type { Routes } from "./routes.ts";

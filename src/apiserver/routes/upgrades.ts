@@ -11,7 +11,8 @@ import { type Reply, UpgradeReply } from "../http/reply.ts";
 import { parseRequestInfo, wantsWebSocket } from "../http/request-info.ts";
 import type { ConnectHandler } from "../kubelet/connect.ts";
 import { acceptTunnel, checkKubelet } from "../kubelet/tunnel-endpoint.ts";
-import { type Api, unknownPath } from "../verbs/api.ts";
+import type { Api } from "../verbs/api.ts";
+import { unknownPath } from "../verbs/served.ts";
 import { UPGRADE_ROUTE } from "./route-path.ts";
 import { createRoutes, type Routes } from "./routes.ts";
 

@@ -1,8 +1,5 @@
-// Maps etcd errors to API errors.
-import type { KubeObject } from "../../api/object.ts";
 import {
   ClientMistakeError,
-  conflict,
   gone,
   StatusError,
   timeout,
@@ -71,31 +68,4 @@ export function tooLargeResourceVersion(wanted: number, current: number): Status
     retryAfterSeconds: 1,
   };
   return error;
-}
-
-export interface Preconditions {
-  uid?: string;
-  resourceVersion?: string;
-}
-
-/** Throws 409 if the UID or resourceVersion precondition fails. */
-export function checkPreconditions(
-  { group, kind }: { group?: string; kind: string },
-  object: KubeObject,
-  want: Preconditions | undefined,
-): void {
-  const named = { group, resource: kind };
-  const { uid, resourceVersion, name = "" } = object.metadata;
-  if (want?.uid !== undefined && want.uid !== uid)
-    throw conflict(
-      named,
-      name,
-      `the UID in the precondition (${want.uid}) does not match the UID in record (${uid}). The object might have been deleted and then recreated`,
-    );
-  if (want?.resourceVersion !== undefined && want.resourceVersion !== resourceVersion)
-    throw conflict(
-      named,
-      name,
-      `the ResourceVersion in the precondition (${want.resourceVersion}) does not match the ResourceVersion in record (${resourceVersion}). The object might have been modified`,
-    );
 }

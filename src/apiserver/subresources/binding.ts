@@ -16,10 +16,9 @@ import {
   validatePodAnnotationsUpdate,
 } from "../../api/validation/pod-annotations.ts";
 import { topologyLabels } from "../admission/topology.ts";
+import { checkPreconditions } from "../registry/preconditions.ts";
 import type { Subresource } from "../registry/registry.ts";
-import { failedPrecondition } from "../registry/steps.ts";
 import { update } from "../registry/write.ts";
-import { objectKey } from "../storage/keys.ts";
 import { successMeta, successStatus } from "./success.ts";
 
 const info = kindOf({ group: "", version: "v1", kind: "Binding" })!;
@@ -61,7 +60,7 @@ export const binding: Subresource<core.Binding> = {
     const errors = new ErrorList();
     if (registry.gates.has("BindingNodeNameValidated"))
       errors.invalidEach("target.name", node, dns1123Subdomain(node));
-    const { uid, resourceVersion, name, annotations = {} } = object.metadata;
+    const { name, annotations = {} } = object.metadata;
     const copiesLabels = registry.gates.enabled("PodTopologyLabelsAdmission");
     const labels = (copiesLabels && object.metadata.labels) || {};
     validateLabels(labels, "metadata.labels", errors);
@@ -86,21 +85,7 @@ export const binding: Subresource<core.Binding> = {
       target.name,
       (current) => {
         const pod = current as core.Pod;
-        const key = objectKey(target.namespace, target.name);
-        if (uid && uid !== pod.metadata.uid)
-          throw failedPrecondition({ resource, context }, key, "UID", uid, pod.metadata.uid);
-        if (resourceVersion && resourceVersion !== pod.metadata.resourceVersion)
-          throw failedPrecondition(
-            { resource, context },
-            key,
-            "ResourceVersion",
-            resourceVersion,
-            pod.metadata.resourceVersion,
-          );
-        if (pod.metadata.deletionTimestamp)
-          throw bindingConflict(
-            `pod ${target.name} is being deleted, cannot be assigned to a host`,
-          );
+        checkPreconditions("bind", { ...target, resource, context }, object.metadata, pod.metadata);
         if (pod.spec?.nodeName)
           throw bindingConflict(
             `pod ${target.name} is already assigned to node ${JSON.stringify(pod.spec.nodeName)}`,

@@ -25,10 +25,10 @@ import {
 import type { RequestContext } from "../model/request.ts";
 import { checkDeleteOptions, type DeleteOptions, remove } from "../registry/delete.ts";
 import { mutableCopy } from "../registry/patch.ts";
+import { checkPreconditions } from "../registry/preconditions.ts";
 import { get } from "../registry/read.ts";
 import type { Registry, Resource, Subresource } from "../registry/registry.ts";
 import { update } from "../registry/write.ts";
-import { checkPreconditions } from "../storage/errors.ts";
 import { successMeta, successStatus } from "./success.ts";
 
 const info = kindOf({ group: "policy", version: "v1", kind: "Eviction" })!;
@@ -155,7 +155,7 @@ async function addDisruptionCondition(
     message: "Eviction API: evicting",
   };
   const append = (current: core.Pod) => {
-    checkPreconditions(resource.info, current, preconditions);
+    checkPreconditions("delete", { ...target, resource, context }, preconditions, current.metadata);
     const next = mutableCopy(current);
     next.status = {
       ...next.status,

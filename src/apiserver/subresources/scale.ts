@@ -8,16 +8,15 @@ import { kindOf } from "../../api/kinds/mod.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { labelSelectorAsSelector } from "../../api/rules/selectors.ts";
 import { timestamp } from "../../api/rules/time.ts";
-import { conflict, invalid } from "../../api/status.ts";
+import { invalid } from "../../api/status.ts";
 import { withEarlierWording } from "../../api/validation/earlier-wording.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { validateObjectMeta } from "../../api/validation/meta.ts";
 import { runAdmission } from "../registry/admit.ts";
 import { managedFieldsOf } from "../registry/managed.ts";
 import { mutableCopy } from "../registry/patch.ts";
-import { groupResourceOf } from "../registry/read.ts";
+import { checkPreconditions } from "../registry/preconditions.ts";
 import type { Subresource } from "../registry/registry.ts";
-import { OPTIMISTIC_LOCK_MESSAGE } from "../registry/steps.ts";
 import { update } from "../registry/write.ts";
 import { Entry } from "../storage/entry.ts";
 import { managersAfterScale, managersOfScale } from "./scale-managers.ts";
@@ -80,6 +79,14 @@ export function scaleSubresource(
           metadata: { ...old.metadata, managedFields: managersOfScale(object, replicas.path) },
         };
         const sent = await next(patchType === "apply" ? managed : old);
+        // A Scale needs no resourceVersion, even if its object does.
+        const claimed = {
+          uid: sent.metadata.uid,
+          resourceVersion: sent.metadata.resourceVersion || old.metadata.resourceVersion,
+        };
+        const patchRule = resource.info.definition ? "patch" : "patchScale";
+        const at = { ...target, resource, context };
+        checkPreconditions(patchType ? patchRule : "update", at, claimed, old.metadata);
         const entries =
           patchType === "apply"
             ? sent.metadata.managedFields
@@ -108,9 +115,6 @@ export function scaleSubresource(
             },
             registry.gates,
           );
-        const { resourceVersion } = desired.metadata;
-        if (resourceVersion && resourceVersion !== object.metadata.resourceVersion)
-          throw conflict(groupResourceOf(resource), target.name, OPTIMISTIC_LOCK_MESSAGE);
         replicas.write(object, desired.spec?.replicas ?? 0);
         return object;
       };

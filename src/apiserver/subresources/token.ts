@@ -4,8 +4,12 @@ import type * as authn from "../../api/gen/authentication/v1.ts";
 import { kindOf } from "../../api/kinds/mod.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
 import { timestamp } from "../../api/rules/time.ts";
-import { badRequest, conflict, invalid, notFound } from "../../api/status.ts";
+import { badRequest, conflict, invalid } from "../../api/status.ts";
+import { ErrorList } from "../../api/validation/errors.ts";
 import type { BoundObject } from "../auth/service-account-tokens.ts";
+import type { MutableObject } from "../model/object.ts";
+import { managedFieldsOf } from "../registry/managed.ts";
+import { checkPreconditions } from "../registry/preconditions.ts";
 import { get } from "../registry/read.ts";
 import type { Registry, Subresource } from "../registry/registry.ts";
 import { Entry } from "../storage/entry.ts";
@@ -53,29 +57,19 @@ export const token: Subresource<authn.TokenRequest> = {
   kind: info,
   async create(registry, resource, context, target, object) {
     const { tokens } = registry.dependencies;
-    const account = (await get(resource, target.namespace, target.name)).object;
     // Go clients send an unset expirationSeconds as null.
     const { expirationSeconds, ...rest } = object.spec ?? {};
     const spec = { ...rest, expirationSeconds: expirationSeconds ?? 3600 };
     const { name = target.name, namespace = target.namespace } = object.metadata;
-    if (name !== target.name)
-      throw badRequest(
-        `the name of the object (${name}) does not match the name on the URL (${target.name})`,
-      );
-    if (namespace !== target.namespace)
-      throw badRequest(
-        "the namespace of the provided object does not match the namespace sent on the request",
-      );
-    if (account.metadata.uid === undefined)
-      throw notFound({ resource: "serviceaccounts" }, target.name);
-    const { uid } = object.metadata;
-    if (
-      uid &&
-      uid !== account.metadata.uid &&
-      registry.gates.enabled("TokenRequestServiceAccountUIDValidation")
-    ) {
-      const why = `the UID in the token request (${uid}) does not match the UID of the service account (${account.metadata.uid})`;
-      throw conflict({ group: info.group, resource: info.kind }, name, why);
+    if (name !== target.name) {
+      const errors = new ErrorList();
+      errors.invalid("metadata.name", name, "must match the service account name if specified");
+      throw invalid(info, "", errors.list);
+    }
+    const account = (await get(resource, target.namespace, target.name)).object;
+    if (registry.gates.enabled("TokenRequestServiceAccountUIDValidation")) {
+      const at = { ...target, resource, context };
+      checkPreconditions("requestToken", at, object.metadata, account.metadata);
     }
     if (!Number.isInteger(spec.expirationSeconds))
       throw invalid({ group: info.group, kind: info.kind }, "", [
@@ -95,9 +89,12 @@ export const token: Subresource<authn.TokenRequest> = {
     const bound =
       spec.boundObjectRef &&
       (await resolveBoundObject(registry, target.namespace, account, spec.boundObjectRef));
-    const owner = { namespace: target.namespace!, name: target.name, uid: account.metadata.uid };
+    const owner = { namespace: target.namespace!, name: target.name, uid: account.metadata.uid! };
     const { id, ...status } = await tokens.create(owner, spec, bound);
     context.audit?.annotate("authentication.kubernetes.io/issued-credential-id", id);
+    const now = timestamp(registry.now());
+    const scope = { info, gates: registry.gates, context };
+    const sent = { ...object, spec: { ...object.spec, expirationSeconds: spec.expirationSeconds } };
     const filled = {
       kind: info.kind,
       apiVersion: apiVersion(info),
@@ -106,7 +103,9 @@ export const token: Subresource<authn.TokenRequest> = {
         ...object.metadata,
         name,
         namespace,
-        creationTimestamp: timestamp(registry.now()),
+        uid: object.metadata.uid || owner.uid,
+        creationTimestamp: now,
+        managedFields: managedFieldsOf(scope, undefined, sent as MutableObject, "token", now),
       },
     };
     const response = { ...filled, spec: { ...spec, audiences: tokens.audiencesOf(spec) }, status };

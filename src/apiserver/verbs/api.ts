@@ -1,7 +1,6 @@
 // Authorizes and executes the API verbs on resources and their subresources. Both the HTTP handlers
 // and the in-process DirectTransport call this class.
 
-import { subresourceOf } from "../../api/discovery/discovery.ts";
 import { copy } from "../../api/equal.ts";
 import { type Kind, patchTypesOf } from "../../api/kinds/model/kind.ts";
 import type { KubeObject } from "../../api/object.ts";
@@ -20,6 +19,7 @@ import type { ListOptions, PatchType, Target, WatchOptions } from "../../client/
 import { nodeNameOfUser } from "../auth/node-identity.ts";
 import { forbiddenFor } from "../auth/rbac.ts";
 import type { AuditContext } from "../model/audit.ts";
+import type { MutableObject } from "../model/object.ts";
 import type { Attributes, Decision, RequestContext, ResourceAttributes } from "../model/request.ts";
 import { withSelectors } from "../model/selection.ts";
 import { runAdmission } from "../registry/admit.ts";
@@ -30,10 +30,11 @@ import {
   remove,
   removeCollection,
 } from "../registry/delete.ts";
+import { checkPreconditions } from "../registry/preconditions.ts";
 import { get, type ListResult, list, unreadableWarning } from "../registry/read.ts";
 import type { Registry, Resource, Subresource } from "../registry/registry.ts";
 import { parseShard, type Shard } from "../registry/shards.ts";
-import { checkNamespace, failedPrecondition, nameMismatch } from "../registry/steps.ts";
+import { checkNamespace, nameMismatch } from "../registry/steps.ts";
 import { decode, patch } from "../registry/tasks.ts";
 import {
   invalidUnsafeDeleteError,
@@ -43,10 +44,10 @@ import {
 import { type Watcher, watch } from "../registry/watch.ts";
 import { create, update } from "../registry/write.ts";
 import type { Entry } from "../storage/entry.ts";
-import { objectKey } from "../storage/keys.ts";
 import { scale } from "../subresources/scale.ts";
 import { readWholeObject } from "../subresources/subresource.ts";
 import { lastAppliedManifest, replaceDefaultObject, type UserWrite } from "./default-objects.ts";
+import { checkServed, unknownPath } from "./served.ts";
 import type { VirtualResource } from "./virtual.ts";
 
 export interface Authorizer {
@@ -109,18 +110,19 @@ export class Api {
     target: Target,
     authorizedTarget: ResourceAttributes = target,
   ): Promise<void> | void {
-    const resource = isNamespaceRequest(authorizedTarget)
-      ? { ...authorizedTarget, namespace: authorizedTarget.name! }
-      : authorizedTarget;
-    const inScope = () => {
-      const info = this.kind(target);
-      if (info) checkScope(info, verb, target);
-    };
-    const wait = this.authorizeAttributes(
-      { user: context.user, verb, resource, path: "" },
-      context.audit,
-    );
-    return wait ? wait.then(inScope) : inScope();
+    const wait = this.#checkPermission(context, verb, authorizedTarget);
+    if (wait) return wait.then(() => checkServed(this.kind(target), verb, target));
+    checkServed(this.kind(target), verb, target);
+  }
+
+  /** Like `authorize`, for a further permission that a served request needs. */
+  #checkPermission(
+    { user, audit }: RequestContext,
+    verb: string,
+    target: ResourceAttributes,
+  ): Promise<void> | void {
+    const resource = isNamespaceRequest(target) ? { ...target, namespace: target.name! } : target;
+    return this.authorizeAttributes({ user, verb, resource, path: "" }, audit);
   }
 
   /**
@@ -307,7 +309,7 @@ export class Api {
       context.audit?.logRequestObject(kind, given);
       // The name and namespace default to those in the path.
       given.metadata.name ||= target.name;
-      if (target.namespace) given.metadata.namespace ||= target.namespace;
+      checkNamespace(resource, given, target.namespace);
       const attributes = {
         operation: "create",
         resource,
@@ -322,9 +324,10 @@ export class Api {
         created: true,
       };
     }
-    if (target.name) throw methodNotAllowed();
     const object = await decode(this.#scope(resource.info, context), body);
     context.audit?.logRequestObject(resource.info, object);
+    // The request was authorized for the name in the path.
+    if (target.name) checkAddress(resource, object, target as NamedTarget);
     try {
       return {
         entry: await create(this.registry, resource, context, target.namespace, object, {
@@ -357,31 +360,19 @@ export class Api {
     const info = sub?.kind ?? resource.info;
     const object = await decode(this.#scope(info, context), body);
     context.audit?.logRequestObject(info, object);
-    // Do not default the name from the URL, because a body without a name may have been meant for a
-    // different object.
-    if (!object.metadata.name) throw missingNameError(target.name);
-    // A name mismatch is reported before NotFound.
-    if (object.metadata.name !== target.name) throw nameMismatch(object.metadata.name, target.name);
-    checkNamespace(resource, object, target.namespace);
-    const { uid } = object.metadata;
+    checkAddress(resource, object, target);
     // 1.33 checks the UID before it notices that the object is missing.
     const uidFirst = (error: unknown): never => {
       const isMissing =
         isNotFound(error) && (error as StatusError).status.details?.name === target.name;
-      if (!uid || !isMissing || this.registry.gates.has("NotFoundBeforePrecondition")) throw error;
-      throw failedPrecondition(
-        { resource, context },
-        objectKey(target.namespace, target.name),
-        "UID",
-        uid,
-      );
+      if (isMissing && !this.registry.gates.has("NotFoundBeforePrecondition"))
+        checkPreconditions("update", { ...target, resource, context }, object.metadata, undefined);
+      throw error;
     };
     if (sub?.write)
       return sub
         .write(this.registry, resource, context, target, () => copy(object) as typeof object)
         .catch(uidFirst);
-    if (sub && !subresourceOf(resource.info, target.subresource!).verbs.includes("update"))
-      throw methodNotAllowed();
     let first = true;
     return update(
       this.registry,
@@ -404,7 +395,7 @@ export class Api {
         prepare: sub?.prepare,
         requestBody: body.value,
         authorizeCreate: resource.info.createOnUpdate
-          ? () => this.authorize(context, "create", target)
+          ? () => this.#checkPermission(context, "create", target)
           : undefined,
       },
     ).catch((error: unknown) =>
@@ -427,18 +418,17 @@ export class Api {
       throw unsupportedMediaType([...patchTypesOf(resource.info)]);
     const sub = target.subresource ? this.subresource(resource, target.subresource) : undefined;
     const info = sub?.kind ?? resource.info;
-    if (sub?.write) {
-      const next = (current: KubeObject) =>
-        patch(this.registry.resources, this.#scope(info, context), {
-          type,
-          current,
-          body,
-          subresource: target.subresource,
-        });
-      return sub.write(this.registry, resource, context, target, next, type);
-    }
-    if (sub && !subresourceOf(resource.info, target.subresource!).verbs.includes("patch"))
-      throw methodNotAllowed();
+    const transform = async (current: KubeObject | undefined): Promise<MutableObject> => {
+      const next = await patch(this.registry.resources, this.#scope(info, context), {
+        type,
+        current,
+        body,
+        subresource: target.subresource,
+      });
+      checkAddress(resource, next, target);
+      return next;
+    };
+    if (sub?.write) return sub.write(this.registry, resource, context, target, transform, type);
     const values = type === "json" ? valuesAddedByPatch(body.value) : body.value;
     const options = {
       subresource: target.subresource,
@@ -447,18 +437,8 @@ export class Api {
       requestBody: values,
     };
     const applyOptions = type === "apply" && {
-      authorizeCreate: () => this.authorize(context, "create", target),
+      authorizeCreate: () => this.#checkPermission(context, "create", target),
       skipManagedFields: true,
-    };
-    const transform = async (current: KubeObject | undefined) => {
-      const next = await patch(this.registry.resources, this.#scope(info, context), {
-        type,
-        current,
-        body,
-        subresource: target.subresource,
-      });
-      if (!next.metadata.name) throw missingNameError(target.name);
-      return next;
     };
     return update(this.registry, resource, context, target.namespace, target.name, transform, {
       ...options,
@@ -487,7 +467,7 @@ export class Api {
       namespace: target.namespace,
       name: target.name,
       type,
-      authorize: (verb) => this.authorize({ user: context.user }, verb, target),
+      authorize: (verb) => this.#checkPermission({ user: context.user }, verb, target),
       manifest: () => {
         if (type === "apply")
           return patch(this.registry.resources, scope, {
@@ -511,11 +491,12 @@ export class Api {
   ): Promise<DeleteResult> {
     await this.authorize(context, "delete", target);
     const options = typeof lazyBody === "function" ? await lazyBody() : lazyBody;
+    // Only a proxy serves this verb, and it has a handler of its own.
     if (target.subresource) throw methodNotAllowed();
     const resource = this.resource(target);
     if (!isUnsafeDelete(options, this.registry.gates))
       return remove(this.registry, resource, context, target.namespace, target.name, options);
-    await this.authorize(context, "unsafe-delete-ignore-read-errors", target);
+    await this.#checkPermission(context, "unsafe-delete-ignore-read-errors", target);
     return removeUnreadable(resource, context, target.namespace, target.name, options);
   }
 
@@ -529,7 +510,6 @@ export class Api {
     await this.authorize(context, "deletecollection", target, selected);
     const options = typeof lazyBody === "function" ? await lazyBody() : lazyBody;
     const resource = this.resource(target);
-    if (!resource.info.deleteCollection) throw methodNotAllowed();
     if (isUnsafeDelete(options, this.registry.gates))
       throw invalidUnsafeDeleteError([
         "is not allowed with DELETECOLLECTION, try again after removing the option",
@@ -550,38 +530,20 @@ export class Api {
   }
 }
 
-const missingNameError = (name: string) =>
-  badRequest(
-    `the name of the object (${name} based on URL) was undeterminable: name must be provided`,
-  );
+/**
+ * Throws 400 unless an update's object is the one in the path. The name is not taken from the path,
+ * because a body without one may have been meant for another object.
+ */
+function checkAddress(resource: Resource, object: MutableObject, target: NamedTarget): void {
+  checkNamespace(resource, object, target.namespace);
+  const { name } = object.metadata;
+  if (!name)
+    throw badRequest(
+      `the name of the object (${target.name} based on URL) was undeterminable: name must be provided`,
+    );
+  if (name !== target.name) throw nameMismatch(name, target.name);
+}
 
 /** Whether a request is for a Namespace itself, which a Role in that namespace can allow. */
 const isNamespaceRequest = ({ group, resource, name }: Target) =>
   group === "" && resource === "namespaces" && name !== undefined;
-
-/**
- * Rejects paths and verbs that do not match the kind's scope. A cluster-scoped kind is not served
- * under a namespace path, because a Role in that namespace could then grant access to it. A
- * namespaced kind can be listed and watched across all namespaces, but not written.
- */
-function checkScope(
-  { namespaced, virtual, verbs }: Kind,
-  verb: string,
-  { namespace, name }: Target,
-): void {
-  // Only readable resources have paths with a name.
-  if (virtual && !verbs.includes(verb) && (name === undefined || verbs.includes("get")))
-    throw methodNotAllowed();
-  if (namespaced === (namespace !== undefined)) return;
-  if (!namespaced || name !== undefined) throw unknownPath();
-  if (verb !== "list" && verb !== "watch") throw methodNotAllowed();
-}
-
-/** Builds upstream's 404 error for an unknown URL path. */
-export function unknownPath() {
-  const error = notFound({ resource: "" }, "");
-  error.status.message = "the server could not find the requested resource";
-  error.message = error.status.message;
-  error.status.details = {};
-  return error;
-}

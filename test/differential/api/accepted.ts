@@ -847,6 +847,102 @@ const apiDifferences: readonly Row<Pattern>[] = [
     reason: "Upstream's come from the error recovery of its generated parser.",
   },
   {
+    accepts: [
+      error("Node", "", /^400 \(no preferred addresses/, /^500 \(no preferred addresses/),
+      error(WITH_METADATA, "", /^400 .*DeleteOptions/, /^500 \(couldn't get version/),
+    ],
+    difference:
+      "The proxy of a node without addresses, and a deletion with a malformed body, get 400.",
+    reason: "Clients retry a 500.",
+  },
+  {
+    accepts: [
+      error("Service", "", /^404 \(endpoints "/, /^404 \(services "/),
+      error(/RoleBinding$/, "", /^404 \((cluster)?roles\./, /^404 \((cluster)?rolebindings\./),
+    ],
+    difference: "The 404 for a Service's Endpoints, or for a binding's role, names that resource.",
+    reason: "Upstream names the request's resource, which exists.",
+  },
+  {
+    accepts: [
+      error(WITH_METADATA, "", /^400 /, /^404 /, { verb: /^(merge|strategic|jsonPatch|apply)$/ }),
+      error(WITH_METADATA, "", /^400 \(the name(space)? of/, /^409 .*uid mismatch/),
+      error(/Role(Binding)?$/, /^(metadata.*)?$/, /^(409|422) /, /^40[34] /),
+      error("Widget", "", /^405 \((update|patch) is not/, /^(400|406|415) /),
+      error("Widget", "", /^400 /, /^415 /, { verb: "strategic" }),
+      error("Service", "", /^404 /, /^403 .*cannot create/, { subresource: "status" }),
+    ],
+    difference:
+      "A request with two faults, such as a malformed patch for an absent object, can be told of the other one.",
+    reason: "kubun checks the request before it reads objects or calls admission.",
+  },
+  {
+    accepts: [
+      error("Widget", /^(metadata\.name)?$/, /^400 \(the name of/, /^(201|4..|500)/, {
+        verb: "create",
+      }),
+    ],
+    difference: "A `POST` to the path of a custom resource can create only that object.",
+    reason: "It is authorized for that name. Upstream creates whichever the body names.",
+  },
+  {
+    accepts: [
+      object(WITH_METADATA, /^metadata\.deletion\w+$/, ABSENT, PRESENT, {
+        verb: /^(apply|update)$/,
+      }),
+      object(WITH_METADATA, /^metadata\.managedFields/, /^(?!.*f:deletion)/, /f:deletion/),
+      object(WITH_METADATA, /\.f:deletion\w+$/, ABSENT, "{}"),
+    ],
+    difference:
+      "An apply or update cannot create an object that is being deleted, and no manager owns `deletionTimestamp`.",
+    reason: "Only a deletion sets those fields. Upstream's other writes discard them too.",
+  },
+  {
+    accepts: [
+      object("ResourceClaim", ANY_FIELD, /^/, /^/, { verb: "get", subresource: "status" }),
+      object(
+        "DaemonSet",
+        /^rows\[\]\.object\.metadata\.annotations/,
+        /template\.generation/,
+        ABSENT,
+      ),
+    ],
+    difference:
+      "A ResourceClaim's status has a table, and the row of a DaemonSet has all its annotations.",
+    reason: "So it is for other kinds.",
+  },
+  {
+    accepts: [object("Widget", "spec.policy", '"Keep"', ABSENT)],
+    difference:
+      "The response to a write that removes the last finalizer has the storage version's defaults.",
+    reason: "So has the response to every other write.",
+  },
+  {
+    accepts: [
+      error("Pod", /^(target\.name)?$/, /^(201|4\d\d)/, /^400 \(name in URL does not match/),
+      error("Pod", "", "204", /^(406|500) /, { subresource: "log" }),
+      error(
+        "Widget",
+        /^(metadata\.resourceVersion)?$/,
+        /^(200|4\d\d)/,
+        /^500 .*invalid group\/version/,
+        { subresource: "scale" },
+      ),
+    ],
+    difference:
+      "An Eviction or Binding may omit its name, a log ignores `Accept`, and every apply to a custom resource's scale is handled.",
+    reason: "Their meaning is clear. Upstream fails.",
+  },
+  {
+    accepts: [warning("Endpoints", /is deprecated/, PRESENT, ABSENT, { isRejected: true })],
+    difference: "A 403 for a deprecated resource has its warning.",
+    reason: "Other errors have it in both.",
+  },
+  {
+    difference: "The error that refuses a pod's update lists the changed fields by their paths.",
+    reason: "Upstream prints a diff of its Go types.",
+  },
+  {
     difference: "Descriptions of table columns are worded differently.",
     reason: "kubun does not copy upstream's documentation.",
   },

@@ -30,5 +30,5 @@ export const flowSchema: Rules<flowcontrol.FlowSchema> = {
       f.status?.conditions?.find((c) => c.type === "Dangling")?.status ?? "?",
     ],
   },
-  statusUpdatePreserves: "metadata",
+  statusUpdatePreserves: "allMetadata",
 };

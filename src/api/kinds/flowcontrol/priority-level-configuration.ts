@@ -49,5 +49,5 @@ export const priorityLevelConfiguration: Rules<flowcontrol.PriorityLevelConfigur
       ];
     },
   },
-  statusUpdatePreserves: "metadata",
+  statusUpdatePreserves: "allMetadata",
 };

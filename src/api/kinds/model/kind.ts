@@ -58,8 +58,8 @@ export interface Traits {
   readonly defaultPropagationPolicy: "Background" | "Orphan" | "None";
   /** The warning for a deletion that orphans dependents by default. */
   readonly orphansWarning?: string;
-  /** The fields that a status update preserves, besides the spec. */
-  readonly statusUpdatePreserves?: "labels" | "metadata";
+  /** The fields that a status update preserves, besides the spec. "metadata" is that which users set. */
+  readonly statusUpdatePreserves?: "labels" | "metadata" | "allMetadata";
   /**
    * A write to the main resource can include the status, although the kind has a status
    * subresource. Set for Node.

@@ -127,7 +127,7 @@ function kindOf(
       ),
     },
     {
-      statusUpdatePreserves: "metadata",
+      statusUpdatePreserves: "allMetadata",
       resetFields: host.gates.has("CRDStatusResetFields") ? undefined : { status: ["spec"] },
       fields: Object.fromEntries(selectable.map((path) => [path, fieldAt(path)])),
       definition,
