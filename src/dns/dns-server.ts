@@ -1,5 +1,6 @@
 // The DNS server: feeds the zone from informers, loads the configuration, and opens the listeners.
 
+import { setTimeout as delay } from "node:timers/promises";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { withDefaults } from "../api/options/settings.ts";
 import { serviceKeyOf } from "../api/rules/endpoint-slices.ts";
@@ -15,7 +16,9 @@ import {
 } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component, ComponentFinding } from "../platform/component.ts";
+import { readJson, writeAtomic } from "../platform/files.ts";
 import { type Logger, logger } from "../platform/log.ts";
+import { waitAtMost } from "../platform/time/wait.ts";
 import {
   type Configuration,
   defaultConfiguration,
@@ -32,6 +35,15 @@ import { RELOAD_INTERVAL, ReloadingFile } from "./reloading-file.ts";
 import { newServerBlock } from "./server-block.ts";
 import { type DnsSettings, dnsOptions } from "./settings.ts";
 import { Zone } from "./zone.ts";
+
+type ConfigMapData = Readonly<Record<string, string>> | null;
+
+interface ConfigMapSource {
+  namespace: string;
+  name: string;
+  /** Keeps a copy of the ConfigMap's data, for a start while the API server is down. */
+  copyFile?: string;
+}
 
 export interface DnsServerOptions extends Partial<DnsSettings> {
   transport: ApiTransport;
@@ -50,11 +62,16 @@ export interface DnsServerOptions extends Partial<DnsSettings> {
    * The Corefile's location: a file, or the key "Corefile" of a ConfigMap. While it exists, it
    * overrides the upstream settings.
    */
-  corefile?: { path: string; locate?: Locate } | { namespace: string; name: string };
-  /** The timeout of one attempt at one upstream server, in milliseconds. Default: 1500. */
+  corefile?: { path: string; locate?: Locate } | ConfigMapSource;
+  /** Whether `stop` waits for the `lameduck` period of the Corefile. */
+  hasLameDuck?: boolean;
+  /** See `ForwarderOptions.timeout`. */
   upstreamTimeout?: number;
   log?: Logger;
 }
+
+/** Milliseconds after the start for which queries wait for the caches. Clients retry after 5 s. */
+const SYNC_WAIT = 3000;
 
 /** The ConfigMap with which k3s and AKS extend their Corefile. */
 const CUSTOM_CONFIG_MAP = "coredns-custom";
@@ -64,7 +81,7 @@ const hasEntries = ({ data = {} }: coreV1.ConfigMap): boolean => Object.keys(dat
 
 export class DnsServer implements Component {
   readonly name = "kube-dns";
-  readonly metrics = new Metrics();
+  readonly metrics = new Metrics(() => this.apiProblem());
   /** Whether the Corefile restricts the metrics to a loopback address. */
   hasLocalMetrics = false;
   readonly #options: DnsServerOptions & DnsSettings;
@@ -80,6 +97,9 @@ export class DnsServer implements Component {
   #reloadTimer: ReturnType<typeof setInterval> | undefined;
   #customConfigMap: Informer<coreV1.ConfigMap> | undefined;
   #podsSynced: Promise<void> | undefined;
+  /** Milliseconds. */
+  #lameDuck = 0;
+  #isConfigured = false;
   #ready = false;
   #stopped = false;
 
@@ -100,6 +120,7 @@ export class DnsServer implements Component {
     return `dns://${host.includes(":") ? `[${host}]` : host}:${this.#listeners[0]?.port ?? 0}`;
   }
 
+  /** Listens at once, and resolves when the zone is complete. */
   async start(): Promise<void> {
     const serviceInformer = this.#informers.for(services);
     const sliceInformer = this.#informers.for(endpointSlices).addIndex("service", (s) => {
@@ -135,20 +156,33 @@ export class DnsServer implements Component {
       }),
     );
     if (this.#options.informers === undefined) this.#informers.start();
-    // Serving before the caches have synced could return NXDOMAIN for an existing name.
-    await Promise.all([
+    const { corefile } = this.#options;
+    const inConfigMap = corefile && "name" in corefile ? corefile : undefined;
+    await (inConfigMap ? this.#applyCopy(inConfigMap) : this.#configure());
+    const synced = Promise.all([
       namespaceInformer.synced,
       serviceInformer.synced,
       sliceInformer.synced,
-      this.#configure(),
-    ]);
-    if (this.#stopped) return;
-    for (const listen of this.#options.listen) {
-      const listener = new Listener(this.#handler, this.#zone, this.metrics, this.#log);
-      await listener.open(listen);
-      this.#listeners.push(listener);
-    }
+      inConfigMap && this.#watchConfigMap(inConfigMap),
+    ])
+      .then(() => this.#podsSynced)
+      .then(() => (this.#handler.awaitSync = undefined));
+    const deadline = performance.now() + SYNC_WAIT;
+    this.#handler.awaitSync = () =>
+      waitAtMost(synced, this.#informers.trouble ? 0 : Math.max(0, deadline - performance.now()));
+    await this.#listen();
+    await synced;
     this.#ready = true;
+  }
+
+  async #listen(): Promise<void> {
+    for (const address of this.#options.listen) {
+      if (this.#stopped) return;
+      const listener = new Listener(this.#handler, this.#zone, this.metrics, this.#log);
+      await listener.open(address);
+      if (this.#stopped) await listener.close();
+      else this.#listeners.push(listener);
+    }
   }
 
   get #defaultConfiguration(): Configuration {
@@ -165,39 +199,65 @@ export class DnsServer implements Component {
    */
   async #configure(): Promise<void> {
     const { corefile, domain } = this.#options;
-    if (!corefile) return await this.#apply(this.#defaultConfiguration);
-    if ("path" in corefile) {
-      const { path, locate } = corefile;
-      const file = new ReloadingFile(locate?.(path) ?? path);
-      let lastText = file.text(Date.now());
-      await this.#apply(loadCorefile(path, domain, locate));
-      this.#reloadTimer = setInterval(() => {
-        const text = file.text(Date.now());
-        if (text === lastText) return;
-        lastText = text;
-        void this.#reload(() => loadCorefile(path, domain, locate));
-      }, RELOAD_INTERVAL);
-      this.#reloadTimer.unref?.();
-      return;
+    if (!corefile || !("path" in corefile)) return await this.#apply(this.#defaultConfiguration);
+    const { path, locate } = corefile;
+    const file = new ReloadingFile(locate?.(path) ?? path);
+    let lastText = file.text(Date.now());
+    await this.#apply(loadCorefile(path, domain, locate));
+    if (this.#stopped) return;
+    this.#reloadTimer = setInterval(() => {
+      const text = file.text(Date.now());
+      if (text === lastText) return;
+      lastText = text;
+      void this.#reload(() => loadCorefile(path, domain, locate));
+    }, RELOAD_INTERVAL);
+    this.#reloadTimer.unref?.();
+  }
+
+  /** @param data null if the ConfigMap does not exist */
+  #fromConfigMap(data: ConfigMapData): Configuration {
+    const { domain, resolvConf = "/etc/resolv.conf" } = this.#options;
+    return data ? loadFromConfigMap(data, domain, resolvConf) : this.#defaultConfiguration;
+  }
+
+  /** Without a copy nothing is forwarded, because the default servers lack the stub domains. */
+  async #applyCopy({ copyFile }: ConfigMapSource): Promise<void> {
+    try {
+      const data = copyFile === undefined ? undefined : readJson<ConfigMapData>(copyFile);
+      if (data !== undefined) await this.#apply(this.#fromConfigMap(data));
+    } catch (err) {
+      this.#log.warn("Ignoring the copy of the Corefile", { file: copyFile, err });
     }
-    const { namespace, name } = corefile;
+  }
+
+  /** Resolves when the ConfigMap, or its absence, is in effect. */
+  async #watchConfigMap({ namespace, name, copyFile }: ConfigMapSource): Promise<void> {
     const informer = this.#informers.for(configMaps, {
       namespace,
       fieldSelector: `metadata.name=${name}`,
     });
-    await Promise.all([this.#apply(this.#defaultConfiguration), informer.synced]);
-    const reloadFrom = (map: coreV1.ConfigMap) =>
-      this.#reload(
-        () =>
-          loadFromConfigMap(map.data ?? {}, domain, this.#options.resolvConf ?? "/etc/resolv.conf"),
-        map,
-      );
+    await informer.synced;
+    const saveCopy = (data: ConfigMapData): void => {
+      try {
+        if (copyFile) writeAtomic(copyFile, JSON.stringify(data), 0o600);
+      } catch (err) {
+        this.#log.warn("Failed to save a copy of the Corefile", { file: copyFile, err });
+      }
+    };
+    const reloadFrom = async (map?: coreV1.ConfigMap): Promise<void> => {
+      const data = map ? (map.data ?? {}) : null;
+      if (await this.#reload(() => this.#fromConfigMap(data), map)) saveCopy(data);
+    };
+    const exists = informer.lister.list().length > 0;
+    // An invalid Corefile leaves the previous configuration in force, so there has to be one.
+    if (!exists || !this.#isConfigured) void this.#apply(this.#defaultConfiguration);
+    if (!exists) saveCopy(null);
     if (name === "coredns") this.#watchCustomConfigMap(namespace);
     this.#removeHandlers.push(
       informer.on({
         add: (map) => void reloadFrom(map),
         update: (_, map) => void reloadFrom(map),
-        delete: () => void this.#reload(() => this.#defaultConfiguration),
+        delete: () => void reloadFrom(),
       }),
     );
   }
@@ -220,12 +280,13 @@ export class DnsServer implements Component {
     this.#customConfigMap = informer;
   }
 
-  /** Keeps the previous configuration, and reports the error, if the new one is invalid. */
-  async #reload(read: () => Configuration, map?: coreV1.ConfigMap): Promise<void> {
+  /** If the new configuration is invalid, keeps the previous one, reports that and returns false. */
+  async #reload(read: () => Configuration, map?: coreV1.ConfigMap): Promise<boolean> {
     try {
       await this.#apply(read());
       this.#reloadError = undefined;
       this.#log.info("Reloaded Corefile");
+      return true;
     } catch (error) {
       const { message } = error as Error;
       this.#reloadError = message;
@@ -239,6 +300,7 @@ export class DnsServer implements Component {
           "InvalidCorefile",
           `Failed to reload Corefile; keeping the previous configuration: ${message}`,
         );
+      return false;
     }
   }
 
@@ -247,7 +309,10 @@ export class DnsServer implements Component {
     for (const warning of warnings)
       this.#log.warn("Ignoring Corefile directive", { what: warning });
     const kubernetes = servers.find((s) => s.kubernetes)?.kubernetes;
-    if (kubernetes?.pods === "verified") await this.#watchPods();
+    this.#lameDuck = Math.max(0, ...servers.map((server) => server.lameDuck ?? 0));
+    const podsSynced = kubernetes?.pods === "verified" ? this.#watchPods() : undefined;
+    // During the start, only the queries for the zone wait.
+    if (podsSynced && this.#ready) await podsSynced;
     if (kubernetes) this.#zone.configure(kubernetes);
     const context = {
       text: (path: string) => files.text(path),
@@ -260,6 +325,7 @@ export class DnsServer implements Component {
     this.#forwarders = blocks.flatMap(({ forwarders }) => forwarders);
     this.metrics.caches = this.#forwarders.map(({ cache }) => cache);
     this.#handler.configure(blocks);
+    this.#isConfigured = true;
   }
 
   /** Starts watching pods, and resolves when the zone has all of them. */
@@ -313,6 +379,8 @@ export class DnsServer implements Component {
     if (this.#stopped) return;
     this.#stopped = true;
     clearInterval(this.#reloadTimer);
+    // Clients keep sending until they have learned that this server is going away.
+    if (this.#options.hasLameDuck && this.#ready && this.#lameDuck > 0) await delay(this.#lameDuck);
     await Promise.all(this.#listeners.map((listener) => listener.close()));
     for (const remove of this.#removeHandlers) remove();
     if (this.#options.informers === undefined) await this.#informers.stop();

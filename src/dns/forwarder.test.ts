@@ -18,7 +18,7 @@ afterEach(() => {
   for (const upstream of upstreams) upstream.stop();
 });
 
-function start(cache: Partial<CacheConfig> = {}) {
+function start(cache: Partial<CacheConfig> = {}, timeout = 1500) {
   const limits = { ttl: 30, min: 0, capacity: 9, except: [] };
   const addresses = upstreams.map(({ host, port }) => ({ host, port }));
   const forwarder = new Forwarder({
@@ -26,6 +26,7 @@ function start(cache: Partial<CacheConfig> = {}) {
     policy: "sequential",
     cache: { success: limits, denial: limits, servfailTtl: 5, ...cache },
     maxConcurrent: 1,
+    timeout,
     metrics: new Metrics(),
     now: () => now,
   });
@@ -100,4 +101,20 @@ test("upstreams that are all down are reported for a minute", async () => {
   expect(forwarder.problem).toContain("does not answer");
   now += 60_000;
   expect(forwarder.problem).toBeUndefined();
+});
+
+test("a slow server's answer counts after the next server has been asked", async () => {
+  const nextAsked = Promise.withResolvers<void>();
+  upstreams[0].hold = () => nextAsked.promise;
+  upstreams[1].silent = true;
+  upstreams[1].hold = async () => upstreams[1].queries.length > 0 && nextAsked.resolve();
+  expect(await start({}, 500).ask()).toBe(Rcode.NOERROR);
+  expect(counts()).toEqual([1, 1]);
+});
+
+test("after a faster server has answered, the next query begins with that one", async () => {
+  upstreams[0].silent = true;
+  const { ask } = start({}, 500);
+  expect([await ask(), await ask("b")]).toEqual([Rcode.NOERROR, Rcode.NXDOMAIN]);
+  expect(counts()).toEqual([1, 2]);
 });

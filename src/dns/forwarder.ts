@@ -17,7 +17,10 @@ export interface ForwarderOptions {
   policy?: ForwardConfig["policy"];
   /** Queries beyond this many in flight are refused. */
   maxConcurrent: number;
-  /** The timeout of one attempt at one upstream server, in milliseconds. Default: 1500. */
+  /**
+   * Milliseconds after which the next attempt begins. Each waits twice as long for its response.
+   * Default: 1500.
+   */
   timeout?: number;
   metrics: Metrics;
   now?: () => number;
@@ -30,6 +33,15 @@ const FAILURE_LIFETIME = 60_000;
 
 export type ForwardResult =
   { cached: CacheEntry; stale: boolean; hit: boolean } | { rcode: number };
+
+/** One query to one server. */
+interface Attempt {
+  upstream: UpstreamAddress;
+  /** Whether the next attempt has begun without waiting for this one. */
+  isOverdue: boolean;
+  /** Whether the server's health already accounts for it. */
+  isJudged: boolean;
+}
 
 export class Forwarder {
   readonly #options: ForwarderOptions;
@@ -95,7 +107,7 @@ export class Forwarder {
     const timeout = this.#upstreams.allDown() ? 0 : (cache.stale?.clientTimeout ?? 0);
     if (timeout === 0) return this.#serveStale(stale);
     const answer = await waitAtMost(pending, timeout);
-    return answer && !isFailure(answer)
+    return answer && isFinal(answer.message)
       ? { cached: answer, stale: false, hit: false }
       : this.#serveStale(stale);
   }
@@ -115,43 +127,92 @@ export class Forwarder {
     return pending;
   }
 
+  /**
+   * Asks the servers in turn. One that is slow keeps its chance while the next is asked, and the
+   * first final response counts.
+   */
   async #queryUpstreams(
     key: string,
     name: string,
     question: Question,
   ): Promise<CacheEntry | undefined> {
-    let failure: Uint8Array | undefined;
     if (!this.#upstreams.hasUsable())
       this.#lastFailure = {
         at: this.#now(),
         text: "there is no upstream server, other than one that forwards back to the cluster",
       };
-    for (let round = 0; round < ROUNDS; round++) {
+    const retryDelay = this.#options.timeout ?? 1500;
+    const open = new Set<Attempt>();
+    let final: Uint8Array | undefined;
+    let failure: Uint8Array | undefined;
+    let wake = (): void => {};
+    const onResponse = (attempt: Attempt, response: Uint8Array | undefined): void => {
+      open.delete(attempt);
+      // After an error such as SERVFAIL or REFUSED, another server may know the answer.
+      if (response && isFinal(response)) final ??= response;
+      else failure = response ?? failure;
+      if (final) this.#demoteSlower(open, attempt);
+      wake();
+    };
+    const nextEvent = (): Promise<void> => new Promise((resolve) => (wake = resolve));
+    for (let round = 0; round < ROUNDS && !final && !failure; round++) {
       for (const upstream of this.#upstreams.inOrder()) {
-        const startedAt = performance.now();
-        try {
-          const response = await exchange(upstream, question, this.#options.timeout ?? 1500);
-          this.#options.metrics.observeUpstreamDuration(
-            `${upstream.host}:${upstream.port}`,
-            performance.now() - startedAt,
-          );
-          this.#upstreams.recordSuccess(upstream);
-          const rcode = response[3]! & 15;
-          // Only NOERROR and NXDOMAIN are final. After an error such as SERVFAIL or REFUSED, try
-          // the next upstream server.
-          if (rcode === Rcode.NOERROR || rcode === Rcode.NXDOMAIN)
-            return this.#cache.put(key, name, response, this.#now());
-          failure = response;
-        } catch (error) {
-          this.#options.metrics.recordUpstreamFailure(`${upstream.host}:${upstream.port}`);
-          this.#upstreams.recordFailure(upstream, error);
-          const text = `${upstream.host}:${upstream.port} does not answer: ${(error as Error).message}`;
-          this.#lastFailure = { at: this.#now(), text };
-        }
+        const attempt: Attempt = { upstream, isOverdue: false, isJudged: false };
+        open.add(attempt);
+        const timer = setTimeout(() => {
+          attempt.isOverdue = true;
+          wake();
+        }, retryDelay);
+        void this.#exchange(attempt, question, 2 * retryDelay).then((r) => onResponse(attempt, r));
+        while (!final && open.has(attempt) && !attempt.isOverdue) await nextEvent();
+        clearTimeout(timer);
+        if (final) break;
       }
-      if (failure) break;
     }
-    return failure && this.#cache.put(key, name, failure, this.#now());
+    while (!final && open.size > 0) await nextEvent();
+    const response = final ?? failure;
+    return response && this.#cache.put(key, name, response, this.#now());
+  }
+
+  /** Resolves with undefined after a failure. */
+  async #exchange(
+    attempt: Attempt,
+    question: Question,
+    timeout: number,
+  ): Promise<Uint8Array | undefined> {
+    const { upstream } = attempt;
+    const startedAt = performance.now();
+    try {
+      const response = await exchange(upstream, question, timeout);
+      this.#options.metrics.observeUpstreamDuration(
+        `${upstream.host}:${upstream.port}`,
+        performance.now() - startedAt,
+      );
+      if (!attempt.isJudged) this.#upstreams.recordSuccess(upstream);
+      return response;
+    } catch (error) {
+      this.#recordFailure(attempt, error as Error);
+      return undefined;
+    }
+  }
+
+  /** Makes the next queries begin with the server that has answered. */
+  #demoteSlower(open: ReadonlySet<Attempt>, winner: Attempt): void {
+    for (const attempt of open) {
+      if (attempt.upstream === winner.upstream) attempt.isJudged = true;
+      else if (attempt.isOverdue)
+        this.#recordFailure(attempt, new Error("another server was faster"));
+    }
+  }
+
+  #recordFailure(attempt: Attempt, error: Error): void {
+    if (attempt.isJudged) return;
+    attempt.isJudged = true;
+    const { upstream } = attempt;
+    this.#options.metrics.recordUpstreamFailure(`${upstream.host}:${upstream.port}`);
+    this.#upstreams.recordFailure(upstream, error);
+    const text = `${upstream.host}:${upstream.port} does not answer: ${error.message}`;
+    this.#lastFailure = { at: this.#now(), text };
   }
 
   /**
@@ -163,7 +224,7 @@ export class Forwarder {
   }
 }
 
-const isFailure = (cached: CacheEntry) => {
-  const rcode = cached.message[3]! & 15;
-  return rcode !== Rcode.NOERROR && rcode !== Rcode.NXDOMAIN;
-};
+function isFinal(response: Uint8Array): boolean {
+  const rcode = response[3]! & 15;
+  return rcode === Rcode.NOERROR || rcode === Rcode.NXDOMAIN;
+}

@@ -48,6 +48,11 @@ export class Handler {
   readonly #zone: Zone;
   readonly #log: Logger;
   #blocks: readonly ServerBlock[];
+  /**
+   * Set while the zone is incomplete, when a missing name may well exist. The function resolves
+   * when a query should stop waiting for it.
+   */
+  awaitSync: (() => Promise<unknown>) | undefined;
 
   constructor(zone: Zone, blocks: readonly ServerBlock[], log: Logger = logger("kube-dns")) {
     this.#zone = zone;
@@ -86,7 +91,23 @@ export class Handler {
     )
       return this.#errorResponse(query, limit, Rcode.REFUSED);
     const block = this.#blockOf(query.name);
-    if (!block) return this.#errorResponse(query, limit, Rcode.REFUSED);
+    if (!block) return this.#withoutBlock(query, limit, from);
+    return this.#serveBlock(block, query, limit, from);
+  }
+
+  /** During the start, the Corefile may still be unknown. */
+  #withoutBlock(query: Query, limit: number, from: string): PendingAnswer {
+    if (!this.awaitSync || this.#blocks.length > 0)
+      return this.#errorResponse(query, limit, Rcode.REFUSED);
+    return this.awaitSync().then(() => {
+      const block = this.#blockOf(query.name);
+      return block
+        ? this.#serveBlock(block, query, limit, from)
+        : this.#errorResponse(query, limit, Rcode.SERVFAIL);
+    });
+  }
+
+  #serveBlock(block: ServerBlock, query: Query, limit: number, from: string): PendingAnswer {
     const answer = this.#resolveWithRewrites(block, query, limit, 0);
     return block.log && isInZones(query.name, block.log.zones)
       ? andThen(answer, (a) => this.#logQuery(query, a, block.log!.classes, from))
@@ -192,8 +213,36 @@ export class Handler {
     if (fromTemplate) return fromTemplate;
     const fromHosts = block.hosts?.answer(name, type);
     if (fromHosts) return this.#reply(query, fromHosts, limit);
+    if (this.awaitSync && this.#isClusterName(block, name))
+      return this.awaitSync().then(() => this.#afterWaiting(block, query, limit, depth));
     const fromCluster = block.kubernetes && this.#kubernetes(block, query, limit, depth);
-    if (fromCluster) return fromCluster;
+    return fromCluster ?? this.#runForward(block, query, limit);
+  }
+
+  #isClusterName({ kubernetes }: ServerBlock, name: string): boolean {
+    if (!kubernetes) return false;
+    const isReverse = kubernetes.reverse && name.endsWith(".arpa");
+    return isReverse || this.#zone.isAuthoritativeFor(name) || name.endsWith(".localhost");
+  }
+
+  /** Without the zone, only an upstream server's positive answer is certain. */
+  async #afterWaiting(
+    block: ServerBlock,
+    query: Query,
+    limit: number,
+    depth: number,
+  ): Promise<Answer> {
+    if (!this.awaitSync) return this.#runPlugins(block, query, limit, depth);
+    const forwarded = isInZones(query.name, block.kubernetes!.fallthrough)
+      ? await this.#runForward(block, query, limit)
+      : undefined;
+    return forwarded?.rcode === Rcode.NOERROR
+      ? forwarded
+      : this.#errorResponse(query, limit, Rcode.SERVFAIL);
+  }
+
+  #runForward(block: ServerBlock, query: Query, limit: number): PendingAnswer {
+    const { name } = query;
     if (this.#blocks.some((b) => b.forwarders.some((f) => f.isLoopProbe(name))))
       return this.#errorResponse(query, limit, Rcode.SERVFAIL);
     const forwarder = block.forwarder(name);

@@ -1,4 +1,5 @@
 // The DNS server's metrics, under CoreDNS's names.
+import { staleCacheMetric } from "../client/stale-cache-metric.ts";
 import { bucketOf, exponentialBuckets, type Histogram, MetricSet } from "../platform/metrics.ts";
 import { processMetrics } from "../platform/process-metrics.ts";
 import type { Answer } from "./model/answer.ts";
@@ -59,6 +60,7 @@ function addSizes(
 }
 
 export class Metrics {
+  readonly #apiProblem: (() => string | undefined) | undefined;
   readonly #set = new MetricSet();
   readonly #requests = this.#set.counter(
     "coredns_dns_requests_total",
@@ -115,6 +117,10 @@ export class Metrics {
   readonly #series = new Map<string, Series>();
   /** The caches of the current configuration. */
   caches: readonly { readonly sizes: { success: number; denial: number } }[] = [];
+
+  constructor(apiProblem?: () => string | undefined) {
+    this.#apiProblem = apiProblem;
+  }
 
   /** The index of the response's series in `counts`. */
   seriesIndexOf(
@@ -188,6 +194,6 @@ export class Metrics {
       const entries = this.caches.reduce((sum, { sizes }) => sum + sizes[type], 0);
       this.#entries.set(entries, { server: SERVER, type });
     }
-    return this.#set.text() + processMetrics();
+    return this.#set.text() + staleCacheMetric(this.#apiProblem?.()) + processMetrics();
   }
 }

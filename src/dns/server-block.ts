@@ -11,7 +11,7 @@ export interface BlockContext {
   text(path: string): string;
   /** Returns the servers that a file lists. The array is reused until the file changes. */
   servers(path: string, now: number): readonly UpstreamAddress[];
-  /** The timeout of one attempt at one upstream server, in milliseconds. */
+  /** See `ForwarderOptions.timeout`. */
   timeout?: number | undefined;
   metrics: Metrics;
   log: Logger;

@@ -57,6 +57,8 @@ export class FakeUpstream {
   readonly queries: string[] = [];
   /** Does not answer while set. */
   silent = false;
+  /** Called for each query over UDP. The answer is sent once the result has resolved. */
+  hold: (() => Promise<unknown>) | undefined;
   /** Rejects EDNS, as old routers do. */
   rejectsEdns = false;
   #udp!: Bun.udp.Socket<"buffer">;
@@ -80,9 +82,10 @@ export class FakeUpstream {
       hostname: this.host,
       port,
       socket: {
-        data: (socket, data, from, address) => {
+        data: async (socket, data, from, address) => {
           const answer = this.#answer(data, "udp");
-          if (answer) socket.send(answer, from, address);
+          if (this.hold) await this.hold();
+          if (answer && !socket.closed) socket.send(answer, from, address);
         },
         // The client may have closed its socket.
         error: () => {},

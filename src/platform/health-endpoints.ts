@@ -7,6 +7,8 @@ export interface MonitoredComponent {
   livenessPaths?: readonly string[];
   /** Why the component is not ready. */
   notReady(): string | undefined;
+  /** Why its view may be stale, although it serves. That fails only /readyz. */
+  apiProblem?(): string | undefined;
   /** Prometheus text format. */
   metrics?(): string;
   /** The body of /metrics/resources, which only the scheduler has. */
@@ -27,7 +29,8 @@ export function healthEndpoints(component: MonitoredComponent): (path: string) =
   const results = new HealthResults();
   const check = (path: string): string | undefined => {
     const isPing = (component.livenessPaths ?? ["/livez"]).includes(path);
-    const problem = isPing ? undefined : component.notReady();
+    const stale = path === "/readyz" ? component.apiProblem?.() : undefined;
+    const problem = isPing ? undefined : (component.notReady() ?? stale);
     results.add(isPing ? "ping" : "ready", path.slice(1), problem === undefined);
     return problem;
   };

@@ -1,4 +1,5 @@
 // The entry point of the DNS process.
+import { dirname, join } from "node:path";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import { openDns } from "../../components/dns/open.ts";
 import type { Component } from "../../platform/component.ts";
@@ -26,7 +27,11 @@ export default function dnsProgram({ api, ip, domain, portFile }: DnsProgramSett
     domain,
     listen: [{ host: ip, port: Number(readText(portFile) ?? 0) }],
     resolvConf: "/etc/resolv.conf",
-    corefile: { namespace: "kube-system", name: "coredns" },
+    corefile: {
+      namespace: "kube-system",
+      name: "coredns",
+      copyFile: join(dirname(portFile), "corefile.json"),
+    },
   };
   return openDns(options, function* (server, answer) {
     writeAtomic(portFile, String(urlPort(server.address)), 0o600);

@@ -1,9 +1,19 @@
 // What a process that an init system has started knows about that start. See
 // ../lifecycle/service/start.ts.
+import { isProcessAlive, type ProcessId } from "../../platform/process.ts";
 import { type Problem, problem } from "./problems.ts";
+import { tryReadJson } from "./state-dir.ts";
 
 /** Set by the units of `kubun install`. */
 export const SERVICE_VARIABLE = "KUBUN_SERVICE";
+
+/** Names the process of `kubun install` while that starts services. */
+export const INSTALLER_FILE = "/run/kubun-installer.json";
+
+export function isInstallerRunning(): boolean {
+  const installer = tryReadJson<ProcessId>(INSTALLER_FILE);
+  return installer !== undefined && isProcessAlive(installer);
+}
 
 export interface ServiceStart {
   /** Whether `kubun install` waits for the result, and rolls a failure back. */

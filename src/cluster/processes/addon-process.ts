@@ -58,6 +58,11 @@ export class AddonProcess implements Component {
     return this.#group.components();
   }
 
+  /** Leaves the process running, for the next main process. */
+  release(): void {
+    this.#group.release();
+  }
+
   stop(): Promise<void> {
     return this.#group.stop();
   }

@@ -289,11 +289,16 @@ export class ProcessGroup {
     return `${this.#title(index)} exited ${count} times in a row; the last time: ${why}`;
   }
 
-  async stop(): Promise<void> {
+  /** Stops supervising, and leaves the processes for the next main process to adopt. */
+  release(): void {
     this.#stopping = true;
     for (const timer of this.#restarts.values()) clearTimeout(timer);
     for (const { reject } of this.#pendingReadiness.values())
       reject(new Error("stopped before it was ready"));
+  }
+
+  async stop(): Promise<void> {
+    this.release();
     const processes = [...this.#children].flatMap(
       ([index, child]) => this.#processOf(index, child) ?? [],
     );

@@ -78,7 +78,7 @@ export default command({
       throw new UsageError(
         `--conf and --${conflicting} are mutually exclusive: set it in the Corefile`,
       );
-    const { openDns } = await import("../../components/dns/open.ts");
+    const { monitoringOf, openDns } = await import("../../components/dns/open.ts");
     const { parseUpstream } = await import("../../dns/mod.ts");
     const upstreams = o.upstream.map((u) =>
       withUsageError("invalid value for flag --upstream", () => parseUpstream(u)),
@@ -89,7 +89,7 @@ export default command({
       listen: o.listen.map(parseListenAddress),
       ...(upstreams.length > 0 ? { upstreams } : { resolvConf: o["resolv-conf"] }),
       ...settingsOf(dnsOptions, o),
-      ...(o.conf ? { corefile: { path: o.conf } } : {}),
+      ...(o.conf ? { corefile: { path: o.conf }, hasLameDuck: true } : {}),
     });
     void componentStarted.then(() => {
       // The first address has the port that the kernel chose for port 0.
@@ -98,7 +98,7 @@ export default command({
     });
     return await runWithHealth(dns, {
       ...metricsAddress(o),
-      metrics: () => dns.metrics.text(),
+      ...monitoringOf(dns),
     });
   },
 });

@@ -1,11 +1,19 @@
 import { DnsServer } from "../../dns/mod.ts";
-import { healthEndpoints } from "../../platform/health-endpoints.ts";
+import { healthEndpoints, type MonitoredComponent } from "../../platform/health-endpoints.ts";
 import type { HttpServer } from "../../platform/runtime/serve-http.ts";
 
 type DnsOptions = ConstructorParameters<typeof DnsServer>[0];
 
 /** Opens the health and metrics ports of a server that has started, and yields each. */
 type ServePages = (server: DnsServer, answer: (path: string) => Response) => Iterable<HttpServer>;
+
+/** As CoreDNS's /health, /healthz passes for as long as the process runs. */
+export const monitoringOf = (server: DnsServer): MonitoredComponent => ({
+  livenessPaths: ["/healthz", "/livez"],
+  notReady: () => server.notReady(),
+  apiProblem: () => server.apiProblem(),
+  metrics: () => server.metrics.text(),
+});
 
 class DnsWithPages extends DnsServer {
   readonly #serve: ServePages | undefined;
@@ -19,8 +27,7 @@ class DnsWithPages extends DnsServer {
   override async start(): Promise<void> {
     await super.start();
     const answer = healthEndpoints({
-      notReady: () => this.notReady(),
-      metrics: () => this.metrics.text(),
+      ...monitoringOf(this),
       metricsForbidden: () =>
         this.hasLocalMetrics ? "the Corefile limits prometheus to a loopback address" : undefined,
     });

@@ -55,6 +55,7 @@ test("kubeadm's Corefile is accepted, with warnings for the settings that flags 
   expect(servers).toEqual([
     {
       zones: [""],
+      lameDuck: 5000,
       rewrites: [],
       kubernetes: {
         reverse: true,

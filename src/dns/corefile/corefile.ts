@@ -17,6 +17,7 @@ import { parseRewriteRule } from "./rewrite.ts";
 import {
   checkArgCount,
   directiveError,
+  parseDurationArg,
   parseIntegerArg,
   parseOptions,
   parseZone,
@@ -225,6 +226,8 @@ function parseServerBlock(
           : d.args.length === 0 && d.options.every(({ name }) => name === "lameduck");
       if (alwaysEnabled[d.name] && !isDefault && d.args.length + d.options.length > 0)
         warn(d, alwaysEnabled[d.name]!);
+      const lameDuck = d.name === "health" && d.options.find(({ name }) => name === "lameduck");
+      if (lameDuck) draft.lameDuck = parseDurationArg(lameDuck.args[0], lameDuck);
       if (d.name === "prometheus" && /^(localhost|127\.[\d.]+|\[::1\]):/.test(d.args[0] ?? ""))
         draft.hasLocalMetrics = true;
     } else

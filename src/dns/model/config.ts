@@ -9,6 +9,8 @@ export interface ServerConfig {
   log?: LogConfig;
   /** Set if the block's `prometheus` directive has a loopback address. */
   hasLocalMetrics?: true;
+  /** Milliseconds for which the server keeps answering after it is told to stop. */
+  lameDuck?: number;
   rewrites: readonly RewriteRule[];
   templates?: readonly TemplateConfig[];
   hosts?: HostsConfig;

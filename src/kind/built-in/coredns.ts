@@ -47,7 +47,8 @@ export function corednsComponent(
   };
   const pages = [
     { port: corednsPorts.health, path: "/health", source: "/livez" },
-    { port: corednsPorts.ready, path: "/ready", source: "/readyz" },
+    // It passes from the first sync on, also while the API server is down.
+    { port: corednsPorts.ready, path: "/ready", source: "/livez" },
     { port: metricsPorts["kube-dns"], path: "/metrics", source: "/metrics" },
   ];
   const server = openDns(options, function* (server, answer) {

@@ -23,6 +23,7 @@ import { QUORUM_STEP } from "../../control-plane/machines/membership.ts";
 import { roleOf } from "../../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../../model/data-dir.ts";
 import { editFile } from "../../model/edit-file.ts";
+import { INSTALLER_FILE } from "../../model/service-start.ts";
 import { clusterTitle } from "../../model/title.ts";
 import type { Progress } from "../../processes/progress.ts";
 import { fetchStatus } from "../../processes/status-socket.ts";
@@ -33,7 +34,6 @@ import type { InitSystem } from "./init.ts";
 import {
   findInstalledServices,
   INSTALLED_EXECUTABLE,
-  INSTALLER_FILE,
   PATH_SYMLINK,
   removeSettings,
   type Service,

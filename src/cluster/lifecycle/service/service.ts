@@ -3,6 +3,7 @@
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { lockTemporaryFile } from "../../../platform/file-lock.ts";
+import { INSTALLER_FILE } from "../../model/service-start.ts";
 import { SYSTEM_STATE_DIR } from "../../model/state-dir.ts";
 
 /** A command that can run as a service. */
@@ -24,8 +25,6 @@ export const INSTALLED_EXECUTABLE = "/usr/local/lib/kubun/kubun";
 /** The symlink on PATH, created unless the name is taken. */
 export const PATH_SYMLINK = "/usr/local/bin/kubun";
 export const SETTINGS_DIR = "/etc/kubun";
-/** Names the process of `kubun install` while that starts services. */
-export const INSTALLER_FILE = "/run/kubun-installer.json";
 
 /** Whether containers and namespaces outlive the command, for its next start to adopt. */
 export const leavesContainersRunning = (command: string): boolean =>

@@ -5,19 +5,18 @@ import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { readText, writeDurable } from "../../../platform/files.ts";
 import { notifiedReady, notifyEnvironment } from "../../../platform/linux/systemd.ts";
-import { isProcessAlive, type ProcessId } from "../../../platform/process.ts";
 import { selfCommand } from "../../../platform/program.ts";
 import { runtime } from "../../../platform/runtime/runtime.ts";
 import { readTextFile } from "../../../platform/text-file.ts";
 import {
+  isInstallerRunning,
   rejectionWarning,
   SERVICE_VARIABLE,
   type ServiceStart,
   service,
 } from "../../model/service-start.ts";
-import { tryReadJson } from "../../model/state-dir.ts";
 import { withAbsoluteReferences } from "../../spec/copies.ts";
-import { INSTALLER_FILE, workingCopiesOf } from "./service.ts";
+import { workingCopiesOf } from "./service.ts";
 
 const REJECTION_VARIABLE = "KUBUN_SERVICE_REJECTION";
 const MAX_REJECTION_LENGTH = 2000;
@@ -44,9 +43,8 @@ export class ServiceSettings {
     const rejection = process.env[REJECTION_VARIABLE];
     delete process.env[REJECTION_VARIABLE];
     delete process.env[SERVICE_VARIABLE];
-    const installer = tryReadJson<ProcessId>(INSTALLER_FILE);
     this.#start = {
-      isInstalling: installer !== undefined && isProcessAlive(installer),
+      isInstalling: isInstallerRunning(),
       rejection,
       hasEdits: false,
       environment: { ...notifyEnvironment, [SERVICE_VARIABLE]: "1" },
