@@ -12,7 +12,7 @@ import type { RbacSource } from "./auth/rbac.ts";
 import type { ServiceAccountTokenOptions } from "./auth/service-account-tokens.ts";
 import type { FairnessSource } from "./fairness/fairness.ts";
 import type { AdmissionMetrics } from "./model/admission-metrics.ts";
-import { type AuthorizationCheck, loopbackUser } from "./model/request.ts";
+import { loopbackUser } from "./model/request.ts";
 import { get } from "./registry/read.ts";
 import type { Registry, Resources } from "./registry/registry.ts";
 import { create } from "./registry/write.ts";
@@ -95,7 +95,7 @@ export function fairnessSource(resources: Resources, now: () => number): Fairnes
  */
 export function admissionSource(
   resources: Resources,
-  authorizer: { readonly allowed: AuthorizationCheck },
+  authorizer: Pick<AdmissionSource, "allowed" | "authorize">,
   gates: FeatureGates,
   metrics: AdmissionMetrics,
   registry: () => Registry,
@@ -164,5 +164,6 @@ export function admissionSource(
     isSimulatedWebhook: (address) => isSimulatedWebhook(resources, address),
     callWebhook: (...args) => callWebhook(resources, ...args),
     allowed: authorizer.allowed,
+    authorize: (attributes) => authorizer.authorize(attributes),
   };
 }

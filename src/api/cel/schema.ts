@@ -317,13 +317,18 @@ class ObjectValue implements MapValue {
   }
 
   get size(): number {
-    return Object.keys(this.#json).length;
+    return this.#names().length;
+  }
+
+  /** A field that is set to undefined is absent, as in JSON. */
+  #names(): string[] {
+    return Object.keys(this.#json).filter((name) => this.#json[name] !== undefined);
   }
 
   keys(): Value[] {
     const { properties } = this.#schema;
-    if (!properties) return Object.keys(this.#json);
-    return Object.keys(this.#json).flatMap((name) =>
+    if (!properties) return this.#names();
+    return this.#names().flatMap((name) =>
       Object.hasOwn(properties, name) ? [escapeName(name) ?? name] : [],
     );
   }
@@ -354,6 +359,7 @@ class ObjectValue implements MapValue {
         : key;
     if (name === undefined || !Object.hasOwn(this.#json, name)) return undefined;
     const json = this.#json[name];
+    if (json === undefined) return undefined;
     if (!properties)
       return typeof additionalProperties === "object"
         ? fromJson(json, additionalProperties)

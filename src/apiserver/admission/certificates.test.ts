@@ -131,7 +131,7 @@ test("a CSR for system:masters is rejected", async () => {
 });
 
 test("an approval can set annotations, and conditions get default timestamps", async () => {
-  expect(await ask("dated", "example.com/x")).toBe("made");
+  expect(await ask("dated", "example.com/mine")).toBe("made");
   const at = { ...requests, name: "dated" };
   const metadata = { annotations: { why: "tested" } };
   const { annotations } = (
@@ -154,4 +154,10 @@ test("an approval can set annotations, and conditions get default timestamps", a
     read.status!.conditions![0]!,
     { ...found, lastUpdateTime: time } as never,
   ]);
+});
+
+test("any change of the conditions in the status needs the permission to sign", async () => {
+  await ask("foreign", "example.com/x");
+  const conditions = [{ type: "Found", status: "True" }];
+  expect(await decide("foreign", "status", { conditions })).toContain("not permitted to sign");
 });

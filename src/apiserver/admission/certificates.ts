@@ -49,10 +49,7 @@ export const certificateApproval: AdmissionPluginFactory = (source) => ({
 export const certificateSigning: AdmissionPluginFactory = (source) => ({
   validate(request) {
     if (!isCsr(request) || request.subresource !== "status") return;
-    const signerFields = ({ status }: Request) => [
-      status?.certificate,
-      status?.conditions?.filter((c) => c.type === "Failed") ?? [],
-    ];
+    const signerFields = ({ status }: Request) => [status?.certificate, status?.conditions ?? []];
     if (!deepEqual(signerFields(request.object as Request), signerFields(request.old as Request)))
       return requireSignerPermission("sign", request, source);
   },

@@ -3,11 +3,15 @@
 
 import { dirname, isAbsolute, resolve } from "node:path";
 import { struct } from "../../api/codec/go-types.ts";
+import { parseDocument } from "../../api/config/documents.ts";
 import type { Fields, Shape } from "../../api/config/shape.ts";
+import { isObject } from "../../api/equal.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
+import { dns1123Label, dns1123Subdomain } from "../../api/names.ts";
 import { aggregateMessages } from "../../api/status.ts";
-import { ErrorList } from "../../api/validation/errors.ts";
+import { ErrorList, Errors } from "../../api/validation/errors.ts";
+import { validateTolerations } from "../../api/validation/tolerations.ts";
 import { ReviewClient } from "../auth/webhooks/review-client.ts";
 import { type ConfigKind, readConfig, readFields } from "../model/config-file.ts";
 import type { ManifestKind } from "./manifests.ts";
@@ -37,6 +41,7 @@ const file: ConfigKind = {
   kind: "AdmissionConfiguration",
   group: CONFIG_GROUP,
   versions: ["v1", "v1alpha1"],
+  aliases: [{ apiVersion: "apiserver.k8s.io/v1alpha1", kind: "AdmissionConfiguration" }],
   fields: { plugins: [{ name: "string", path: "string", configuration: "any" }] },
 };
 
@@ -121,7 +126,13 @@ async function imagePolicy(text: string, baseDir: string): Promise<ImagePolicy> 
   return {
     review(spec) {
       const apiVersion = "imagepolicy.k8s.io/v1alpha1";
-      const review = { kind: "ImageReview", apiVersion, metadata: {}, spec, status: {} };
+      const review = {
+        kind: "ImageReview",
+        apiVersion,
+        metadata: {},
+        spec,
+        status: { allowed: false },
+      };
       return client.review(review, imageReview);
     },
     allowTtl: milliseconds("allowTTL", 1000, 1_800_000, 300_000),
@@ -132,8 +143,14 @@ async function imagePolicy(text: string, baseDir: string): Promise<ImagePolicy> 
 
 const modes = ["enforce", "audit", "warn"].flatMap((mode) => [mode, `${mode}-version`]);
 
+const exemptionNames = {
+  namespaces: dns1123Label,
+  runtimeClasses: dns1123Subdomain,
+  usernames: (name: string) => (name ? [] : ["username must not be empty"]),
+};
+
 function podSecurity(text: string): PodSecurityDefaults {
-  const { defaults = {}, exemptions = {} } = readConfig<Partial<PodSecurityDefaults>>(text, {
+  const given = readConfig<Partial<PodSecurityDefaults>>(text, {
     kind: "PodSecurityConfiguration",
     group: "pod-security.admission.config.k8s.io",
     versions: ["v1", "v1beta1", "v1alpha1"],
@@ -142,16 +159,23 @@ function podSecurity(text: string): PodSecurityDefaults {
       exemptions: { usernames: stringList, namespaces: stringList, runtimeClasses: stringList },
     },
   });
+  // An empty value selects the default.
+  const defaults = Object.fromEntries(Object.entries(given.defaults ?? {}).filter(([, v]) => v));
+  const exemptions = { usernames: [], namespaces: [], runtimeClasses: [], ...given.exemptions };
   const { errors } = policyOf(
     Object.fromEntries(
       Object.entries(defaults).map(([mode, value]) => [SECURITY_LABEL + mode, value]),
     ),
   );
+  for (const [list, problemsOf] of Object.entries(exemptionNames)) {
+    const names: readonly string[] = exemptions[list as keyof typeof exemptions];
+    for (const [i, name] of names.entries()) {
+      errors.invalidEach(`exemptions.${list}[${i}]`, name, problemsOf(name));
+      if (names.indexOf(name) < i) errors.duplicate(`exemptions.${list}[${i}]`, name);
+    }
+  }
   check(errors);
-  return {
-    defaults,
-    exemptions: { usernames: [], namespaces: [], runtimeClasses: [], ...exemptions },
-  };
+  return { defaults, exemptions };
 }
 
 const nodeSelectors = (text: string): Readonly<Record<string, string>> =>
@@ -161,6 +185,8 @@ const nodeSelectors = (text: string): Readonly<Record<string, string>> =>
 
 function tolerationLists(
   text: string,
+  _baseDir: string,
+  gates: FeatureGates,
 ): NonNullable<PluginConfigurations["PodTolerationRestriction"]> {
   const given = readConfig<{
     default?: readonly core.Toleration[];
@@ -172,6 +198,10 @@ function tolerationLists(
     versions: ["v1alpha1"],
     fields: { default: tolerations, whitelist: tolerations },
   });
+  const errors = new Errors(gates);
+  validateTolerations(given.default, "default", errors);
+  validateTolerations(given.whitelist, "whitelist", errors);
+  check(errors);
   return { default: given.default ?? [], whitelist: given.whitelist ?? [] };
 }
 
@@ -183,6 +213,10 @@ function limitedResources(text: string): readonly LimitedResource[] {
     kind: "ResourceQuotaConfiguration",
     group: CONFIG_GROUP,
     versions: ["v1"],
+    aliases: ["v1beta1", "v1alpha1"].map((version) => ({
+      apiVersion: `resourcequota.admission.k8s.io/${version}`,
+      kind: "Configuration",
+    })),
     fields: {
       limitedResources: [
         { apiGroup: "string", resource: "string", matchContains: stringList, matchScopes: [scope] },
@@ -272,6 +306,29 @@ const readers: { readonly [K in keyof PluginConfigurations]-?: Reader } = {
   ValidatingAdmissionWebhook: manifestsReader(WEBHOOKS, "ValidatingWebhookConfiguration"),
 };
 
+interface PluginEntry {
+  readonly name?: string;
+  readonly path?: string;
+  readonly configuration?: unknown;
+}
+
+/** The plugins that a file without a kind can configure, by their key in it. */
+const unversionedPlugins = {
+  imagePolicy: "ImagePolicyWebhook",
+  podNodeSelectorPluginConfig: "PodNodeSelector",
+};
+
+function pluginsIn(text: string): readonly PluginEntry[] {
+  const document = parseDocument(text, { allowDuplicates: true });
+  const unversioned = Object.entries(unversionedPlugins).flatMap(([key, name]) =>
+    isObject(document) && document.kind !== file.kind && key in document
+      ? [{ name, configuration: { [key]: document[key] } }]
+      : [],
+  );
+  if (unversioned.length > 0) return unversioned;
+  return readConfig<{ plugins?: readonly PluginEntry[] }>(text, file).plugins ?? [];
+}
+
 /**
  * Reads the file and the files that it references, relative to its directory.
  * @throws {Error} that names the plugin with an invalid configuration
@@ -281,19 +338,15 @@ export async function readAdmissionConfig(
   read: (path: string) => string,
   gates: FeatureGates,
 ): Promise<PluginConfigurations> {
-  type Plugin = {
-    readonly name?: string;
-    readonly path?: string;
-    readonly configuration?: unknown;
-  };
-  const { plugins = [] } = readConfig<{ plugins?: readonly Plugin[] }>(read(path), file);
+  const plugins = pluginsIn(read(path));
   const found: Record<string, unknown> = {};
   for (const { name = "", path: pluginPath, configuration } of plugins) {
     const reader = Object.hasOwn(readers, name)
       ? readers[name as keyof PluginConfigurations]
       : undefined;
-    const configPath = pluginPath ? resolve(dirname(path), pluginPath) : path;
-    if (!pluginPath && (configuration === undefined || configuration === null)) continue;
+    const isInline = configuration !== undefined && configuration !== null;
+    if (!isInline && !pluginPath) continue;
+    const configPath = isInline ? path : resolve(dirname(path), pluginPath!);
     if (!reader)
       throw new Error(
         `plugin ${JSON.stringify(name)} has no configuration in kubun; configurable plugins are ${Object.keys(readers).join(", ")}`,
@@ -302,7 +355,7 @@ export async function readAdmissionConfig(
       throw new Error(`plugin ${JSON.stringify(name)} is configured twice`);
     try {
       found[name] = await reader(
-        pluginPath ? read(configPath) : JSON.stringify(configuration),
+        isInline ? JSON.stringify(configuration) : read(configPath),
         dirname(configPath),
         gates,
       );

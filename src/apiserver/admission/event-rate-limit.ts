@@ -63,8 +63,9 @@ export const eventRateLimit: AdmissionPluginFactory = (
   }));
   return {
     validate(request) {
-      if (request.kind.kind !== "Event" || request.operation === "delete" || request.context.dryRun)
-        return;
+      const { kind, operation, context } = request;
+      if (kind.group !== "" || kind.kind !== "Event") return;
+      if (operation === "delete" || context.dryRun) return;
       const messages = limiters.flatMap(({ type, key, buckets }) => {
         const bucketKey = key(request);
         return buckets.tryAccept(bucketKey, performance.now())

@@ -1,13 +1,15 @@
 // The ImagePolicyWebhook plugin, which lets an external service allow or deny images.
+
 import type * as core from "../../api/gen/core/v1.ts";
 import { forbidden } from "../../api/status.ts";
 import { logger } from "../../platform/log.ts";
 import { LruCache } from "../../platform/lru-cache.ts";
 import type { AdmissionPluginFactory } from "./model/admission.ts";
+import { annotateFor } from "./model/admission.ts";
 import type { ImagePolicy } from "./model/configuration.ts";
 
 const log = logger("kube-apiserver");
-const AUDIT_KEY_PREFIX = "imagepolicywebhook.image-policy.k8s.io/";
+const AUDIT_KEY_PREFIX = "imagepolicywebhook.image-policy.k8s.io";
 const MAX_CACHED = 1024;
 
 type Verdict = Awaited<ReturnType<ImagePolicy["review"]>>;
@@ -66,9 +68,8 @@ export const imagePolicyWebhook: AdmissionPluginFactory = (
       }).catch((error: Error) => {
         throw forbiddenError(error.message);
       });
-      if (!verdict) return context.audit?.annotate(`${AUDIT_KEY_PREFIX}failed-open`, "true");
-      for (const [key, value] of Object.entries(verdict.auditAnnotations ?? {}))
-        context.audit?.annotate(AUDIT_KEY_PREFIX + key, value);
+      if (!verdict) return annotateFor(AUDIT_KEY_PREFIX, { "failed-open": "true" }, context);
+      annotateFor(AUDIT_KEY_PREFIX, verdict.auditAnnotations, context);
       if (verdict.allowed) return;
       throw forbiddenError(
         verdict.reason

@@ -1,6 +1,7 @@
 // Admission control mutates or rejects authorized requests before they are stored. Start with the
 // table of plugins below.
 
+import { generateName } from "../../api/rules/generated-names.ts";
 import type { ApiServerSettings } from "../model/settings.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
 import {
@@ -32,10 +33,9 @@ import {
   limitPodHardAntiAffinityTopology,
   namespaceAutoProvision,
   namespaceExists,
-  podNodeSelector,
-  podTolerationRestriction,
 } from "./optional.ts";
 import { ownerReferencesPermissionEnforcement } from "./owners.ts";
+import { podNodeSelector, podTolerationRestriction } from "./placement.ts";
 import { podSecurity } from "./pod-security/mod.ts";
 import { nodeDeclaredFeatureValidator, podResizeValidator } from "./pod-updates.ts";
 import { defaultTolerationSeconds, priority, runtimeClass } from "./pods.ts";
@@ -178,7 +178,15 @@ export class Admission {
 
   /** The mutating phase, which changes `request.object`. Throws a StatusError to refuse. */
   async admit(request: AdmissionRequest): Promise<void> {
-    if (!request.context.skipAdmission) await this.#mutating.run(request);
+    if (request.context.skipAdmission) return;
+    if (!request.hasGeneratedName) return this.#mutating.run(request);
+    // A mutator may choose the name or its prefix, so it does not see the generated one.
+    const { name, generateName: prefix } = request.object.metadata;
+    request.object.metadata.name = undefined;
+    await this.#mutating.run(request);
+    const { metadata } = request.object;
+    if (!metadata.name && metadata.generateName)
+      metadata.name = metadata.generateName === prefix ? name : generateName(metadata.generateName);
   }
 
   /** The validating phase, which sees the final object. Throws a StatusError to deny. */

@@ -1,8 +1,10 @@
 // NamespaceLifecycle rejects new objects in missing or terminating namespaces, and the deletion of
 // system namespaces.
+
 import type * as core from "../../api/gen/core/v1.ts";
 import { forbidden, notFound, StatusError } from "../../api/status.ts";
 import type { AdmissionPluginFactory } from "./model/admission.ts";
+import { refusal } from "./model/admission.ts";
 
 const immortalNamespaces = new Set(["default", "kube-system", "kube-public"]);
 
@@ -23,9 +25,8 @@ export const namespaceLifecycle: AdmissionPluginFactory = (source) => ({
       | undefined;
     if (!found) throw notFound({ resource: "namespaces" }, namespace);
     if (found.status?.phase !== "Terminating" && !found.metadata.deletionTimestamp) return;
-    const error = forbidden(
-      { group: kind.group, resource: kind.plural },
-      name,
+    const error = refusal(
+      { kind, object },
       `unable to create new content in namespace ${namespace} because it is being terminated`,
     );
     throw new StatusError({

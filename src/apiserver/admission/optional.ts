@@ -1,17 +1,11 @@
 // Admission plugins that are disabled by default.
+
 import type * as core from "../../api/gen/core/v1.ts";
 import { allContainers } from "../../api/rules/pods.ts";
-import { qosClass } from "../../api/rules/qos.ts";
-import { nodeTaints } from "../../api/rules/well-known.ts";
-import {
-  aggregateMessages,
-  ClientMistakeError,
-  forbidden,
-  internalError,
-} from "../../api/status.ts";
+import { aggregateMessages, ClientMistakeError, forbidden, StatusError } from "../../api/status.ts";
 import { isExtendedResource } from "../../api/validation/resource-names.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
-import { type AdmissionPluginFactory, isPodCreate } from "./model/admission.ts";
+import { type AdmissionPluginFactory, mustGetNamespace, refusal } from "./model/admission.ts";
 
 const HOSTNAME_LABEL = "kubernetes.io/hostname";
 
@@ -21,12 +15,8 @@ const forbiddenError = (pod: core.Pod, why: string) =>
   forbidden({ resource: "pods" }, pod.metadata.name ?? "", why);
 
 export const alwaysDeny: AdmissionPluginFactory = () => ({
-  validate({ kind, object }) {
-    throw forbidden(
-      { group: kind.group, resource: kind.plural },
-      object.metadata.name ?? "",
-      "admission control is denying all modifications",
-    );
+  validate(request) {
+    throw refusal(request, "admission control is denying all modifications");
   },
 });
 
@@ -138,151 +128,21 @@ export const extendedResourceToleration: AdmissionPluginFactory = () => ({
 
 /** Creates an object's namespace if it does not exist. */
 export const namespaceAutoProvision: AdmissionPluginFactory = (source) => ({
-  async admit({ kind, operation, object, context }) {
+  async admit(request) {
+    const { kind, operation, object, context } = request;
     const { namespace } = object.metadata;
     if (operation !== "create" || !kind.namespaced || !namespace || context.dryRun) return;
-    if (!(await source.get("", "namespaces", undefined, namespace)))
-      await source.ensureNamespace(namespace);
+    if (await source.get("", "namespaces", undefined, namespace)) return;
+    await source.ensureNamespace(namespace).catch((error: unknown) => {
+      throw error instanceof StatusError ? refusal(request, error.message) : error;
+    });
   },
 });
 
 export const namespaceExists: AdmissionPluginFactory = (source) => ({
-  async validate({ kind, object }) {
+  async validate({ kind, operation, object }) {
     const { namespace } = object.metadata;
-    if (
-      !kind.namespaced ||
-      !namespace ||
-      (await source.get("", "namespaces", undefined, namespace))
-    )
-      return;
-    throw forbidden(
-      { group: kind.group, resource: kind.plural },
-      object.metadata.name ?? "",
-      `namespace ${namespace} does not exist`,
-    );
+    if (operation === "connect" || !kind.namespaced || !namespace) return;
+    await mustGetNamespace(source, namespace);
   },
 });
-
-/** Parses labels in the form "a=b,c=d". */
-const labelsOf = (text: string) =>
-  Object.fromEntries(
-    text
-      .split(",")
-      .map((pair) => pair.trim().split("=") as [string, string])
-      .filter(([key]) => key),
-  );
-
-/**
- * Merges the namespace's node-selector annotation into a new pod's nodeSelector, and rejects a pod
- * whose selector conflicts with it.
- */
-export const podNodeSelector: AdmissionPluginFactory = (
-  source,
-  _settings,
-  { PodNodeSelector: selectors = {} },
-) => {
-  /**
-   * Returns the namespace's node selector. Throws if the pod's selector conflicts with it or with
-   * the allowlist.
-   */
-  const checkedNamespaceSelector = async (pod: core.Pod): Promise<Record<string, string>> => {
-    const namespace = await source.get("", "namespaces", undefined, pod.metadata.namespace!);
-    const annotation =
-      namespace?.metadata.annotations?.["scheduler.alpha.kubernetes.io/node-selector"];
-    const selector = labelsOf(annotation ?? selectors.clusterDefaultNodeSelector ?? "");
-    const existing = pod.spec.nodeSelector ?? {};
-    if (
-      Object.entries(selector).some(
-        ([key, value]) => existing[key] !== undefined && existing[key] !== value,
-      )
-    )
-      throw forbiddenError(
-        pod,
-        "pod node label selector conflicts with its namespace node label selector",
-      );
-    const allowed = labelsOf(selectors[pod.metadata.namespace!] ?? "");
-    const all = Object.entries({ ...selector, ...existing });
-    if (Object.keys(allowed).length && all.some(([key, value]) => allowed[key] !== value))
-      throw forbiddenError(
-        pod,
-        "pod node label selector labels conflict with its namespace whitelist",
-      );
-    return selector;
-  };
-  return {
-    async admit(request) {
-      if (!isPodCreate(request)) return;
-      const pod = request.object as core.Pod;
-      const selector = await checkedNamespaceSelector(pod);
-      if (Object.keys(selector).length)
-        pod.spec.nodeSelector = { ...selector, ...pod.spec.nodeSelector };
-    },
-    async validate(request) {
-      if (isPodCreate(request)) await checkedNamespaceSelector(request.object as core.Pod);
-    },
-  };
-};
-
-const DEFAULT_TOLERATIONS = "scheduler.alpha.kubernetes.io/defaultTolerations";
-const ALLOWED_TOLERATIONS = "scheduler.alpha.kubernetes.io/tolerationsWhitelist";
-
-const isCoveredBy = (t: core.Toleration, by: core.Toleration): boolean =>
-  (!by.key || by.key === t.key) &&
-  (!by.effect || by.effect === t.effect) &&
-  (by.operator === "Exists" || (t.operator !== "Exists" && (by.value ?? "") === (t.value ?? ""))) &&
-  (by.tolerationSeconds === undefined ||
-    (t.tolerationSeconds !== undefined && t.tolerationSeconds <= by.tolerationSeconds));
-
-/** Adds the namespace's default tolerations to pods, and enforces its allowlist. */
-export const podTolerationRestriction: AdmissionPluginFactory = (
-  source,
-  _settings,
-  { PodTolerationRestriction: clusterConfig },
-) => {
-  const namespaceTolerations = async (
-    pod: core.Pod,
-    key: string,
-    otherwise: readonly core.Toleration[] = [],
-  ): Promise<core.Toleration[]> => {
-    const namespace = await source.get("", "namespaces", undefined, pod.metadata.namespace!);
-    const text = namespace?.metadata.annotations?.[key];
-    try {
-      return text ? (JSON.parse(text) as core.Toleration[]) : [...otherwise];
-    } catch (error) {
-      throw internalError(
-        `annotation ${key} of namespace ${pod.metadata.namespace}: ${(error as Error).message}`,
-      );
-    }
-  };
-  return {
-    async admit(request) {
-      if (!isPod(request) || request.operation === "delete") return;
-      const pod = request.object as core.Pod;
-      const existing = pod.spec.tolerations ?? [];
-      const additions =
-        request.operation === "create"
-          ? await namespaceTolerations(pod, DEFAULT_TOLERATIONS, clusterConfig?.default)
-          : [];
-      if (qosClass(pod.spec) !== "BestEffort")
-        additions.push({ key: nodeTaints.memory, operator: "Exists", effect: "NoSchedule" });
-      const missing = additions.filter((t) => !existing.some((o) => isCoveredBy(t, o)));
-      if (missing.length) pod.spec.tolerations = [...existing, ...missing];
-    },
-    async validate(request) {
-      if (!isPod(request) || request.operation === "delete") return;
-      const pod = request.object as core.Pod;
-      const allowed = await namespaceTolerations(
-        pod,
-        ALLOWED_TOLERATIONS,
-        clusterConfig?.whitelist,
-      );
-      if (
-        allowed.length &&
-        pod.spec.tolerations?.some((t) => !allowed.some((by) => isCoveredBy(t, by)))
-      )
-        throw internalError(
-          "pod tolerations (possibly merged with namespace default tolerations) conflict with its namespace whitelist",
-        );
-    },
-  };
-};

@@ -1,14 +1,20 @@
 // The admission plugins DefaultTolerationSeconds, Priority and RuntimeClass, which set pod fields
 // from cluster-wide configuration.
 
-import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as nodeV1 from "../../api/gen/node/v1.ts";
 import type * as scheduling from "../../api/gen/scheduling/v1.ts";
-import { addQuantity } from "../../api/quantity.ts";
+import { compareQuantity } from "../../api/quantity.ts";
 import { nodeTaints } from "../../api/rules/well-known.ts";
 import { forbidden } from "../../api/status.ts";
-import { type AdmissionPluginFactory, isPodCreate, isPodWrite } from "./model/admission.ts";
+import {
+  type AdmissionPluginFactory,
+  isPodCreate,
+  isPodWrite,
+  nameInErrors,
+  refusal,
+} from "./model/admission.ts";
+import { mergeTolerations } from "./model/tolerations.ts";
 
 /** Adds default tolerations for the not-ready and unreachable taints. */
 export const defaultTolerationSeconds: AdmissionPluginFactory = (
@@ -77,7 +83,7 @@ export const priority: AdmissionPluginFactory = (source) => ({
       if (!found)
         throw forbidden(
           { resource: "pods" },
-          pod.metadata.name ?? "",
+          nameInErrors(pod),
           `no PriorityClass with name ${pod.spec.priorityClassName} was found`,
         );
     } else {
@@ -88,7 +94,7 @@ export const priority: AdmissionPluginFactory = (source) => ({
     if (pod.spec.priority !== undefined && pod.spec.priority !== value) {
       throw forbidden(
         { resource: "pods" },
-        pod.metadata.name ?? "",
+        nameInErrors(pod),
         `the integer value of priority (${pod.spec.priority}) must not be provided in pod spec; priority admission controller computed ${value} from the given PriorityClass name`,
       );
     }
@@ -99,7 +105,7 @@ export const priority: AdmissionPluginFactory = (source) => ({
     if (pod.spec.preemptionPolicy !== policy)
       throw forbidden(
         { resource: "pods" },
-        pod.metadata.name ?? "",
+        nameInErrors(pod),
         `the string value of PreemptionPolicy (${pod.spec.preemptionPolicy}) must not be provided in pod spec; priority admission controller computed ${policy} from the given PriorityClass name`,
       );
   },
@@ -123,7 +129,7 @@ export const priority: AdmissionPluginFactory = (source) => ({
 });
 
 const rejected = (pod: core.Pod, why: string) =>
-  forbidden({ resource: "pods" }, pod.metadata.name ?? "", `pod rejected: ${why}`);
+  forbidden({ resource: "pods" }, nameInErrors(pod), `pod rejected: ${why}`);
 
 async function classOf(
   source: Parameters<AdmissionPluginFactory>[0],
@@ -143,8 +149,7 @@ function checkOverhead(pod: core.Pod, expected: core.PodSpec["overhead"] = {}): 
     Object.keys(overhead).length === Object.keys(expected).length &&
     Object.entries(expected).every(
       ([name, value]) =>
-        overhead[name] !== undefined &&
-        addQuantity(overhead[name], "0") === addQuantity(value, "0"),
+        overhead[name] !== undefined && compareQuantity(overhead[name], value) === 0,
     );
   if (!isSame) throw rejected(pod, "Pod's Overhead doesn't match RuntimeClass's defined Overhead");
 }
@@ -168,27 +173,22 @@ export const runtimeClass: AdmissionPluginFactory = (source) => ({
   async admit(request) {
     if (!isPodCreate(request)) return;
     const pod = request.object as unknown as core.Pod;
-    const refuse = (why: string) => rejected(pod, why);
     if (!pod.spec.runtimeClassName) return;
     const found = await classOf(source, pod);
     const overhead = found.overhead?.podFixed;
-    if (overhead) {
-      if (pod.spec.overhead) checkOverhead(pod, overhead);
-      pod.spec.overhead = { ...overhead };
-    }
+    if (found.overhead && pod.spec.overhead) checkOverhead(pod, overhead);
+    if (overhead) pod.spec.overhead = { ...overhead };
     for (const [key, value] of Object.entries(found.scheduling?.nodeSelector ?? {})) {
       if (pod.spec.nodeSelector?.[key] !== undefined && pod.spec.nodeSelector[key] !== value) {
-        throw refuse(
+        throw refusal(
+          request,
           `conflict: runtimeClass.scheduling.nodeSelector[${key}] = ${value}; pod.spec.nodeSelector[${key}] = ${pod.spec.nodeSelector[key]}`,
         );
       }
       pod.spec.nodeSelector = { ...pod.spec.nodeSelector, [key]: value };
     }
-    const existing = pod.spec.tolerations ?? [];
-    // Skip tolerations that the pod already has, so that reinvoking this plugin adds no duplicates.
-    const missing = (found.scheduling?.tolerations ?? []).filter(
-      (t) => !existing.some((o) => deepEqual(o, t)),
-    );
-    if (missing.length > 0) pod.spec.tolerations = [...existing, ...missing.map((t) => ({ ...t }))];
+    if (!found.scheduling) return;
+    const tolerations = mergeTolerations(pod.spec.tolerations, found.scheduling.tolerations);
+    if (tolerations.length > 0) pod.spec.tolerations = tolerations;
   },
 });

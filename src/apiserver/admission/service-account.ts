@@ -14,6 +14,7 @@ import {
   type AdmissionPluginFactory,
   type AdmissionSource,
   isPodCreate,
+  nameInErrors,
 } from "./model/admission.ts";
 import { mountableSecretsViolation } from "./mountable-secrets.ts";
 
@@ -45,9 +46,7 @@ const projectsToken = (volume: core.Volume): boolean =>
   !!volume.projected?.sources?.some((s) => s.serviceAccountToken);
 
 function mountToken(pod: core.Pod): void {
-  const existing = pod.spec.volumes?.find(
-    (v) => v.name.startsWith(NAME_PREFIX) && projectsToken(v),
-  );
+  const existing = pod.spec.volumes?.find((v) => v.name.startsWith(NAME_PREFIX));
   const volume = existing ?? { name: `${NAME_PREFIX}${randomSuffix()}`, projected };
   let used = false;
   for (const c of initAndRegularContainers(pod.spec)) {
@@ -62,7 +61,7 @@ function mountToken(pod: core.Pod): void {
 }
 
 function reject(pod: core.Pod, why: string): never {
-  throw forbidden({ resource: "pods" }, pod.metadata.name ?? "", why);
+  throw forbidden({ resource: "pods" }, nameInErrors(pod), why);
 }
 
 /** A kubelet creates mirror pods itself, so they must not give it access to credentials. */
@@ -105,6 +104,8 @@ export const serviceAccount: AdmissionPluginFactory = (source) => ({
       mountToken(pod);
     if (!pod.spec.imagePullSecrets?.length && account.imagePullSecrets?.length)
       pod.spec.imagePullSecrets = account.imagePullSecrets.map((s) => ({ ...s }));
+    const violation = mountableSecretsViolation(pod.spec, account);
+    if (violation) reject(pod, violation);
   },
   async validate(request) {
     const pod = request.object as unknown as core.Pod;

@@ -141,7 +141,10 @@ function checkManager(manager: string, errors: ErrorList): void {
   }
 }
 
-type WriteOptions = Pick<RequestContext, "dryRun" | "fieldManager" | "fieldValidation" | "force">;
+type WriteOptions = Pick<
+  RequestContext,
+  "dryRun" | "fieldManager" | "fieldValidation" | "sentOptions" | "force"
+>;
 
 /**
  * Parses CreateOptions, UpdateOptions or PatchOptions.
@@ -173,6 +176,7 @@ export function writeOptions(
     dryRun: dryRun.length > 0,
     fieldManager: manager || agentName(userAgent) || "unknown",
     fieldValidation: (validation || "Warn") as WriteOptions["fieldValidation"],
+    sentOptions: { fieldManager: manager, fieldValidation: validation },
     ...(patch === "apply" ? { force: force === true } : {}),
   };
 }

@@ -1,12 +1,14 @@
 // Handles the pod subresources that a kubelet serves (log, exec, attach and portforward), and
 // the proxy subresource of nodes, pods and services.
 
+import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
 import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
 import { lacksKubelet } from "../../api/rules/simulated.ts";
 import {
   badRequest,
+  internalError,
   methodNotAllowed,
   notFound,
   StatusError,
@@ -142,6 +144,11 @@ function splitTarget({ target }: Incoming): { rawPath: string; query: string } {
     : { rawPath: target.slice(0, at), query: target.slice(at) };
 }
 
+const queryOf = (options: object): URLSearchParams =>
+  new URLSearchParams(
+    Object.entries(options).flatMap(([name, value]) => [value].flat().map((v) => [name, `${v}`])),
+  );
+
 type Backend = Pick<KubeletLocation, "origin" | "node">;
 
 export interface ConnectRequest {
@@ -227,8 +234,10 @@ export class ConnectHandler {
 
   /** Admits a stream, and finds its kubelet. */
   async #streamLocation(request: ConnectRequest, kind: Stream): Promise<KubeletLocation> {
-    const { target, query } = request;
-    await this.#admit(request, connectOptions(kind, query));
+    const { target } = request;
+    const sent = connectOptions(kind, request.query);
+    const admitted = await this.#admit(request, sent);
+    const query = deepEqual(admitted, sent) ? request.query : queryOf(admitted);
     const pod = await this.#pod(target);
     const location = podLocation(kind, pod, await this.#nodeOf(target), query);
     if (!location) throw badRequest(`pod ${target.name} does not have a host assigned`);
@@ -259,8 +268,8 @@ export class ConnectHandler {
     if (method === "HEAD" && isStream(target.subresource)) throw methodNotAllowed();
   }
 
-  /** Runs admission for a CONNECT operation. */
-  async #admit({ context, target, query }: ConnectRequest, options: object): Promise<void> {
+  /** Runs admission for a CONNECT operation, and returns the options as it left them. */
+  async #admit({ context, target, query }: ConnectRequest, options: object): Promise<object> {
     if (query.has("dryRun")) throw badRequest("dryRun is not supported");
     const { resource: plural, subresource = "", name, namespace } = target;
     const bodyKind = {
@@ -275,7 +284,7 @@ export class ConnectHandler {
       ...options,
       metadata: { name, ...(namespace && { namespace }) },
     };
-    await runAdmission(registry, {
+    const mutated = await runAdmission(registry, {
       operation: "connect",
       resource: registry.resources.mustFind("", "v1", plural),
       subresource,
@@ -283,6 +292,10 @@ export class ConnectHandler {
       object,
       context,
     });
+    const { kind: _, apiVersion: __, metadata: ___, ...admitted } = mutated;
+    if (subresource === "proxy" && !deepEqual(admitted, options))
+      throw internalError("admission changed the path of a proxy request, which is not supported");
+    return admitted;
   }
 
   async #isPodAddress(

@@ -9,6 +9,8 @@ export interface ConfigKind extends ParseOptions {
   /** The accepted API versions, newest first. All have the same fields. */
   readonly versions: readonly string[];
   readonly fields: Fields;
+  /** Earlier names of the same format. */
+  readonly aliases?: readonly { readonly apiVersion: string; readonly kind: string }[];
 }
 
 /** Parses YAML or JSON that has no kind. Throws if it is invalid. */
@@ -19,11 +21,12 @@ export function readFields<T>(text: string, fields: Fields): T {
 /** Parses YAML or JSON of the given kind. Throws if it is invalid. */
 export function readConfig<T>(
   text: string,
-  { kind, group, versions, fields, ...options }: ConfigKind,
+  { kind, group, versions, fields, aliases = [], ...options }: ConfigKind,
 ): T {
   const value = parseDocument(text, options);
   const given = isObject(value) ? value : {};
-  if (given.kind !== kind || !versions.some((v) => given.apiVersion === `${group}/${v}`))
+  const names = [...versions.map((v) => ({ apiVersion: `${group}/${v}`, kind })), ...aliases];
+  if (!names.some((name) => name.kind === given.kind && name.apiVersion === given.apiVersion))
     throw new Error(
       `must be of kind ${kind} and apiVersion ${versions.map((v) => `${group}/${v}`).join(" or ")}, not of kind ${JSON.stringify(given.kind ?? "")} and apiVersion ${JSON.stringify(given.apiVersion ?? "")}`,
     );

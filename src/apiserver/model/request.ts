@@ -39,6 +39,8 @@ export interface RequestContext {
   /** Owner of the fields that a write sets; by default the first part of the user agent. */
   readonly fieldManager?: string;
   readonly fieldValidation?: "Ignore" | "Warn" | "Strict";
+  /** The two options above without their defaults, as admission sees them. */
+  readonly sentOptions?: { readonly fieldManager?: string; readonly fieldValidation?: string };
   /** Takes over fields that another manager owns; apply only. */
   readonly force?: boolean;
   /** A watch is authorized without its selectors, as on the deprecated /watch/ paths. */

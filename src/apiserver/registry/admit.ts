@@ -8,10 +8,14 @@ type Request<T> = Omit<AdmissionRequest, "kind" | "gates" | "attempt" | "object"
   readonly object: T;
 };
 
-/** Returns the mutated object. Throws a StatusError if admission denies it. */
+/**
+ * Returns the mutated object. Throws a StatusError if admission denies it.
+ * @param complete runs between the phases, and returns what the validating one sees
+ */
 export async function runAdmission<T extends object>(
   registry: Registry,
   given: Request<T>,
+  complete: (mutated: T) => T = (mutated) => mutated,
 ): Promise<T> {
   const request: AdmissionRequest = {
     ...given,
@@ -21,7 +25,8 @@ export async function runAdmission<T extends object>(
     attempt: new WriteAttempt(),
   };
   await registry.admission.admit(request);
-  await registry.admission.validate(request);
+  const completed = complete(request.object as unknown as T) as unknown as MutableObject;
+  await registry.admission.validate({ ...request, object: completed });
   await request.attempt.finish(!request.context.dryRun);
   return request.object as unknown as T;
 }

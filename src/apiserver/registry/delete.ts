@@ -225,6 +225,7 @@ export async function remove(
       resource,
       object: old as MutableObject,
       old,
+      deleteOptions: options,
       context,
       gates: registry.gates,
       attempt,

@@ -6,6 +6,16 @@ import { dedupeOwnersAfterAdmission, dedupeOwnersBeforeAdmission } from "./owner
 import type { Write } from "./steps.ts";
 import * as steps from "./steps.ts";
 
+const allocates = ({ resource, subresource }: Write): boolean =>
+  !subresource && resource.strategy.allocationHook !== undefined;
+
+/**
+ * The last step for a kind that allocates, such as a Service. It runs after the allocation, because
+ * policies and webhooks judge the IPs and ports too.
+ */
+export const validateAllocated = (write: Write): Promise<void> | undefined =>
+  allocates(write) ? write.registry.admission.validate(write) : undefined;
+
 export interface Step {
   readonly name: string;
   /** Describes the step's responsibility. */
@@ -78,7 +88,7 @@ export const pipeline: readonly Step[] = [
   {
     name: "validating admission",
     description: "Runs validating admission plugins and webhooks (a plugin's `validate`).",
-    run: (write) => write.registry.admission.validate(write),
+    run: (write) => (allocates(write) ? undefined : write.registry.admission.validate(write)),
   },
 ];
 

@@ -127,6 +127,10 @@ export interface Subresource<Body = ApiObject> {
   readonly kind?: Kind;
   /** Other API versions of that kind, which older clients send. */
   readonly equivalentVersions?: readonly string[];
+  /** POST: sets defaults in the body, before admission. */
+  defaults?(object: Body): void;
+  /** POST: the body as validating admission sees it, with what the server fills in. */
+  completed?(object: Body, registry: Registry): Body;
   /** GET: derives the response from the object. */
   read?(entry: Entry, resource: Resource): Entry;
   /**
@@ -169,6 +173,8 @@ export interface AdmissionRequest {
   readonly hasGeneratedName?: boolean;
   /** A write's body before decoding, which drops empty lists and maps. */
   readonly options?: { readonly requestBody?: unknown };
+  /** The DeleteOptions of a delete. */
+  readonly deleteOptions?: object;
   readonly context: RequestContext;
   readonly gates: FeatureGates;
   /** Lets a plugin add to the transaction and learn the write's outcome. */

@@ -18,7 +18,7 @@ import type { RequestContext } from "../model/request.ts";
 import { Entry } from "../storage/entry.ts";
 import { mayHaveBeenApplied, TxnPartConflict } from "../storage/errors.ts";
 import { objectKey } from "../storage/keys.ts";
-import { runWritePipeline } from "./pipeline.ts";
+import { runWritePipeline, validateAllocated } from "./pipeline.ts";
 import { checkPreconditions } from "./preconditions.ts";
 import { groupResourceOf } from "./read.ts";
 import { allocationHookOf, type Registry, type Resource } from "./registry.ts";
@@ -140,10 +140,8 @@ const existingIfReadable = (
 ): Promise<Entry | undefined> => storage.get(watchCache, key).catch(() => undefined);
 
 /** Stores an object that has passed the pipeline, with its hook's allocations. */
-async function insert(
-  { registry, resource, context, object, attempt: firstAttempt }: Write,
-  ignoresExisting: boolean,
-): Promise<Entry> {
+async function insert(write: Write, ignoresExisting: boolean): Promise<Entry> {
+  const { registry, resource, context, object, attempt: firstAttempt } = write;
   const { info, storage, watchCache } = resource;
   const key = objectKey(object.metadata.namespace, object.metadata.name!);
   const hook = allocationHookOf(registry, resource);
@@ -154,6 +152,7 @@ async function insert(
     try {
       const reservation = await hook?.create?.(candidate, context);
       if (reservation) attempt.onFinish((wasStored) => reservation.settle(wasStored));
+      if (hook) await validateAllocated({ ...write, object: candidate, attempt });
       const txnPart = await attempt.buildTxnPart(reservation?.txnPart);
       if (context.dryRun) {
         const existing = ignoresExisting ? undefined : await storage.get(watchCache, key);
@@ -256,6 +255,7 @@ export async function update(
       };
       const next = await nextState(write);
       const hook = allocationHookOf(registry, resource);
+      if (hook && typeof next !== "object") await validateAllocated(write);
       if (next === "gone") {
         // The response shows the updated object with its new allocations. That state is never
         // stored, so they are released at once.
@@ -285,6 +285,7 @@ export async function update(
         ? undefined
         : await hook?.update?.(next, old, context);
       if (reservation) attempt.onFinish((stored) => reservation.settle(stored));
+      if (hook) await validateAllocated(write);
       if (context.dryRun) {
         await attempt.buildTxnPart();
         responseEntry = new Entry(key, current.revision, await convertForStorage(resource, next));

@@ -106,15 +106,13 @@ export function scaleSubresource(
           old,
           context,
         } as const;
-        const desired = await runAdmission(registry, { ...attributes, object: sent });
-        if (!registry.gates.has("ScaleMetadataIgnored") && !resource.info.definition)
-          validateScale(
-            {
-              ...desired,
-              metadata: { ...desired.metadata, name: target.name, namespace: target.namespace },
-            },
-            registry.gates,
-          );
+        const validated = (mutated: autoscaling.Scale): autoscaling.Scale => {
+          const metadata = { ...mutated.metadata, name: target.name, namespace: target.namespace };
+          if (!registry.gates.has("ScaleMetadataIgnored") && !resource.info.definition)
+            validateScale({ ...mutated, metadata }, registry.gates);
+          return { ...old, spec: mutated.spec };
+        };
+        const desired = await runAdmission(registry, { ...attributes, object: sent }, validated);
         replicas.write(object, desired.spec?.replicas ?? 0);
         return object;
       };

@@ -15,6 +15,7 @@ import type { Registry, Subresource } from "../registry/registry.ts";
 import { Entry } from "../storage/entry.ts";
 
 const info = kindOf({ group: "authentication.k8s.io", version: "v1", kind: "TokenRequest" })!;
+const DEFAULT_SECONDS = 3600;
 const plurals: Record<string, string> = { Pod: "pods", Secret: "secrets", Node: "nodes" };
 
 async function resolveBoundObject(
@@ -55,11 +56,20 @@ async function resolveBoundObject(
 
 export const token: Subresource<authn.TokenRequest> = {
   kind: info,
+  defaults(object) {
+    // Go clients send an unset expirationSeconds as null.
+    object.spec = {
+      ...object.spec,
+      expirationSeconds: object.spec?.expirationSeconds ?? DEFAULT_SECONDS,
+    };
+  },
+  completed: (object, { dependencies: { tokens } }) => ({
+    ...object,
+    spec: { ...object.spec, audiences: tokens.audiencesOf(object.spec ?? {}) },
+  }),
   async create(registry, resource, context, target, object) {
     const { tokens } = registry.dependencies;
-    // Go clients send an unset expirationSeconds as null.
-    const { expirationSeconds, ...rest } = object.spec ?? {};
-    const spec = { ...rest, expirationSeconds: expirationSeconds ?? 3600 };
+    const spec = { ...object.spec, expirationSeconds: object.spec.expirationSeconds! };
     const { name = target.name, namespace = target.namespace } = object.metadata;
     if (name !== target.name) {
       const errors = new ErrorList();

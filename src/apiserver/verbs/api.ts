@@ -307,6 +307,7 @@ export class Api {
       const kind = sub.kind ?? resource.info;
       const given = await decode(this.#scope(kind, context), body, sub.equivalentVersions);
       context.audit?.logRequestObject(kind, given);
+      sub.defaults?.(given);
       // The name and namespace default to those in the path.
       given.metadata.name ||= target.name;
       checkNamespace(resource, given, target.namespace);
@@ -317,7 +318,11 @@ export class Api {
         bodyKind: kind,
         context,
       } as const;
-      const object = await runAdmission(this.registry, { ...attributes, object: given });
+      const object = await runAdmission(
+        this.registry,
+        { ...attributes, object: given },
+        (mutated) => sub.completed?.(mutated, this.registry) ?? mutated,
+      );
       const inner = { ...context, skipAdmission: true };
       return {
         entry: await sub.create(this.registry, resource, inner, target as NamedTarget, object),

@@ -9,7 +9,9 @@ import { badRequest } from "../../api/status.ts";
 import type { StoreClient } from "../../client/etcd/store-client.ts";
 import type { Component } from "../../platform/component.ts";
 import type { Explainers } from "../model/explainers.ts";
+import { runAdmission } from "../registry/admit.ts";
 import type { Registry } from "../registry/registry.ts";
+import { checkNamespace } from "../registry/steps.ts";
 import { Entry } from "../storage/entry.ts";
 import { objectKey } from "../storage/keys.ts";
 import { binding } from "../subresources/binding.ts";
@@ -65,16 +67,23 @@ export function coreVirtualResources(
     );
     return { entries: [entryOf("etcd-0", healthOf(problem)), ...entries], resourceVersion: "" };
   };
+  const bindingKind = kindNamed("v1/Binding");
   return [
     { info: kindNamed("v1/ComponentStatus"), list },
     {
-      info: kindNamed("v1/Binding"),
+      info: bindingKind,
       async create(context, target, object) {
         const { name } = object.metadata;
         if (!name) throw badRequest("a binding must name its pod");
         const pods = registry.resources.mustFind("", "v1", "pods");
         const podTarget = { ...target, resource: "pods", subresource: "binding", name };
-        return binding.create!(registry, pods, context, podTarget, object as core.Binding);
+        checkNamespace(pods, object, target.namespace);
+        // Admission sees this resource, not the pod's subresource.
+        const resource = { ...pods, info: bindingKind };
+        const attributes = { operation: "create", resource, bodyKind: bindingKind } as const;
+        const admitted = await runAdmission(registry, { ...attributes, context, object });
+        const inner = { ...context, skipAdmission: true };
+        return binding.create!(registry, pods, inner, podTarget, admitted as core.Binding);
       },
     },
   ];

@@ -1,9 +1,16 @@
 // The interfaces of admission plugins.
 
 import type { FeatureGates } from "../../../api/features/gates.ts";
+import { qualifiedName } from "../../../api/names.ts";
 import type { KubeObject } from "../../../api/object.ts";
+import { forbidden, notFound, type StatusError } from "../../../api/status.ts";
 import type { AdmissionMetrics } from "../../model/admission-metrics.ts";
-import type { AuthorizationCheck } from "../../model/request.ts";
+import type {
+  Attributes,
+  AuthorizationCheck,
+  Decision,
+  RequestContext,
+} from "../../model/request.ts";
 import type { ApiServerSettings } from "../../model/settings.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
 import type { PipelinedUpdate } from "../../storage/chain.ts";
@@ -46,6 +53,8 @@ export interface AdmissionSource {
   isSimulatedWebhook(address: WebhookAddress): boolean;
   /** The server's authorizer. */
   readonly allowed: AuthorizationCheck;
+  /** Like `allowed`, with the reason. */
+  authorize(attributes: Attributes): Decision | Promise<Decision>;
 }
 
 export type AdmitResult = "again" | void;
@@ -78,3 +87,32 @@ export const isPodCreate = (r: AdmissionRequest): boolean => r.operation === "cr
 /** Whether the request creates or updates a pod, other than through a subresource. */
 export const isPodWrite = (r: AdmissionRequest): boolean =>
   (r.operation === "create" || r.operation === "update") && isPod(r);
+
+/** Throws 404 if the namespace does not exist. */
+export async function mustGetNamespace(source: AdmissionSource, name: string): Promise<KubeObject> {
+  const found = await source.get("", "namespaces", undefined, name);
+  if (!found) throw notFound({ resource: "namespaces" }, name);
+  return found;
+}
+
+/** An object's name in a refusal. A name is generated only after the mutating phase. */
+export const nameInErrors = ({ metadata }: Pick<KubeObject, "metadata">): string =>
+  metadata.name || metadata.generateName || "Unknown";
+
+/** Refuses a request with 403. */
+export const refusal = (
+  { kind, object }: Pick<AdmissionRequest, "kind" | "object">,
+  why: string,
+): StatusError =>
+  forbidden({ group: kind.group, resource: kind.plural }, nameInErrors(object), why);
+
+/** Records a webhook's audit annotations, except those whose keys are invalid. */
+export function annotateFor(
+  webhook: string,
+  annotations: Readonly<Record<string, string>> | undefined,
+  { audit }: RequestContext,
+): void {
+  for (const [key, value] of Object.entries(annotations ?? {}))
+    if (audit && qualifiedName(`${webhook}/${key}`).length === 0)
+      audit.annotate(`${webhook}/${key}`, value);
+}

@@ -8,7 +8,7 @@ import { Opaque } from "../../../api/cel/model/values.ts";
 import type { AdmissionRequest } from "../../../api/gen/admission/v1.ts";
 import { dns1123Label, dns1123Subdomain } from "../../../api/names.ts";
 import { fieldRequirements, labelRequirements } from "../../../api/rules/selectors.ts";
-import type { Attributes, UserInfo } from "../../model/request.ts";
+import type { Attributes, Decision, UserInfo } from "../../model/request.ts";
 
 const type = (name: string) => opaque(`kubernetes.authorization.${name}`);
 const authorizerType = type("Authorizer");
@@ -19,7 +19,7 @@ const decisionType = type("Decision");
 
 export const authorizerTypes = { authorizer: authorizerType, resource: resourceType };
 
-type Allowed = (attributes: Attributes) => boolean;
+export type Authorize = (attributes: Attributes) => Decision;
 
 abstract class AuthzValue extends Opaque {
   equals(other: Opaque): boolean {
@@ -30,11 +30,11 @@ abstract class AuthzValue extends Opaque {
 class Authorizer extends AuthzValue {
   readonly type = authorizerType;
   readonly user: UserInfo;
-  readonly allowed: Allowed;
-  constructor(user: UserInfo, allowed: Allowed) {
+  readonly authorize: Authorize;
+  constructor(user: UserInfo, authorize: Authorize) {
     super();
     this.user = user;
-    this.allowed = allowed;
+    this.authorize = authorize;
   }
 }
 
@@ -61,33 +61,34 @@ class Check extends AuthzValue {
   }
 }
 
-class Decision extends AuthzValue {
+class DecisionValue extends AuthzValue {
   readonly type = decisionType;
-  readonly isAllowed: boolean;
-  constructor(isAllowed: boolean) {
+  readonly decision: Decision;
+  constructor(decision: Decision) {
     super();
-    this.isAllowed = isAllowed;
+    this.decision = decision;
   }
 }
 
-function serviceAccount({ allowed }: Authorizer, namespace: string, name: string): Authorizer {
+function serviceAccount({ authorize }: Authorizer, namespace: string, name: string): Authorizer {
   if (dns1123Subdomain(name).length > 0) throw new CelError("Invalid service account name");
   if (dns1123Label(namespace).length > 0) throw new CelError("Invalid service account namespace");
-  const groups = [
-    "system:serviceaccounts",
-    `system:serviceaccounts:${namespace}`,
-    "system:authenticated",
-  ];
-  return new Authorizer({ name: `system:serviceaccount:${namespace}:${name}`, groups }, allowed);
+  const groups = ["system:serviceaccounts", `system:serviceaccounts:${namespace}`];
+  return new Authorizer({ name: `system:serviceaccount:${namespace}:${name}`, groups }, authorize);
 }
 
 function pathCheck(authorizer: Authorizer, path: string): Check {
-  if (path === "") throw new CelError("path must not be empty");
+  if (path.trim() === "") throw new CelError("path must not be empty");
   return new Check(pathType, authorizer, { path });
 }
 
+function resourceCheck(group: Check, resource: string): Check {
+  if (resource.trim() === "") throw new CelError("resource must not be empty");
+  return group.withAttributes({ resource });
+}
+
 const decide = ({ authorizer, attributes }: Check, verb: string) =>
-  new Decision(authorizer.allowed({ ...attributes, user: authorizer.user, verb }));
+  new DecisionValue(authorizer.authorize({ ...attributes, user: authorizer.user, verb }));
 
 const unitCost = fixedCost(1);
 /**
@@ -103,6 +104,9 @@ const attributeSetter = (id: string, field: "subresource" | "namespace" | "name"
     (c: Check, value: string) => c.withAttributes({ [field]: value }),
     unitCost,
   );
+
+const decisionGetter = (id: string, result: typeof boolType, read: (decision: Decision) => Value) =>
+  memberOverload(id, [decisionType], result, (d: DecisionValue) => read(d.decision), unitCost);
 
 export const authorizerFunctions: Functions = {
   path: [
@@ -132,7 +136,7 @@ export const authorizerFunctions: Functions = {
       "groupcheck_resource",
       [groupType, stringType],
       resourceType,
-      (c: Check, resource: string) => c.withAttributes({ resource }),
+      resourceCheck,
       unitCost,
     ),
   ],
@@ -167,38 +171,29 @@ export const authorizerFunctions: Functions = {
       checkCost,
     ),
   ],
-  allowed: [
-    memberOverload(
-      "decision_allowed",
-      [decisionType],
-      boolType,
-      (d: Decision) => d.isAllowed,
-      unitCost,
-    ),
-  ],
-  // Authorizer errors and reasons are not exposed to CEL.
-  errored: [memberOverload("decision_errored", [decisionType], boolType, () => false, unitCost)],
-  error: [memberOverload("decision_error", [decisionType], stringType, () => "", unitCost)],
-  reason: [memberOverload("decision_reason", [decisionType], stringType, () => "", unitCost)],
+  allowed: [decisionGetter("decision_allowed", boolType, ({ allowed }) => allowed)],
+  errored: [decisionGetter("decision_errored", boolType, ({ error }) => error !== undefined)],
+  error: [decisionGetter("decision_error", stringType, ({ error = "" }) => error)],
+  reason: [decisionGetter("decision_reason", stringType, ({ reason }) => reason)],
 };
 
-export const authorizerValue = (user: UserInfo, allowed: Allowed): Value =>
-  new Authorizer(user, allowed);
+export const authorizerValue = (user: UserInfo, authorize: Authorize): Value =>
+  new Authorizer(user, authorize);
 
 /** The value of `authorizer.requestResource`. */
 export function requestResource(
   { requestResource: r, subResource, namespace, name }: AdmissionRequest,
   user: UserInfo,
-  allowed: Allowed,
+  authorize: Authorize,
 ): Value {
-  const { group = "", version = "", resource = "" } = r ?? {};
+  const { group = "", resource = "" } = r ?? {};
   const more = {
     ...(subResource && { subresource: subResource }),
     ...(namespace && { namespace }),
     ...(name && { name }),
   };
-  return new Check(resourceType, new Authorizer(user, allowed), {
+  return new Check(resourceType, new Authorizer(user, authorize), {
     path: "",
-    resource: { group, version, resource, ...more },
+    resource: { group, version: "*", resource, ...more },
   });
 }

@@ -1,7 +1,8 @@
 // CEL is evaluated synchronously, but authorization webhooks are asynchronous. An
 // expression that needs a webhook's decision is aborted, and evaluated again once the decision is
 // cached.
-import type { Attributes, AuthorizationCheck } from "../../model/request.ts";
+import type { Attributes, Decision } from "../../model/request.ts";
+import type { AdmissionSource } from "./admission.ts";
 
 class DecisionPending extends Error {
   readonly decision: Promise<unknown>;
@@ -12,19 +13,19 @@ class DecisionPending extends Error {
 }
 
 export class AuthorizationCache {
-  readonly #authorize: AuthorizationCheck;
-  readonly #cache = new Map<string, boolean>();
+  readonly #authorize: AdmissionSource["authorize"];
+  readonly #cache = new Map<string, Decision>();
 
-  constructor(authorize: AuthorizationCheck) {
+  constructor(authorize: AdmissionSource["authorize"]) {
     this.#authorize = authorize;
   }
 
   /** Backs the CEL variable `authorizer`. It may only be called within {@link evaluate}. */
-  readonly allowed = (attributes: Attributes): boolean => {
+  readonly authorize = (attributes: Attributes): Decision => {
     const key = JSON.stringify(attributes);
     const decision = this.#cache.get(key) ?? this.#authorize(attributes);
     if (decision instanceof Promise)
-      throw new DecisionPending(decision.then((allowed) => this.#cache.set(key, allowed)));
+      throw new DecisionPending(decision.then((made) => this.#cache.set(key, made)));
     return decision;
   };
 

@@ -24,7 +24,8 @@ import type { KubeObject } from "../../../api/object.ts";
 import { aggregateMessages } from "../../../api/status.ts";
 import type { Errors } from "../../../api/validation/errors.ts";
 import type { KubernetesVersion } from "../../../api/version.ts";
-import type { Attributes, UserInfo } from "../../model/request.ts";
+import type { UserInfo } from "../../model/request.ts";
+import type { Authorize } from "./authorizer.ts";
 import {
   authorizerFunctions,
   authorizerTypes,
@@ -240,17 +241,17 @@ export function reportCompileError(
 export function variablesOf(
   admissionRequest: admission.AdmissionRequest,
   user: UserInfo,
-  allowed: (attributes: Attributes) => boolean,
+  authorize: Authorize,
   more: { readonly params?: KubeObject; readonly namespace?: KubeObject } = {},
 ): Variables {
   const values: Readonly<Record<string, () => Value>> = {
     object: () => fromUntypedJson(admissionRequest.object),
     oldObject: () => fromUntypedJson(admissionRequest.oldObject),
-    request: () => fromJson(admissionRequest, request),
+    request: () => fromUntypedJson({ ...admissionRequest, uid: "", object: null, oldObject: null }),
     params: () => fromUntypedJson(more.params),
     namespaceObject: () => fromJson(more.namespace ?? null, namespace),
-    authorizer: () => authorizerValue(user, allowed),
-    "authorizer.requestResource": () => requestResource(admissionRequest, user, allowed),
+    authorizer: () => authorizerValue(user, authorize),
+    "authorizer.requestResource": () => requestResource(admissionRequest, user, authorize),
   };
   const cache = new Map<string, Value>();
   return (name) => {

@@ -1,14 +1,15 @@
 // Matches requests against a webhook's or policy's rules, namespace selector and
 // object selector (k8s.io/apiserver/pkg/admission/plugin/webhook/predicates).
+
 import type {
   MatchResources,
   NamedRuleWithOperations,
 } from "../../../api/gen/admissionregistration/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { type LabelSelector, labelSelectorAsSelector } from "../../../api/rules/selectors.ts";
-import { notFound } from "../../../api/status.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
 import type { AdmissionSource } from "./admission.ts";
+import { mustGetNamespace } from "./admission.ts";
 
 type Rules = readonly NamedRuleWithOperations[];
 
@@ -46,18 +47,26 @@ export async function matchRequest(
 ): Promise<Resource | undefined> {
   const { objects, rules, excluded } = criteria;
   const { object, old, operation, resource } = request;
+  // The options of a CONNECT have no labels, so even a negative selector does not match them.
+  const hasObject = operation === "create" || operation === "update";
   const isSelected = ({ metadata: { labels } }: KubeObject) => objects.matches(labels);
-  if (
-    !objects.isEverything &&
-    !(operation !== "delete" && isSelected(object)) &&
-    !(old && isSelected(old))
-  )
+  if (!objects.isEverything && !(hasObject && isSelected(object)) && !(old && isSelected(old)))
     return undefined;
-  const others = criteria.isExact ? [] : source.equivalentResources(resource);
+  const others = criteria.isExact ? [] : equivalentsOf(request, source);
   if (matchedVersion(excluded, request, others)) return undefined;
   const found = rules ? matchedVersion(rules, request, others) : resource;
   return found && (await matchesNamespaceSelector(criteria, request, source)) ? found : undefined;
 }
+
+/** The other versions that serve the request's resource and subresource. */
+const equivalentsOf = (
+  { resource, subresource }: AdmissionRequest,
+  source: AdmissionSource,
+): readonly Resource[] =>
+  source
+    .equivalentResources(resource)
+    .filter(({ info }) => info.kind === resource.info.kind)
+    .filter(({ info }) => !subresource || info.subresources.some((name) => name === subresource));
 
 /**
  * Returns the request's own version if a rule matches it, or else the first equivalent version that
@@ -109,7 +118,6 @@ async function matchesNamespaceSelector(
   if (isNamespace && !subresource) return namespaces.matches(object.metadata.labels);
   const name = isNamespace ? object.metadata.name : object.metadata.namespace;
   if (!name) return true;
-  const found = await source.get("", "namespaces", undefined, name);
-  if (!found) throw notFound({ resource: "namespaces" }, name);
+  const found = await mustGetNamespace(source, name);
   return namespaces.matches(found.metadata.labels);
 }

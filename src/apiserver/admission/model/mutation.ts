@@ -56,16 +56,17 @@ export async function replaceObject(
   const decoded = decode(next);
   if (deepEqual(decoded, decode(original))) return false;
   if (request.bodyKind) {
-    request.object = decoded;
+    // The metadata of a CONNECT's options names the target.
+    const { metadata } = request.operation === "connect" ? request.object : decoded;
+    request.object = { ...decoded, metadata };
     return true;
   }
   const { metadata } = request.object;
   const object = await fromMatchedVersion(decoded, matched, request.resource);
   checkNamespace(request.resource, object, metadata.namespace);
-  if (request.hasGeneratedName) object.metadata.name ??= metadata.name;
-  // The server owns these fields.
-  for (const field of ["uid", "creationTimestamp"] as const)
-    if (metadata[field]) object.metadata[field] = metadata[field];
+  // A mutator does not see these in a new object.
+  for (const field of request.old ? [] : (["uid", "creationTimestamp"] as const))
+    object.metadata[field] = metadata[field];
   if (!decodeManagers(object.metadata.managedFields)) {
     request.context.warn?.(INVALID_MANAGED_FIELDS);
     object.metadata.managedFields = metadata.managedFields;

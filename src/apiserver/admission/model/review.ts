@@ -1,5 +1,6 @@
 // Builds the AdmissionRequest for webhooks and CEL, with objects in the API version that they
 // matched.
+import { withEarlierNulls, writesNulls } from "../../../api/codec/earlier-nulls.ts";
 import type * as admission from "../../../api/gen/admission/v1.ts";
 import type { Kind } from "../../../api/kinds/model/kind.ts";
 import type { GroupVersionKind, KubeObject } from "../../../api/object.ts";
@@ -45,14 +46,18 @@ export async function fromMatchedVersion(
 const kindOf = ({ group, version, kind }: GroupVersionKind) => ({ group, version, kind });
 const resourceOf = ({ group, version, plural }: Kind) => ({ group, version, resource: plural });
 
-/** As upstream, the mutating phase sees a new object without its UID and generated name. */
-function withoutGeneratedIdentity(object: KubeObject, generated = false): KubeObject {
-  const { uid: _, name, ...metadata } = object.metadata;
-  return {
-    ...object,
-    metadata: { ...(!generated && { name }), ...metadata, creationTimestamp: null as never },
-  };
+/** As upstream, the mutating phase sees a new object without its UID and time of creation. */
+function withoutGeneratedIdentity(object: KubeObject): KubeObject {
+  const { uid: _, creationTimestamp: __, name, ...metadata } = object.metadata;
+  return { ...object, metadata: { ...(name && { name }), ...metadata } };
 }
+
+/** A client may omit the kind of a subresource's body. */
+const withKind = (object: KubeObject, { group, version, kind }: GroupVersionKind): KubeObject => ({
+  ...object,
+  kind,
+  apiVersion: group ? `${group}/${version}` : version,
+});
 
 /**
  * Strips `metadata` from connect options such as PodExecOptions. It only identifies the target
@@ -60,32 +65,43 @@ function withoutGeneratedIdentity(object: KubeObject, generated = false): KubeOb
  */
 const optionsOf = ({ metadata: _, ...options }: KubeObject) => options as KubeObject;
 
+/** The CreateOptions, UpdateOptions or DeleteOptions. A patch counts as one of the first two. */
+function operationOptions({ operation, context, deleteOptions }: AdmissionRequest): object {
+  const given = deleteOptions ?? context.sentOptions ?? { fieldManager: context.fieldManager };
+  return {
+    ...Object.fromEntries(Object.entries(given).filter(([, value]) => (value ?? "") !== "")),
+    kind: `${operation[0]!.toUpperCase()}${operation.slice(1)}Options`,
+    apiVersion: "meta.k8s.io/v1",
+    ...(context.dryRun && { dryRun: ["All"] }),
+  };
+}
+
 export async function buildAdmissionRequest(
   request: AdmissionRequest,
   matched: Resource,
   isMutating: boolean,
 ): Promise<admission.AdmissionRequest> {
-  const {
-    operation,
-    kind,
-    resource,
-    subresource,
-    bodyKind,
-    object,
-    old,
-    context,
-    hasGeneratedName,
-  } = request;
+  const { operation, kind, resource, subresource, bodyKind, object, old, context } = request;
   const { name: username, uid, groups, extra } = context.user;
   const { name, namespace } = object.metadata;
   const isNamespace = kind.group === "" && kind.kind === "Namespace";
   const isNew = isMutating && operation === "create" && !bodyKind;
-  const convert = (o: KubeObject) => (bodyKind ? o : toMatchedVersion(o, resource, matched));
+  const { version } = request.gates;
+  // Clients of these versions get null for some unset times.
+  const asServed = (o: KubeObject): KubeObject =>
+    writesNulls(version) && !bodyKind && !kind.definition
+      ? withEarlierNulls(version, matched.info.schema, o)
+      : o;
+  const convert = (o: KubeObject) =>
+    bodyKind ? withKind(o, bodyKind) : toMatchedVersion(o, resource, matched);
+  // By the validating phase, an unconditional update has the version that it replaces.
+  const resourceVersion = object.metadata.resourceVersion || old?.metadata.resourceVersion;
+  const written =
+    old && !isMutating ? { ...object, metadata: { ...object.metadata, resourceVersion } } : object;
   const newObject =
     operation === "delete"
       ? null
-      : await convert(operation === "connect" ? optionsOf(object) : object);
-  const action = operation[0]!.toUpperCase() + operation.slice(1);
+      : await convert(operation === "connect" ? optionsOf(object) : written);
   return {
     uid: randomUUID(),
     kind: kindOf(bodyKind ?? matched.info),
@@ -94,8 +110,8 @@ export async function buildAdmissionRequest(
     requestKind: kindOf(bodyKind ?? kind),
     requestResource: resourceOf(kind),
     ...(subresource && { requestSubResource: subresource }),
-    ...(name && !(isNew && hasGeneratedName) && { name }),
-    ...(isNamespace ? { namespace: name } : namespace && { namespace }),
+    ...(name && { name }),
+    ...(isNamespace && name ? { namespace: name } : namespace && { namespace }),
     operation: operation.toUpperCase(),
     userInfo: {
       username,
@@ -103,18 +119,9 @@ export async function buildAdmissionRequest(
       groups: [...groups],
       ...(extra && { extra: extra as Record<string, string[]> }),
     },
-    object: newObject && isNew ? withoutGeneratedIdentity(newObject, hasGeneratedName) : newObject,
-    oldObject: old ? await convert(old) : null,
+    object: newObject && asServed(isNew ? withoutGeneratedIdentity(newObject) : newObject),
+    oldObject: old ? asServed(await convert(old)) : null,
     dryRun: context.dryRun ?? false,
-    options:
-      operation === "connect"
-        ? null
-        : {
-            kind: `${action}Options`,
-            apiVersion: "meta.k8s.io/v1",
-            ...(context.dryRun && { dryRun: ["All"] }),
-            ...(operation !== "delete" &&
-              context.fieldManager && { fieldManager: context.fieldManager }),
-          },
+    options: operation === "connect" ? null : operationOptions(request),
   };
 }

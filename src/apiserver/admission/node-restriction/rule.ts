@@ -1,7 +1,9 @@
 // The types and helpers of NodeRestriction's rules.
-import { forbidden, notFound, type StatusError } from "../../../api/status.ts";
+
+import { notFound, type StatusError } from "../../../api/status.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
 import type { AdmissionSource } from "../model/admission.ts";
+import { refusal } from "../model/admission.ts";
 
 export interface NodeRequest {
   /** The name of the requesting node. */
@@ -13,12 +15,10 @@ export interface NodeRequest {
 /** Throws a StatusError to refuse the request. */
 export type Rule = (nodeRequest: NodeRequest) => Promise<void> | void;
 
-export function forbiddenError(
-  { request: { kind, object } }: Pick<NodeRequest, "request">,
+export const forbiddenError = (
+  { request }: Pick<NodeRequest, "request">,
   why: string,
-): StatusError {
-  return forbidden({ group: kind.group, resource: kind.plural }, object.metadata.name ?? "", why);
-}
+): StatusError => refusal(request, why);
 
 /** Gets an object that the request refers to. Throws 404 if it does not exist. */
 export async function mustGet<T>(

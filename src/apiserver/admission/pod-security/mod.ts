@@ -1,13 +1,17 @@
 // The PodSecurity plugin enforces, audits and warns about the standards in a namespace's labels
 // (k8s.io/pod-security-admission).
+
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { nameOfKind } from "../../../api/object.ts";
-import { forbidden, invalid } from "../../../api/status.ts";
+import { aggregateMessages, forbidden, invalid } from "../../../api/status.ts";
+import type { ErrorList } from "../../../api/validation/errors.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
 import type { AdmissionPluginFactory, AdmissionSource } from "../model/admission.ts";
+import type { PodSecurityDefaults } from "../model/configuration.ts";
 import type { Violation } from "./rule.ts";
 import {
+  arePrivileged,
   formatStandard,
   isSameStandard,
   isStricter,
@@ -17,8 +21,17 @@ import {
   type Standard,
 } from "./standards.ts";
 
-/** The subresources that can change a pod's spec. */
-const checkedSubresources = new Set(["", "ephemeralcontainers", "resize"]);
+/** The subresources that cannot change a pod's spec. Any other, even a new one, is checked. */
+const ignoredSubresources: ReadonlySet<string> = new Set([
+  "attach",
+  "binding",
+  "eviction",
+  "exec",
+  "log",
+  "portforward",
+  "proxy",
+  "status",
+]);
 /** The maximum number of existing pods that are checked when a namespace's level changes. */
 const MAX_PODS = 3000;
 
@@ -31,12 +44,37 @@ const checks = () => import("./checks.ts");
 /** The plugin's dependencies and configuration. */
 interface PluginContext extends Pick<AdmissionSource, "get" | "list" | "gates"> {
   readonly defaultPolicy: Policy;
-  isExempt(request: AdmissionRequest, spec: core.PodSpec): boolean;
+  readonly exemptions: PodSecurityDefaults["exemptions"];
 }
 
-async function policyIn(namespace: string, source: PluginContext): Promise<Policy> {
+const annotate = ({ context }: AdmissionRequest, key: string, value: string): void =>
+  context.audit?.annotate(PREFIX + key, value);
+
+/** The policy of the request's namespace. Undefined if the namespace or the user is exempt. */
+async function policyFor(
+  request: AdmissionRequest,
+  source: PluginContext,
+): Promise<ReturnType<typeof policyOf> | undefined> {
+  const { namespace = "" } = request.object.metadata;
+  if (source.exemptions.namespaces.includes(namespace)) {
+    annotate(request, "exempt", "namespace");
+    return undefined;
+  }
+  if (source.exemptions.usernames.includes(request.context.user.name)) {
+    annotate(request, "exempt", "user");
+    return undefined;
+  }
   const found = await source.get("", "namespaces", undefined, namespace);
-  return policyOf(found?.metadata.labels, source.defaultPolicy).policy;
+  return policyOf(found?.metadata.labels, source.defaultPolicy);
+}
+
+const hasExemptClass = ({ runtimeClassName }: core.PodSpec, source: PluginContext): boolean =>
+  !!runtimeClassName && source.exemptions.runtimeClasses.includes(runtimeClassName);
+
+function annotateErrors(request: AdmissionRequest, { list }: ErrorList): void {
+  const messages = list.map(({ field, message }) => `${field}: ${message}`);
+  if (messages.length > 0)
+    annotate(request, "error", `Failed to parse policy: ${aggregateMessages(messages)}`);
 }
 
 /** Describes the violations of a pod or template, if any. */
@@ -85,23 +123,16 @@ function isSignificant({ spec }: core.Pod, { spec: old }: core.Pod): boolean {
 
 async function checkPod(request: AdmissionRequest, source: PluginContext): Promise<void> {
   const { metadata, spec } = request.object as core.Pod;
-  if (source.isExempt(request, spec)) return;
-  const policy = await policyIn(metadata.namespace ?? "", source);
+  const applied = await policyFor(request, source);
+  if (!applied) return;
+  const { policy, errors } = applied;
   const { enforce } = policy;
-  const isFullyPrivileged = [enforce, policy.audit, policy.warn].every(
-    ({ level }) => level === "privileged",
-  );
-  if (
-    !isFullyPrivileged &&
-    request.old &&
-    !isSignificant(request.object as core.Pod, request.old as core.Pod)
-  )
-    return;
-  request.context.audit?.annotate(
-    "pod-security.kubernetes.io/enforce-policy",
-    formatStandard(enforce),
-  );
-  if (isFullyPrivileged) return;
+  if (errors.list.length === 0 && arePrivileged(enforce, policy.audit, policy.warn))
+    return annotate(request, "enforce-policy", "privileged:latest");
+  if (request.old && !isSignificant(request.object as core.Pod, request.old as core.Pod)) return;
+  if (hasExemptClass(spec, source)) return annotate(request, "exempt", "runtimeClass");
+  annotateErrors(request, errors);
+  annotate(request, "enforce-policy", formatStandard(enforce));
   await audit(request, policy, metadata, spec);
   const { violations } = await checks();
   const found = violations(enforce, request.gates, metadata, spec);
@@ -120,8 +151,12 @@ async function checkTemplate(
   spec: core.PodSpec,
   source: PluginContext,
 ): Promise<void> {
-  if (source.isExempt(request, spec)) return;
-  const policy = await policyIn(request.object.metadata.namespace ?? "", source);
+  const applied = await policyFor(request, source);
+  if (!applied) return;
+  const { policy, errors } = applied;
+  if (errors.list.length === 0 && arePrivileged(policy.audit, policy.warn)) return;
+  if (hasExemptClass(spec, source)) return annotate(request, "exempt", "runtimeClass");
+  annotateErrors(request, errors);
   await audit(request, policy, metadata, spec);
   await warn(request, policy, metadata, spec);
 }
@@ -137,16 +172,44 @@ async function checkNamespace(
   if (errors.list.length && JSON.stringify(errors.list) !== JSON.stringify(before?.errors.list))
     throw invalid(kind, name, errors.list);
   const { enforce } = policy;
-  if (
-    !before ||
-    !context.warn ||
-    enforce.level === "privileged" ||
-    isSameStandard(enforce, before.policy.enforce)
-  )
-    return;
-  if (enforce.minor === before.policy.enforce.minor && !isStricter(enforce, before.policy.enforce))
-    return;
-  for (const text of await existingPodWarnings(name, enforce, source)) context.warn(text);
+  if (!context.warn || (before && !mayRefuseMore(enforce, before.policy.enforce))) return;
+  if (source.exemptions.namespaces.includes(name)) {
+    const ignored = ignoredStandards(policy, labels, source.defaultPolicy);
+    if (ignored !== undefined)
+      context.warn(
+        `namespace ${JSON.stringify(name)} is exempt from Pod Security, and the policy (${ignored}) will be ignored`,
+      );
+  } else if (before) {
+    for (const text of await existingPodWarnings(name, enforce, source)) context.warn(text);
+  }
+}
+
+const mayRefuseMore = (next: Standard, old: Standard): boolean =>
+  next.level !== "privileged" && (next.minor !== old.minor || isStricter(next, old));
+
+/** What an exempt namespace's labels ask for. Undefined if that is nothing, or the default. */
+function ignoredStandards(
+  policy: Policy,
+  labels: Readonly<Record<string, string>> = {},
+  defaults: Policy,
+): string | undefined {
+  const modes = ["enforce", "audit", "warn"] as const;
+  const isDefault = (mode: keyof Policy): boolean =>
+    arePrivileged(policy[mode], defaults[mode]) || isSameStandard(policy[mode], defaults[mode]);
+  const restrictive = modes.filter((mode) => policy[mode].level !== "privileged");
+  if (restrictive.length === 0 || modes.every(isDefault)) return undefined;
+  return restrictive
+    .filter((mode) => PREFIX + mode in labels || `${PREFIX}${mode}-version` in labels)
+    .map((mode) => `${mode}=${formatStandard(policy[mode])}`)
+    .join(", ");
+}
+
+/** One pod of each controller comes first, so that a large workload does not hide the others. */
+function inCheckOrder(pods: readonly core.Pod[]): core.Pod[] {
+  const ownerOf = ({ metadata }: core.Pod): string | undefined =>
+    metadata.ownerReferences?.find(({ controller }) => controller)?.uid ?? metadata.uid;
+  const groups = [...Map.groupBy(pods, ownerOf).values()];
+  return [...groups.map((group) => group[0]!), ...groups.flatMap((group) => group.slice(1))];
 }
 
 /** Warnings about existing pods that violate the new standard. */
@@ -156,7 +219,8 @@ async function existingPodWarnings(
   source: PluginContext,
 ): Promise<string[]> {
   const { violations } = await checks();
-  const pods = [...source.list("", "pods", namespace)] as core.Pod[];
+  const all = [...source.list("", "pods", namespace)] as core.Pod[];
+  const pods = inCheckOrder(all.filter(({ spec }) => !hasExemptClass(spec, source)));
   const byReasons = new Map<string, string[]>();
   for (const { metadata, spec } of pods.slice(0, MAX_PODS)) {
     const reasons = violations(standard, source.gates, metadata, spec).map((v) => v.reason);
@@ -201,10 +265,7 @@ export const podSecurity: AdmissionPluginFactory = (
     list,
     gates,
     defaultPolicy: policyOf(Object.fromEntries(labels)).policy,
-    isExempt: ({ object, context }, spec) =>
-      namespaces.includes(object.metadata.namespace ?? "") ||
-      usernames.includes(context.user.name) ||
-      runtimeClasses.includes(spec.runtimeClassName ?? ""),
+    exemptions: { usernames, namespaces, runtimeClasses },
   };
   return { validate: (request) => checkRequest(request, source) };
 };
@@ -214,7 +275,7 @@ function checkRequest(request: AdmissionRequest, source: PluginContext): Promise
   if (operation === "delete") return;
   const name = nameOfKind(kind);
   if (name === "v1/Pod")
-    return checkedSubresources.has(subresource) ? checkPod(request, source) : undefined;
+    return ignoredSubresources.has(subresource) ? undefined : checkPod(request, source);
   if (subresource) return;
   if (name === "v1/Namespace") return checkNamespace(request, source);
   const { context } = request;

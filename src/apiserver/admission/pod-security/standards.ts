@@ -31,6 +31,9 @@ export const formatStandard = ({ level, minor }: Standard): string =>
 /** Whether `a` has a stricter level than `b`. Versions are ignored. */
 export const isStricter = (a: Standard, b: Standard): boolean =>
   levels.indexOf(a.level) > levels.indexOf(b.level);
+export const arePrivileged = (...standards: Standard[]): boolean =>
+  standards.every(({ level }) => level === "privileged");
+
 export const isSameStandard = (a: Standard, b: Standard): boolean =>
   a.level === b.level && a.minor === b.minor;
 
@@ -74,11 +77,10 @@ export function policyOf(
   const enforce = { ...defaultPolicy.enforce, ...found };
   const audit = { ...defaultPolicy.audit, ...read(labels, "audit", errors) };
   const warn = read(labels, "warn", errors);
-  // The warn level defaults to the enforced one, so that pod templates get warnings.
+  // Pod templates get warnings at the enforced level, unless the default level is stricter.
   const known = levels.some((l) => l === labels[`${PREFIX}enforce`]);
-  const fallback =
-    warn.level === undefined && known && enforce.level !== "privileged"
-      ? enforce
-      : defaultPolicy.warn;
+  const followsEnforce =
+    warn.level === undefined && known && isStricter(enforce, defaultPolicy.warn);
+  const fallback = followsEnforce ? enforce : defaultPolicy.warn;
   return { policy: { enforce, audit, warn: { ...fallback, ...warn } }, errors };
 }

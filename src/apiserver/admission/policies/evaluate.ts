@@ -92,12 +92,12 @@ async function denialsOf(
   if (!found) return denied;
   const admissionRequest = await buildAdmissionRequest(request, found.matchedResource, false);
   const namespace = await namespaceOf(request, source);
-  const decisions = new AuthorizationCache(source.allowed);
+  const decisions = new AuthorizationCache(source.authorize);
   const annotations = new Map<string, Set<string>>();
   for (const { binding, param } of found.bindingParams) {
     const { validationActions: actions = [] } = binding.spec;
     const bindingName = binding.metadata.name;
-    const variables = variablesOf(admissionRequest, request.context.user, decisions.allowed, {
+    const variables = variablesOf(admissionRequest, request.context.user, decisions.authorize, {
       params: param,
       namespace,
     });

@@ -9,6 +9,17 @@ import type { PolicySet } from "./bound.ts";
 
 const GROUP = "admissionregistration.k8s.io";
 
+const policyKinds: ReadonlySet<string> = new Set(
+  ["Mutating", "Validating"].flatMap((type) => [
+    `${type}AdmissionPolicy`,
+    `${type}AdmissionPolicyBinding`,
+  ]),
+);
+
+/** These are exempt from the policies in the API, or a faulty one could block its own deletion. */
+const isPolicyOrBinding = ({ kind }: AdmissionRequest): boolean =>
+  kind.group === GROUP && policyKinds.has(kind.kind);
+
 /**
  * Returns a function that lists a request's policies: static manifests first, then those in the
  * API.
@@ -33,9 +44,7 @@ function policySets(
         bindings: manifests.objectsOfKind(`${kind}Binding`),
         policies: manifests.objectsOfKind(kind),
       });
-    // Policies in the API do not apply to admission configurations. Otherwise a faulty policy could
-    // block its own deletion.
-    if (!policies || !bindings || request.kind.group === GROUP) return sets;
+    if (!policies || !bindings || isPolicyOrBinding(request)) return sets;
     policies.checkDecrypted();
     bindings.checkDecrypted();
     if (bindings.size > 0) sets.push({ policies: objects(policies), bindings: objects(bindings) });

@@ -1,10 +1,12 @@
 // Applies MutatingAdmissionPolicies in order
 // (k8s.io/apiserver/pkg/admission/plugin/policy/mutating).
+
 import type { MutatingAdmissionPolicyBinding } from "../../../api/gen/admissionregistration/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
-import { forbidden, StatusError } from "../../../api/status.ts";
+import { StatusError } from "../../../api/status.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
 import type { AdmissionSource, AdmitResult } from "../model/admission.ts";
+import { refusal } from "../model/admission.ts";
 import { AuthorizationCache } from "../model/decisions.ts";
 import {
   CostBudget,
@@ -41,19 +43,14 @@ const failure = (
   why: string,
   reason?: string,
 ): Failure => ({
-  message: `policy '${policy.name}'${binding ? ` with binding '${binding.metadata.name}'` : ""} denied request: ${why}`,
+  message: binding
+    ? `policy '${policy.name}' with binding '${binding.metadata.name}' denied request: ${why}`
+    : `policy "${policy.name}" denied request: ${why}`,
   reason,
 });
 
-function denialError(
-  { kind, object }: AdmissionRequest,
-  failures: readonly Failure[],
-): StatusError {
-  const { status } = forbidden(
-    { group: kind.group, resource: kind.plural },
-    object.metadata.name ?? "",
-    "",
-  );
+function denialError(request: AdmissionRequest, failures: readonly Failure[]): StatusError {
+  const { status } = refusal(request, "");
   const [{ message, reason = status.reason }] = failures as [Failure];
   return new StatusError({
     ...status,
@@ -125,12 +122,12 @@ async function invoke(
   shouldMutate: boolean,
 ) {
   const namespace = await namespaceOf(request, source);
-  const decisions = new AuthorizationCache(source.allowed);
+  const decisions = new AuthorizationCache(source.authorize);
   const buildVariables = async () => {
     const review = await buildAdmissionRequest(request, matchedResource, true);
     return {
       object: review.object,
-      variables: variablesOf(review, request.context.user, decisions.allowed, {
+      variables: variablesOf(review, request.context.user, decisions.authorize, {
         params: param,
         namespace,
       }),

@@ -270,3 +270,50 @@ test("a policy's status has type checking warnings (kubernetes#135155)", async (
     "spec.validations[1].expression",
   ]);
 });
+
+test("policies apply to webhook configurations, but not to policies and bindings", async () => {
+  const everything = { ...rule, apiGroups: ["*"], resources: ["*"], operations: ["*"] as never };
+  await policy({
+    matchConstraints: { resourceRules: [everything] },
+    validations: [{ expression: "false" }],
+  });
+  for (const type of ["mutating", "validating"]) {
+    const path = `${GROUP}/${type}webhookconfigurations`;
+    expect((await store(path, { metadata: { name: "a" } })).code).toBe(422);
+  }
+  const binding = await s.call("DELETE", `${GROUP}/validatingadmissionpolicybindings/b`);
+  expect(binding.code).toBe(200);
+});
+
+test("a policy sees a Service's allocated IP, a Binding, and the DeleteOptions", async () => {
+  const resources = ["services", "bindings"];
+  await policy({
+    matchConstraints: { resourceRules: [{ ...rule, resources, operations: ["*"] as never }] },
+    validations: [
+      { expression: "request.resource.resource != 'bindings'", message: "no bindings" },
+      { expression: "object == null || object.spec.clusterIP != ''" },
+      { expression: "request.options.?propagationPolicy.orValue('') != 'Orphan'" },
+    ],
+  });
+  const core = "/api/v1/namespaces/default";
+  const service = { metadata: { name: "a" }, spec: { ports: [{ port: 1 }] } };
+  expect((await store(`${core}/services`, service)).code).toBe(201);
+  const orphaning = await s.call("DELETE", `${core}/services/a`, { propagationPolicy: "Orphan" });
+  expect(orphaning.code).toBe(422);
+  const binding = { metadata: { name: "a" }, target: { name: "n" } };
+  expect((await s.call("POST", `${core}/bindings`, binding)).body.message).toEndWith("no bindings");
+});
+
+test("has() is false for a field that an update of a subresource leaves unset", async () => {
+  await policy({
+    matchConstraints: { resourceRules: [{ ...rule, resources: ["pods/status"] }] },
+    validations: [{ expression: "!has(object.metadata.ownerReferences)" }],
+  });
+  const core = "/api/v1/namespaces/default";
+  await store(`${core}/serviceaccounts`, { metadata: { name: "a" } });
+  const spec = { serviceAccountName: "a", containers: [{ name: "a", image: "a" }] };
+  await store(`${core}/pods`, { metadata: { name: "a" }, spec } as never);
+  const status = { phase: "Running" };
+  const merge = "application/merge-patch+json";
+  expect((await s.call("PATCH", `${core}/pods/a/status`, { status }, merge)).code).toBe(200);
+});

@@ -61,15 +61,14 @@ function kindsOf(
   const found = (matchConstraints?.resourceRules ?? []).flatMap((rule) =>
     withoutWildcards(rule.apiGroups).flatMap((group) =>
       withoutWildcards(rule.apiVersions).flatMap((version) =>
-        withoutWildcards(rule.resources)
-          .filter((plural) => !plural.includes("/"))
+        (rule.resources ?? [])
+          .toSorted()
           .flatMap((plural) => resources.find(group, version, plural)?.info ?? []),
       ),
     ),
   );
-  return [...new Set(found)]
-    .sort((a, b) => (apiVersion(a) + a.kind < apiVersion(b) + b.kind ? -1 : 1))
-    .slice(0, MAX_KINDS);
+  const keyOf = ({ group, version, kind }: Kind): string => `${group} ${version} ${kind}`;
+  return [...new Set(found)].slice(0, MAX_KINDS).sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
 }
 
 function typeOf(kind: Kind, resources: Resources) {

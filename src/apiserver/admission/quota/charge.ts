@@ -69,6 +69,10 @@ export function charge(
   };
 }
 
+/** Whether a write uses more of any resource than the stored object does. */
+export const consumesMore = ({ evaluator, object, old, now }: QuotaRequest): boolean =>
+  usageIncrease(evaluator.usage(object, now), old && evaluator.usage(old, now)).size > 0;
+
 /** The increase in usage. Decreases are left to the quota controller. */
 function usageIncrease(usage: Quantities, before: Quantities | undefined): Quantities {
   const added: Quantities = new Map();

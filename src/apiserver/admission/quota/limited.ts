@@ -1,10 +1,12 @@
 // Limited resources, which may only be consumed under a covering quota
 // (https://kubernetes.io/docs/concepts/policy/resource-quotas/#limit-priority-class-consumption-by-default).
-import { deepEqual } from "../../../api/equal.ts";
+
 import type * as core from "../../../api/gen/core/v1.ts";
-import type { KubeObject } from "../../../api/object.ts";
-import { type Evaluator, inScopes } from "../../../api/rules/quota/mod.ts";
+import { inScopes } from "../../../api/rules/quota/mod.ts";
+import type { AdmissionRequest } from "../../registry/registry.ts";
+import { refusal } from "../model/admission.ts";
 import type { LimitedResource } from "../model/configuration.ts";
+import { consumesMore, type QuotaRequest } from "./charge.ts";
 
 type Scope = core.ScopedResourceSelectorRequirement;
 
@@ -17,29 +19,38 @@ const scopesOf = ({ spec }: core.ResourceQuota): Scope[] => [
 const formatScope = ({ scopeName, operator, values = [] }: Scope) =>
   `{${scopeName} ${operator} [${values.join(" ")}]}`;
 
-/** The denial message, or undefined if quotas cover all limited resources. */
-export function insufficientQuotaMessage(
+/** Throws unless quotas cover all the limited resources that a write consumes. */
+export function checkCoverage(
+  request: AdmissionRequest,
+  write: QuotaRequest,
   limited: readonly LimitedResource[],
-  evaluator: Evaluator,
-  object: KubeObject,
   quotas: readonly core.ResourceQuota[],
-  now: number,
-): string | undefined {
-  const parts = limited.flatMap(({ matchContains = [] }) => matchContains);
-  const names = [...evaluator.usage(object, now).keys()].filter((name) =>
-    parts.some((part) => name.includes(part)),
-  );
-  const covering = quotas
+): void {
+  const { evaluator, object, now } = write;
+  if (!consumesMore(write)) return;
+  const { group, plural } = request.kind;
+  const parts = limited
+    .filter(({ apiGroup = "", resource }) => apiGroup === group && resource === plural)
+    .flatMap(({ matchContains = [] }) => matchContains);
+  const covered = quotas
     .filter(({ spec }) => inScopes(evaluator, spec, object))
     .flatMap(({ status }) => Object.keys(status?.hard ?? {}));
-  const missing = names.filter((name) => !covering.includes(name)).sort();
-  if (missing.length) return `insufficient quota to consume: ${missing.join(",")}`;
-  const scopes = limited
+  const missing = [...evaluator.usage(object, now)]
+    .filter(([name, { nano }]) => nano > 0n && parts.some((part) => name.includes(part)))
+    .map(([name]) => name)
+    .filter((name) => !covered.includes(name));
+  if (missing.length > 0)
+    throw refusal(request, `insufficient quota to consume: ${missing.sort().join(",")}`);
+
+  const matches = (scope: Scope): boolean => evaluator.matchesScope?.(scope, object) ?? false;
+  const coveredScopes = quotas.flatMap(scopesOf).filter(matches);
+  const missingScopes = limited
     .flatMap(({ matchScopes = [] }) => matchScopes)
-    .filter((scope) => evaluator.matchesScope?.(scope, object));
-  const covered = quotas.flatMap(scopesOf);
-  const uncoveredScopes = scopes.filter((scope) => !covered.some((c) => deepEqual(c, scope)));
-  return uncoveredScopes.length
-    ? `insufficient quota to match these scopes: [${uncoveredScopes.map(formatScope).join(" ")}]`
-    : undefined;
+    .filter(matches)
+    .filter(({ scopeName }) => !coveredScopes.some((scope) => scope.scopeName === scopeName));
+  if (missingScopes.length > 0)
+    throw refusal(
+      request,
+      `insufficient quota to match these scopes: [${missingScopes.map(formatScope).join(" ")}]`,
+    );
 }

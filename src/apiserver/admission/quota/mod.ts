@@ -1,4 +1,5 @@
 // The ResourceQuota plugin, which limits a namespace's total usage.
+
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { type DeviceLookup, evaluatorOf } from "../../../api/rules/quota/mod.ts";
@@ -7,7 +8,7 @@ import type { AdmissionRequest } from "../../registry/registry.ts";
 import { emptyTxnPart, mergeTxnParts } from "../../storage/txn-part.ts";
 import type { AdmissionPluginFactory, AdmissionSource } from "../model/admission.ts";
 import { charge, QuotaExceeded, type QuotaRequest } from "./charge.ts";
-import { insufficientQuotaMessage } from "./limited.ts";
+import { checkCoverage } from "./limited.ts";
 
 function devicesOf(source: AdmissionSource): DeviceLookup | undefined {
   if (!source.gates.enabled("DRAExtendedResource")) return undefined;
@@ -51,22 +52,11 @@ export const resourceQuota: AdmissionPluginFactory = (
     const { kind, resource, object, attempt, context } = request;
     const { name = "", namespace = "" } = object.metadata;
     const quotas = () => [...source.list("", "resourcequotas", namespace)];
-    const limitedResources = limited.filter(
-      (l) => l.resource === kind.plural && (l.apiGroup ?? "") === kind.group,
-    );
     const write =
-      quotas().length + limitedResources.length > 0 ? quotaRequestOf(request, source) : undefined;
+      quotas().length + limited.length > 0 ? quotaRequestOf(request, source) : undefined;
     if (!write) return;
-    const why =
-      limitedResources.length &&
-      insufficientQuotaMessage(
-        limitedResources,
-        write.evaluator,
-        object,
-        quotas() as core.ResourceQuota[],
-        write.now,
-      );
-    if (why) throw forbidden({ group: kind.group, resource: kind.plural }, name, why);
+    if (limited.length > 0)
+      checkCoverage(request, write, limited, quotas() as core.ResourceQuota[]);
     if (quotas().length === 0) return;
     const withUsage = (quota: KubeObject): KubeObject | undefined => {
       const { status } = quota as core.ResourceQuota;

@@ -1,9 +1,11 @@
 // Calls one admission webhook, and distinguishes denials from failures.
+
 import type { AdmissionResponse } from "../../../api/gen/admission/v1.ts";
 import { badRequest, internalError } from "../../../api/status.ts";
 import { logger } from "../../../platform/log.ts";
 import type { RequestContext } from "../../model/request.ts";
 import type { AdmissionSource } from "../model/admission.ts";
+import { annotateFor } from "../model/admission.ts";
 import type { Invocation } from "./hooks.ts";
 import {
   decodeReview,
@@ -55,8 +57,7 @@ export async function call(
         throw new Error(`failed to call webhook: ${error.message}`);
       });
     response = verifyResponse(answer, apiVersion, admissionRequest.uid, isMutating);
-    for (const [key, value] of Object.entries(response.auditAnnotations ?? {}))
-      context.audit?.annotate(`${name}/${key}`, value);
+    annotateFor(name, response.auditAnnotations, context);
     for (const text of response.warnings ?? []) context.warn?.(text);
     operations = isMutating && response.allowed ? operationsOf(response) : [];
   } catch (error) {

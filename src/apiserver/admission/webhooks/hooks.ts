@@ -74,8 +74,8 @@ export async function invocationOf(
   const matchedResource = await matchRequest(hook.criteria, request, source);
   if (!matchedResource) return undefined;
   const admissionRequest = await buildAdmissionRequest(request, matchedResource, isMutating);
-  const decisions = new AuthorizationCache(source.allowed);
-  const variables = variablesOf(admissionRequest, request.context.user, decisions.allowed);
+  const decisions = new AuthorizationCache(source.authorize);
+  const variables = variablesOf(admissionRequest, request.context.user, decisions.authorize);
   const met = await decisions.evaluate(() =>
     evaluateMatchConditions(hook.conditions, variables, hook.webhook.failurePolicy),
   );

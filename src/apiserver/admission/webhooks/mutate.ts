@@ -93,7 +93,7 @@ async function patch(
 ): Promise<boolean> {
   let next: unknown;
   try {
-    if (request.operation === "delete" || request.operation === "connect")
+    if (request.operation === "delete")
       throw internalError(
         `admission webhook ${JSON.stringify(hook.webhook.name)} attempted to modify the object, which is not supported for this operation`,
       );
