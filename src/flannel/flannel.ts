@@ -2,6 +2,7 @@
 // and keeps the routes to other hosts in line with their leases.
 import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { formatNetwork, type Network } from "../api/rules/ip.ts";
+import { staleCacheMetric } from "../client/stale-cache-metric.ts";
 import { readSubnetFile } from "../network/flannel-subnet-file.ts";
 import { isInside } from "../network/kernel/routes.ts";
 import { Resync } from "../network/resync.ts";
@@ -53,6 +54,7 @@ export interface FlannelOptions extends Partial<Settings<typeof flannelOptions>>
 
 /** Milliseconds between attempts to join the network again. */
 const RETRY_DELAY = 1000;
+const WAITING_FOR_PEERS = "waiting for the routes to the other hosts";
 
 /** One registration with the network. It ends when the interface changes or the lease is lost. */
 interface Session {
@@ -116,12 +118,16 @@ export class Flannel implements Component {
   }
 
   notReady(): string | undefined {
-    return this.#notReadyReason ?? this.#options.subnets.notReady();
+    const ofStore = this.#options.subnets.notReady();
+    return this.#notReadyReason === WAITING_FOR_PEERS
+      ? (ofStore ?? WAITING_FOR_PEERS)
+      : (this.#notReadyReason ?? ofStore);
   }
 
   /** Returns the metrics in the Prometheus text format. */
   metrics(): string {
-    return this.#metrics.text() + (this.#backend?.metrics?.() ?? "");
+    const stale = staleCacheMetric(this.#options.subnets.notReady());
+    return this.#metrics.text() + stale + (this.#backend?.metrics?.() ?? "");
   }
 
   /** Routes and devices stay in the kernel, so that pods remain connected. */
@@ -199,7 +205,7 @@ export class Flannel implements Component {
         backend.mtu,
         this.#traffic?.masquerade ?? false,
       );
-      this.#notReadyReason = undefined;
+      this.#notReadyReason = WAITING_FOR_PEERS;
       return { external, backend, ownLease, networks, traffic, firewallNetworks };
     } catch (error) {
       await backend.stop();
@@ -299,7 +305,10 @@ export class Flannel implements Component {
       this.#outsideSubnets.filter((subnet) => !isInside(subnet, [...networks, ...outside])),
     );
     this.#outsideSubnets = outside;
-    return backend.syncPeers(peerLeases);
+    // One bad lease fails the sync, but the other hosts have their routes.
+    return backend.syncPeers(peerLeases).finally(() => {
+      if (this.#notReadyReason === WAITING_FOR_PEERS) this.#notReadyReason = undefined;
+    });
   }
 
   /** A failure is not fatal, because the firewall may already accept pod traffic. */

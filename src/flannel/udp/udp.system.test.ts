@@ -49,6 +49,21 @@ describe.skipIf(lacks(...hosts))("udp", () => {
     expect(await apply()).toEqual([[], [], []]);
   });
 
+  test("a packet that arrives before the peers are known waits for them", async () => {
+    await udp();
+    for (const backend of backends.splice(0)) await backend.stop();
+    const { apply } = await connect(hosts, ({ external, ip, netns }) => {
+      backends.push(new Udp({ config, external, ip, namespace: netns }));
+      return backends.at(-1)!;
+    });
+    const sent = () => hosts[0]!.runInPod("grep", "^Icmp: [0-9]", "/proc/net/snmp");
+    const before = await sent();
+    const ping = hosts[0]!.runInPod("busybox", "ping", "-c", "1", "-W", "20", "10.244.2.10");
+    await until("the ping", async () => (await sent()) !== before);
+    await apply();
+    expect(await ping).toContain("1 packets received");
+  });
+
   test("the workers use no CPU once a burst of packets has ended", async () => {
     await udp();
     await hosts[0]!.runInPod("busybox", "ping", "-A", "-q", "-c", "200", "10.244.2.10");

@@ -67,7 +67,8 @@ const bytesOf = ({ family, value }: Address) => {
 interface Running {
   tun: Tun;
   socket: DatagramSocket;
-  dataPath: DataPath;
+  /** Undefined until the peers are known. */
+  dataPath: DataPath | undefined;
 }
 
 /**
@@ -103,6 +104,7 @@ export class Udp implements Backend {
   readonly #memory = new OverlayMemory();
   #running: Running | undefined;
   #ownLease: Lease | undefined;
+  #knowsPeers = false;
 
   constructor(options: UdpOptions) {
     const { external, config } = options;
@@ -158,6 +160,7 @@ export class Udp implements Backend {
       networks,
       [...hops.keys()].map((host) => socketAddress(bytesOf(parseAddress(host)!), port)),
     );
+    this.#knowsPeers = true;
     const changes = await this.#ensureDevice(errors);
     if (errors.length > 0) throw new Error(errors.join("; "));
     return changes;
@@ -171,7 +174,7 @@ export class Udp implements Backend {
     const running = this.#running;
     if (!running) return;
     this.#running = undefined;
-    await running.dataPath.stop();
+    await running.dataPath?.stop();
     closeSync(running.tun.fd);
     closeDescriptor(running.socket.fd);
   }
@@ -183,12 +186,16 @@ export class Udp implements Backend {
     const listState = () => ip.list("ip", [`address show dev ${device}`, "route show table all"]);
     let [links, routes] = await listState();
     const changes: string[] = [];
-    if (!this.#running?.dataPath.running || links!.rows.length === 0) {
+    if (!this.#running || this.#running.dataPath?.running === false || links!.rows.length === 0) {
       await this.stop();
       this.#running = this.#start();
       changes.push(`created device ${device}`);
       [links, routes] = await listState();
     }
+    const running = this.#running;
+    // Without routes, the worker would answer that no other host exists. Packets queue meanwhile.
+    if (running && this.#knowsPeers)
+      running.dataPath ??= new DataPath(this.#memory, running.tun.fd, running.socket.fd);
     const [link] = links!.rows as ListedDevice[];
     const listedRoutes = routes!.rows as ListedRoute[];
     const networks = [config.ipv4, config.ipv6].flatMap((range) => (range ? [range.network] : []));
@@ -230,6 +237,6 @@ export class Udp implements Backend {
       (tun.tcpOffload ? L.OFFLOAD_HEADER : 0) |
       (tun.udpOffload ? L.OFFLOAD_DATAGRAMS : 0) |
       (socket.supportsGso ? L.OFFLOAD_SEGMENT : 0);
-    return { tun, socket, dataPath: new DataPath(this.#memory, tun.fd, socket.fd) };
+    return { tun, socket, dataPath: undefined };
   }
 }
