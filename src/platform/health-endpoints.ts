@@ -7,7 +7,7 @@ export interface MonitoredComponent {
   livenessPaths?: readonly string[];
   /** Why the component is not ready. */
   notReady(): string | undefined;
-  /** Why its view may be stale, although it serves. That fails only /readyz. */
+  /** Why its view may be stale. /readyz then fails, and /healthz passes, since a restart is no help. */
   apiProblem?(): string | undefined;
   /** Prometheus text format. */
   metrics?(): string;
@@ -29,8 +29,9 @@ export function healthEndpoints(component: MonitoredComponent): (path: string) =
   const results = new HealthResults();
   const check = (path: string): string | undefined => {
     const isPing = (component.livenessPaths ?? ["/livez"]).includes(path);
-    const stale = path === "/readyz" ? component.apiProblem?.() : undefined;
-    const problem = isPing ? undefined : (component.notReady() ?? stale);
+    const stale = component.apiProblem?.();
+    const passes = isPing || (path === "/healthz" && stale !== undefined);
+    const problem = passes ? undefined : (component.notReady() ?? stale);
     results.add(isPing ? "ping" : "ready", path.slice(1), problem === undefined);
     return problem;
   };

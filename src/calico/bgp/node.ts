@@ -66,6 +66,10 @@ export class BgpNode implements Component {
     );
   }
 
+  apiProblem(): string | undefined {
+    return this.#bgp && this.#o.source.syncError();
+  }
+
   /** Returns the status for a CalicoNodeStatus, or undefined while no speaker runs. */
   report(classes: readonly ReportClass[]): NodeReport | undefined {
     return this.#bgp && nodeReport(this.#bgp.controlContext(), classes);

@@ -13,6 +13,7 @@ import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import type { Logger } from "../../platform/log.ts";
 import { backoffDelay } from "../../platform/time/backoff.ts";
 import { type Clock, type Timer, wait } from "../../platform/time/clock.ts";
+import { waitForServices } from "../model/wait-for-services.ts";
 import { NAMESPACE_PROFILE_PREFIX, type Profile } from "../resources/workloads.ts";
 import { watchClusterDns } from "./cluster-dns.ts";
 import {
@@ -25,11 +26,10 @@ import { type HostBackend, withHostBackends } from "./convert/host-backends.ts";
 import { memberOfSlice, referencesServices } from "./convert/services.ts";
 import { Dataplane, type DataplaneOptions } from "./dataplane.ts";
 import { Endpoints } from "./endpoints.ts";
-import { actionFor } from "./flows.ts";
+import { FlowScanner } from "./flow-scanner.ts";
 import { Graph } from "./graph/graph.ts";
 import type { Metrics } from "./metrics.ts";
 import type { Member, Policy, Tier } from "./model/types.ts";
-import { DENIED_MARK } from "./rules/base.ts";
 import type { PodGuards } from "./rules/guards.ts";
 import type { Failsafe } from "./rules/hosts.ts";
 import { StoredEndpoints } from "./stored-endpoints.ts";
@@ -43,6 +43,8 @@ export interface EnforcementOptions extends DataplaneOptions {
   hasStoredEndpoints: boolean;
   /** Without it, stored endpoints get no routes. */
   setSysctl?: (key: string, value: string) => void;
+  /** Why the watch of policies fails, if it does. */
+  policyProblem: () => string | undefined;
   ownAddresses: () => ReadonlySet<string>;
   ownInterfaces: () => Interfaces;
   clock: Clock;
@@ -53,8 +55,6 @@ export interface EnforcementOptions extends DataplaneOptions {
 /** Milliseconds for which changes are batched before a sync. */
 const DEBOUNCE = 2;
 const retryBackoff = { initial: 100, max: 30_000 };
-/** The delay before conntrack is scanned, which batches several changes. */
-const CONNTRACK_SCAN_DELAY = 20;
 /** Milliseconds between checks of which interface has a host endpoint's address. */
 const INTERFACE_POLL = 1000;
 
@@ -69,7 +69,7 @@ export class Enforcement {
   readonly #hostEndpoints = new Map<string, CalicoHostEndpoint>();
   #routes: WorkloadRoutes | undefined;
   #guards: PodGuards = {};
-  readonly #conntrack: Conntrack;
+  readonly #flows: FlowScanner;
   readonly #abort = new AbortController();
   /** The policies before host backends are added. */
   readonly #policies = new Map<string, Policy>();
@@ -85,9 +85,6 @@ export class Enforcement {
   #nextSync: Promise<void> | undefined;
   #failures = 0;
   #syncError: string | undefined = "waiting for the pod cache to sync";
-  #conntrackScan: Promise<void> | undefined;
-  /** The addresses that workloads have given up since the last conntrack scan. */
-  #releasedAddresses = new Set<string>();
   #slices: Informer<discoveryV1.EndpointSlice> | undefined;
   #resync: Resync | undefined;
   #unwatchNetwork: (() => Promise<void>) | undefined;
@@ -96,7 +93,6 @@ export class Enforcement {
   constructor(options: EnforcementOptions) {
     this.#o = options;
     this.#dataplane = new Dataplane(options);
-    this.#graph.onAddressReleased = (address) => this.#releasedAddresses.add(address);
     this.#endpoints = new Endpoints(
       options.informers,
       this.#graph,
@@ -114,11 +110,19 @@ export class Enforcement {
         },
         onProfile: (name, profile) => this.#inheritProfile(name, profile),
       });
-    this.#conntrack = new Conntrack(
-      options.commandPrefix ?? [],
-      options.log,
-      "existing connections that a new policy denies stay open",
-    );
+    this.#flows = new FlowScanner({
+      ...options,
+      graph: this.#graph,
+      conntrack: new Conntrack(
+        options.commandPrefix ?? [],
+        options.log,
+        "existing connections that a new policy denies stay open",
+      ),
+      canMark: this.#dataplane.canMark,
+      deniesNothing: () => !this.#stored && this.#graph.counts.activePolicies === 0,
+      isStale: () => (options.policyProblem() ?? this.apiProblem) !== undefined,
+      signal: this.#abort.signal,
+    });
     this.#failureLog = new FailureLog({
       log: this.#o.log,
       clock: this.#o.clock,
@@ -127,20 +131,25 @@ export class Enforcement {
     });
   }
 
+  get apiProblem(): string | undefined {
+    return this.#o.informers.trouble;
+  }
+
   get syncError(): string | undefined {
-    return this.#o.informers.trouble ?? this.#syncError ?? this.#routes?.problem;
+    return this.apiProblem ?? this.#syncError ?? this.#routes?.problem;
   }
 
   /** The first sync waits for `previousTeardown`. */
   start(previousTeardown: Promise<void>): void {
     this.ready = (async () => {
+      const dnsSynced = watchClusterDns(this.#o.informers, (backends) => {
+        this.#hostBackends = backends;
+        for (const [name, policy] of this.#policies) this.setPolicy(name, policy);
+      });
       const cachesSynced = Promise.all([
         this.#endpoints.start(),
         this.#stored?.start(),
-        watchClusterDns(this.#o.informers, (backends) => {
-          this.#hostBackends = backends;
-          for (const [name, policy] of this.#policies) this.setPolicy(name, policy);
-        }),
+        this.#stored ? waitForServices(dnsSynced, this.#o.clock) : dnsSynced,
       ]);
       this.#o.informers.start();
       await Promise.race([cachesSynced, this.#whenAborted()]);
@@ -207,13 +216,8 @@ export class Enforcement {
     this.#interfacePoll?.cancel();
     this.#endpoints.stop();
     await this.#o.informers.stop();
-    await Promise.all([
-      this.ready,
-      this.#nextSync,
-      this.#currentSync,
-      this.#conntrackScan,
-      this.#resync?.stopped,
-    ]);
+    await Promise.all([this.ready, this.#nextSync, this.#currentSync, this.#resync?.stopped]);
+    await this.#flows.stopped();
     await this.#unwatchNetwork?.();
     await this.#routes?.stop();
   }
@@ -349,7 +353,7 @@ export class Enforcement {
       this.#failures = 0;
       this.#failureLog.succeeded();
       this.#syncError = undefined;
-      if (changes > 0 || this.#releasedAddresses.size > 0) this.#scheduleConntrackScan();
+      this.#flows.synced(changes);
       if (changes === 0) return;
       const ms = clock.elapsed() - calculated;
       metrics.recordApply(ms / 1000);
@@ -361,51 +365,6 @@ export class Enforcement {
       this.#failureLog.failed("Failed to apply network policies; will retry", error, {
         table: this.#o.tableName,
       });
-    }
-  }
-
-  /** Schedules the end of denied connections. A change during a scan triggers another. */
-  #scheduleConntrackScan(): void {
-    const { clock, log } = this.#o;
-    const before = this.#conntrackScan;
-    if (before && this.#isConntrackScanScheduled) return;
-    this.#isConntrackScanScheduled = true;
-    this.#conntrackScan = (async () => {
-      await before;
-      await wait(clock, CONNTRACK_SCAN_DELAY, this.#abort.signal);
-      this.#isConntrackScanScheduled = false;
-      const releasedAddresses = this.#releasedAddresses;
-      this.#releasedAddresses = new Set();
-      const deniesNothing = !this.#stored && this.#graph.counts.activePolicies === 0;
-      if (this.#abort.signal.aborted || deniesNothing) return;
-      try {
-        await this.#scanConntrack(releasedAddresses);
-      } catch (error) {
-        log.error(
-          "Failed to delete conntrack entries for connections that policies now deny",
-          error,
-        );
-      }
-    })();
-  }
-  #isConntrackScanScheduled = false;
-
-  async #scanConntrack(releasedAddresses: ReadonlySet<string>): Promise<void> {
-    const canMark = await this.#dataplane.canMark;
-    const localAddresses = this.#o.ownAddresses();
-    for (const family of ["IPv4", "IPv6"] as const) {
-      const scan = { graph: this.#graph, family, localAddresses, releasedAddresses, canMark };
-      const flows = await this.#conntrack.list(family);
-      const {
-        forget = [],
-        end = [],
-        block = [],
-        unblock = [],
-      } = Object.groupBy(flows, (flow) => actionFor(scan, flow));
-      await this.#conntrack.delete(family, [...forget, ...end]);
-      await this.#conntrack.mark(family, block, DENIED_MARK, DENIED_MARK);
-      await this.#conntrack.mark(family, unblock, 0, DENIED_MARK);
-      this.#o.metrics.recordTerminatedFlows(end.length + block.length);
     }
   }
 

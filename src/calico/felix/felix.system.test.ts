@@ -14,6 +14,7 @@ import { logger } from "../../platform/log.ts";
 import { sh, TestNode } from "../../proxy/testing.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { lacks } from "../../testing/needs.ts";
+import { ANSWER_TIMEOUT, TrafficAgent } from "../../testing/traffic/agent.ts";
 import { until } from "../../testing/until.ts";
 import { cleanup, Felix } from "./mod.ts";
 
@@ -169,6 +170,23 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
     expect(await connects(2, "10.99.0.1")).toBe(true);
     await drop("none");
     await until("pod 1 may again", () => reaches(1, node.podIP(0)));
+  });
+
+  test("a connection outlasts a default-deny policy that is followed by one that allows it", async () => {
+    const agentIn = (i: number) => new TrafficAgent((command) => [...node.prefix(i), ...command]);
+    await using server = agentIn(2);
+    await using client = agentIn(1);
+    const target = { protocol: "tcp", ip: node.podIP(2), port: 9000 } as const;
+    await server.call("serve", target.ip, target.port, "pod2");
+    const ask = () => client.call("ask", "open", target, ANSWER_TIMEOUT);
+    expect(await ask()).toBe("pod2");
+    const podSelector = { matchLabels: { app: "other" } };
+    await policy("deny", { podSelector });
+    const entry = () => node.in("node", "conntrack", "-L", "-p", "tcp", "--dport", "9000");
+    await until("the denial", async () => !(await entry()).includes("mark=0 "));
+    await policy("allow", { podSelector, ingress: [{}] });
+    expect(await ask()).toBe("pod2");
+    await Promise.all([drop("deny"), drop("allow")]);
   });
 
   test.skipIf(lacks("busybox"))("a running ping ends when a policy forbids it", async () => {

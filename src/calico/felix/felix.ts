@@ -170,6 +170,10 @@ export class Felix implements Component {
       : (this.#informers.trouble ?? this.#notReadyReason ?? this.#enforcement?.syncError);
   }
 
+  apiProblem(): string | undefined {
+    return this.#informers.trouble ?? this.#enforcement?.apiProblem;
+  }
+
   /** The stored objects that are not in force as they are written. */
   get findings(): ComponentFinding[] {
     if (!this.#started) return [];
@@ -327,6 +331,7 @@ export class Felix implements Component {
       ...this.#options,
       hasStoredEndpoints: this.#hasStoredEndpoints,
       failsafe: this.#failsafe(),
+      policyProblem: () => this.#informers.trouble,
       ownAddresses: this.#options.ownAddresses ?? ownAddresses,
       ownInterfaces: this.#options.ownInterfaces ?? ownInterfaces,
       informers: new InformerFactory(transport, { clock: this.#clock, log: this.#log }),

@@ -23,9 +23,10 @@ export interface FlowScan {
  * - forget: one end no longer exists, and the entry is deleted.
  * - end: the flow is denied, and the entry is deleted.
  * - block: the flow is denied, and the entry gets `DENIED_MARK`.
+ * - suspend: the same for a TCP connection, which ends if the denial lasts.
  * - unblock: the flow is allowed again.
  */
-export type FlowAction = "keep" | "forget" | "end" | "block" | "unblock";
+export type FlowAction = "keep" | "forget" | "end" | "block" | "suspend" | "unblock";
 
 /** Whether the connection would be denied if it were new. */
 function isDenied({ graph, family }: FlowScan, flow: TrackedFlow): boolean {
@@ -47,7 +48,8 @@ export function actionFor(scan: FlowScan, flow: TrackedFlow): FlowAction {
   const isBlocked = ((flow.mark ?? 0) & DENIED_MARK) !== 0;
   if (!isDenied(scan, flow))
     return isBlocked && addresses.some((address) => graph.endpointAt(address)) ? "unblock" : "keep";
-  if (isTcp || flow.icmp || flow.unreplied || !scan.canMark) return "end";
+  if (flow.icmp || flow.unreplied || !scan.canMark) return "end";
+  if (isTcp) return "suspend";
   // Without its entry, the server's next datagram would open the flow in the reverse direction, and
   // the client's would pass as replies.
   return isBlocked ? "keep" : "block";

@@ -6,6 +6,7 @@ import type { ResourceSource } from "../../calico/bgp/mod.ts";
 import { bgpOptions } from "../../calico/bgp/settings.ts";
 import type { CalicoDatastore } from "../../calico/datastore/model/datastore.ts";
 import { cleanup } from "../../calico/node/cleanup.ts";
+import { staleCacheMetric } from "../../client/stale-cache-metric.ts";
 import { needsRoot } from "../../cluster/model/sudo.ts";
 import { openNodeDatastore } from "../../components/calico/datastore.ts";
 import { healthPort } from "../../components/model/client-flags.ts";
@@ -66,10 +67,13 @@ export default command({
       source: await openSource(o.config, datastore),
       ...settingsOf(bgpOptions, o),
     });
+    const apiProblem = (): string | undefined =>
+      datastore && (datastore.trouble() ?? bgp.apiProblem());
     return await runWithHealth(bgp, {
+      apiProblem,
       ...metricsAddress(o),
       notReady: () => datastore?.trouble() ?? bgp.notReady(),
-      metrics: () => bgp.metrics(),
+      metrics: () => bgp.metrics() + staleCacheMetric(apiProblem()),
     });
   },
 });

@@ -2,6 +2,7 @@
 
 import { settingsOf } from "../../api/options/settings.ts";
 import { felixOptions } from "../../calico/felix/settings.ts";
+import { staleCacheMetric } from "../../client/stale-cache-metric.ts";
 import { releaseHostSettings, setSysctlFor } from "../../cluster/machine/machine.ts";
 import { needsRoot } from "../../cluster/model/sudo.ts";
 import { openNodeDatastore } from "../../components/calico/datastore.ts";
@@ -45,10 +46,12 @@ export default command({
       setSysctl: (key, value) => setSysctlFor(tableName, key, value),
       ...settingsOf(felixOptions, o),
     });
+    const apiProblem = (): string | undefined => datastore.trouble() ?? felix.apiProblem();
     return await runWithHealth(felix, {
+      apiProblem,
       ...metricsAddress(o),
       notReady: () => datastore.trouble() ?? felix.notReady(),
-      metrics: () => felix.metrics.text(),
+      metrics: () => felix.metrics.text() + staleCacheMetric(apiProblem()),
       metricsForbidden: () => felix.metricsDisabledReason(),
     });
   },

@@ -32,6 +32,7 @@ import {
   selectNodeAddress,
 } from "../../calico/node/startup.ts";
 import { removeWireGuard } from "../../calico/overlay/wireguard.ts";
+import { staleCacheMetric } from "../../client/stale-cache-metric.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import type { ListedAddresses } from "../../network/kernel/addresses.ts";
 import type { Component } from "../../platform/component.ts";
@@ -166,9 +167,11 @@ export async function openCalicoNode(
     ...local?.felix,
   });
   const network = combine(datastore, [routes, felix]);
+  const apiProblem = (): string | undefined => datastore.trouble() ?? felix.apiProblem();
   return {
+    apiProblem,
     component: host?.around(network) ?? network,
-    metrics: () => routes.metrics() + felix.metrics.text(),
+    metrics: () => routes.metrics() + felix.metrics.text() + staleCacheMetric(apiProblem()),
     metricsForbidden: () => felix.metricsDisabledReason(),
   };
 }

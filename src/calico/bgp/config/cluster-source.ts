@@ -11,6 +11,7 @@ import {
 import type { ApiTransport } from "../../../client/transport.ts";
 import { type Clock, realClock } from "../../../platform/time/clock.ts";
 import { watchServedKinds } from "../../model/served-kinds.ts";
+import { waitForServices } from "../../model/wait-for-services.ts";
 import { PasswordSecrets } from "./passwords.ts";
 import { type BgpConfiguration, bgpConfigurations, type Resources } from "./resources.ts";
 import type { ResourceSource } from "./source.ts";
@@ -78,7 +79,7 @@ export class ClusterSource implements ResourceSource {
     await this.#informers.synced();
     await this.#watchPasswords();
     this.#watchServices();
-    await this.#informers.synced();
+    await waitForServices(this.#informers.synced(), this.#clock);
     this.#changed = () => changed(this.#resources());
     return this.#resources();
   }
