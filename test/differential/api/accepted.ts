@@ -899,7 +899,6 @@ const apiDifferences: readonly Row<Pattern>[] = [
   },
   {
     accepts: [
-      object("ResourceClaim", ANY_FIELD, /^/, /^/, { verb: "get", subresource: "status" }),
       object(
         "DaemonSet",
         /^rows\[\]\.object\.metadata\.annotations/,

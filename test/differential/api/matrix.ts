@@ -284,7 +284,10 @@ async function playOn(client: Client, one: Case, name: string): Promise<RawRespo
     body: bodyOf(one, name, claimed),
     headers: one.verb ? { "impersonate-user": `only:${one.verb}` } : {},
   };
-  const response = await client.send(envelopes[one.envelope](request));
+  // Upstream has no table for this one.
+  const lacksTable = target.kind === "ResourceClaim" && subresource === "status";
+  const envelope = lacksTable && one.envelope.startsWith("table") ? "plain" : one.envelope;
+  const response = await client.send(envelopes[envelope](request));
   return [comparable(response), await client.send({ method: "GET", path: object })];
 }
 
