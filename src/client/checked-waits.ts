@@ -106,7 +106,7 @@ function reconnecting(transport: ApiTransport): Pick<ApiTransport, "get" | "watc
       try {
         yield* transport.watch<T>(target, { ...options, opened }, signal);
       } catch (error) {
-        if (!isTemporary(error)) throw error;
+        if (!isTemporary(error) || waits.refusesStreamingLists(error)) throw error;
         await wait(realClock, POLL_INTERVAL, signal);
       }
     },

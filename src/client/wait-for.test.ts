@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { once } from "node:events";
+import { internalError } from "../api/status.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { configMaps, resource } from "./resources.ts";
 import type { ApiTransport } from "./transport.ts";
@@ -17,4 +18,21 @@ test("while its watch is still opening, waitFor says that an object does not exi
     "ConfigMap default/there, which exists, but the API server has not started to send its watch",
   );
   await expect(wait("none")).rejects.toThrow("ConfigMap default/none, which does not exist");
+});
+
+test("waitFor lists first where the API server refuses streaming lists", async () => {
+  const api: ApiTransport = new MemoryApi();
+  const maps = resource(api, configMaps, "default");
+  await maps.create({ metadata: { name: "a" } });
+  const watch = api.watch.bind(api);
+  api.watch = async function* (target, options, signal) {
+    if (!options?.resourceVersion)
+      throw internalError("a watch stream was requested by the client");
+    await api.patch({ ...target, name: "a" }, "merge", { data: { a: "b" } });
+    yield* watch(target, options, signal);
+  };
+  expect((await waitFor(api, configMaps, "a", () => true)).data).toBeUndefined();
+  expect((await waitFor(api, configMaps, "a", ({ data }) => data !== undefined)).data).toEqual({
+    a: "b",
+  });
 });

@@ -1,13 +1,13 @@
 // Watches an object until it meets a condition.
 import type { APIResourceList } from "../api/gen/meta/v1.ts";
 import { apiVersion, type KubeObject } from "../api/object.ts";
-import { isGone, isNotFound } from "../api/status.ts";
+import { isGone, isNotFound, StatusError } from "../api/status.ts";
 import { stringifyJson } from "../platform/bigint-json.ts";
 import { MAX_TIMER_DELAY } from "../platform/time/clock.ts";
-import { pollUntil, waitAtMost } from "../platform/time/wait.ts";
+import { pollUntil, unlessAborted, waitAtMost } from "../platform/time/wait.ts";
 import { checkedVerdict, warnOnce } from "./check-arguments.ts";
 import { type Collection, keyOf } from "./resources.ts";
-import type { ApiTransport } from "./transport.ts";
+import type { ApiTransport, Target, WatchEvent } from "./transport.ts";
 
 /** The options of `waitFor`. */
 export interface WaitOptions {
@@ -101,12 +101,47 @@ export async function hasCustomCondition(
 }
 
 /**
+ * Returns a function that yields the current state of the selected objects, and then their changes.
+ * A watch without a resourceVersion does that in one request, but upstream's API server refuses one
+ * if its etcd is too old for streaming lists.
+ */
+function follower<T extends KubeObject>(
+  transport: Pick<ApiTransport, "list" | "watch">,
+  target: Target,
+  fieldSelector: string,
+): (stop: AbortSignal) => AsyncGenerator<WatchEvent<T>> {
+  let mustList = false;
+  return async function* (stop) {
+    try {
+      if (!mustList) return yield* transport.watch<T>(target, { fieldSelector }, stop);
+    } catch (error) {
+      if (!refusesStreamingLists(error)) throw error;
+      mustList = true;
+    }
+    const { items, metadata } = await unlessAborted(
+      transport.list<T>(target, { fieldSelector }),
+      stop,
+    );
+    for (const object of items) yield { type: "ADDED", object };
+    yield* transport.watch<T>(
+      target,
+      { fieldSelector, resourceVersion: metadata.resourceVersion },
+      stop,
+    );
+  };
+}
+
+/** Whether an API server cannot start a watch with the current state. */
+export const refusesStreamingLists = (error: unknown): boolean =>
+  error instanceof StatusError && error.message.includes("a watch stream was requested");
+
+/**
  * Resolves with the object once it exists and meets the condition.
  * @throws Error with the object's status after the timeout, or StatusError if the server rejects
  *   the watch
  */
 export async function waitFor<T extends KubeObject>(
-  transport: Pick<ApiTransport, "get" | "watch">,
+  transport: Pick<ApiTransport, "get" | "list" | "watch">,
   of: Collection<T>,
   name: string,
   condition: Condition<T>,
@@ -142,15 +177,11 @@ export async function waitFor<T extends KubeObject>(
       last = await transport.get<T>({ ...target, name }).catch(() => undefined);
       if (last && isMet(last)) return last;
     }
+    const follow = follower<T>(transport, target, selectorFor(name));
     while (!stop.aborted) {
-      // Without a resourceVersion, a watch starts with the current state.
       last = undefined;
       try {
-        for await (const { type, object } of transport.watch<T>(
-          target,
-          { fieldSelector: selectorFor(name) },
-          stop,
-        )) {
+        for await (const { type, object } of follow(stop)) {
           if (type === "BOOKMARK") continue;
           last = type === "DELETED" ? undefined : (object as T);
           if (last && isMet(last)) return last;

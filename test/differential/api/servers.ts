@@ -53,6 +53,8 @@ const racingAdmission = [
 ];
 
 interface ServersOptions {
+  /** Turns on the watch cache of upstream's API server, as it is in real clusters. */
+  hasWatchCache?: boolean;
   /** Turns on admission policies, the mutating ones too. */
   hasPolicies?: boolean;
   /** Turns on admission webhooks, and makes this the authentication and authorization webhook. */
@@ -93,6 +95,7 @@ function webhookFlags({ url, ca }: WebhookServer, kubeconfig: string): Record<st
 }
 
 export async function startServers({
+  hasWatchCache = false,
   hasPolicies = false,
   webhook,
 }: ServersOptions = {}): Promise<Servers> {
@@ -139,7 +142,7 @@ export async function startServers({
     "disable-admission-plugins": disabledAdmission.join(),
     // Its controller would write the status of FlowSchemas between a script's steps.
     "enable-priority-and-fairness": false,
-    "watch-cache": false,
+    "watch-cache": hasWatchCache,
     "etcd-count-metric-poll-period": "0",
     ...(needsBeta && { "runtime-config": BETA_POLICIES }),
     ...(webhook && webhookFlags(webhook, pki("webhook.kubeconfig"))),
