@@ -99,6 +99,12 @@ async function run(invocation: Invocation, service?: ServiceSettings): Promise<n
   const parsed = await mergeConfigFile(command, typed);
   if (service && parsed !== typed && parsed.values.config)
     parsed.values.config = service.configFile(String(parsed.values.config));
+  // kubeadm runs `kubelet --version`, to which no flag can be added.
+  if (invocation.isByLink && row.name === "kubelet" && !parsed.given.has("kubernetes-version")) {
+    const { environmentVersion } = await import("../cluster/model/default-version.ts");
+    parsed.values["kubernetes-version"] =
+      environmentVersion() ?? parsed.values["kubernetes-version"];
+  }
   if (parsed.help) {
     // Scripts search the help for a flag, so a pipe gets all of it.
     const isShort = command.everydayFlags && process.stdout.isTTY;

@@ -48,6 +48,7 @@ test("settings without a KubeletConfiguration field are omitted, and durations a
   expect(durations.length).toBeGreaterThan(3);
   const { webhook } = found.authorization as { webhook: Record<string, unknown> };
   const nested = {
+    ...(found.crashLoopBackOff as object),
     authorizationWebhookCacheAuthorizedTtl: webhook.cacheAuthorizedTTL,
     authorizationWebhookCacheUnauthorizedTtl: webhook.cacheUnauthorizedTTL,
   };

@@ -2,8 +2,8 @@
 import { formatDuration } from "../api/codec/time.ts";
 import { fromValue } from "../api/quantity.ts";
 import type { HostPort } from "../platform/sockets.ts";
-import { RUNTIME_REQUEST_TIMEOUT } from "./cri/client.ts";
 import type { NodeConfig } from "./pod/config.ts";
+import { acceptsTokens } from "./server/settings.ts";
 import { type KubeletSettings, kubeletOptions } from "./settings.ts";
 import type { NumaAmounts } from "./topology/machine.ts";
 
@@ -39,47 +39,59 @@ export function kubeletConfiguration(
     nodeLabels: _labels,
     rootDir: _root,
     registerSchedulable: _schedulable,
+    cloudProvider: _cloud,
+    runtimeCgroups: _runtime,
+    machineIdFile: _machineId,
+    bootIdFile: _bootId,
+    experimentalAllocatableIgnoreEviction: _eviction,
+    maximumDeadContainersPerContainer: _dead,
     ...rest
   } = settings;
   const {
     memorySwapBehavior,
     anonymousAuth: _anonymous,
-    authenticationTokenWebhook,
+    authenticationTokenWebhook: _tokens,
+    authorizationMode,
+    maxContainerRestartPeriod,
+    idsPerPod,
     authorizationWebhookCacheAuthorizedTtl: allowedTtl,
     authorizationWebhookCacheUnauthorizedTtl: deniedTtl,
     ...fields
   } = rest;
   const configuration = {
     ...fields,
+    ...Object.fromEntries(
+      Object.entries(fields)
+        .filter(
+          ([name]) => kubeletOptions[name as keyof KubeletSettings].placeholder === "DURATION",
+        )
+        .map(([name, ms]) => [name, duration(ms as number)]),
+    ),
+    crashLoopBackOff: { maxContainerRestartPeriod: duration(maxContainerRestartPeriod) },
+    userNamespaces: { idsPerPod },
+    maxParallelImagePulls: fields.maxParallelImagePulls || undefined,
+    // The values may be credentials.
+    staticPodURLHeader: Object.fromEntries(
+      fields.staticPodURLHeader.map(([name]) => [name, ["<masked>"]]),
+    ),
     cgroupDriver,
     podLogsDir,
     address: serving.host,
     port: serving.port,
     tlsCurvePreferences: fields.tlsCurvePreferences.map(Number),
-    streamingConnectionIdleTimeout: duration(fields.streamingConnectionIdleTimeout),
-    imageMaximumGCAge: duration(fields.imageMaximumGCAge),
-    syncFrequency: duration(fields.syncFrequency),
     cgroupsPerQOS: true,
-    cpuCFSQuota: true,
-    cpuCFSQuotaPeriod: duration(fields.cpuCFSQuotaPeriod),
     authentication: {
       x509: {},
-      webhook: { enabled: authenticationTokenWebhook, cacheTTL: "0s" },
+      webhook: { enabled: acceptsTokens(settings), cacheTTL: "0s" },
       anonymous: { enabled: false },
     },
     authorization: {
-      mode: "Webhook",
+      mode: authorizationMode,
       webhook: {
         cacheAuthorizedTTL: duration(allowedTtl),
         cacheUnauthorizedTTL: duration(deniedTtl),
       },
     },
-    runtimeRequestTimeout: duration(RUNTIME_REQUEST_TIMEOUT),
-    cpuManagerReconcilePeriod: duration(fields.cpuManagerReconcilePeriod),
-    evictionPressureTransitionPeriod: duration(fields.evictionPressureTransitionPeriod),
-    imageMinimumGCAge: duration(fields.imageMinimumGCAge),
-    shutdownGracePeriod: duration(fields.shutdownGracePeriod),
-    shutdownGracePeriodCriticalPods: duration(fields.shutdownGracePeriodCriticalPods),
     shutdownGracePeriodByPodPriority: fields.shutdownGracePeriodByPodPriority.map(
       ({ priority, seconds }) => ({
         priority,

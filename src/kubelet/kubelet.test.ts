@@ -406,8 +406,9 @@ describe("pods on one node", () => {
       ["/metrics/slis", 200, /kubernetes_healthcheck\{name="syncloop".*\} 1/],
       ["/stats/summary", 200, /"fs":/],
       ["/stats/summary?only_cpu_and_memory=true", 200, /^(?!.*"fs":)/s],
-    ])("GET %s answers %d", async (path, status, body) => {
-      const response = await node.get(path);
+    ])("%s answers %d", async (path, status, body) => {
+      const method = path.startsWith("/run/") ? "POST" : "GET";
+      const response = await fetch(node.url(path), { method, tls: await node.clientTls() });
       expect(await response.text()).toMatch(body);
       expect(response.status).toBe(status);
     });

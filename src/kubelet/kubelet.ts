@@ -8,7 +8,7 @@ import { componentInfo } from "../api/features/z-pages.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { withDefaults } from "../api/options/settings.ts";
 import { UsageError } from "../api/options/usage-error.ts";
-import { toBytes, toMilli } from "../api/quantity.ts";
+import { toBytes } from "../api/quantity.ts";
 import { declaredFeatures } from "../api/rules/declared-features.ts";
 import { isMirrorPod } from "../api/rules/pods.ts";
 import { EventRecorder } from "../client/events.ts";
@@ -16,6 +16,7 @@ import { Informer } from "../client/informer.ts";
 import { rateLimited } from "../client/rate-limit.ts";
 import { RestClientMetrics } from "../client/request-metrics.ts";
 import { pods, services } from "../client/resources.ts";
+import type { ApiTransport } from "../client/transport.ts";
 import type { Component, ComponentFinding } from "../platform/component.ts";
 import { FailureLog } from "../platform/failure-log.ts";
 import { canLimit, cgroups } from "../platform/linux/cgroup.ts";
@@ -42,10 +43,11 @@ import { swapLimit } from "./model/memory.ts";
 import { histograms } from "./model/metrics.ts";
 import { NodePaths } from "./model/node-paths.ts";
 import { type Threshold, thresholdsOf, withAllocatable } from "./model/thresholds.ts";
+import { defaultIP, givenIPs } from "./node/addresses.ts";
 import { NodeAgent } from "./node/agent.ts";
-import { defaultIP, fileSystemCapacity, type Machine, readMachineInfo } from "./node/machine.ts";
-import { allocatable, reservations, unreservedCapacity } from "./node/reserved.ts";
-import { capacity } from "./node/status.ts";
+import { type Machine, readMachineInfo } from "./node/machine.ts";
+import { limitReservedCgroups } from "./node/reserved-cgroups.ts";
+import { nodeResources } from "./node/resources.ts";
 import type { KubeletOptions } from "./options.ts";
 import { CsiDrivers } from "./plugins/csi-drivers.ts";
 import { DeviceManager } from "./plugins/devices.ts";
@@ -81,6 +83,7 @@ export class Kubelet implements Component {
   readonly #requests = new RestClientMetrics();
   readonly #nativeHistograms: readonly Histogram[] | undefined;
   readonly #machine: Machine;
+  readonly #eventTransport: ApiTransport;
   readonly #thresholds: readonly Threshold[];
   readonly #drivers: CsiDrivers;
   readonly #devices: DeviceManager;
@@ -111,13 +114,16 @@ export class Kubelet implements Component {
     const settings = withDefaults(kubeletOptions, options);
     const measured = this.#requests.wrap(options.transport);
     const transport = rateLimited(measured, settings, this.#clock, this.#stop.signal);
+    // As upstream, Events have a limit of their own.
+    const eventLimit = { kubeApiQps: settings.eventRecordQPS, kubeApiBurst: settings.eventBurst };
+    this.#eventTransport = rateLimited(measured, eventLimit, this.#clock, this.#stop.signal);
     this.#options = { ...options, ...settings, transport, rootDir: realPath(options.rootDir) };
     this.#nativeHistograms = enableNativeHistograms(
       gatesOf(this.#options),
       { histograms },
       this.#requests,
     );
-    this.#machine = readMachineInfo(options.kubernetesVersion);
+    this.#machine = readMachineInfo(options.kubernetesVersion, settings);
     if (this.#options.failSwapOn && this.#machine.info.swap)
       throw new UsageError(
         "running with swap on is not supported, please disable swap! or set --fail-swap-on flag to false",
@@ -208,6 +214,11 @@ export class Kubelet implements Component {
     return this.#node.notReadyReasons[0];
   }
 
+  /** What /healthz reports. Unlike `notReady`, it does not wait for the pod network. */
+  healthProblem(): string | undefined {
+    return this.#runtimeError ?? (this.#node ? this.#node.healthProblem : "starting");
+  }
+
   async start(): Promise<void> {
     const o = this.#options;
     const gates = gatesOf(o);
@@ -215,7 +226,7 @@ export class Kubelet implements Component {
     // Keep these directories private: the kubelet's root may be world-readable, and pods control
     // the permissions of the volumes inside.
     for (const name of ["pods", "plugins"]) makePrivateDirectory(join(o.rootDir, name));
-    const events = new EventRecorder(o.transport, {
+    const events = new EventRecorder(this.#eventTransport, {
       component: "kubelet",
       host: o.nodeName,
       log: this.#log,
@@ -223,7 +234,8 @@ export class Kubelet implements Component {
     this.#events = events;
     const [cri, version] = await this.#connect();
     this.#cri = cri;
-    const hostIPs = o.nodeIP?.split(",").map((ip) => ip.trim()) ?? [defaultIP()];
+    const nodeIPs = givenIPs(o.nodeIP);
+    const hostIPs = nodeIPs.length > 0 ? nodeIPs : [defaultIP(o.nodeIP)];
 
     const informer = new Informer<coreV1.Pod>(o.transport, pods, {
       fieldSelector: `spec.nodeName=${o.nodeName}`,
@@ -256,17 +268,10 @@ export class Kubelet implements Component {
       onRuntimeError: (text) => this.#setRuntimeError(text),
     });
     this.#pleg = pleg;
-    const reserved = reservations([o.systemReserved, o.kubeReserved], o.reservedSystemCPUs);
-    const nodeCapacity = capacity({
-      machine: this.#machine,
-      storage: fileSystemCapacity(o.rootDir).total,
-      maxPods: o.maxPods,
-    });
-    const memoryForPods = toBytes(unreservedCapacity(nodeCapacity, reserved).memory!);
-    const isEnforced = o.enforceNodeAllocatable.length > 0;
-    const memoryLimit =
-      isEnforced && memoryForPods < toBytes(nodeCapacity.memory!) ? memoryForPods : undefined;
-    const nodeAllocatable = allocatable(nodeCapacity, reserved, this.#thresholds);
+    const resources = nodeResources(o, this.#machine, this.#thresholds);
+    const { allocatable: nodeAllocatable, maxPods } = resources;
+    const cgroupDriver = await cgroupDriverOf(cri, o.cgroupDriver);
+    await limitReservedCgroups(o, cgroupDriver);
     const context = podContext(o, {
       machine: this.#machine,
       log: this.#log,
@@ -285,12 +290,8 @@ export class Kubelet implements Component {
       events,
       hostIPs,
       serviceInformer,
-      allocatable: nodeAllocatable,
-      memoryLimit,
-      cpuForPods: toMilli(
-        (isEnforced ? unreservedCapacity(nodeCapacity, reserved) : nodeCapacity).cpu!,
-      ),
-      cgroupDriver: await cgroupDriverOf(cri, o.cgroupDriver),
+      resources,
+      cgroupDriver,
       selinux: !this.#machine.selinux
         ? "absent"
         : (await runtimeSupportsSELinux(cri, version.runtimeName))
@@ -313,7 +314,8 @@ export class Kubelet implements Component {
       machine: this.#machine,
       name: o.nodeName,
       ips: hostIPs,
-      findIP: o.nodeIP === undefined ? defaultIP : undefined,
+      findIP: nodeIPs.length > 0 ? undefined : (before) => defaultIP(o.nodeIP, before),
+      settings: o,
       labels: o.nodeLabels,
       taints: o.registerWithTaints,
       providerID: o.providerID,
@@ -322,7 +324,7 @@ export class Kubelet implements Component {
       isPodCidrFree: o.isPodCidrFree,
       register: o.registerNode,
       onRegistered: () => this.#drivers.forgetCsiNode(),
-      maxPods: o.maxPods,
+      maxPods,
       rootDir: o.rootDir,
       port: () => this.#server?.port ?? 10250,
       runtimeVersion: `${version.runtimeName}://${version.runtimeVersion}`,
@@ -344,7 +346,7 @@ export class Kubelet implements Component {
       context,
       rootDir: o.rootDir,
       admission: {
-        allocatable: { ...nodeAllocatable, ...context.allocatable(), pods: o.maxPods },
+        allocatable: { ...nodeAllocatable, ...context.allocatable(), pods: maxPods },
         sysctls,
         hasDevicePlugin: (resource) => this.#devices.isDevicePluginResource(resource),
         declaredFeatures: gates.enabled("NodeDeclaredFeatures")
@@ -393,16 +395,18 @@ export class Kubelet implements Component {
       clock: this.#clock,
       maxSize: o.containerLogMaxSize,
       maxFiles: o.containerLogMaxFiles,
+      period: o.containerLogMonitorInterval,
     });
     const collector = new ImageCollector(cri, context.images, o, this.#log, this.#clock);
     context.images.makeRoom = (isFull) => collector.makeRoom(manager.activePods, isFull);
     const eviction = new EvictionManager({
       context,
-      thresholds: isEnforced ? withAllocatable(this.#thresholds) : this.#thresholds,
+      thresholds: resources.isEnforced ? withAllocatable(this.#thresholds) : this.#thresholds,
       pressureTransitionPeriod: o.evictionPressureTransitionPeriod,
       maxPodGracePeriodSeconds: o.evictionMaxPodGracePeriod,
       enforceStorageLimits: o.localStorageCapacityIsolation,
-      memoryForPods,
+      watchesMemory: o.kernelMemcgNotification,
+      memoryForPods: resources.memoryForPods,
       isOnTrial: o.isOnTrial,
       activePods: () => manager.activePods,
       killPod: (pod, why) => manager.terminate(pod, why),
@@ -533,16 +537,15 @@ export class Kubelet implements Component {
     return this.#shutdown?.shutDown();
   }
 
-  /** Runs the pods of --pod-manifest-path, if there is one. */
+  /** Runs the pods of --pod-manifest-path and --manifest-url, if there is one. */
   async #staticPods(
     manager: PodManager,
     context: PodContext,
     node: NodeAgent,
   ): Promise<StaticPodSource | undefined> {
-    const path = this.#options.staticPodPath;
-    if (!path) return undefined;
+    if (!this.#options.staticPodPath && !this.#options.staticPodURL) return undefined;
     const { StaticPodSource } = await import("./static-pod-source.ts");
-    const source = new StaticPodSource({ path, kubelet: this.#options, context, manager, node });
+    const source = new StaticPodSource({ kubelet: this.#options, context, manager, node });
     await source.start();
     if (this.#stop.signal.aborted) source.stop();
     else this.#background.push(source);
@@ -552,7 +555,10 @@ export class Kubelet implements Component {
   /** Connects to the runtime, with retries, because it may still be starting. */
   async #connect() {
     const streamsLists = gatesOf(this.#options).enabled("CRIListStreaming");
-    const cri = await dial(this.#options.containerRuntimeEndpoint, { streamsLists });
+    const cri = await dial(this.#options.containerRuntimeEndpoint, {
+      ...this.#options,
+      streamsLists,
+    });
     const failures = new FailureLog({
       log: this.#log,
       clock: this.#clock,
@@ -601,6 +607,7 @@ export class Kubelet implements Component {
       context,
       pods: manager,
       nodeName,
+      hosts: () => this.#node!.hosts,
       configz: () =>
         kubeletConfiguration(this.#options, context.node, {
           host: serving.host,

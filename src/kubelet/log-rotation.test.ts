@@ -45,6 +45,7 @@ test("a full log is rotated, and a log is reopened after an interrupted rotation
     pleg: { pods: new Map([["u1", runtimePod([], containers)]]) } as unknown as Pleg,
     log: logger("rotation-test"),
     maxSize: 10,
+    period: 10_000,
     maxFiles: 3,
     clock: new SimulatedClock(),
   });

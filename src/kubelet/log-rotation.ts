@@ -10,8 +10,6 @@ import { type Clock, every, type Timer, UNREF } from "../platform/time/clock.ts"
 import type { Cri } from "./cri/client.ts";
 import type { Pleg } from "./cri/pleg.ts";
 
-const PERIOD = 10_000;
-
 export interface LogRotationOptions {
   cri: Cri;
   pleg: Pleg;
@@ -19,6 +17,8 @@ export interface LogRotationOptions {
   /** The size in bytes at which a log is rotated. */
   maxSize: number;
   maxFiles: number;
+  /** Milliseconds between checks. */
+  period: number;
   clock: Clock;
 }
 
@@ -71,7 +71,7 @@ export class LogRotation {
   }
 
   start(): void {
-    this.#timer = every(this.#o.clock, PERIOD, () => this.rotateAll(), UNREF);
+    this.#timer = every(this.#o.clock, this.#o.period, () => this.rotateAll(), UNREF);
   }
 
   stop(): void {

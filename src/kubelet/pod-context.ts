@@ -32,11 +32,13 @@ import { deviceHealth } from "./device-health.ts";
 import { nodeCredentials } from "./images/credentials.ts";
 import { dockerConfigFiles } from "./images/docker-config.ts";
 import { ImageManager } from "./images/manager.ts";
+import { PullQueue } from "./images/pull-queue.ts";
 import { IMAGE_MANAGER_DIR, PullRecords } from "./images/pull-records.ts";
 import type { CgroupDriver } from "./model/cgroup-names.ts";
 import { StartCounts } from "./model/start-counts.ts";
 import { StartFailures } from "./model/start-failures.ts";
 import type { Machine } from "./node/machine.ts";
+import type { NodeResources } from "./node/resources.ts";
 import type { KubeletOptions } from "./options.ts";
 import type { CsiDrivers } from "./plugins/csi-drivers.ts";
 import { csiHost } from "./plugins/csi-host.ts";
@@ -74,12 +76,7 @@ export interface PodContextDependencies {
   events: EventRecorder;
   hostIPs: string[];
   serviceInformer: Informer<coreV1.Service>;
-  /** Node allocatable. */
-  allocatable: Record<string, string>;
-  /** The memory limit of the kubepods cgroup, in bytes; undefined for no limit. */
-  memoryLimit: number | undefined;
-  /** Milli-CPUs that are not reserved. */
-  cpuForPods: number;
+  resources: NodeResources;
   cgroupDriver: CgroupDriver;
   selinux: EnforcementSupport["selinux"];
   topology: TopologyManager | undefined;
@@ -90,7 +87,8 @@ export function podContext(
   deps: PodContextDependencies,
 ): PodContext {
   const { cri, runtimeName, runtimeVersion, pleg, objects, events, hostIPs } = deps;
-  const { serviceInformer, allocatable, memoryLimit, topology, machine, log, clock } = deps;
+  const { serviceInformer, topology, machine, log, clock } = deps;
+  const { allocatable, memoryLimit, pidLimit, cpuForPods } = deps.resources;
   const tokens = new TokenManager(o.transport, () => clock.now());
   const statuses = new StatusManager(o.transport, log, clock, o.adaptStatus);
   const resources = {
@@ -131,6 +129,9 @@ export function podContext(
     optionalNodeOperationsEnabled: gates.enabled("DRAOptionalNodeOperations"),
     log,
   });
+  const maxRestartDelay = gates.enabled("KubeletCrashLoopBackOffMax")
+    ? o.maxContainerRestartPeriod
+    : crashLoopBackoff.max;
   const context: PodContext = {
     clock,
     cri,
@@ -154,12 +155,14 @@ export function podContext(
       nodeCredentials(o.dockerConfigFiles ?? dockerConfigFiles(o.rootDir), o.credentialProviders),
       o.aroundPull,
       clock,
+      new PullQueue(o, clock),
     ),
     volumes: new VolumeManager({
       rootDir: o.rootDir,
       paths: o.paths,
       localVolumesDir: o.localVolumesDir,
       objects: objects.forVolumes,
+      usageCache: { period: o.volumeStatsAggPeriod, clock },
       tokens,
       trustBundles: gates.enabled("ClusterTrustBundleProjection")
         ? (pod) => objects.trustBundles(pod, trustBundlesIn(gates))
@@ -210,7 +213,9 @@ export function podContext(
       {
         pids: o.podPidsLimit,
         cpuPeriod: Math.round(o.cpuCFSQuotaPeriod * 1000),
-        cpu: deps.cpuForPods,
+        cpu: cpuForPods,
+        allPids: pidLimit,
+        hasCpuQuota: o.cpuCFSQuota,
         memory: memoryLimit,
         hugePages,
         hasExclusiveCpus: (pod) => topology?.hasExclusiveCpus(pod) ?? false,
@@ -219,7 +224,7 @@ export function podContext(
     ),
     syncFrequency: o.syncFrequency,
     removalsInFlight: new Set(),
-    backoff: new Backoff(crashLoopBackoff.initial, crashLoopBackoff.max),
+    backoff: new Backoff(Math.min(crashLoopBackoff.initial, maxRestartDelay), maxRestartDelay),
     node: {
       rootDir: o.rootDir,
       podLogsDir: logDirectories(o).podLogsDir,
@@ -239,11 +244,14 @@ export function podContext(
       defaultSysctls: gates.enabled("DefaultPodSysctls") ? o.defaultPodSysctls : undefined,
       gates,
       cpuPeriod: Math.round(o.cpuCFSQuotaPeriod * 1000),
+      cpuCFSQuota: o.cpuCFSQuota,
+      runtimeCgroups: o.runtimeCgroups,
+      deadContainers: Math.max(1, o.maximumDeadContainersPerContainer),
       memoryThrottling:
         gates.enabled("MemoryQoS") && o.memoryThrottlingFactor !== undefined
           ? { factor: o.memoryThrottlingFactor, allocatable: toBytes(resources.memory) }
           : undefined,
-      userNamespaces: new UserNamespaceManager(o.rootDir),
+      userNamespaces: new UserNamespaceManager(o.rootDir, o.idsPerPod),
       volumeGroups: (pod) => context.volumes.groupsOf(pod),
     },
     version: o.kubernetesVersion,

@@ -14,15 +14,22 @@ import {
   type Option,
   optionalText,
   text,
+  unsetIfEmpty,
 } from "../api/options/option.ts";
 import type { Settings } from "../api/options/settings.ts";
 import { compareQuantity, toBytes } from "../api/quantity.ts";
 import { kubernetesVersions } from "../api/version.ts";
 import { rateLimitOptions } from "../client/rate-limit.ts";
+import { crashLoopBackoff } from "../pod/restarts.ts";
 import { parseDefaultSysctls, SysctlAllowlist } from "../pod/sysctls.ts";
+import { staticPodOptions } from "./config/settings.ts";
+import { pullOptions } from "./images/settings.ts";
 import { cgroupDrivers } from "./model/cgroup-names.ts";
+import { ID_BLOCK, machineFiles, RUNTIME_REQUEST_TIMEOUT } from "./model/defaults.ts";
 import { type ThresholdSettings, thresholdsOf } from "./model/thresholds.ts";
 import { reservable } from "./node/reserved.ts";
+import { reservationOptions } from "./node/reserved-cgroups.ts";
+import { defaultIfZero, nodeOptions } from "./node/settings.ts";
 import { serverOptions } from "./server/settings.ts";
 import type { ShutdownGroup } from "./shutdown/groups.ts";
 import { topologyOptions } from "./topology/settings.ts";
@@ -127,14 +134,16 @@ const noThresholds: ThresholdSettings = {
   evictionMinimumReclaim: {},
 };
 
+const reservedResources: readonly string[] = [...reservable, "pid"];
+
 const reserved = (targets: string) =>
   pairs(
     "RESOURCE=QUANTITY,…",
     {},
-    `resources reserved for ${targets}: ${reservable.join(", ")}`,
+    `resources reserved for ${targets}: ${reservedResources.join(", ")}`,
     (name, text) => {
-      if (!(reservable as readonly string[]).includes(name))
-        throw new Error(`can reserve ${reservable.join(", ")}, not ${name}`);
+      if (!reservedResources.includes(name))
+        throw new Error(`can reserve ${reservedResources.join(", ")}, not ${name}`);
       if (compareQuantity(text, 0) < 0) throw new Error(`${name} must not be negative`);
     },
   );
@@ -189,13 +198,46 @@ const quotaPeriod: Option<number> = {
   },
 };
 
+const statsPeriod: Option<number> = {
+  ...duration(
+    0,
+    "how long to reuse the measured usage of a pod's volumes; negative disables measuring (default: measure on demand)",
+  ),
+  parse: (s) => parseDuration(s) / 1e6,
+};
+
+const restartPeriod: Option<number> = {
+  ...duration(
+    crashLoopBackoff.max,
+    "longest delay of CrashLoopBackOff, from 1s to 5m; from Kubernetes 1.35",
+  ),
+  parse(s) {
+    const ms = parseDuration(s) / 1e6;
+    if (ms !== 0 && (ms < 1000 || ms > crashLoopBackoff.max))
+      throw new Error("must be between 1s and 5m");
+    return ms;
+  },
+};
+
+const idsPerPod: Option<number> = {
+  placeholder: "N",
+  fallback: ID_BLOCK,
+  help: `user and group IDs of each pod with a user namespace; a multiple of ${ID_BLOCK}`,
+  parse(s) {
+    const ids = Number(s);
+    if (!(ids >= 0 && ids < 2 ** 32 && ids % ID_BLOCK === 0))
+      throw new Error(`must be a multiple of ${ID_BLOCK}, below 2^32`);
+    return ids;
+  },
+};
+
 export const kubeletOptions = {
   kubernetesVersion,
   featureGates: nodeGatesOption,
   ...rateLimitOptions("the kubelet", 100),
   nodeIP: optionalText(
     "IP",
-    "IP address of the node; for dual-stack, one IPv4 and one IPv6 address separated by a comma (default: that of the default route)",
+    "IP address of the node; for dual-stack, one IPv4 and one IPv6 address separated by a comma; :: to prefer IPv6 (default: that of the default route)",
   ),
   nodeLabels: labels,
   registerNode: bool(true, "register the node with the API server"),
@@ -208,16 +250,45 @@ export const kubeletOptions = {
   registerSchedulable: lenient(
     bool(true, "register the node as schedulable; false registers it cordoned"),
   ),
+  ...nodeOptions,
+  eventRecordQPS: {
+    ...lenient(integer("N", 0, "Events that are written per second; 0 for no limit")),
+    flag: "event-qps",
+  },
+  eventBurst: lenient(integer("N", 100, "Events that may be written at once, with --event-qps")),
   ...serverOptions,
-  containerRuntimeEndpoint: text(
-    "ENDPOINT",
-    "unix:///run/containerd/containerd.sock",
-    "Unix socket of the CRI runtime",
+  containerRuntimeEndpoint: unsetIfEmpty(
+    text("ENDPOINT", "unix:///run/containerd/containerd.sock", "Unix socket of the CRI runtime"),
   ),
-  rootDir: text(
-    "DIR",
-    "/var/lib/kubelet",
-    "directory for the kubelet's files, such as pod volumes",
+  imageServiceEndpoint: text(
+    "ENDPOINT",
+    "",
+    "Unix socket of the CRI image service (default: --container-runtime-endpoint)",
+  ),
+  runtimeRequestTimeout: defaultIfZero(
+    duration(
+      RUNTIME_REQUEST_TIMEOUT,
+      "timeout of requests to the runtime, except pulls and streams",
+    ),
+  ),
+  runtimeCgroups: text(
+    "PATH",
+    "",
+    "cgroup of the container runtime, whose usage /stats/summary reports",
+  ),
+  ...pullOptions,
+  rootDir: unsetIfEmpty(
+    text("DIR", "/var/lib/kubelet", "directory for the kubelet's files, such as pod volumes"),
+  ),
+  machineIdFile: list(
+    "FILE,…",
+    machineFiles.machineIdFile,
+    "files of which the first that exists has the node's machineID",
+  ),
+  bootIdFile: list(
+    "FILE,…",
+    machineFiles.bootIdFile,
+    "files of which the first that exists has the node's bootID",
   ),
   clusterDNS: list("IP,…", [], "DNS server addresses for pods with dnsPolicy ClusterFirst"),
   clusterDomain: text(
@@ -225,24 +296,24 @@ export const kubeletOptions = {
     "cluster.local",
     "DNS domain of the cluster, added to the search path of pods",
   ),
-  resolvConf: optionalText(
-    "FILE",
-    "resolver configuration that pods inherit (default: /etc/resolv.conf, or that of its upstream servers if it lists only local ones)",
-  ),
+  resolvConf: {
+    ...optionalText(
+      "FILE",
+      "resolver configuration that pods inherit; empty for none (default: /etc/resolv.conf, or that of its upstream servers if it lists only local ones)",
+    ),
+    isUnsetIfEmpty: false,
+  },
   maxPods: integer("N", 110, "maximum number of pods on this node", [1, 10_000]),
   allowedUnsafeSysctls: sysctls,
   defaultPodSysctls: defaultSysctls,
-  cgroupRoot: text("PATH", "/", "parent cgroup of all pod cgroups"),
+  cgroupRoot: unsetIfEmpty(text("PATH", "/", "parent cgroup of all pod cgroups")),
   cgroupDriver: choice(
     cgroupDrivers,
     "cgroupfs",
     "cgroup driver to use if the container runtime does not report its own",
   ),
   podCIDR: optionalText("CIDR", "pod CIDR of the node, used if no controller assigns one"),
-  staticPodPath: {
-    ...optionalText("PATH", "directory or file with static pod manifests"),
-    flag: "pod-manifest-path",
-  },
+  ...staticPodOptions,
   syncFrequency: lenient(
     duration(
       0,
@@ -283,8 +354,13 @@ export const kubeletOptions = {
   evictionMaxPodGracePeriod: integer(
     "SECONDS",
     0,
-    "maximum termination grace period in seconds for pods evicted by a soft threshold",
+    "maximum termination grace period in seconds for pods evicted by a soft threshold; negative for their own",
+    [-(2 ** 31), Number.MAX_SAFE_INTEGER],
   ),
+  kernelMemcgNotification: lenient(
+    bool(false, "check the memory thresholds every second instead of every ten"),
+  ),
+  volumeStatsAggPeriod: lenient(statsPeriod),
   evictionPressureTransitionPeriod: duration(
     300_000,
     "how long a node pressure condition remains after its threshold was last met",
@@ -296,27 +372,28 @@ export const kubeletOptions = {
   systemReserved: reserved("system daemons"),
   kubeReserved: reserved("Kubernetes components"),
   ...topologyOptions,
-  enforceNodeAllocatable: {
-    ...list(
-      "pods",
-      ["pods"],
-      "whether the node's allocatable resources are enforced on all pods together: pods or none",
-    ),
-    parse: (s: string) => {
-      const targets = s.split(",").filter((x) => x !== "");
-      if (targets.some((w) => w !== "pods" && w !== "none"))
-        throw new Error("must be pods or none: other levels of enforcement are not supported");
-      return targets.filter((w) => w !== "none");
-    },
-    merge: undefined,
-  },
+  ...reservationOptions,
   memorySwapBehavior: choice(
     ["NoSwap", "LimitedSwap"],
     "NoSwap",
     "swap for pods; LimitedSwap gives Burstable containers swap in proportion to their memory request, and requires cgroup v2",
   ),
   memoryThrottlingFactor: factor,
+  cpuCFSQuota: {
+    ...lenient(bool(true, "enforce CPU limits with a CFS quota")),
+    flag: "cpu-cfs-quota",
+  },
   cpuCFSQuotaPeriod: quotaPeriod,
+  maxContainerRestartPeriod: defaultIfZero(restartPeriod),
+  maximumDeadContainersPerContainer: lenient(
+    integer(
+      "N",
+      1,
+      "previous runs of each container that are kept with their logs; at least one is",
+      [-(2 ** 31), 2 ** 31 - 1],
+    ),
+  ),
+  idsPerPod: defaultIfZero(idsPerPod),
   enableSystemLogQuery: bool(
     false,
     "serve the journal and the files of /var/log by service name at /logs/?query=",
@@ -328,7 +405,10 @@ export const kubeletOptions = {
   },
   seccompDefault: bool(false, "use RuntimeDefault for containers that set no seccomp profile"),
   podPidsLimit: {
-    ...integer("N", -1, "maximum number of processes per pod; -1 for no limit", [-1, 2 ** 22]),
+    ...integer("N", -1, "maximum number of processes per pod; -1 for no limit", [
+      Number.MIN_SAFE_INTEGER,
+      Number.MAX_SAFE_INTEGER,
+    ]),
     flag: "pod-max-pids",
   },
   imageGCHighThresholdPercent: percent(
@@ -378,7 +458,10 @@ export const kubeletOptions = {
     "final part of --shutdown-grace-period that is reserved for critical pods",
   ),
   shutdownGracePeriodByPodPriority: shutdownPeriods,
-  containerLogMaxSize: size("10Mi", "size at which a container's log is rotated"),
+  containerLogMaxSize: unsetIfEmpty(size("10Mi", "size at which a container's log is rotated")),
+  containerLogMonitorInterval: defaultIfZero(
+    duration(10_000, "how often the sizes of containers' logs are checked"),
+  ),
   containerLogMaxFiles: integer("N", 5, "maximum number of log files per container", [2, 1000]),
 };
 

@@ -1,8 +1,9 @@
-// Runs the pods of --pod-manifest-path, and keeps their mirror pods.
+// Runs the pods of --pod-manifest-path and --manifest-url, and keeps their mirror pods.
 import { gatesOf } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { UNREF } from "../platform/time/clock.ts";
 import { MirrorPods, StaticPods } from "./config/static-pods.ts";
+import { UrlPods } from "./config/url-pods.ts";
 import { MirrorPodReconciler } from "./mirrors.ts";
 import type { NodeAgent } from "./node/agent.ts";
 import type { KubeletOptions } from "./options.ts";
@@ -14,7 +15,6 @@ import type { KubeletSettings } from "./settings.ts";
 const MAX_HOLD = 2000;
 
 export interface StaticPodSourceOptions {
-  path: string;
   kubelet: KubeletOptions & KubeletSettings;
   context: PodContext;
   manager: PodManager;
@@ -24,30 +24,36 @@ export interface StaticPodSourceOptions {
 export class StaticPodSource {
   readonly mirrors: MirrorPodReconciler;
   readonly #options: StaticPodSourceOptions;
-  readonly #files: StaticPods;
+  readonly #sources: { start(): Promise<void>; stop(): void }[] = [];
   /** By UID: the pods that `adaptPod` has changed, until the Node is registered. */
   #held: Map<string, coreV1.Pod> | undefined = new Map();
   #holdTimer: { cancel(): void } | undefined;
 
   constructor(options: StaticPodSourceOptions) {
-    const { path, kubelet, context, node } = options;
+    const { kubelet, context, node } = options;
     const { log, clock, statuses } = context;
     this.#options = options;
     const mirrorPods = new MirrorPods(kubelet.transport, () => node.node?.metadata.uid, log);
     this.mirrors = new MirrorPodReconciler(mirrorPods, statuses, kubelet.nodeName, clock);
-    this.#files = new StaticPods({
-      path,
+    const common = {
       nodeName: kubelet.nodeName,
       gates: gatesOf(kubelet),
       log,
       clock,
-      put: (pod) => this.#put(pod),
-      delete: (pod) => this.#delete(pod),
-    });
+      put: (pod: coreV1.Pod) => this.#put(pod),
+      delete: (pod: coreV1.Pod) => this.#delete(pod),
+    };
+    const { staticPodPath: path, staticPodURL: url, staticPodURLHeader: headers } = kubelet;
+    if (path)
+      this.#sources.push(new StaticPods({ ...common, path, period: kubelet.fileCheckFrequency }));
+    if (url)
+      this.#sources.push(
+        new UrlPods({ ...common, url, headers, period: kubelet.httpCheckFrequency }),
+      );
   }
 
   async start(): Promise<void> {
-    await this.#files.start();
+    await Promise.all(this.#sources.map((source) => source.start()));
     this.#holdTimer = this.#options.context.clock.after(MAX_HOLD, () => this.#release(), UNREF);
   }
 
@@ -59,7 +65,7 @@ export class StaticPodSource {
 
   stop(): void {
     this.#holdTimer?.cancel();
-    this.#files.stop();
+    for (const source of this.#sources) source.stop();
     this.mirrors.stop();
   }
 

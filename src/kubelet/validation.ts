@@ -2,6 +2,7 @@
 // parser has its own rules, and node/reserved.ts checks the node's capacity when the kubelet starts.
 import { formatDuration } from "../api/codec/time.ts";
 import { thresholdsOf } from "./model/thresholds.ts";
+import { reservedCgroups } from "./node/reserved-cgroups.ts";
 import type { KubeletSettings } from "./settings.ts";
 import { shutdownGroups } from "./shutdown/groups.ts";
 import { machineCpus } from "./topology/machine.ts";
@@ -20,6 +21,10 @@ const rules: readonly Rule[] = [
     settings.preloadedImagesVerificationAllowlist.length > 0 &&
     settings.imagePullCredentialsVerificationPolicy !== "NeverVerifyAllowlistedImages" &&
     "preloadedImagesVerificationAllowlist needs the imagePullCredentialsVerificationPolicy NeverVerifyAllowlistedImages",
+  ({ serializeImagePulls, maxParallelImagePulls }) =>
+    serializeImagePulls &&
+    maxParallelImagePulls > 1 &&
+    "maxParallelImagePulls must not be larger than 1 with serializeImagePulls (--serialize-image-pulls)",
   ({ reservedMemory }) =>
     Object.values(reservedMemory).some((byNode) => Object.values(byNode).includes(0)) &&
     "reservedMemory (--reserved-memory) may not be zero",
@@ -34,6 +39,7 @@ const rules: readonly Rule[] = [
 export function validateSettings(settings: KubeletSettings): void {
   const broken = rules.flatMap((rule) => rule(settings) || []);
   if (broken.length > 0) throw new Error(`invalid configuration: ${broken.join("; ")}`);
+  reservedCgroups(settings);
   shutdownGroups(settings);
   thresholdsOf(settings);
 }

@@ -33,6 +33,7 @@ const signatures = {
   setns: { args: [T.i32, T.i32], returns: T.i32 },
   dup: { args: [T.i32], returns: T.i32 },
   dup2: { args: [T.i32, T.i32], returns: T.i32 },
+  setrlimit: { args: [T.i32, T.ptr], returns: T.i32 },
   flock: { args: [T.i32, T.i32], returns: T.i32 },
   posix_fadvise: { args: [T.i32, T.i64, T.i64, T.i32], returns: T.i32 },
   posix_fallocate: { args: [T.i32, T.i64, T.i64], returns: T.i32 },

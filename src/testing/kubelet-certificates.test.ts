@@ -170,7 +170,7 @@ describe.skipIf(lacks("kubectl"))("with a real API server", () => {
           groups: ["system:nodes", "system:authenticated"],
         }),
         nodeName: "five",
-        hosts,
+        hosts: () => hosts,
         certDir: join(dir, "five"),
         signal: end.signal,
         onCertificate: async (pair) => void used.push(pair),

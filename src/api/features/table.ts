@@ -627,6 +627,7 @@ export const gatesByComponent = {
     "InPlacePodVerticalScalingInitContainers",
     "InPlacePodVerticalScalingMemoryBackedVolumes",
     "InPlacePodVerticalScalingSchedulerPreemption",
+    "KubeletCrashLoopBackOffMax",
     "KubeletPSI",
     "KubeletPodResourcesDynamicResources",
     "KubeletPodResourcesGet",

@@ -20,7 +20,7 @@ export interface Option<T> {
   readonly parse: (text: string) => T;
   readonly boolean?: boolean;
   /** See `unsetIfEmpty`. */
-  readonly isUnsetIfEmpty?: true;
+  readonly isUnsetIfEmpty?: boolean;
   /** See `lenient`. */
   readonly isLenient?: true;
   /** Lets the flag be repeated: `parse` gets each value, and `merge` combines the results. */

@@ -1,5 +1,6 @@
 // `kubun kubelet`: kubelet with upstream's flags.
 
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { settingsOf } from "../../api/options/settings.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
@@ -7,9 +8,17 @@ import { type KubernetesVersion, userAgentOf } from "../../api/version.ts";
 import { HttpTransport } from "../../client/http.ts";
 import { defaultConfig } from "../../client/kubeconfig.ts";
 import { delegateCgroupRoot } from "../../cluster/machine/cgroup-root.ts";
+import { addIptablesHint } from "../../cluster/machine/iptables-hint.ts";
 import { needsRoot } from "../../cluster/model/sudo.ts";
 import { credentialProvidersOf, kubeletFlags } from "../../components/kubelet/flags.ts";
 import { openKubelet } from "../../components/kubelet/open.ts";
+import {
+  checkMachine,
+  configureProcess,
+  kubeletProcessFlags,
+  lockContention,
+  takeLock,
+} from "../../components/kubelet/process.ts";
 import { kubeletConfig, unusedKubeletFlags } from "../../components/kubelet/upstream.ts";
 import { readNamedFile } from "../../components/model/flag-file.ts";
 import { announceCluster } from "../../components/model/server-config.ts";
@@ -26,8 +35,8 @@ import { kubeletOptions } from "../../kubelet/settings.ts";
 import { validateSettings } from "../../kubelet/validation.ts";
 import { setDefaultUmask } from "../../platform/files.ts";
 import { homeDirectory } from "../../platform/home-directory.ts";
+import { feedWatchdog } from "../../platform/linux/systemd.ts";
 import { logger, setVerbosity } from "../../platform/log.ts";
-import { lowerOomScore, oomScores } from "../../platform/runtime/oom-score.ts";
 import { type AnyCommand, bool, integer, text, UsageError, verbosity } from "../model/flags.ts";
 import { componentCommand } from "./component-command.ts";
 import { runComponent } from "./run-component.ts";
@@ -110,6 +119,7 @@ export const kubeletCommand = (overrides: Partial<KubeletOptions> = {}): AnyComm
       ),
       "hostname-override": text("NAME", "", "name of the Node (default: the machine's hostname)"),
       ...kubeletFlags.flags,
+      ...kubeletProcessFlags,
       address: text("IP", "0.0.0.0", "IP address to serve the kubelet API on"),
       "tls-cert-file": text(
         "FILE",
@@ -157,8 +167,12 @@ export const kubeletCommand = (overrides: Partial<KubeletOptions> = {}): AnyComm
         });
         return 0;
       }
-      lowerOomScore(oomScores.node);
+      checkMachine(o);
+      using lock = takeLock(o);
+      using _watchdog = feedWatchdog();
       delegateCgroupRoot();
+      configureProcess(o);
+      if (o["make-iptables-util-chains"]) addIptablesHint(existsSync("/proc/net/if_inet6"), true);
       if (o["rotate-server-certificates"] && o["tls-cert-file"])
         logger("kubelet").warn(
           "Ignoring --rotate-server-certificates because --tls-cert-file is set",
@@ -213,7 +227,9 @@ export const kubeletCommand = (overrides: Partial<KubeletOptions> = {}): AnyComm
         const shutdownDone = new Promise<void>((resolve) => {
           process.on("SIGUSR2", () => void kubelet.shutDown()?.then(resolve));
         });
-        return await runComponent(kubelet, shutdownDone);
+        const contention =
+          lock && o["exit-on-lock-contention"] ? [lockContention(lock, abort.signal)] : [];
+        return await runComponent(kubelet, Promise.race([shutdownDone, ...contention]));
       } finally {
         abort.abort();
         await stop();

@@ -18,6 +18,7 @@ import type { FeatureSpec } from "../model/features.ts";
 import { withUsageError } from "../model/flag-errors.ts";
 import { checkNodeLabel } from "../model/node-labels.ts";
 import { forFlags } from "../model/unused-flags.ts";
+import { managedProcessFlags } from "./process.ts";
 import { kubeletConfig, unusedKubeletFlags } from "./upstream.ts";
 
 const flags = {
@@ -43,6 +44,7 @@ export const kubeletFlags = {
   config: kubeletConfig,
   managed: {
     ...sharedVerbosityFlag,
+    ...managedProcessFlags,
     ...forFlags(
       "kubeconfig bootstrap-kubeconfig tls-cert-file tls-private-key-file cert-dir client-ca-file",
       clusterManagedFlag("each node gets its certificates from the cluster's CA"),

@@ -1,4 +1,5 @@
 import type { Kubelet, KubeletOptions } from "../../kubelet/mod.ts";
+import { healthEndpoints } from "../../platform/health-endpoints.ts";
 import { logger } from "../../platform/log.ts";
 import { watchCaBundle } from "../serving/certificate-files.ts";
 import { type HealthOptions, serveHealth } from "../serving/health-server.ts";
@@ -35,7 +36,15 @@ export async function openKubelet(
   };
   const kubelet = new Kubelet({ ...options, serving: { ...serving, onListening } });
   const notReady = (): string | undefined => kubelet.notReady();
-  const healthServer = health && serveHealth({ ...health, flag: "healthz-port", notReady });
+  const readiness = healthEndpoints({ ...health, notReady });
+  // kubeadm waits for /healthz before a pod network can be installed.
+  const liveness = healthEndpoints({ ...health, notReady: () => kubelet.healthProblem() });
+  const handler = ({ url }: Request): Response => {
+    const { pathname } = new URL(url);
+    return pathname === "/healthz" ? liveness(pathname) : readiness(pathname);
+  };
+  const healthServer =
+    health && serveHealth({ ...health, flag: "healthz-port", notReady, handler });
   return {
     kubelet,
     async stop() {

@@ -22,6 +22,8 @@ export interface ConfigKind extends ParseOptions {
   fieldsWithoutFlag?: readonly string[];
   /** Whether a field has no effect because of another, as do the sections of other proxy modes. */
   isInactive?(path: string, config: Readonly<Record<string, unknown>>): boolean;
+  /** Returns the configuration with the fields that upstream derives from others. */
+  withImpliedFields?(config: Readonly<Record<string, unknown>>): object;
   /** The command takes --config-dir. */
   dropIns?: boolean;
 }
@@ -168,7 +170,9 @@ export function flagsOfConfig(
   source: string,
 ): ConfigFlags {
   const rest = Object.fromEntries(
-    Object.entries(config).filter(([name]) => !configKind.fieldsWithoutFlag?.includes(name)),
+    Object.entries(configKind.withImpliedFields?.({ ...config }) ?? config).filter(
+      ([name]) => !configKind.fieldsWithoutFlag?.includes(name),
+    ),
   );
   const flagOf = (path: string) => configKind.flags[path] ?? kebabCase(path.replaceAll(".", "-"));
   const values = new Map<string, string>();

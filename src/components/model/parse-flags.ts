@@ -60,7 +60,7 @@ export function meansUnset(flag: Option<unknown>, text: string): boolean {
   if (text !== "" || flag.boolean) return false;
   const hasNoDefault = flag.fallback === undefined;
   const isChoice = flag.choices !== undefined;
-  return hasNoDefault || isChoice || flag.placeholder === "IP" || flag.isUnsetIfEmpty === true;
+  return flag.isUnsetIfEmpty ?? (hasNoDefault || isChoice || flag.placeholder === "IP");
 }
 
 /** Parses argv by a table. Throws a UsageError that names each invalid flag and its value. */

@@ -194,7 +194,7 @@ describe("kubeadm patches", () => {
 });
 
 test.each([
-  [patches("kind: KubeletConfiguration, maxParallelImagePulls: 10"), 1],
+  [patches("kind: KubeletConfiguration, containerLogMaxWorkers: 10"), 1],
   [
     patches(
       "kind: ClusterConfiguration, certificateValidityPeriod: 87600h, caCertificateValidityPeriod: 87600h",

@@ -22,8 +22,8 @@ const log = logger("kubelet");
 export interface ServingCertificateOptions {
   transport: ApiTransport;
   nodeName: string;
-  /** The node's host names and IP addresses. */
-  hosts: readonly string[];
+  /** Returns the node's host names and IP addresses, or none while a cloud provider has yet to set them. */
+  hosts(): readonly string[];
   certDir: string;
   onCertificate(pair: KeyPair): Promise<void>;
   /** Cancels pending requests and rotation. */
@@ -53,8 +53,10 @@ export class ServingCertificate {
    * changed.
    */
   async renew(now = (this.#o.clock ?? realClock).now()): Promise<void> {
-    const { transport, nodeName, hosts, signal } = this.#o;
+    const { transport, nodeName, signal } = this.#o;
     if (this.#cert === undefined) await this.#loadStored();
+    const hosts = this.#o.hosts();
+    if (hosts.length === 0) return;
     if (
       this.#cert !== undefined &&
       now < this.#store.rotationDeadline(this.#cert) &&

@@ -17,6 +17,7 @@ export function staticPod(
   nodeName: string,
   file: string,
   gates: FeatureGates,
+  source: "file" | "http" = "file",
 ): coreV1.Pod {
   const kind = kindNamed("v1/Pod");
   const manifest = object as Partial<coreV1.Pod> | null;
@@ -44,7 +45,7 @@ export function staticPod(
       annotations: {
         ...pod.metadata.annotations,
         [CONFIG_HASH_ANNOTATION]: uid,
-        [CONFIG_SOURCE_ANNOTATION]: "file",
+        [CONFIG_SOURCE_ANNOTATION]: source,
         "kubernetes.io/config.seen": new Date().toISOString(),
       },
     },
@@ -75,4 +76,21 @@ export function* staticPodsIn(
 ): Generator<coreV1.Pod> {
   for (const document of parseDocuments(text, { allowDuplicates: true }))
     yield staticPod(document, nodeName, file, gates);
+}
+
+/** The pods of a URL's answer, which is a Pod, a PodList or empty. Throws if one is not valid. */
+export function staticPodsAt(
+  text: string,
+  nodeName: string,
+  url: string,
+  gates: FeatureGates,
+): coreV1.Pod[] {
+  return [...parseDocuments(text, { allowDuplicates: true })]
+    .flatMap((document) => {
+      const { kind, items = [] } = (document ?? {}) as { kind?: string; items?: object[] };
+      return kind === "PodList"
+        ? items.map((item) => ({ apiVersion: "v1", kind: "Pod", ...item }))
+        : [document];
+    })
+    .map((manifest) => staticPod(manifest, nodeName, url, gates, "http"));
 }

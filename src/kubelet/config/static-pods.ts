@@ -15,16 +15,15 @@ import { decodeText } from "../../platform/text-file.ts";
 import { type Clock, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { watchDirectory } from "../../platform/watch-directory.ts";
 import { CONFIG_HASH_ANNOTATION } from "../../pod/labels.ts";
+import { CHECK_FREQUENCY } from "./settings.ts";
 
-/**
- * Milliseconds between periodic rereads of the manifests, in case the file watcher misses a change.
- */
-const REREAD_PERIOD = 20_000;
 /** Milliseconds to wait after a change, because editors write a file in several steps. */
 const DEBOUNCE_DELAY = 20;
 
 export interface StaticPodsOptions {
   path: string;
+  /** Milliseconds between reads of the manifests, in case the file watcher misses a change. */
+  period?: number;
   nodeName: string;
   gates: FeatureGates;
   put(pod: coreV1.Pod): void;
@@ -62,7 +61,7 @@ export class StaticPods {
         err: error,
       });
     }
-    this.#scheduleRead(REREAD_PERIOD);
+    this.#scheduleRead(this.#o.period ?? CHECK_FREQUENCY);
     this.#reading = this.#read();
     await this.#reading;
   }
@@ -84,7 +83,7 @@ export class StaticPods {
       ms,
       () => {
         // Before the read, or it would cancel the timer of a change that comes meanwhile.
-        this.#scheduleRead(REREAD_PERIOD);
+        this.#scheduleRead(this.#o.period ?? CHECK_FREQUENCY);
         this.#reading = this.#reading
           .then(() => this.#read())
           .catch((error: unknown) =>

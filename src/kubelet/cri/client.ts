@@ -24,6 +24,7 @@ import {
   RuntimeService,
 } from "../../rpc/gen/cri/runtime_pb.ts";
 import { type CallOptions, type Client, Code, RpcError } from "../../rpc/model/types.ts";
+import { RUNTIME_REQUEST_TIMEOUT } from "../model/defaults.ts";
 import { metrics } from "../model/metrics.ts";
 import { streamingImages, streamingRuntime } from "./list-streaming.ts";
 
@@ -40,14 +41,12 @@ export function socketPath(endpoint: string): string {
   return endpoint.replace(/^unix:(\/\/)?/, "");
 }
 
-/** Timeout of CRI calls, in milliseconds (upstream's --runtime-request-timeout). */
-export const RUNTIME_REQUEST_TIMEOUT = 120_000;
-type TimeoutOf = (request: { timeout?: bigint }) => number | undefined;
+/** By CRI method: its timeout in milliseconds, given --runtime-request-timeout. */
+type TimeoutOf = (usual: number, request: { timeout?: bigint }) => number | undefined;
 const timeouts: Record<string, TimeoutOf> = {
-  runPodSandbox: () => 2 * RUNTIME_REQUEST_TIMEOUT,
-  stopContainer: ({ timeout }) => RUNTIME_REQUEST_TIMEOUT + Number(timeout ?? 0n) * 1000,
-  execSync: ({ timeout }) =>
-    timeout ? RUNTIME_REQUEST_TIMEOUT + Number(timeout) * 1000 : undefined,
+  runPodSandbox: (usual) => 2 * usual,
+  stopContainer: (usual, { timeout }) => usual + Number(timeout ?? 0n) * 1000,
+  execSync: (usual, { timeout }) => (timeout ? usual + Number(timeout) * 1000 : undefined),
   pullImage: () => undefined,
   getContainerEvents: () => undefined,
 };
@@ -78,34 +77,54 @@ function recordMetrics(labels: string, response: unknown): unknown {
 }
 
 /** Wraps each method of a CRI client to record metrics and apply a default timeout. */
-function instrumentClient<C extends object>(client: C): C {
+function instrumentClient<C extends object>(client: C, usualTimeout: number): C {
   const calls = Object.entries(
     client as Record<string, (request: object, options?: CallOptions) => unknown>,
   ).map(([name, call]) => {
-    const timeoutOf = timeouts[name] ?? (() => RUNTIME_REQUEST_TIMEOUT);
+    const timeoutOf = timeouts[name] ?? (() => usualTimeout);
     const labels = labelText({ operation_type: operationOf(name) });
     return [
       name,
       (request: object, options?: CallOptions) =>
-        recordMetrics(labels, call(request, { timeout: timeoutOf(request), ...options })),
+        recordMetrics(
+          labels,
+          call(request, { timeout: timeoutOf(usualTimeout, request), ...options }),
+        ),
     ] as const;
   });
   return Object.fromEntries(calls) as C;
 }
 
+export interface DialOptions {
+  streamsLists?: boolean;
+  /** The socket of the image service, if it is not the runtime's. */
+  imageServiceEndpoint?: string;
+  /** Milliseconds. */
+  runtimeRequestTimeout?: number;
+}
+
 /** Opens a channel to a runtime's socket. */
-export async function dial(endpoint: string, { streamsLists = false } = {}): Promise<Cri> {
+export async function dial(endpoint: string, options: DialOptions = {}): Promise<Cri> {
+  const {
+    streamsLists,
+    imageServiceEndpoint,
+    runtimeRequestTimeout: timeout = RUNTIME_REQUEST_TIMEOUT,
+  } = options;
   const { connect, createClient } = await import("../../rpc/client.ts");
   const channel = await connect({ unix: socketPath(endpoint) });
-  const [runtime, image] = [
-    createClient(RuntimeService, channel),
-    createClient(ImageService, channel),
-  ];
+  const imageChannel = imageServiceEndpoint
+    ? await connect({ unix: socketPath(imageServiceEndpoint) })
+    : channel;
+  const runtime = createClient(RuntimeService, channel);
+  const image = createClient(ImageService, imageChannel);
   return {
-    runtime: instrumentClient(streamsLists ? streamingRuntime(runtime) : runtime),
-    image: instrumentClient(streamsLists ? streamingImages(image) : image),
+    runtime: instrumentClient(streamsLists ? streamingRuntime(runtime) : runtime, timeout),
+    image: instrumentClient(streamsLists ? streamingImages(image) : image, timeout),
     channel,
-    close: () => channel.close(),
+    async close() {
+      if (imageChannel !== channel) await imageChannel.close();
+      await channel.close();
+    },
   };
 }
 

@@ -8,11 +8,12 @@ import { SYSTEM_CLUSTER_CRITICAL } from "../../api/rules/well-known.ts";
 import { DEFAULT_VERSION } from "../../api/version.ts";
 import { logger } from "../../platform/log.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
+import { nextTurn } from "../../platform/time/timers.ts";
 import type { TerminationCause } from "../../pod/lifecycle.ts";
 import { makePod } from "../../pod/testing.ts";
 import type { Threshold } from "../model/thresholds.ts";
 import type { PodContext } from "../pod/context.ts";
-import { EvictionManager } from "./manager.ts";
+import { EvictionManager, type EvictionOptions } from "./manager.ts";
 
 const rootDir = mkdtempSync(`${tmpdir()}/kubun-eviction-`);
 afterAll(() => rmSync(rootDir, { recursive: true }));
@@ -20,7 +21,7 @@ afterAll(() => rmSync(rootDir, { recursive: true }));
 /** A threshold above any machine's memory, so that it is always met. */
 const ENDLESS = "1000Pi";
 
-function node(pods: coreV1.Pod[], thresholds: Threshold[]) {
+function node(pods: coreV1.Pod[], thresholds: Threshold[], options: Partial<EvictionOptions> = {}) {
   const clock = new SimulatedClock();
   const volumes = { podDir: () => rootDir, usage: async () => new Map() };
   const [ended, warned, events]: [[string, TerminationCause][], string[], string[]] = [[], [], []];
@@ -54,6 +55,7 @@ function node(pods: coreV1.Pod[], thresholds: Threshold[]) {
     onConditionsChanged: () => void warned.push("changed"),
     warn: (reason, message) => void warned.push(`${reason}: ${message}`),
     log: logger("eviction-test"),
+    ...options,
   });
   return { manager, ended, warned, events, clock, volumes };
 }
@@ -118,3 +120,23 @@ test("a slow scan delays the enforcement of a sizeLimit by at most 30 seconds", 
   await manager.synchronize();
   expect(ended.map(([, why]) => why.reason)).toEqual(["Evicted"]);
 });
+
+test("a negative --eviction-max-pod-grace-period gives a pod its own", async () => {
+  const soft: Threshold = { signal: "memory.available", value: ENDLESS, gracePeriod: 1 };
+  const { manager, ended } = node([pod("a", 0)], [soft], { maxPodGracePeriodSeconds: -1 });
+  for (const now of [0, 1]) await manager.synchronize(now);
+  expect(ended.map(([, why]) => why.grace)).toEqual([30]);
+});
+
+test.each([true, false])(
+  "with --kernel-memcg-notification=%p, memory pressure is seen within a second or not",
+  async (watchesMemory) => {
+    const hard: Threshold = { signal: "memory.available", value: ENDLESS, gracePeriod: 0 };
+    const { manager, clock } = node([], [hard], { watchesMemory });
+    manager.start();
+    clock.advance(1000);
+    await nextTurn();
+    manager.stop();
+    expect(manager.conditions).toEqual(watchesMemory ? ["MemoryPressure"] : []);
+  },
+);

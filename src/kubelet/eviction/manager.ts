@@ -16,7 +16,13 @@ import {
 } from "../model/thresholds.ts";
 import { type PodContext, recorder } from "../pod/context.ts";
 import { exceededStorageLimit, hasStorageLimits } from "./limits.ts";
-import { imageFsPath, makeSignalObservations, podUsages, storageUsageOf } from "./observe.ts";
+import {
+  imageFsPath,
+  makeSignalObservations,
+  memoryObservations,
+  podUsages,
+  storageUsageOf,
+} from "./observe.ts";
 import { evictionMessage, rankForEviction } from "./rank.ts";
 
 export interface EvictionOptions {
@@ -24,8 +30,10 @@ export interface EvictionOptions {
   thresholds: readonly Threshold[];
   /** The pressure transition period, in milliseconds. */
   pressureTransitionPeriod: number;
-  /** The maximum grace period of soft evictions, in seconds. */
+  /** The maximum grace period of soft evictions, in seconds. Negative for none. */
   maxPodGracePeriodSeconds: number;
+  /** Whether a memory threshold that is crossed brings the next check forward. */
+  watchesMemory?: boolean;
   /** Whether ephemeral storage limits are enforced. */
   enforceStorageLimits: boolean;
   /** Bytes of memory that all pods together may use. */
@@ -46,6 +54,7 @@ export interface EvictionOptions {
 
 const REASON = "Evicted";
 const PERIOD = 10_000;
+const MEMORY_WATCH_PERIOD = 1000;
 /** Milliseconds to wait for an evicted pod's cleanup before the next check. */
 const POD_CLEANUP_TIMEOUT = 30_000;
 const POD_CLEANUP_POLL_PERIOD = 1000;
@@ -108,7 +117,20 @@ export class EvictionManager {
 
   #scheduleTick(ms: number): void {
     if (this.#stopped) return;
-    this.#timer = this.#o.context.clock.after(ms, () => void this.#tick(), UNREF);
+    const step = this.#o.watchesMemory ? Math.min(ms, MEMORY_WATCH_PERIOD) : ms;
+    const next = (): void => {
+      if (step < ms && !this.#hasNewMemoryPressure()) this.#scheduleTick(ms - step);
+      else void this.#tick();
+    };
+    this.#timer = this.#o.context.clock.after(step, next, UNREF);
+  }
+
+  #hasNewMemoryPressure(): boolean {
+    const { context, thresholds, memoryForPods } = this.#o;
+    if (this.#conditions.includes("MemoryPressure")) return false;
+    return (
+      describeMetThreshold(thresholds, memoryObservations(context, memoryForPods)) !== undefined
+    );
   }
 
   async #tick(): Promise<void> {
@@ -187,12 +209,8 @@ export class EvictionManager {
       threshold.signal,
     );
     for (const podUsage of ranked) {
-      const podGrace =
-        podUsage.pod.spec.terminationGracePeriodSeconds ?? this.#o.maxPodGracePeriodSeconds;
       const grace =
-        threshold.gracePeriod === 0
-          ? IMMEDIATE_GRACE_SECONDS
-          : Math.min(this.#o.maxPodGracePeriodSeconds, podGrace);
+        threshold.gracePeriod === 0 ? IMMEDIATE_GRACE_SECONDS : this.#softGrace(podUsage.pod);
       if (
         this.#evict(
           podUsage.pod,
@@ -204,6 +222,12 @@ export class EvictionManager {
         return;
     }
     log.warn("Eviction manager: unable to evict any pods from the node", { resource });
+  }
+
+  #softGrace({ spec }: coreV1.Pod): number {
+    const max = this.#o.maxPodGracePeriodSeconds;
+    const own = spec.terminationGracePeriodSeconds ?? Math.max(0, max);
+    return max < 0 ? own : Math.min(max, own);
   }
 
   #evict(

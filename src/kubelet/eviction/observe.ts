@@ -33,16 +33,10 @@ function memory(): Observation {
 }
 
 /** @param memoryForPods bytes of memory that all pods together may use */
-export function makeSignalObservations(
+export function memoryObservations(
   { node }: Pick<PodContext, "node">,
-  imageFs: string,
   memoryForPods: number,
 ): Observations {
-  const [nodefs, imagefs, pids] = [
-    fileSystemCapacity(node.rootDir),
-    fileSystemCapacity(imageFs),
-    rlimitStats(),
-  ];
   const pods = cgroupUsage(podsCgroup(node));
   return {
     "memory.available": memory(),
@@ -54,6 +48,21 @@ export function makeSignalObservations(
           },
         }
       : {}),
+  };
+}
+
+export function makeSignalObservations(
+  { node }: Pick<PodContext, "node">,
+  imageFs: string,
+  memoryForPods: number,
+): Observations {
+  const [nodefs, imagefs, pids] = [
+    fileSystemCapacity(node.rootDir),
+    fileSystemCapacity(imageFs),
+    rlimitStats(),
+  ];
+  return {
+    ...memoryObservations({ node }, memoryForPods),
     "nodefs.available": { available: nodefs.available, capacity: nodefs.total },
     // File systems such as Btrfs have no inode limit.
     ...(nodefs.inodes > 0

@@ -24,6 +24,7 @@ import {
   type DockerConfig,
   type NodeCredentialSource,
 } from "./credentials.ts";
+import type { PullQueue } from "./pull-queue.ts";
 import type { ImagePullSecret, PullRecords } from "./pull-records.ts";
 
 /** An error that keeps a container waiting. `reason` appears in the container's status. */
@@ -105,6 +106,7 @@ export class ImageManager {
   readonly #cri: Cri;
   readonly #providers: NodeCredentialSource | undefined;
   readonly #aroundPull: PullWrapper;
+  readonly #queue: PullQueue | undefined;
   readonly #backoff = new Backoff(INITIAL_BACKOFF, MAX_BACKOFF);
   readonly #errors = new Map<string, string>();
   /** The pull records, which say which credentials may use which image. */
@@ -123,7 +125,9 @@ export class ImageManager {
     providers?: NodeCredentialSource,
     aroundPull: PullWrapper = (_, pull) => pull(),
     clock: Clock = realClock,
+    queue?: PullQueue,
   ) {
+    this.#queue = queue;
     this.#clock = clock;
     this.#aroundPull = aroundPull;
     this.#providers = providers;
@@ -225,14 +229,20 @@ export class ImageManager {
     record("Normal", "Pulling", `Pulling image ${quoted}`);
     const startedAt = this.#clock.elapsed();
     try {
-      const ref = await this.#recordedPull(name, credentials, request);
+      let pullingAt = startedAt;
+      const pull = (): Promise<string> => {
+        pullingAt = this.#clock.elapsed();
+        return this.#recordedPull(name, credentials, request);
+      };
+      const ref = await (this.#queue?.run(pull, signal) ?? pull());
       const found = (await this.#status(ref, request)) ?? (await this.#status(name, request));
       if (!found) throw new Error(`image ${quoted} not found after it was pulled`);
-      const took = goDuration(this.#clock.elapsed() - startedAt);
+      const endedAt = this.#clock.elapsed();
+      const took = goDuration(endedAt - pullingAt);
       record(
         "Normal",
         "Pulled",
-        `Successfully pulled image ${quoted} in ${took} (${took} including waiting). Image size: ${found.size} bytes.`,
+        `Successfully pulled image ${quoted} in ${took} (${goDuration(endedAt - startedAt)} including waiting). Image size: ${found.size} bytes.`,
       );
       this.#backoff.reset(key);
       this.#errors.delete(key);

@@ -41,10 +41,12 @@ export interface ThresholdSettings {
   evictionMinimumReclaim: Readonly<Record<string, string>>;
 }
 
-/**
- * Validates a signal name. The containerfs.* signals, which upstream derives from nodefs and
- * imagefs, are not supported.
- */
+/** Upstream derives the containerfs.* thresholds from nodefs and imagefs, and ignores given ones. */
+const withoutContainerFs = (amounts: Readonly<Record<string, string>>): Record<string, string> =>
+  Object.fromEntries(
+    Object.entries(amounts).filter(([name]) => !/^containerfs\.(available|inodesFree)$/.test(name)),
+  );
+
 function signalOf(name: string): Signal {
   if (Object.hasOwn(signals, name)) return name as Signal;
   throw new Error(
@@ -88,7 +90,10 @@ function graceOf(signal: string, periods: Readonly<Record<string, string>>): num
 
 /** Parses the configured thresholds. Throws upstream's message for an invalid one. */
 export function thresholdsOf(settings: ThresholdSettings): Threshold[] {
-  const { evictionHard, evictionSoft, evictionSoftGracePeriod, evictionMinimumReclaim } = settings;
+  const evictionHard = withoutContainerFs(settings.evictionHard);
+  const evictionSoft = withoutContainerFs(settings.evictionSoft);
+  const evictionSoftGracePeriod = withoutContainerFs(settings.evictionSoftGracePeriod);
+  const evictionMinimumReclaim = withoutContainerFs(settings.evictionMinimumReclaim);
   for (const name of Object.keys(evictionSoftGracePeriod)) signalOf(name);
   const reclaim = new Map(
     Object.entries(evictionMinimumReclaim).map(([name, text]) => {

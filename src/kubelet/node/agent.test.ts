@@ -2,6 +2,7 @@ import { afterEach, beforeEach, expect, spyOn, test } from "bun:test";
 import { tmpdir } from "node:os";
 import { create } from "@bufbuild/protobuf";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { withDefaults } from "../../api/options/settings.ts";
 import { notFound } from "../../api/status.ts";
 import { DEFAULT_VERSION } from "../../api/version.ts";
 import { nodes } from "../../client/resources.ts";
@@ -15,6 +16,7 @@ import type { Cri } from "../cri/client.ts";
 import { KubeletTestApi } from "../testing/api.ts";
 import { NodeAgent } from "./agent.ts";
 import { readMachineInfo } from "./machine.ts";
+import { nodeOptions } from "./settings.ts";
 
 const target = { ...nodes, name: "n1" };
 const cri = {
@@ -37,6 +39,7 @@ beforeEach(async () => {
     log: logger("agent-test"),
     machine: readMachineInfo(DEFAULT_VERSION),
     name: "n1",
+    settings: withDefaults(nodeOptions, {}),
     ips: ["10.0.0.1"],
     findIP: () => address,
     labels: {},

@@ -1,30 +1,22 @@
-// Registers the Node, updates its status on changes, and renews its Lease every ten seconds.
+// Registers the Node, updates its status on changes, and renews its Lease.
 
-import type * as coordinationV1 from "../../api/gen/coordination/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { microTimestamp } from "../../api/rules/time.ts";
-import { isAlreadyExists, isConflict, isNotFound, StatusError } from "../../api/status.ts";
+import { isAlreadyExists, isNotFound } from "../../api/status.ts";
 import type { EventSink, EventType } from "../../client/events.ts";
-import { leases, nodes } from "../../client/resources.ts";
+import { nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { FailureLog } from "../../platform/failure-log.ts";
 import type { Logger } from "../../platform/log.ts";
 import { type Clock, UNREF, wait } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import { type Cri, formatRpcError, isDeadlineExceeded } from "../cri/client.ts";
+import { givenIPs, hostIPsOf, PROVIDED_IP_ANNOTATION, uninitializedTaint } from "./addresses.ts";
 import { nodeEvents, rebootEvent, statusEvent } from "./events.ts";
+import { NodeLease } from "./lease.ts";
 import { fileSystemCapacity, type Machine } from "./machine.ts";
+import type { NodeStatusSettings } from "./settings.ts";
 import { type NodeInput, nodeLabels, nodeObject, nodeStatus, statusChanged } from "./status.ts";
 
-const LEASE_NAMESPACE = "kube-node-lease";
-const LEASE_SECONDS = 40;
-const LEASE_PERIOD = 10_000;
-const LEASE_RETRY_DELAY = 200;
-/** Milliseconds after which an unanswered renewal shows that packets to the API server are lost. */
-const LEASE_TIMEOUT = 8000;
-const STATUS_PERIOD = 10_000;
-/** Milliseconds between reports of an unchanged status. */
-const REPORT_PERIOD = 300_000;
 /**
  * Milliseconds to reuse the runtime's last status while Status calls time out, as upstream. A
  * NotReady node loses its endpoints.
@@ -32,7 +24,7 @@ const REPORT_PERIOD = 300_000;
 const MAX_RUNTIME_STATUS_AGE = 30_000;
 const INITIAL_RETRY_DELAY = 20;
 const MAX_RETRY_DELAY = 2000;
-const MAX_IMAGES = 50;
+const NETWORK_NOT_READY = "container runtime network not ready";
 
 /**
  * The CRI's required conditions, with the message for each. Others, such as
@@ -40,7 +32,7 @@ const MAX_IMAGES = 50;
  */
 const requiredConditions: ReadonlyMap<string, string> = new Map([
   ["RuntimeReady", "container runtime not ready"],
-  ["NetworkReady", "container runtime network not ready"],
+  ["NetworkReady", NETWORK_NOT_READY],
 ]);
 
 export interface NodeAgentOptions {
@@ -50,6 +42,7 @@ export interface NodeAgentOptions {
   log: Logger;
   machine: Machine;
   name: string;
+  settings: NodeStatusSettings & { nodeIP?: string | undefined };
   /** The node's IP addresses. The pod workers share this array, for the pods' statuses. */
   ips: string[];
   /** Detects the node's primary IP before each status update. Set only without --node-ip. */
@@ -95,19 +88,25 @@ export class NodeAgent {
   #features: coreV1.NodeFeatures | undefined;
   #updating: Promise<void> | undefined;
   #updatePending = false;
-  #renewingSince: number | undefined;
-  #leaseRefusal: string | undefined;
   #podCidr = "";
   #runtimeProblems: string[] = ["container runtime status check may not have completed yet"];
   readonly #nodeFailures: FailureLog;
-  readonly #leaseFailures: FailureLog;
+  readonly #lease: NodeLease;
 
   constructor(options: NodeAgentOptions) {
     this.#o = options;
     const { log, clock, name, transport } = this.#o;
     const common = { log, clock, fields: { node: name, server: transport.host } };
     this.#nodeFailures = new FailureLog({ ...common, recovery: "Updated the node" });
-    this.#leaseFailures = new FailureLog({ ...common, recovery: "Renewed the node's lease" });
+    this.#lease = new NodeLease({
+      transport,
+      name,
+      clock,
+      seconds: options.settings.nodeLeaseDurationSeconds,
+      nodeUid: () => this.#node?.metadata.uid,
+      failures: new FailureLog({ ...common, recovery: "Renewed the node's lease" }),
+      signal: this.#stop.signal,
+    });
   }
 
   /**
@@ -117,12 +116,20 @@ export class NodeAgent {
     return this.#ready ? [] : [...this.#runtimeProblems, ...this.#o.notReadyReasons()];
   }
 
-  /** Why the Lease is not renewed. A refused connection shows in the watches instead. */
   get leaseProblem(): string | undefined {
-    const now = this.#o.clock.elapsed();
-    const isUnanswered = now - (this.#renewingSince ?? now) > LEASE_TIMEOUT;
-    const why = isUnanswered ? "the API server does not respond" : this.#leaseRefusal;
-    return why && `cannot renew the node's Lease: ${why}`;
+    return this.#lease.problem;
+  }
+
+  /** What is wrong with the runtime. The pod network is often installed only once this is nothing. */
+  get healthProblem(): string | undefined {
+    return this.#runtimeProblems.find((problem) => !problem.startsWith(NETWORK_NOT_READY));
+  }
+
+  /** The names and addresses for a serving certificate. None until a cloud provider has set an IP. */
+  get hosts(): string[] {
+    const addresses = this.#addresses();
+    if (hostIPsOf(addresses).length === 0) return [];
+    return [...new Set(addresses.map(({ address }) => address))];
   }
 
   get node(): coreV1.Node | undefined {
@@ -152,9 +159,10 @@ export class NodeAgent {
     await this.#checkRuntime();
     await this.#register();
     this.#event("Normal", "Starting", "Starting kubelet.");
-    void this.#renewLease().then(() => this.#every(LEASE_PERIOD, () => this.#renewLease()));
+    const lease = this.#lease;
+    void lease.renew().then(() => this.#every(lease.period, () => lease.renew()));
     void this.#untilReady();
-    void this.#every(STATUS_PERIOD, () => this.update());
+    void this.#every(this.#o.settings.nodeStatusUpdateFrequency, () => this.update());
   }
 
   async stop(): Promise<void> {
@@ -226,6 +234,7 @@ export class NodeAgent {
   }
 
   async #listImages(): Promise<void> {
+    const maxImages = this.#o.settings.nodeStatusMaxImages;
     try {
       const { images } = await this.#o.cri.image.listImages({}, { timeout: 5000 });
       this.#images = images
@@ -235,20 +244,73 @@ export class NodeAgent {
         }))
         .filter((i) => i.names.length > 0)
         .sort((a, b) => b.sizeBytes - a.sizeBytes)
-        .slice(0, MAX_IMAGES);
+        .slice(0, maxImages < 0 ? undefined : maxImages);
     } catch (error) {
       this.#o.log.warn("Failed to list images for the node status", { err: formatRpcError(error) });
     }
   }
 
+  get #hasCloudProvider(): boolean {
+    return this.#o.settings.cloudProvider === "external";
+  }
+
+  /** A cloud controller manager owns the addresses. Those of --node-ip only bridge its start. */
+  #addresses(): coreV1.NodeAddress[] {
+    const { name, ips, settings } = this.#o;
+    const current = this.#node?.status?.addresses ?? [];
+    if (this.#hasCloudProvider && current.length > 0) return current;
+    const own = this.#hasCloudProvider && settings.nodeIP === undefined ? [] : ips;
+    return [
+      ...own.map((address) => ({ type: "InternalIP" as const, address })),
+      { type: "Hostname", address: name },
+    ];
+  }
+
+  /** The value of PROVIDED_IP_ANNOTATION, if the Node needs one. */
+  get #providedIP(): string | undefined {
+    return (this.#hasCloudProvider && givenIPs(this.#o.settings.nodeIP).join()) || undefined;
+  }
+
+  /** Updates the array that the pod workers share. */
+  #updateHostIPs(): void {
+    const { ips, findIP } = this.#o;
+    const fromCloud = this.#hasCloudProvider ? hostIPsOf(this.#node?.status?.addresses ?? []) : [];
+    if (fromCloud.length > 0) ips.splice(0, ips.length, ...fromCloud);
+    else if (findIP) ips[0] = findIP(ips[0]!);
+  }
+
+  /** The strategic merge patch for a status. Conditions are merged by type, so other writers' are kept. */
+  #statusPatch(
+    before: coreV1.NodeStatus,
+    { addresses = [], ...status }: coreV1.NodeStatus,
+  ): object {
+    // A cloud controller manager may have changed them since they were read.
+    const keepsAddresses = this.#hasCloudProvider && Boolean(before.addresses?.length);
+    const annotations = { [PROVIDED_IP_ANNOTATION]: this.#providedIP ?? null };
+    return {
+      ...(this.#hasProvidedIP ? {} : { metadata: { annotations } }),
+      status: keepsAddresses
+        ? status
+        : { ...status, addresses: [{ $patch: "replace" }, ...addresses] },
+    };
+  }
+
+  get #hasProvidedIP(): boolean {
+    return this.#node?.metadata.annotations?.[PROVIDED_IP_ANNOTATION] === this.#providedIP;
+  }
+
   #input(): NodeInput {
-    const { machine, name, ips, labels, taints, podCIDR, maxPods } = this.#o;
+    const { machine, name, labels, taints, podCIDR, maxPods } = this.#o;
+    const providedIP = this.#providedIP;
+    const needsTaint =
+      this.#hasCloudProvider && !taints.some(({ key }) => key === uninitializedTaint.key);
     return {
       name,
-      ips,
+      addresses: this.#addresses(),
+      ...(providedIP && { annotations: { [PROVIDED_IP_ANNOTATION]: providedIP } }),
       machine,
       labels,
-      taints,
+      taints: needsTaint ? [...taints, uninitializedTaint] : taints,
       providerID: this.#o.providerID,
       unschedulable: this.#o.unschedulable,
       podCIDR,
@@ -274,6 +336,7 @@ export class NodeAgent {
     while (!this.#stop.signal.aborted) {
       try {
         this.#node = this.#o.register ? await this.#createOrUpdate() : await this.#get();
+        this.#updateHostIPs();
         this.#o.onRegistered?.();
         await this.#updatePodCidr();
         const ready = this.#node.status?.conditions?.find((c) => c.type === "Ready");
@@ -349,23 +412,20 @@ export class NodeAgent {
         this.#listVolumes(),
       ]);
       this.#node = await node;
-      const { ips, findIP } = this.#o;
-      if (findIP) ips[0] = findIP(ips[0]!);
+      this.#updateHostIPs();
       const input = this.#input();
       const before = this.#node.status ?? {};
       const status = nodeStatus(input, before);
       const reboot = rebootEvent(this.#node, input.machine.info.bootID);
       if (
         statusChanged(before, status) ||
-        this.#o.clock.elapsed() - this.#lastReport > REPORT_PERIOD
+        !this.#hasProvidedIP ||
+        this.#o.clock.elapsed() - this.#lastReport >= this.#o.settings.nodeStatusReportFrequency
       ) {
-        // Conditions are merged by type, so that those of other writers are kept.
         this.#node = await this.#o.transport.patch<coreV1.Node>(
           { ...nodes, name: this.#o.name, subresource: "status" },
           "strategic",
-          {
-            status: { ...status, addresses: [{ $patch: "replace" }, ...(status.addresses ?? [])] },
-          },
+          this.#statusPatch(before, status),
         );
         this.#lastReport = this.#o.clock.elapsed();
       }
@@ -429,51 +489,5 @@ export class NodeAgent {
       reason,
       message,
     );
-  }
-
-  async #renewLease(): Promise<void> {
-    this.#renewingSince = this.#o.clock.elapsed();
-    this.#leaseRefusal = undefined;
-    await this.#writeLease();
-    this.#renewingSince = undefined;
-  }
-
-  async #writeLease(): Promise<void> {
-    const { transport, name } = this.#o;
-    const target = { ...leases, namespace: LEASE_NAMESPACE, name };
-    const renewTime = microTimestamp(this.#o.clock.now());
-    try {
-      await transport.patch(target, "merge", {
-        spec: { holderIdentity: name, leaseDurationSeconds: LEASE_SECONDS, renewTime },
-      });
-      this.#leaseFailures.succeeded();
-    } catch (error) {
-      if (!isNotFound(error)) return this.#leaseError(error);
-      const uid = this.#node?.metadata.uid;
-      const lease: coordinationV1.Lease = {
-        apiVersion: "coordination.k8s.io/v1",
-        kind: "Lease",
-        metadata: {
-          name,
-          namespace: LEASE_NAMESPACE,
-          ...(uid ? { ownerReferences: [{ apiVersion: "v1", kind: "Node", name, uid }] } : {}),
-        },
-        spec: { holderIdentity: name, leaseDurationSeconds: LEASE_SECONDS, renewTime },
-      };
-      try {
-        await transport.create({ ...leases, namespace: LEASE_NAMESPACE }, lease);
-      } catch (createError) {
-        if (!isNotFound(createError)) return this.#leaseError(createError);
-        // The Lease namespace may not exist yet.
-        await wait(this.#o.clock, LEASE_RETRY_DELAY, this.#stop.signal);
-        if (!this.#stop.signal.aborted) await this.#renewLease();
-      }
-    }
-  }
-
-  #leaseError(error: unknown): void {
-    if (this.#stop.signal.aborted || isConflict(error)) return;
-    if (error instanceof StatusError && error.code < 500) this.#leaseRefusal = error.message;
-    this.#leaseFailures.failed("Failed to ensure lease exists, will retry", error);
   }
 }

@@ -1,10 +1,11 @@
 // Machine information for the Node's status.
 
 import { existsSync, readdirSync, readFileSync, statfsSync } from "node:fs";
-import { availableParallelism, hostname, networkInterfaces, release, totalmem } from "node:os";
+import { availableParallelism, hostname, release, totalmem } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { type KubernetesVersion, releaseOf } from "../../api/version.ts";
 import { type HugePages, hugePagesResource } from "../../pod/huge-pages.ts";
+import { type MachineFiles, machineFiles } from "../model/defaults.ts";
 
 function read(path: string): string | undefined {
   try {
@@ -14,6 +15,8 @@ function read(path: string): string | undefined {
     return undefined;
   }
 }
+
+const readFirst = (paths: readonly string[]): string => paths.map(read).find(Boolean) ?? "";
 
 export interface Machine {
   cpus: number;
@@ -45,9 +48,12 @@ export function hugePagesIn(directory: string): HugePages {
   );
 }
 
-export function readMachineInfo(version: KubernetesVersion): Machine {
+export function readMachineInfo(
+  version: KubernetesVersion,
+  files: MachineFiles = machineFiles,
+): Machine {
   const osRelease = read("/etc/os-release") ?? read("/usr/lib/os-release") ?? "";
-  const machineID = read("/etc/machine-id") ?? read("/var/lib/dbus/machine-id") ?? "";
+  const machineID = readFirst(files.machineIdFile);
   const swap = Number(/^SwapTotal:\s+(\d+) kB/m.exec(read("/proc/meminfo") ?? "")?.[1] ?? 0) * 1024;
   return {
     cpus: availableParallelism(),
@@ -59,7 +65,7 @@ export function readMachineInfo(version: KubernetesVersion): Machine {
     info: {
       machineID,
       systemUUID: read("/sys/class/dmi/id/product_uuid") ?? machineID,
-      bootID: read("/proc/sys/kernel/random/boot_id") ?? "",
+      bootID: readFirst(files.bootIdFile),
       kernelVersion: release(),
       osImage: /^PRETTY_NAME="?([^"\n]*)"?/m.exec(osRelease)?.[1] ?? "Linux",
       kubeletVersion: releaseOf(version),
@@ -87,20 +93,13 @@ export function fileSystemCapacity(path: string): {
   };
 }
 
-/**
- * The address of the default route's interface, or else `before`, or else any non-loopback address.
- */
-export function defaultIP(before?: string): string {
-  const routes = (read("/proc/net/route") ?? "").split("\n").slice(1);
-  const via = routes.map((r) => r.split("\t")).find((r) => r[1] === "00000000")?.[0];
-  const all = networkInterfaces();
-  const pick = (name: string) =>
-    all[name]?.find((a) => !a.internal && a.family === "IPv4")?.address;
-  const first = (via ? pick(via) : undefined) ?? before;
-  if (first) return first;
-  for (const name of Object.keys(all)) {
-    const address = pick(name);
-    if (address) return address;
-  }
-  return "127.0.0.1";
-}
+/** The highest pid_max of a 64-bit kernel, and the highest limit that a cgroup takes. */
+export const PID_MAX_LIMIT = 2 ** 22;
+
+/** How many processes and threads the machine can have. */
+export const maxPids = (): number =>
+  Math.min(
+    ...["pid_max", "threads-max"].map((name) =>
+      Number(read(`/proc/sys/kernel/${name}`) ?? PID_MAX_LIMIT),
+    ),
+  );

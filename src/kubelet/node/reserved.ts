@@ -7,6 +7,7 @@ import {
   fromValue,
   subtractQuantity,
   toBytes,
+  toValue,
 } from "../../api/quantity.ts";
 import { isHugePages } from "../../api/validation/resource-names.ts";
 import { resolveThresholdValue, type Threshold } from "../model/thresholds.ts";
@@ -35,6 +36,19 @@ export const reservations = (
   cpus.length === 0
     ? amounts
     : [...amounts.map((list) => ({ ...list, cpu: "0" })), { cpu: String(cpus.length) }];
+
+/** Returns the PIDs that all pods together may use, or undefined if none are reserved. */
+export function unreservedPids(
+  capacity: number,
+  reserved: readonly ResourceList[],
+): number | undefined {
+  const sum = reserved.reduce((total, { pid = "0" }) => total + toValue(pid), 0);
+  if (sum > capacity)
+    throw new Error(
+      `invalid Node Allocatable configuration. Resource "pid" has a reservation of ${sum} but capacity of ${capacity}. Expected capacity >= reservation.`,
+    );
+  return sum > 0 ? capacity - sum : undefined;
+}
 
 /** Returns capacity minus system-reserved and kube-reserved. Throws if they exceed the capacity. */
 export function unreservedCapacity(

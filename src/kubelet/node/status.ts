@@ -10,7 +10,8 @@ import type { Machine } from "./machine.ts";
 
 export interface NodeInput {
   name: string;
-  ips: string[];
+  addresses: coreV1.NodeAddress[];
+  annotations?: Record<string, string>;
   machine: Machine;
   labels: Record<string, string>;
   taints: readonly coreV1.Taint[];
@@ -132,10 +133,7 @@ export function nodeStatus(input: NodeInput, before: coreV1.NodeStatus = {}): co
     capacity: { ...extended, ...capacity(input), ...input.devices },
     allocatable: { ...removed, ...extended, ...input.allocatable },
     conditions: conditions(input, before.conditions ?? []),
-    addresses: [
-      ...input.ips.map((address) => ({ type: "InternalIP" as const, address })),
-      { type: "Hostname" as const, address: input.name },
-    ],
+    addresses: input.addresses,
     daemonEndpoints: { kubeletEndpoint: { Port: input.port } },
     nodeInfo: { ...input.machine.info, containerRuntimeVersion: input.runtimeVersion },
     images: input.images,
@@ -171,7 +169,10 @@ export function nodeObject(input: NodeInput): coreV1.Node {
     metadata: {
       name: input.name,
       labels: nodeLabels(input),
-      annotations: { "volumes.kubernetes.io/controller-managed-attach-detach": "true" },
+      annotations: {
+        "volumes.kubernetes.io/controller-managed-attach-detach": "true",
+        ...input.annotations,
+      },
     },
     spec: {
       ...(input.providerID ? { providerID: input.providerID } : {}),

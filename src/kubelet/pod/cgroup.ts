@@ -23,6 +23,7 @@ import {
   qosCgroup,
 } from "../model/cgroup-names.ts";
 import { metrics } from "../model/metrics.ts";
+import { PID_MAX_LIMIT } from "../node/machine.ts";
 
 export interface PodLimits {
   /** The PID limit per pod; -1 for unlimited. */
@@ -36,6 +37,10 @@ export interface PodLimits {
   cpu: number;
   /** The memory limit for all pods together, in bytes; undefined for unlimited. */
   memory: number | undefined;
+  /** The PID limit for all pods together; undefined for unlimited. */
+  allPids?: number | undefined;
+  /** False if CPU limits are not enforced. */
+  hasCpuQuota?: boolean;
   /** The node's huge page capacity. */
   hugePages: HugePages;
   /** A pod with exclusive CPUs has no CPU quota. */
@@ -87,7 +92,8 @@ class ManagedPodCgroups {
   /** Sets up the cgroups that pods share. */
   async start(): Promise<void> {
     const { cpu, memory = Number.POSITIVE_INFINITY } = this.#limits;
-    await this.#set(podsCgroup(this.#layout), () => ({ cpuShares: cpuShares(cpu), memory }));
+    const pids = this.#limits.allPids ?? Number.POSITIVE_INFINITY;
+    await this.#set(podsCgroup(this.#layout), () => ({ cpuShares: cpuShares(cpu), memory, pids }));
     await this.#set(qosCgroup(this.#layout, "BestEffort"), () => ({ cpuShares: cpuShares(0) }));
   }
 
@@ -140,13 +146,16 @@ class ManagedPodCgroups {
 
   #limitsOf(pod: coreV1.Pod): CgroupLimits {
     const { cpuRequest, cpuLimit, memoryLimit } = podTotals(pod.spec);
-    const { pids, cpuPeriod, hugePages, hasExclusiveCpus } = this.#limits;
+    const { pids, cpuPeriod, hugePages, hasExclusiveCpus, hasCpuQuota = true } = this.#limits;
     return {
       cpuShares: cpuShares(cpuRequest),
-      cpuQuota: cpuLimit && !hasExclusiveCpus(pod) ? cpuQuota(cpuLimit, cpuPeriod) : undefined,
+      cpuQuota:
+        cpuLimit && hasCpuQuota && !hasExclusiveCpus(pod)
+          ? cpuQuota(cpuLimit, cpuPeriod)
+          : undefined,
       cpuPeriod: cpuLimit && cpuPeriod !== DEFAULT_CPU_PERIOD ? cpuPeriod : undefined,
       memory: memoryLimit || undefined,
-      pids: pids > 0 ? pids : undefined,
+      pids: pids > 0 ? Math.min(pids, PID_MAX_LIMIT) : undefined,
       hugePages: hugePageLimits(hugePages, (resource) => podRequests(pod.spec).get(resource) ?? 0),
     };
   }

@@ -2,18 +2,21 @@ import { isLive, type RuntimePod } from "../../pod/runtime-pod.ts";
 import { formatRpcError, isRpcNotFound } from "../cri/client.ts";
 import type { PodContext } from "./context.ts";
 
-/** How many instances of each container are kept: the newest, and the previous one for its log. */
-const KEEP = 2;
-
-/** Selects the dead containers and sandboxes to garbage collect. */
-export function findGarbage(rt: RuntimePod): { containers: string[]; sandboxes: string[] } {
+/**
+ * Selects the dead containers and sandboxes to garbage collect.
+ * @param previous how many runs of each container are kept for their logs, beside the newest
+ */
+export function findGarbage(
+  rt: RuntimePod,
+  previous = 1,
+): { containers: string[]; sandboxes: string[] } {
   const counts = new Map<string, number>();
   const needed = new Set<string>();
   const containers: string[] = [];
   for (const c of rt.containers) {
     const count = counts.get(c.name) ?? 0;
     counts.set(c.name, count + 1);
-    if (count < KEEP || isLive(c)) needed.add(c.sandboxId);
+    if (count <= previous || isLive(c)) needed.add(c.sandboxId);
     else containers.push(c.id);
   }
   const sandboxes = rt.sandboxes.slice(1).filter((s) => !s.ready && !needed.has(s.id));
@@ -40,7 +43,7 @@ export function collectGarbage(ctx: PodContext, rt: RuntimePod): void {
       ctx.removalsInFlight.delete(id);
     }
   };
-  const { containers, sandboxes } = findGarbage(rt);
+  const { containers, sandboxes } = findGarbage(rt, ctx.node.deadContainers);
   for (const containerId of containers)
     void remove(containerId, () => runtime.removeContainer({ containerId }));
   for (const podSandboxId of sandboxes)

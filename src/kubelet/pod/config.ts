@@ -46,6 +46,12 @@ export interface NodeConfig extends NodeMemory, CgroupLayout, EnforcementSupport
   defaultSysctls?: Readonly<Record<string, string>> | undefined;
   /** The CFS quota period, in microseconds. */
   cpuPeriod?: number;
+  /** False if CPU limits are not enforced. */
+  cpuCFSQuota?: boolean;
+  /** The cgroup of the runtime's own processes, if it is known. */
+  runtimeCgroups?: string;
+  /** How many previous runs of each container are kept. */
+  deadContainers?: number;
   gates: FeatureGates;
   userNamespaces: Pick<UserNamespaceManager, "getOrCreateMappings">;
   /** Supplemental groups that the pod's PersistentVolumes ask for. */
@@ -69,12 +75,16 @@ export const containerLogPath = (name: string, restartCount: number) =>
 
 export const seccompRoot = (rootDir: string) => `${rootDir}/seccomp`;
 
-function sandboxResources(requests: Amounts, limits: Amounts, period = DEFAULT_CPU_PERIOD) {
+const NO_QUOTA = { cpuPeriod: 0n, cpuQuota: 0n } as const;
+
+function sandboxResources(requests: Amounts, limits: Amounts, node: NodeConfig) {
+  const period = node.cpuPeriod ?? DEFAULT_CPU_PERIOD;
   const cpuLimit = limits.get("cpu") ?? 0;
   return {
     cpuShares: BigInt(cpuShares(requests.get("cpu") ?? cpuLimit)),
     cpuQuota: BigInt(cpuQuota(cpuLimit, period)),
     cpuPeriod: BigInt(period),
+    ...(node.cpuCFSQuota === false && NO_QUOTA),
     memoryLimitInBytes: BigInt(limits.get("memory") ?? 0),
   };
 }
@@ -119,12 +129,8 @@ export function sandboxConfig(
         node.volumeGroups?.(pod),
       ),
       sysctls: podSysctls(pod.spec, node.defaultSysctls),
-      resources: sandboxResources(
-        podRequests(spec),
-        reportedLimits(spec, node.gates),
-        node.cpuPeriod,
-      ),
-      overhead: overhead ? sandboxResources(overhead, overhead, node.cpuPeriod) : {},
+      resources: sandboxResources(podRequests(spec), reportedLimits(spec, node.gates), node),
+      overhead: overhead ? sandboxResources(overhead, overhead, node) : {},
     },
   };
 }
@@ -133,12 +139,13 @@ export function sandboxConfig(
 export function linuxResources(
   pod: coreV1.Pod,
   container: coreV1.Container,
-  node: NodeMemory & Pick<NodeConfig, "hasController" | "cpuPeriod">,
+  node: NodeMemory & Pick<NodeConfig, "hasController" | "cpuPeriod" | "cpuCFSQuota">,
 ) {
   const resources = {
     ...containerResources(pod, container, node.memory, node.cpuPeriod),
+    ...(node.cpuCFSQuota === false && NO_QUOTA),
     // The OCI runtime rejects a limit whose cgroup controller is missing.
-    ...(node.hasController("cpu") ? {} : { cpuPeriod: 0n, cpuQuota: 0n, cpuShares: 0n }),
+    ...(node.hasController("cpu") ? {} : { ...NO_QUOTA, cpuShares: 0n }),
     ...(node.hasController("memory") ? {} : { memoryLimitInBytes: 0n }),
   };
   return { ...resources, ...memoryControls(pod, container, resources.memoryLimitInBytes, node) };

@@ -25,3 +25,18 @@ test("each user-namespaced pod gets a unique ID range that survives a restart", 
     rmSync(rootDir, { recursive: true, force: true });
   }
 });
+
+test("idsPerPod sets the length of ranges, which never overlap", () => {
+  const rootDir = mkdtempSync(join(tmpdir(), "kubun-users-"));
+  try {
+    const length = 2 ** 29;
+    const users = new UserNamespaceManager(rootDir, length);
+    const rangeOf = (uid: string) =>
+      users.getOrCreateMappings(makePod({ hostUsers: false }, { uid }))!.uids![0]!;
+    const ranges = ["a", "b", "c"].map(rangeOf).sort((a, b) => a.hostId! - b.hostId!);
+    expect(ranges).toMatchObject([0, 1, 2].map((i) => ({ hostId: 2 ** 20 + i * length, length })));
+    expect(() => rangeOf("d")).toThrow("no range of 536870912 IDs is left");
+  } finally {
+    rmSync(rootDir, { recursive: true, force: true });
+  }
+});

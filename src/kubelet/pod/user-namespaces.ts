@@ -6,6 +6,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { readJson, writeAtomic } from "../../platform/files.ts";
 import { NamespaceMode, type UserNamespaceSchema } from "../../rpc/gen/cri/runtime_pb.ts";
+import { ID_BLOCK } from "../model/defaults.ts";
 import { podDir } from "../volumes/manager.ts";
 
 export type UserNamespace = MessageInitShape<typeof UserNamespaceSchema>;
@@ -22,18 +23,32 @@ interface UsernsRecord {
   gidMappings: Mapping[];
 }
 
-/**
- * IDs per pod, and the bounds of the range index. Ranges are random, because other kubelets may
- * share the machine.
- */
-const IDS_PER_POD = 65_536;
-const MIN_RANGE_INDEX = 16;
-const MAX_RANGE_INDEX = 32_768;
+/** The host IDs that pods get. Ranges are random, because other kubelets may share the machine. */
+const FIRST_ID = 16 * ID_BLOCK;
+const END_ID = 32_768 * ID_BLOCK;
+
+/** Returns the first ID of a random range that no pod has. Throws if there is none. */
+function freeRange(taken: readonly Mapping[], length: number): number {
+  const count = Math.floor((END_ID - FIRST_ID) / length);
+  const offset = count > 0 ? randomInt(count) : 0;
+  for (let i = 0; i < count; i++) {
+    const first = FIRST_ID + ((offset + i) % count) * length;
+    const overlaps = (other: Mapping): boolean =>
+      first < other.hostId + other.length && other.hostId < first + length;
+    if (!taken.some(overlaps)) return first;
+  }
+  throw new Error(
+    `no range of ${length} IDs is left for a user namespace: lower userNamespaces.idsPerPod`,
+  );
+}
 
 export class UserNamespaceManager {
   readonly #rootDir: string;
 
-  constructor(rootDir: string) {
+  readonly #idsPerPod: number;
+
+  constructor(rootDir: string, idsPerPod = ID_BLOCK) {
+    this.#idsPerPod = idsPerPod;
     this.#rootDir = rootDir;
   }
 
@@ -59,13 +74,9 @@ export class UserNamespaceManager {
   #allocate(uid: string): UsernsRecord {
     const pods = join(this.#rootDir, "pods");
     const others = existsSync(pods) ? readdirSync(pods) : [];
-    const taken = new Set(
-      others.flatMap((other) => this.#readRecord(other)?.uidMappings.map((m) => m.hostId) ?? []),
-    );
-    let hostId: number;
-    do hostId = randomInt(MIN_RANGE_INDEX, MAX_RANGE_INDEX) * IDS_PER_POD;
-    while (taken.has(hostId));
-    const mappings = [{ hostId, containerId: 0, length: IDS_PER_POD }];
+    const taken = others.flatMap((other) => this.#readRecord(other)?.uidMappings ?? []);
+    const length = this.#idsPerPod;
+    const mappings = [{ hostId: freeRange(taken, length), containerId: 0, length }];
     const record = { uidMappings: mappings, gidMappings: mappings };
     mkdirSync(podDir(this.#rootDir, uid), { recursive: true, mode: 0o750 });
     writeAtomic(this.#file(uid), JSON.stringify(record));

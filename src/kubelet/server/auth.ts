@@ -30,10 +30,12 @@ const verbs: Record<string, string> = {
 export class Authorizer {
   readonly #auth: DelegatedAuth;
   readonly #node: string;
+  readonly #allowsAll: boolean;
 
   constructor(transport: ApiTransport, node: string, settings: ServerSettings) {
     this.#auth = new DelegatedAuth(transport, settings);
     this.#node = node;
+    this.#allowsAll = settings.authorizationMode === "AlwaysAllow";
   }
 
   /**
@@ -48,6 +50,7 @@ export class Authorizer {
   ): Promise<void> {
     const user = await this.#auth.authenticate(certificate, authorization);
     if (!user) throw new HttpError(401, "Unauthorized");
+    if (this.#allowsAll) return;
     // The empty verb matches only wildcard rules.
     const verb = Object.hasOwn(verbs, method) ? verbs[method]! : "";
     const fineGrained = subresources.find(

@@ -30,7 +30,7 @@ import { type ComponentLogs, containerLogs } from "./logs.ts";
 import { metricsText, type NodeMetrics, probeMetrics, resourceMetrics } from "./metrics.ts";
 import { withJsonBody } from "./request-body.ts";
 import type { ServingOptions } from "./serving.ts";
-import type { ServerSettings } from "./settings.ts";
+import { acceptsTokens, type ServerSettings } from "./settings.ts";
 import { runningContainer, serveStream } from "./streaming.ts";
 import { systemLogs } from "./system-logs.ts";
 
@@ -40,6 +40,8 @@ export interface KubeletServerOptions {
   context: PodContext;
   pods: PodManager;
   nodeName: string;
+  /** Returns the names and addresses of the node. */
+  hosts(): readonly string[];
   configz(): Record<string, unknown>;
   componentInfo: ComponentInfo;
   restClientMetrics: RestClientMetrics;
@@ -256,10 +258,7 @@ export class KubeletServer {
       await server.stop();
       throw new Error(`the kubelet failed to open its read-only port: ${cause.message}`, { cause });
     });
-    options.serving.onListening?.(
-      [options.nodeName, ...options.context.hostIPs],
-      server.#listener!,
-    );
+    options.serving.onListening?.(options.hosts, server.#listener!);
     return server;
   }
 
@@ -453,12 +452,13 @@ export class KubeletServer {
     { method, headers }: RequestHead,
     path: string,
   ): Promise<void> {
-    const { anonymousAuth, authenticationTokenWebhook } = this.options.settings;
+    const { settings } = this.options;
     // Unauthenticated, like upstream's localhost health endpoint. It reveals nothing.
-    if (anonymousAuth !== false && (path === "/healthz" || path === "/healthz/ping")) return;
+    if (settings.anonymousAuth !== false && (path === "/healthz" || path === "/healthz/ping"))
+      return;
     await this.#authorizer.check(
       certificate,
-      authenticationTokenWebhook ? headers.authorization : undefined,
+      acceptsTokens(settings) ? headers.authorization : undefined,
       method,
       path,
     );

@@ -19,11 +19,11 @@ export interface ServingOptions {
   /** Take another port when this one is in use. */
   fallbackToFreePort?: boolean;
   /**
-   * Called with the node's names and addresses once the server listens, to set up certificate
-   * rotation.
+   * Called once the server listens, to set up certificate rotation.
+   * @param hosts returns the node's current names and addresses
    */
   onListening?(
-    hosts: readonly string[],
+    hosts: () => readonly string[],
     listener: Pick<Http2Listener, "useCertificate" | "useClientCa">,
   ): void;
 }

@@ -1,5 +1,5 @@
 // The settings that restrict the kubelet API.
-import { bool, duration, lenient, type Option } from "../../api/options/option.ts";
+import { bool, choice, duration, lenient, type Option } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { tlsOptions } from "../../api/options/tls.ts";
 import { decisionCacheOptions } from "../../client/delegated-auth.ts";
@@ -12,12 +12,23 @@ const anonymousAuth: Option<boolean | undefined> = {
   fallback: undefined,
 };
 
+const tokenWebhook: Option<boolean | undefined> = {
+  ...bool(
+    true,
+    "accept bearer tokens, which the API server reviews (default: true, unless --authorization-mode is AlwaysAllow)",
+  ),
+  fallback: undefined,
+};
+
 export const serverOptions = {
   ...tlsOptions,
   ...decisionCacheOptions,
   anonymousAuth: lenient(anonymousAuth),
-  authenticationTokenWebhook: lenient(
-    bool(true, "accept bearer tokens, which the API server reviews"),
+  authenticationTokenWebhook: lenient(tokenWebhook),
+  authorizationMode: choice(
+    ["Webhook", "AlwaysAllow"],
+    "Webhook",
+    "Webhook asks the API server whether a client may make a request; AlwaysAllow admits every authenticated client",
   ),
   enableServer: lenient(bool(true, "serve the kubelet API")),
   enableDebuggingHandlers: lenient(
@@ -33,3 +44,7 @@ export const serverOptions = {
 };
 
 export type ServerSettings = Settings<typeof serverOptions>;
+
+/** Under AlwaysAllow, every pod's token could exec into any container, so that must be asked for. */
+export const acceptsTokens = (settings: ServerSettings): boolean =>
+  settings.authenticationTokenWebhook ?? settings.authorizationMode === "Webhook";

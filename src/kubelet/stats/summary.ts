@@ -5,7 +5,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { readText } from "../../platform/files.ts";
 import { type DiskUsage, sumOfUsage } from "../../platform/linux/disk-usage.ts";
 import { containerCgroup, podCgroup, podsCgroup } from "../model/cgroup-names.ts";
-import { fileSystemCapacity } from "../node/machine.ts";
+import { fileSystemCapacity, maxPids } from "../node/machine.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { VolumeUsage } from "../volumes/usage.ts";
 import type { CpuTimes, RateOf } from "./cpu-rates.ts";
@@ -36,7 +36,11 @@ export function cpuTimes({ node, pleg }: PodContext, pods: readonly coreV1.Pod[]
     const running = pleg.get(pod.metadata.uid!).containers.filter((c) => c.state === "running");
     return [path, ...running.map(({ id }) => containerCgroup(path, id))];
   });
-  for (const path of [podsCgroup(node), ...paths]) {
+  for (const path of [
+    podsCgroup(node),
+    ...(node.runtimeCgroups ? [node.runtimeCgroups] : []),
+    ...paths,
+  ]) {
     const usage = readCgroupUsage(path);
     if (usage) times.set(path, usage.cpu);
   }
@@ -182,8 +186,12 @@ function systemContainers(context: PodContext, rateOf: RateOf) {
   const available = usage && (usage.available ?? context.node.memory - usage.workingSet);
   const pods =
     usage && usageStats({ ...usage, available }, rateOf(cgroup), pressure(context, cgroup));
+  const { runtimeCgroups: path = "" } = context.node;
+  const ofRuntime = path === "" ? undefined : readCgroupUsage(path);
+  const runtime = ofRuntime && usageStats(ofRuntime, rateOf(path), pressure(context, path));
   return [
     { name: "kubelet", startTime, ...kubelet },
+    ...(runtime ? [{ name: "runtime", startTime, ...runtime }] : []),
     ...(pods ? [{ name: "pods", startTime, ...pods }] : []),
   ];
 }
@@ -251,14 +259,8 @@ export async function summary(
   };
 }
 
-/** The highest pid_max of a 64-bit kernel. */
-const PID_MAX_LIMIT = 2 ** 22;
-
 /** Returns the machine's PID limit and process count. */
 export function rlimitStats(): { time: string; maxpid: number; curproc: number } {
-  const limits = ["pid_max", "threads-max"].map((name) =>
-    Number(readText(`/proc/sys/kernel/${name}`) ?? PID_MAX_LIMIT),
-  );
   const running = /\/(\d+)/.exec(readText("/proc/loadavg") ?? "")?.[1] ?? 0;
-  return { time: iso(Date.now()), maxpid: Math.min(...limits), curproc: Number(running) };
+  return { time: iso(Date.now()), maxpid: maxPids(), curproc: Number(running) };
 }

@@ -49,7 +49,7 @@ class MemoryRuntime {
   readonly calls: string[] = [];
   /** What probes and hooks have run. */
   readonly commands: string[] = [];
-  /** Calls that fail: those above, "list", "status POD/CONTAINER", "pull IMAGE" and commands. */
+  /** Calls that fail: those above, "list", "status POD/CONTAINER", "pull IMAGE", commands and conditions. */
   readonly failing = new Set<string>();
   readonly #held = new Map<string, Promise<void>>();
   readonly #sandboxes = new Map<string, cri.PodSandboxStatus>();
@@ -118,7 +118,10 @@ class MemoryRuntime {
     version: () => ({ runtimeName: "memory", runtimeVersion: "1" }),
     status: () => ({
       status: {
-        conditions: ["RuntimeReady", "NetworkReady"].map((type) => ({ type, status: true })),
+        conditions: ["RuntimeReady", "NetworkReady"].map((type) => ({
+          type,
+          status: !this.failing.has(type),
+        })),
       },
     }),
     runtimeConfig: () => ({ linux: { cgroupDriver: cri.CgroupDriver.SYSTEMD } }),
@@ -214,6 +217,10 @@ class MemoryRuntime {
         ({ podSandboxId, status: { $typeName: _, ...status } }) => ({ ...status, podSandboxId }),
       ),
     }),
+    reopenContainerLog: ({ containerId }) => {
+      this.#record(`reopen ${nameOf(find(this.#containers, containerId))}`);
+      return {};
+    },
     containerStats: () => ({}),
     listContainerStats: () => ({}),
     execSync: async ({ cmd }) => {
@@ -234,7 +241,9 @@ class MemoryRuntime {
       this.#images.add(image!.image);
       return { imageRef: image!.image };
     },
-    listImages: () => ({}),
+    listImages: () => ({
+      images: [...this.#images].map((id, i) => ({ id, repoTags: [id], size: BigInt(i + 1) })),
+    }),
     imageFsInfo: () => ({}),
   });
 }

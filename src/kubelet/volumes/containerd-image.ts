@@ -13,8 +13,9 @@ import {
 } from "../../platform/linux/mount.ts";
 import { createClient } from "../../rpc/client.ts";
 import { type Mount, Snapshots } from "../../rpc/gen/containerd/snapshots_pb.ts";
-import { type Cri, RUNTIME_REQUEST_TIMEOUT } from "../cri/client.ts";
+import type { Cri } from "../cri/client.ts";
 import { containerdSnapshotter } from "../cri/runtime-settings.ts";
+import { RUNTIME_REQUEST_TIMEOUT } from "../model/defaults.ts";
 
 const CALL_OPTIONS = {
   headers: { "containerd-namespace": "k8s.io" },

@@ -10,6 +10,7 @@ import { detachAllUnder } from "../../platform/linux/mount.ts";
 import { checkMountResponsive } from "../../platform/linux/remote-mounts.ts";
 import { logger } from "../../platform/log.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
+import type { Clock } from "../../platform/time/clock.ts";
 import { volumeModeError } from "../../pod/volumes.ts";
 import type { TokenManager } from "../config/tokens.ts";
 import { KeyedLock } from "../model/keyed-lock.ts";
@@ -33,6 +34,8 @@ const log = logger("kubelet");
 export interface VolumeOptions extends VolumeHost {
   rootDir: string;
   tokens: TokenManager;
+  /** Reuses measurements for `period` milliseconds. With a negative one, nothing is measured. */
+  usageCache?: { period: number; clock: Clock };
   /** Defaults to all plugins. */
   plugins?: readonly VolumePlugin[];
 }
@@ -102,6 +105,8 @@ async function measure(
   }
 }
 
+type PodVolumeUsage = Map<string, VolumeUsage & { claim?: string }>;
+
 /** Operations in progress for a pod's volumes. */
 interface PodOperations {
   readonly teardown: AbortController;
@@ -112,6 +117,8 @@ interface PodOperations {
   readonly calls: Set<Promise<void>>;
   /** The plugin of each volume whose source has been found, mounted or not. */
   readonly desired: Map<string, MountPlugin>;
+  /** The last measurement, and how many volumes the pod had then. */
+  usage?: { result: Promise<PodVolumeUsage>; at: number; volumes: number };
 }
 
 export class VolumeManager {
@@ -180,7 +187,19 @@ export class VolumeManager {
   }
 
   /** Returns the usage of a pod's volumes by name, except hostPath volumes. */
-  async usage(pod: coreV1.Pod): Promise<Map<string, VolumeUsage & { claim?: string }>> {
+  async usage(pod: coreV1.Pod): Promise<PodVolumeUsage> {
+    const { usageCache: cache } = this.#options;
+    const state = this.#operations.get(pod.metadata.uid!);
+    if (!cache?.period || !state) return this.#measure(pod);
+    if (cache.period < 0) return new Map();
+    const now = cache.clock.elapsed();
+    const volumes = this.#volumes.get(pod.metadata.uid!)?.size ?? 0;
+    if (state.usage?.volumes !== volumes || now - state.usage.at >= cache.period)
+      state.usage = { result: this.#measure(pod), at: now, volumes };
+    return state.usage.result;
+  }
+
+  async #measure(pod: coreV1.Pod): Promise<PodVolumeUsage> {
     const resolved = [...(this.#volumes.get(pod.metadata.uid!) ?? [])].filter(
       ([, { claim, plugin, block }]) => !block && (claim || !plugin.path),
     );

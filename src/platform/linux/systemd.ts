@@ -1,5 +1,6 @@
 import { closeDescriptor, libc, ptr, writeDescriptor } from "../ffi.ts";
 import { logger } from "../log.ts";
+import { every, realClock, UNREF } from "../time/clock.ts";
 
 const AF_UNIX = 1;
 const SOCK_DGRAM = 2;
@@ -44,4 +45,18 @@ export function sdNotify(state: string, path = inherited): void {
   } finally {
     if (fd >= 0) closeDescriptor(fd);
   }
+}
+
+/**
+ * Sends WATCHDOG=1 twice in each period of the unit's WatchdogSec, if it has one
+ * (sd_watchdog_enabled(3)). A process whose event loop hangs stops sending, and systemd restarts it.
+ */
+export function feedWatchdog(): Disposable | undefined {
+  const { WATCHDOG_USEC: microseconds, WATCHDOG_PID: pid } = process.env;
+  const period = Number(microseconds) / 1000;
+  if (!(period > 0) || (pid && Number(pid) !== process.pid)) return undefined;
+  const feed = (): void => sdNotify("WATCHDOG=1");
+  feed();
+  const timer = every(realClock, period / 2, feed, UNREF);
+  return { [Symbol.dispose]: () => timer.cancel() };
 }

@@ -52,6 +52,12 @@ export function lowerOomScore(score: number): void {
   if (own < children) scores = { own, children };
 }
 
+/** Gives this process the score of a flag, which may also be higher than the inherited one. */
+export function setOomScore(score: number): void {
+  if (score > (scoreOf("self") ?? score)) setScore("self", score);
+  else lowerOomScore(score);
+}
+
 /**
  * Calls `spawn`, which must start its child before it returns. The score is raised before the fork,
  * because the child could start children of its own before it was raised afterwards.

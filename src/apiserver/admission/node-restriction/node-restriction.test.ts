@@ -3,6 +3,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { tmpdir } from "node:os";
 import type * as core from "../../../api/gen/core/v1.ts";
+import { withDefaults } from "../../../api/options/settings.ts";
 import { DEFAULT_VERSION } from "../../../api/version.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
 import { ObjectCache } from "../../../kubelet/config/objects.ts";
@@ -12,6 +13,7 @@ import { TokenManager } from "../../../kubelet/config/tokens.ts";
 import type { Cri } from "../../../kubelet/cri/client.ts";
 import { NodeAgent } from "../../../kubelet/node/agent.ts";
 import { readMachineInfo } from "../../../kubelet/node/machine.ts";
+import { nodeOptions } from "../../../kubelet/node/settings.ts";
 import { StatusManager } from "../../../kubelet/pod/status-manager.ts";
 import { logger } from "../../../platform/log.ts";
 import { realClock } from "../../../platform/time/clock.ts";
@@ -77,6 +79,7 @@ beforeAll(async () => {
     log,
     machine: readMachineInfo(DEFAULT_VERSION),
     name: "one",
+    settings: withDefaults(nodeOptions, {}),
     ips: ["192.0.2.1"],
     labels: {},
     taints: [],
