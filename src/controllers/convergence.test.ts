@@ -214,11 +214,16 @@ const scenarios: Record<string, Scenario> = {
       fixture(csiDrivers, { metadata: { name: csi.driver }, spec: {} }),
       fixture<core.PersistentVolume>(persistentVolumes, {
         metadata: { name: "pv" },
-        spec: { csi, claimRef, accessModes: ["ReadWriteOnce"] },
+        spec: {
+          csi,
+          claimRef: { ...claimRef, uid: "chosen-data" },
+          accessModes: ["ReadWriteOnce"],
+        },
       }),
       fixture<core.PersistentVolumeClaim>(persistentVolumeClaims, {
-        metadata: meta("data"),
+        metadata: meta("data", { uid: "chosen-data" }),
         spec: { volumeName: "pv" },
+        status: { phase: "Bound" },
       }),
       node,
       fixture<core.Pod>(

@@ -213,8 +213,10 @@ test("a node gets its other volumes while one cannot be attached, and that one l
   };
   await create(nodes, "n1", { spec: {} });
   for (const name of ["a", "b"]) {
-    await create(persistentVolumes, name, { spec: { csi: { driver: "d", volumeHandle: name } } });
-    await create(persistentVolumeClaims, name, { spec: { volumeName: name } });
+    const bound = { spec: { volumeName: name }, status: { phase: "Bound" } };
+    const { metadata: claimRef } = await create(persistentVolumeClaims, name, bound);
+    const csi = { driver: "d", volumeHandle: name };
+    await create(persistentVolumes, name, { spec: { csi, claimRef } });
   }
   const volumes = ["a", "b"].map((name) => ({ name, persistentVolumeClaim: { claimName: name } }));
   await create(pods, "p", { spec: { nodeName: "n1", containers, volumes } });

@@ -70,8 +70,15 @@ test.each<[controller: string, seconds: number, objects: Seed[]]>([
     122,
     [
       [nodes, { spec: {} }],
-      [persistentVolumes, { spec: { ...volume, claimRef: { namespace: "default", name: "a" } } }],
-      [persistentVolumeClaims, { spec: { volumeName: "a" } }],
+      [persistentVolumes, { spec: { ...volume, claimRef: { uid: "chosen-a" } } }],
+      [
+        persistentVolumeClaims,
+        {
+          metadata: { name: "a", uid: "chosen-a" },
+          spec: { volumeName: "a" },
+          status: { phase: "Bound" },
+        },
+      ],
       [
         pods,
         {

@@ -75,7 +75,8 @@ export class MemoryApi implements ApiTransport {
     meta.name ??= `${meta.generateName}${(this.#sequence++).toString(36).padStart(5, "0")}`;
     const key = objectKey({ ...target, name: meta.name });
     if (this.#objects.has(key)) throw alreadyExists(target, meta.name);
-    meta.uid = `uid-${this.#sequence++}`;
+    // A fixture can choose the UID to which others refer.
+    if (!meta.uid?.startsWith("chosen-")) meta.uid = `uid-${this.#sequence++}`;
     meta.creationTimestamp = timestamp(this.#clock.now());
     meta.generation = 1;
     const created = this.#store(

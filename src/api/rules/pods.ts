@@ -34,6 +34,18 @@ export const isActive = (pod: coreV1.Pod): boolean =>
 export const isTerminating = (pod: coreV1.Pod): boolean =>
   !isTerminal(pod) && !!pod.metadata.deletionTimestamp;
 
+/** Whether a pod has ended, or is being deleted and runs no container. */
+export function isDoneWithVolumes(pod: coreV1.Pod): boolean {
+  if (isTerminal(pod)) return true;
+  if (!pod.metadata.deletionTimestamp) return false;
+  const containers = [
+    ...(pod.status?.initContainerStatuses ?? []),
+    ...(pod.status?.containerStatuses ?? []),
+    ...(pod.status?.ephemeralContainerStatuses ?? []),
+  ];
+  return containers.every(({ state }) => state?.terminated || state?.waiting);
+}
+
 /** Whether the pod represents a kubelet's static pod. */
 export const isMirrorPod = (pod: Pick<coreV1.Pod, "metadata">): boolean =>
   pod.metadata.annotations?.[MIRROR_ANNOTATION] !== undefined;

@@ -16,7 +16,7 @@ import { SimulatedClock } from "../../platform/time/clock.ts";
 import { CheckedManager } from "../../testing/checked-manager.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { eventually, until } from "../../testing/until.ts";
-import { attachmentName } from "./core.ts";
+import { attachmentName } from "./names.ts";
 
 const running: CheckedManager[] = [];
 afterEach(async () => {
@@ -33,15 +33,20 @@ async function cluster(attachRequired = true) {
     metadata: { name: csi.driver },
     spec: { attachRequired },
   });
-  const claimRef = { namespace: "n", name: "data" };
-  await resource(api, persistentVolumes).create({
-    metadata: { name: "pv" },
-    spec: { csi, accessModes: ["ReadWriteOnce"], claimRef },
-  });
-  await resource(api, persistentVolumeClaims, "n").create({
-    metadata: { name: "data" },
-    spec: { volumeName: "pv" },
-  });
+  const claims = resource(api, persistentVolumeClaims, "n");
+  const bind = async (name: string, volumeName: string, source = csi): Promise<void> => {
+    const { metadata } = await claims.create({
+      metadata: { name },
+      spec: { volumeName },
+      status: { phase: "Bound" },
+    });
+    const claimRef = { namespace: "n", name, uid: metadata.uid };
+    await resource(api, persistentVolumes).create({
+      metadata: { name: volumeName },
+      spec: { csi: source, accessModes: ["ReadWriteOnce"], claimRef },
+    });
+  };
+  await bind("data", "pv");
   for (const name of ["one", "two"])
     await resource(api, nodes).create({ metadata: { name }, spec: {} });
   const manager = new CheckedManager({
@@ -57,14 +62,28 @@ async function cluster(attachRequired = true) {
     api,
     clock,
     attachments,
+    claims,
+    bind,
+    events: () =>
+      api.writes
+        .filter(({ verb, target }) => verb === "create" && target.resource === "events")
+        .map(({ object }) => (object as core.Event).message),
+    /** Lets the controller finish what it would do within this many seconds. */
+    async pass(seconds = 1) {
+      for (let i = 0; i < 4; i++) {
+        await api.idle();
+        clock.advance(seconds * 250);
+      }
+      await api.idle();
+    },
     on: async () => (await attachments.list()).items.map((a) => a.spec.nodeName),
-    run: (name: string, nodeName: string) =>
+    run: (name: string, nodeName: string, claimName = "data") =>
       resource(api, pods, "n").create({
         metadata: { name },
         spec: {
           nodeName,
           containers: [{ name: "c" }],
-          volumes: [{ name: "d", persistentVolumeClaim: { claimName: "data" } }],
+          volumes: [{ name: "d", persistentVolumeClaim: { claimName } }],
         },
       }),
     end: (name: string) => resource(api, pods, "n").delete(name, { gracePeriodSeconds: 0 }),
@@ -94,21 +113,13 @@ test("a volume is attached to its pod's node, and moves only after the kubelet h
   await c.status("one", { volumesInUse: [IN_USE] });
   await c.end("a");
   await c.run("b", "two");
-  const reported = () =>
-    c.api.writes
-      .filter((w) => w.target.resource === "events")
-      .map(
-        (w) =>
-          (w.object as { note?: string; message?: string }).message ??
-          (w.object as { note?: string }).note,
-      );
-  await until("the reason why it waits", async () =>
-    reported().some((m) => m?.startsWith('Multi-Attach error for volume "pv"')),
+  await until("the reason why it waits", () =>
+    c.events().some((m) => m?.startsWith('Multi-Attach error for volume "pv"')),
   );
   expect(await c.on()).toEqual(["one"]);
   await c.status("one", { volumesInUse: [] });
   await until("the move", async () => (await c.on()).join() === "two");
-  await eventually(async () => expect(await attached()).toBe(""));
+  await eventually(async () => expect(await attached()).toBeUndefined());
 });
 
 test("VolumeAttachments of other controllers are kept, whether or not their volume exists", async () => {
@@ -136,11 +147,10 @@ test("volumes are force-detached from an unready node after six minutes", async 
     conditions: [{ type: "Ready", status: "Unknown" }],
   });
   await c.end("a");
-  await until("an unused attachment", async () => c.clock.nextTimerDelay !== undefined);
-  c.clock.advance(300_000);
+  await c.pass(350);
   expect(await c.on()).toEqual(["one"]);
-  c.clock.advance(61_000);
-  await until("its end", async () => (await c.on()).length === 0);
+  await c.pass(11);
+  expect(await c.on()).toEqual([]);
 });
 
 test("a driver with attachRequired: false gets no VolumeAttachment", async () => {
@@ -148,4 +158,100 @@ test("a driver with attachRequired: false gets no VolumeAttachment", async () =>
   await c.run("a", "one");
   await c.api.idle();
   expect(await c.on()).toEqual([]);
+});
+
+test("two PVs with one handle are one volume", async () => {
+  const c = await cluster();
+  await c.bind("twin", "twin");
+  await c.run("a", "one");
+  await c.run("c", "one", "twin");
+  await c.pass();
+  await c.run("b", "two", "twin");
+  await c.pass();
+  expect(await c.on()).toEqual(["one"]);
+  expect(c.events()).toEqual([
+    'Multi-Attach error for volume "twin" Volume is already used by pod(s) a, c',
+  ]);
+  await c.end("a");
+  await c.pass();
+  expect(await c.on()).toEqual(["one"]);
+  await c.end("c");
+  await c.pass();
+  expect(await c.on()).toEqual(["two"]);
+});
+
+test.each(["Pending", "Bound"] as const)("a %s PVC does not get another's PV", async (phase) => {
+  const c = await cluster();
+  const spec = { volumeName: "pv" };
+  await c.claims.create({ metadata: { name: "other" }, spec, status: { phase } });
+  await c.run("a", "one", "other");
+  await c.pass();
+  expect(await c.on()).toEqual([]);
+});
+
+test("a volume stays attached for its pod after its PV is removed by force", async () => {
+  const c = await cluster();
+  await c.run("a", "one");
+  await c.pass();
+  await c.status("one", { volumesInUse: [IN_USE] });
+  await resource(c.api, persistentVolumes).delete("pv");
+  await c.pass();
+  await c.end("a");
+  await c.pass();
+  expect(await c.on()).toEqual(["one"]);
+  await c.status("one", { volumesInUse: [] });
+  await c.pass();
+  expect(await c.on()).toEqual([]);
+});
+
+test("a volume that a deleted node had not mounted is detached at once", async () => {
+  const c = await cluster();
+  await c.run("a", "one");
+  await c.pass();
+  await resource(c.api, nodes).delete("one");
+  await c.end("a");
+  await c.pass();
+  expect(await c.on()).toEqual([]);
+});
+
+test("a failed create is reported and retried, and keeps the volume from other nodes", async () => {
+  const c = await cluster();
+  c.api.beforeWrite = (_, target, object) => {
+    if (target.resource === "volumeattachments" && JSON.stringify(object).includes('"one"'))
+      throw new Error("refused");
+  };
+  await c.run("a", "one");
+  await c.pass();
+  expect(c.events()).toEqual([
+    'AttachVolume.Attach failed for volume "pv" : kubernetes.io/csi: attacher.Attach failed: refused',
+  ]);
+  await c.run("b", "two");
+  await c.pass();
+  expect(await c.on()).toEqual([]);
+  c.api.beforeWrite = undefined;
+  await c.pass(10);
+  expect(await c.on()).toEqual(["one"]);
+});
+
+test("a volume whose attachment was never created is free once its pod is gone", async () => {
+  const c = await cluster();
+  c.api.beforeWrite = (_, target, object) => {
+    if (target.resource === "volumeattachments" && JSON.stringify(object).includes('"one"'))
+      throw new Error("refused");
+  };
+  await c.run("a", "one");
+  await c.pass();
+  await c.run("b", "two");
+  await c.end("a");
+  await c.pass();
+  expect(await c.on()).toEqual(["two"]);
+});
+
+test("a pod learns after two minutes that the attacher has not answered", async () => {
+  const c = await cluster();
+  await c.run("a", "one");
+  await c.pass(110);
+  expect(c.events()).toEqual([]);
+  await c.pass(20);
+  expect(c.events()).toEqual([expect.stringContaining("timed out waiting for external-attacher")]);
 });

@@ -1,23 +1,18 @@
 // The attach/detach controller: syncs a node whenever the volumes of its pods change.
-
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
-import { pvcNameOf } from "../../api/rules/pod-references.ts";
-import { isTerminal } from "../../api/rules/pods.ts";
-import { ignoreNotFound } from "../../api/status.ts";
+import { isReady } from "../../api/rules/conditions.ts";
+import { ignoreNotFound, isAlreadyExists } from "../../api/status.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
 import {
-  csiDrivers,
-  keyOf,
   nodes,
-  persistentVolumeClaims,
   persistentVolumes,
   pods,
   resource,
   volumeAttachments,
 } from "../../client/resources.ts";
-import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
+import { WorkQueue } from "../../client/workqueue.ts";
 import {
   type Controller,
   type ControllerContext,
@@ -25,20 +20,32 @@ import {
   queueOptions,
 } from "../framework/context.ts";
 import { Failures } from "../framework/failures.ts";
-import { podsByNode } from "../framework/pods-by-node.ts";
-import { attachmentName, reconcileNode, type VolumeToAttach } from "./core.ts";
+import { messageOf } from "../framework/pod-control.ts";
+import { create, patch, remove, type Write } from "../framework/write.ts";
+import { attachFailure, type NodePlan, reconcileNode, type VolumeToAttach } from "./core.ts";
+import { DesiredVolumes } from "./desired.ts";
+import { Holders } from "./holders.ts";
+import { attachmentName, sourceOf, uniqueVolumeName } from "./names.ts";
 
 /** In milliseconds (upstream's maxDurationBeforeRetry). */
 const MAX_RETRY_DELAY = 122_000;
 
 const BY_NODE = "node";
 const BY_VOLUME = "volume";
-const BY_CLAIM = "attached claims";
 
 export const attachDetachController = (
   ctx: ControllerContext,
   forceDetachOnTimeout: boolean,
 ): Controller => new AttachDetachController(ctx, forceDetachOnTimeout);
+
+/** What a node's sync depends on. */
+const volumeStateOf = (node: core.Node): string =>
+  JSON.stringify([
+    node.status?.volumesInUse,
+    node.status?.volumesAttached,
+    node.spec?.taints,
+    isReady(node),
+  ]);
 
 class AttachDetachController implements Controller {
   readonly #ctx: ControllerContext;
@@ -46,15 +53,18 @@ class AttachDetachController implements Controller {
   readonly #events: EventSink;
   readonly #queue: WorkQueue;
   readonly #nodes: Informer<core.Node>;
-  readonly #pods: Informer<core.Pod>;
-  readonly #claims: Informer<core.PersistentVolumeClaim>;
   readonly #volumes: Informer<core.PersistentVolume>;
   readonly #attachments: Informer<storage.VolumeAttachment>;
-  readonly #drivers: Informer<storage.CSIDriver>;
-  /** Attachments that were just created, and that the cache may not show yet. */
-  readonly #created = new Map<string, storage.VolumeAttachment>();
-  /** When each attachment stopped being needed. */
-  readonly #detachRequestedAt = new Map<string, number>();
+  readonly #desired: DesiredVolumes;
+  readonly #holders = new Holders();
+  /** By node, the attachments whose creation was requested, and that the cache has not shown. */
+  readonly #requested = new Map<string, Set<string>>();
+  /** The UIDs of the attachments that this controller has deleted, and that the cache still has. */
+  readonly #detaching = new Set<string>();
+  /** The last `volumesInUse` of deleted nodes. */
+  readonly #lastInUse = new Map<string, readonly string[]>();
+  /** The `since` of each node's last plan. */
+  readonly #since = new Map<string, NodePlan["since"]>();
 
   constructor(ctx: ControllerContext, forceDetachOnTimeout: boolean) {
     this.#ctx = ctx;
@@ -65,64 +75,44 @@ class AttachDetachController implements Controller {
       (name) => this.#reconcile(name),
       queueOptions(ctx, 8, MAX_RETRY_DELAY),
     );
-    this.#drivers = ctx.informers.for(csiDrivers);
-    this.#claims = ctx.informers.for(persistentVolumeClaims);
+    this.#desired = new DesiredVolumes(ctx.informers, (node) => this.#queue.add(node));
     this.#volumes = ctx.informers.for(persistentVolumes);
     this.#nodes = ctx.informers.for(nodes);
-    this.#pods = ctx.informers
-      .for(pods)
-      .addIndex(podsByNode.name, podsByNode.values)
-      .addIndex(BY_CLAIM, claimsOf);
     this.#attachments = ctx.informers
       .for(volumeAttachments)
-      .addIndex(BY_NODE, (a) => [a.spec.nodeName])
-      .addIndex(BY_VOLUME, (a) =>
-        a.spec.source.persistentVolumeName ? [a.spec.source.persistentVolumeName] : [],
-      );
-    const enqueuePod = (pod: core.Pod) => {
-      if (pod.spec.nodeName && claimsOf(pod).length > 0) this.#queue.add(pod.spec.nodeName);
-    };
-    this.#pods.on({ add: enqueuePod, update: (_, pod) => enqueuePod(pod), delete: enqueuePod });
-    // A pod may reach the cache before its PVC or PV.
-    const enqueueClaim = (claim: string) =>
-      this.#pods.lister.byIndex(BY_CLAIM, claim).forEach(enqueuePod);
-    const enqueueVolume = ({ spec: { claimRef } }: core.PersistentVolume) =>
-      claimRef && enqueueClaim(`${claimRef.namespace}/${claimRef.name}`);
-    this.#claims.on({
-      add: (claim) => enqueueClaim(keyOf(claim)),
-      update: (before, after) =>
-        before.spec.volumeName !== after.spec.volumeName && enqueueClaim(keyOf(after)),
+      .addIndex(BY_NODE, ({ spec }) => [spec.nodeName])
+      .addIndex(BY_VOLUME, ({ spec }) => [spec.source.persistentVolumeName ?? ""]);
+    this.#volumes.on({
+      add: ({ metadata }) => {
+        for (const attachment of this.#attachments.lister.byIndex(BY_VOLUME, metadata.name!))
+          this.#onAttachment(attachment);
+      },
     });
-    this.#volumes.on({ add: enqueueVolume });
-    // A CSIDriver decides whether its volumes need attachments.
-    const onDriver = () => this.#pods.lister.list().forEach(enqueuePod);
-    this.#drivers.on({ add: onDriver, delete: onDriver });
     this.#nodes.on({
-      add: ({ metadata }) => this.#queue.add(metadata.name!),
-      update: (before, after) => {
-        const key = ({ status, spec }: core.Node) =>
-          JSON.stringify([status?.volumesInUse, status?.volumesAttached, spec?.taints]);
-        if (this.#hasAttachments(after.metadata.name!) && key(before) !== key(after))
-          this.#queue.add(after.metadata.name!);
+      add: (node) => {
+        this.#attachmentsOf(node.metadata.name!).forEach((each) => this.#identify(each));
+        this.#queue.add(node.metadata.name!);
       },
-      delete: ({ metadata }) => this.#queue.add(metadata.name!),
+      update: (before, after) => {
+        const name = after.metadata.name!;
+        const hasVolumes = after.status?.volumesAttached || this.#attachmentsOf(name).length > 0;
+        if (hasVolumes && volumeStateOf(before) !== volumeStateOf(after)) this.#queue.add(name);
+      },
+      delete: ({ metadata, status }, { stale }) => {
+        if (!stale) this.#lastInUse.set(metadata.name!, status?.volumesInUse ?? []);
+        this.#queue.add(metadata.name!);
+      },
     });
-    const enqueueAttachment = (a: storage.VolumeAttachment) => this.#queue.add(a.spec.nodeName);
     this.#attachments.on({
-      add: (a) => {
-        this.#created.delete(a.metadata.name!);
-        enqueueAttachment(a);
-      },
+      add: (attachment) => this.#onAttachment(attachment),
       update: (before, after) => {
-        this.#recordAttachEvents(before, after);
-        enqueueAttachment(after);
+        if (!before.status?.attached && after.status?.attached) this.#reportSuccess(after);
+        this.#onAttachment(after);
       },
-      delete: (deleted) => {
-        this.#detachRequestedAt.delete(deleted.metadata.name!);
-        enqueueAttachment(deleted);
-        // Another node may wait for the volume.
-        const volume = this.#volumes.lister.get(deleted.spec.source.persistentVolumeName ?? "");
-        if (volume) enqueueVolume(volume);
+      delete: ({ metadata, spec }) => {
+        this.#detaching.delete(metadata.uid!);
+        this.#release(metadata.name!);
+        this.#queue.add(spec.nodeName);
       },
     });
   }
@@ -135,110 +125,151 @@ class AttachDetachController implements Controller {
     return this.#queue.stop();
   }
 
-  async #getLiveNode(name: string): Promise<core.Node | undefined> {
-    return resource(this.#ctx.transport, nodes).get(name).catch(ignoreNotFound);
+  #attachmentsOf(node: string): readonly storage.VolumeAttachment[] {
+    return this.#attachments.lister.byIndex(BY_NODE, node);
   }
 
-  #hasAttachments(node: string): boolean {
-    return this.#attachments.lister.byIndex(BY_NODE, node).length > 0;
+  #onAttachment(attachment: storage.VolumeAttachment): void {
+    this.#requested.get(attachment.spec.nodeName)?.delete(attachment.metadata.name!);
+    this.#identify(attachment);
+    this.#queue.add(attachment.spec.nodeName);
   }
 
-  async #reconcile(name: string): Promise<Outcome> {
-    const now = this.#ctx.clock.elapsed();
-    const desired = this.#desiredVolumes(name);
-    for (const key of desired.keys()) this.#detachRequestedAt.delete(key);
-    const planWith = (node: core.Node | undefined) =>
-      reconcileNode({
-        name,
-        node,
-        desired,
-        attachments: this.#attachments.lister.byIndex(BY_NODE, name),
-        volume: (volume) => this.#volumes.lister.get(volume),
-        otherAttachments: ({ metadata }) =>
-          [
-            ...this.#attachments.lister.byIndex(BY_VOLUME, metadata.name!),
-            ...this.#created.values(),
-          ].filter(
-            ({ spec }) =>
-              spec.source.persistentVolumeName === metadata.name && spec.nodeName !== name,
-          ),
-        unusedSince: (attachment) => {
-          if (!this.#detachRequestedAt.has(attachment))
-            this.#detachRequestedAt.set(attachment, now);
-          return this.#detachRequestedAt.get(attachment)!;
-        },
-        now,
-        forceDetachOnTimeout: this.#forceDetachOnTimeout,
-      });
-    let plan = planWith(this.#nodes.lister.get(name));
-    // The cached node may not show yet that the kubelet has mounted the volume, so read the live
-    // node before a detach.
-    if (plan.writes.some(({ op }) => op === "delete"))
-      plan = planWith(await this.#getLiveNode(name));
+  /** Returns an attachment's volume. Once its PV is deleted, only the node's status tells it. */
+  #identify({ metadata, spec }: storage.VolumeAttachment, node?: core.Node): string | undefined {
+    const name = metadata.name!;
+    const known = this.#holders.volumeOf(name);
+    if (known) return known;
+    const { status } = node ?? this.#nodes.lister.get(spec.nodeName) ?? {};
+    const listed = [
+      ...(status?.volumesInUse ?? []),
+      ...(status?.volumesAttached ?? []).map((each) => each.name),
+    ];
+    const source =
+      this.#volumes.lister.get(spec.source.persistentVolumeName ?? "")?.spec.csi ??
+      listed.map(sourceOf).find((each) => each && attachmentName(each, spec.nodeName) === name);
+    if (source) this.#holders.add(name, { volume: uniqueVolumeName(source), node: spec.nodeName });
+    return this.#holders.volumeOf(name);
+  }
+
+  #release(attachment: string): void {
+    for (const node of this.#holders.remove(attachment)) this.#queue.add(node);
+  }
+
+  async #reconcile(name: string): Promise<void> {
     const failures = new Failures();
-    for (const write of plan.writes) {
-      // Record the attachment first: another node may be synced while the request is in flight.
-      if (write.op === "create")
-        this.#created.set(write.object.metadata.name!, write.object as storage.VolumeAttachment);
-      try {
-        await execute(this.#ctx.transport, this.#events, write);
-      } catch (error) {
-        if (write.op === "create") this.#created.delete(write.object.metadata.name!);
-        // No volume is detached while the node's status still offers it to the kubelet.
-        if (write.op === "patch") throw error;
-        failures.add(error);
-      }
+    if (this.#requested.has(name)) await failures.attempt(() => this.#releaseUncreated(name));
+    let node = this.#nodes.lister.get(name);
+    let plan = this.#plan(name, node);
+    // The cached node may not show yet that the kubelet has mounted the volume.
+    if (plan.detach.length > 0 && node) {
+      node = (await resource(this.#ctx.transport, nodes).get(name).catch(ignoreNotFound)) ?? node;
+      plan = this.#plan(name, node);
     }
+    this.#remember(name, plan);
+    // No await may come between the plan and these reservations: other nodes sync meanwhile.
+    const attaches = Array.from(plan.attach, ([attachment, wanted]) =>
+      failures.attempt(() => this.#attach(attachment, wanted, name)),
+    );
+    for (const { pod, message } of plan.failures) this.#reportFailure(pod, message);
+    await failures.attempt(async () => {
+      await this.#updateStatus(node, plan);
+      await Promise.all(plan.detach.map((each) => failures.attempt(() => this.#detach(each))));
+    });
+    await Promise.all(attaches);
     failures.throwFirst();
-    return plan.requeueAfter === undefined ? undefined : { requeueAfter: plan.requeueAfter };
   }
 
-  #desiredVolumes(node: string): Map<string, VolumeToAttach> {
-    const desired = new Map<string, VolumeToAttach>();
-    for (const pod of this.#pods.lister.byIndex(podsByNode.name, node)) {
-      if (isTerminal(pod)) continue;
-      for (const key of claimsOf(pod)) {
-        const volume = this.#volumes.lister.get(
-          this.#claims.lister.get(key)?.spec.volumeName ?? "",
-        );
-        const csi = volume?.spec.csi;
-        if (!csi || this.#drivers.lister.get(csi.driver)?.spec.attachRequired === false) continue;
-        const name = attachmentName(csi, node);
-        desired.set(name, { volume, pods: [...(desired.get(name)?.pods ?? []), pod] });
-      }
-    }
-    return desired;
+  #plan(name: string, node: core.Node | undefined): NodePlan {
+    return reconcileNode({
+      name,
+      node,
+      inUse: node ? (node.status?.volumesInUse ?? []) : this.#lastInUse.get(name),
+      desired: this.#desired.of(name),
+      attachments: this.#attachmentsOf(name).map((object) => ({
+        object,
+        volume: this.#identify(object, node),
+        isDetaching: this.#detaching.has(object.metadata.uid!),
+      })),
+      usersElsewhere: ({ csi }) => {
+        const others = this.#holders.blocking(uniqueVolumeName(csi), name);
+        const usersOn = (other: string): core.Pod[] =>
+          this.#desired.of(other).get(attachmentName(csi, other))?.pods ?? [];
+        return others.length > 0 ? others.flatMap(usersOn) : undefined;
+      },
+      since: this.#since.get(name) ?? new Map(),
+      now: this.#ctx.clock.elapsed(),
+      forceDetachOnTimeout: this.#forceDetachOnTimeout,
+    });
   }
 
-  /** Records the result of an attach as an event on each pod that uses the volume. */
-  #recordAttachEvents(before: storage.VolumeAttachment, after: storage.VolumeAttachment): void {
-    const volume = after.spec.source.persistentVolumeName;
-    const error = after.status?.attachError?.message;
-    const becameAttached = !before.status?.attached && after.status?.attached;
-    if (!becameAttached && (!error || error === before.status?.attachError?.message)) return;
-    for (const pod of this.#desiredVolumes(after.spec.nodeName).get(after.metadata.name!)?.pods ??
-      []) {
-      const podRef = referenceTo(pod, pods);
-      if (becameAttached)
-        this.#events.event(
-          podRef,
-          "Normal",
-          "SuccessfulAttachVolume",
-          `AttachVolume.Attach succeeded for volume "${volume}" `,
-        );
-      else
-        this.#events.event(
-          podRef,
-          "Warning",
-          "FailedAttachVolume",
-          `AttachVolume.Attach failed for volume "${volume}" : ${error}`,
-        );
+  #remember(node: string, { since, requeueAfter }: NodePlan): void {
+    if (since.size > 0) this.#since.set(node, since);
+    else this.#since.delete(node);
+    if (this.#nodes.lister.get(node) || this.#attachmentsOf(node).length === 0)
+      this.#lastInUse.delete(node);
+    if (requeueAfter !== undefined) this.#queue.addAfter(node, requeueAfter);
+  }
+
+  /** A create that has failed may still have been stored, so its volume is free only after a check. */
+  async #releaseUncreated(node: string): Promise<void> {
+    const requested = this.#requested.get(node)!;
+    const desired = this.#desired.of(node);
+    const attachments = resource(this.#ctx.transport, volumeAttachments);
+    for (const name of [...requested]) {
+      if (desired.has(name) && this.#nodes.lister.get(node)) continue;
+      if (await attachments.get(name).catch(ignoreNotFound)) continue;
+      requested.delete(name);
+      this.#release(name);
     }
+    if (requested.size === 0) this.#requested.delete(node);
+  }
+
+  async #attach(name: string, wanted: VolumeToAttach, nodeName: string): Promise<void> {
+    const { volume, csi } = wanted;
+    this.#holders.add(name, { volume: uniqueVolumeName(csi), node: nodeName });
+    this.#requested.set(nodeName, (this.#requested.get(nodeName) ?? new Set<string>()).add(name));
+    const source = { persistentVolumeName: volume.metadata.name! };
+    const spec = { attacher: csi.driver, nodeName, source };
+    try {
+      await this.#execute(create(volumeAttachments, { metadata: { name }, spec }));
+    } catch (error) {
+      // The cache is behind, which is no failure of the volume.
+      if (isAlreadyExists(error)) throw error;
+      const cause = `kubernetes.io/csi: attacher.Attach failed: ${messageOf(error)}`;
+      for (const pod of wanted.pods) this.#reportFailure(pod, attachFailure(wanted, cause));
+      throw error;
+    }
+  }
+
+  /** The precondition keeps a volume listed that the kubelet has begun to mount since the read. */
+  async #updateStatus(node: core.Node | undefined, { volumesAttached }: NodePlan): Promise<void> {
+    if (!node || !volumesAttached) return;
+    const { uid, resourceVersion } = node.metadata;
+    const body = {
+      metadata: { uid, resourceVersion },
+      status: { volumesAttached: volumesAttached.length > 0 ? volumesAttached : null },
+    };
+    await this.#execute(patch(nodes, node, "merge", body, "status"));
+  }
+
+  async #detach(attachment: storage.VolumeAttachment): Promise<void> {
+    await this.#execute(remove(volumeAttachments, attachment));
+    const { name = "", uid = "" } = attachment.metadata;
+    if (this.#attachments.lister.get(name)?.metadata.uid === uid) this.#detaching.add(uid);
+  }
+
+  #execute(write: Write): Promise<unknown> {
+    return execute(this.#ctx.transport, this.#events, write);
+  }
+
+  #reportFailure(pod: core.Pod, message: string): void {
+    this.#events.event(referenceTo(pod, pods), "Warning", "FailedAttachVolume", message);
+  }
+
+  #reportSuccess({ metadata, spec }: storage.VolumeAttachment): void {
+    const message = `AttachVolume.Attach succeeded for volume "${spec.source.persistentVolumeName}" `;
+    for (const pod of this.#desired.of(spec.nodeName).get(metadata.name!)?.pods ?? [])
+      this.#events.event(referenceTo(pod, pods), "Normal", "SuccessfulAttachVolume", message);
   }
 }
-
-const claimsOf = (pod: core.Pod): string[] =>
-  (pod.spec.volumes ?? []).flatMap((volume) => {
-    const claim = pvcNameOf(pod, volume);
-    return claim ? [`${pod.metadata.namespace}/${claim}`] : [];
-  });

@@ -14,6 +14,7 @@ import {
 } from "../framework/context.ts";
 import { controllerReference, isControlledBy } from "../framework/controller-ref-manager.ts";
 import { Failures } from "../framework/failures.ts";
+import { messageOf } from "../framework/pod-control.ts";
 import { create } from "../framework/write.ts";
 
 const ephemeralOf = (pod: core.Pod) =>
@@ -34,46 +35,53 @@ export function claimFor(pod: core.Pod, volume: core.Volume): core.PersistentVol
   };
 }
 
+const BY_CLAIM = "ephemeral claims";
+
+const claimKeyOf = (pod: core.Pod, volume: core.Volume): string =>
+  `${pod.metadata.namespace}/${pvcNameOf(pod, volume)}`;
+
 export function ephemeralVolumeController(ctx: ControllerContext, workers: number): Controller {
   const sink = ctx.events("ephemeral_volume");
   const claims = ctx.informers.for(persistentVolumeClaims);
-  const allPods = ctx.informers.for(pods);
+  const allPods = ctx.informers
+    .for(pods)
+    .addIndex(BY_CLAIM, (pod) => ephemeralOf(pod).map((volume) => claimKeyOf(pod, volume)));
+
+  async function syncVolume(pod: core.Pod, volume: core.Volume): Promise<void> {
+    const report = (cause: string): void => {
+      const message = `ephemeral volume ${volume.name}: ${cause}`;
+      sink.event(referenceTo(pod, pods), "Warning", "FailedBinding", message);
+    };
+    const claim = claims.lister.get(claimKeyOf(pod, volume));
+    if (claim && isControlledBy(claim, pod)) return;
+    if (claim) {
+      const cause = `PVC ${keyOf(claim)} was not created for pod ${keyOf(pod)} (pod is not owner)`;
+      report(cause);
+      throw new Error(cause);
+    }
+    try {
+      await execute(ctx.transport, sink, create(persistentVolumeClaims, claimFor(pod, volume)));
+    } catch (error) {
+      report(`create PVC ${pvcNameOf(pod, volume)}: ${messageOf(error)}`);
+      throw error;
+    }
+  }
+
   const queue = new WorkQueue(
     "ephemeral_volume",
     async (key) => {
       const pod = allPods.lister.get(key);
       if (!pod || pod.metadata.deletionTimestamp) return;
       const failures = new Failures();
-      for (const volume of ephemeralOf(pod)) {
-        const claim = claims.lister.get(`${pod.metadata.namespace}/${pvcNameOf(pod, volume)}`);
-        if (!claim)
-          await failures.attempt(() =>
-            execute(ctx.transport, sink, create(persistentVolumeClaims, claimFor(pod, volume))),
-          );
-        else if (!isControlledBy(claim, pod)) {
-          const message = `PVC ${keyOf(claim)} was not created for pod ${key} (pod is not owner)`;
-          sink.event(
-            referenceTo(pod, pods),
-            "Warning",
-            "ProvisioningFailed",
-            `ephemeral volume ${volume.name}: ${message}`,
-          );
-          failures.add(new Error(message));
-        }
-      }
+      for (const volume of ephemeralOf(pod)) await failures.attempt(() => syncVolume(pod, volume));
       failures.throwFirst();
     },
     queueOptions(ctx, workers),
   );
-  const enqueue = (pod: core.Pod) => {
+  const enqueue = (pod: core.Pod): void => {
     if (ephemeralOf(pod).length > 0) queue.add(keyOf(pod));
   };
   allPods.on({ add: enqueue });
-  claims.on({
-    delete: (claim) => {
-      const owner = claim.metadata.ownerReferences?.find((o) => o.controller && o.kind === "Pod");
-      if (owner) queue.add(`${claim.metadata.namespace}/${owner.name}`);
-    },
-  });
+  claims.on({ delete: (claim) => allPods.lister.byIndex(BY_CLAIM, keyOf(claim)).forEach(enqueue) });
   return { start: () => queue.start(), stop: () => queue.stop() };
 }

@@ -2,7 +2,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { pvcNameOf } from "../../api/rules/pod-references.ts";
-import { isTerminal } from "../../api/rules/pods.ts";
+import { isDoneWithVolumes } from "../../api/rules/pods.ts";
 import { timestamp } from "../../api/rules/time.ts";
 
 /**
@@ -34,18 +34,8 @@ export function changedFinalizers(
 
 /** Returns the keys of the PVCs that a non-terminal pod uses, even if it is unscheduled. */
 export function claimsInUse(pod: core.Pod): string[] {
-  const { metadata, spec, status } = pod;
-  const containers = [
-    ...(status?.initContainerStatuses ?? []),
-    ...(status?.containerStatuses ?? []),
-    ...(status?.ephemeralContainerStatuses ?? []),
-  ];
-  if (
-    isTerminal(pod) ||
-    (metadata.deletionTimestamp &&
-      containers.every(({ state }) => state?.terminated || state?.waiting))
-  )
-    return [];
+  const { metadata, spec } = pod;
+  if (isDoneWithVolumes(pod)) return [];
   return (spec.volumes ?? [])
     .flatMap((volume) => pvcNameOf(pod, volume) ?? [])
     .map((name) => `${metadata.namespace}/${name}`);
