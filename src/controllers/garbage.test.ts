@@ -331,7 +331,7 @@ describe("a namespace", () => {
   });
 });
 
-test("each node gets its own pod CIDR, which is released when the node is deleted", async () => {
+test("each node gets its own pod CIDR, and not that of a node just deleted", async () => {
   const api = await cluster("node-ipam-controller");
   for (const name of ["a", "b"])
     await resource(api, nodes).create({ metadata: { name }, spec: {} });
@@ -341,7 +341,7 @@ test("each node gets its own pod CIDR, which is released when the node is delete
   expect([await cidr("a"), await cidr("b")]).toEqual(["10.244.0.0/24", "10.244.1.0/24"]);
   await api.delete({ ...nodes, name: "a" });
   await resource(api, nodes).create({ metadata: { name: "c" }, spec: {} });
-  expect(await until("a range", () => cidr("c"))).toMatch(/^10\.244\.[02]\.0\/24$/);
+  expect(await until("a range", () => cidr("c"))).toBe("10.244.2.0/24");
 });
 
 test.each([

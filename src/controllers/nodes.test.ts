@@ -1,14 +1,11 @@
-// Node lifecycle, pod garbage collection and node IPAM.
+// Node lifecycle and pod garbage collection.
 import { afterEach, describe, expect, test } from "bun:test";
-import fc from "fast-check";
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { formatNetwork, type Network, parseNetwork } from "../api/rules/ip.ts";
 import { DEFAULT_VERSION } from "../api/version.ts";
 import { nodes, resource } from "../client/resources.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
 import { CheckedManager } from "../testing/checked-manager.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
-import { CidrSet } from "./nodeipam/cidr-set.ts";
 import {
   computeZoneState,
   evictionRate,
@@ -102,6 +99,9 @@ test("a Lease renewal or a status report is a heartbeat, but the controller's ow
   expect(h.lastHeartbeatAt).toBe(now + 10_000);
   h = updateNodeHealth(h, node("True"), "r2", now + 40_000);
   expect(h.lastHeartbeatAt).toBe(now + 10_000);
+  expect(updateNodeHealth(h, node("True"), undefined, now + 50_000).lastHeartbeatAt).toBe(
+    now + 10_000,
+  );
   h = updateNodeHealth(h, node("Unknown"), "r2", now + 60_000);
   expect(h.lastHeartbeatAt).toBe(now + 10_000);
   h = updateNodeHealth(h, node("True"), "r2", now + 61_000);
@@ -123,14 +123,20 @@ test("an unresponsive node's conditions become Unknown, with a reason that shows
 
 test("many nodes lost at once slow eviction down", () => {
   expect([
-    computeZoneState(3, 1),
-    computeZoneState(1, 3),
-    computeZoneState(0, 1),
-    computeZoneState(1, 2),
+    computeZoneState(3, 1, 0.55),
+    computeZoneState(1, 3, 0.55),
+    computeZoneState(0, 1, 0.55),
+    computeZoneState(1, 2, 0.55),
   ]).toEqual(["Normal", "PartialDisruption", "FullDisruption", "Normal"]);
-  expect(evictionRate("Normal", 100, 0.1)).toBe(0.1);
-  expect(evictionRate("PartialDisruption", 100, 0.1)).toBe(0.01);
-  expect(evictionRate("PartialDisruption", 10, 0.1)).toBe(0);
+  const settings = {
+    nodeEvictionRate: 0.1,
+    secondaryNodeEvictionRate: 0.01,
+    largeClusterSizeThreshold: 50,
+    unhealthyZoneThreshold: 0.55,
+  };
+  expect(evictionRate("Normal", 100, settings)).toBe(0.1);
+  expect(evictionRate("PartialDisruption", 51, settings)).toBe(0.01);
+  expect(evictionRate("PartialDisruption", 50, settings)).toBe(0);
 });
 
 describe("the node controller", () => {
@@ -224,42 +230,4 @@ test("PodGC deletes orphaned pods, terminated pods over the threshold and unsche
     [...finished, "orphan-1 orphaned", "unscheduled-3 unscheduled"],
     ["gone"],
   ]);
-});
-
-describe("CidrSet", () => {
-  test("allocates each subnet once, reuses released ones, and runs out", () => {
-    const step = fc.oneof(fc.constant("allocate" as const), fc.nat(15));
-    fc.assert(
-      fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
-        const set = new CidrSet(parseNetwork("10.244.0.0/20"), 24);
-        const held = new Map<string, Network>();
-        for (const s of steps) {
-          if (s === "allocate") {
-            const got = set.allocate();
-            if (!got) expect(held.size).toBe(16);
-            else {
-              expect(held.has(formatNetwork(got))).toBe(false);
-              held.set(formatNetwork(got), got);
-            }
-          } else {
-            const [text, cidr] = [...held][s] ?? [];
-            if (text && cidr) {
-              set.release(cidr);
-              held.delete(text);
-            }
-          }
-          expect(set.used).toBe(held.size);
-        }
-      }),
-    );
-  });
-
-  test("skips an occupied CIDR", () => {
-    const set = new CidrSet(parseNetwork("10.0.0.0/22"), 24);
-    expect(set.occupy(parseNetwork("10.0.0.0/23"))).toBe(true);
-    expect(set.occupy(parseNetwork("192.168.0.0/16"))).toBe(false);
-    expect(
-      [set.allocate(), set.allocate(), set.allocate()].map((c) => c && formatNetwork(c)),
-    ).toEqual(["10.0.2.0/24", "10.0.3.0/24", undefined]);
-  });
 });

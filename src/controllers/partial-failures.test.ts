@@ -33,7 +33,7 @@ const workload = {
 };
 
 async function start(...controllers: string[]) {
-  const cluster = new Cluster(controllers, { rootCaPem: "PEM" });
+  const cluster = new Cluster(controllers, { rootCaPem: "PEM", clusterCidr: "10.0.0.0/22" });
   onTestFinished(async () => {
     cluster.api.beforeWrite = undefined;
     await cluster.edit(cronJobs, "tick", (c) => ({ ...c, spec: { ...c.spec, suspend: true } }));
@@ -228,13 +228,42 @@ test("a node gets its other volumes while one cannot be attached, and that one l
 });
 
 test("a pod gets its other ephemeral PVCs if one is refused", async () => {
-  const { create, names, refuse, pass } = await start("ephemeral-volume");
+  const { cluster, create, names, refuse, pass } = await start("ephemeral-volume");
   refuse(/create persistentvolumeclaims p-a/);
   const ephemeral = { volumeClaimTemplate: { spec: {} } };
   const volumes = ["a", "b"].map((name) => ({ name, ephemeral }));
   await create(pods, "p", { spec: { containers, volumes } });
   await pass(1);
   expect(names(persistentVolumeClaims)).toEqual(["p-b"]);
+  expect(cluster.api.writes.map(({ object }) => object)).toContainEqual(
+    expect.objectContaining({
+      reason: "FailedBinding",
+      message: "ephemeral volume a: create PVC p-a: refused",
+    }),
+  );
+});
+
+test("a CIDR that a node gets while the controller's write fails goes to no other node", async () => {
+  const { cluster, create, refuse, pass } = await start("node-ipam-controller");
+  refuse(/patch nodes a/);
+  await create(nodes, "a", { spec: {} });
+  await pass(1);
+  await cluster.edit(nodes, "a", (node) => ({ ...node, spec: { podCIDR: "10.0.1.0/24" } }));
+  for (const name of ["b", "c", "d"]) await create(nodes, name, { spec: {} });
+  await pass(1);
+  expect(cluster.list(nodes).map(({ spec }) => spec?.podCIDR)).toEqual(
+    [1, 2, 3, 0].map((third) => `10.0.${third}.0/24`),
+  );
+});
+
+test("the pods of an unreachable node become unready although it cannot be tainted", async () => {
+  const { cluster, create, refuse, pass } = await start("node-lifecycle-controller");
+  refuse(/patch nodes/);
+  const ready = (status: string) => ({ conditions: [{ type: "Ready", status }] });
+  await create(pods, "p", { spec: { nodeName: "a", containers }, status: ready("True") });
+  await create(nodes, "a", { spec: {}, status: ready("Unknown") });
+  await pass(10);
+  expect(cluster.list(pods)[0]!.status).toMatchObject(ready("False"));
 });
 
 test("PodGC goes on while one node cannot be read", async () => {

@@ -17,7 +17,7 @@ import type { FeatureSpec } from "../model/features.ts";
 import { withUsageError } from "../model/flag-errors.ts";
 import { portOptions } from "../model/port-settings.ts";
 import { standaloneOnlyFlags } from "../model/shared-process.ts";
-import { forFlags } from "../model/unused-flags.ts";
+import { forFlags, ignoredFlag } from "../model/unused-flags.ts";
 import { unusedManagerFlags } from "./upstream.ts";
 
 const signingFiles = [
@@ -54,6 +54,10 @@ export const controllerManagerFlags = {
     "cluster-cidr": clusterManagedFlag("use --pod-cidr of 'kubun up'"),
     "service-cluster-ip-range": clusterManagedFlag("use --service-cidr of 'kubun up'"),
     "node-cidr-mask-size": clusterManagedFlag("each node gets a /24", "0", "24"),
+    ...forFlags(
+      "node-cidr-mask-size-ipv4 node-cidr-mask-size-ipv6",
+      ignoredFlag("each node gets a /24, or a /64 of IPv6", "24", "64"),
+    ),
     ...forFlags(
       `root-ca-file service-account-private-key-file ${signingFiles.join(" ")}`,
       clusterManagedFlag("its keys and certificates are in DATA-DIR/pki"),

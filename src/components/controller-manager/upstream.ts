@@ -99,20 +99,10 @@ export const unusedManagerFlags: UnusedFlags = {
   "kubernetes-service-account-token-cleanup-period": securityRelevant(
     ignoredFlag("use --legacy-service-account-token-clean-up-period"),
   ),
-  "large-cluster-size-threshold": ignoredFlag("a zone is large if it has more than 50 nodes", "50"),
   "min-resync-period": ignoredFlag("informers do not resync while their watches are open"),
   "namespace-sync-period": ignoredFlag("informers do not resync while their watches are open"),
-  ...forFlags(
-    "node-cidr-mask-size-ipv4 node-cidr-mask-size-ipv6",
-    ignoredFlag("--node-cidr-mask-size applies to the IP family of --cluster-cidr", "24", "64"),
-  ),
-  "secondary-node-eviction-rate": ignoredFlag(
-    "a large unhealthy zone evicts 0.01 nodes a second",
-    "0.01",
-  ),
   ...forFlags(
     "service-serving-signer-cert service-serving-signer-key service-serving-trust-bundle",
     rejectedFlag(NO_SERVING_SIGNER),
   ),
-  "unhealthy-zone-threshold": ignoredFlag("a zone is unhealthy if 55% of its nodes are", "0.55"),
 };

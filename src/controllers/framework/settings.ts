@@ -72,6 +72,8 @@ export const managerOptions = {
     "prefix length of each node's pod CIDR; 0 means 24 for IPv4 and 64 for IPv6",
     [0, 128],
   ),
+  nodeCidrMaskSizeIpv4: integer("N", 0, "overrides --node-cidr-mask-size for IPv4", [0, 32]),
+  nodeCidrMaskSizeIpv6: integer("N", 0, "overrides --node-cidr-mask-size for IPv6", [0, 128]),
   nodeMonitorGracePeriod: duration(
     50_000,
     "how long a node may be unresponsive before it is marked unhealthy",
@@ -84,6 +86,19 @@ export const managerOptions = {
   nodeEvictionRate: rate(
     0.1,
     "failed nodes per second whose pods are evicted while their zone is healthy",
+  ),
+  secondaryNodeEvictionRate: rate(
+    0.01,
+    "failed nodes per second whose pods are evicted while their zone is large and unhealthy",
+  ),
+  largeClusterSizeThreshold: integer(
+    "N",
+    50,
+    "number of nodes up to which an unhealthy zone evicts no pods",
+  ),
+  unhealthyZoneThreshold: rate(
+    0.55,
+    "fraction of a zone's nodes, and at least 3, that must be unready for it to be unhealthy",
   ),
   terminatedPodGcThreshold: integer(
     "N",

@@ -6,21 +6,29 @@ import {
   nthSubnet,
 } from "../../api/rules/ip.ts";
 
-/** Allocates subnets of one mask size from a CIDR, lowest first. */
+type Span = readonly [first: number, last: number];
+
+/**
+ * Allocates subnets of one mask size from a CIDR. It takes them in turn, so that a released subnet,
+ * to which routes may still lead, is reused last.
+ */
 export class CidrSet {
   readonly #range: Network;
   readonly #maskSize: number;
-  readonly #used = new Set<number>();
-  /** No subnet with a lower index is free. */
-  #lowest = 0;
+  /** The number of holders of each subnet, by its index. */
+  readonly #holders = new Map<number, number>();
+  /** The held CIDRs that cover several subnets. */
+  readonly #spans: Span[] = [];
+  #next = 0;
 
   /**
-   * Throws a RangeError if the subnets are larger than the CIDR, or there would be more than 2^16.
+   * Throws a RangeError if the subnets are larger than the CIDR, or an IPv6 CIDR would have more
+   * than 2^16.
    */
   constructor(range: Network, size: number) {
     if (size < range.prefix || size > addressBits(range.family))
       throw new RangeError(`a mask size of ${size} is invalid for ${formatNetwork(range)}`);
-    if (size - range.prefix > 16)
+    if (range.family === "IPv6" && size - range.prefix > 16)
       throw new RangeError(
         `the mask size ${size} is more than 16 bits below ${formatNetwork(range)}`,
       );
@@ -32,37 +40,43 @@ export class CidrSet {
     return 2 ** (this.#maskSize - this.#range.prefix);
   }
 
-  get used(): number {
-    return this.#used.size;
-  }
-
-  /** Returns undefined if no subnet is free. */
-  allocate(): Network | undefined {
-    for (let i = this.#lowest; i < this.capacity; i++) {
-      if (this.#used.has(i)) continue;
-      this.#used.add(i);
-      this.#lowest = i + 1;
-      return nthSubnet(this.#range, this.#maskSize, i);
+  /** Returns the next subnet that nobody holds, which the caller must occupy. */
+  nextFree(): Network | undefined {
+    for (let skipped = 0; skipped < this.capacity; ) {
+      const index = (this.#next + skipped) % this.capacity;
+      const span = this.#spans.find(([first, last]) => first <= index && index <= last);
+      if (!span && !this.#holders.has(index)) {
+        this.#next = index + 1;
+        return nthSubnet(this.#range, this.#maskSize, index);
+      }
+      skipped += span ? span[1] - index + 1 : 1;
     }
     return undefined;
   }
 
-  /** Marks the subnets that overlap `cidr` as used. Returns false if it is outside the range. */
-  occupy(cidr: Network): boolean {
-    const indexes = this.#indexRange(cidr);
-    if (!indexes) return false;
-    for (let i = indexes[0]; i <= indexes[1]; i++) this.#used.add(i);
-    return true;
+  /** Holds the subnets that overlap `cidr`, until it is released as often as it was occupied. */
+  occupy(cidr: Network): void {
+    const span = this.#indexRange(cidr);
+    if (!span) return;
+    const [first, last] = span;
+    if (first < last) this.#spans.push(span);
+    else this.#holders.set(first, (this.#holders.get(first) ?? 0) + 1);
   }
 
+  /** `cidr` must have been occupied. */
   release(cidr: Network): void {
-    const indexes = this.#indexRange(cidr);
-    if (!indexes) return;
-    for (let i = indexes[0]; i <= indexes[1]; i++) this.#used.delete(i);
-    this.#lowest = Math.min(this.#lowest, indexes[0]);
+    const span = this.#indexRange(cidr);
+    if (!span) return;
+    const [first, last] = span;
+    const holders = this.#holders.get(first) ?? 0;
+    if (first < last) {
+      const position = this.#spans.findIndex((held) => held[0] === first && held[1] === last);
+      this.#spans.splice(position, 1);
+    } else if (holders > 1) this.#holders.set(first, holders - 1);
+    else this.#holders.delete(first);
   }
 
-  #indexRange(cidr: Network): [first: number, last: number] | undefined {
+  #indexRange(cidr: Network): Span | undefined {
     if (cidr.family !== this.#range.family) return undefined;
     const unit = BigInt(addressBits(cidr.family) - this.#maskSize);
     const first = (cidr.base - this.#range.base) >> unit;

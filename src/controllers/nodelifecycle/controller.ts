@@ -12,6 +12,7 @@ import {
   executeAll,
   queueOptions,
 } from "../framework/context.ts";
+import { Failures } from "../framework/failures.ts";
 import { podsByNode } from "../framework/pods-by-node.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { event, type Write } from "../framework/write.ts";
@@ -22,6 +23,7 @@ import {
   isOverdue,
   monitorNodeHealth,
   type NodeMonitorState,
+  type NodePlan,
   type Zones,
 } from "./monitor.ts";
 import { MonitorTime } from "./time.ts";
@@ -41,6 +43,8 @@ export function nodeLifecycleController(
   const zoneLimiters = new Map<string, EvictionLimiter>();
 
   const zones: Zones = new Map();
+  /** The nodes that the last periodic check found unready, and that still are. */
+  const unreadyAtCheck = new Set<string>();
 
   const time = new MonitorTime(ctx.clock);
   const now = () => time.now();
@@ -100,6 +104,7 @@ export function nodeLifecycleController(
         monotonicTime: now(),
         wallTime: ctx.clock.now(),
         zones,
+        wasUnreadyAtCheck: unreadyAtCheck.has(name),
         podsOfNode: () => allPods.lister.byIndex(podsByNode.name, name),
       },
       settings,
@@ -108,15 +113,23 @@ export function nodeLifecycleController(
     states.set(name, state);
     if (limiter) zoneLimiters.set(zone, limiter);
     if (next.marksUnreachable && (await isLeaseStale(name))) return;
+    const failures = new Failures();
+    const outcome = await failures.attempt(() => writeToNode(next, zone));
+    await Promise.all(next.podWrites.map((writes) => failures.attempt(() => writeToPod(writes))));
+    failures.throwFirst();
+    return outcome;
+  }
+
+  async function writeToNode(plan: NodePlan, zone: string): Promise<Outcome> {
     try {
-      await executeAll(ctx.transport, sink, next.writes);
+      await executeAll(ctx.transport, sink, plan.writes);
     } catch (error) {
       if (isNotFound(error)) return;
       if (isConflict(error)) return { requeueAfter: 10 };
       throw error;
     }
-    if (next.startsEviction) ctx.controllerMetrics?.nodeEvictions.inc(1, { zone });
-    await Promise.all(next.podWrites.map(writeToPod));
+    if (plan.startsEviction) ctx.controllerMetrics?.nodeEvictions.inc(1, { zone });
+    return plan.requeueAfter === undefined ? undefined : { requeueAfter: plan.requeueAfter };
   }
 
   async function writeToPod(writes: readonly Write[]): Promise<void> {
@@ -137,8 +150,9 @@ export function nodeLifecycleController(
   function checkNodes(): void {
     for (const node of all.lister.list()) {
       const health = recordHeartbeat(node);
-      if (readiness(node) !== "True" || isOverdue(health, now(), settings))
-        queue.add(node.metadata.name ?? "");
+      const name = node.metadata.name ?? "";
+      if (readiness(node) !== "True") unreadyAtCheck.add(name);
+      if (unreadyAtCheck.has(name) || isOverdue(health, now(), settings)) queue.add(name);
     }
   }
 
@@ -161,6 +175,7 @@ export function nodeLifecycleController(
       countNode(zones, before, -1);
       countNode(zones, after, 1);
       recordHeartbeat(after);
+      if (readiness(after) === "True") unreadyAtCheck.delete(after.metadata.name ?? "");
       if (readiness(before) === "True" && readiness(after) === "Unknown")
         recordEvent(after, "NodeNotReady", "status is now: NodeNotReady");
       queue.add(after.metadata.name ?? "");
@@ -168,6 +183,7 @@ export function nodeLifecycleController(
     delete: (node) => {
       const name = node.metadata.name ?? "";
       countNode(zones, node, -1);
+      unreadyAtCheck.delete(name);
       queue.add(name);
       recordEvent(node, "RemovingNode", `event: Removing Node ${name} from Controller`);
     },

@@ -5,6 +5,7 @@ import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { nodeTaints, REGION_LABEL, ZONE_LABEL } from "../../api/rules/well-known.ts";
+import type { ManagerSettings } from "../framework/settings.ts";
 
 type Node = coreV1.Node;
 type Taint = coreV1.Taint;
@@ -53,21 +54,21 @@ export function updateNodeHealth(
     return { lastHeartbeatAt, status, lease };
   }
   // This controller's own change to Unknown is not a heartbeat.
-  const hasHeartbeat =
-    lease !== before.lease || (status !== before.status && ready?.status !== "Unknown");
+  const hasNewStatus = status !== before.status && ready?.status !== "Unknown";
+  const hasHeartbeat = hasNewStatus || (lease !== "" && lease !== before.lease);
   return { lastHeartbeatAt: hasHeartbeat ? now : before.lastHeartbeatAt, status, lease };
 }
 
-export const hasReported = (h: NodeHealth) => h.status !== "" || h.lease !== "";
+export const hasReported = ({ status }: NodeHealth): boolean => status !== "";
 
 const kubeletConditions = ["Ready", "MemoryPressure", "DiskPressure", "PIDPressure"];
 
 /**
- * Sets the conditions of an unresponsive node to Unknown. Returns undefined if they already are.
+ * Sets the conditions of an unresponsive node to Unknown. Returns undefined if Ready already is.
  */
 export function unknownConditions(node: Node, now: number): Condition[] | undefined {
+  if (conditionOf(node, "Ready")?.status === "Unknown") return undefined;
   const time = timestamp(now);
-  let changed = false;
   const next = [...(node.status?.conditions ?? [])];
   for (const type of kubeletConditions) {
     const at = next.findIndex((c) => c.type === type);
@@ -81,7 +82,6 @@ export function unknownConditions(node: Node, now: number): Condition[] | undefi
         lastHeartbeatTime: node.metadata.creationTimestamp,
         lastTransitionTime: time,
       });
-      changed = true;
     } else if (current.status !== "Unknown") {
       next[at] = {
         ...current,
@@ -90,10 +90,9 @@ export function unknownConditions(node: Node, now: number): Condition[] | undefi
         message: "Kubelet stopped posting node status.",
         lastTransitionTime: time,
       };
-      changed = true;
     }
   }
-  return changed ? next : undefined;
+  return next;
 }
 
 /**
@@ -146,6 +145,14 @@ export function nextTaints(
 
 const isReadiness = (key: string) => key === nodeTaints.notReady || key === nodeTaints.unreachable;
 
+export type EvictionSettings = Pick<
+  ManagerSettings,
+  | "nodeEvictionRate"
+  | "secondaryNodeEvictionRate"
+  | "largeClusterSizeThreshold"
+  | "unhealthyZoneThreshold"
+>;
+
 export type ZoneState = "Normal" | "PartialDisruption" | "FullDisruption";
 
 /**
@@ -155,7 +162,7 @@ export type ZoneState = "Normal" | "PartialDisruption" | "FullDisruption";
 export function computeZoneState(
   ready: number,
   notReady: number,
-  unhealthyThreshold = 0.55,
+  unhealthyThreshold: number,
 ): ZoneState {
   if (ready === 0 && notReady > 0) return "FullDisruption";
   return notReady > 2 && notReady / (notReady + ready) >= unhealthyThreshold
@@ -164,22 +171,16 @@ export function computeZoneState(
 }
 
 /** The number of nodes per second whose pods may be evicted. */
-export function evictionRate(
-  state: ZoneState,
-  size: number,
-  rate: number,
-  secondary = 0.01,
-  large = 50,
-): number {
-  if (state === "PartialDisruption") return size > large ? secondary : 0;
-  return rate;
+export function evictionRate(state: ZoneState, size: number, settings: EvictionSettings): number {
+  if (state !== "PartialDisruption") return settings.nodeEvictionRate;
+  return size > settings.largeClusterSizeThreshold ? settings.secondaryNodeEvictionRate : 0;
 }
 
 /** Returns the key of a node's zone, built from its region and zone labels. */
 export function zoneOf(node: Node): string {
   const l = node.metadata.labels ?? {};
-  const region = l[REGION_LABEL] ?? "";
-  const zone = l[ZONE_LABEL] ?? "";
+  const region = l["failure-domain.beta.kubernetes.io/region"] ?? l[REGION_LABEL] ?? "";
+  const zone = l["failure-domain.beta.kubernetes.io/zone"] ?? l[ZONE_LABEL] ?? "";
   return region === "" && zone === "" ? "" : `${region}:\u0000:${zone}`;
 }
 

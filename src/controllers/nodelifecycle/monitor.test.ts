@@ -7,6 +7,9 @@ const settings = {
   nodeMonitorGracePeriod: 50_000,
   nodeStartupGracePeriod: 60_000,
   nodeEvictionRate: 0.1,
+  secondaryNodeEvictionRate: 0.01,
+  largeClusterSizeThreshold: 50,
+  unhealthyZoneThreshold: 0.55,
 };
 
 const node = (
@@ -38,7 +41,7 @@ const none: NodeMonitorState = { health: undefined, evictionAllowed: false, limi
 const sync = (
   state: NodeMonitorState,
   n: coreV1.Node,
-  overrides: { at?: number; others?: coreV1.Node[]; pods?: coreV1.Pod[] } = {},
+  overrides: { at?: number; others?: coreV1.Node[]; pods?: coreV1.Pod[]; isNew?: true } = {},
 ) => {
   const { at = 0, others = [], pods = [] } = overrides;
   const wallTime = now + at * 1000;
@@ -52,6 +55,7 @@ const sync = (
       monotonicTime: wallTime,
       wallTime,
       zones,
+      wasUnreadyAtCheck: !overrides.isNew,
       podsOfNode: () => pods,
     },
     settings,
@@ -121,11 +125,36 @@ describe("a node", () => {
     expect(taints(sync(none, node("False"), { others }))).toEqual(wanted);
   });
 
+  test("keeps its pods until a periodic check has found it unready", () => {
+    const plan = sync(none, node("False"), { others: healthy, isNew: true });
+    expect(taints(plan)).toEqual(["not-ready:NoSchedule"]);
+  });
+
+  const withLabel = (key: string, each: coreV1.Node): coreV1.Node => ({
+    ...each,
+    metadata: { ...each.metadata, labels: { [key]: "a" } },
+  });
+
+  test("has its pods evicted if all nodes are excluded from the disruption checks", () => {
+    const excluded = withLabel("node.kubernetes.io/exclude-disruption", node("False"));
+    expect(taints(sync(none, excluded))).toContain("not-ready:NoExecute");
+  });
+
+  test("is in the zone of its beta label", () => {
+    const zone = [node("False"), node("False", "x"), node("False", "y"), node("True", "z")];
+    const [first, ...rest] = zone.map((each) =>
+      withLabel("failure-domain.beta.kubernetes.io/zone", each),
+    );
+    const plan = sync(none, first!, { others: [...rest, ...healthy] });
+    expect(taints(plan)).toEqual(["not-ready:NoSchedule"]);
+  });
+
   test("gets its NoExecute taint when the rate limit allows, and keeps it until it is ready", () => {
     const first = sync(none, node("False", "x"), { others: healthy });
     const { limiter } = first.state;
     const second = sync({ ...none, limiter }, node("False", "y"), { at: 5, others: healthy });
     expect([first.state.evictionAllowed, second.state.evictionAllowed]).toEqual([true, false]);
+    expect(second.requeueAfter).toBe(5000);
     expect(
       sync(second.state, node("False", "y"), { at: 10, others: healthy }).state.evictionAllowed,
     ).toBe(true);

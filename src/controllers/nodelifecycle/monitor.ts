@@ -10,6 +10,7 @@ import { event, patch, updateStatus, type Write } from "../framework/write.ts";
 import {
   computeZoneState,
   conditionOf,
+  type EvictionSettings,
   evictionRate,
   hasReported,
   type NodeHealth,
@@ -51,6 +52,11 @@ export interface NodeInput {
   /** Wall-clock time for timestamps, in milliseconds since the epoch. */
   readonly wallTime: number;
   readonly zones: Zones;
+  /**
+   * Whether the last periodic check found the node unready. Until then its pods stay, because the
+   * other nodes may be about to fail too.
+   */
+  readonly wasUnreadyAtCheck: boolean;
   readonly podsOfNode: () => readonly coreV1.Pod[];
 }
 
@@ -60,14 +66,14 @@ export interface NodePlan {
   readonly marksUnreachable?: true;
   /** Whether the writes give the node its first NoExecute taint for not being ready. */
   readonly startsEviction?: boolean;
+  /** Milliseconds until the zone's rate limiter admits the next node. */
+  readonly requeueAfter?: number;
   /** The writes for each pod on the node. Pods are updated in parallel. */
   readonly podWrites: readonly (readonly Write[])[];
 }
 
-type Settings = Pick<
-  ManagerSettings,
-  "nodeMonitorGracePeriod" | "nodeStartupGracePeriod" | "nodeEvictionRate"
->;
+type Settings = EvictionSettings &
+  Pick<ManagerSettings, "nodeMonitorGracePeriod" | "nodeStartupGracePeriod">;
 
 /** The number of ready and unready nodes in each zone that has nodes. */
 export type Zones = Map<string, { ready: number; notReady: number }>;
@@ -82,19 +88,15 @@ export function countNode(zones: Zones, node: coreV1.Node, change: 1 | -1): void
   else zones.delete(zone);
 }
 
-/**
- * Takes a token from the bucket if one is available. The bucket is refilled whenever the rate
- * changes.
- */
+/** Takes a token from the bucket if one is available. */
 function tryAccept(
   limiter: EvictionLimiter | undefined,
   rate: number,
   now: number,
 ): { taken: boolean; limiter: EvictionLimiter } {
-  const tokens =
-    limiter?.rate === rate
-      ? Math.min(1, limiter.tokens + ((now - limiter.updatedAt) / 1000) * rate)
-      : 1;
+  const tokens = limiter
+    ? Math.min(1, limiter.tokens + ((now - limiter.updatedAt) / 1000) * limiter.rate)
+    : 1;
   const taken = tokens >= 1;
   return { taken, limiter: { rate, tokens: taken ? tokens - 1 : tokens, updatedAt: now } };
 }
@@ -103,24 +105,25 @@ function tryAccept(
 function mayEvict(
   state: NodeMonitorState,
   input: NodeInput,
-  normalRate: number,
-): { evict: "now" | "later" | "never"; state: NodeMonitorState } {
+  settings: EvictionSettings,
+): { evict: "now" | "later" | "never"; state: NodeMonitorState; requeueAfter?: number } {
   const never = { evict: "never", state: { ...state, evictionAllowed: false } } as const;
   if (readiness(input.node) === "True") return never;
   const { zones } = input;
   // If no node is ready, the control plane is probably partitioned, and evicted pods could not be
   // rescheduled.
-  if ([...zones.values()].every((z) => computeZoneState(z.ready, z.notReady) === "FullDisruption"))
-    return never;
+  if (zones.size > 0 && [...zones.values()].every(({ ready }) => ready === 0)) return never;
+  if (state.evictionAllowed) return { evict: "now", state };
   const { ready, notReady } = zones.get(zoneOf(input.node)) ?? { ready: 0, notReady: 1 };
   const size = ready + notReady;
-  if (state.evictionAllowed) return { evict: "now", state };
-  const rate = evictionRate(computeZoneState(ready, notReady), size, normalRate);
-  if (rate === 0) return { evict: "later", state };
-  // A zone with a single node needs no rate limit.
-  if (size === 1) return { evict: "now", state: { ...state, evictionAllowed: true } };
+  const zoneState = computeZoneState(ready, notReady, settings.unhealthyZoneThreshold);
+  const rate = evictionRate(zoneState, size, settings);
+  if (rate === 0 || !input.wasUnreadyAtCheck) return { evict: "later", state };
   const { taken, limiter } = tryAccept(state.limiter, rate, input.monotonicTime);
-  return { evict: taken ? "now" : "later", state: { ...state, evictionAllowed: taken, limiter } };
+  const next = { ...state, evictionAllowed: taken, limiter };
+  if (taken) return { evict: "now", state: next };
+  const requeueAfter = Math.ceil(((1 - limiter.tokens) / rate) * 1000);
+  return { evict: "later", state: next, requeueAfter };
 }
 
 /** Marks a pod as not ready, which removes it from its Services' endpoints. */
@@ -167,7 +170,7 @@ export function monitorNodeHealth(
       marksUnreachable: true,
       podWrites: [],
     };
-  const { evict, state } = mayEvict({ ...before, health }, input, settings.nodeEvictionRate);
+  const { evict, state, requeueAfter } = mayEvict({ ...before, health }, input, settings);
   const taints = nextTaints(node, evict, wallTime);
   const labels = reconcileBetaLabels(node);
   // The patch replaces the whole list of taints, so it needs a resourceVersion precondition.
@@ -182,6 +185,7 @@ export function monitorNodeHealth(
       : [];
   return {
     state,
+    requeueAfter,
     startsEviction:
       taints !== undefined && evictionTaints(taints) > evictionTaints(node.spec?.taints),
     writes: taints || labels ? [patch(nodes, node, "merge", body)] : [],

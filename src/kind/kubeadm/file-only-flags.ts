@@ -21,7 +21,12 @@ export const fixedFlags: Readonly<Record<string, Readonly<Record<string, string>
 };
 
 /** A new node needs a /24, so only the manifest of an existing cluster can change these. */
-const fixedAtCreation: readonly string[] = ["allocate-node-cidrs", "node-cidr-mask-size"];
+const fixedAtCreation: readonly string[] = [
+  "allocate-node-cidrs",
+  "node-cidr-mask-size",
+  "node-cidr-mask-size-ipv4",
+  "node-cidr-mask-size-ipv6",
+];
 
 const nodeFlags: Readonly<Record<string, readonly string[]>> = {
   kubelet: [
