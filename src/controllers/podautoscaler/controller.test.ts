@@ -195,7 +195,7 @@ test("the metric that proposes the most replicas wins", async () => {
   expect(api.scaledTo).toEqual([4]);
   expect(status.currentMetrics?.[1]).toEqual({
     type: "Resource",
-    resource: { name: "memory", current: { averageValue: "104857600" } },
+    resource: { name: "memory", current: { averageValue: "100Mi" } },
   });
 });
 
@@ -257,7 +257,9 @@ test("since 1.37 an HPA scales to zero and back, but ignores a target that a use
   await manager.start();
   const reaches = (type: string, wanted: string) =>
     until(`${type} is ${wanted}`, async () => {
-      await clock.advance(15_000);
+      clock.advance(15_000);
+      // In real time, the cache has the last status long before the next sync.
+      await api.idle();
       const { status } = await all.get("web");
       return status && conditions(status)[type] === wanted && status;
     });

@@ -12,14 +12,16 @@ import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
 import { type Collection, horizontalPodAutoscalers, keyOf, pods } from "../../client/resources.ts";
 import type { Target } from "../../client/transport.ts";
-import { WorkQueue } from "../../client/workqueue.ts";
+import { isStaleWrite, WorkQueue } from "../../client/workqueue.ts";
 import {
   type Controller,
   type ControllerContext,
   execute,
+  FIELD_MANAGER,
   queueOptions,
 } from "../framework/context.ts";
 import { discover } from "../framework/discovery.ts";
+import { messageOf } from "../framework/pod-control.ts";
 import { SelectorIndex, selectObjects } from "../framework/selections.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { updateStatus } from "../framework/write.ts";
@@ -36,6 +38,13 @@ const MAX_RESCALE_ATTEMPTS = 5;
 
 type Autoscaler = autoscaling.HorizontalPodAutoscaler;
 type Scale = autoscalingV1.Scale;
+
+interface SelectorProblem {
+  reason: string;
+  message: string;
+  /** Absent if the Event says the same as the condition. */
+  event?: { reason: string; message: string };
+}
 
 /** Collects the status conditions of one sync. */
 class Conditions {
@@ -158,7 +167,11 @@ class PodAutoscaler implements Controller {
     const { transport } = this.#ctx;
     for (let attempt = 1, scale = currentScale; ; attempt++) {
       try {
-        return void (await transport.update(target, { ...scale, spec: { replicas } }));
+        return void (await transport.update(
+          target,
+          { ...scale, spec: { replicas } },
+          { fieldManager: FIELD_MANAGER },
+        ));
       } catch (error) {
         if (!isConflict(error) || attempt === MAX_RESCALE_ATTEMPTS) throw error;
         scale = await transport.get<Scale>(target);
@@ -197,7 +210,7 @@ class PodAutoscaler implements Controller {
         ...target,
       });
     } catch (error) {
-      const cause = error instanceof Error ? error.message : String(error);
+      const cause = messageOf(error);
       if (isNotFound(error)) this.#selectors.delete(key);
       warn("FailedGetScale", cause);
       conditions.set(
@@ -256,7 +269,7 @@ class PodAutoscaler implements Controller {
           decision.replicas,
         );
       } catch (error) {
-        const cause = error instanceof Error ? error.message : String(error);
+        const cause = messageOf(error);
         warn("FailedRescale", `${size}; error: ${cause}`);
         conditions.set(
           "AbleToScale",
@@ -374,19 +387,11 @@ class PodAutoscaler implements Controller {
     const { metrics = [], behavior } = autoscaler.spec;
     const selector = scale.status?.selector ?? "";
     const selected = this.#selectPods(autoscaler, selector);
-    if (typeof selected === "string") {
-      const [reason, message] =
-        selector === ""
-          ? ["SelectorRequired", "selector is required"]
-          : ["AmbiguousSelector", selected];
-      warn(reason, message);
-      warn("FailedComputeMetricsReplicas", message);
-      conditions.set(
-        "ScalingActive",
-        false,
-        selector === "" ? "InvalidSelector" : reason,
-        selected,
-      );
+    if (!Array.isArray(selected)) {
+      const { reason, message, event = selected } = selected;
+      warn(event.reason, event.message);
+      warn("FailedComputeMetricsReplicas", event.message);
+      conditions.set("ScalingActive", false, reason, message);
       return undefined;
     }
     const defaultTolerance = this.#settings.horizontalPodAutoscalerTolerance;
@@ -442,12 +447,22 @@ class PodAutoscaler implements Controller {
     return { ...largest, metrics: statuses };
   }
 
-  /** Returns the target's pods, or an error message if the selector is missing or ambiguous. */
-  #selectPods(autoscaler: Autoscaler, selector: string): core.Pod[] | string {
-    if (selector === "") return "the HPA target's scale is missing a selector";
+  #selectPods(autoscaler: Autoscaler, selector: string): core.Pod[] | SelectorProblem {
+    if (selector === "")
+      return {
+        reason: "InvalidSelector",
+        message: "the HPA target's scale is missing a selector",
+        event: { reason: "SelectorRequired", message: "selector is required" },
+      };
     const { namespace } = autoscaler.metadata;
     const key = keyOf(autoscaler);
-    const parsed = parseLabelSelector(selector);
+    let parsed: ReturnType<typeof parseLabelSelector>;
+    try {
+      parsed = parseLabelSelector(selector);
+    } catch (error) {
+      const message = `couldn't convert selector into a corresponding internal selector object: ${messageOf(error)}`;
+      return { reason: "InvalidSelector", message };
+    }
     this.#selectors.set(key, namespace, parsed);
     const selected = selectObjects(this.#pods, namespace, parsed);
     const keys = [...new Set(selected.flatMap((pod) => this.#selectors.selecting(pod)))].sort();
@@ -455,7 +470,8 @@ class PodAutoscaler implements Controller {
     const autoscalers = this.#ctx.gates.has("HPAAmbiguousSelectorMessage")
       ? `more than one HPA (e.g. [${keys.slice(0, 2).join(" ")}])`
       : `multiple HPAs: [${keys.join(" ")}]`;
-    return `pods by selector ${selector} are controlled by ${autoscalers}`;
+    const message = `pods by selector ${selector} are controlled by ${autoscalers}`;
+    return { reason: "AmbiguousSelector", message };
   }
 
   async #updateStatusIfNeeded(
@@ -464,11 +480,15 @@ class PodAutoscaler implements Controller {
     { conditions }: Conditions,
   ): Promise<void> {
     const next = { ...status, conditions: [...conditions] };
-    if (!deepEqual(next, autoscaler.status))
-      await execute(
-        this.#ctx.transport,
-        this.#events,
-        updateStatus(horizontalPodAutoscalers, { ...autoscaler, status: next }),
-      );
+    if (deepEqual(next, autoscaler.status)) return;
+    const write = updateStatus(horizontalPodAutoscalers, { ...autoscaler, status: next });
+    try {
+      await execute(this.#ctx.transport, this.#events, write);
+    } catch (error) {
+      const reference = referenceTo(autoscaler, horizontalPodAutoscalers);
+      if (!isStaleWrite(error))
+        this.#events.event(reference, "Warning", "FailedUpdateStatus", messageOf(error));
+      throw error;
+    }
   }
 }

@@ -32,6 +32,7 @@ interface Groups {
 }
 
 const CUSTOM_METRICS_GROUP = "custom.metrics.k8s.io";
+const CUSTOM_METRICS_FAILURE = "unable to fetch metrics from custom metrics API";
 /** The versions of the custom metrics API. An adapter serves one or both. */
 const customVersions = ["v1beta2", "v1beta1"];
 interface ExternalValues {
@@ -96,13 +97,11 @@ export class RestMetricsClient implements MetricsClient {
       );
     const found = new Map<string, Sample>();
     for (const { metadata, containers, timestamp, window } of items) {
-      const counted = containers.filter((c) => container === undefined || c.name === container);
-      if (counted.length === 0 && container !== undefined)
-        throw new Error(
-          `container ${container} not present in metrics for pod ${metadata.namespace}/${metadata.name}`,
-        );
-      // Skip a pod if any of its containers lacks the metric.
-      if (counted.some((c) => c.usage?.[resource] === undefined)) continue;
+      const counted = (containers ?? []).filter(
+        (c) => container === undefined || c.name === container,
+      );
+      // The pod counts as missing unless each of its containers has the metric.
+      if (counted.length === 0 || counted.some((c) => c.usage?.[resource] === undefined)) continue;
       const value = counted.reduce((sum, c) => sum + toMilli(c.usage[resource]!), 0);
       found.set(metadata.name!, {
         value,
@@ -118,7 +117,7 @@ export class RestMetricsClient implements MetricsClient {
     labelSelector: string,
     metric: autoscaling.MetricIdentifier,
   ): Promise<Map<string, Sample>> {
-    const path = `namespaces/${namespace}/pods/*/${metric.name}`;
+    const path = `namespaces/${namespace}/pods/*/${encodeURIComponent(metric.name)}`;
     const { items = [] } = await this.#getCustomMetrics(path, metric, { labelSelector });
     if (items.length === 0) throw new Error("no metrics returned from custom metrics API");
     return new Map(
@@ -144,15 +143,15 @@ export class RestMetricsClient implements MetricsClient {
       resourceType.group === ""
         ? resourceType.resource
         : `${resourceType.resource}.${resourceType.group}`;
-    // A namespace's own metrics have a different path.
+    // Whatever the object, an autoscaler reads only the metrics of its own namespace.
     const objectPath =
-      object.kind === "Namespace" && resourceType.group === ""
-        ? `namespaces/${object.name}/metrics`
-        : `${resourceType.namespaced ? `namespaces/${namespace}/` : ""}${resource}/${object.name}`;
-    const { items = [] } = await this.#getCustomMetrics(`${objectPath}/${metric.name}`, metric, {});
-    if (items.length === 0)
-      throw new Error(
-        `no metrics returned from custom metrics API for ${object.kind} ${object.name}`,
+      resource === "namespaces" ? "metrics" : `${resource}/${encodeURIComponent(object.name)}`;
+    const path = `namespaces/${namespace}/${objectPath}/${encodeURIComponent(metric.name)}`;
+    const { items = [] } = await this.#getCustomMetrics(path, metric, {});
+    if (items.length !== 1)
+      fail(
+        CUSTOM_METRICS_FAILURE,
+        `the custom metrics API server returned ${items.length} results when we asked for exactly one`,
       );
     return toMilli(items[0]!.value);
   }
@@ -162,7 +161,9 @@ export class RestMetricsClient implements MetricsClient {
     name: string,
     selector: meta.LabelSelector | undefined,
   ): Promise<number> {
-    const path = `/apis/external.metrics.k8s.io/v1beta1/namespaces/${namespace}/${name}${query({ labelSelector: selectorText(selector) })}`;
+    // Adapters know a metric by the name that client-go sends, which is in lower case.
+    const resource = encodeURIComponent(name.toLowerCase());
+    const path = `/apis/external.metrics.k8s.io/v1beta1/namespaces/${namespace}/${resource}${query({ labelSelector: selectorText(selector) })}`;
     const found = (await this.#transport
       .raw(path)
       .catch((cause) =>
@@ -186,7 +187,7 @@ export class RestMetricsClient implements MetricsClient {
     } catch (cause) {
       // The adapter may have been replaced by one with another version.
       this.#version = undefined;
-      return fail("unable to fetch metrics from custom metrics API", cause);
+      return fail(CUSTOM_METRICS_FAILURE, cause);
     }
   }
 

@@ -78,18 +78,22 @@ export class MetricError extends Error {
   }
 }
 
-const quantity = (thousandths: number): string => fromMilli(Math.round(thousandths));
+const quantity = (thousandths: number, resource?: string): string =>
+  fromMilli(Math.round(thousandths), resource === "memory" ? "BinarySI" : "DecimalSI");
 
 type Spec = autoscaling.MetricSpec;
 
 /** Prefixes the message of a rejection with `what`. */
-async function wrapError<T>(what: string, work: Promise<T>): Promise<T> {
+async function wrapError<T>(what: string, work: Promise<T>, separator = ": "): Promise<T> {
   try {
     return await work;
   } catch (cause) {
-    throw new Error(`${what}: ${cause instanceof Error ? cause.message : String(cause)}`, {
-      cause,
-    });
+    throw new Error(
+      `${what}${separator}${cause instanceof Error ? cause.message : String(cause)}`,
+      {
+        cause,
+      },
+    );
   }
 }
 
@@ -141,7 +145,7 @@ async function getResourceReplicas(
     return {
       replicas: proposal.replicas,
       name: `${resource} resource`,
-      current: { averageValue: quantity(proposal.average) },
+      current: { averageValue: quantity(proposal.average, resource) },
     };
   }
   const requests = requestsOf(pods, resource, container);
@@ -153,7 +157,10 @@ async function getResourceReplicas(
   return {
     replicas: proposal.replicas,
     name: `${resource} ${container === undefined ? "" : "container "}resource utilization (percentage of request)`,
-    current: { averageUtilization: proposal.utilization, averageValue: quantity(proposal.average) },
+    current: {
+      averageUtilization: proposal.utilization,
+      averageValue: quantity(proposal.average, resource),
+    },
   };
 }
 
@@ -182,6 +189,19 @@ function computeValueMetric(
     current: { value: quantity(total) },
   };
 }
+
+/** Keeps only the value that the target's type names. */
+function valueOfType({
+  type,
+  value,
+  averageValue,
+}: autoscaling.MetricTarget): autoscaling.MetricTarget {
+  if (type === "Value") return { type, value };
+  return type === "AverageValue" ? { type, averageValue } : { type };
+}
+
+const externalName = ({ name, selector }: autoscaling.MetricIdentifier): string =>
+  `external metric ${name}(${selectorText(selector)})`;
 
 const metricTypes: Record<
   string,
@@ -250,42 +270,48 @@ const metricTypes: Record<
   },
   Object: {
     reason: "FailedGetObjectMetric",
-    errorPrefix: () => "failed to get object metric value",
+    errorPrefix: ({ object }) =>
+      object?.target.type === "AverageValue"
+        ? `failed to get object metric value: failed to get ${object.metric.name} object metric`
+        : "failed to get object metric value",
     async measure(source, target, { type, object }) {
       const { metric, describedObject } = object!;
-      const query = wrapError(
-        `unable to get metric ${metric.name} of ${describedObject.kind} ${target.namespace}/${describedObject.name}`,
+      const total = await wrapError(
+        `unable to get metric ${metric.name}: ${describedObject.kind} on ${target.namespace} ${describedObject.name}`,
         source.getObjectMetric(target.namespace, describedObject, metric),
+        "/",
       );
-      const total = await (object!.target.averageValue === undefined
-        ? query
-        : wrapError(`failed to get ${metric.name} object metric`, query));
-      const { replicas, current } = computeValueMetric(total, object!.target, target, "object");
+      const wanted = valueOfType(object!.target);
+      const { replicas, current } = computeValueMetric(total, wanted, target, "object");
       return {
         replicas,
-        name: `${describedObject.kind} metric ${metric.name}`,
+        // Upstream calls an object's metric per pod external.
+        name:
+          wanted.type === "Value"
+            ? `${describedObject.kind} metric ${metric.name}`
+            : externalName(metric),
         status: { type, object: { metric, describedObject, current } },
       };
     },
   },
   External: {
     reason: "FailedGetExternalMetric",
-    errorPrefix: ({ external }) => `failed to get ${external?.metric.name} external metric value`,
+    errorPrefix({ external }) {
+      const { name } = external!.metric;
+      const isPerPod = external!.target.averageValue !== undefined;
+      const what = isPerPod ? `${name} external metric` : `external metric ${name}`;
+      return `failed to get ${name} external metric value: failed to get ${what}`;
+    },
     async measure(source, target, { type, external }) {
       const { metric } = external!;
-      const what =
-        external!.target.averageValue === undefined
-          ? `external metric ${metric.name}`
-          : `${metric.name} external metric`;
-      const query = `unable to get external metric ${target.namespace}/${metric.name}/${selectorText(metric.selector)}`;
       const total = await wrapError(
-        `failed to get ${what}`,
-        wrapError(query, source.getExternalMetric(target.namespace, metric.name, metric.selector)),
+        `unable to get external metric ${target.namespace}/${metric.name}/${selectorText(metric.selector)}`,
+        source.getExternalMetric(target.namespace, metric.name, metric.selector),
       );
       const { replicas, current } = computeValueMetric(total, external!.target, target, "external");
       return {
         replicas,
-        name: `external metric ${metric.name}`,
+        name: externalName(metric),
         status: { type, external: { metric, current } },
       };
     },
