@@ -91,8 +91,26 @@ test("a token's Secret is filled once, and lasts as long as its own service acco
     ]),
   );
   await api.idle();
-  expect(cluster.list(serviceAccounts)[0]!.secrets).toEqual([{ name: "own" }]);
-  expect(cluster.writes).toBe(3);
+  expect(cluster.list(serviceAccounts)[0]!.secrets).toHaveLength(2);
+  expect(cluster.writes).toBe(2);
   await api.delete(account);
   await eventually(() => expect(cluster.list(secrets)).toEqual([]));
+});
+
+test("a deleted token leaves the list of its own service account only", async () => {
+  const { api } = cluster;
+  for (const name of ["robot", "other"])
+    await api.create(
+      { ...serviceAccounts, namespace: "ns" },
+      { metadata: { name }, secrets: [{ name: "token" }] },
+    );
+  const token = { ...secrets, namespace: "ns", name: "token" };
+  await api.create(token, {
+    metadata: { name: "token", annotations: { "kubernetes.io/service-account.name": "robot" } },
+    type: "kubernetes.io/service-account-token",
+  });
+  await eventually(() => expect(cluster.list(secrets)[0]!.data).toBeDefined());
+  await api.delete(token);
+  await api.idle();
+  expect(cluster.list(serviceAccounts).map((account) => account.secrets?.length)).toEqual([0, 1]);
 });

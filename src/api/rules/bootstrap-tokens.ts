@@ -2,6 +2,7 @@
 // (k8s.io/cluster-bootstrap/token).
 
 import { Buffer } from "../../platform/buffer.ts";
+import { parseInstant } from "../codec/time.ts";
 import type * as core from "../gen/core/v1.ts";
 
 export const BOOTSTRAP_TOKEN = "bootstrap.kubernetes.io/token";
@@ -15,5 +16,11 @@ export const bootstrapField = (secret: Pick<core.Secret, "data">, key: string): 
  */
 export function bootstrapTokenExpiration(secret: Pick<core.Secret, "data">): number {
   const text = bootstrapField(secret, "expiration");
-  return text === "" ? Number.POSITIVE_INFINITY : Date.parse(text) || 0;
+  if (text === "") return Number.POSITIVE_INFINITY;
+  try {
+    const { seconds, nanos } = parseInstant(text);
+    return seconds * 1000 + nanos / 1e6;
+  } catch {
+    return 0;
+  }
 }

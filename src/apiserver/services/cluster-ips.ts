@@ -11,6 +11,7 @@ import {
   parseAddress,
   parseNetwork,
 } from "../../api/rules/ip.ts";
+import { clusterIpLabel, isClusterIp } from "../../api/rules/ip-addresses.ts";
 import { clusterIPsOf } from "../../api/rules/services.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { type FieldError, internalError, invalid } from "../../api/status.ts";
@@ -26,7 +27,6 @@ import type { WatchCache } from "../storage/watch-cache.ts";
 import { AllocationError, checkAddress, pickFreeAddress } from "./allocator.ts";
 
 const log = logger("kube-apiserver");
-const MANAGED_BY = "ipallocator.k8s.io";
 /**
  * Milliseconds before an IPAddress without a Service counts as leaked. Other servers may write the
  * Service later.
@@ -90,8 +90,7 @@ interface ParentRef {
 
 const parentOf = (address: Entry): ParentRef =>
   (address.object as { spec?: { parentRef?: ParentRef } }).spec?.parentRef ?? {};
-const isManagedByAllocator = (address: Entry): boolean =>
-  address.object.metadata.labels?.["ipaddress.kubernetes.io/managed-by"] === MANAGED_BY;
+const isManagedByAllocator = (address: Entry): boolean => isClusterIp(address.object);
 /** Whether an address is held for a Service. */
 const isAllocatedTo = (address: Entry, service: KubeObject): boolean => {
   const { resource, namespace, name } = parentOf(address);
@@ -292,7 +291,7 @@ export class ClusterIps {
         creationTimestamp: timestamp(this.#options.now()),
         labels: {
           "ipaddress.kubernetes.io/ip-family": family,
-          "ipaddress.kubernetes.io/managed-by": MANAGED_BY,
+          ...clusterIpLabel,
         },
       },
       spec: { parentRef: { resource: "services", namespace, name } },

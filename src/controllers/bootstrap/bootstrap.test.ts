@@ -46,6 +46,7 @@ test("cluster-info is signed with each signing token until the token expires and
   await tokens.create(
     token("aaaaaa", { expiration: new Date(clock.now() + 60_000).toISOString() }),
   );
+  await tokens.create(token("toolongid"));
   await tokens.create(token("bbbbbb"));
   await tokens.create(token("cccccc", { "usage-bootstrap-signing": "false" }));
   await until("two signatures", async () => (await signatures()).length === 2);
@@ -61,5 +62,5 @@ test("cluster-info is signed with each signing token until the token expires and
   );
   clock.advance(60_000);
   await until("one signature", async () => (await signatures()).join() === "jws-kubeconfig-bbbbbb");
-  await until("the end of the token", async () => (await tokens.list()).items.length === 2);
+  await until("the end of the token", async () => (await tokens.list()).items.length === 3);
 });

@@ -48,7 +48,7 @@ const signingTokens = (
       bootstrapField(t, "token-id"),
       bootstrapField(t, "token-secret"),
     ])
-    .filter(([id, secret]) => id !== "" && secret !== "");
+    .filter(([id, secret]) => /^[a-z0-9]{6}$/.test(id) && secret !== "");
 
 /** Returns the ConfigMap with one signature per token, or undefined if it is up to date. */
 export function signConfigMap(

@@ -21,6 +21,12 @@ const messages = {
   nodeclient: "Auto approving kubelet client certificate after SubjectAccessReview.",
 };
 
+/** Grows with the request's age, like upstream's backoff from 200 ms to 1000 s. */
+function recheckDelay({ metadata }: certificates.CertificateSigningRequest, now: number): number {
+  const age = now - Date.parse(metadata.creationTimestamp!);
+  return Math.min(Math.max(age, 200), 1_000_000);
+}
+
 export function certificateApprovingController(
   ctx: ControllerContext,
   workers: number,
@@ -81,6 +87,8 @@ export function certificateApprovingController(
         await execute(ctx.transport, sink, write);
         return;
       }
+      // A binding may follow. Until then the request waits for a person, which is no error.
+      return { requeueAfter: recheckDelay(request, ctx.clock.now()) };
     },
     queueOptions(ctx, workers),
   );

@@ -52,11 +52,12 @@ function validateKubeletCsr(
   if (emailAddresses.length) return "Email subjectAltNames are not allowed";
   if (purpose === "client auth" && ipAddresses.length) return "IP subjectAltNames are not allowed";
   if (uris.length) return "URI subjectAltNames are not allowed";
-  if (!commonName.startsWith(NODE_PREFIX))
-    return `subject common name does not begin with ${NODE_PREFIX}`;
-  if (!sameUsages(usages, "digital signature", purpose))
-    return `usages did not match [${[purpose, "digital signature", "key encipherment"].sort().join(" ")}]`;
-  return undefined;
+  const problems = [
+    !commonName.startsWith(NODE_PREFIX) && `subject common name does not begin with ${NODE_PREFIX}`,
+    !sameUsages(usages, "digital signature", purpose) &&
+      `usages did not match [${[purpose, "digital signature", "key encipherment"].sort().join(" ")}]`,
+  ].filter((problem) => problem !== false);
+  return purpose === "client auth" ? problems[0] : problems.at(-1);
 }
 
 function validateClientUsages(usages: readonly string[]): string | undefined {

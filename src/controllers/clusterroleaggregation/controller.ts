@@ -12,8 +12,9 @@ import {
   execute,
   queueOptions,
 } from "../framework/context.ts";
-import { update } from "../framework/write.ts";
+import { apply } from "../framework/write.ts";
 
+const NAME = "clusterrole-aggregation-controller";
 /** The index of the roles that have an aggregationRule. */
 const AGGREGATED = "aggregated";
 
@@ -23,7 +24,7 @@ const selects = ({ aggregationRule }: rbac.ClusterRole, part: rbac.ClusterRole):
   );
 
 export function clusterRoleAggregationController(ctx: ControllerContext): Controller {
-  const sink = ctx.events("clusterrole-aggregation-controller");
+  const sink = ctx.events(NAME);
   const all = ctx.informers.for(clusterRoles);
   const queue = new WorkQueue(
     "ClusterRoleAggregator",
@@ -31,7 +32,7 @@ export function clusterRoleAggregationController(ctx: ControllerContext): Contro
       const role = all.lister.get(name);
       const rules = role && aggregatedRules(role, all.lister.list());
       if (!rules || deepEqual(rules, role.rules ?? [])) return;
-      await execute(ctx.transport, sink, update(clusterRoles, { ...role, rules }));
+      await execute(ctx.transport, sink, apply(clusterRoles, role, { rules }, { manager: NAME }));
     },
     queueOptions(ctx, 5),
   );

@@ -23,6 +23,7 @@ import { create, remove, updateStatus } from "../framework/write.ts";
 import { finishedCondition } from "../job/core.ts";
 import {
   type CronPlan,
+  delayAfterUpdate,
   inActiveList,
   reconcileCronJob,
   withActiveJob,
@@ -61,7 +62,8 @@ class CronJobController implements Controller {
     const enqueue = (c: batchV1.CronJob) => this.#queue.add(keyOf(c));
     this.#crons.on({
       add: enqueue,
-      update: (_, c) => enqueue(c),
+      update: (before, after) =>
+        this.#queue.addAfter(keyOf(after), delayAfterUpdate(before, after, ctx.clock.now())),
       delete: (c) => this.#expectations.forget(keyOf(c)),
     });
     const enqueueOwner = (job: batchV1.Job) => {

@@ -155,6 +155,13 @@ export function reconcileCronJob(cron: CronJob, owned: readonly Job[], now: numb
   });
 }
 
+/** Milliseconds until a changed CronJob is synced. A new schedule's past times start no Job. */
+export function delayAfterUpdate({ spec }: CronJob, cron: CronJob, now: number): number {
+  if (spec.schedule === cron.spec.schedule && spec.timeZone === cron.spec.timeZone) return 0;
+  const schedule = scheduleOf(cron, () => {});
+  return (schedule && nextScheduleTimeDuration(cron, schedule, now)) ?? 0;
+}
+
 export function withoutActiveJob(status: batchV1.CronJobStatus, job: Job): batchV1.CronJobStatus {
   const { active: before = [], ...others } = status;
   const active = before.filter(({ uid }) => uid !== job.metadata.uid);

@@ -285,6 +285,22 @@ describe("the controller", () => {
     await manager.start();
   };
 
+  test("starts no Job for a time that passed before the schedule changed", async () => {
+    const clock = new SimulatedClock(at("2026-01-01T00:00:00Z"));
+    const api = new MemoryApi(clock);
+    const crons = resource(api, cronJobs, "default");
+    await crons.create({ metadata: { name: "c" }, spec: cron({ schedule: "0 9 * * *" }).spec });
+    clock.advance(5_400_000);
+    await start(api, clock);
+    await api.idle();
+    await crons.patch("c", "merge", { spec: { schedule: "0 * * * *" } });
+    await api.idle();
+    expect(api.all(jobs)).toEqual([]);
+    clock.advance(1_801_000);
+    await api.idle();
+    expect((await crons.get("c")).status?.lastScheduleTime).toBe("2026-01-01T02:00:00Z");
+  });
+
   test("reuses its Job after a crash between creating it and updating the status", async () => {
     const clock = new SimulatedClock(at("2026-01-01T00:00:00Z"));
     const api = new MemoryApi(clock);

@@ -108,7 +108,6 @@ const shouldMirror = (
 ): boolean =>
   service !== undefined &&
   !service.spec?.selector &&
-  !metadata.deletionTimestamp &&
   metadata.labels?.[labels.skipMirror] !== "true" &&
   metadata.annotations?.[LEADER_ANNOTATION] === undefined;
 

@@ -52,11 +52,9 @@ export function mirrorEndpoints({
   const toDelete = [...existing.values()].flat();
   for (const slice of toCreate) {
     const at = toDelete.findIndex((d) => d.addressType === slice.addressType);
-    writes.push(
-      ...(at < 0
-        ? [create(endpointSlices, slice)]
-        : updateIfChanged(toDelete.splice(at, 1)[0]!, slice)),
-    );
+    if (at >= 0) writes.push(...updateIfChanged(toDelete.splice(at, 1)[0]!, slice));
+    // The garbage collector may be deleting the slices of these Endpoints.
+    else if (!endpoints.metadata.deletionTimestamp) writes.push(create(endpointSlices, slice));
   }
   writes.push(...toDelete.map((s) => remove(endpointSlices, s)));
   const warn = (reason: string, message: string) =>
@@ -97,10 +95,9 @@ function desiredSlices(
         continue;
       }
       mirroredCount++;
-      byType.set(ip.family, [
-        ...(byType.get(ip.family) ?? []),
-        endpointOf(entry, formatAddress(ip)),
-      ]);
+      const list = byType.get(ip.family) ?? [];
+      list.push(endpointOf(entry, formatAddress(ip)));
+      byType.set(ip.family, list);
     }
     for (const [type, list] of byType) desired.push(newSlice(endpoints, type, list, ports));
   }

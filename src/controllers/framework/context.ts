@@ -88,6 +88,13 @@ export async function execute(
         write.patch,
         writeOptions,
       );
+    case "apply":
+      return transport.patch(
+        targetOf(write.collection, write.object, write.subresource),
+        "apply",
+        write.object,
+        { fieldManager: write.manager, force: true },
+      );
     case "delete":
       await transport
         .delete(targetOf(write.collection, write.target), write.options)

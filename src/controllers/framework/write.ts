@@ -1,5 +1,5 @@
 // The decisions of a reconcile, as data. `execute` in context.ts sends them to the API server.
-import type { KubeObject } from "../../api/object.ts";
+import { apiVersion, type KubeObject } from "../../api/object.ts";
 import type { EventDetails, EventType } from "../../client/events.ts";
 import type { Collection } from "../../client/resources.ts";
 import type { DeleteOptions, PatchType } from "../../client/transport.ts";
@@ -14,6 +14,14 @@ export type Write =
       target: KubeObject;
       type: PatchType;
       patch: unknown;
+      subresource?: string;
+    }
+  /** A server-side apply that takes over conflicting fields. */
+  | {
+      op: "apply";
+      collection: Collection;
+      object: KubeObject;
+      manager: string;
       subresource?: string;
     }
   | { op: "delete"; collection: Collection; target: KubeObject; options?: DeleteOptions }
@@ -66,6 +74,23 @@ export const patch = <T extends KubeObject>(
   type,
   patch: body,
   ...(subresource ? { subresource } : {}),
+});
+/** Applies some fields. Fails with a conflict if the object has changed since it was read. */
+export const apply = <T extends KubeObject>(
+  collection: Collection<T>,
+  { metadata: { name, namespace, uid, resourceVersion } }: T,
+  fields: Partial<T>,
+  options: { manager: string; subresource?: string },
+): Write => ({
+  op: "apply",
+  collection: collection as Collection,
+  object: {
+    apiVersion: apiVersion(collection),
+    kind: collection.kind,
+    metadata: { name, namespace, uid, resourceVersion },
+    ...fields,
+  },
+  ...options,
 });
 /** Deletes with a UID precondition, so that a new object with the same name is not deleted. */
 export const remove = <T extends KubeObject>(

@@ -45,11 +45,18 @@ export function legacyTokenCleaner(ctx: ControllerContext, cleanUpPeriod: number
       if (!isTrackedForFullPeriod(await trackedSince(), now, cleanUpPeriod))
         return { requeueAfter: INTERVAL };
       const writes: Write[] = [];
+      const mounted = new Map<string, ReadonlySet<string>>();
+      const mountedIn = (namespace: string): ReadonlySet<string> => {
+        const names =
+          mounted.get(namespace) ??
+          new Set(allPods.lister.list(namespace).flatMap((pod) => [...secretsOf(pod)]));
+        mounted.set(namespace, names);
+        return names;
+      };
       for (const secret of tokens.lister.list()) {
         const { namespace = "", name = "", uid, resourceVersion } = secret.metadata;
         const account = (accountName: string) => accounts.lister.get(`${namespace}/${accountName}`);
-        const isMounted = () =>
-          allPods.lister.list(namespace).some((pod) => secretsOf(pod).has(name));
+        const isMounted = () => mountedIn(namespace).has(name);
         const action = evaluateToken({ secret, account, isMounted, now, cleanUpPeriod });
         if (action === "keep") continue;
         const label = { metadata: { uid, labels: { [INVALID_SINCE_LABEL]: dayOf(now) } } };

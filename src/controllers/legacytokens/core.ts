@@ -13,7 +13,7 @@ const DAY = 86_400_000;
 /** The date format of the labels: "2026-01-31". */
 export const dayOf = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
 const isDay = (text: string | undefined): text is string =>
-  text !== undefined && /^\d{4}-\d\d-\d\d$/.test(text) && !Number.isNaN(Date.parse(text));
+  text !== undefined && !Number.isNaN(Date.parse(text)) && dayOf(Date.parse(text)) === text;
 
 export interface TokenInput {
   secret: core.Secret;

@@ -1,4 +1,6 @@
 import { expect, onTestFinished, test } from "bun:test";
+import type * as core from "../../api/gen/core/v1.ts";
+import { methodNotAllowed } from "../../api/status.ts";
 import { DEFAULT_VERSION } from "../../api/version.ts";
 import { configMaps, namespaces, pods, resource } from "../../client/resources.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
@@ -43,4 +45,37 @@ test("each deletion of a namespace has a grace period of five seconds, which a p
     await eventually(async () => expect((await api.list(namespaces)).items).toEqual([]));
     expect((await api.list(configMaps)).items).toEqual([]);
   }
+});
+
+async function deleteNamespace(api: MemoryApi, finalizers: string[]): Promise<core.Namespace[]> {
+  api.resources.push(configMaps, pods, namespaces);
+  await resource(api, namespaces).create({ metadata: { name: "app" }, spec: { finalizers } });
+  await resource(api, configMaps, "app").create({ metadata: { name: "settings" } });
+  await api.delete({ ...namespaces, name: "app" });
+  const manager = new CheckedManager({
+    kubernetesVersion: DEFAULT_VERSION,
+    transport: api,
+    controllers: ["namespace-controller"],
+    mayEmptyNamespaceEarly: () => true,
+  });
+  onTestFinished(() => manager.stop());
+  await manager.start();
+  await api.idle();
+  expect(api.all(configMaps)).toEqual([]);
+  return api.all(namespaces);
+}
+
+test.each([[["example.com/hold"]], [["kubernetes", "example.com/hold"]]])(
+  "a namespace with the finalizers %j is emptied, and says so",
+  async (finalizers) => {
+    const [namespace] = await deleteNamespace(new MemoryApi(), finalizers);
+    expect(namespace!.spec?.finalizers).toEqual(["example.com/hold"]);
+    expect(namespace!.status?.conditions?.map(({ reason }) => reason)).toContain("ContentRemoved");
+  },
+);
+
+test("objects are deleted one by one if deletecollection is listed but not served", async () => {
+  const api = new MemoryApi();
+  api.deleteCollection = () => Promise.reject(methodNotAllowed());
+  expect(await deleteNamespace(api, ["kubernetes"])).toEqual([]);
 });

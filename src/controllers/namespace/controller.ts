@@ -9,6 +9,7 @@ import type { Controller, ControllerContext } from "../framework/context.ts";
 import { FIELD_MANAGER, queueOptions } from "../framework/context.ts";
 import { type ApiResource, type Discovery, discover } from "../framework/discovery.ts";
 import { Failures } from "../framework/failures.ts";
+import { messageOf } from "../framework/pod-control.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { type DeletionResult, nextConditions } from "./core.ts";
 
@@ -75,58 +76,44 @@ async function reconcile(
   ctx: ControllerContext,
   namespace: coreV1.Namespace | undefined,
 ): Promise<Outcome> {
-  if (!namespace?.metadata.deletionTimestamp || !namespace.spec?.finalizers?.includes(FINALIZER))
-    return;
+  if (!namespace?.metadata.deletionTimestamp || !namespace.spec?.finalizers?.length) return;
   const { transport } = ctx;
   const name = namespace.metadata.name ?? "";
   try {
     // The namespace may have been recreated since it was cached, and must then not be emptied.
     let current = await transport.get<coreV1.Namespace>({ ...namespaces, name });
-    if (
-      current.metadata.uid !== namespace.metadata.uid ||
-      !current.spec?.finalizers?.includes(FINALIZER)
-    )
+    if (current.metadata.uid !== namespace.metadata.uid || !current.spec?.finalizers?.length)
       return;
-    if (current.status?.phase !== "Terminating") {
-      current = await transport.update<coreV1.Namespace>(
-        { ...namespaces, name, subresource: "status" },
-        { ...current, status: { ...current.status, phase: "Terminating" } },
-        { fieldManager: FIELD_MANAGER },
-      );
-    }
+    const update = async (
+      subresource: string,
+      change: Partial<coreV1.Namespace>,
+    ): Promise<void> => {
+      const target = { ...namespaces, name, subresource };
+      const options = { fieldManager: FIELD_MANAGER };
+      current = await transport.update(target, { ...current, ...change }, options);
+    };
+    if (current.status?.phase !== "Terminating")
+      await update("status", { status: { ...current.status, phase: "Terminating" } });
     const { result, estimateSeconds } = await deleteAllContent(
       ctx,
       name,
       Date.parse(namespace.metadata.deletionTimestamp),
     );
-    const done =
+    const failures = new Failures();
+    const conditions = nextConditions(current.status?.conditions, result, ctx.clock.now());
+    if (conditions !== current.status?.conditions) {
+      const status = { ...current.status, conditions: [...conditions] };
+      await failures.attempt(() => update("status", { status }));
+    }
+    const isEmpty =
       result.remaining.size === 0 &&
       result.deletionFailures.length === 0 &&
       result.discoveryFailures.length === 0;
-    if (done) {
-      const spec = {
-        ...current.spec,
-        finalizers: current.spec?.finalizers?.filter((f) => f !== FINALIZER),
-      };
-      await transport.update(
-        { ...namespaces, name, subresource: "finalize" },
-        { ...current, spec },
-      );
-      return;
-    }
-    const conditions = nextConditions(current.status?.conditions, result, ctx.clock.now());
-    if (conditions !== current.status?.conditions) {
-      const status = {
-        ...current.status,
-        phase: "Terminating" as const,
-        conditions: [...conditions],
-      };
-      await transport.update(
-        { ...namespaces, name, subresource: "status" },
-        { ...current, status },
-        { fieldManager: FIELD_MANAGER },
-      );
-    }
+    const { finalizers = [] } = current.spec ?? {};
+    if (isEmpty && finalizers.includes(FINALIZER))
+      await update("finalize", { spec: { finalizers: finalizers.filter((f) => f !== FINALIZER) } });
+    failures.throwFirst();
+    if (isEmpty) return;
     if (result.deletionFailures.length > 0)
       throw new Error(
         `deletion of all resources failed in ${name}: ${result.deletionFailures.join(", ")}`,
@@ -178,15 +165,11 @@ async function deleteAllContent(
       for (const f of o.metadata.finalizers ?? [])
         result.finalizers.set(f, (result.finalizers.get(f) ?? 0) + 1);
   };
-  const fail = (r: GroupVersionResource, error: unknown) =>
-    result.deletionFailures.push(
-      `${r.resource}.${r.group}: ${error instanceof Error ? error.message : String(error)}`,
-    );
   // Delete pods first: until they exit, they need their configuration and their NetworkPolicies.
   try {
     const remaining = await deleteCollection(
       ctx,
-      { ...pods, verbs: ["deletecollection"] },
+      { ...pods, verbs: ["list", "deletecollection"] },
       namespace,
     );
     recordRemaining(pods, remaining);
@@ -194,14 +177,13 @@ async function deleteAllContent(
       estimateSeconds = Math.max(estimateSeconds, graceOf(pod as coreV1.Pod));
     if (remaining.length > 0) return { result, estimateSeconds };
   } catch (error) {
-    fail(pods, error);
+    result.deletionFailures.push(messageOf(error));
     return { result, estimateSeconds };
   }
   // The same events are served in two API groups, so deleting them once is enough.
   const todo = resources.filter(
     (r) =>
       r.namespaced &&
-      r.verbs.includes("list") &&
       r.verbs.includes("delete") &&
       !(r.group === "events.k8s.io" && r.resource === "events"),
   );
@@ -210,8 +192,7 @@ async function deleteAllContent(
       try {
         recordRemaining(r, await deleteCollection(ctx, r, namespace));
       } catch (error) {
-        // A CRD that was deleted since the discovery has no objects left.
-        if (!isNotFound(error)) fail(r, error);
+        result.deletionFailures.push(messageOf(error));
       }
     }
   };
@@ -219,29 +200,37 @@ async function deleteAllContent(
   return { result, estimateSeconds };
 }
 
+/** Discovery can list a verb that is not served, or a CRD that has been deleted since. */
+function ignoreUnsupported(error: unknown): undefined {
+  if (!isNotFound(error) && !isReason(error, "MethodNotAllowed")) throw error;
+}
+
+/** Returns the objects that remain. */
 async function deleteCollection(
-  ctx: ControllerContext,
-  r: ApiResource,
+  { transport }: ControllerContext,
+  { group, version, resource, verbs }: ApiResource,
   namespace: string,
 ): Promise<KubeObject[]> {
-  const target = { group: r.group, version: r.version, resource: r.resource, namespace };
-  const { items } = await ctx.transport.list(target);
-  if (items.length === 0) return [];
+  const target = { group, version, resource, namespace };
+  const list = async (): Promise<KubeObject[] | undefined> =>
+    verbs.includes("list")
+      ? (await transport.list(target).catch(ignoreUnsupported))?.items
+      : undefined;
+  const items = await list();
+  if (items?.length === 0) return [];
   const background = { propagationPolicy: "Background" as const };
-  if (r.verbs.includes("deletecollection")) {
-    await ctx.transport.deleteCollection(target, background);
-  } else {
+  const areDeleted =
+    verbs.includes("deletecollection") &&
+    (await transport.deleteCollection(target, background).then(() => true, ignoreUnsupported));
+  if (!areDeleted) {
     const failures = new Failures();
-    for (const o of items) {
-      try {
-        await ctx.transport.delete({ ...target, name: o.metadata.name ?? "" }, background);
-      } catch (error) {
-        if (!isNotFound(error) && !isReason(error, "MethodNotAllowed")) failures.add(error);
-      }
-    }
+    for (const { metadata } of items ?? [])
+      await failures.attempt(() =>
+        transport.delete({ ...target, name: metadata.name! }, background).catch(ignoreUnsupported),
+      );
     failures.throwFirst();
   }
-  return (await ctx.transport.list(target)).items;
+  return (await list()) ?? [];
 }
 
 const graceOf = (pod: coreV1.Pod) =>

@@ -14,6 +14,9 @@ export interface DeletionResult {
 
 type Condition = coreV1.NamespaceCondition;
 
+const describeStale = (groupVersion: string): string =>
+  `${groupVersion}: stale GroupVersion discovery: ${groupVersion}`;
+
 const conditionTypes = [
   {
     type: "NamespaceDeletionDiscoveryFailure",
@@ -21,7 +24,7 @@ const conditionTypes = [
     good: ["ResourcesDiscovered", "All resources successfully discovered"],
     message: (s: DeletionResult) =>
       s.discoveryFailures.length > 0
-        ? `Discovery failed for some groups, ${s.discoveryFailures.length} failing: ${s.discoveryFailures.join(", ")}`
+        ? `Discovery failed for some groups, ${s.discoveryFailures.length} failing: unable to retrieve the complete list of server APIs: ${s.discoveryFailures.toSorted().map(describeStale).join(", ")}`
         : undefined,
   },
   {

@@ -1,4 +1,5 @@
 // Publishes the ConfigMap kube-root-ca.crt in every namespace. Pods verify the API server with it.
+import { deepEqual } from "../../api/equal.ts";
 import { isNamespaceTerminating } from "../../api/status.ts";
 import { configMaps, keyOf, namespaces } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
@@ -11,8 +12,9 @@ import {
 import { create, update } from "../framework/write.ts";
 
 const NAME = "kube-root-ca.crt";
+const DESCRIPTION = "kubernetes.io/description";
 const annotations = {
-  "kubernetes.io/description":
+  [DESCRIPTION]:
     "Contains a CA bundle that can be used to verify the kube-apiserver when using internal endpoints such as the internal service IP or kubernetes.default.svc. No other usage is guaranteed across distributions of Kubernetes clusters.",
 };
 
@@ -35,7 +37,7 @@ export function rootCaPublisher(ctx: ControllerContext, pem: string): Controller
             sink,
             create(configMaps, { apiVersion: "v1", kind: "ConfigMap", metadata, data }),
           );
-        } else if (present.data?.["ca.crt"] !== pem || Object.keys(present.data).length !== 1) {
+        } else if (!deepEqual(present.data, data) || !present.metadata.annotations?.[DESCRIPTION]) {
           const metadata = {
             ...present.metadata,
             annotations: { ...present.metadata.annotations, ...annotations },

@@ -9,7 +9,7 @@ import {
   SERVICE_ACCOUNT_TOKEN_TYPE,
 } from "../../api/rules/account-secrets.ts";
 import { isNotFound } from "../../api/status.ts";
-import { keyOf, resource, secrets, serviceAccounts, splitKey } from "../../client/resources.ts";
+import { keyOf, resource, secrets, serviceAccounts } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { jwtHeader } from "../../platform/crypto/jwt.ts";
 import { createPrivateKey } from "../../platform/crypto/x509/keys.ts";
@@ -17,7 +17,6 @@ import {
   type Controller,
   type ControllerContext,
   execute,
-  executeEach,
   queueOptions,
 } from "../framework/context.ts";
 import { remove, update } from "../framework/write.ts";
@@ -53,6 +52,7 @@ export function serviceAccountTokenController(
   const accountOf = async (secret: core.Secret): Promise<core.ServiceAccount | undefined> => {
     const { namespace = "", annotations } = secret.metadata;
     const name = annotations?.[SERVICE_ACCOUNT_NAME_KEY] ?? "";
+    if (name === "") return undefined;
     const known = accounts.lister.get(`${namespace}/${name}`);
     if (known && isServiceAccountToken(secret, known)) return known;
     try {
@@ -64,22 +64,26 @@ export function serviceAccountTokenController(
     }
   };
 
+  /** The deleted tokens that their accounts may still list, by key. */
+  const deleted = new Map<string, core.Secret>();
+
   /** Legacy ServiceAccounts list their tokens in `secrets`. */
-  const removeSecretReference = async (namespace: string, secret: string) => {
-    const writes = accounts.lister.list(namespace).flatMap((account) => {
-      const left = account.secrets?.filter((s) => s.name !== secret);
-      const isListed = left && left.length < account.secrets!.length;
-      return isListed ? [update(serviceAccounts, { ...account, secrets: left })] : [];
-    });
-    await executeEach(ctx.transport, sink, writes);
-  };
+  async function removeSecretReference(id: string): Promise<void> {
+    const secret = deleted.get(id);
+    const account = secret && (await accountOf(secret));
+    const left = account?.secrets?.filter(({ name }) => name !== secret?.metadata.name) ?? [];
+    if (account?.secrets && left.length < account.secrets.length)
+      await execute(ctx.transport, sink, update(serviceAccounts, { ...account, secrets: left }));
+    if (deleted.get(id) === secret) deleted.delete(id);
+  }
 
   const queue = new WorkQueue(
     "serviceaccount_tokens_secret",
     async (id) => {
       const secret = tokens.lister.get(id);
-      const { namespace = "", name } = splitKey(id);
-      if (!secret) return removeSecretReference(namespace, name);
+      if (!secret) return removeSecretReference(id);
+      deleted.delete(id);
+      const { name = "" } = secret.metadata;
       if (secret.metadata.deletionTimestamp) return;
       const account = await accountOf(secret);
       if (!account) return void (await execute(ctx.transport, sink, remove(secrets, secret)));
@@ -89,7 +93,14 @@ export function serviceAccountTokenController(
     queueOptions(ctx, workers),
   );
   const enqueue = (secret: core.Secret) => queue.add(keyOf(secret));
-  tokens.on({ add: enqueue, update: (_, secret) => enqueue(secret), delete: enqueue });
+  tokens.on({
+    add: enqueue,
+    update: (_, secret) => enqueue(secret),
+    delete: (secret) => {
+      deleted.set(keyOf(secret), secret);
+      enqueue(secret);
+    },
+  });
   accounts.on({
     delete: ({ metadata }) => {
       for (const secret of tokens.lister.list(metadata.namespace ?? ""))

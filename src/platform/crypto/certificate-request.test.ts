@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lacks } from "../../testing/needs.ts";
 import { issueCertificate } from "./certificate.ts";
-import { parseCsr, type SigningOptions, signCsr } from "./certificate-request.ts";
+import { generateCsr, parseCsr, type SigningOptions, signCsr } from "./certificate-request.ts";
 
 const NAMES = "DNS:db.example,IP:10.0.0.7,IP:fd00::7,URI:spiffe://example/db,email:db@example.com";
 const granted: SigningOptions = {
@@ -114,4 +114,14 @@ test.skipIf(lacks("openssl"))("a modified, truncated or malformed CSR is rejecte
   expect(() => parseCsr(pem(bytes.subarray(0, 90)))).toThrow("malformed DER");
   expect(() => parseCsr(pem(Buffer.alloc(0)))).toThrow();
   expect(() => parseCsr("nothing")).toThrow("CERTIFICATE REQUEST");
+});
+
+test.each([
+  ["", true],
+  ["db", false],
+])("with the common name %p, the alternative names are critical: %p", (commonName, isCritical) => {
+  const { request } = generateCsr({ commonName, organizations: [] }, ["db.example"]);
+  const { raw } = new X509Certificate(signCsr(request, granted, ca));
+  // The extension's identifier, followed by TRUE.
+  expect(raw.includes(Buffer.from("0603551d110101ff", "hex"))).toBe(isCritical);
 });

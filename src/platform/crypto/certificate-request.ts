@@ -154,8 +154,11 @@ export function signCsr(pem: string, options: SigningOptions, issuer: KeyPair): 
   const parent = issuerOf(issuer.cert);
   if (parent.notAfter <= new Date())
     throw new Error(`the signer has expired: NotAfter=${parent.notAfter.toISOString()}`);
+  const subject = issuedSubject(name);
+  // Without a subject, the names must be critical (RFC 5280, section 4.2.1.6).
+  const altNames = extensions.subjectAlternativeName(names.rawNames, subject.equals(sequence()));
   const contents = {
-    subject: issuedSubject(name),
+    subject,
     issuer: parent.name,
     publicKey: publicKey.fullBytes,
     notBefore: options.notBefore,
@@ -167,7 +170,7 @@ export function signCsr(pem: string, options: SigningOptions, issuer: KeyPair): 
         : []),
       extensions.basicConstraints(false),
       extensions.authorityKeyIdentifier(parent.keyIdentifier),
-      ...(names.rawNames.length ? [extensions.subjectAlternativeName(names.rawNames)] : []),
+      ...(names.rawNames.length ? [altNames] : []),
     ],
   };
   return signCertificate(contents, createPrivateKey(issuer.key));

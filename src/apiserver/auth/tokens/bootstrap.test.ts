@@ -66,6 +66,7 @@ test.each([
   ["token-id", "other1", "it has an invalid value for token-id"],
   ["expiration", NOW, "it is expired"],
   ["expiration", "soon", "it is expired"],
+  ["expiration", "2999-01-01", "it is expired"],
   ["usage-bootstrap-authentication", "", "it is not marked usage-bootstrap-authentication"],
   ["usage-bootstrap-authentication", "True", "it is not marked usage-bootstrap-authentication"],
   ["auth-extra-groups", "system:bootstrappers:a,system:nodes", 'bootstrap group "system:nodes"'],

@@ -62,8 +62,8 @@ export const extensions = {
     extension(SUBJECT_KEY_IDENTIFIER, der(Tag.octetString, id)),
   authorityKeyIdentifier: (id: Uint8Array) =>
     extension(AUTHORITY_KEY_IDENTIFIER, sequence(der(primitiveTag(0), id))),
-  subjectAlternativeName: (names: readonly Uint8Array[]) =>
-    extension(SUBJECT_ALTERNATIVE_NAME, sequence(...names)),
+  subjectAlternativeName: (names: readonly Uint8Array[], isCritical = false) =>
+    extension(SUBJECT_ALTERNATIVE_NAME, sequence(...names), isCritical),
   /** Permits one domain with its subdomains, and no IP address (RFC 5280, section 4.2.1.10). */
   nameConstraints: (domain: string) => {
     const permitted = sequence(der(primitiveTag(2), Buffer.from(domain)));
