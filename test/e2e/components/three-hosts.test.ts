@@ -90,7 +90,7 @@ async function expectNoticed(observer: Shell, page: ConsolePage, outage: Outage)
 
 test("the guide builds a cluster with Flannel and then Calico, whose stopped components are named or unknown", async () => {
   await using network = await TestNetwork.create();
-  const shells = await openShells(network);
+  const shells = await openShells(network, ["host-1", "host-2", "host-3"]);
   const [one, two, three] = shells as [Shell, Shell, Shell];
   const remaining = [...guide];
   /** Returns what the last block printed. */
@@ -123,6 +123,34 @@ test("the guide builds a cluster with Flannel and then Calico, whose stopped com
     /^cannot tell .* in etcd.*\nexit 3\n$/,
   );
 
+  await followThrough(blockWith("natOutgoing"));
+  await two.run("busybox httpd -p 8099 -h . -vv -f 2>log/httpd &");
+  await eventually(async () => {
+    await one.run(`for pod in $(kubectl get pods -o name --field-selector spec.nodeName=host-1); do
+      kubectl exec $pod -- wget -qO- http://$A2:8099/web.yaml || true; done`);
+    expect(await two.run("tail -n 1 log/httpd")).toContain("10.244.");
+  });
+
+  const worker = await openShells(network, ["host-4"]);
+  await followThrough(blockWith("--worker-of"));
+  const joining = ["retry() {", "$PWD/kubelet.kubeconfig", "kubun kubelet --kubeconfig"];
+  for (const text of [...joining, "image import", "kubun calico node --kubeconfig"])
+    await follow(worker, blockWith(text));
+  expect(await worker[0]!.run("ls . pki")).not.toMatch(/ca\.key|sa\.key|admin/);
+  await one.run(`kubectl wait --for=condition=Ready --timeout=4m node/host-4
+    kubectl scale deployment/web --replicas=4; kubectl rollout status deployment/web`);
+  expect(await one.run("check")).toContain("Hello from host-4");
+  await one.run("kubectl scale deployment/web --replicas=3");
+  await followThrough(blockWith("kubectl drain"));
+  expect(await follow(worker, guide.at(-1)!)).not.toMatch(/fail|error/i);
+  await followThrough(blockWith("kubectl delete node"));
+  await eventually(async () =>
+    expect(await one.run("kubectl get nodes; $ON_ETCD kubun calicoctl get nodes")).not.toContain(
+      "host-4",
+    ),
+  );
+  await one.run("kubectl rollout status deployment/web");
+
   await followThrough(blockWith("kubun status"));
   await Promise.all(shells.map(restartLeaders));
   const outages: Outage[] = [
@@ -152,8 +180,8 @@ test("the guide builds a cluster with Flannel and then Calico, whose stopped com
   expectAllAnswered(await one.run("check"));
   await Promise.all(shells.map(restartLeaders));
 
-  await followThrough(guide.at(-1)!);
-  for (const shell of shells)
+  expect(await followThrough(guide.at(-1)!)).not.toMatch(/fail|error/i);
+  for (const shell of [...shells, ...worker])
     expect(await shell.run("nft list tables; ip -o link | cut -d: -f2; ls")).toMatch(
       /^ lo\n eth0\S*\nbusybox.tar\n$/,
     );

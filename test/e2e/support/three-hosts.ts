@@ -44,10 +44,10 @@ export class Shell {
   }
 }
 
-export async function openShells(network: TestNetwork): Promise<Shell[]> {
+export async function openShells(network: TestNetwork, names: readonly string[]): Promise<Shell[]> {
   const image = await dockerArchive("busybox:1.37", [(await busyboxLayer())!]);
   const shells: Shell[] = [];
-  for (const name of ["host-1", "host-2", "host-3"]) {
+  for (const name of names) {
     const host = await network.host(name);
     writeFileSync(join(host.home, "busybox.tar"), image);
     symlinkSync(deno(), join(host.dir, "bin/deno"));
