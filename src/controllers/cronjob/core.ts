@@ -11,7 +11,11 @@ import { cronJobs, jobs } from "../../client/resources.ts";
 import { controllerReference } from "../framework/controller-ref-manager.ts";
 import { event, type Write } from "../framework/write.ts";
 import { finishedCondition } from "../job/core.ts";
-import { nextScheduleTime, nextScheduleTimeDuration } from "./schedule-times.ts";
+import {
+  NEXT_SCHEDULE_DELTA,
+  nextScheduleTime,
+  nextScheduleTimeDuration,
+} from "./schedule-times.ts";
 
 type CronJob = batchV1.CronJob;
 type Job = batchV1.Job;
@@ -159,7 +163,9 @@ export function reconcileCronJob(cron: CronJob, owned: readonly Job[], now: numb
 export function delayAfterUpdate({ spec }: CronJob, cron: CronJob, now: number): number {
   if (spec.schedule === cron.spec.schedule && spec.timeZone === cron.spec.timeZone) return 0;
   const schedule = scheduleOf(cron, () => {});
-  return (schedule && nextScheduleTimeDuration(cron, schedule, now)) ?? 0;
+  // The sync reports a schedule that is invalid or never fires.
+  const next = schedule?.next(now);
+  return next === undefined ? 0 : next + NEXT_SCHEDULE_DELTA - now;
 }
 
 export function withoutActiveJob(status: batchV1.CronJobStatus, job: Job): batchV1.CronJobStatus {

@@ -10,7 +10,7 @@ import { SimulatedClock } from "../../platform/time/clock.ts";
 import { CheckedManager } from "../../testing/checked-manager.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { until } from "../../testing/until.ts";
-import { type CronPlan, reconcileCronJob, withActiveJob } from "./core.ts";
+import { type CronPlan, delayAfterUpdate, reconcileCronJob, withActiveJob } from "./core.ts";
 
 const at = (text: string) => Date.parse(text);
 
@@ -267,6 +267,13 @@ test("finished Jobs leave the active list, and the oldest beyond the history lim
   expect(plan.status.lastSuccessfulTime).toBe("2026-01-01T00:30:00Z");
   expect(plan.status.active?.map((a) => a.name)).toEqual(["runs"]);
 });
+
+test.each(["0 0 31 2 *", "often"])(
+  "a change of the schedule to %p is synced at once",
+  (schedule) => {
+    expect(delayAfterUpdate(cron(), cron({ schedule }), at("2026-01-02T00:00:00Z"))).toBe(0);
+  },
+);
 
 describe("the controller", () => {
   const running: CheckedManager[] = [];

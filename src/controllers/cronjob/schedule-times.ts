@@ -7,7 +7,7 @@ import type { Schedule } from "../../api/validation/cron.ts";
 const MAX_MISSED_SCHEDULES = 100;
 
 /** Milliseconds added to the requeue delay, to tolerate clock skew. */
-const NEXT_SCHEDULE_DELTA = 100;
+export const NEXT_SCHEDULE_DELTA = 100;
 
 const MINUTE = 60_000;
 const DAY = 86_400_000;
