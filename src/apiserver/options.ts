@@ -5,6 +5,7 @@ import type { KubernetesVersion } from "../api/version.ts";
 import type { StoreClient } from "../client/etcd/store-client.ts";
 import type { TimeSlicer } from "../platform/time/time-slicer.ts";
 import type { TlsClientOptions } from "../rpc/model/types.ts";
+import type { ListenerSettings } from "../rpc/transport/server.ts";
 import type { PolicyExemption } from "./admission/model/admission.ts";
 import type { PluginConfigurations } from "./admission/model/configuration.ts";
 import type { ProxyClient } from "./aggregation/service-resolver.ts";
@@ -31,6 +32,8 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   storePrefix?: string;
   /** The encoding of new objects. Defaults to JSON, which starts fastest. */
   storageMediaType?: StorageMediaType;
+  /** SNI certificates and port sharing. */
+  listener?: ListenerSettings;
   /** The addresses to listen on. Port 0 picks a free port. */
   listen: { host: string; port: number }[];
   /** The serving certificate, its key and the client CAs, in PEM. */

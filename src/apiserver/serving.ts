@@ -189,7 +189,13 @@ export class SecureServing {
     const listener = new Listener({
       host,
       port: port || (this.#address ? urlPort(this.#address) : 0),
-      tls: { ...this.#options.tls, ...this.renewedTls, ...tlsLimitsOf(this.#options) },
+      tls: {
+        ...this.#options.tls,
+        ...this.renewedTls,
+        ...tlsLimitsOf(this.#options),
+        asksForCertificate: this.requestHeaders !== undefined,
+      },
+      settings: this.#options.listener,
       headers: [
         ...(hsts ? ["strict-transport-security", hsts] : []),
         ...(this.#options.generation ? [GENERATION_HEADER, String(this.#options.generation)] : []),

@@ -1,6 +1,7 @@
 // Authentication and authorization for a component's own HTTPS port, delegated to the API server
 // with TokenReviews and SubjectAccessReviews.
 
+import { hash } from "node:crypto";
 import type * as authenticationV1 from "../api/gen/authentication/v1.ts";
 import type * as authorizationV1 from "../api/gen/authorization/v1.ts";
 import { duration, lenient } from "../api/options/option.ts";
@@ -20,11 +21,11 @@ export type Access = Pick<
   "resourceAttributes" | "nonResourceAttributes"
 >;
 
-/**
- * The options for caching authorization decisions. Token reviews are not cached, so that a revoked
- * token fails immediately.
- */
+/** The options for caching reviews. By default no token is cached, so a revoked one fails at once. */
 export const decisionCacheOptions = {
+  authenticationTokenWebhookCacheTtl: lenient(
+    duration(0, "how long to cache the API server's review of a token; 0 reviews each request's"),
+  ),
   authorizationWebhookCacheAuthorizedTtl: lenient(
     duration(300_000, "how long to cache that the API server allowed a request"),
   ),
@@ -48,6 +49,7 @@ export class DelegatedAuth {
   readonly #transport: ApiTransport;
   readonly #tokenReviews: ApiTransport;
   readonly #settings: CacheSettings;
+  readonly #tokens = new LruCache<{ user: User | undefined }>(MAX_DECISIONS);
   readonly #decisions = new LruCache<boolean>(MAX_DECISIONS);
 
   constructor(
@@ -73,6 +75,14 @@ export class DelegatedAuth {
     if (certificateUser) return certificateUser;
     const token = /^Bearer (\S+)$/.exec(authorization ?? "")?.[1];
     if (!token) return undefined;
+    const ttl = this.#settings.authenticationTokenWebhookCacheTtl;
+    if (ttl === 0) return this.#review(token);
+    const key = hash("sha256", token);
+    const cached = this.#tokens.get(key);
+    return (cached ?? this.#tokens.set(key, { user: await this.#review(token) }, ttl)).user;
+  }
+
+  async #review(token: string): Promise<User | undefined> {
     const review = await this.#tokenReviews.create<authenticationV1.TokenReview>(
       { group: "authentication.k8s.io", version: "v1", resource: "tokenreviews" },
       {
@@ -89,14 +99,17 @@ export class DelegatedAuth {
   /**
    * Authenticates and authorizes a GET of a non-resource path. Returns a 401 or 403 response, or
    * undefined if the request is allowed.
+   * @param proxyUser the user whom an authenticating proxy has named
    */
   async denialResponse(
     path: string,
     authorization: string | undefined,
     peer: Partial<Peer> = {},
+    proxyUser?: User,
   ): Promise<Response | undefined> {
     const hasCredentials = authorization !== undefined || peer.certificateError !== undefined;
     const user =
+      proxyUser ??
       (await this.authenticate(peer.certificate, authorization)) ??
       (hasCredentials ? undefined : anonymous);
     if (!user) return new Response("Unauthorized\n", { status: 401 });

@@ -14,9 +14,24 @@ export interface Logger {
   error(message: string, error?: unknown, fields?: Fields): void;
 }
 
+export type Severity = "I" | "W" | "E";
+
+export interface LogEntry {
+  readonly severity: Severity;
+  /** The logger's name. */
+  readonly name: string;
+  /** The verbosity from which the entry is logged. */
+  readonly level: number;
+  readonly message: string;
+  /** An error is the field `err`. */
+  readonly fields: Fields | undefined;
+}
+
 interface LogSettings {
   verbosity: number;
-  write(line: string): void;
+  write(line: string, severity: Severity): void;
+  /** Replaces klog's text format. Returns a line with its newline. */
+  format?: ((entry: LogEntry) => string) | undefined;
 }
 
 const processSettings: LogSettings = { verbosity: 0, write: writeLogLine };
@@ -46,12 +61,17 @@ export function copyLog(name: string, write: Write): Disposable {
 }
 
 /** Redirects log lines, and returns a function that restores the previous writer. */
-export function setLogWriter(next: (line: string) => void): () => void {
+export function setLogWriter(next: LogSettings["write"]): () => void {
   const before = processSettings.write;
   processSettings.write = next;
   return () => {
     processSettings.write = before;
   };
+}
+
+/** Undefined restores klog's text format. */
+export function setLogFormat(format: LogSettings["format"]): void {
+  processSettings.format = format;
 }
 
 /**
@@ -116,25 +136,39 @@ export const stackOf = (error: unknown): string | undefined =>
 export function logger(name: string, copyTo?: Write): Logger {
   const isEnabled = (level: number): boolean =>
     level <= settingsOf(name).verbosity || level <= (verbosityByName.get(name) ?? 0);
-  const write = (line: string): void => {
-    settingsOf(name).write(line);
+  const write = (entry: LogEntry): void => {
+    const { severity, message, fields } = entry;
+    const settings = settingsOf(name);
+    const text = message + format(fields);
+    const line = settings.format?.(entry) ?? `${header(severity, name)}${text}\n`;
+    settings.write(line, severity);
     (copyTo ?? copyByName.get(name))?.(line);
-  };
-  const writeProblem = (severity: "W" | "E", text: string): void => {
-    write(`${header(severity, name)}${text}\n`);
-    for (const listener of problemListeners) listener(`${name}: ${text}`);
+    if (severity !== "I") for (const listener of problemListeners) listener(`${name}: ${text}`);
   };
   return {
     info(message, fields, level = 0) {
-      if (isEnabled(level)) write(`${header("I", name)}${message}${format(fields)}\n`);
+      if (isEnabled(level)) write({ severity: "I", name, level, message, fields });
     },
     warn(message, fields) {
-      writeProblem("W", `${message}${format(fields)}`);
+      write({ severity: "W", name, level: 0, message, fields });
     },
     error(message, error, fields) {
-      const cause = error === undefined ? "" : ` err=${value(error)}`;
-      writeProblem("E", `${message}${cause}${format(fields)}`);
-      if (isEnabled(4) && error instanceof Error && error.stack) write(`${error.stack}\n`);
+      const withCause = error === undefined ? fields : { err: error, ...fields };
+      write({ severity: "E", name, level: 0, message, fields: withCause });
+      const settings = settingsOf(name);
+      const stack = isEnabled(4) && !settings.format && stackOf(error);
+      if (!stack) return;
+      settings.write(`${stack}\n`, "E");
+      (copyTo ?? copyByName.get(name))?.(`${stack}\n`);
     },
   };
+}
+
+/** One line of JSON, for a structured format. `header` comes first, and no field replaces it. */
+export function jsonLogLine(header: Fields, fields: Fields = {}): string {
+  const values = Object.entries(fields).map(([key, v]) => [
+    key,
+    v instanceof Error ? v.message : v,
+  ]);
+  return `${stringifyJson({ ...header, ...Object.fromEntries(values), ...header })}\n`;
 }

@@ -5,7 +5,7 @@ import type { Duplex } from "node:stream";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { logger } from "../../platform/log.ts";
 import type { TlsServerOptions } from "../../rpc/model/types.ts";
-import { type Http2Listener, listen } from "../../rpc/transport/server.ts";
+import { type Http2Listener, type ListenerSettings, listen } from "../../rpc/transport/server.ts";
 import { TUNNEL_PROTOCOL } from "../../rpc/tunnel.ts";
 import { Dispatcher, type DispatcherOptions, STREAM_WINDOW } from "./dispatcher.ts";
 import { Incoming } from "./incoming.ts";
@@ -20,6 +20,7 @@ export interface ListenerOptions extends DispatcherOptions {
   /** Port 0 picks a free port. */
   port: number;
   tls: TlsServerOptions;
+  settings?: ListenerSettings | undefined;
   upgrade: UpgradeHandler;
   /** Whether a request can change its protocol. Any other is served without its Upgrade header. */
   canUpgrade?(request: Incoming): boolean;
@@ -76,6 +77,7 @@ export class Listener {
     this.#listener = await listen(
       { host, port },
       {
+        ...this.#options.settings,
         // As upstream, an invalid certificate gets 401 rather than a failed handshake.
         tls: { ...tls, clientCa: tls.clientCa || undefined, admitUnverified: true },
         maxConcurrentStreams: maxStreams,

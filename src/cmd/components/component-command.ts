@@ -1,9 +1,14 @@
 // Defines the command for a drop-in replacement of a Kubernetes component. It accepts all of
 // upstream's flags, and warns about those that it does not implement.
 
-import type { FlagValues } from "../../api/options/settings.ts";
+import type { FlagValues, Settings } from "../../api/options/settings.ts";
 import type { ConfigKind } from "../../components/model/component-config.ts";
 import { configOf, featuresIn, resolveFlags, syntaxOf } from "../../components/model/definition.ts";
+import {
+  applyLogFlags,
+  applyMetricFlags,
+  processFlags,
+} from "../../components/model/process-flags.ts";
 import type { UnusedFlags } from "../../components/model/unused-flags.ts";
 import {
   type AnyCommand,
@@ -32,7 +37,7 @@ export function componentCommand<F extends FlagTable>({
   const { run } = c as unknown as ComponentCommand<FlagTable>;
   const definition = {
     name: c.name,
-    flags: withSettings(c.name, c.flags, settings),
+    flags: withSettings(c.name, { ...c.flags, ...processFlags }, settings),
     settings,
     unused,
     config,
@@ -47,7 +52,8 @@ export function componentCommand<F extends FlagTable>({
       const { kubernetesVersion } = featuresIn({ values, given });
       if (values.version !== "false")
         return printKubernetesVersion(values.version as string, kubernetesVersion);
-      const resolved = await resolveFlags(definition, { values, given });
+      const resolved = await resolveFlags(definition, { values, given }, applyLogFlags);
+      await applyMetricFlags(resolved.values as Settings<typeof processFlags>);
       return run(resolved.values, args, given, resolved.texts);
     },
   });

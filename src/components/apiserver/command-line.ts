@@ -23,11 +23,12 @@ import {
   watchCertificateFiles,
   watchClientCertificate,
 } from "../serving/certificate-files.ts";
+import { openListenerFlags } from "../serving/listener-flags.ts";
+import { requestHeadersOf } from "../serving/request-header-flags.ts";
 import type { apiServerDefinition } from "./definition.ts";
 import { explainersFor } from "./explainers.ts";
 import { openAccessControl } from "./flags.ts";
 import { openApiServer } from "./open.ts";
-import { requestHeadersOf } from "./request-header-flags.ts";
 import { openOverrides } from "./servers-overrides.ts";
 
 const log = logger("kube-apiserver");
@@ -78,10 +79,6 @@ function check({ values: o, given }: Flags, gates: FeatureGates): void {
       "--peer-ca-file requires --proxy-client-cert-file",
   ]);
   checkEndpoints(o["etcd-servers"]);
-  if (o["requestheader-client-ca-file"] && !o["client-ca-file"])
-    log.warn(
-      "--requestheader-client-ca-file has no effect without --client-ca-file: clients are not asked for a certificate",
-    );
   for (const flag of given)
     if (flag.startsWith("peer-") && !hasPeers)
       log.warn(`--${flag} has no effect without the feature gate ${PEER_GATE}`);
@@ -160,12 +157,14 @@ async function optionsOf(
   const signer = signerSocket ? await openSigner(signerSocket) : undefined;
   host.resources.defer(() => signer?.close());
   const settings = settingsOf(apiServerOptions, o);
+  const { signal } = host.resources.adopt(new AbortController(), (reloads) => reloads.abort());
   return {
     ...settings,
     ...(await openStores(o, host)),
     storePrefix: o["etcd-prefix"],
     storageMediaType: o["storage-media-type"],
     listen: [{ host: bind, port: o["secure-port"] }],
+    listener: openListenerFlags(o, signal, log),
     advertiseAddress: o["advertise-address"] ?? addressOf(bind),
     tls: { ...tls, clientCa: file("client-ca-file") ?? "" },
     serviceAccount: {

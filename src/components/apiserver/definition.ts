@@ -1,12 +1,14 @@
 // All flags of kube-apiserver.
+
 import { integer, list, optionalText, text, unsetIfEmpty } from "../../api/options/option.ts";
 import { storageMediaType } from "../../api/options/storage-media-type.ts";
 import { apiServerOptions } from "../../apiserver/model/settings.ts";
 import type { ComponentDefinition } from "../model/definition.ts";
 import { verbosity } from "../model/parse-flags.ts";
 import { certDir } from "../serving/certificate.ts";
+import { listenerFlags } from "../serving/listener-flags.ts";
+import { requestHeaderFlags } from "../serving/request-header-flags.ts";
 import { apiServerFlags } from "./flags.ts";
-import { requestHeaderFlags } from "./request-header-flags.ts";
 import { serversOverrides } from "./servers-overrides.ts";
 import { unusedApiserverFlags } from "./upstream.ts";
 
@@ -88,6 +90,7 @@ export const apiServerDefinition = {
       ),
     ),
     ...requestHeaderFlags,
+    ...listenerFlags,
     ...apiServerFlags.flags,
     v: verbosity,
   },

@@ -16,6 +16,7 @@ import {
 } from "../model/arguments.ts";
 import { withUsageError } from "../model/flag-errors.ts";
 import { readFlagFile } from "../model/flag-file.ts";
+import { clusterListenerFlags } from "../model/shared-process.ts";
 import { forFlags, ignoredFlag } from "../model/unused-flags.ts";
 import { admissionFlags, openAdmission } from "./admission-flags.ts";
 import { auditFlags, auditOptions } from "./audit-flags.ts";
@@ -85,6 +86,7 @@ export const apiServerFlags = {
   unused: unusedApiserverFlags,
   managed: {
     ...sharedVerbosityFlag,
+    ...clusterListenerFlags,
     ...Object.fromEntries(
       "etcd-servers etcd-cafile etcd-certfile etcd-keyfile etcd-prefix storage-media-type bind-address"
         .split(" ")

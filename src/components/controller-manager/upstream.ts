@@ -10,9 +10,7 @@ import {
 import {
   unusedClientFlags,
   unusedCommonFlags,
-  unusedDelegatedAuthFlags,
   unusedEmulationFlags,
-  unusedLeaderElectionFlags,
   unusedServingFlags,
 } from "../model/upstream.ts";
 
@@ -27,9 +25,7 @@ export const unusedManagerFlags: UnusedFlags = {
   ...unusedCommonFlags,
   ...unusedEmulationFlags,
   ...unusedServingFlags,
-  ...unusedDelegatedAuthFlags,
   ...unusedClientFlags,
-  ...unusedLeaderElectionFlags,
   "cidr-allocator-type": rejectedFlag(
     "all nodes get equal-sized parts of --cluster-cidr",
     "RangeAllocator",

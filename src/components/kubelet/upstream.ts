@@ -1,6 +1,7 @@
 // The kubelet's flags that kubun does not implement.
 import { kubeletOptions } from "../../kubelet/settings.ts";
 import type { ConfigKind } from "../model/component-config.ts";
+import { loggingFields } from "../model/process-flags.ts";
 import {
   forFlags,
   ignoredBoolean,
@@ -9,11 +10,7 @@ import {
   rejectedIfTrue,
   type UnusedFlags,
 } from "../model/unused-flags.ts";
-import {
-  unusedClientFlags,
-  unusedCommonFlags,
-  unusedDelegatedAuthFlags,
-} from "../model/upstream.ts";
+import { unusedClientFlags, unusedCommonFlags } from "../model/upstream.ts";
 
 const NO_CADVISOR = "there is no cAdvisor";
 
@@ -30,8 +27,6 @@ export const unusedKubeletFlags: UnusedFlags = {
   ),
   ...unusedCommonFlags,
   ...unusedClientFlags,
-  "authentication-token-webhook-cache-ttl":
-    unusedDelegatedAuthFlags["authentication-token-webhook-cache-ttl"]!,
   "cgroups-per-qos": ignoredBoolean("pods always have cgroups per QoS class", "true"),
   "cloud-config": ignoredFlag("there are no built-in cloud providers"),
   "enable-controller-attach-detach": ignoredBoolean(
@@ -113,7 +108,6 @@ export const kubeletConfig: ConfigKind = {
     contentType: "kube-api-content-type",
     kubeAPIQPS: "kube-api-qps",
     kubeAPIBurst: "kube-api-burst",
-    "logging.flushFrequency": "log-flush-frequency",
-    "logging.verbosity": "v",
+    ...loggingFields,
   },
 };

@@ -25,6 +25,7 @@ import { clusterFeatures, type FeatureSpec, versionOf } from "./features.ts";
 import { checkFlags, problemsIn } from "./flag-errors.ts";
 import { gateWarnings } from "./gate-warnings.ts";
 import { meansUnset } from "./parse-flags.ts";
+import { ignoredProcessFlags } from "./process-flags.ts";
 import { SpecError } from "./spec-error.ts";
 import {
   checkUnused,
@@ -69,7 +70,7 @@ export const splitArgument = (argument: string): [name: string, value: string | 
  */
 export function flagTableOf({ flags, settings, unused, managed, config }: ComponentFlags): Options {
   return {
-    ...unusedFlags(unused),
+    ...unusedFlags({ ...ignoredProcessFlags, ...unused }),
     ...flagsOf(settings),
     ...flags,
     ...unusedFlags(managed),
@@ -221,7 +222,8 @@ export async function resolveArguments<F extends Options, S extends Options>(
     ),
     ...overrides,
   };
-  checkUnused({ ...c.unused, ...c.managed }, (name) => values[name]).forEach(warn);
+  const unused = { ...ignoredProcessFlags, ...c.unused, ...c.managed };
+  checkUnused(unused, (name) => values[name]).forEach(warn);
   for (const flag of ["kubernetes-version", "emulated-version"])
     if (overrides[flag] && overrides[flag] !== versionOf(cluster))
       throw new UsageError(

@@ -25,6 +25,7 @@ import {
 import { checkFlags } from "./flag-errors.ts";
 import { gateWarnings } from "./gate-warnings.ts";
 import { type GivenFlags, mergeFlagSources, parseFlags, type Syntax } from "./parse-flags.ts";
+import type { processFlags } from "./process-flags.ts";
 import { checkUnused, refusalsOf, type UnusedFlags, unusedFlags } from "./unused-flags.ts";
 
 export interface ComponentDefinition<F extends Options = Options> {
@@ -128,16 +129,19 @@ export const syntaxOf = (definition: ComponentDefinition): Syntax => ({
 
 /**
  * Merges the configuration file into the command line. Logs the warnings, and returns them too.
+ * @param setUpLog called before the first warning is logged
  * @throws UsageError for an invalid file, or a flag that is not supported
  */
 export async function resolveFlags<F extends Options>(
   definition: ComponentDefinition<F>,
   commandLine: GivenFlags,
+  setUpLog?: (values: Settings<typeof processFlags>) => void,
 ): Promise<ResolvedFlags<F> & { warnings: string[] }> {
   const { name, unused } = definition;
   const { given } = commandLine;
   const { values, warnings, problems } = await mergeConfig(definition, commandLine);
   checkFlags(problems);
+  setUpLog?.(values as Settings<typeof processFlags>);
   const features = featuresIn({ values, given });
   values["kubernetes-version"] = features.kubernetesVersion;
   const implemented = implementedFlagsOf(definition);

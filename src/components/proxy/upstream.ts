@@ -1,5 +1,7 @@
 // kube-proxy's flags that kubun does not implement.
+
 import type { ConfigKind } from "../model/component-config.ts";
+import { loggingFields } from "../model/process-flags.ts";
 import {
   forFlags,
   ignoredBoolean,
@@ -69,7 +71,6 @@ export const proxyConfig: ConfigKind = {
     "nftables.masqueradeAll": "masquerade-all",
     mode: "proxy-mode",
     nodePortAddresses: "nodeport-addresses",
-    "logging.flushFrequency": "log-flush-frequency",
-    "logging.verbosity": "v",
+    ...loggingFields,
   },
 };

@@ -4,9 +4,7 @@ import { rejectedFlag, type UnusedFlags } from "../model/unused-flags.ts";
 import {
   unusedClientFlags,
   unusedCommonFlags,
-  unusedDelegatedAuthFlags,
   unusedEmulationFlags,
-  unusedLeaderElectionFlags,
   unusedServingFlags,
 } from "../model/upstream.ts";
 
@@ -14,9 +12,7 @@ export const unusedSchedulerFlags: UnusedFlags = {
   ...unusedCommonFlags,
   ...unusedEmulationFlags,
   ...unusedServingFlags,
-  ...unusedDelegatedAuthFlags,
   ...unusedClientFlags,
-  ...unusedLeaderElectionFlags,
   "write-config-to": rejectedFlag("the scheduler does not write its configuration"),
 };
 

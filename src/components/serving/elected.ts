@@ -1,7 +1,7 @@
 // What the controller manager and the scheduler have in common: a client, an election and a port.
 
 import type { ComponentInfo } from "../../api/features/z-pages.ts";
-import { bool, text } from "../../api/options/option.ts";
+import { bool, choice, text } from "../../api/options/option.ts";
 import { type Settings, settingsOf } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { type KubernetesVersion, userAgentOf } from "../../api/version.ts";
@@ -23,6 +23,7 @@ const electionFlags = {
   "leader-elect-lease-duration": electionOptions.leaseDuration,
   "leader-elect-renew-deadline": electionOptions.renewDeadline,
   "leader-elect-retry-period": electionOptions.retryPeriod,
+  "leader-elect-resource-lock": choice(["leases"], "leases", "resource that holds the lock"),
   "leader-elect-resource-namespace": text(
     "NAMESPACE",
     "kube-system",

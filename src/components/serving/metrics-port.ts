@@ -9,7 +9,8 @@ import {
 } from "../../api/features/z-pages.ts";
 import { withDefaults } from "../../api/options/settings.ts";
 import { tlsLimitsOf } from "../../api/options/tls.ts";
-import { DelegatedAuth } from "../../client/delegated-auth.ts";
+import type { RequestHeaders } from "../../apiserver/model/request-headers.ts";
+import { DelegatedAuth, type User } from "../../client/delegated-auth.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import type { RotatingKeyPair } from "../../platform/crypto/certificate.ts";
@@ -20,7 +21,7 @@ import { fieldValue } from "../../rpc/model/fields.ts";
 import type { Peer } from "../../rpc/model/peer.ts";
 import type { StreamListener } from "../../rpc/model/stream.ts";
 import { scrapeResponse } from "../../rpc/prometheus/scrape.ts";
-import { type Http2Listener, listen } from "../../rpc/transport/server.ts";
+import { type Http2Listener, type ListenerSettings, listen } from "../../rpc/transport/server.ts";
 import { type PortSettings, portOptions, readClientCa } from "../model/port-settings.ts";
 
 export interface MetricsPortOptions {
@@ -38,11 +39,14 @@ export interface MetricsPortOptions {
   transport: ApiTransport;
   /** Replaces `transport` for TokenReviews. */
   tokenReviews?: ApiTransport;
+  /** The authenticating proxy whose headers name the user. */
+  frontProxy?: RequestHeaders | undefined;
+  listener?: ListenerSettings;
   /** Called instead of logging a failure to listen. It may throw. */
   onListenError?(error: unknown): void;
 }
 
-function matchesPath(pattern: string, path: string): boolean {
+export function matchesPath(pattern: string, path: string): boolean {
   const absolute = pattern.replace(/^\/?/, "/");
   return absolute.endsWith("*") ? path.startsWith(absolute.slice(0, -1)) : path === absolute;
 }
@@ -50,8 +54,10 @@ function matchesPath(pattern: string, path: string): boolean {
 export class MetricsPort implements Component {
   readonly name: string;
   readonly listeners: Http2Listener[] = [];
-  /** The PEM of the client CAs that it has started with. */
+  /** The PEM of the client CAs. */
   clientCa = "";
+  /** Read for each request, so that it can be replaced. */
+  frontProxy: RequestHeaders | undefined;
   readonly #options: MetricsPortOptions;
   readonly #settings: PortSettings;
   readonly #auth: DelegatedAuth;
@@ -60,6 +66,7 @@ export class MetricsPort implements Component {
   constructor(options: MetricsPortOptions) {
     this.name = `${options.name}-metrics`;
     this.#options = options;
+    this.frontProxy = options.frontProxy;
     this.#settings = options.settings ?? withDefaults(portOptions, {});
     this.#auth = new DelegatedAuth(options.transport, this.#settings, options.tokenReviews);
     this.#endpoints = healthEndpoints(options.component);
@@ -81,6 +88,7 @@ export class MetricsPort implements Component {
       ...tlsLimitsOf(this.#settings),
       http1Only,
       clientCa: this.clientCa,
+      asksForCertificate: this.frontProxy !== undefined,
       admitUnverified: true,
     };
     for (const host of hosts) {
@@ -89,6 +97,7 @@ export class MetricsPort implements Component {
           await listen(
             { host, port },
             {
+              ...this.#options.listener,
               tls,
               request,
               request1: request,
@@ -165,6 +174,17 @@ export class MetricsPort implements Component {
     return { headers() {}, data: (data) => exchange.consume(data.length), drain() {}, failed };
   }
 
+  async #proxyUser(fields: readonly string[], peer: Peer): Promise<User | undefined> {
+    const { frontProxy } = this;
+    if (!frontProxy || !(peer.certificate ?? peer.unverified)) return undefined;
+    const { FrontProxy } = await import("../../apiserver/http/front-proxy.ts");
+    const { Incoming } = await import("../../apiserver/http/incoming.ts");
+    const user = new FrontProxy(frontProxy, Date.now).authenticate(
+      new Incoming(fields, true, peer),
+    );
+    return user && { name: user.name, groups: [...user.groups] };
+  }
+
   async #handle(fields: readonly string[], peer: Peer): Promise<Response> {
     const path = fieldValue(fields, ":path")?.split("?")[0] ?? "/";
     const isAlwaysAllowed = this.#settings.authorizationAlwaysAllowPaths.some((pattern) =>
@@ -172,7 +192,12 @@ export class MetricsPort implements Component {
     );
     const denial =
       !isAlwaysAllowed &&
-      (await this.#auth.denialResponse(path, fieldValue(fields, "authorization"), peer));
+      (await this.#auth.denialResponse(
+        path,
+        fieldValue(fields, "authorization"),
+        peer,
+        await this.#proxyUser(fields, peer),
+      ));
     if (denial) return denial;
     const { metrics, nativeHistograms } = this.#options.component;
     if (path === "/metrics" && metrics)

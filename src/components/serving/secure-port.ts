@@ -12,9 +12,20 @@ import { portOptions } from "../model/port-settings.ts";
 import { certDir, servingCertificate } from "./certificate.ts";
 import { watchCaBundle, watchCertificateFiles } from "./certificate-files.ts";
 import { handleListenError } from "./listen-error.ts";
-import { MetricsPort, type MetricsPortOptions } from "./metrics-port.ts";
+import { listenerFlags, openListenerFlags } from "./listener-flags.ts";
+import { MetricsPort, type MetricsPortOptions, matchesPath } from "./metrics-port.ts";
+import {
+  checkLookup,
+  frontProxyOf,
+  type PublishedTrust,
+  portAuthenticationFlags,
+  watchPublishedTrust,
+} from "./port-authentication.ts";
+import { requestHeadersOf } from "./request-header-flags.ts";
 
 type Name = "kube-scheduler" | "kube-controller-manager";
+
+const LOOPBACK = /^(127\.|::1$|localhost$)/;
 
 const authFlags = {
   "authentication-kubeconfig": text(
@@ -42,6 +53,8 @@ const servingFlags = {
 export const secureFlags = (name: Name) => ({
   ...servingFlags,
   ...authFlags,
+  ...portAuthenticationFlags,
+  ...listenerFlags,
   "secure-port": integer(
     "N",
     metricsPorts[name],
@@ -95,6 +108,16 @@ export async function serveSecurePort(
     defaults.serving && !hasCertificate
       ? defaults.serving
       : { current: await servingCertificate(o, name, name), onRenewed() {} };
+  const { signal } = resources.adopt(new AbortController(), (reloads) => reloads.abort());
+  const log = logger(name);
+  const tokenReviews = await transportOf(o["authentication-kubeconfig"]);
+  const frontProxy = frontProxyOf(o, log);
+  const hasClientCa = Boolean(settings.clientCaFile || defaults.clientCa);
+  const looksUp =
+    o["authentication-kubeconfig"] &&
+    !o["authentication-skip-lookup"] &&
+    !(hasClientCa && o["requestheader-client-ca-file"]);
+  if (looksUp && !o["authentication-tolerate-lookup-failure"]) await checkLookup(tokenReviews);
   const server = new MetricsPort({
     ...served,
     name,
@@ -104,7 +127,9 @@ export async function serveSecurePort(
     serving,
     clientCa: defaults.clientCa ?? "",
     transport: await transportOf(o["authorization-kubeconfig"]),
-    tokenReviews: await transportOf(o["authentication-kubeconfig"]),
+    tokenReviews,
+    frontProxy,
+    listener: openListenerFlags(o, signal, log),
     onListenError: (error) =>
       handleListenError(
         { flag: "secure-port", host, port, isDefaultPort: port === metricsPorts[name] },
@@ -115,9 +140,26 @@ export async function serveSecurePort(
   await server.start();
   const [listener] = server.listeners;
   if (!listener) return resources.move();
-  const { signal } = resources.adopt(new AbortController(), (reloads) => reloads.abort());
-  const log = logger(name);
   log.info(`Serving securely on ${joinHostPort(host, port)}`);
+  if (!LOOPBACK.test(host) && publicPaths.some((pattern) => matchesPath(pattern, "/metrics")))
+    log.warn(
+      `Anyone who reaches ${joinHostPort(host, port)} can read /metrics: set ${isRestricted ? "--authorization-always-allow-paths" : "--authentication-kubeconfig and --authorization-kubeconfig"} to restrict it, or --bind-address=127.0.0.1`,
+    );
+  const usePublished = async (trust: PublishedTrust): Promise<void> => {
+    if (!o["requestheader-client-ca-file"]) server.frontProxy = trust.frontProxy;
+    if (hasClientCa || trust.clientCa === server.clientCa) return;
+    await listener.useClientCa(trust.clientCa);
+    server.clientCa = trust.clientCa;
+  };
+  if (looksUp) resources.use(watchPublishedTrust(tokenReviews, log, usePublished));
+  void watchCaBundle(o["requestheader-client-ca-file"], {
+    signal,
+    log,
+    initial: frontProxy?.clientCa ?? "",
+    onChange(clientCa) {
+      server.frontProxy = requestHeadersOf(o, clientCa);
+    },
+  });
   void watchCertificateFiles(o, {
     signal,
     log,

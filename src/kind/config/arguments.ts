@@ -8,6 +8,7 @@ import {
   resolveArguments,
   splitArgument,
 } from "../../components/model/arguments.ts";
+import { ignoredProcessFlags } from "../../components/model/process-flags.ts";
 import { isNotEnforced } from "../../components/model/unused-flags.ts";
 import { withDefaultPort } from "../../components/proxy/flags.ts";
 import { isFileOnlyFlag } from "../kubeadm/file-only-flags.ts";
@@ -66,7 +67,7 @@ export async function translateArgument(
   if (flag === "feature-gates") checkGates(controlPlaneGatesOption.parse(value), draft);
   if (flag === "runtime-config") await checkApis(value, draft);
   const argument = component.name === "proxy" ? withDefaultPort(rawArgument) : rawArgument;
-  const isUnused = flag in component.unused;
+  const isUnused = flag in component.unused || flag in ignoredProcessFlags;
   await resolveArguments(component, [argument], draft.values, (warning) => {
     if (isNotEnforced(warning)) throw new Error(warning);
     if (isUnused) draft.warn(fieldPath, warning);

@@ -1,5 +1,6 @@
 // Reads a manifest's arguments as the component's command would, with the paths and the values that
 // its node and its cluster decide.
+
 import { existsSync, mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Options } from "../../api/options/settings.ts";
@@ -20,6 +21,7 @@ import {
 import { versionOf } from "../../components/model/features.ts";
 import { parseAllFlags } from "../../components/model/parse-flags.ts";
 import { isRejected, locatePath, mapPaths, type PathUse } from "../../components/model/paths.ts";
+import { ignoredProcessFlags } from "../../components/model/process-flags.ts";
 import { notEnforced } from "../../components/model/unused-flags.ts";
 import { schedulerDefinition } from "../../components/scheduler/command-line.ts";
 import { schedulerFlags } from "../../components/scheduler/flags.ts";
@@ -137,9 +139,10 @@ export async function readManifestFlags<N extends OpenedName>(
   defaults: readonly string[] = [],
 ): Promise<ResolvedFlags<(typeof components)[N]["definition"]["flags"]> & { warnings: string[] }> {
   const { name, args, host } = source;
-  const definition = components[name].definition as ComponentDefinition<
+  const standalone = components[name].definition as ComponentDefinition<
     (typeof components)[N]["definition"]["flags"]
   >;
+  const definition = { ...standalone, unused: { ...ignoredProcessFlags, ...standalone.unused } };
   const syntax = syntaxOf(definition);
   const { flags } = syntax;
   const fixed = fixedArgumentsOf(source);

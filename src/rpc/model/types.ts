@@ -130,6 +130,8 @@ export interface TlsServerOptions {
   key: string;
   /** The CA bundle that verifies client certificates, in PEM. */
   clientCa?: string;
+  /** Ask for a certificate even without `clientCa`. With `admitUnverified`, the caller verifies it. */
+  asksForCertificate?: boolean;
   /** Refuse clients without a certificate. */
   requireClientCert?: boolean;
   /** TLS 1.2 cipher suites, as colon-separated OpenSSL names. */

@@ -1,6 +1,8 @@
 // Answers a request for /metrics in the format that the scraper prefers.
+
 import { parseAccept } from "../../api/codec/media.ts";
 import { type Histogram, METRICS_CONTENT_TYPE } from "../../platform/metrics.ts";
+import { filterMetrics, type MetricFilter } from "./filter.ts";
 
 const PROTOBUF = "application/vnd.google.protobuf";
 const MESSAGE = "io.prometheus.client.MetricFamily";
@@ -28,18 +30,27 @@ function prefersProtobuf(accept: string): boolean {
   return false;
 }
 
+let filter: MetricFilter | undefined;
+
+/** Applies to everything that this process serves, which is one component. */
+export function setMetricFilter(next: MetricFilter | undefined): void {
+  filter = next;
+}
+
 export async function scrape(
   source: MetricSource,
   accept: string | null | undefined,
 ): Promise<Scrape> {
-  if (!source.native || !prefersProtobuf(accept ?? ""))
-    return { type: METRICS_CONTENT_TYPE, body: source.text() };
+  const text = (): string => (filter ? filterMetrics(source.text(), filter) : source.text());
+  // Native buckets belong to the series as they were before labels were merged.
+  if (!source.native || filter?.allowedValues.size || !prefersProtobuf(accept ?? ""))
+    return { type: METRICS_CONTENT_TYPE, body: text() };
   const { toProtobuf } = await import("./protobuf.ts");
   // The text and the native buckets are read in one turn of the event loop, because Prometheus
   // rejects a histogram whose buckets do not add up to its count.
   return {
     type: `${PROTOBUF}; proto=${MESSAGE}; encoding=delimited`,
-    body: toProtobuf(source.text(), source.native),
+    body: toProtobuf(text(), source.native),
   };
 }
 

@@ -51,6 +51,8 @@ export interface ListenOptions extends ConnectionOptions {
    * `tls`.
    */
   certificateFor?(serverName: string): SecureContext | undefined;
+  /** Sets SO_REUSEPORT, so that another process can listen on the same port. */
+  reusePort?: boolean | undefined;
   /** The server is a reverse proxy: see Http1Options. */
   proxy?: boolean;
   keepalive?: Keepalive;
@@ -82,6 +84,9 @@ export interface ListenOptions extends ConnectionOptions {
   /** Called when a TLS handshake fails or a client certificate is rejected. */
   handshakeFailed?(error: Error | undefined, address: string): void;
 }
+
+/** What the flags of a component's own process add to its listener. */
+export type ListenerSettings = Pick<ListenOptions, "certificateFor" | "reusePort">;
 
 export interface Http2Listener {
   /** The bound address, with the actual port if 0 was requested. */
@@ -293,6 +298,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
   const listener = runtime.listen(address, handler, {
     tls: tls && serverTls(tls),
     certificateFor: options.certificateFor,
+    reusePort: options.reusePort,
   });
   const bound = unix ? address : { host: address.host, port: listener.port };
   const drain = () => {

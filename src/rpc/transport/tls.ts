@@ -16,9 +16,9 @@ export function serverTls(options: TlsServerOptions): ServerTlsOptions {
     ...(options.curves ? { ecdhCurve: options.curves } : {}),
     ...(options.minVersion ? { minVersion: options.minVersion } : {}),
     ...(options.maxVersion ? { maxVersion: options.maxVersion } : {}),
-    ...(options.clientCa
+    ...(options.clientCa || options.asksForCertificate
       ? {
-          ...tlsTrustOptions(options.clientCa),
+          ...(options.clientCa && tlsTrustOptions(options.clientCa)),
           requestCert: true,
           // The verdict is that of `authenticateClient`.
           rejectUnauthorized: false,
@@ -34,9 +34,9 @@ export function serverTls(options: TlsServerOptions): ServerTlsOptions {
  */
 export function authenticateClient(
   socket: Socket<unknown>,
-  { clientCa, requireClientCert, admitUnverified }: TlsServerOptions,
+  { clientCa = "", asksForCertificate, requireClientCert, admitUnverified }: TlsServerOptions,
 ): ClientCertificate | Error | undefined {
-  if (!clientCa) return undefined;
+  if (!clientCa && !asksForCertificate) return undefined;
   try {
     const chain = presentedChain(socket);
     if (chain.length === 0)

@@ -93,6 +93,8 @@ export interface ListenOptions {
   /** The certificate for a name that a client sends by SNI. Undefined selects the one in `tls`. */
   certificateFor?(serverName: string): SecureContext | undefined;
   ipv6Only?: boolean;
+  /** Sets SO_REUSEPORT. Deno cannot. */
+  reusePort?: boolean | undefined;
 }
 
 export interface Listener {

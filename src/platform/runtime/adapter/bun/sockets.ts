@@ -65,7 +65,7 @@ function duplicate(fd: number): number {
 function listen<T>(
   address: SocketAddress,
   handler: SocketHandler<T>,
-  { tls, certificateFor, ipv6Only }: ListenOptions = {},
+  { tls, certificateFor, ipv6Only, reusePort }: ListenOptions = {},
 ): Listener {
   const socket = {
     ...bunHandler(handler),
@@ -79,6 +79,7 @@ function listen<T>(
       ...bunAddress(at),
       ...bunTls(tls),
       ...(ipv6Only && { ipv6Only }),
+      ...(reusePort && { reusePort }),
       socket,
     });
   let listener = open(address, tls);

@@ -1,7 +1,7 @@
 // The --requestheader-* flags, which configure authentication by a front proxy.
 import { list, optionalText } from "../../api/options/option.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
-import type { ApiServerOptions } from "../../apiserver/mod.ts";
+import type { RequestHeaders } from "../../apiserver/model/request-headers.ts";
 
 export const requestHeaderFlags = {
   "requestheader-client-ca-file": optionalText(
@@ -45,7 +45,7 @@ type HeaderFlagValues = {
 export function requestHeadersOf(
   flags: HeaderFlagValues,
   clientCa: string | undefined,
-): ApiServerOptions["requestHeaders"] {
+): RequestHeaders | undefined {
   if (!clientCa) return undefined;
   const lists = Object.keys(requestHeaderFlags).filter(
     (flag) => !flag.endsWith("-file"),
