@@ -17,6 +17,7 @@ export const omittedModules: Readonly<Record<string, string>> = {
   "src/apiserver/http/gzip-sink.ts": "compress responses",
   "src/apiserver/http/listener.ts": "listen on a port",
   "src/apiserver/http/websocket.ts": "serve WebSockets",
+  "src/apiserver/kubelet/certificate-name.ts": "open a socket",
   "src/client/kubeconfig-connection.ts": "read a kubeconfig",
   "src/client/kubeconfig.ts": "read a kubeconfig",
   "src/client/operator/health.ts": "listen on a port",

@@ -12,6 +12,7 @@ import { authenticationConfig } from "./aggregation/trust.ts";
 import { ensureSystemObjects, systemNamespaces } from "./bootstrap.ts";
 import { tokenTrackingConfigMap } from "./kinds/core/secret-use.ts";
 import type { RequestHeaders } from "./model/request-headers.ts";
+import type { ApiServerSettings } from "./model/settings.ts";
 import { BootstrapController, type BootstrapTask } from "./post-start/bootstrap-controller.ts";
 import { IdentityLease, identityOf } from "./post-start/identity.ts";
 import type { Registry } from "./registry/registry.ts";
@@ -34,6 +35,7 @@ export interface SystemObjectsOptions {
   readonly address: string;
   /** Where other API servers reach this one, if they forward requests. */
   readonly peerAddress: PeerAddress | undefined;
+  readonly settings: ApiServerSettings;
   /** The currently trusted CAs. */
   trustedCas(): readonly [clientCa: string, requestHeaders: RequestHeaders | undefined];
 }
@@ -44,7 +46,14 @@ export class SystemObjects {
   readonly #controller: BootstrapController;
   readonly #authentication: BootstrapTask;
 
-  constructor({ registry, serviceCidrs, address, peerAddress, trustedCas }: SystemObjectsOptions) {
+  constructor({
+    registry,
+    serviceCidrs,
+    address,
+    peerAddress,
+    trustedCas,
+    settings,
+  }: SystemObjectsOptions) {
     const { resources, gates } = registry;
     const port = urlPort(address);
     if (gates.enabled("APIServerIdentity"))
@@ -53,6 +62,7 @@ export class SystemObjects {
         nodeNameOf(),
         address,
         peerAddress && hostPortOf(peerAddress),
+        settings,
       );
     if (peerAddress)
       this.#peerLease = new PeerLease(registry, identityOf(nodeNameOf(), address), peerAddress);
@@ -87,7 +97,8 @@ export class SystemObjects {
             key: objectKey(kubernetesService.namespace, kubernetesService.name),
           },
         ],
-        run: () => ensureKubernetesService(registry, serviceCidrs, port),
+        run: () =>
+          ensureKubernetesService(registry, serviceCidrs, port, settings.kubernetesServiceNodePort),
       },
       {
         name: "system objects",

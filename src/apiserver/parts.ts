@@ -78,6 +78,7 @@ export function createServerComponents(
   const storage = storages.main;
   const gates = gatesOf(options);
   const resources = new ResourceTable(storages, strategies, gates, options.runtimeConfig);
+  resources.settings = options;
   resources.isOffline = options.isOffline === true;
   const readsAccounts = gates.enabled("KubeletServiceAccountTokenForCredentialProviders");
   const rbac = new RbacAuthorizer(rbacSource(resources));
@@ -97,6 +98,7 @@ export function createServerComponents(
     otherIssuers: options.serviceAccount.otherIssuers,
     audiences: apiAudiences,
     maxSeconds: Math.floor(options.serviceAccountMaxTokenExpiration / 1000),
+    skipsLegacyLookup: !options.serviceAccountLookup,
     extendsPodTokens: options.serviceAccountExtendTokenExpiration,
     lookup: tokenLookup(resources),
     onLegacyTokenUsed: createLegacyTokenTracker(() => registry),

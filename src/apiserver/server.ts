@@ -151,6 +151,7 @@ export class ApiServer implements Component {
       address,
       peerAddress: this.#peerAddress,
       trustedCas,
+      settings: this.#options,
     });
     const systemObjects = groupMember("own objects", this.#systemObjects);
     if (!advertiseAddress || endpointReconciler !== "lease") return [systemObjects];
@@ -243,6 +244,8 @@ export class ApiServer implements Component {
 
   get #externalHostPort(): string {
     const port = urlPort(this.#url);
+    const { externalHostname: name } = this.#options;
+    if (name) return /^(\[.*\]|[^:]*):\d+$/.test(name) ? name : joinHostPort(name, port);
     return this.#options.advertiseAddress
       ? joinHostPort(this.#options.advertiseAddress, port)
       : `${new URL(this.#url).hostname}:${port}`;

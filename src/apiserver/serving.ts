@@ -205,6 +205,8 @@ export class SecureServing {
         origins.length > 0
           ? new (await import("./http/cors.ts")).AllowedOrigins(origins)
           : undefined,
+      shutdownSendRetryAfter: this.#options.shutdownSendRetryAfter,
+      shutdownWatchTerminationGracePeriod: this.#options.shutdownWatchTerminationGracePeriod,
       goawayChance: this.#options.goawayChance,
       requestTimeout: this.#options.requestTimeout,
       handler: (request) => app.fetch(request),

@@ -113,7 +113,10 @@ export class ControllerManager implements Component {
       controllerMetrics: this.metrics.controllers,
       events: (component) => this.#recorder(component),
     };
-    const names = enabledControllers(this.#options.controllers ?? ["*"]);
+    const names = enabledControllers(this.#options.controllers ?? ["*"]).filter(
+      (name) =>
+        name !== "garbage-collector-controller" || this.#options.enableGarbageCollector !== false,
+    );
     const {
       rootCaPem,
       tokenKeyPem,

@@ -13,6 +13,11 @@ export interface Features {
   readonly featureGates?: Readonly<Record<string, boolean>> | undefined;
 }
 
+/** What an API server's flags forbid. Validation reads it beside the gates. */
+interface Capabilities {
+  readonly allowPrivileged?: boolean | undefined;
+}
+
 /** Picks the feature settings from a larger object. */
 export const featuresOf = ({ kubernetesVersion, featureGates }: Features): Features => ({
   kubernetesVersion,
@@ -55,14 +60,20 @@ const stageNames: Partial<Record<Stage, string>> = { "": "GA", DEPRECATED: "depr
 
 export class FeatureGates {
   readonly version: KubernetesVersion;
+  readonly allowPrivileged: boolean;
   readonly #gates: ReadonlyMap<string, Gate>;
   readonly #overrides: ReadonlyMap<string, boolean>;
   readonly #changes: ReadonlySet<string>;
   readonly #enabledGates = new Set<string>();
 
   /** Throws upstream's error for an unknown gate or a forbidden value. */
-  constructor(overrides: Readonly<Record<string, boolean>>, version: KubernetesVersion) {
+  constructor(
+    overrides: Readonly<Record<string, boolean>>,
+    version: KubernetesVersion,
+    { allowPrivileged = true }: Capabilities = {},
+  ) {
     this.version = version;
+    this.allowPrivileged = allowPrivileged;
     this.#changes = changesIn(version);
     if (!tables.has(version)) tables.set(version, gatesIn(version));
     const gates = tables.get(version)!;
@@ -172,5 +183,5 @@ export class FeatureGates {
  * Creates the FeatureGates for a component's settings. Throws for an unknown gate or a forbidden
  * value.
  */
-export const gatesOf = ({ featureGates = {}, kubernetesVersion }: Features): FeatureGates =>
-  new FeatureGates(featureGates, kubernetesVersion);
+export const gatesOf = (settings: Features & Capabilities): FeatureGates =>
+  new FeatureGates(settings.featureGates ?? {}, settings.kubernetesVersion, settings);

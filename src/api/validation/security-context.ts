@@ -126,6 +126,8 @@ export function validateContainerSecurityContext(
   field: string,
   errors: Errors,
 ): void {
+  if (context.privileged && !errors.gates.allowPrivileged)
+    errors.forbidden(`${field}.privileged`, "disallowed by cluster policy");
   validateCommonFields(context, field, errors);
   if (context.procMount === "Unmasked" && !hasUserNamespace)
     errors.invalid(`${field}.procMount`, "Unmasked", "`hostUsers` must be false to use `Unmasked`");

@@ -152,6 +152,7 @@ export class AggregationProxy {
           : incoming.signal,
       );
       if (
+        this.#api.registry.resources.settings?.aggregatorRejectForwardingRedirect !== false &&
         response.status >= 300 &&
         response.status <= 399 &&
         fieldValue(response.headers, "location")

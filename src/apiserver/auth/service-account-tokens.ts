@@ -41,6 +41,8 @@ export interface ServiceAccountTokenOptions {
   maxSeconds?: number;
   /** Whether the token that every pod gets stays valid after the kubelet has replaced it. */
   extendsPodTokens?: boolean;
+  /** --service-account-lookup=false: a token from a Secret is valid by its signature alone. */
+  skipsLegacyLookup?: boolean;
   lookup: {
     serviceAccount: Lookup;
     pod: Lookup;
@@ -169,6 +171,8 @@ export class ServiceAccountTokens {
     const matching = this.#audiences.filter((a) => audiences.includes(a));
     const secretClaims = parseLegacyTokenClaims({ ...claims });
     if (!secretClaims || !matching.length) return undefined;
+    if (this.#options.skipsLegacyLookup)
+      return { user: accountInfo(secretClaims.account), audiences: matching };
     const { namespace, name, uid } = secretClaims.account;
     const { lookup, onLegacyTokenUsed } = this.#options;
     const secret = lookup.secret(namespace, secretClaims.secret) as core.Secret | undefined;

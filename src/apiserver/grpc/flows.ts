@@ -1,5 +1,6 @@
 // kubun.cluster.v1.FlowLogs, in place of Calico's Goldmane. It queries every node's kubelet for a
 // caller who may list pods.
+
 import type * as core from "../../api/gen/core/v1.ts";
 import { StatusError } from "../../api/status.ts";
 import { pods } from "../../client/resources.ts";
@@ -17,6 +18,7 @@ import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import { KubeletClient } from "../kubelet/client.ts";
 import { kubeletOrigin } from "../kubelet/location.ts";
 import type { Grant } from "../model/request.ts";
+import type { RequestSettings } from "../model/settings.ts";
 import { get, list } from "../registry/read.ts";
 import type { Resources } from "../registry/registry.ts";
 import { pathOf } from "./paths.ts";
@@ -31,6 +33,7 @@ async function queryNode(
   node: core.Node,
   request: ListFlowsRequest,
   signal: AbortSignal,
+  settings: RequestSettings | undefined,
 ): Promise<ListFlowsResponse> {
   const name = node.metadata.name!;
   const failed = (problem: string) =>
@@ -43,7 +46,7 @@ async function queryNode(
       cursors: { [name]: request.cursors[name] ?? 0n },
     });
     const location = {
-      origin: kubeletOrigin(node),
+      origin: kubeletOrigin(node, settings),
       node: name,
       path: `/flows?request=${Buffer.from(nodeRequest).toString("base64url")}`,
     };
@@ -101,7 +104,7 @@ export function flowLogsService(
         const responses: ListFlowsResponse[] = [];
         const work = async () => {
           for (const node of waiting)
-            responses.push(await queryNode(kubelets, node, request, signal));
+            responses.push(await queryNode(kubelets, node, request, signal, resources.settings));
         };
         await Promise.all(Array.from({ length: MAX_CONCURRENT_NODES }, work));
         const all = responses

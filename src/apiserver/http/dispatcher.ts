@@ -1,6 +1,7 @@
 // Passes each request to the REST or the gRPC handler, and sends the response. It needs no sockets.
 
 import { logger, stackOf } from "../../platform/log.ts";
+import { sleep } from "../../platform/time/timers.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import { ErrorCode } from "../../rpc/model/http2-errors.ts";
 import type { Peer } from "../../rpc/model/peer.ts";
@@ -42,6 +43,8 @@ export interface DispatcherOptions {
 
 /** The flow control window of a request body. Most objects are smaller. */
 export const STREAM_WINDOW = 256 * 1024;
+/** As upstream, a shutdown ends at least 200 watches a second. */
+const MAX_WATCH_PAUSE = 5;
 /** Milliseconds that an early response waits for the rest of the request body. */
 const BODY_WAIT = 1000;
 
@@ -100,9 +103,24 @@ export class Dispatcher {
     this.#grpcHandlerFor(fields)?.request1(exchange, fields, end, peer) ??
     this.#handleRest(exchange, fields, end, peer);
 
-  /** Ends watches, and waits up to `grace` milliseconds for in-flight requests. */
-  async drain(grace: number): Promise<void> {
-    for (const end of [...this.#shutdownCallbacks]) end();
+  /**
+   * Ends watches, and waits up to `grace` milliseconds for in-flight requests.
+   * @param watchPeriod milliseconds over which the watches are ended, so that their clients do not
+   *   all reach the other servers at once
+   */
+  async drain(grace: number, watchPeriod = 0): Promise<void> {
+    const watches = [...this.#shutdownCallbacks];
+    const pause = Math.min(watchPeriod / watches.length, MAX_WATCH_PAUSE);
+    // A timer takes a millisecond at least, so shorter pauses are added up.
+    let owed = 0;
+    for (const end of watches) {
+      if (owed >= MAX_WATCH_PAUSE) {
+        await sleep(owed);
+        owed = 0;
+      }
+      owed += pause;
+      if (this.#shutdownCallbacks.has(end)) end();
+    }
     if (grace > 0)
       await Promise.all([
         this.#activeRequests.waitUntilEmpty(grace),

@@ -9,6 +9,7 @@ import { type Http2Listener, type ListenerSettings, listen } from "../../rpc/tra
 import { TUNNEL_PROTOCOL } from "../../rpc/tunnel.ts";
 import { Dispatcher, type DispatcherOptions, STREAM_WINDOW } from "./dispatcher.ts";
 import { Incoming } from "./incoming.ts";
+import { type Reply, textReply } from "./reply.ts";
 import { withProtocolToken } from "./websocket-token.ts";
 
 const log = logger("kube-apiserver");
@@ -29,6 +30,9 @@ export interface ListenerOptions extends DispatcherOptions {
    * of 100.
    */
   maxStreams: number;
+  shutdownSendRetryAfter?: boolean;
+  /** In milliseconds. */
+  shutdownWatchTerminationGracePeriod?: number;
   /** Called when a TLS handshake fails. */
   handshakeFailed?(): void;
   /** The fraction of HTTP/2 requests that trigger a GOAWAY. Defaults to 0. */
@@ -51,14 +55,30 @@ const TCP_KEEP_ALIVE = 180_000;
 /** Milliseconds that streams and tunnels get at shutdown, after other requests have finished. */
 const STREAM_CLOSE_GRACE = 200;
 
+/** Load balancers and probes still get their answers during a shutdown. */
+const ALWAYS_SERVED = /^\/(readyz|livez|healthz|version)\b/;
+
+function retryLater(): Reply {
+  const reply = textReply(429, "The apiserver is shutting down, please try again later.\n");
+  reply.headerFields["retry-after"] = "5";
+  return reply;
+}
+
 export class Listener {
   readonly #options: ListenerOptions;
   #listener: Http2Listener | undefined;
   readonly #dispatcher: Dispatcher;
+  #isClosing = false;
 
   constructor(options: ListenerOptions) {
     this.#options = options;
-    this.#dispatcher = new Dispatcher(options);
+    const handler: ListenerOptions["handler"] = async (request) =>
+      this.#isClosing && !ALWAYS_SERVED.test(request.target)
+        ? retryLater()
+        : options.handler(request);
+    this.#dispatcher = new Dispatcher(
+      options.shutdownSendRetryAfter ? { ...options, handler } : options,
+    );
   }
 
   /** Resolves with the port. */
@@ -120,8 +140,10 @@ export class Listener {
    * requests, and then closes every connection.
    */
   async close(grace = 0): Promise<void> {
-    this.#listener?.drain();
-    await this.#dispatcher.drain(grace);
+    const { shutdownSendRetryAfter, shutdownWatchTerminationGracePeriod } = this.#options;
+    this.#isClosing = true;
+    if (!shutdownSendRetryAfter) this.#listener?.drain();
+    await this.#dispatcher.drain(grace, grace > 0 ? shutdownWatchTerminationGracePeriod : 0);
     await this.#listener?.close(Math.min(grace, STREAM_CLOSE_GRACE));
   }
 }

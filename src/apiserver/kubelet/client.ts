@@ -1,6 +1,7 @@
 // The API server's HTTPS client for kubelets.
 
 import { errorFromText, internalError, serviceUnavailable } from "../../api/status.ts";
+import { LruCache } from "../../platform/lru-cache.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import type { FetchOptions } from "../../platform/runtime/model/fetch.ts";
 import { causeOfRequestError } from "../../platform/runtime/request-error.ts";
@@ -15,8 +16,14 @@ export interface KubeletClientOptions {
   tunnels?: Pick<NodeTunnels, "route">;
 }
 
+const MAX_KUBELETS = 10_000;
+/** Milliseconds for which it is remembered what name a kubelet's certificate has. */
+const NAME_TTL = 60_000;
+
 export class KubeletClient {
   readonly #options: KubeletClientOptions;
+  /** Whether a kubelet's certificate has only its node's name, by node and origin. */
+  readonly #needsNodeName = new LruCache<Promise<boolean>>(MAX_KUBELETS);
 
   constructor(options: KubeletClientOptions) {
     this.#options = options;
@@ -32,8 +39,8 @@ export class KubeletClient {
   }
 
   /**
-   * The URL and TLS options for a kubelet. Through a tunnel, the certificate is verified against
-   * the node's name.
+   * The URL and TLS options for a kubelet. Its certificate may be for its address or for its node's
+   * name, which upstream dials by default. Through a tunnel, it must be for the name.
    */
   async connectionInfo({
     origin,
@@ -41,10 +48,22 @@ export class KubeletClient {
     node,
   }: KubeletLocation): Promise<{ url: string; tls: TlsClientOptions }> {
     const routed = (await this.#options.tunnels?.route(node, origin)) ?? origin;
-    return {
-      url: routed + path,
-      tls: routed === origin ? this.tls : { ...this.tls, serverName: node! },
-    };
+    const usesName = routed !== origin || (await this.#hasOnlyNodeName(origin, node));
+    return { url: routed + path, tls: usesName ? { ...this.tls, serverName: node! } : this.tls };
+  }
+
+  async #hasOnlyNodeName(origin: string, node: string | undefined): Promise<boolean> {
+    const { tls } = this;
+    if (!node || tls.insecureSkipVerify) return false;
+    const key = `${node} ${origin}`;
+    return (
+      this.#needsNodeName.get(key) ??
+      this.#needsNodeName.set(
+        key,
+        import("./certificate-name.ts").then((it) => it.hasOnlyNodeName(origin, node, tls)),
+        NAME_TTL,
+      )
+    );
   }
 
   /**
@@ -91,6 +110,8 @@ export class KubeletClient {
       });
     } catch (e) {
       if ((e as Error).name === "AbortError") throw e;
+      // The kubelet may have been down, or have a new certificate.
+      this.#needsNodeName.delete(`${location.node} ${origin}`);
       const why = `Get "${origin}${path}": ${causeOfRequestError(e as Error)}`;
       throw (e as { code?: string }).code === "ConnectionRefused"
         ? serviceUnavailable(why)

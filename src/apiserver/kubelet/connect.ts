@@ -201,7 +201,7 @@ export class ConnectHandler {
     const headers = { "content-type": "text/plain", "cache-control": "no-cache, private" };
     if (node && lacksKubelet(node))
       return new Reply(200, headers, this.#simulatedLog(target, pod, query));
-    const location = podLocation("log", pod, node, query);
+    const location = podLocation("log", pod, node, query, this.#api.registry.resources.settings);
     if (!location) return new Reply(204, { "cache-control": headers["cache-control"] });
     const response = await this.#kubelets.get(location, incoming.signal);
     const { body } = response;
@@ -239,7 +239,13 @@ export class ConnectHandler {
     const admitted = await this.#admit(request, sent);
     const query = deepEqual(admitted, sent) ? request.query : queryOf(admitted);
     const pod = await this.#pod(target);
-    const location = podLocation(kind, pod, await this.#nodeOf(target), query);
+    const location = podLocation(
+      kind,
+      pod,
+      await this.#nodeOf(target),
+      query,
+      this.#api.registry.resources.settings,
+    );
     if (!location) throw badRequest(`pod ${target.name} does not have a host assigned`);
     return location;
   }
@@ -319,6 +325,11 @@ export class ConnectHandler {
     return (await this.#find("pods", target.namespace, target.name!)) as core.Pod;
   }
 
+  async #kubeletOrigin(name: string): Promise<string> {
+    const node = (await this.#find("nodes", undefined, name)) as core.Node;
+    return kubeletOrigin(node, this.#api.registry.resources.settings);
+  }
+
   async #nodeOf(target: Target): Promise<core.Node | undefined> {
     const { nodeName } = (await this.#pod(target)).spec;
     return nodeName ? ((await this.#find("nodes", undefined, nodeName)) as core.Node) : undefined;
@@ -388,7 +399,7 @@ export class ConnectHandler {
    */
   async #kubeletOf(text: string): Promise<Backend | undefined> {
     const { name, port } = proxyTarget(text);
-    const origin = kubeletOrigin((await this.#find("nodes", undefined, name)) as core.Node);
+    const origin = await this.#kubeletOrigin(name);
     return !port || port === String(urlPort(origin)) ? { origin, node: name } : undefined;
   }
 
@@ -396,9 +407,7 @@ export class ConnectHandler {
   async #originOf(target: Target): Promise<Backend> {
     const { scheme, name, port } = proxyTarget(target.name!);
     if (target.resource === "nodes") {
-      const { hostname } = new URL(
-        kubeletOrigin((await this.#find("nodes", undefined, name)) as core.Node),
-      );
+      const { hostname } = new URL(await this.#kubeletOrigin(name));
       const ip = hostname.replace(/^\[|\]$/g, "");
       if (!/^\d{1,5}$/.test(port) || !this.#isProxyableIp(ip))
         throw badRequest("address not allowed");

@@ -5,6 +5,7 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { lacksKubelet } from "../../api/rules/simulated.ts";
 import { badRequest, invalid } from "../../api/status.ts";
 import { ErrorList } from "../../api/validation/errors.ts";
+import { apiServerOptions, type RequestSettings } from "../model/settings.ts";
 
 export type PodStream = "log" | "exec" | "attach" | "portforward";
 
@@ -19,10 +20,11 @@ export interface KubeletLocation {
   insecure?: true;
 }
 
-const addressOrder = ["InternalIP", "Hostname", "InternalDNS", "ExternalIP", "ExternalDNS"];
-
 /** Where a node's kubelet listens. Throws a 400 when the node has no address yet, or no kubelet. */
-export function kubeletOrigin(node: core.Node): string {
+export function kubeletOrigin(node: core.Node, settings?: RequestSettings): string {
+  const addressOrder =
+    settings?.kubeletPreferredAddressTypes ??
+    apiServerOptions.kubeletPreferredAddressTypes.fallback;
   const addresses = node.status?.addresses ?? [];
   const address = addressOrder
     .map((type) => addresses.find((a) => a.type === type)?.address)
@@ -124,6 +126,7 @@ export function podLocation(
   pod: core.Pod,
   node: core.Node | undefined,
   query: URLSearchParams,
+  settings?: RequestSettings,
 ): KubeletLocation | undefined {
   const options =
     kind === "log" ? logQuery(query, pod.metadata.name ?? "") : streamQuery(query, kind);
@@ -141,7 +144,7 @@ export function podLocation(
       decodeParameters(query, ["insecureSkipTLSVerifyBackend"]).insecureSkipTLSVerifyBackend && {
         insecure: true,
       }),
-    origin: kubeletOrigin(node),
+    origin: kubeletOrigin(node, settings),
     node: node.metadata.name,
     path: `/${root}/${pod.metadata.namespace}/${pod.metadata.name}${container}${text ? `?${text}` : ""}`,
   };

@@ -39,7 +39,7 @@ export async function checkKubelet(resources: Resources, user: UserInfo): Promis
     | core.Node
     | undefined;
   if (!node) throw notFound({ resource: "nodes" }, name);
-  const url = new URL(kubeletOrigin(node));
+  const url = new URL(kubeletOrigin(node, resources.settings));
   const { hostname } = url;
   const port = urlPort(url);
   const reachable = isGlobalUnicast(hostname) && (await canConnect({ host: hostname, port }));

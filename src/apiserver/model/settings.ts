@@ -111,6 +111,24 @@ const jwksUri: Option<string> = {
   },
 };
 
+const addressTypes = ["InternalIP", "Hostname", "InternalDNS", "ExternalIP", "ExternalDNS"];
+
+const preferredAddressTypes: Option<readonly string[]> = lenient({
+  ...list("TYPES", addressTypes, "node address types at which to reach a kubelet, in order"),
+  isUnsetIfEmpty: true,
+  parse(text) {
+    const types = text.split(",");
+    const unknown = types.find((type) => !addressTypes.includes(type));
+    // Upstream takes any name, and deployers still list LegacyHostIP.
+    if (types.every((type) => !addressTypes.includes(type)))
+      throw new Error(`${JSON.stringify(unknown)} must be one of ${addressTypes.join(", ")}`);
+    return types;
+  },
+});
+
+const seconds = (fallback: number, help: string): Option<number> =>
+  lenient(integer("SECONDS", fallback, help, [1, 2_000_000]));
+
 export const apiServerOptions = {
   kubernetesVersion,
   featureGates: controlPlaneGatesOption,
@@ -240,10 +258,57 @@ export const apiServerOptions = {
     ...requestTimeout,
     parse: (s: string) => requestTimeout.parse(s) || requestTimeout.fallback,
   },
+  allowPrivileged: bool(true, "allow privileged containers"),
+  kubeletPreferredAddressTypes: preferredAddressTypes,
+  enableAggregatorRouting: bool(
+    true,
+    "reach webhooks and aggregated API servers at their endpoints; false uses their cluster IPs",
+  ),
+  aggregatorRejectForwardingRedirect: bool(
+    true,
+    "refuse to pass a redirect of an aggregated API server on to the client",
+  ),
+  enableGarbageCollector: bool(
+    true,
+    "add the finalizers for orphan and foreground deletion; must match the controller manager's",
+  ),
+  externalHostname: text(
+    "NAME",
+    "",
+    "host in the URLs that this server publishes (default: --advertise-address)",
+  ),
+  kubernetesServiceNodePort: integer(
+    "N",
+    0,
+    "node port of the kubernetes Service; 0 makes it a ClusterIP Service",
+    [0, 65_535],
+  ),
+  identityLeaseDurationSeconds: seconds(3600, "duration of this server's identity Lease"),
+  identityLeaseRenewIntervalSeconds: seconds(10, "interval between renewals of that Lease"),
+  serviceAccountLookup: bool(
+    true,
+    "accept a service account token from a Secret only while that Secret and account exist",
+  ),
+  shutdownSendRetryAfter: bool(
+    false,
+    "during shutdown, keep listening until requests have finished, and answer new ones with 429",
+  ),
+  shutdownWatchTerminationGracePeriod: lenient(
+    duration(0, "period over which watches are closed during shutdown; 0 closes all at once"),
+  ),
   shutdownDelay: withFlag(
     "shutdown-delay-duration",
     duration(0, "how long to keep serving after a termination signal, while /readyz fails"),
   ),
 };
+
+/** The settings that the handlers of all resources read. */
+export type RequestSettings = Pick<
+  ApiServerSettings,
+  | "kubeletPreferredAddressTypes"
+  | "enableAggregatorRouting"
+  | "aggregatorRejectForwardingRedirect"
+  | "enableGarbageCollector"
+>;
 
 export type ApiServerSettings = Settings<typeof apiServerOptions>;

@@ -1,12 +1,15 @@
 // Each running API server holds an identity Lease in kube-system
 // (k8s.io/component-helpers/apimachinery/lease).
+
 import type * as coordination from "../../api/gen/coordination/v1.ts";
+import { withDefaults } from "../../api/options/settings.ts";
 import { microTimestamp } from "../../api/rules/time.ts";
 import { ignoreNotFound, isNotFound } from "../../api/status.ts";
 import { createHash } from "../../platform/hash.ts";
 import { randomUUID } from "../../platform/uuid.ts";
 import type { MutableObject } from "../model/object.ts";
 import { loopbackUser } from "../model/request.ts";
+import { type ApiServerSettings, apiServerOptions } from "../model/settings.ts";
 import { remove } from "../registry/delete.ts";
 import type { Registry, Resource } from "../registry/registry.ts";
 import { create, update } from "../registry/write.ts";
@@ -15,8 +18,6 @@ import type { BootstrapTask } from "./bootstrap-controller.ts";
 const NAMESPACE = "kube-system";
 const LABEL = "apiserver.kubernetes.io/identity";
 const context = { user: loopbackUser, fieldManager: "kube-apiserver" };
-const DURATION_SECONDS = 3600;
-const RENEW_INTERVAL = 10_000;
 const GC_INTERVAL = 3_600_000;
 
 /** The identity is stable across restarts, and differs between servers on one machine. */
@@ -50,10 +51,18 @@ export class IdentityLease {
   readonly #hostname: string;
   readonly #name: string;
   readonly #holder: string;
+  readonly #settings: ApiServerSettings;
   readonly #annotations: Record<string, string> | undefined;
 
   /** @param peerAddress HOST:PORT at which other API servers reach this one */
-  constructor(registry: Registry, hostname: string, address: string, peerAddress?: string) {
+  constructor(
+    registry: Registry,
+    hostname: string,
+    address: string,
+    peerAddress?: string,
+    settings: ApiServerSettings = withDefaults(apiServerOptions, {}),
+  ) {
+    this.#settings = settings;
     this.#annotations = peerAddress
       ? { "kubernetes.io/peer-advertise-address": peerAddress }
       : undefined;
@@ -66,7 +75,11 @@ export class IdentityLease {
 
   get tasks(): readonly BootstrapTask[] {
     return [
-      { name: "identity lease", interval: RENEW_INTERVAL, run: () => this.#renew() },
+      {
+        name: "identity lease",
+        interval: this.#settings.identityLeaseRenewIntervalSeconds * 1000,
+        run: () => this.#renew(),
+      },
       { name: "expired identity leases", interval: GC_INTERVAL, run: () => this.#deleteExpired() },
     ];
   }
@@ -102,7 +115,7 @@ export class IdentityLease {
       labels: { [LABEL]: "kube-apiserver", "kubernetes.io/hostname": this.#hostname },
       spec: {
         holderIdentity: this.#holder,
-        leaseDurationSeconds: DURATION_SECONDS,
+        leaseDurationSeconds: this.#settings.identityLeaseDurationSeconds,
         renewTime: microTimestamp(this.#registry.now()),
       },
     };

@@ -83,6 +83,7 @@ function finalizersFor(
   { info, strategy }: Resource,
   object: Stored,
   options: DeleteOptions,
+  { resources }: Registry,
 ): readonly string[] {
   const { finalizers: existing = [], deletionTimestamp } = object.metadata;
   const { cleanupFinalizer } = strategy;
@@ -90,6 +91,7 @@ function finalizersFor(
     cleanupFinalizer && !deletionTimestamp && !existing.includes(cleanupFinalizer)
       ? [...existing, cleanupFinalizer]
       : existing;
+  if (resources.settings?.enableGarbageCollector === false) return before;
   const hasGcFinalizer = before.some((f) => f === ORPHAN || f === FOREGROUND);
   const policy =
     info.defaultPropagationPolicy === "None"
@@ -112,11 +114,12 @@ function deletionStep(
   resource: Resource,
   object: Stored,
   options: DeleteOptions,
-  now: number,
+  registry: Registry,
 ): Step {
+  const now = registry.now();
   const { strategy } = resource;
   const meta = object.metadata;
-  const finalizers = finalizersFor(resource, object, options);
+  const finalizers = finalizersFor(resource, object, options, registry);
   const isBlocked = strategy.blocksDeletion?.(object) ?? false;
   if (meta.deletionTimestamp && isBlocked) return "unchanged";
   const mustWait = finalizers.length > 0 || isBlocked;
@@ -232,7 +235,7 @@ export async function remove(
     };
     await admission.admit(request);
     await admission.validate(request);
-    const step = deletionStep(resource, old, options, registry.now());
+    const step = deletionStep(resource, old, options, registry);
     dryRunResult =
       step === "gone" || step === "unchanged"
         ? { entry: current, deletedImmediately: step === "gone" }

@@ -10,6 +10,7 @@ import type { TimeSlicer } from "../../platform/time/time-slicer.ts";
 import type { ControllerMetrics } from "../model/controller-metrics.ts";
 import type { ApiObject, GuardedWrite, MutableObject, Stored } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
+import type { RequestSettings } from "../model/settings.ts";
 import type { NodeTunnels } from "../model/tunnels.ts";
 import type { Entry } from "../storage/entry.ts";
 import type { Storage } from "../storage/storage.ts";
@@ -42,6 +43,8 @@ export interface Registry {
 export interface Resources {
   /** The tunnels to nodes. */
   readonly tunnels: NodeTunnels;
+  /** Undefined means the defaults. */
+  readonly settings?: RequestSettings | undefined;
   /** Whether webhooks and aggregated API servers must not be called. */
   readonly isOffline?: boolean;
   /** Built-in kinds that are disabled for clients. The server may still use them internally. */

@@ -12,6 +12,7 @@ import {
   type RuntimeConfig,
   runtimeConfigWarnings,
 } from "../model/runtime-config.ts";
+import type { RequestSettings } from "../model/settings.ts";
 import { NodeTunnels } from "../model/tunnels.ts";
 import type { IndexFunc } from "../storage/indexes.ts";
 import type { Storages } from "../storage/storages.ts";
@@ -41,6 +42,7 @@ export class ResourceTable implements Resources {
     (name) => this.mustFind("", "v1", "nodes").watchCache.get(name)?.object as Node | undefined,
   );
   isOffline = false;
+  settings: RequestSettings | undefined;
   readonly #storages: Storages;
   readonly #byPath = new Map<string, Resource>();
   /**

@@ -65,6 +65,7 @@ export async function ensureKubernetesService(
   registry: Registry,
   networks: readonly Network[],
   port: number,
+  nodePort = 0,
 ): Promise<void> {
   const [first] = networks;
   const serviceIp = formatAddress(nthAddress(first!, 1));
@@ -89,14 +90,22 @@ export async function ensureKubernetesService(
       apiVersion: "v1",
       metadata: { name, namespace, labels: { component: "apiserver", provider: "kubernetes" } },
       spec: {
-        type: "ClusterIP",
+        type: nodePort ? "NodePort" : "ClusterIP",
         clusterIP: serviceIp,
         clusterIPs: [serviceIp],
         sessionAffinity: "None",
         ipFamilies: [first!.family],
         ipFamilyPolicy: "SingleStack",
         internalTrafficPolicy: "Cluster",
-        ports: [{ name: "https", protocol: "TCP", port: 443, targetPort: port }],
+        ports: [
+          {
+            name: "https",
+            protocol: "TCP",
+            port: 443,
+            targetPort: port,
+            ...(nodePort && { nodePort }),
+          },
+        ],
       },
     },
     [],

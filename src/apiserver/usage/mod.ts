@@ -51,7 +51,11 @@ function kubeletMetricsReader(
     try {
       const node = (await get(resources.mustFind("", "v1", "nodes"), undefined, name, CACHED))
         .object as core.Node;
-      const location = { origin: kubeletOrigin(node), node: name, path: "/metrics/resource" };
+      const location = {
+        origin: kubeletOrigin(node, resources.settings),
+        node: name,
+        path: "/metrics/resource",
+      };
       const response = await (await client).get(location, AbortSignal.timeout(SCRAPE_TIMEOUT));
       failing.get(name)?.succeeded();
       failing.delete(name);

@@ -3,11 +3,13 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
 import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
+import { joinHostPort } from "../../api/rules/ip.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import { causeOfRequestError } from "../../platform/runtime/request-error.ts";
 import { tlsTrustOptions } from "../../platform/tls-trust.ts";
+import type { RequestSettings } from "../model/settings.ts";
 import type { NodeTunnels } from "../model/tunnels.ts";
 import type { Resource } from "../registry/registry.ts";
 import { objectKey } from "../storage/keys.ts";
@@ -29,6 +31,7 @@ export interface WebhookAddress {
 export interface ServiceResolverSource {
   readonly tunnels?: Pick<NodeTunnels, "route">;
   readonly isOffline?: boolean;
+  readonly settings?: RequestSettings | undefined;
   mustFind(group: string, version: string, plural: string): Pick<Resource, "watchCache">;
 }
 
@@ -132,6 +135,12 @@ export async function resolveServiceEndpoint(
     return { origin: `https://${found.spec.externalName}:${port}`, serverName };
   if (!servicePort)
     throw new Error(`no service port ${port} found for service ${JSON.stringify(name)}`);
+  if (resources.settings?.enableAggregatorRouting === false) {
+    const { clusterIP } = found.spec;
+    if (!clusterIP || clusterIP === "None")
+      throw new Error('cannot route to service with ClusterIP "None"');
+    return { origin: `https://${joinHostPort(clusterIP, port)}`, serverName };
+  }
   const slices = resources
     .mustFind("discovery.k8s.io", "v1", "endpointslices")
     .watchCache.inNamespace(namespace);

@@ -2,6 +2,7 @@
 
 import type { FeatureGates } from "../../api/features/gates.ts";
 import { list, type Option, optionalText } from "../../api/options/option.ts";
+import type { Settings } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { PluginConfigurations } from "../../apiserver/admission/model/configuration.ts";
 
@@ -39,11 +40,30 @@ export const admissionFlags = {
     "disable-admission-plugins",
     "admission plugins to disable, such as ServiceAccount",
   ),
+  "admission-control": plugins(
+    "admission-control",
+    "the only admission plugins to enable; deprecated for the two flags that enable and disable them",
+  ),
   "admission-control-config-file": optionalText(
     "FILE",
     "AdmissionConfiguration file that configures admission plugins",
   ),
 };
+
+/** @throws UsageError if --admission-control is combined with its replacements */
+export function selectedPlugins(
+  values: Settings<typeof admissionFlags>,
+): Record<"enabled" | "disabled", readonly string[]> {
+  const enabled = values["enable-admission-plugins"];
+  const disabled = values["disable-admission-plugins"];
+  const only = values["admission-control"];
+  if (only.length === 0) return { enabled, disabled };
+  if (enabled.length + disabled.length > 0)
+    throw new UsageError(
+      "admission-control and enable-admission-plugins/disable-admission-plugins flags are mutually exclusive",
+    );
+  return { enabled: only, disabled: [...pluginNames].filter((name) => !only.includes(name)) };
+}
 
 /** Plugins that require a configuration. */
 const requireConfig = ["EventRateLimit", "ImagePolicyWebhook"] as const;

@@ -7,6 +7,8 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import type { AuditOptions } from "../../apiserver/audit/mod.ts";
 import { ReviewClient } from "../../apiserver/auth/webhooks/review-client.ts";
 import { readTextFile } from "../../platform/text-file.ts";
+import { sleep } from "../../platform/time/timers.ts";
+import { TokenBucket } from "../../platform/time/token-bucket.ts";
 import { withUsageError } from "../model/flag-errors.ts";
 
 const MAX_INT32 = 2 ** 31 - 1;
@@ -14,6 +16,9 @@ const DAY = 86_400_000;
 const MEBIBYTE = 1024 * 1024;
 /** The log file size that applies when the flag is 0. */
 const DEFAULT_SIZE = 100;
+
+const EVENT_VERSION = "audit.k8s.io/v1";
+const DEFAULT_BATCH_RATE = 10;
 
 export const auditFlags = {
   "audit-policy-file": optionalText(
@@ -81,6 +86,27 @@ export const auditFlags = {
     30_000,
     "maximum time to wait before sending an incomplete batch to the audit webhook",
   ),
+  "audit-webhook-batch-throttle-enable": {
+    ...bool(false, "limit the rate of batches to the audit webhook (default: if a rate is set)"),
+    fallback: undefined as boolean | undefined,
+  },
+  "audit-webhook-batch-throttle-qps": {
+    placeholder: "N",
+    fallback: undefined as number | undefined,
+    help: "batches per second to the audit webhook (default: 10)",
+    parse(text: string): number | undefined {
+      if (!(Number(text) >= 0)) throw new Error("must be a number of 0 or more");
+      return Number(text);
+    },
+  },
+  "audit-webhook-batch-throttle-burst": integer(
+    "N",
+    15,
+    "batches that the audit webhook may get at once, if their rate is limited",
+    [0, MAX_INT32],
+  ),
+  "audit-log-version": choice([EVENT_VERSION], EVENT_VERSION, "API version of logged events"),
+  "audit-webhook-version": choice([EVENT_VERSION], EVENT_VERSION, "API version of sent events"),
   "audit-webhook-initial-backoff": duration(
     500,
     "time to wait before the first of four retries of a failed request to the audit webhook",
@@ -145,6 +171,25 @@ export async function auditOptions(
   };
 }
 
+function throttled(
+  client: ReviewClient,
+  o: Settings<typeof auditFlags>,
+): Pick<ReviewClient, "send"> {
+  const qps = o["audit-webhook-batch-throttle-qps"];
+  const isEnabled = o["audit-webhook-batch-throttle-enable"] ?? qps !== undefined;
+  if (!isEnabled || qps === 0 || o["audit-webhook-mode"] !== "batch") return client;
+  const bucket = new TokenBucket(
+    qps ?? DEFAULT_BATCH_RATE,
+    o["audit-webhook-batch-throttle-burst"],
+  );
+  return {
+    async send(...args) {
+      await sleep(bucket.reserve(performance.now()));
+      return client.send(...args);
+    },
+  };
+}
+
 async function webhookOptions(
   o: Settings<typeof auditFlags>,
   path: string,
@@ -156,7 +201,7 @@ async function webhookOptions(
     throw new UsageError(`--audit-webhook-config-file: ${error.message}`);
   });
   return {
-    client,
+    client: throttled(client, o),
     bufferSize: o["audit-webhook-batch-buffer-size"],
     batchSize: o["audit-webhook-mode"] === "batch" ? o["audit-webhook-batch-max-size"] : 1,
     batchBytes: o["audit-webhook-truncate-enabled"]

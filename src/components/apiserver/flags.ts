@@ -18,24 +18,12 @@ import { withUsageError } from "../model/flag-errors.ts";
 import { readFlagFile } from "../model/flag-file.ts";
 import { clusterListenerFlags } from "../model/shared-process.ts";
 import { forFlags, ignoredFlag } from "../model/unused-flags.ts";
-import { admissionFlags, openAdmission } from "./admission-flags.ts";
+import { admissionFlags, openAdmission, selectedPlugins } from "./admission-flags.ts";
 import { auditFlags, auditOptions } from "./audit-flags.ts";
 import { authenticationFlags, openAuthentication } from "./authentication-flags.ts";
 import { authorizationFlags, openAuthorization } from "./authorization-flags.ts";
 import { encryptionFlags, openEncryption } from "./encryption-flags.ts";
 import { unusedApiserverFlags } from "./upstream.ts";
-
-/** Privileged containers are always allowed. */
-const allowPrivileged: Option<boolean> = {
-  ...bool(true, "allow privileged containers; false is not supported"),
-  parse: (s) => {
-    if (bool(true, "").parse(s) !== true)
-      throw new Error(
-        "false is not supported; use a ValidatingAdmissionPolicy to forbid privileged containers",
-      );
-    return true;
-  },
-};
 
 const storageBackend: Option<string> = {
   ...text("NAME", "", 'storage backend; only "etcd3", the default, is supported'),
@@ -73,7 +61,6 @@ const flags = {
   ...encryptionFlags,
   ...authenticationFlags,
   ...authorizationFlags,
-  "allow-privileged": allowPrivileged,
   "storage-backend": storageBackend,
 };
 
@@ -129,11 +116,8 @@ export async function openAccessControl(
   warn: Warn,
   gates: FeatureGates,
 ) {
-  const {
-    "enable-admission-plugins": enabled,
-    "disable-admission-plugins": disabled,
-    "token-auth-file": tokenFile,
-  } = o;
+  const { enabled, disabled } = selectedPlugins(o);
+  const tokenFile = o["token-auth-file"];
   // As upstream: anyone who reaches the port would be an administrator.
   const allowsAll = modes.includes("AlwaysAllow");
   if (allowsAll && o["anonymous-auth"])

@@ -54,6 +54,8 @@ export const controllerManagerFlags = {
     "cluster-cidr": clusterManagedFlag("use --pod-cidr of 'kubun up'"),
     "service-cluster-ip-range": clusterManagedFlag("use --service-cidr of 'kubun up'"),
     "node-cidr-mask-size": clusterManagedFlag("each node gets a /24", "0", "24"),
+    "node-cidr-mask-size-ipv4": ignoredFlag("each node of this cluster gets a /24", "0", "24"),
+    "node-cidr-mask-size-ipv6": ignoredFlag("each node of this cluster gets a /64", "0", "64"),
     ...forFlags(
       "node-cidr-mask-size-ipv4 node-cidr-mask-size-ipv6",
       ignoredFlag("each node gets a /24, or a /64 of IPv6", "24", "64"),

@@ -19,7 +19,6 @@ const NO_DELAY = "upstream ignores it too; use --horizontal-pod-autoscaler-downs
 const NO_VOLUMES = "volume recycling is not supported";
 const NO_SERVING_SIGNER = "there is no signer of serving certificates for Services";
 const WATCHED = "nodes are reconciled when their volumes change";
-const AT_ONCE = "changes are written immediately";
 
 export const unusedManagerFlags: UnusedFlags = {
   ...unusedCommonFlags,
@@ -30,17 +29,12 @@ export const unusedManagerFlags: UnusedFlags = {
     "all nodes get equal-sized parts of --cluster-cidr",
     "RangeAllocator",
   ),
-  ...forFlags(
-    "cloud-config cloud-provider external-cloud-volume-plugin",
-    rejectedFlag(NO_CLOUD, "external"),
-  ),
+  "cloud-provider": rejectedFlag(NO_CLOUD, "external"),
+  ...forFlags("cloud-config external-cloud-volume-plugin", ignoredFlag(NO_CLOUD, "external")),
   ...forFlags("allow-untagged-cloud configure-cloud-routes", ignoredBoolean(NO_CLOUD, "false")),
   "route-reconciliation-period": ignoredFlag(NO_CLOUD),
   "cluster-domain": ignoredFlag(NO_SERVING_SIGNER, "cluster.local"),
   "cluster-name": ignoredFlag(NO_CLOUD, "kubernetes"),
-  "concurrent-certificate-syncs": ignoredFlag(
-    "the certificate controllers have a fixed number of workers",
-  ),
   ...forFlags(
     "concurrent-eviction-request-syncs concurrent-imperative-eviction-responder-syncs",
     ignoredFlag("EvictionRequests are not implemented"),
@@ -56,10 +50,6 @@ export const unusedManagerFlags: UnusedFlags = {
   "controller-start-interval": ignoredFlag("controllers start together", "0s", "0"),
   "disable-attach-detach-reconcile-sync": ignoredBoolean(WATCHED, "true"),
   "attach-detach-reconcile-sync-period": ignoredFlag(WATCHED),
-  "enable-dynamic-provisioning": ignoredBoolean(
-    "use a StorageClass without a provisioner instead",
-    "true",
-  ),
   "enable-hostpath-provisioner": ignoredBoolean(
     "'kubun provisioner' provisions local volumes",
     "false",
@@ -72,10 +62,6 @@ export const unusedManagerFlags: UnusedFlags = {
       "pv-recycler-timeout-increment-hostpath",
     ignoredFlag(NO_VOLUMES),
   ),
-  "enable-garbage-collector": ignoredBoolean(
-    "use --controllers=-garbage-collector-controller to disable it",
-    "true",
-  ),
   "enable-leader-migration": ignoredBoolean(NO_CLOUD, "false"),
   "leader-elect-recovery-deadline": ignoredFlag(
     "a leader gives up after --leader-elect-renew-deadline",
@@ -83,11 +69,6 @@ export const unusedManagerFlags: UnusedFlags = {
     "0",
   ),
   "leader-migration-config": rejectedFlag(NO_CLOUD),
-  ...forFlags(
-    "endpoint-updates-batch-period endpointslice-updates-batch-period mirroring-endpointslice-updates-batch-period",
-    ignoredFlag(AT_ONCE, "0s", "0"),
-  ),
-  "max-endpoints-per-slice": ignoredFlag("a slice has up to 100 endpoints", "100"),
   ...forFlags(
     "horizontal-pod-autoscaler-downscale-delay horizontal-pod-autoscaler-upscale-delay",
     ignoredFlag(NO_DELAY),

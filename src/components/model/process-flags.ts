@@ -3,10 +3,15 @@
 import { isObject } from "../../api/equal.ts";
 import { bool, choice, list, type Option, optionalText } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
-import { jsonLogLine, type LogEntry, setLogFormat, setLogWriter } from "../../platform/log.ts";
+import {
+  jsonLogLine,
+  type LogEntry,
+  logger,
+  setLogFormat,
+  setLogWriter,
+} from "../../platform/log.ts";
 import { writeLogLine } from "../../platform/log-output.ts";
 import { readTextFile } from "../../platform/text-file.ts";
-import { withUsageError } from "./flag-errors.ts";
 import { forFlags, ignoredBoolean, ignoredFlag, type UnusedFlags } from "./unused-flags.ts";
 
 /** Comma-separated label values, by "metric,label". */
@@ -89,15 +94,18 @@ async function allowedLabelsOf(values: Values): Promise<AllowedLabels> {
   const { "allow-metric-labels": fromFlag, "allow-metric-labels-manifest": file } = values;
   if (!file || Object.keys(fromFlag).length > 0) return fromFlag;
   const { parseDocument } = await import("../../api/config/documents.ts");
-  return withUsageError(`--allow-metric-labels-manifest ${file}`, () => {
+  try {
     const document = parseDocument(readTextFile(file), {}) ?? {};
     if (!isObject(document)) throw new Error("must be a map");
     const entries = Object.entries(document).map(([key, value]) => [key, String(value)]);
     return checkLabelKeys(Object.fromEntries(entries));
-  });
+  } catch (error) {
+    // As upstream, the component starts anyway.
+    logger("kubun").error("Failed to read --allow-metric-labels-manifest", error, { file });
+    return {};
+  }
 }
 
-/** @throws UsageError for an invalid manifest */
 export async function applyMetricFlags(values: Values): Promise<void> {
   const allowedValues = new Map<string, Map<string, Set<string>>>();
   for (const [key, allowed] of Object.entries(await allowedLabelsOf(values))) {

@@ -58,21 +58,24 @@ export const credentialControllers: ControllerDescriptors = {
   "certificatesigningrequest-signing-controller": {
     ...certificateController,
     aliases: ["csrsigning"],
-    create: async (ctx, { signingCaOf, clusterSigningDuration }) =>
+    create: async (ctx, { signingCaOf, clusterSigningDuration, concurrentCertificateSyncs }) =>
       signingCaOf
         ? (await import("../certificates/signer.ts")).certificateSigningController(
             ctx,
             signingCaOf,
             clusterSigningDuration,
-            5,
+            concurrentCertificateSyncs,
           )
         : undefined,
   },
   "certificatesigningrequest-approving-controller": {
     ...certificateController,
     aliases: ["csrapproving"],
-    create: async (ctx) =>
-      (await import("../certificates/approver.ts")).certificateApprovingController(ctx, 5),
+    create: async (ctx, s) =>
+      (await import("../certificates/approver.ts")).certificateApprovingController(
+        ctx,
+        s.concurrentCertificateSyncs,
+      ),
   },
   "certificatesigningrequest-cleaner-controller": {
     ...certificateController,

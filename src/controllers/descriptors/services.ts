@@ -13,11 +13,7 @@ export const serviceControllers: ControllerDescriptors = {
     ],
     aliases: ["endpointslice"],
     create: async (ctx, s) =>
-      (await import("../endpointslice/controller.ts")).endpointSliceController(
-        ctx,
-        s.concurrentServiceEndpointSyncs,
-        s.components,
-      ),
+      (await import("../endpointslice/controller.ts")).endpointSliceController(ctx, s),
   },
   "endpointslice-mirroring-controller": {
     serviceAccount: "endpointslicemirroring-controller",
@@ -34,6 +30,7 @@ export const serviceControllers: ControllerDescriptors = {
         ctx,
         s.mirroringConcurrentServiceEndpointSyncs,
         s.mirroringMaxEndpointsPerSubset,
+        s.mirroringEndpointsliceUpdatesBatchPeriod,
       ),
   },
   "endpoints-controller": {
@@ -50,6 +47,7 @@ export const serviceControllers: ControllerDescriptors = {
         ctx,
         s.concurrentEndpointSyncs,
         s.components,
+        s.endpointUpdatesBatchPeriod,
       ),
   },
   "service-cidr-controller": {

@@ -26,6 +26,7 @@ export function endpointsController(
   ctx: ControllerContext,
   workers: number,
   monitored: readonly MonitoredComponent[] = [],
+  batchPeriod = 0,
 ): Controller {
   const sink: EventSink = ctx.events("endpoint-controller");
   const allServices = ctx.informers.for(services);
@@ -94,6 +95,8 @@ export function endpointsController(
       if (allServices.lister.get(keyOf(e))) enqueue(e);
     },
   });
-  const podsOf = enqueueServicesOnPodChange(allPods, allServices, (key) => queue.add(key));
+  const podsOf = enqueueServicesOnPodChange(allPods, allServices, (key) =>
+    queue.addAfter(key, batchPeriod),
+  );
   return { start: () => queue.start(), stop: () => queue.stop() };
 }

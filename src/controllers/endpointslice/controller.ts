@@ -5,8 +5,6 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
-
-import type { MonitoredComponent } from "../../api/rules/metrics-ports.ts";
 import { isNamespaceTerminating } from "../../api/status.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
@@ -21,6 +19,7 @@ import {
 } from "../framework/context.ts";
 import { Expectations, RECHECK_INTERVAL } from "../framework/expectations.ts";
 import { podsByNode } from "../framework/pods-by-node.ts";
+import type { ManagerSettings } from "../framework/settings.ts";
 import { SyncThrottle } from "../framework/sync-throttle.ts";
 import { type ComponentEndpoints, watchComponents } from "./components.ts";
 import { HINTS_ENABLED, reconcileSlices } from "./core.ts";
@@ -39,10 +38,9 @@ const RESTORE_DELAY = 1000;
 
 export function endpointSliceController(
   ctx: ControllerContext,
-  workers: number,
-  components: readonly MonitoredComponent[] = [],
+  settings: ManagerSettings,
 ): Controller {
-  return new EndpointSliceController(ctx, workers, components);
+  return new EndpointSliceController(ctx, settings);
 }
 
 class EndpointSliceController implements Controller {
@@ -56,6 +54,7 @@ class EndpointSliceController implements Controller {
   readonly #components: ComponentEndpoints | undefined;
   readonly #expectations: Expectations;
   readonly #triggerTimes = new TriggerTimeTracker();
+  readonly #maxEndpointsPerSlice: number;
   readonly #throttle: SyncThrottle;
   /** The Services whose last sync wrote slices, and which wait for those events. */
   readonly #writing = new Set<string>();
@@ -64,7 +63,9 @@ class EndpointSliceController implements Controller {
   /** Caches `zoneCpuRatios`. Undefined after a node has changed. */
   #cachedCpuRatios: { value: ReadonlyMap<string, number> | undefined } | undefined;
 
-  constructor(ctx: ControllerContext, workers: number, components: readonly MonitoredComponent[]) {
+  constructor(ctx: ControllerContext, settings: ManagerSettings) {
+    const { concurrentServiceEndpointSyncs: workers, components = [] } = settings;
+    this.#maxEndpointsPerSlice = settings.maxEndpointsPerSlice;
     this.#ctx = ctx;
     this.#events = ctx.events("endpoint-slice-controller");
     this.#expectations = new Expectations(ctx.clock);
@@ -83,7 +84,7 @@ class EndpointSliceController implements Controller {
     const enqueue = (s: coreV1.Service) => this.#queue.add(keyOf(s));
     this.#services.on({ add: enqueue, update: (_, s) => enqueue(s), delete: enqueue });
     this.#podsOf = enqueueServicesOnPodChange(allPods, this.#services, (key) =>
-      this.#queue.add(key),
+      this.#queue.addAfter(key, settings.endpointsliceUpdatesBatchPeriod),
     );
     this.#components = watchComponents(ctx, components, (key) => this.#queue.add(key));
     const enqueueSlice = (slice: discoveryV1.EndpointSlice) => {
@@ -180,6 +181,7 @@ class EndpointSliceController implements Controller {
         service,
         pods: this.#components?.withPlaceholderPods(service, matching) ?? matching,
         slices,
+        maxEndpointsPerSlice: this.#maxEndpointsPerSlice,
         node: (name) => this.#nodes.lister.get(name),
         zoneCpuRatios: hintsEnabled(service) ? this.#zoneCpuRatios() : undefined,
         triggerTime: this.#triggerTimes.computeTriggerTime(service, matching),

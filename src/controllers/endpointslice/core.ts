@@ -6,6 +6,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import { endpointSlices, services } from "../../client/resources.ts";
 import { controllerReference, isControlledBy } from "../framework/controller-ref-manager.ts";
+import { managerOptions } from "../framework/settings.ts";
 import { create, event, remove, update, type Write } from "../framework/write.ts";
 import {
   type AddressType,
@@ -138,7 +139,7 @@ class SlicePlan {
   constructor(input: SliceInput, type: AddressType) {
     this.#input = input;
     this.#type = type;
-    this.#limit = input.maxEndpointsPerSlice ?? 100;
+    this.#limit = input.maxEndpointsPerSlice ?? managerOptions.maxEndpointsPerSlice.fallback;
     this.#labels = sliceLabels(input.service);
   }
 

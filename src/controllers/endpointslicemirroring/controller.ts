@@ -36,6 +36,7 @@ export function endpointSliceMirroringController(
   ctx: ControllerContext,
   workers: number,
   maxEndpointsPerSubset: number,
+  batchPeriod = 0,
 ): Controller {
   const sink = ctx.events("endpoint-slice-mirroring-controller");
   const expectations = new Expectations(ctx.clock);
@@ -88,7 +89,7 @@ export function endpointSliceMirroringController(
   });
   const enqueueOwner = (slice: discoveryV1.EndpointSlice) => {
     const key = endpointsKeyOf(slice);
-    if (key) queue.add(key);
+    if (key) queue.addAfter(key, batchPeriod);
   };
   mirrored.on({
     add: enqueueOwner,

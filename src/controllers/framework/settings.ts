@@ -2,7 +2,7 @@
 
 import { controlPlaneGatesOption, kubernetesVersion } from "../../api/features/option.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { bool, duration, integer, type Option } from "../../api/options/option.ts";
+import { bool, duration, integer, lenient, type Option } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import type { MonitoredComponent } from "../../api/rules/metrics-ports.ts";
@@ -50,6 +50,19 @@ const syncs = (fallback: number, what: string) =>
     [1, 10_000],
   );
 
+const maskSize = (family: string, max: number): Option<number> =>
+  lenient(
+    integer(
+      "N",
+      0,
+      `prefix length of each node's ${family} pod CIDR; 0 leaves it to --node-cidr-mask-size`,
+      [0, max],
+    ),
+  );
+
+const batchPeriod = (changes: string, objects: string): Option<number> =>
+  lenient(duration(0, `how long to collect changes of ${changes} before updating ${objects}`));
+
 export const managerOptions = {
   kubernetesVersion,
   featureGates: controlPlaneGatesOption,
@@ -72,8 +85,8 @@ export const managerOptions = {
     "prefix length of each node's pod CIDR; 0 means 24 for IPv4 and 64 for IPv6",
     [0, 128],
   ),
-  nodeCidrMaskSizeIpv4: integer("N", 0, "overrides --node-cidr-mask-size for IPv4", [0, 32]),
-  nodeCidrMaskSizeIpv6: integer("N", 0, "overrides --node-cidr-mask-size for IPv6", [0, 128]),
+  nodeCidrMaskSizeIpv4: maskSize("IPv4", 32),
+  nodeCidrMaskSizeIpv6: maskSize("IPv6", 128),
   nodeMonitorGracePeriod: duration(
     50_000,
     "how long a node may be unresponsive before it is marked unhealthy",
@@ -87,19 +100,24 @@ export const managerOptions = {
     0.1,
     "failed nodes per second whose pods are evicted while their zone is healthy",
   ),
-  secondaryNodeEvictionRate: rate(
-    0.01,
-    "failed nodes per second whose pods are evicted while their zone is large and unhealthy",
+  secondaryNodeEvictionRate: lenient(
+    rate(0.01, "failed nodes per second whose pods are evicted in a large, unhealthy zone"),
   ),
-  largeClusterSizeThreshold: integer(
-    "N",
-    50,
-    "number of nodes up to which an unhealthy zone evicts no pods",
+  largeClusterSizeThreshold: lenient(
+    integer("N", 50, "an unhealthy zone with at most this many nodes evicts no pods"),
   ),
-  unhealthyZoneThreshold: rate(
-    0.55,
-    "fraction of a zone's nodes, and at least 3, that must be unready for it to be unhealthy",
+  unhealthyZoneThreshold: lenient(
+    rate(0.55, "fraction of a zone's nodes, and at least three, that make it unhealthy by failing"),
   ),
+  maxEndpointsPerSlice: lenient(
+    integer("N", 100, "maximum number of endpoints in an EndpointSlice", [1, 1000]),
+  ),
+  endpointUpdatesBatchPeriod: batchPeriod("pods", "Endpoints"),
+  endpointsliceUpdatesBatchPeriod: batchPeriod("pods", "EndpointSlices"),
+  mirroringEndpointsliceUpdatesBatchPeriod: batchPeriod("mirrored EndpointSlices", "them again"),
+  enableGarbageCollector: bool(true, "delete the objects whose owners are gone"),
+  enableDynamicProvisioning: bool(true, "ask a StorageClass's provisioner for the volumes of PVCs"),
+  concurrentCertificateSyncs: lenient(syncs(5, "certificate")),
   terminatedPodGcThreshold: integer(
     "N",
     12_500,

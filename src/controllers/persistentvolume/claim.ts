@@ -21,6 +21,8 @@ export interface ClaimInput {
   classes: readonly storage.StorageClass[];
   /** The names of the unscheduled pods that use the PVC. */
   unscheduledPods: readonly string[];
+  /** Default: true. */
+  enableDynamicProvisioning?: boolean;
 }
 
 const DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class";
@@ -94,7 +96,13 @@ function syncBoundClaim(
   return bind(claim, volume);
 }
 
-function syncUnboundClaim({ claim, volumes, classes, unscheduledPods }: ClaimInput): Write[] {
+function syncUnboundClaim({
+  claim,
+  volumes,
+  classes,
+  unscheduledPods,
+  enableDynamicProvisioning,
+}: ClaimInput): Write[] {
   const name = storageClassOf(claim);
   const storageClass = classes.find((c) => c.metadata.name === name);
   const delayBinding = isDelayBindingMode(storageClass);
@@ -132,6 +140,7 @@ function syncUnboundClaim({ claim, volumes, classes, unscheduledPods }: ClaimInp
       "FailedBinding",
       "no persistent volumes available for this claim and no storage class is set",
     );
+  if (enableDynamicProvisioning === false) return markPending(claim);
   if (!storageClass)
     return markPending(
       claim,

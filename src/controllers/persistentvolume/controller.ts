@@ -38,7 +38,7 @@ const claimKey = ({ spec: { claimRef } }: core.PersistentVolume): string =>
 
 export function persistentVolumeBinder(
   ctx: ControllerContext,
-  { deleteHostPath }: ManagerSettings,
+  { deleteHostPath, enableDynamicProvisioning }: ManagerSettings,
 ): Controller {
   const sink = ctx.events("persistentvolume-controller");
   const claims = ctx.informers.for(persistentVolumeClaims);
@@ -121,6 +121,7 @@ export function persistentVolumeBinder(
     const requested = claim.spec.volumeName ? volumes.lister.get(claim.spec.volumeName) : undefined;
     const fitting = candidateVolumes(claim, volumes.lister);
     const writes = syncClaim({
+      enableDynamicProvisioning,
       claim,
       volumes: (requested ? [requested, ...fitting] : fitting).map(latest),
       classes: classes.lister.list(),

@@ -67,7 +67,8 @@ export async function translateArgument(
   if (flag === "feature-gates") checkGates(controlPlaneGatesOption.parse(value), draft);
   if (flag === "runtime-config") await checkApis(value, draft);
   const argument = component.name === "proxy" ? withDefaultPort(rawArgument) : rawArgument;
-  const isUnused = flag in component.unused || flag in ignoredProcessFlags;
+  const isIgnoredInCluster = flag in component.managed && !component.managed[flag]!.isRejected;
+  const isUnused = flag in component.unused || flag in ignoredProcessFlags || isIgnoredInCluster;
   await resolveArguments(component, [argument], draft.values, (warning) => {
     if (isNotEnforced(warning)) throw new Error(warning);
     if (isUnused) draft.warn(fieldPath, warning);

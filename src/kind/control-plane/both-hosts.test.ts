@@ -27,6 +27,7 @@ import {
   controllerManagerFromFlags,
 } from "../../components/controller-manager/command-line.ts";
 import { type ComponentDefinition, resolveFlags } from "../../components/model/definition.ts";
+import { processFlags } from "../../components/model/process-flags.ts";
 import {
   schedulerDefinition,
   schedulerFromFlags,
@@ -240,7 +241,9 @@ function wordsWith(name: OpenedName, flag: string, { flags }: AnyCommand, port: 
 for (const { name, command, definition, refused, asCommand, asManifest } of cases)
   test(`each flag of ${name} has the same value, or the same error, in a manifest as in the command`, async () => {
     const port = freePort();
-    const flags = Object.keys(command.flags).filter((flag) => flag !== "version");
+    const flags = Object.keys(command.flags).filter(
+      (flag) => flag !== "version" && !(flag in processFlags),
+    );
     const refusals: string[] = [];
     const opened: string[] = [];
     for (const flag of flags) {
