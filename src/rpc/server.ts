@@ -57,6 +57,8 @@ export interface RpcServerOptions extends RpcOptions {
   /** Checks every request of every protocol first. */
   refusal?: Refusal | undefined;
   tls?: TlsServerOptions;
+  /** Sets SO_REUSEPORT, so that another process can listen on the same port. */
+  reusePort?: boolean | undefined;
   /** Ping idle clients. Default: never. */
   keepalive?: Keepalive;
   /** Timeouts for idle, old and stalled connections. */
@@ -117,6 +119,7 @@ export function createRpcServer(options: RpcServerOptions): RpcServer {
         pings: options.pings ?? {},
         ...options.http2,
         limits: options.limits,
+        reusePort: options.reusePort,
         tls: insecure ? undefined : options.tls,
         keepalive: options.keepalive,
         handshakeFailed: options.handshakeFailed,

@@ -1,6 +1,7 @@
 // `kubun store`: a standalone store with etcd's flags.
 
 import { localDirOfStore } from "../../cluster/model/local-cluster.ts";
+import { anyRefusal } from "../../components/etcd/access.ts";
 import { etcdFlags } from "../../components/etcd/flags.ts";
 import { setUpLog } from "../../components/etcd/logging.ts";
 import { openEtcd } from "../../components/etcd/open.ts";
@@ -12,6 +13,7 @@ import { sdNotify } from "../../platform/linux/systemd.ts";
 import { logger } from "../../platform/log.ts";
 import { VERSION as KUBUN } from "../../platform/version.ts";
 import type { Address } from "../../rpc/model/types.ts";
+import { guardAgainstUpstream } from "../../store/member/upstream-guard.ts";
 import type { Store, StoreOptions } from "../../store/mod.ts";
 import type { ListenError } from "../../store/model/listen-error.ts";
 import { VERSION } from "../../store/model/version.ts";
@@ -45,9 +47,13 @@ async function forLocalCluster(
     local ? [{ unix: local.sockets[role] }] : [];
   return {
     ...options,
-    refusal,
+    refusal: anyRefusal(refusal, options.refusal),
     listen: [...options.listen!, ...socket("client")],
-    peer: { ...options.peer, refusal, listen: [...options.peer!.listen, ...socket("peer")] },
+    peer: {
+      ...options.peer,
+      refusal: anyRefusal(refusal, options.peer?.refusal),
+      listen: [...options.peer!.listen, ...socket("peer")],
+    },
   };
 }
 
@@ -79,7 +85,7 @@ export const storeCommand = (local?: LocalMember): AnyCommand =>
         tls,
       } = await buildEtcdConfig(settings, warnings);
       const hostsApiServer = envtestSharesProcess();
-      setUpLog(values);
+      await setUpLog(values);
       const log = logger("etcd");
       for (const warning of warnings) log.warn(warning);
       const store = await openEtcd(await forLocalCluster(options, local));
@@ -101,6 +107,12 @@ export const storeCommand = (local?: LocalMember): AnyCommand =>
       } catch (error) {
         host?.stop();
         throw toStartupError(error, options);
+      }
+      try {
+        guardAgainstUpstream(options.dataDir);
+      } catch (error) {
+        // A member with a full disk still serves reads.
+        log.error("Failed to mark the data directory as kubun's", error);
       }
       const servers: { stop(): Promise<void> }[] = [];
       try {

@@ -6,6 +6,7 @@ import {
   choice,
   duration,
   integer,
+  lenient,
   list,
   optionalText,
   text,
@@ -72,6 +73,14 @@ const implementedFlags = {
     false,
     "require clients to present a certificate signed by --trusted-ca-file",
   ),
+  "client-crl-file": optionalText("FILE", "revocation list of client certificates"),
+  "client-cert-allowed-hostname": list(
+    "NAMES",
+    [],
+    "host names, one of which a client's certificate must have",
+  ),
+  "host-whitelist": list("NAMES", ["*"], "Host headers that HTTP requests without TLS may have"),
+  "socket-reuse-port": bool(false, "let several processes listen on the ports, with SO_REUSEPORT"),
   "auto-tls": bool(
     false,
     "serve https:// client URLs with a certificate generated at the first start",
@@ -156,6 +165,7 @@ const implementedFlags = {
     false,
     "require peers to present a certificate signed by --peer-trusted-ca-file",
   ),
+  "peer-crl-file": optionalText("FILE", "revocation list of peer certificates"),
   "peer-cert-allowed-cn": list(
     "NAMES",
     [],
@@ -197,6 +207,15 @@ const implementedFlags = {
     ["debug", "info", "warn", "error", "dpanic", "panic", "fatal"],
     "info",
     "minimum log level",
+  ),
+  "log-format": lenient(
+    choice(["console", "json"], "console", "format of the log; console is klog's"),
+  ),
+  "enable-log-rotation": bool(false, "rotate the file in --log-outputs"),
+  "log-rotation-config-json": text(
+    "JSON",
+    "",
+    'limits of that file (default: {"maxsize": 100, "maxage": 0, "maxbackups": 0, "compress": false})',
   ),
   "log-outputs": unsetIfEmpty(
     list("TARGETS", ["default"], "log destinations: stderr, stdout or file paths"),

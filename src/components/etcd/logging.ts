@@ -1,6 +1,12 @@
-// --log-level and --log-outputs.
+// etcd's flags for the level, the format and the destinations of its log.
 import { appendFileSync } from "node:fs";
-import { setLogWriter, setVerbosity } from "../../platform/log.ts";
+import {
+  jsonLogLine,
+  type LogEntry,
+  setLogFormat,
+  setLogWriter,
+  setVerbosity,
+} from "../../platform/log.ts";
 import { parseFlagValue } from "../model/flag-errors.ts";
 import type { EtcdFlagValues } from "./flags.ts";
 
@@ -26,10 +32,34 @@ const streams: Record<string, Write> = {
   stdout: (line) => void process.stdout.write(line),
 };
 
-function outputOf(target: string): Write {
+const MEBIBYTE = 1024 * 1024;
+const DAY = 86_400_000;
+
+/** Opens a file that is rotated by etcd's settings, which are those of Go's lumberjack. */
+async function rotating(path: string, json: string): Promise<Write> {
+  const { LogFile } = await import("../../apiserver/audit/file.ts");
+  const limits = parseFlagValue(
+    "log-rotation-config-json",
+    json,
+    () => JSON.parse(json || "{}") ?? {},
+  );
+  const options = {
+    path,
+    maxSize: (Number(limits.maxsize) || 100) * MEBIBYTE,
+    maxAge: (Number(limits.maxage) || 0) * DAY,
+    maxBackups: Number(limits.maxbackups) || 0,
+    compress: limits.compress === true,
+  };
+  const file = parseFlagValue("log-outputs", path, () => new LogFile(options));
+  return (line) => file.write(line);
+}
+
+async function outputOf(target: string, v: EtcdFlagValues): Promise<Write> {
   const stream = streams[target];
   if (stream) return stream;
-  const append = (line: string) => appendFileSync(target, line);
+  const append: Write = v["enable-log-rotation"]
+    ? await rotating(target, v["log-rotation-config-json"])
+    : (line) => appendFileSync(target, line);
   parseFlagValue("log-outputs", target, () => append(""));
   return (line) => {
     try {
@@ -41,13 +71,23 @@ function outputOf(target: string): Write {
   };
 }
 
+const levelNames = { I: "info", W: "warn", E: "error" } as const;
+
+/** With the keys of etcd's own entries. */
+function jsonLine({ severity, name, level, message, fields }: LogEntry): string {
+  const levelName = level > 0 ? "debug" : levelNames[severity];
+  const ts = new Date().toISOString();
+  return jsonLogLine({ level: levelName, ts, caller: name, msg: message }, fields);
+}
+
 /** Sends the log where the flags say; throws UsageError. */
-export function setUpLog(v: EtcdFlagValues): void {
+export async function setUpLog(v: EtcdFlagValues): Promise<void> {
   const debug = v.debug || v["log-level"] === "debug";
   setVerbosity(debug ? Math.max(DEBUG, v.v) : v.v);
-  const outputs = [...new Set(v["log-outputs"])].map(outputOf);
+  const outputs = await Promise.all([...new Set(v["log-outputs"])].map((to) => outputOf(to, v)));
   const shown = shownLevels[debug ? "debug" : v["log-level"]];
-  setLogWriter((line) => {
-    if (shown.includes(line[0]!)) for (const write of outputs) write(line);
+  if (v["log-format"] === "json") setLogFormat(jsonLine);
+  setLogWriter((line, severity) => {
+    if (shown.includes(severity)) for (const write of outputs) write(line);
   });
 }

@@ -1,5 +1,6 @@
 // Converts the flags to the store's options.
 
+import { join } from "node:path";
 import { duration } from "../../api/options/option.ts";
 import { settingsOf } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
@@ -12,8 +13,10 @@ import {
   parseInitialCluster,
 } from "../../store/membership/bootstrap.ts";
 import type { StoreOptions } from "../../store/mod.ts";
+import { Wal } from "../../store/wal/wal.ts";
 import { parseFlagValue } from "../model/flag-errors.ts";
 import { notEnforced } from "../model/unused-flags.ts";
+import { clientRefusal, peerRefusal } from "./access.ts";
 import { DEFAULT_CLIENT_URL, type EtcdFlagValues } from "./flags.ts";
 import type { Settings } from "./sources.ts";
 import { serverTls, type Tls } from "./tls.ts";
@@ -21,6 +24,7 @@ import { unusedGates } from "./unused.ts";
 import {
   hasWildcardAddress,
   type ListenUrl,
+  leadToSameAddresses,
   listenAddresses,
   parseListenUrls,
   parseUrls,
@@ -61,9 +65,11 @@ export async function buildEtcdConfig(
     listen: listenAddresses("listen-client-urls", clientListenUrls),
     tls: clientListenUrls.some((u) => u.secure) ? tls.server : undefined,
     advertiseClientUrls: clientUrls,
+    refusal: clientRefusal(values),
     timeCalls: values.metrics === "extensive",
     connections: {
       cors: values.cors,
+      reusePort: values["socket-reuse-port"],
       maxConcurrentStreams: values["max-concurrent-streams"],
       minPingInterval: values["grpc-keepalive-min-time"],
       keepaliveInterval: values["grpc-keepalive-interval"] || Number.POSITIVE_INFINITY,
@@ -100,6 +106,15 @@ function clientUrlsOf(
   return [];
 }
 
+function hasLog(walDir: string): boolean {
+  try {
+    return Wal.exists(walDir);
+  } catch {
+    // The start reports a directory that cannot be read.
+    return false;
+  }
+}
+
 /** Derives the cluster's membership from the flags. */
 async function buildClusterOptions(
   v: EtcdFlagValues,
@@ -109,12 +124,16 @@ async function buildClusterOptions(
   const settings = settingsOf(storeOptions, v);
   const { name } = settings;
   const listen = parseListenUrls("listen-peer-urls", v["listen-peer-urls"]);
-  const peerUrls = resolveAdvertiseUrls(v["initial-advertise-peer-urls"], DEFAULT_PEER_URL, listen);
+  let peerUrls = resolveAdvertiseUrls(v["initial-advertise-peer-urls"], DEFAULT_PEER_URL, listen);
   const initialCluster = v["initial-cluster"] ?? peerUrls.map((url) => `${name}=${url}`).join(",");
   parseUrls("initial-advertise-peer-urls", peerUrls);
   try {
     checkTimeouts(settings.heartbeatInterval, settings.electionTimeout);
-    checkInitialCluster(name, peerUrls, parseInitialCluster(initialCluster));
+    const members = parseInitialCluster(initialCluster);
+    const listed = members.get(name);
+    if (listed && (await leadToSameAddresses(listed, peerUrls))) peerUrls = listed;
+    // As in etcd, these flags only matter to a member without data.
+    if (!hasLog(v["wal-dir"] ?? join(dataDir, "wal"))) checkInitialCluster(name, peerUrls, members);
   } catch (error) {
     throw new UsageError((error as Error).message);
   }
@@ -128,6 +147,8 @@ async function buildClusterOptions(
       v["experimental-initial-corrupt-check"] || gates.get("InitialCorruptCheck") === true,
     peer: {
       listen: listenAddresses("listen-peer-urls", listen),
+      refusal: peerRefusal(v),
+      reusePort: v["socket-reuse-port"],
       tls: tls.server,
       clientTls: tls.client,
       allowedCertificates: {

@@ -194,14 +194,7 @@ peer-transport-security:
 });
 
 test("an unimplemented flag is rejected if users may rely on it, and causes a warning if it only tunes", async () => {
-  const refused = [
-    "--client-crl-file x",
-    "--client-cert-allowed-hostname x",
-    "--host-whitelist example.com",
-    "--discovery https://x",
-    "--enable-v2",
-    "--proxy on",
-  ];
+  const refused = ["--discovery https://x", "--discovery-srv x", "--proxy on"];
   for (const line of refused) expect(await refusal(line)).toContain("is not supported: ");
   // etcd's own files and manifests set these to their defaults.
   const silent =

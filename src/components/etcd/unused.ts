@@ -3,7 +3,6 @@ import {
   ignoredBoolean,
   ignoredFlag,
   rejectedFlag,
-  rejectedIfTrue,
   securityRelevant,
   type UnusedFlags,
 } from "../model/unused-flags.ts";
@@ -15,7 +14,6 @@ const NO_V2 = "there is no v2 API";
 const NO_TRACING = "requests are not traced";
 const BATCHED_COMPACTION = "compaction runs in small batches between requests";
 const NO_LEASE_CHECKPOINTS = "lease TTLs restart under a new leader";
-const KLOG_FORMAT_ONLY = "logs are in klog's format";
 
 const tracing = ["", "experimental-"].flatMap((prefix) => [
   [`${prefix}enable-distributed-tracing`, ignoredBoolean(NO_TRACING, "false")] as const,
@@ -35,41 +33,25 @@ export const unusedEtcdFlags: UnusedFlags = {
   "backend-batch-limit": ignoredFlag(NO_BBOLT),
   "backend-bbolt-freelist-type": ignoredFlag(NO_BBOLT),
   "experimental-backend-bbolt-freelist-type": ignoredFlag(NO_BBOLT),
-  "socket-reuse-port": ignoredBoolean("port sharing is not supported", "false"),
   "socket-reuse-address": ignoredBoolean("listeners have SO_REUSEADDR", "true"),
   "raft-read-timeout": ignoredFlag("--election-timeout sets when an idle connection is closed"),
   "raft-write-timeout": ignoredFlag("--election-timeout sets when an idle connection is closed"),
   discovery: rejectedFlag(NO_DISCOVERY),
   "discovery-fallback": ignoredFlag(NO_DISCOVERY, "exit", "proxy"),
-  "discovery-proxy": rejectedFlag(NO_DISCOVERY),
+  "discovery-proxy": ignoredFlag(NO_DISCOVERY),
   "discovery-srv": rejectedFlag(NO_DISCOVERY),
-  "discovery-srv-name": rejectedFlag(NO_DISCOVERY),
+  "discovery-srv-name": ignoredFlag(NO_DISCOVERY),
   "discovery-endpoints": rejectedFlag(NO_DISCOVERY),
   "discovery-token": rejectedFlag(NO_DISCOVERY),
   "pre-vote": ignoredBoolean("pre-vote is always enabled", "true"),
-  "enable-v2": rejectedIfTrue(NO_V2),
+  "enable-v2": ignoredBoolean(`as in etcd 3.6, ${NO_V2}`, "false"),
   "experimental-enable-v2v3": rejectedFlag(NO_V2),
   "v2-deprecation": ignoredFlag(NO_V2, "not-yet", "write-only", "write-only-drop-data", "gone"),
   "client-cert-file": ignoredFlag("the member makes no connections to itself"),
   "client-key-file": ignoredFlag("the member makes no connections to itself"),
-  "client-crl-file": rejectedFlag("certificate revocation lists are not supported"),
-  "peer-crl-file": rejectedFlag("certificate revocation lists are not supported"),
-  "client-cert-allowed-hostname": rejectedFlag(
-    "client certificates are verified only against --trusted-ca-file",
-  ),
-  "host-whitelist": rejectedFlag(
-    "the Host header is not checked; listen on addresses that browsers cannot reach",
-    "*",
-  ),
   "enable-pprof": ignoredBoolean("there is no Go runtime to profile", "false"),
-  logger: ignoredFlag(KLOG_FORMAT_ONLY),
-  "log-format": ignoredFlag(KLOG_FORMAT_ONLY),
+  logger: ignoredFlag("there is one logger; use --log-format"),
   "log-package-levels": ignoredFlag("--log-level applies to the whole process", ""),
-  "enable-log-rotation": ignoredBoolean(
-    "files are appended to; rotate them with copytruncate",
-    "false",
-  ),
-  "log-rotation-config-json": ignoredFlag("files are appended to; rotate them with copytruncate"),
   "disable-log-sampling": ignoredBoolean("logs are not sampled", "true"),
   proxy: rejectedFlag("proxy mode is not supported", "off"),
   "proxy-failure-wait": ignoredFlag("proxy mode is not supported"),

@@ -114,3 +114,29 @@ export function resolveAdvertiseUrls(
   const host = defaultHost();
   return host ? [`${new URL(fallback).protocol}//${host}:${first.port}`] : urls;
 }
+
+/**
+ * Whether two lists of URLs are the same once their host names are resolved. A member of a
+ * StatefulSet is listed by its DNS name, and advertises its IP address.
+ */
+export async function leadToSameAddresses(
+  a: readonly string[],
+  b: readonly string[],
+): Promise<boolean> {
+  if (a.length !== b.length) return false;
+  if (a.every((url) => b.includes(url))) return true;
+  const { lookup } = await import("node:dns/promises");
+  const resolve = async (url: string): Promise<string[]> => {
+    const { protocol, hostname, port } = new URL(url);
+    // A name that cannot be resolved equals only itself.
+    const found = await lookup(hostname.replace(/^\[|\]$/g, ""), { all: true }).catch(() => [
+      { address: hostname },
+    ]);
+    return found.map(({ address }) => `${protocol} ${address} ${port}`);
+  };
+  const left = await Promise.all(a.map(resolve));
+  const right = await Promise.all(b.map(resolve));
+  const isCovered = (some: string[][], others: string[][]): boolean =>
+    some.every((addresses) => addresses.some((address) => others.flat().includes(address)));
+  return isCovered(left, right) && isCovered(right, left);
+}

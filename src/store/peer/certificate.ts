@@ -17,7 +17,7 @@ export interface AllowedCertificates {
 /** Caches the result per connection, whose calls all share one certificate buffer. */
 const verdictCache = new WeakMap<Uint8Array, boolean>();
 
-function isAllowed(der: Uint8Array, { commonNames, hosts }: AllowedCertificates): boolean {
+export function isAllowed(der: Uint8Array, { commonNames, hosts }: AllowedCertificates): boolean {
   const certificate = new X509Certificate(der);
   if (commonNames.length > 0 && !commonNames.includes(subjectOf(der).commonName)) return false;
   const matchesHost = (host: string) =>

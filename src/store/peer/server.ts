@@ -52,7 +52,7 @@ const MAX_MESSAGE = 512 * 1024 * 1024;
 
 export async function servePeers(
   host: PeerHost,
-  { listen, tls, allowedCertificates, refusal }: PeerOptions,
+  { listen, tls, allowedCertificates, refusal, reusePort }: PeerOptions,
 ): Promise<RpcListener[]> {
   const check = (context: HandlerContext) => {
     checkCertificate(context, allowedCertificates);
@@ -184,6 +184,7 @@ export async function servePeers(
     clock: host.clock,
     tls,
     refusal,
+    reusePort,
     pings,
     maxReceiveSize: MAX_MESSAGE,
     handshakeFailed: logRejectedConnection,

@@ -35,6 +35,7 @@ export interface PeerOptions {
   readonly clientTls?: TlsClientOptions;
   /** The names that peer certificates must have. Any are allowed by default. */
   readonly allowedCertificates?: AllowedCertificates;
+  readonly reusePort?: boolean;
   readonly refusal?: Refusal | undefined;
 }
 

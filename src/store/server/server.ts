@@ -48,6 +48,7 @@ export interface EtcdServerOptions extends Pick<StoreSettings, ServerSetting> {
 export interface ClientConnections {
   /** The allowed CORS origins. Default: all, as in etcd. */
   cors?: readonly string[];
+  reusePort?: boolean;
   /** Per connection. Unlimited by default. */
   maxConcurrentStreams?: number;
   /** A client that pings more often is disconnected. Default 5 000. */
@@ -123,6 +124,7 @@ export async function serveEtcd(
     ].map((s) => withStartupGate(s, gate)),
     tls: options.tls,
     refusal: options.refusal,
+    reusePort: connections.reusePort,
     async reflection(call) {
       await gate.pass();
       if (context.authenticator.enabled)

@@ -1,6 +1,8 @@
 // `kubun store snapshot restore`: imports an etcd snapshot, with etcdutl's flags.
+
 import { DEFAULT_PEER_URL } from "../../../store/member/cluster-options.ts";
 import { storeOptions } from "../../../store/member/settings.ts";
+import { guardAgainstUpstream } from "../../../store/member/upstream-guard.ts";
 import { BootstrapError } from "../../../store/membership/bootstrap.ts";
 import { bool, command, integer, list, optionalText, text, UsageError } from "../../model/flags.ts";
 import { requireFileArgument, toFileUsageError } from "./arguments.ts";
@@ -69,6 +71,7 @@ export default command({
         bumpRevision: values["bump-revision"],
         skipHashCheck: values["skip-hash-check"],
       });
+      guardAgainstUpstream(dataDir);
       const ids = `cluster ${restored.clusterId.toString(16)}, member ${restored.memberId.toString(16)}`;
       process.stdout.write(
         `Restored ${restored.keys} keys at revision ${restored.revision} to ${dataDir} (${ids})\n`,

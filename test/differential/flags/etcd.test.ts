@@ -1,0 +1,210 @@
+// The effects of etcd's flags, with Debian's etcd and kubun's.
+//
+// @reads src/components/etcd/ src/store/member/upstream-guard.ts
+import { describe, expect, setDefaultTimeout, test } from "bun:test";
+import { X509Certificate } from "node:crypto";
+import { existsSync, readdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { issueCertificate, type KeyPair } from "../../../src/platform/crypto/certificate.ts";
+import { mustRun, run } from "../../../src/platform/process.ts";
+import { etcdctlEnv } from "../../../src/testing/etcd.ts";
+import { executable } from "../../../src/testing/executable.ts";
+import { lacks } from "../../../src/testing/needs.ts";
+import { freePorts } from "../../../src/testing/ports.ts";
+import { DEADLINE, eventually } from "../../../src/testing/until.ts";
+import { codeOf, type RequestOptions, type Side, sides, Workspace } from "./programs.ts";
+
+setDefaultTimeout(2 * DEADLINE);
+
+const validity = {
+  notBefore: new Date(Date.now() - 60_000),
+  notAfter: new Date(Date.now() + 7.2e6),
+};
+const ca = issueCertificate({ commonName: "ca", isCa: true, ...validity });
+const issue = (name: string): KeyPair =>
+  issueCertificate(
+    {
+      commonName: name,
+      usages: ["serverAuth", "clientAuth"],
+      hosts: [name, "127.0.0.1"],
+      ...validity,
+    },
+    ca,
+  );
+
+function member(side: Side, space: Workspace, scheme = "http", ports = freePorts(3)) {
+  const [client, peer] = ports.map((port) => `${scheme}://127.0.0.1:${port}`) as [string, string];
+  const metrics = `http://127.0.0.1:${ports[2]}`;
+  const dir = join(space.dir, `data-${ports[2]}`);
+  const command = [
+    ...(side === "upstream" ? ["etcd"] : [executable, "etcd"]),
+    ...[`--data-dir=${dir}`, `--listen-metrics-urls=${metrics}`],
+    ...[`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`],
+    ...[`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`],
+    `--initial-cluster=default=${peer}`,
+  ];
+  const start = (...flags: string[]) => space.start([...command, ...flags], `${metrics}/health`);
+  return { client, peer, dir, command, start };
+}
+
+/** Upstream ends the connection of a refused client, and kubun answers 403. */
+const isServed = (url: string, options: RequestOptions): Promise<boolean> =>
+  codeOf(url, options).then(
+    (code) => code !== 403 && code !== 421,
+    () => false,
+  );
+
+async function revocationList(space: Workspace, revoked: KeyPair): Promise<string> {
+  const { serialNumber } = new X509Certificate(revoked.cert);
+  const index = space.file(
+    "index",
+    `R\t491231000000Z\t200101000000Z\t${serialNumber}\tunknown\t/CN=a\n`,
+  );
+  const config = space.file(
+    "openssl.cnf",
+    `[ca]\ndefault_ca=a\n[a]\ndatabase=${index}\ndefault_md=sha256\n`,
+  );
+  const [cert, key] = space.pair("ca", ca);
+  const sign = ["-config", config, "-cert", cert, "-keyfile", key, "-crldays", "1"];
+  return space.file("crl", await mustRun(["openssl", "ca", "-gencrl", ...sign]));
+}
+
+function tlsFlags(space: Workspace): string[] {
+  const [cert, key] = space.pair("member", issue("member"));
+  const trusted = space.file("ca.crt", ca.cert);
+  return ["", "peer-"].flatMap((prefix) => [
+    ...[`--${prefix}cert-file=${cert}`, `--${prefix}key-file=${key}`],
+    ...[`--${prefix}trusted-ca-file=${trusted}`, `--${prefix}client-cert-auth`],
+  ]);
+}
+
+for (const side of sides)
+  describe.skipIf(lacks("etcd", "etcdctl", "openssl"))(side, () => {
+    test("--wal-dir= is unset, and --initial-cluster may name the advertised address", async () => {
+      await using space = new Workspace();
+      const { peer, client, start } = member(side, space);
+      const named = peer.replace("127.0.0.1", "localhost");
+      await start(
+        "--wal-dir=",
+        "--discovery-srv=",
+        "--enable-v2",
+        `--initial-cluster=default=${named}`,
+      );
+      const list = ["etcdctl", `--endpoints=${client}`, "member", "list"];
+      expect(await mustRun(list, { env: { ...process.env, ...etcdctlEnv } })).toContain(named);
+    });
+
+    test("a member with data ignores --initial-cluster", async () => {
+      await using space = new Workspace();
+      const { start } = member(side, space);
+      await (await start()).end("SIGTERM");
+      expect((await start("--initial-cluster=default=http://127.0.0.1:1")).running).toBe(true);
+    });
+
+    test("--client-crl-file and --peer-crl-file refuse a revoked certificate", async () => {
+      await using space = new Workspace();
+      const { client, peer, start } = member(side, space, "https");
+      const revoked = issue("revoked");
+      const list = await revocationList(space, revoked);
+      await start(...tlsFlags(space), `--client-crl-file=${list}`, `--peer-crl-file=${list}`);
+      const valid = issue("valid");
+      for (const url of [`${client}/version`, `${peer}/version`])
+        expect([
+          await isServed(url, { client: valid }),
+          await isServed(url, { client: revoked }),
+        ]).toEqual([true, false]);
+      await revocationList(space, valid);
+      expect(await isServed(`${client}/version`, { client: valid })).toBe(false);
+      rmSync(list);
+      expect(await isServed(`${client}/version`, { client: issue("third") })).toBe(false);
+    });
+
+    test("--client-cert-allowed-hostname admits only that name", async () => {
+      await using space = new Workspace();
+      const { client, start } = member(side, space, "https");
+      await start(...tlsFlags(space), "--client-cert-allowed-hostname=member");
+      const served = (name: string) => isServed(`${client}/version`, { client: issue(name) });
+      expect([await served("member"), await served("other")]).toEqual([true, false]);
+    });
+
+    test("--host-whitelist checks HTTP requests, but not gRPC", async () => {
+      await using space = new Workspace();
+      const { client, start } = member(side, space);
+      await start("--host-whitelist=a.test");
+      const served = (host: string) => isServed(`${client}/version`, { headers: { host } });
+      expect([await served("a.test:1"), await served("b.test")]).toEqual([true, false]);
+      const put = ["etcdctl", `--endpoints=${client}`, "put", "a", "b"];
+      expect(await mustRun(put, { env: { ...process.env, ...etcdctlEnv } })).toContain("OK");
+    });
+  });
+
+describe("flags that Debian's etcd 3.4 lacks", () => {
+  test("--log-format=json writes etcd's keys", async () => {
+    await using space = new Workspace();
+    const started = await member("kubun", space).start("--log-format=json");
+    await eventually(() => {
+      const entries = started
+        .log()
+        .trim()
+        .split("\n")
+        .map((line) => JSON.parse(line));
+      const ready = {
+        level: "info",
+        msg: "ready to serve client requests",
+        ts: expect.any(String),
+      };
+      expect(entries).toContainEqual(expect.objectContaining(ready));
+    });
+  });
+
+  test("--enable-log-rotation rotates the file at its size", async () => {
+    await using space = new Workspace();
+    const log = space.file("etcd.log", "x".repeat(1024 * 1024));
+    const limits = '--log-rotation-config-json={"maxsize": 1}';
+    await member("kubun", space).start(`--log-outputs=${log}`, "--enable-log-rotation", limits);
+    await eventually(() =>
+      expect(readdirSync(space.dir).filter((name) => /^etcd-.*log$/.test(name))).toHaveLength(1),
+    );
+  });
+
+  test("--socket-reuse-port lets a second member listen", async () => {
+    await using space = new Workspace();
+    const [client, peer, ...metrics] = freePorts(4) as [number, number, ...number[]];
+    for (const port of metrics) {
+      const started = await member("kubun", space, "http", [client, peer, port]).start(
+        "--socket-reuse-port",
+      );
+      expect(started.running).toBe(true);
+    }
+  });
+});
+
+test.skipIf(lacks("etcd", "etcdctl"))(
+  "upstream's etcd does not start on kubun's data, which stays usable",
+  async () => {
+    await using space = new Workspace();
+    const ports = freePorts(3);
+    const ours = member("kubun", space, "http", ports);
+    const etcdctl = (...words: string[]) =>
+      mustRun(["etcdctl", `--endpoints=${ours.client}`, ...words], {
+        env: { ...process.env, ...etcdctlEnv },
+      });
+    const first = await ours.start();
+    await etcdctl("put", "a", "kept");
+    const snapshot = join(space.dir, "snapshot");
+    await etcdctl("snapshot", "save", snapshot);
+    await first.end("SIGKILL");
+    const restored = join(space.dir, "restored");
+    await mustRun([executable, "etcd", "snapshot", "restore", snapshot, `--data-dir=${restored}`]);
+
+    for (const dir of [ours.dir, restored]) {
+      const { code } = await run([
+        ...member("upstream", space, "http", ports).command,
+        `--data-dir=${dir}`,
+      ]);
+      expect([code, existsSync(join(dir, "member"))]).toEqual([1, false]);
+    }
+    await ours.start();
+    expect(await etcdctl("get", "a")).toContain("kept");
+  },
+);
