@@ -11,6 +11,7 @@ import { NftTable } from "../network/table.ts";
 import { keepingAffinity } from "./affinity.ts";
 import { UdpChanges } from "./conntrack.ts";
 import { familySyntax, networksOf } from "./family.ts";
+import { localDetector } from "./local-traffic.ts";
 import { serviceFragment } from "./rules.ts";
 import { type ServicePort, servicePorts } from "./service-ports.ts";
 import type { LoadBalancing } from "./settings.ts";
@@ -19,6 +20,7 @@ import {
   localNetworksFragment,
   type NftLimits,
   networksFragment,
+  nodePodNetworksFragment,
   nodePortsFragment,
   podNetworksFragment,
   proxyBase,
@@ -45,6 +47,7 @@ const MAX_LISTED_ELEMENTS = 30_000;
 const NETWORKS = ":networks";
 const LOCAL_NETWORKS = ":local";
 const POD_NETWORKS = ":pods";
+const NODE_PODS = ":node-pods";
 const NODE_PORTS = ":nodeports";
 
 export interface FamilyTableOptions extends Omit<TableOptions, "family"> {
@@ -112,6 +115,8 @@ export class FamilyTable {
     const fragment = networksFragment(this.family, networks);
     if (fragment.elements!.size > 0) this.#needed = true;
     this.#table.set(NETWORKS, fragment);
+    if (this.#options.localTraffic?.detectLocalMode === "NodeCIDR")
+      this.#table.set(NODE_PODS, nodePodNetworksFragment(this.family, networks.nodePodCidrs ?? []));
   }
 
   /** Sets the CIDRs that hold pods besides `podCidrs`. */
@@ -173,6 +178,7 @@ export class FamilyTable {
     const context = {
       family: this.family,
       hasPodCidrs: podCidrs.length > 0,
+      detector: localDetector(familySyntax[this.family].ip, this.#options.localTraffic),
       hostCidrs,
       chainPerService,
       missingExpressions,

@@ -73,6 +73,7 @@ export class NftablesProxier implements Proxier {
       name,
       podCidrs,
       podLinks: options.podLinks,
+      localTraffic: options,
       hostCidrs,
       ...(masqueradeCidrs ? { masqueradeCidrs } : {}),
       localhostNodePorts: this.#routesLocalhost,

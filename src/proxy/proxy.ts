@@ -25,6 +25,7 @@ import type { HttpServer } from "../platform/runtime/serve-http.ts";
 import { backoffDelay } from "../platform/time/backoff.ts";
 import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
 import { TokenBucket } from "../platform/time/token-bucket.ts";
+import { applyConntrackSettings } from "./conntrack-sysctls.ts";
 import { deleteTables } from "./family-table.ts";
 import { HealthChecks, healthCheckHosts, healthCheckOf } from "./health-checks.ts";
 import { annotationError } from "./load-balancing.ts";
@@ -41,7 +42,7 @@ import {
   serveStatus,
 } from "./status.ts";
 import { SyncHealth } from "./sync-health.ts";
-import type { LocalNode } from "./topology.ts";
+import { type LocalNode, nodeIPsOf } from "./topology.ts";
 import { cleanUpUserspace } from "./userspace-cleanup.ts";
 import { UserspaceProxier } from "./userspace-proxier.ts";
 
@@ -72,6 +73,8 @@ export interface ProxyOptions extends NetworkOptions, Partial<ProxySettings> {
   portClaims?: Pick<PortClaims, "claim">;
   /** Where to serve health checks and metrics. Addresses that are in use are skipped. */
   status?: StatusAddresses;
+  /** False leaves NodePorts on 127.0.0.1 unserved, although `setSysctl` is given. */
+  usesLocalhost?: boolean;
   /** What /flagz shows; by default the settings. */
   flags?: FlagValues;
   clock?: Clock;
@@ -108,6 +111,7 @@ export class KubeProxy implements Component, ProxyStatus {
   readonly #sharedPorts: SharedPorts | undefined;
   #conflictTimer: Timer | undefined;
   #localNode: LocalNode;
+  #podCidrs: readonly string[] = [];
   #isNodeTerminating = false;
   #status: readonly HttpServer[] = [];
   readonly #dirty = new Set<string>();
@@ -172,6 +176,7 @@ export class KubeProxy implements Component, ProxyStatus {
     this.mode = options.mode ?? "nftables";
     this.#proxier = new proxiers[this.mode]({
       ...this.#options,
+      ...(options.usesLocalhost === false && { setSysctl: undefined }),
       gates: this.componentInfo.gates,
       loop: {
         count: () => this.#syncCount,
@@ -240,6 +245,8 @@ export class KubeProxy implements Component, ProxyStatus {
     if (this.#notReadyReason) throw new Error(this.#notReadyReason);
     if (this.#stop.signal.aborted) return;
     this.#proxier.start();
+    const { setSysctl } = this.#options;
+    if (setSysctl) applyConntrackSettings(this.#options, setSysctl, this.#log);
     this.#scheduleResync();
   }
 
@@ -274,10 +281,13 @@ export class KubeProxy implements Component, ProxyStatus {
   /** The node's zone affects topology hints, and its addresses affect loadBalancerSourceRanges. */
   #onNodeChange(node: coreV1.Node): void {
     this.#isNodeTerminating = isNodeTerminating(node);
-    const { metadata, status } = node;
-    const addresses = (status?.addresses ?? [])
-      .filter((a) => a.type === "InternalIP")
-      .map((a) => a.address);
+    const { metadata, spec } = node;
+    const addresses = nodeIPsOf(node, this.#options.bindAddress);
+    const podCidrs = spec?.podCIDRs ?? [];
+    if (this.#options.detectLocalMode === "NodeCIDR" && podCidrs.join() !== this.#podCidrs.join()) {
+      this.#podCidrs = podCidrs;
+      this.#networksChanged();
+    }
     const localNode = {
       node: this.#options.nodeName,
       zone: metadata.labels?.[ZONE_LABEL],
@@ -297,7 +307,11 @@ export class KubeProxy implements Component, ProxyStatus {
       ...cidrObjects.flatMap((c) => c.spec?.cidrs ?? []),
     ];
     this.#proxier.setNetworks(
-      { serviceCidrs: cidrs, hostRoutedCidrs: this.#hostRoutedCidrs },
+      {
+        serviceCidrs: cidrs,
+        hostRoutedCidrs: this.#hostRoutedCidrs,
+        ...(this.#podCidrs.length > 0 && { nodePodCidrs: this.#podCidrs }),
+      },
       this.#localNode.addresses,
     );
     this.#requestSync();

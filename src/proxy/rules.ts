@@ -7,6 +7,7 @@ import type { OptionalExpression } from "../network/nft-expressions.ts";
 import type { NftFragment } from "../network/table.ts";
 import { familySyntax, hostPort } from "./family.ts";
 import { hashFor, randomExpression, slotExpression } from "./load-balancing.ts";
+import type { LocalDetector } from "./local-traffic.ts";
 import {
   type Endpoint,
   externalEndpoints,
@@ -24,6 +25,8 @@ export interface RuleContext {
   family: Family;
   /** Whether the table has the set of pod CIDRs. */
   hasPodCidrs: boolean;
+  /** Replaces that set as the way to recognize pods. */
+  detector?: LocalDetector | undefined;
   /** The CIDRs in the pod-networks set that contain worker nodes instead of pods. */
   hostCidrs?: readonly string[];
   /** Gives each Service its own chain, for old nft versions. See `TableOptions.chainPerService`. */
@@ -97,6 +100,7 @@ function addPort(
   {
     family,
     hasPodCidrs,
+    detector,
     hostCidrs = [],
     chainPerService,
     missingExpressions = [],
@@ -250,9 +254,14 @@ function addPort(
   } else if (p.cluster.length > 0 || (p.externalPolicyLocal && p.local.length > 0)) {
     const rules: string[] = [];
     // Pods keep their addresses.
-    if ((p.externalPolicyLocal || p.isGateway) && hasPodCidrs && p.cluster.length > 0) {
+    if (
+      (p.externalPolicyLocal || p.isGateway) &&
+      (detector || hasPodCidrs) &&
+      p.cluster.length > 0
+    ) {
       const excludeHosts = hostCidrs.map((cidr) => `${proto} saddr != ${cidr} `).join("");
-      rules.push(`${proto} saddr @pod-networks ${excludeHosts}goto ${clusterChain}`);
+      const fromPod = detector?.fromPod ?? `${proto} saddr @pod-networks`;
+      rules.push(`${fromPod} ${excludeHosts}goto ${clusterChain}`);
     }
     if (!p.externalPolicyLocal) rules.push("jump mark-for-masquerade", `goto ${clusterChain}`);
     else {

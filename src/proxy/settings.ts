@@ -1,7 +1,11 @@
 // The options of kube-proxy, with upstream's names and defaults.
+
 import { kubernetesVersion, nodeGatesOption } from "../api/features/option.ts";
-import { choice, duration, list } from "../api/options/option.ts";
+import { choice, duration, lenient, list, text } from "../api/options/option.ts";
+import { parseAddress } from "../api/rules/ip.ts";
 import { rateLimitOptions } from "../client/rate-limit.ts";
+import { conntrackOptions } from "./conntrack-settings.ts";
+import { localTrafficOptions } from "./local-traffic.ts";
 import { parseNodePortAddresses } from "./node-port-addresses.ts";
 
 export const LOAD_BALANCING_ANNOTATION = "kubun.dev/load-balancing";
@@ -24,6 +28,15 @@ export const proxyOptions = {
   ),
   nftablesMinSyncPeriod: duration(100, "minimum interval between updates of the nftables table"),
   serviceLoadBalancing,
+  ...localTrafficOptions,
+  ...conntrackOptions,
+  bindAddress: lenient({
+    ...text("IP", "0.0.0.0", "the node's primary IP address, in place of that in its Node object"),
+    parse(address) {
+      if (!parseAddress(address)) throw new Error("must be an IP address");
+      return address;
+    },
+  }),
   nodeportAddresses: {
     ...list(
       "CIDR,…",

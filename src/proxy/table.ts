@@ -1,5 +1,6 @@
 // The base of the proxy's nftables table: the sets, maps and chains that do not depend on Services.
 
+import { withDefaults } from "../api/options/settings.ts";
 import type { Family } from "../api/rules/ip.ts";
 import { hashes, slotCount } from "../network/maglev/maglev.ts";
 import { LOOPBACK_GUARD } from "../network/mirrored-loopback.ts";
@@ -8,6 +9,12 @@ import { withoutOverlaps } from "../network/route-sets.ts";
 import type { NftBase, NftFragment } from "../network/table.ts";
 import { familySyntax } from "./family.ts";
 import { randomExpression, slotExpression } from "./load-balancing.ts";
+import {
+  type LocalTrafficSettings,
+  localDetector,
+  localTrafficOptions,
+  NODE_POD_NETWORKS,
+} from "./local-traffic.ts";
 import { mirroredChains } from "./mirrored.ts";
 import { hashChain, localMatch, MAX_MAP_ENDPOINTS, randomChain } from "./rules.ts";
 
@@ -21,6 +28,8 @@ export interface TableOptions {
   hostCidrs?: readonly string[];
   /** See `NetworkOptions.podLinks`. */
   podLinks?: string | undefined;
+  /** Default: those of `localTrafficOptions`. */
+  localTraffic?: LocalTrafficSettings;
   /**
    * Serve NodePorts on 127.0.0.0/8 too, which needs net.ipv4.conf.all.route_localnet. Ignored for
    * IPv6, which has no such sysctl.
@@ -56,8 +65,20 @@ export function needsChainPerService(version: string): boolean {
   return major === 0 || (major === 1 && minor === 0 && patch! < 6);
 }
 
-/** The packet mark that requests masquerading, as in upstream's kube-proxy. */
-const MASQUERADE_MARK = "0x4000";
+/** Matches the clients of cluster IPs that are masqueraded. Undefined if none are. */
+function masqueradedClients({
+  family,
+  podCidrs,
+  podLinks,
+  localTraffic,
+}: TableOptions): string | undefined {
+  const { ip } = familySyntax[family];
+  if (localTraffic?.masqueradeAll) return "";
+  const detector = localDetector(ip, localTraffic);
+  if (detector) return `${detector.notFromPod} `;
+  if (podCidrs.length === 0) return undefined;
+  return `${ip} saddr != @pod-networks ${podLinks ? `iifname != "${podLinks}" ` : ""}`;
+}
 
 export interface ServiceNetworks {
   /** Traffic to unallocated addresses in these CIDRs is rejected, and never leaves the node. */
@@ -66,6 +87,8 @@ export interface ServiceNetworks {
    * CIDRs for which the host has its own route. Their unallocated addresses are routed normally.
    */
   hostRoutedCidrs: readonly string[];
+  /** The pod CIDRs of this node's Node object. */
+  nodePodCidrs?: readonly string[];
 }
 
 /** The set elements for the Service CIDRs and host routes. */
@@ -95,6 +118,16 @@ export const nodePortsFragment = (family: Family, networks: readonly string[]): 
 export const podNetworksFragment = (family: Family, networks: readonly string[]): NftFragment => ({
   elements: new Map(
     withoutOverlaps(family, networks).map((network) => [`pod-networks ${network}`, ""]),
+  ),
+});
+
+/** The set elements for the node's own pod CIDRs. Requires a table in the mode NodeCIDR. */
+export const nodePodNetworksFragment = (
+  family: Family,
+  networks: readonly string[],
+): NftFragment => ({
+  elements: new Map(
+    withoutOverlaps(family, networks).map((network) => [`${NODE_POD_NETWORKS} ${network}`, ""]),
   ),
 });
 
@@ -138,7 +171,12 @@ export function proxyBase(options: TableOptions): NftBase {
   } = options;
   const { ip, address, loopback, noMasquerade, unreachable } = familySyntax[family];
   const onLoopback = localhostNodePorts && family === "IPv4";
-  const notFromPod = options.podLinks ? `iifname != "${options.podLinks}" ` : "";
+  const { iptablesMasqueradeBit, detectLocalMode } = withDefaults(
+    localTrafficOptions,
+    options.localTraffic ?? {},
+  );
+  const mark = `0x${(2 ** iptablesMasqueradeBit).toString(16)}`;
+  const clients = masqueradedClients(options);
   const masqueradeSet = `{ ${masqueradeCidrs.join(", ")} }`;
   const missing = options.missingExpressions ?? [];
   const serviceKey = `${ip} daddr . meta l4proto . th dport`;
@@ -157,6 +195,9 @@ export function proxyBase(options: TableOptions): NftBase {
       // Pairs each endpoint with itself, to match a pod that reaches itself through a Service.
       hairpins: `{ type ${address} . ${address}; }`,
       "pod-networks": `{ type ${address}; flags interval; }`,
+      ...(detectLocalMode === "NodeCIDR" && {
+        [NODE_POD_NETWORKS]: `{ type ${address}; flags interval; }`,
+      }),
       ...(limitsNodePorts ? { "nodeport-networks": `{ type ${address}; flags interval; }` } : {}),
       ...(missing.includes("fib")
         ? { "local-networks": `{ type ${address}; flags interval; }` }
@@ -174,7 +215,7 @@ export function proxyBase(options: TableOptions): NftBase {
       "no-endpoint-nodeports": "{ type inet_proto . inet_service : verdict; }",
     },
     chains: [
-      { name: "mark-for-masquerade", rules: [`meta mark set meta mark or ${MASQUERADE_MARK}`] },
+      { name: "mark-for-masquerade", rules: [`meta mark set meta mark or ${mark}`] },
       // The endpoints map is keyed by address, protocol, port and endpoint index.
       ...Array.from({ length: chainPerService ? 0 : MAX_MAP_ENDPOINTS }, (_, i) => ({
         name: randomChain(i + 1),
@@ -190,10 +231,8 @@ export function proxyBase(options: TableOptions): NftBase {
         rules: [
           // Masquerade clients outside the pod network, so that replies return through this node,
           // which reverses the DNAT.
-          ...(podCidrs.length > 0
-            ? [
-                `${ip} daddr @cluster-ips ${ip} saddr != @pod-networks ${notFromPod}jump mark-for-masquerade`,
-              ]
+          ...(clients !== undefined
+            ? [`${ip} daddr @cluster-ips ${clients}jump mark-for-masquerade`]
             : []),
           `${ip} daddr . meta l4proto . th dport vmap @service-ips`,
           `${nodePorts} @service-nodeports`,
@@ -210,7 +249,7 @@ export function proxyBase(options: TableOptions): NftBase {
         hook: "nat hook postrouting priority srcnat",
         rules: [
           // A VPN's own mark may have this bit too, as wg-quick's 0xca6c has.
-          `ct status dnat meta mark & ${MASQUERADE_MARK} == ${MASQUERADE_MARK} meta mark set meta mark xor ${MASQUERADE_MARK} masquerade fully-random`,
+          `ct status dnat meta mark & ${mark} == ${mark} meta mark set meta mark xor ${mark} masquerade fully-random`,
           `ct status dnat ${ip} saddr . ${ip} daddr @hairpins masquerade fully-random`,
           // The CNI plugin leaves the masquerading of pod egress to the proxy.
           ...(masqueradeCidrs.length > 0

@@ -1,4 +1,5 @@
 // Filters endpoints by their topology hints (k8s.io/kubernetes/pkg/proxy/topology.go).
+import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 
 /** The node on which the proxy runs. */
@@ -32,4 +33,13 @@ export function filterByHints<E extends Hinted>(
     if (sameZone.length > 0) return sameZone;
   }
   return ready;
+}
+
+/** A node's InternalIPs. A `bindAddress` other than the wildcard replaces those of its family. */
+export function nodeIPsOf({ status }: coreV1.Node, bindAddress: string): string[] {
+  const internal = (status?.addresses ?? [])
+    .filter(({ type }) => type === "InternalIP")
+    .map(({ address }) => address);
+  if (bindAddress === "0.0.0.0" || bindAddress === "::") return internal;
+  return [bindAddress, ...internal.filter((ip) => ip.includes(":") !== bindAddress.includes(":"))];
 }

@@ -78,7 +78,7 @@ test.each<[Partial<ClusterSpec>, string]>([
   [{ kubeletConfig: { maxPods: "many" } }, 'maxPods in kubelet.config: invalid value "many": must'],
   [{ kubeletConfig: { cgroupRoot: "/a" } }, "--cgroup-root=/a is not supported"],
   [{ kubeletConfig: {}, kubeletArgs: ["config=a.yaml"] }, "use either that or a file"],
-  [{ proxyArgs: ["proxy-mode=ipvs"] }, "proxy.args: invalid value"],
+  [{ proxyArgs: ["proxy-mode=kernelspace"] }, "proxy.args: invalid value"],
 ])("%j is refused before anything starts", async (settings, message) => {
   await expect(checkArguments(specOf(settings), root)).rejects.toThrow(message);
 });

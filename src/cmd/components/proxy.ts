@@ -9,22 +9,26 @@ import { releaseHostSettings, setSysctlFor } from "../../cluster/machine/machine
 import { needsRoot } from "../../cluster/model/sudo.ts";
 import { parseFlagValue } from "../../components/model/flag-errors.ts";
 import { clusterTransport } from "../../components/model/server-config.ts";
-import { hostAndPort, proxyFlags, proxyOverridesOf } from "../../components/proxy/flags.ts";
+import { listenAddressOf, proxyFlags, proxyOverridesOf } from "../../components/proxy/flags.ts";
+import { leftoverRulesWarning } from "../../components/proxy/leftovers.ts";
+import { modeNotice, servedMode } from "../../components/proxy/mode-flags.ts";
 import { openProxy } from "../../components/proxy/open.ts";
 import { proxyConfig, unusedProxyFlags } from "../../components/proxy/upstream.ts";
-import { setVerbosity } from "../../platform/log.ts";
-import { lowerOomScore, oomScores } from "../../platform/runtime/oom-score.ts";
+import { logger, setVerbosity } from "../../platform/log.ts";
+import { oomScores, setOomScore } from "../../platform/runtime/oom-score.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
 import { proxyOptions } from "../../proxy/settings.ts";
 import { sessionDirOf } from "../../proxy/userspace-names.ts";
-import { type AnyCommand, bool, list, text, verbosity } from "../model/flags.ts";
+import { type AnyCommand, bool, integer, list, text, verbosity } from "../model/flags.ts";
 import { clientFlags, hostnameOverride } from "../model/shared-flags.ts";
 import { componentCommand } from "./component-command.ts";
 import { runWithHealth } from "./run-component.ts";
 
+const anyHost = {};
+
 /** @param host what a node of a local cluster knows about its host */
 export const proxyCommand = (
-  host: Pick<ProxyOptions, "hostCidrs" | "nodeCidrs" | "podLinks" | "setSysctl"> = {},
+  host: Pick<ProxyOptions, "hostCidrs" | "nodeCidrs" | "podLinks" | "setSysctl"> = anyHost,
 ): AnyCommand =>
   componentCommand({
     name: "proxy",
@@ -49,12 +53,20 @@ export const proxyCommand = (
       ),
       ...proxyFlags.flags,
       cleanup: bool(false, "remove kube-proxy's nftables tables and routes, and exit"),
+      "init-only": bool(false, "apply the conntrack flags, and exit"),
+      "oom-score-adj": integer(
+        "N",
+        oomScores.node,
+        "OOM score adjustment of this process",
+        [-1000, 1000],
+      ),
+      "bind-address-hard-fail": bool(true, "exit if the port of /metrics or /healthz is in use"),
       v: verbosity,
     },
     settings: proxyOptions,
     unused: unusedProxyFlags,
     config: proxyConfig,
-    async run(o, _args, _given, flags) {
+    async run(o, _args, given, flags) {
       setVerbosity(o.v);
       const settings = settingsOf(proxyOptions, o);
       const overrides = proxyOverridesOf(o, settings);
@@ -68,7 +80,20 @@ export const proxyCommand = (
         releaseHostSettings(o["nftables-table"]);
         return 0;
       }
-      lowerOomScore(oomScores.node);
+      const log = logger("kube-proxy");
+      const setSysctl =
+        host.setSysctl ?? ((key, value) => setSysctlFor(o["nftables-table"], key, value));
+      if (o["init-only"]) {
+        const { applyConntrackSettings } = await import("../../proxy/conntrack-sysctls.ts");
+        applyConntrackSettings(settings, setSysctl, log);
+        return 0;
+      }
+      setOomScore(o["oom-score-adj"]);
+      const notice = modeNotice(o["proxy-mode"], o["ipvs-scheduler"]);
+      if (notice) log.warn(notice);
+      void leftoverRulesWarning().then((warning) => warning && log.warn(warning));
+      // The pod network of a set-up that was made for upstream's kube-proxy masquerades its own egress.
+      const leavesEgress = notice && host === anyHost && !given.has("masquerade-pod-egress");
       const podCidrs = o["cluster-cidr"].map((cidr) =>
         parseFlagValue("cluster-cidr", cidr, () => formatNetwork(parseNetwork(cidr))),
       );
@@ -77,26 +102,27 @@ export const proxyCommand = (
         transport: await clusterTransport(o, userAgentOf("kube-proxy", settings.kubernetesVersion)),
         nodeName,
         sessionFile: `${sessionDirOf(o["nftables-table"])}/${encodeURIComponent(nodeName)}.json`,
-        mode: o["proxy-mode"],
+        mode: servedMode(o["proxy-mode"]),
         tableName: o["nftables-table"],
         podCidrs: [...podCidrs, ...(host.hostCidrs ?? [])],
+        ...(leavesEgress && { masqueradeCidrs: [] }),
         hostCidrs: host.hostCidrs,
         nodeCidrs: host.nodeCidrs,
         podLinks: host.podLinks,
         flags,
         ...featuresOf(settings),
-        setSysctl:
-          host.setSysctl ?? ((key, value) => setSysctlFor(o["nftables-table"], key, value)),
+        setSysctl,
       };
       const proxy = await openProxy(options, overrides);
-      const addressOf = (flag: "metrics-bind-address" | "healthz-bind-address") => ({
-        flag,
-        ...hostAndPort(o[flag]),
+      const addressOf = (name: "metrics" | "healthz") => ({
+        flag: `${name}-bind-address`,
+        ...listenAddressOf(o, name),
+        retries: !o["bind-address-hard-fail"],
       });
       return runWithHealth(
         proxy,
-        { ...addressOf("metrics-bind-address"), handler: (r) => handleStatusRequest(proxy, r) },
-        { ...addressOf("healthz-bind-address"), handler: (r) => handleHealthRequest(proxy, r) },
+        { ...addressOf("metrics"), handler: (r) => handleStatusRequest(proxy, r) },
+        { ...addressOf("healthz"), handler: (r) => handleHealthRequest(proxy, r) },
       );
     },
   });

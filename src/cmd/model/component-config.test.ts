@@ -155,6 +155,10 @@ winkernel: { enableDSR: false, forwardHealthCheckVip: false, networkName: "" }
   expect(Object.fromEntries(done)).toEqual({
     kubeconfig: "/var/lib/kube-proxy/kubeconfig.conf",
     "cluster-cidr": "10.244.0.0/16",
+    "bind-address": "0.0.0.0",
+    "bind-address-hard-fail": "false",
+    "conntrack-tcp-be-liberal": "false",
+    "masquerade-all": "false",
     "kube-api-burst": "0",
     "kube-api-qps": "0",
     "nftables-min-sync-period": "1s",

@@ -168,9 +168,9 @@ describe("every flag has an effect or a warning", () => {
       for (const [flag, { hidden }] of Object.entries(await flagsOfCommand(name)))
         if (!hidden && (mentions.get(keyOf(fields.get(flag) ?? flag)) ?? 0) < 2)
           unread.push(`${name} --${flag}`);
-    // The code composes the names of the first two groups, and the others have a single value.
+    // The code composes the names of the first three groups, and the others have a single value.
     const exempt =
-      /--cluster-signing-.*file$|^store --(peer-)?((cert|key|trusted-ca)-file|client-cert-auth|auto-tls)$|--proxy-mode$|--audit-(log|webhook)-version$/;
+      /--cluster-signing-.*file$|--ip(tables|vs)-.*sync-period$|^store --(peer-)?((cert|key|trusted-ca)-file|client-cert-auth|auto-tls)$|--proxy-mode$|--audit-(log|webhook)-version$/;
     expect(unread.filter((flag) => !exempt.test(flag))).toEqual([]);
   });
 });

@@ -1,7 +1,9 @@
 import { expect, test } from "bun:test";
+import { withDefaults } from "../../api/options/settings.ts";
 import { kubernetesVersions } from "../../api/version.ts";
+import { conntrackOptions, conntrackSysctls } from "../../proxy/conntrack-settings.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
-import { configureProxy } from "./flags.ts";
+import { configureProxy, proxyModeOf } from "./flags.ts";
 
 test.each([...kubernetesVersions])(
   "--nodeport-addresses applies in %s",
@@ -19,3 +21,49 @@ test.each([...kubernetesVersions])(
     expect(warnings).toEqual([]);
   },
 );
+
+const optionsOf = async (...args: string[]): Promise<ProxyOptions> =>
+  (await configureProxy(args, {}, () => {}))({} as ProxyOptions);
+
+test.each([
+  ["iptables-sync-period=7s iptables-min-sync-period=0s ipvs-sync-period=8s", 7000, 0],
+  [
+    "proxy-mode=ipvs iptables-sync-period=7s ipvs-sync-period=8s ipvs-min-sync-period=2s",
+    8000,
+    2000,
+  ],
+  ["iptables-sync-period=7s nftables-sync-period=9s", 9000, undefined],
+])("with %s, the sync periods are %d and %p", async (line, period, minPeriod) => {
+  const { nftablesSyncPeriod, nftablesMinSyncPeriod } = await optionsOf(...line.split(" "));
+  expect([nftablesSyncPeriod, nftablesMinSyncPeriod]).toEqual([period, minPeriod]);
+});
+
+test("in a cluster, iptables and ipvs mean nftables, with one warning", async () => {
+  const warnings: string[] = [];
+  await configureProxy(["proxy-mode=ipvs", "ipvs-scheduler=lc"], {}, (text) => warnings.push(text));
+  expect(warnings).toEqual([
+    "The ipvs mode is served with nftables, which picks endpoints at random and not by lc",
+  ]);
+  expect(proxyModeOf(["proxy-mode=iptables"])).toBe("nftables");
+});
+
+test("--detect-local-mode needs its interface", async () => {
+  await expect(optionsOf("detect-local-mode=BridgeInterface")).rejects.toThrow(
+    "needs --pod-bridge-interface",
+  );
+});
+
+test.each([
+  ["", {}],
+  ["conntrack-max-per-core=0 conntrack-min=500000", {}],
+  ["conntrack-max-per-core=1000", { max: "131072" }],
+  ["conntrack-max-per-core=100000", { max: "800000", buckets: "200000" }],
+  ["conntrack-min=1", { max: "262144" }],
+])("with '%s' and 8 CPUs, the conntrack sizes are %p", async (line, sizes) => {
+  const settings = withDefaults(conntrackOptions, await optionsOf(...(line.match(/\S+/g) ?? [])));
+  const expected = Object.entries(sizes).map(([name, value]) => [
+    `net/netfilter/nf_conntrack_${name}`,
+    value,
+  ]);
+  expect(conntrackSysctls(settings, 8, 65_536)).toEqual(Object.fromEntries(expected));
+});

@@ -1,12 +1,13 @@
 // kube-proxy's flags that work both in its own command and inside a cluster.
 
 import type { Features } from "../../api/features/gates.ts";
-import { bool, choice, lenient, type Option, text } from "../../api/options/option.ts";
+import { bool, integer, lenient, type Option, text } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
-import { joinHostPort } from "../../api/rules/ip.ts";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
-import { type ProxyMode, proxyModes } from "../../api/rules/proxy-mode.ts";
+import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
 import { isIP } from "../../platform/ip-version.ts";
+import type { HostPort } from "../../platform/sockets.ts";
+import { localTrafficProblem } from "../../proxy/local-traffic.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
 import { proxyOptions } from "../../proxy/settings.ts";
 import {
@@ -19,43 +20,39 @@ import {
   withFieldInErrors,
 } from "../model/arguments.ts";
 import type { FeatureSpec } from "../model/features.ts";
-import { forFlags } from "../model/unused-flags.ts";
+import { checkFlags } from "../model/flag-errors.ts";
+import { forFlags, ignoredBoolean, ignoredFlag, rejectedIfTrue } from "../model/unused-flags.ts";
+import { modeFlags, modeNotice, modeSettings, modes, servedMode } from "./mode-flags.ts";
 import { proxyConfig, unusedProxyFlags } from "./upstream.ts";
 
-/** Defines a flag for a listen address, "IP:PORT". An empty string disables the listener. */
+/** Defines a flag for a listen address, "IP:PORT" or "IP". An empty string disables the listener. */
 const address = (fallback: string, help: string): Option<string> => ({
   ...text("IP:PORT", fallback, help),
   parse: (s) => {
-    if (s !== "" && !(Number(/^.*:(\d+)$/.exec(s)?.[1]) <= 65535))
+    if (s !== "" && !isIP(s) && !(Number(/^.*:(\d+)$/.exec(s)?.[1]) <= 65535))
       throw new Error('must be an address such as "127.0.0.1:10249"');
     return s;
   },
 });
-export const hostAndPort = (s: string) => ({
-  host: s.slice(0, Math.max(0, s.lastIndexOf(":"))),
-  port: Number(s.slice(s.lastIndexOf(":") + 1)),
-});
 
-const defaultPorts: Readonly<Record<string, number>> = {
-  "metrics-bind-address": metricsPorts["kube-proxy"],
-  "healthz-bind-address": 10256,
-};
+const port = (fallback: number, name: string): Option<number> =>
+  integer("N", fallback, `port of a --${name}-bind-address that has none`, [0, 65_535]);
 
-/** Completes an address that is only an IP, as a KubeProxyConfiguration may have it. */
-export function withDefaultPort(argument: string): string {
-  const [flag, value = ""] = splitArgument(argument);
-  const port = isIP(value) !== 0 && defaultPorts[flag];
-  return port ? `${flag}=${joinHostPort(value, port)}` : argument;
+/** The address of /metrics or of /healthz. Port 0 stands for none. */
+export function listenAddressOf(
+  values: Settings<typeof proxyFlags.flags>,
+  name: "metrics" | "healthz",
+): HostPort {
+  const text = values[`${name}-bind-address`];
+  if (isIP(text)) return { host: text, port: values[`${name}-port`] };
+  const at = text.lastIndexOf(":");
+  return { host: text.slice(0, Math.max(0, at)), port: Number(text.slice(at + 1)) };
 }
 
 export const proxyFlags = {
   name: "proxy",
   flags: {
-    "proxy-mode": choice(
-      proxyModes,
-      "nftables",
-      "proxy mode; userspace relays the traffic itself and needs no nftables, but hides the client's address",
-    ),
+    ...modeFlags,
     "localhost-nodeports": bool(
       true,
       "serve NodePorts on 127.0.0.1 too; sets net.ipv4.conf.all.route_localnet",
@@ -67,6 +64,8 @@ export const proxyFlags = {
     ),
     "metrics-bind-address": address("127.0.0.1:10249", "IP address and port of /metrics"),
     "healthz-bind-address": address("0.0.0.0:10256", "IP address and port of /healthz and /livez"),
+    "metrics-port": port(metricsPorts["kube-proxy"], "metrics"),
+    "healthz-port": port(10256, "healthz"),
   },
   settings: proxyOptions,
   unused: unusedProxyFlags,
@@ -78,13 +77,17 @@ export const proxyFlags = {
     "cluster-cidr": clusterManagedFlag("use --pod-cidr of 'kubun up'"),
     "nftables-table": clusterManagedFlag("the tables are named after the cluster's ID"),
     cleanup: clusterManagedFlag("use 'kubun down'", "false"),
+    "init-only": rejectedIfTrue("kube-proxy runs in its node's process"),
+    "oom-score-adj": ignoredFlag("kube-proxy has the score of its node's process", "-999"),
+    "bind-address-hard-fail": ignoredBoolean("a port that is in use does not stop a node", "false"),
   },
 } satisfies ComponentFlags;
 
 /** The last --proxy-mode of arguments from `expandConfig`, if there is one. */
 export function proxyModeOf(args: readonly string[]): ProxyMode | undefined {
   const value = args.map(splitArgument).findLast(([flag]) => flag === "proxy-mode")?.[1];
-  return proxyModes.find((mode) => mode === value);
+  const mode = modes.find((each) => each === value);
+  return mode && servedMode(mode);
 }
 
 /** Changes the options that the cluster gives kube-proxy. */
@@ -95,11 +98,13 @@ export function proxyOverridesOf(
   values: Settings<typeof proxyFlags.flags>,
   settings: Partial<Settings<typeof proxyOptions>> & Features,
 ): ProxyOverrides {
+  checkFlags([localTrafficProblem(settings)]);
   const usesLocalhost = values["localhost-nodeports"] && values["iptables-localhost-nodeports"];
   return (base) => ({
     ...base,
     ...settings,
-    ...(!usesLocalhost && { setSysctl: undefined }),
+    ...modeSettings(values, settings),
+    usesLocalhost,
     ...(!values["masquerade-pod-egress"] && { masqueradeCidrs: [] }),
   });
 }
@@ -108,22 +113,29 @@ export function proxyOverridesOf(
  * Converts --proxy-arg to options. Throws a UsageError that names the argument.
  * @param args the result of `expandConfig`, in which a `config` argument has been replaced by
  *   individual flags
+ * @param onOtherMode gets the notice that iptables or ipvs is served with nftables
  */
 export function configureProxy(
   args: readonly string[],
   cluster: FeatureSpec,
   warn: Warn,
+  onOtherMode: Warn = warn,
 ): Promise<ProxyOverrides> {
   return withFieldInErrors(proxyFlags, async () => {
     const { values, overrides, settings } = await resolveArguments(proxyFlags, args, cluster, warn);
     const apply = proxyOverridesOf(values, settings);
-    const addresses = (flag: "metrics-bind-address" | "healthz-bind-address") =>
-      overrides[flag] === "" ? [] : overrides[flag] ? [hostAndPort(overrides[flag])] : undefined;
+    const notice = modeNotice(values["proxy-mode"], values["ipvs-scheduler"]);
+    if (notice) onOtherMode(notice);
+    const addresses = (name: "metrics" | "healthz"): HostPort[] | undefined => {
+      const given = overrides[`${name}-bind-address`];
+      if (given === undefined) return undefined;
+      return given === "" ? [] : [listenAddressOf(values, name)];
+    };
     return (base) => ({
       ...apply(base),
       status: {
-        health: addresses("healthz-bind-address") ?? base.status?.health ?? [],
-        status: addresses("metrics-bind-address") ?? base.status?.status ?? [],
+        health: addresses("healthz") ?? base.status?.health ?? [],
+        status: addresses("metrics") ?? base.status?.status ?? [],
       },
     });
   });

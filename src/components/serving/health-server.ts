@@ -1,6 +1,7 @@
 // /healthz, /livez, /readyz and /metrics of a component that serves nothing else.
 
 import { healthEndpoints, type MonitoredComponent } from "../../platform/health-endpoints.ts";
+import { logger } from "../../platform/log.ts";
 import { serveHttp } from "../../platform/runtime/serve-http.ts";
 import { scrapeResponse } from "../../rpc/prometheus/scrape.ts";
 import { type FlagAddress, handleListenError } from "./listen-error.ts";
@@ -10,6 +11,29 @@ export interface HealthOptions extends MonitoredComponent, FlagAddress {
   handler?(request: Request): Response | Promise<Response>;
   /** Replaces the UsageError, for a component that works without this port. */
   onListenError?(error: unknown): void;
+  /** Logs a failure to listen instead, and keeps trying. */
+  retries?: boolean;
+}
+
+/** Milliseconds, as in upstream's kube-proxy. */
+const RETRY_INTERVAL = 5000;
+
+function serveOnceFree(listen: () => { stop(): Promise<void> }): { stop(): Promise<void> } {
+  let server: { stop(): Promise<void> } | undefined;
+  const timer = setInterval(() => {
+    try {
+      server = listen();
+      clearInterval(timer);
+    } catch (error) {
+      logger("kubun").info("Failed to listen; retrying", { err: error }, 2);
+    }
+  }, RETRY_INTERVAL);
+  return {
+    async stop() {
+      clearInterval(timer);
+      await server?.stop();
+    },
+  };
 }
 
 /** Starts the health server. Throws a UsageError if it cannot listen. */
@@ -25,9 +49,14 @@ export function serveHealth(o: HealthOptions): { stop(): Promise<void> } {
       );
     return endpoints(path);
   };
+  const listen = () => serveHttp(o, o.handler ?? defaultHandler);
   try {
-    return serveHttp(o, o.handler ?? defaultHandler);
+    return listen();
   } catch (error) {
+    if (o.retries) {
+      logger("kubun").error(`Failed to listen on --${o.flag}; retrying`, error);
+      return serveOnceFree(listen);
+    }
     if (o.onListenError) o.onListenError(error);
     else handleListenError(o, error);
     return { stop: async () => {} };

@@ -1,5 +1,3 @@
-// kube-proxy's container.
-import { UsageError } from "../../api/options/usage-error.ts";
 import type { ProxyMode } from "../../api/rules/proxy-mode.ts";
 import { UnenforcedPolicies } from "../../calico/felix/unenforced.ts";
 import type { HttpTransport } from "../../client/http.ts";
@@ -7,14 +5,12 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { expandConfig } from "../../components/model/arguments.ts";
 import type { FeatureSpec } from "../../components/model/features.ts";
 import { mapPaths } from "../../components/model/paths.ts";
-import { configureProxy, proxyFlags, withDefaultPort } from "../../components/proxy/flags.ts";
+import { configureProxy, proxyFlags } from "../../components/proxy/flags.ts";
 import { openProxy } from "../../components/proxy/open.ts";
 import { setLoggerVerbosity } from "../../platform/log.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
 import { Arguments, parseCommandLine } from "../kubeadm/command-line.ts";
 import { type BuiltInContainer, type ContainerComponent, fileIn } from "./container.ts";
-
-const modes: readonly string[] = ["iptables", "ipvs", "nftables", "userspace"];
 
 export interface KubeProxyOptions {
   /** The API, as the pod's ServiceAccount. */
@@ -50,14 +46,13 @@ export async function kubeProxyComponent(
   const args = new Arguments(await expandConfig(proxyFlags, located, undefined, warn));
   setLoggerVerbosity("kube-proxy", args.takeInteger("v"));
   args.take("kubeconfig");
-  const mode = args.take("proxy-mode") ?? "iptables";
-  if (!modes.includes(mode))
-    throw new UsageError(`mode: ${JSON.stringify(mode)} must be one of ${modes.join(", ")}`);
   // kind sets this for the iptables mode.
   args.drop((argument) => argument === "iptables-min-sync-period=1s");
   const nodeName = args.take("hostname-override") ?? base.nodeName;
   const cidrs = args.take("cluster-cidr") ?? clusterCidr;
-  const configure = await configureProxy(args.rest.map(withDefaultPort), cluster, warn);
+  // The mode is logged at the start.
+  const configure = await configureProxy(args.rest, cluster, warn, () => {});
+  const mode = args.take("proxy-mode") ?? "iptables";
   const status = {
     health: [{ host: anyAddress, port: 10256 }],
     status: base.status?.status ?? [],

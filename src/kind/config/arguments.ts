@@ -10,7 +10,6 @@ import {
 } from "../../components/model/arguments.ts";
 import { ignoredProcessFlags } from "../../components/model/process-flags.ts";
 import { isNotEnforced } from "../../components/model/unused-flags.ts";
-import { withDefaultPort } from "../../components/proxy/flags.ts";
 import { isFileOnlyFlag } from "../kubeadm/file-only-flags.ts";
 import type { SpecDraft } from "./draft.ts";
 import { checkApis, checkGates } from "./features.ts";
@@ -51,22 +50,21 @@ export const argumentsOfField = (
  */
 export async function translateArgument(
   component: ComponentFlags,
-  rawArgument: string,
+  argument: string,
   fieldPath: string,
   draft: SpecDraft,
 ): Promise<string | undefined> {
-  const [flag, value = ""] = splitArgument(rawArgument);
-  if (implied.some((pattern) => pattern.test(`${component.name} ${rawArgument}`))) return undefined;
+  const [flag, value = ""] = splitArgument(argument);
+  if (implied.some((pattern) => pattern.test(`${component.name} ${argument}`))) return undefined;
   if (flag === "proxy-mode") return void setProxyMode(draft, value, fieldPath);
   if (flag === "cluster-domain") return void draft.set("clusterDomain", value, fieldPath);
   if (/^cgroup-(driver|root)$/.test(flag))
     return void draft.warn(fieldPath, "ignored: each node has a cgroup of its own");
   // The component checks these when it reads its files.
-  if (isFileOnlyFlag(component, flag)) return rawArgument;
+  if (isFileOnlyFlag(component, flag)) return argument;
 
   if (flag === "feature-gates") checkGates(controlPlaneGatesOption.parse(value), draft);
   if (flag === "runtime-config") await checkApis(value, draft);
-  const argument = component.name === "proxy" ? withDefaultPort(rawArgument) : rawArgument;
   const isIgnoredInCluster = flag in component.managed && !component.managed[flag]!.isRejected;
   const isUnused = flag in component.unused || flag in ignoredProcessFlags || isIgnoredInCluster;
   await resolveArguments(component, [argument], draft.values, (warning) => {

@@ -83,7 +83,8 @@ for (const side of sides)
     test("--wal-dir= is unset, and --initial-cluster may name the advertised address", async () => {
       await using space = new Workspace();
       const { peer, client, start } = member(side, space);
-      const named = peer.replace("127.0.0.1", "localhost");
+      // In lower case, upstream does not resolve this name.
+      const named = peer.replace("127.0.0.1", "LOCALHOST");
       await start(
         "--wal-dir=",
         "--discovery-srv=",
@@ -91,7 +92,9 @@ for (const side of sides)
         `--initial-cluster=default=${named}`,
       );
       const list = ["etcdctl", `--endpoints=${client}`, "member", "list"];
-      expect(await mustRun(list, { env: { ...process.env, ...etcdctlEnv } })).toContain(named);
+      expect(await mustRun(list, { env: { ...process.env, ...etcdctlEnv } })).toMatch(
+        new RegExp(named, "i"),
+      );
     });
 
     test("a member with data ignores --initial-cluster", async () => {
