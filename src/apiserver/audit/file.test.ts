@@ -1,5 +1,13 @@
 import { afterEach, beforeEach, expect, test } from "bun:test";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import {
+  chmodSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
@@ -50,11 +58,45 @@ test("backups are limited by count and age", () => {
   expect(readdirSync(directory).length).toBe(2);
 });
 
-test("backups can be compressed", () => {
+test("backups can be compressed", async () => {
   const file = open({ compress: true });
   file.write("123456789\n");
   file.write("next\n");
-  file.close();
+  await file.close();
   const packed = readFileSync(join(directory, "audit-2026-01-31T10-20-30.400.log.gz"));
   expect(gunzipSync(packed).toString()).toBe("123456789\n");
+});
+
+test("logging goes on after another program has removed the file", async () => {
+  const file = open();
+  file.write("123456789\n");
+  rmSync(join(directory, "audit.log"));
+  file.write("next\n");
+  await file.close();
+  expect(read("audit.log")).toBe("next\n");
+});
+
+test("rotation keeps the file's mode", async () => {
+  const file = open({ compress: true });
+  chmodSync(join(directory, "audit.log"), 0o640);
+  file.write("123456789\n");
+  file.write("next\n");
+  await file.close();
+  const modes = readdirSync(directory).map((name) => statSync(join(directory, name)).mode & 0o777);
+  expect(modes).toEqual([0o640, 0o640]);
+});
+
+test("a device is not rotated", async () => {
+  symlinkSync("/dev/null", join(directory, "audit.log"));
+  const file = open();
+  file.write("123456789\n");
+  file.write("next\n");
+  await file.close();
+  expect(readdirSync(directory)).toEqual(["audit.log"]);
+});
+
+test("a closed log does not write to a descriptor that may be another file's", async () => {
+  const file = open();
+  await file.close();
+  expect(() => file.write("late\n")).toThrow("the audit log is closed");
 });

@@ -2,18 +2,26 @@
 // (gopkg.in/natefinch/lumberjack.v2).
 import {
   closeSync,
+  createReadStream,
+  createWriteStream,
+  fchmodSync,
+  fchownSync,
   fstatSync,
   mkdirSync,
   openSync,
   readdirSync,
-  readFileSync,
   renameSync,
   rmSync,
-  writeFileSync,
+  type Stats,
+  statSync,
   writeSync,
 } from "node:fs";
 import { basename, dirname, extname, join } from "node:path";
-import { gzipSync } from "node:zlib";
+import { pipeline } from "node:stream/promises";
+import { createGzip } from "node:zlib";
+import { logger } from "../../platform/log.ts";
+
+const log = logger("kube-apiserver");
 
 export interface LogFileOptions {
   readonly path: string;
@@ -30,36 +38,70 @@ export interface LogFileOptions {
 
 const GZIP_SUFFIX = ".gz";
 
+/** Creates a file with the permissions of the one that it follows, which log collectors rely on. */
+function openLike(path: string, flags: "a" | "w", previous: Stats | undefined): number {
+  const fd = openSync(path, flags, 0o600);
+  if (!previous) return fd;
+  try {
+    fchmodSync(fd, previous.mode & 0o777);
+    fchownSync(fd, previous.uid, previous.gid);
+  } catch (error) {
+    log.error("Failed to give an audit log its previous mode and owner", error, { path });
+  }
+  return fd;
+}
+
+async function compress(path: string): Promise<void> {
+  const previous = statSync(path, { throwIfNoEntry: false });
+  if (!previous) return;
+  const fd = openLike(path + GZIP_SUFFIX, "w", previous);
+  await pipeline(createReadStream(path), createGzip(), createWriteStream("", { fd }));
+  rmSync(path);
+}
+
 export class LogFile {
   readonly #options: LogFileOptions;
   readonly #now: () => number;
-  #fd: number;
-  #size: number;
+  #fd: number | undefined;
+  #size = 0;
+  /** A device or a pipe, such as /dev/stdout, is never rotated. */
+  #isRegular = false;
+  #compressing: Promise<void> = Promise.resolve();
 
   /** Throws if the file cannot be opened for writing. */
   constructor(options: LogFileOptions) {
     this.#options = options;
     this.#now = options.now ?? Date.now;
-    mkdirSync(dirname(options.path), { recursive: true, mode: 0o700 });
-    [this.#fd, this.#size] = this.#open();
+    this.#open();
     this.#removeOldBackups();
   }
 
-  #open(): [fd: number, size: number] {
-    const fd = openSync(this.#options.path, "a", 0o600);
-    return [fd, fstatSync(fd).size];
+  #open(previous?: Stats): void {
+    const { path } = this.#options;
+    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+    const fd = openLike(path, "a", previous);
+    if (this.#fd !== undefined) closeSync(this.#fd);
+    const stats = fstatSync(fd);
+    this.#fd = fd;
+    this.#size = stats.size;
+    this.#isRegular = stats.isFile();
   }
 
-  /** Writes a line synchronously. */
+  /** Writes a line synchronously. Throws after `close`. */
   write(line: string): void {
+    if (this.#fd === undefined) throw new Error("the audit log is closed");
     const bytes = Buffer.from(line);
-    if (this.#size > 0 && this.#size + bytes.length > this.#options.maxSize) this.#rotate();
+    const isFull = this.#size > 0 && this.#size + bytes.length > this.#options.maxSize;
+    if (isFull && this.#isRegular) this.#rotate();
     for (let at = 0; at < bytes.length; ) at += writeSync(this.#fd, bytes, at);
     this.#size += bytes.length;
   }
 
-  close(): void {
-    closeSync(this.#fd);
+  /** Resolves when rotated files are compressed. */
+  close(): Promise<void> {
+    if (this.#fd !== undefined) closeSync(this.#fd);
+    this.#fd = undefined;
+    return this.#compressing;
   }
 
   /** Returns the path for a rotated file, such as "audit-2026-01-31T10-20-30.400.log". */
@@ -71,15 +113,18 @@ export class LogFile {
   }
 
   #rotate(): void {
+    const { path } = this.#options;
     const old = this.#backupPath(this.#now());
-    renameSync(this.#options.path, old);
-    closeSync(this.#fd);
-    [this.#fd, this.#size] = this.#open();
-    if (this.#options.compress) {
-      writeFileSync(old + GZIP_SUFFIX, gzipSync(readFileSync(old)), { mode: 0o600 });
-      rmSync(old);
-    }
-    this.#removeOldBackups();
+    // Another program, such as logrotate, may have moved the file away.
+    const previous = statSync(path, { throwIfNoEntry: false });
+    if (previous) renameSync(path, old);
+    this.#open(previous);
+    if (!this.#options.compress) return this.#removeOldBackups();
+    // In the background, because 100 MB take seconds.
+    this.#compressing = this.#compressing
+      .then(() => compress(old))
+      .then(() => this.#removeOldBackups())
+      .catch((error: Error) => log.error("Failed to compress an audit log", error, { path: old }));
   }
 
   #removeOldBackups(): void {

@@ -132,7 +132,7 @@ export class Audit {
 
   /** Closes the file, and flushes the webhook with a timeout. */
   async close(): Promise<void> {
-    this.#file?.close();
+    await this.#file?.close();
     if (this.#webhook) await waitAtMost(this.#webhook.flush(), FLUSH_TIMEOUT);
   }
 }
@@ -142,11 +142,11 @@ function truncated(
   { json, fields }: Event,
   maxSize = Number.POSITIVE_INFINITY,
 ): string | undefined {
-  if (json.length <= maxSize) return json;
+  if (maxSize === Number.POSITIVE_INFINITY || Buffer.byteLength(json) <= maxSize) return json;
   const annotations = {
     ...(fields.annotations as object | undefined),
     "audit.k8s.io/truncated": "true",
   };
   const short = `${stringifyJson({ ...fields, annotations })}\n`;
-  return short.length <= maxSize ? short : undefined;
+  return Buffer.byteLength(short) <= maxSize ? short : undefined;
 }

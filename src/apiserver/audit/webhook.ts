@@ -65,7 +65,7 @@ export class AuditWebhook {
     while (this.#buffer.length > 0) {
       let [count, bytes] = [0, 0];
       while (count < Math.min(batchSize, this.#buffer.length)) {
-        bytes += this.#buffer[count]!.length;
+        bytes += Buffer.byteLength(this.#buffer[count]!);
         if (count > 0 && bytes > batchBytes) break;
         count++;
       }

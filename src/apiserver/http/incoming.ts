@@ -1,6 +1,7 @@
 // The request type that handlers use for both HTTP/1.1 and HTTP/2.
 
 import type { IncomingHttpHeaders } from "node:http";
+import { formatAddress, parseAddress, unmapIPv4 } from "../../api/rules/ip.ts";
 import { isIP } from "../../platform/ip-version.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import type { Peer } from "../../rpc/model/peer.ts";
@@ -183,13 +184,16 @@ export class Incoming {
 
 /** A request's source IPs: those in forwarding headers, then the peer's address. */
 export function sourceIPsOf(incoming: Incoming): string[] {
-  const forwardedFor = incoming
+  const canonical = (text: string): string[] => {
+    const address = parseAddress(text.trim());
+    return address ? [formatAddress(unmapIPv4(address))] : [];
+  };
+  const ips = incoming
     .headerValues("x-forwarded-for")
-    .flatMap((value) => value.split(","));
-  const real = incoming.header("x-real-ip");
-  const ips = (forwardedFor.length > 0 ? forwardedFor : real ? [real] : [])
-    .map((text) => text.trim())
-    .filter((text) => isIP(text) !== 0);
+    .flatMap((value) => value.split(","))
+    .flatMap(canonical);
+  const [real] = canonical(incoming.header("x-real-ip") ?? "");
+  if (real && !ips.includes(real)) ips.push(real);
   const peer = incoming.remoteAddress
     .replace(/:\d*$/, "")
     .replace(/^\[|\]$/g, "")
