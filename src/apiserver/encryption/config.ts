@@ -59,6 +59,7 @@ const kind: ConfigKind = {
   kind: "EncryptionConfiguration",
   group: "apiserver.config.k8s.io",
   versions: ["v1"],
+  aliases: [{ apiVersion: "v1", kind: "EncryptionConfig" }],
   fields: { resources: [{ resources: ["string"], providers: [provider] }] },
 };
 
@@ -74,6 +75,8 @@ export function parseGroupResource(text: string): GroupResource {
     ? { group: "", resource: text }
     : { group: text.slice(dot + 1), resource: text.slice(0, dot) };
 }
+
+const BASE64 = /^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 
 const keyLengths: Readonly<Record<string, readonly number[]>> = {
   aesgcm: [16, 24, 32],
@@ -200,7 +203,7 @@ function checkKey(
   if (!name) errors.required(`${at}.name`, "name is a mandatory field for a key");
   if (!secret) return errors.required(`${at}.secret`, "secret is a mandatory field for a key");
   const bytes = Buffer.from(secret, "base64");
-  if (bytes.toString("base64") !== secret.replace(/[\r\n]/g, ""))
+  if (!BASE64.test(secret.replace(/[\r\n]/g, "")))
     errors.invalid(`${at}.secret`, "REDACTED", "secrets must be base64 encoded");
   else if (!lengths.includes(bytes.length))
     errors.invalid(

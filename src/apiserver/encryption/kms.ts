@@ -26,7 +26,7 @@ import {
   SEED_LENGTH,
 } from "./envelope.ts";
 import { type EncryptionMetrics, keyIdHash } from "./metrics.ts";
-import type { PrefixTransformer } from "./providers.ts";
+import { type PrefixTransformer, prefixOf } from "./providers.ts";
 
 const log = logger("kube-apiserver");
 type Bytes = Uint8Array;
@@ -207,7 +207,7 @@ export class KmsPlugin {
 
   get transformer(): PrefixTransformer {
     return {
-      prefix: `k8s:enc:kms:v2:${this.name}:`,
+      prefix: prefixOf("kms:v2", this.name),
       cipher: {
         seal: (key, plain) => this.#seal(key, plain),
         open: (key, sealed) => this.#open(key, decode(sealed)),

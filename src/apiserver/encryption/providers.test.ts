@@ -126,3 +126,12 @@ test("the first provider decides whether a resource is encrypted, and any whethe
     { encrypts: true, usesKms: false },
   ]);
 });
+
+test("a key whose name is not ASCII decrypts what it has encrypted", async () => {
+  const resources = [{ resources: ["secrets"], providers: [{ aesgcm: key("clé") }] }];
+  const rules = await buildTransformers({ resources }, async () => plugin);
+  const transformers = transformersFor(rules, parseGroupResource("secrets"));
+  const sealed = transformers.seal(place, plain);
+  expect(Buffer.from(sealed).toString()).toStartWith("k8s:enc:aesgcm:v1:clé:");
+  expect(text(transformers.open(place, sealed))).toBe("{}");
+});

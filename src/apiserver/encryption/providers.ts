@@ -15,6 +15,7 @@ type Bytes = Uint8Array;
 export interface PrefixTransformer {
   /**
    * For example "k8s:enc:aesgcm:v1:KEY:". Empty for the identity provider, which stores plaintext.
+   * It has a character for each byte, as {@link prefixOf} makes it.
    */
   readonly prefix: string;
   readonly cipher: Cipher;
@@ -29,6 +30,10 @@ const text = (bytes: Bytes, end: number) =>
 /** The common prefix of all encrypted values. */
 const ENCRYPTED = "k8s:enc:";
 export const isEncrypted = (value: Bytes): boolean => text(value, ENCRYPTED.length) === ENCRYPTED;
+
+/** @param name of a key or a KMS plugin, which is stored as UTF-8 */
+export const prefixOf = (provider: string, name: string): string =>
+  Buffer.from(`${ENCRYPTED}${provider}:${name}:`).toString("latin1");
 
 const identity: PrefixTransformer = {
   prefix: "",
@@ -63,7 +68,7 @@ export class PrefixTransformers {
 
   seal(key: Bytes, plain: Bytes): Bytes {
     const { prefix, cipher } = this.#list[0]!;
-    return prefix ? Buffer.concat([Buffer.from(prefix), cipher.seal(key, plain)]) : plain;
+    return prefix ? Buffer.concat([Buffer.from(prefix, "latin1"), cipher.seal(key, plain)]) : plain;
   }
 
   get usesKms(): boolean {
@@ -123,7 +128,7 @@ const byKey = (
   make: (secret: Bytes) => Cipher,
 ): PrefixTransformer[] =>
   keys.map((key) => ({
-    prefix: `${ENCRYPTED}${name}:v1:${key.name}:`,
+    prefix: prefixOf(`${name}:v1`, key.name),
     cipher: make(Buffer.from(key.secret, "base64")),
   }));
 
