@@ -10,10 +10,13 @@ import type { PriorityLevelState } from "./level.ts";
 import { matchesFlowSchema } from "./match.ts";
 import { FairnessMetrics, type FlowLabels, flowLabels } from "./metrics.ts";
 import { type QueueRequest, QueueSet } from "./queues.ts";
+import { RetryAfter } from "./retry-after.ts";
 import { deal, flowHash } from "./shuffle-sharding.ts";
 
 /** Milliseconds between adjustments of seat borrowing. */
 const BORROWING_PERIOD = 10_000;
+/** Milliseconds, however long the request timeout is. */
+const MAX_QUEUE_WAIT = 60_000;
 /** The largest fraction of a level's seats that one request can take. */
 const MAX_SEAT_FRACTION = 0.15;
 /** Shuffle sharding results that are cached per FlowSchema. */
@@ -49,6 +52,14 @@ export interface Flow {
   readonly hands: Map<string, readonly number[]>;
 }
 
+/** The client of a request that may have to wait. */
+export interface Waiter {
+  /** Milliseconds, if the client has asked for a timeout. */
+  readonly timeout: number | undefined;
+  /** Aborts when the client disconnects. Called only if the request is queued. */
+  signal(): AbortSignal;
+}
+
 export type ReleaseSeats = () => void;
 
 const sharesConfigOf = ({ spec }: flowcontrol.PriorityLevelConfiguration) =>
@@ -63,6 +74,7 @@ export class FlowController {
   #flows: readonly Flow[] = [];
   #generation: number | undefined;
   #lastAdjustment = 0;
+  #adjustmentTimer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(source: FairnessSource, options: FairnessOptions) {
     this.#source = source;
@@ -78,7 +90,8 @@ export class FlowController {
   classify(attributes: Attributes): Flow {
     if (this.#generation !== this.#source.generation()) this.#configure();
     return (
-      this.#flows.find(({ schema }) => matchesFlowSchema(schema, attributes)) ?? this.#flows.at(-1)!
+      this.#flows.find(({ schema }) => matchesFlowSchema(schema, attributes)) ??
+      this.#flows.find(({ schema }) => schema.metadata.name === "catch-all")!
     );
   }
 
@@ -92,6 +105,7 @@ export class FlowController {
     attributes: Attributes,
     seats = 1,
     additionalLatency = 0,
+    waiter?: Waiter,
   ): ReleaseSeats | Promise<ReleaseSeats> {
     const { level, labels } = flow;
     const now = this.#now();
@@ -113,17 +127,30 @@ export class FlowController {
       this.metrics.observeWait(labels, 0, true);
       return this.#occupySeats(level, request, labels, now, additionalLatency, isWatch);
     }
-    if (outcome !== "wait") throw this.#rejectRequest(labels, outcome);
+    if (outcome !== "wait") throw this.#rejectRequest(flow, outcome);
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => {
+      const signal = waiter?.signal();
+      const stopWaiting = (): void => {
+        clearTimeout(timer);
+        signal?.removeEventListener("abort", leave);
+      };
+      const leave = (): void => {
+        stopWaiting();
         if (!level.queues.cancel(request)) return;
+        // The request may have kept narrower ones from the free seats.
+        level.queues.dispatch(this.#now());
         this.#recordDemand(level, this.#now());
         this.metrics.addQueued(labels, request.seats, -1);
         this.metrics.observeWait(labels, (this.#now() - now) / 1000, false);
-        reject(this.#rejectRequest(labels, "time-out"));
-      }, this.#options.maxQueueWait);
+        reject(this.#rejectRequest(flow, "time-out"));
+      };
+      // The rest of the client's time is for the request itself.
+      const share = (waiter?.timeout ?? Number.POSITIVE_INFINITY) / 4;
+      const timer = setTimeout(leave, Math.min(this.#options.maxQueueWait, share, MAX_QUEUE_WAIT));
+      signal?.addEventListener("abort", leave);
+      this.#scheduleAdjustment(now);
       request.onDispatch = () => {
-        clearTimeout(timer);
+        stopWaiting();
         const started = this.#now();
         this.metrics.addQueued(labels, request.seats, -1);
         this.metrics.observeWait(labels, (started - now) / 1000, true);
@@ -132,9 +159,23 @@ export class FlowController {
     });
   }
 
-  #rejectRequest(labels: FlowLabels, reason: string): Error {
+  /** A level that has lent its seats must get them back even if no further request arrives. */
+  #scheduleAdjustment(now: number): void {
+    const adjust = (): void => {
+      this.#adjustmentTimer = undefined;
+      const then = this.#now();
+      if (then - this.#lastAdjustment >= BORROWING_PERIOD) this.#adjustBorrowing(then);
+      if (this.#levels.values().some(({ queues }) => queues.waiting > 0))
+        this.#scheduleAdjustment(then);
+    };
+    this.#adjustmentTimer ??= setTimeout(adjust, this.#lastAdjustment + BORROWING_PERIOD - now);
+    this.#adjustmentTimer.unref?.();
+  }
+
+  #rejectRequest({ labels, level }: Flow, reason: string): Error {
     this.metrics.recordRejection(labels, reason);
-    return tooManyRequests("Too many requests, please try again later.", 1);
+    const seconds = level.retryAfter.reject(this.#now());
+    return tooManyRequests("Too many requests, please try again later.", seconds);
   }
 
   #occupySeats(
@@ -230,7 +271,8 @@ export class FlowController {
   #updateCondition(schema: flowcontrol.FlowSchema, hasLevel: boolean): void {
     const wanted = danglingCondition(schema.spec.priorityLevelConfiguration.name, hasLevel);
     const existing = schema.status?.conditions?.find((c) => c.type === wanted.type);
-    if (existing?.status !== wanted.status || existing?.message !== wanted.message)
+    const fields = ["status", "reason", "message"] as const;
+    if (fields.some((field) => existing?.[field] !== wanted[field]))
       this.#source.setCondition(schema, wanted);
   }
 
@@ -274,6 +316,7 @@ export class FlowController {
       config,
       queues: queueSet,
       demand: new SeatDemand(),
+      retryAfter: new RetryAfter(),
       nominalSeats,
       lowerBound: nominalSeats - lendable,
       upperBound,

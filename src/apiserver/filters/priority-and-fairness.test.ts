@@ -1,4 +1,4 @@
-import { expect, test } from "bun:test";
+import { describe, expect, mock, test } from "bun:test";
 import type { FlowController } from "../fairness/fairness.ts";
 import { chainOf, requestOf } from "../testing/filters.ts";
 import { withPriorityAndFairness } from "./priority-and-fairness.ts";
@@ -25,4 +25,46 @@ test.each([
   steps.push("answered");
   request.done();
   expect(steps).toEqual(expected);
+});
+
+describe("the work estimate", () => {
+  const PODS = "/api/v1/namespaces/a/pods";
+
+  /** The seats of a request among 5000 pods, while there are 50 watches of a path. */
+  async function seatsOf(line: string, watched: string, hasEnded = false): Promise<unknown> {
+    const acquire = mock((_flow: unknown, _attributes: unknown, _seats: number) => () => {});
+    const fairness = { classify: () => ({ headers: [] }), acquire } as unknown as FlowController;
+    const find = () => ({ watchCache: { size: 5000 } }) as never;
+    const chain = chainOf([withPriorityAndFairness(fairness, { find })]);
+    for (let i = 0; i < 50; i++) {
+      const watch = requestOf(`GET ${watched}&watch=1`);
+      await chain(watch);
+      if (hasEnded) watch.done();
+    }
+    await chain(requestOf(line));
+    return acquire.mock.lastCall?.[2];
+  }
+
+  test.each([
+    ["/api/v1/pods?", 5],
+    [`${PODS}?`, 5],
+    [`${PODS}?fieldSelector=metadata.name=b`, 5],
+    [`${PODS}?fieldSelector=metadata.name=c`, 1],
+    ["/api/v1/namespaces/other/pods?", 1],
+    ["/api/v1/pods?fieldSelector=spec.nodeName=one", 1],
+    ["/api/v1/pods?fieldSelector=spec.nodeName=", 5],
+  ])("of a write under watches of %s is %d", async (watched, seats) => {
+    expect(await seatsOf(`PUT ${PODS}/b`, watched)).toBe(seats);
+  });
+
+  test("of a write ignores watches that have ended", async () => {
+    expect(await seatsOf(`PUT ${PODS}/b`, `${PODS}?`, true)).toBe(1);
+  });
+
+  test("of a token and of a list of one name is one seat", async () => {
+    const token = "POST /api/v1/namespaces/a/serviceaccounts/b/token";
+    expect(await seatsOf(token, "/api/v1/serviceaccounts?")).toBe(1);
+    expect(await seatsOf(`GET ${PODS}?fieldSelector=metadata.name=b`, `${PODS}?`)).toBe(1);
+    expect(await seatsOf(`GET ${PODS}`, `${PODS}?`)).toBe(50);
+  });
 });
