@@ -5,7 +5,7 @@ import { createPublicKey } from "../platform/crypto/x509/keys.ts";
 
 export { admissionPlugins } from "./admission/mod.ts";
 export { proxiedHeaders } from "./aggregation/trust.ts";
-export { parseTokenFile } from "./auth/authenticator.ts";
+export { parseTokenFile } from "./auth/tokens/file.ts";
 export type { ClusterHealth, ComponentHealth, Explainers } from "./model/explainers.ts";
 export type { ApiServerOptions } from "./options.ts";
 export { ApiServer } from "./server.ts";

@@ -10,7 +10,7 @@ import type { PolicyExemption } from "./admission/model/admission.ts";
 import type { PluginConfigurations } from "./admission/model/configuration.ts";
 import type { ProxyClient } from "./aggregation/service-resolver.ts";
 import type { AuditOptions } from "./audit/mod.ts";
-import type { StaticToken } from "./auth/authenticator.ts";
+import type { StaticToken } from "./auth/tokens/file.ts";
 import type { Authentication } from "./auth/tokens/mod.ts";
 import type { Authorization } from "./auth/webhooks/mod.ts";
 import type { Encryption } from "./encryption/mod.ts";

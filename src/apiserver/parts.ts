@@ -82,7 +82,12 @@ export function createServerComponents(
   resources.isOffline = options.isOffline === true;
   const readsAccounts = gates.enabled("KubeletServiceAccountTokenForCredentialProviders");
   const rbac = new RbacAuthorizer(rbacSource(resources));
-  const node = new NodeAuthorizer(nodeSource(resources), nodeRules(gates), readsAccounts);
+  const node = new NodeAuthorizer(
+    nodeSource(resources),
+    nodeRules(gates),
+    readsAccounts,
+    gates.enabled("PodCertificateRequest"),
+  );
   const { authorization, authorizationModes } = options;
   const authorizer = new UnionAuthorizer(
     authorization ? () => authorization.steps : authorizationModes,
@@ -115,6 +120,7 @@ export function createServerComponents(
   const escalation: EscalationOptions = {
     allowed: authorizer.allowed,
     rulesFor: (user, namespace) => rbac.rulesFor(user, namespace),
+    missingRoles: (user, namespace) => rbac.missingRoles(user, namespace),
     getRole: roleGetter(resources),
   };
   const metrics = new ControllerMetrics();

@@ -57,11 +57,14 @@ export function tokenLookup(resources: Resources): ServiceAccountTokenOptions["l
       watchCache.get(objectKey(namespace, name))?.object;
   };
   const nodes = resources.mustFind("", "v1", "nodes").watchCache;
+  const plurals = ["serviceaccounts", "pods", "secrets", "nodes"];
+  const storages = new Set(plurals.map((plural) => resources.mustFind("", "v1", plural).storage));
   return {
     serviceAccount: lookup("serviceaccounts"),
     pod: lookup("pods"),
     secret: lookup("secrets"),
     node: (name) => nodes.get(name)?.object,
+    whenFresh: () => Promise.all(Array.from(storages, (storage) => storage.waitUntilFresh())),
   };
 }
 
@@ -76,11 +79,12 @@ export function fairnessSource(resources: Resources, now: () => number): Fairnes
     schemas: () => all(schemas) as Iterable<flowcontrol.FlowSchema>,
     generation: () => levels.generation + schemas.generation,
     setCondition({ metadata, spec }, condition) {
-      const conditions = [{ ...condition, lastTransitionTime: timestamp(now()) }];
       const updating = storage.update(schemas, metadata.name!, (current) => {
         const live = current?.object as flowcontrol.FlowSchema | undefined;
         // The spec has changed, which triggers another sync.
         if (!live || !deepEqual(live.spec, spec)) return { keep: true };
+        const others = live.status?.conditions?.filter(({ type }) => type !== condition.type) ?? [];
+        const conditions = [...others, { ...condition, lastTransitionTime: timestamp(now()) }];
         return { put: { ...live, status: { ...live.status, conditions } } };
       });
       // The next change, or another API server, retries the update.

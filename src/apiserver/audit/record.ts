@@ -19,6 +19,8 @@ export interface AuditRequestInfo {
   readonly sourceIPs: readonly string[];
   /** Authentication failed. */
   readonly isUnauthenticated?: boolean;
+  /** From authentication. */
+  readonly annotations?: Readonly<Record<string, string>> | undefined;
 }
 
 /** An audit event. `fields` is in output order, and excludes the bodies. */
@@ -31,7 +33,7 @@ export interface Event {
 const MAX_USER_AGENT_LENGTH = 1024;
 
 const userOf = ({ name, uid, groups, extra }: UserInfo) => ({
-  username: name,
+  ...(name && { username: name }),
   ...(uid && { uid }),
   ...(groups.length && { groups }),
   ...(extra && Object.keys(extra).length && { extra }),
@@ -71,6 +73,8 @@ export class AuditRecord implements AuditContext {
     this.#requestInfo = received;
     this.#config = config;
     this.#write = write;
+    for (const [key, value] of Object.entries(received.annotations ?? {}))
+      this.annotate(key, value);
   }
 
   get id(): string {

@@ -6,10 +6,11 @@ import { controllerRules } from "../../controllers/table.ts";
 import { issueCertificate } from "../../platform/crypto/certificate.ts";
 import { defaultGates } from "../../testing/default-version.ts";
 import type { Attributes, UserInfo } from "../model/request.ts";
-import { Authenticator, parseTokenFile } from "./authenticator.ts";
+import { Authenticator } from "./authenticator.ts";
 import { bootstrapRbac } from "./bootstrap-roles.ts";
 import { forbiddenFor, RbacAuthorizer } from "./rbac.ts";
 import { ServiceAccountTokens } from "./service-account-tokens.ts";
+import { parseTokenFile } from "./tokens/file.ts";
 
 async function keys(type: "ec" | "rsa" = "ec") {
   const { generateKeyPairSync } = await import("node:crypto");

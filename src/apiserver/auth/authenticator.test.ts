@@ -7,13 +7,9 @@ import {
   publicPem,
 } from "../../platform/crypto/certificate.ts";
 import { anonymous } from "../model/request.ts";
-import {
-  Authenticator,
-  type AuthenticatorOptions,
-  bearerTokenOf,
-  parseTokenFile,
-} from "./authenticator.ts";
+import { Authenticator, type AuthenticatorOptions, bearerTokenOf } from "./authenticator.ts";
 import { ServiceAccountTokens } from "./service-account-tokens.ts";
+import { parseTokenFile } from "./tokens/file.ts";
 import type { TokenIdentity, TokenSource } from "./tokens/source.ts";
 
 const AUTHENTICATED = "system:authenticated";
@@ -49,7 +45,7 @@ test.each([
   ["  bEARER   abc ", "abc"],
   ["Bearer", undefined],
   ["Bearerabc", undefined],
-  ["Bearer abc def", undefined],
+  ["Bearer abc def", "abc"],
   ["Basic abc", undefined],
   ["NotBearer abc", undefined],
 ])("the header %j has the bearer token %j", (header, token) => {
@@ -105,11 +101,11 @@ describe("a request", () => {
 });
 
 describe("a static token", () => {
-  test("is of the user on its first line", async () => {
+  test("is of the user on its last line", async () => {
     const authenticator = new Authenticator({
       tokens: [
-        { token: "a", user: "jane", uid: "7", groups: ["dev"] },
         { token: "a", user: "root", groups: ["system:masters"] },
+        { token: "a", user: "jane", uid: "7", groups: ["dev"] },
         { token: "b", user: "joe", uid: "" },
       ],
     });
@@ -128,7 +124,13 @@ describe("a static token", () => {
     ]);
   });
 
-  test.each([",jane,1", "t,,1", "t,jane", "t,jane,1,a,b"])("line %j is invalid", (line) => {
+  test("file is CSV, whose further columns and lines without a token are ignored", () => {
+    expect(parseTokenFile(',joe,2\n"t","a ""b"", c",1,dev,ops')).toEqual([
+      { token: "t", user: 'a "b", c', uid: "1", groups: ["dev"] },
+    ]);
+  });
+
+  test.each(["t,jane", 't,jane,1,"a', 't,"jane"s,1'])("line %j is invalid", (line) => {
     expect(() => parseTokenFile(`# users\n\n${line}`)).toThrow("token file line 3:");
   });
 });

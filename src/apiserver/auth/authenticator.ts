@@ -3,18 +3,17 @@ import { unauthorized } from "../../api/status.ts";
 import { subjectOf } from "../../platform/crypto/x509/subject.ts";
 import { createHash } from "../../platform/hash.ts";
 import { logger } from "../../platform/log.ts";
-import { anonymous, CREDENTIAL_ID_KEY, type UserInfo } from "../model/request.ts";
+import {
+  anonymous,
+  CREDENTIAL_ID_KEY,
+  type UserInfo,
+  withAuthenticatedGroup,
+} from "../model/request.ts";
 import type { ServiceAccountTokens, TokenReviewResult } from "./service-account-tokens.ts";
-import type { TokenSource } from "./tokens/source.ts";
+import type { StaticToken } from "./tokens/file.ts";
+import { matchingAudiences, type TokenNotes, type TokenSource } from "./tokens/source.ts";
 
 const log = logger("kube-apiserver");
-
-export interface StaticToken {
-  token: string;
-  user: string;
-  uid?: string;
-  groups?: string[];
-}
 
 export interface Credentials {
   /** The verified client certificate in DER. All requests of a connection share the array. */
@@ -34,8 +33,6 @@ export interface AuthenticatorOptions {
   sources?: () => readonly TokenSource[];
 }
 
-const AUTHENTICATED = "system:authenticated";
-
 /** Computed once per connection. */
 const credentialIds = new WeakMap<Uint8Array, string>();
 
@@ -53,11 +50,11 @@ function credentialId(certificate: Uint8Array): string {
 function certificateUser(certificate: Uint8Array, readsUid: boolean): UserInfo | undefined {
   const { commonName: name, organizations, uids } = subjectOf(certificate);
   if (!name) return undefined;
-  const user = {
+  const user = withAuthenticatedGroup({
     name,
-    groups: [...organizations, AUTHENTICATED],
+    groups: organizations,
     extra: { [CREDENTIAL_ID_KEY]: [credentialId(certificate)] },
-  };
+  });
   if (!readsUid || !uids) return user;
   if (uids.length > 1 || uids[0] === "") throw unauthorized();
   return { ...user, uid: uids[0]! };
@@ -68,30 +65,27 @@ function certificateUser(certificate: Uint8Array, readsUid: boolean): UserInfo |
  * scheme.
  */
 export const bearerTokenOf = (authorization = ""): string | undefined =>
-  /^bearer +(\S+)$/i.exec(authorization.trim())?.[1];
+  /^bearer +(\S+)/i.exec(authorization.trim())?.[1];
 
 export class Authenticator {
   readonly #options: AuthenticatorOptions;
-  /** Users by token. For duplicates, the first wins. */
+  /** Users by token. For duplicates, the last wins. */
   readonly #staticUsers = new Map<string, UserInfo>();
 
   constructor(options: AuthenticatorOptions) {
     this.#options = options;
     for (const { token, user, uid, groups = [] } of options.tokens ?? [])
-      if (!this.#staticUsers.has(token))
-        this.#staticUsers.set(token, {
-          name: user,
-          groups: [...groups, AUTHENTICATED],
-          ...(uid ? { uid } : {}),
-        });
+      this.#staticUsers.set(
+        token,
+        withAuthenticatedGroup({ name: user, groups, ...(uid ? { uid } : {}) }),
+      );
   }
 
   /** Throws 401 for invalid credentials. Returns the anonymous user if there are none. */
-  async authenticate({
-    certificate,
-    certificateError,
-    authorization,
-  }: Credentials): Promise<UserInfo> {
+  async authenticate(
+    { certificate, certificateError, authorization }: Credentials,
+    notes?: TokenNotes,
+  ): Promise<UserInfo> {
     const user =
       certificate && certificateUser(certificate, this.#options.readsCertificateUid ?? true);
     if (user) return user;
@@ -103,9 +97,13 @@ export class Authenticator {
     // As upstream, schemes other than Bearer are ignored.
     if (token === undefined) return unauthenticated();
     const { serviceAccounts } = this.#options;
-    const tokenUser = this.#staticUsers.get(token) ?? (await serviceAccounts?.verify(token));
+    const tokenUser = this.#staticUsers.get(token) ?? (await serviceAccounts?.verify(token, notes));
     if (tokenUser) return tokenUser;
-    const identity = await this.#authenticateExternally(token, serviceAccounts?.audiences ?? []);
+    const identity = await this.#authenticateExternally(
+      token,
+      serviceAccounts?.audiences ?? [],
+      notes,
+    );
     if (!identity) throw unauthorized();
     return identity.user;
   }
@@ -117,6 +115,7 @@ export class Authenticator {
   async review(
     token: string,
     audiences: readonly string[],
+    notes?: TokenNotes,
   ): Promise<TokenReviewResult | undefined> {
     const { serviceAccounts } = this.#options;
     const serverAudiences = serviceAccounts?.audiences ?? [];
@@ -125,10 +124,10 @@ export class Authenticator {
     const user = this.#staticUsers.get(token);
     if (!user)
       return (
-        (await serviceAccounts?.review(token, requested)) ??
-        this.#authenticateExternally(token, requested)
+        (await serviceAccounts?.review(token, requested, notes)) ??
+        this.#authenticateExternally(token, requested, notes)
       );
-    const common = serverAudiences.filter((a) => requested.includes(a));
+    const common = matchingAudiences(serverAudiences, requested);
     return common.length || !requested.length ? { user, audiences: common } : undefined;
   }
 
@@ -136,44 +135,21 @@ export class Authenticator {
   async #authenticateExternally(
     token: string,
     audiences: readonly string[],
+    notes: TokenNotes | undefined,
   ): Promise<TokenReviewResult | undefined> {
     for (const source of this.#options.sources?.() ?? []) {
       try {
         const identity = await source.authenticateToken(token, audiences);
         if (!identity) continue;
         const serverAudiences = this.#options.serviceAccounts?.audiences ?? [];
-        const matching = identity.audiences ?? serverAudiences.filter((a) => audiences.includes(a));
+        const matching = identity.audiences ?? matchingAudiences(serverAudiences, audiences);
         if (audiences.length && !matching.length) continue;
-        const { user } = identity;
-        const hasAuthGroup =
-          user.name === anonymous.name ||
-          user.groups.some((g) => g === AUTHENTICATED || anonymous.groups.includes(g));
-        return {
-          user: hasAuthGroup ? user : { ...user, groups: [...user.groups, AUTHENTICATED] },
-          audiences: matching,
-        };
+        return { user: withAuthenticatedGroup(identity.user), audiences: matching };
       } catch (error) {
+        notes?.reject((error as Error).message);
         log.warn("Unable to authenticate the bearer token", { problem: (error as Error).message });
       }
     }
     return undefined;
   }
-}
-
-/**
- * Parses a static token file with lines of `token,user,uid,"group1,group2"`. An error names the
- * invalid line.
- */
-export function parseTokenFile(text: string): StaticToken[] {
-  return text
-    .split("\n")
-    .map((line, i) => ({ line: line.trim(), number: i + 1 }))
-    .filter(({ line }) => line !== "" && !line.startsWith("#"))
-    .map(({ line, number }) => {
-      const m = /^([^,]+),([^,]+),([^,]*)(?:,(?:"([^"]*)"|([^,]*)))?$/.exec(line);
-      if (!m)
-        throw new Error(`token file line ${number}: must be token,user,uid[,"group1,group2"]`);
-      const groups = (m[4] ?? m[5] ?? "").split(",").filter(Boolean);
-      return { token: m[1]!.trim(), user: m[2]!.trim(), uid: m[3]!.trim(), groups };
-    });
 }

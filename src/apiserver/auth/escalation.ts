@@ -29,6 +29,8 @@ export interface EscalationOptions {
   readonly allowed: AuthorizationCheck;
   /** The permissions that a user has in a namespace, or cluster-wide. */
   rulesFor(user: UserInfo, namespace: string | undefined): readonly rbac.PolicyRule[];
+  /** An error message for each of the user's bindings whose role does not exist. */
+  missingRoles?(user: UserInfo, namespace: string | undefined): readonly string[];
   /** A consistent read of a role. Throws 404 or a storage error. */
   getRole(
     resource: "roles" | "clusterroles",
@@ -99,7 +101,8 @@ function confirmNoEscalation(
   const { name, groups } = write.context.user;
   const who = `user ${JSON.stringify(name)} (groups=${formatQuotedList(groups)})`;
   const why = `${who} is attempting to grant RBAC permissions not currently held:\n${truncated(formatRules(missingRules), MAX_MESSAGE_LENGTH)}`;
-  throw forbiddenError(why);
+  const errors = escalation.missingRoles?.(write.context.user, write.object.metadata.namespace);
+  throw forbiddenError(errors?.length ? `${why}; resolution errors: [${errors.join(" ")}]` : why);
 }
 
 /**

@@ -139,6 +139,10 @@ describe("the authorizer", () => {
     path: "",
     resource: { group, version: "v1", resource, name, ...more },
   });
+  const unversioned = (one: ReturnType<typeof check>) => ({
+    ...one,
+    resource: { ...one.resource, version: "" },
+  });
   const checksOfBob = (verb: string, userGroup: string) => [
     check(verb, userGroup, "users", "bob"),
     check(verb, AUTHENTICATION, "uids", "7"),
@@ -153,7 +157,8 @@ describe("the authorizer", () => {
     expect(await impersonation.authorize(listPods(ann), bob)).toEqual({
       user: { ...bob, groups: ["a", "b", "system:authenticated"] },
     });
-    expect(checks).toEqual(checksOfBob("impersonate", ""));
+    const [user, uid, groupA, groupB, ...extra] = checksOfBob("impersonate", "");
+    expect(checks).toEqual([...[user!, groupA!, groupB!].map(unversioned), ...extra, uid!]);
   });
 
   test("is also asked for the request, if the impersonation is constrained", async () => {
@@ -183,7 +188,7 @@ describe("the authorizer", () => {
   ])("is asked for %s as one of the %s", async (username, resource, name, more) => {
     const { checks, impersonation } = recording(() => true, false);
     await impersonation.authorize(listPods(ann), { name: username, groups: [] });
-    expect(checks).toEqual([check("impersonate", "", resource, name, more)]);
+    expect(checks).toEqual([unversioned(check("impersonate", "", resource, name, more))]);
   });
 
   test("sees only the sorted keys of a pod's extras for associated-node", async () => {

@@ -3,7 +3,7 @@
 import { dns1123Label, dns1123Subdomain } from "../../api/names.ts";
 import { StatusError } from "../../api/status.ts";
 import { LruCache } from "../../platform/lru-cache.ts";
-import type { Attributes, UserInfo } from "../model/request.ts";
+import type { Attributes, ResourceAttributes, UserInfo } from "../model/request.ts";
 import { forbiddenFor } from "./rbac.ts";
 
 /** Throws 403 unless the request is authorized. */
@@ -89,7 +89,8 @@ export class Impersonation {
     for (const mode of last ? new Set([last, ...this.#modes]) : this.#modes) {
       if (!modes[mode](wanted, user)) continue;
       try {
-        await authorizeIn(mode, request, wanted, this.#check);
+        if (this.#modes.length === 1) await authorizeUnconstrained(user, wanted, this.#check);
+        else await authorizeIn(mode, request, wanted, this.#check);
       } catch (error) {
         if (!(error instanceof StatusError)) throw error;
         firstError ??= error;
@@ -115,6 +116,28 @@ function groupsOf({ name, groups }: UserInfo, mode: Mode): string[] {
   return [...all];
 }
 
+/** Without the gate, the checks have another order, and those of the core group have no version. */
+async function authorizeUnconstrained(
+  user: UserInfo,
+  wanted: UserInfo,
+  check: Check,
+): Promise<void> {
+  const core = { group: "", version: "" };
+  const authentication = { group: GROUP, version: "v1" };
+  const account = serviceAccountOf(wanted.name);
+  const resources: ResourceAttributes[] = [
+    account
+      ? { ...core, resource: "serviceaccounts", ...account }
+      : { ...core, resource: "users", name: wanted.name },
+    ...wanted.groups.map((name) => ({ ...core, resource: "groups", name })),
+    ...Object.entries(wanted.extra ?? {}).flatMap(([subresource, values]) =>
+      values.map((name) => ({ ...authentication, resource: "userextras", subresource, name })),
+    ),
+    ...(wanted.uid ? [{ ...authentication, resource: "uids", name: wanted.uid }] : []),
+  ];
+  for (const resource of resources) await check({ user, verb: "impersonate", resource, path: "" });
+}
+
 async function authorizeIn(
   mode: Mode,
   request: Attributes,
@@ -134,7 +157,7 @@ async function authorizeIn(
   const attributesFor = (
     resource: string,
     name: string,
-    more?: Partial<NonNullable<Attributes["resource"]>>,
+    more?: Partial<ResourceAttributes>,
   ): Attributes => {
     const group = isLegacy && resource !== "uids" && resource !== "userextras" ? "" : GROUP;
     return { user, verb, resource: { group, version: "v1", resource, name, ...more }, path: "" };

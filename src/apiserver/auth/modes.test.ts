@@ -158,6 +158,7 @@ describe("a chain with webhooks", () => {
       resourceRules: [services],
       nonResourceRules: [],
       incomplete: true,
+      evaluationError: "webhook authorizer does not support user rule resolution",
     });
   });
 });

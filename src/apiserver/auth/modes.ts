@@ -1,6 +1,7 @@
 // The authorizer chain of --authorization-mode. The first authorizer with an opinion decides
 // (k8s.io/apiserver/pkg/authorization/union).
 import type * as rbac from "../../api/gen/rbac/v1.ts";
+import { aggregateMessages } from "../../api/status.ts";
 import type { Attributes, AuthorizationCheck, Decision, UserInfo } from "../model/request.ts";
 import type { NodeAuthorizer } from "./node.ts";
 import { nodeNameOfUser } from "./node-identity.ts";
@@ -93,11 +94,19 @@ export class UnionAuthorizer {
       return { ...everything, incomplete: false };
     const rules = steps.includes("RBAC") ? this.#rbac.rulesFor(user, namespace) : [];
     const isNode = steps.includes("Node") && nodeNameOfUser(user) !== undefined;
+    const problems = steps.flatMap((step) => {
+      if (typeof step === "object")
+        return "webhook authorizer does not support user rule resolution";
+      if (step === "RBAC") return this.#rbac.missingRoles(user, namespace);
+      return step === "Node" && isNode
+        ? "node authorizer does not support user rule resolution"
+        : [];
+    });
     return {
       resourceRules: rules.filter((r) => r.resources?.length),
       nonResourceRules: rules.filter((r) => r.nonResourceURLs?.length),
       incomplete: isNode || steps.some((s) => typeof s === "object"),
-      ...(isNode && { evaluationError: "node authorizer does not support user rule resolution" }),
+      ...(problems.length > 0 && { evaluationError: aggregateMessages([...new Set(problems)]) }),
     };
   }
 }

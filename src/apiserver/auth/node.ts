@@ -64,8 +64,14 @@ export class NodeAuthorizer {
   /**
    * @param rules permissions of all nodes, for resources that are not tied to a node
    * @param readsAccounts whether kubelets may read the service accounts of their pods
+   * @param requestsCertificates whether the gate PodCertificateRequest is on
    */
-  constructor(source: NodeSource, rules: readonly rbac.PolicyRule[], readsAccounts = true) {
+  constructor(
+    source: NodeSource,
+    rules: readonly rbac.PolicyRule[],
+    readsAccounts = true,
+    requestsCertificates = true,
+  ) {
     this.#source = source;
     this.#rules = rules;
     this.#readsAccounts = readsAccounts;
@@ -116,7 +122,10 @@ export class NodeAuthorizer {
       ["resource.k8s.io/resourceslices", (q) => this.#authorizeResourceSlice(q)],
       ["/nodes", authorizeNode],
       ["/pods", (q) => this.#authorizePod(q)],
-      ["certificates.k8s.io/podcertificaterequests", (q) => this.#authorizeCertificateRequest(q)],
+      [
+        "certificates.k8s.io/podcertificaterequests",
+        (q) => (requestsCertificates ? this.#authorizeCertificateRequest(q) : ""),
+      ],
     ]);
   }
 

@@ -65,10 +65,14 @@ export function rulesAllow(rules: readonly rbac.PolicyRule[], a: Attributes): bo
   return rules.some((rule) => ruleAllows(rule, a, requested));
 }
 
+const MAX_NAMESPACE_LENGTH = 63;
+const MAX_CACHED_NAMESPACES = 50_000;
+const noGrants = new Grants([], undefined);
+
 export class RbacAuthorizer {
   readonly #source: RbacSource;
   #generation = -1;
-  #cluster = new Grants([], undefined);
+  #cluster = noGrants;
   readonly #namespaces = new Map<string, Grants>();
 
   constructor(source: RbacSource) {
@@ -83,10 +87,7 @@ export class RbacAuthorizer {
     const missingRoles: string[] = [];
     for (const grant of this.#grants(a.user, a.resource?.namespace)) {
       const role = this.#roleOf(grant);
-      if (!role)
-        missingRoles.push(
-          `${grant.roleRef.kind.toLowerCase()}.rbac.authorization.k8s.io ${JSON.stringify(grant.roleRef.name)} not found`,
-        );
+      if (!role) missingRoles.push(roleNotFound(grant));
       else if (rulesAllow(role.rules ?? [], a)) {
         grant.reason ??= `RBAC: allowed by ${describeGrant(grant)}`;
         return { allowed: true, reason: grant.reason };
@@ -101,6 +102,13 @@ export class RbacAuthorizer {
   /** The rules of all roles bound to a user in a namespace, or in the whole cluster. */
   rulesFor(user: UserInfo, namespace: string | undefined): rbac.PolicyRule[] {
     return this.#grants(user, namespace).flatMap((grant) => this.#roleOf(grant)?.rules ?? []);
+  }
+
+  /** An error message for each of a user's bindings whose role does not exist. */
+  missingRoles(user: UserInfo, namespace: string | undefined): string[] {
+    return this.#grants(user, namespace)
+      .filter((grant) => !this.#roleOf(grant))
+      .map(roleNotFound);
   }
 
   #grants(user: UserInfo, namespace: string | undefined): Grant[] {
@@ -127,12 +135,18 @@ export class RbacAuthorizer {
   #inNamespace(namespace: string): Grants {
     let grants = this.#namespaces.get(namespace);
     if (!grants) {
+      // Any client can name any number of namespaces that do not exist.
+      if (namespace.length > MAX_NAMESPACE_LENGTH) return noGrants;
+      if (this.#namespaces.size >= MAX_CACHED_NAMESPACES) this.#namespaces.clear();
       grants = new Grants(this.#source.roleBindings(namespace), namespace);
       this.#namespaces.set(namespace, grants);
     }
     return grants;
   }
 }
+
+const roleNotFound = ({ roleRef: { kind, name } }: Grant): string =>
+  `${kind.toLowerCase()}.rbac.authorization.k8s.io ${JSON.stringify(name)} not found`;
 
 function describeGrant({ binding, namespace, roleRef, subject: s }: Grant): string {
   const by =
@@ -146,6 +160,9 @@ function describeGrant({ binding, namespace, roleRef, subject: s }: Grant): stri
   return `${by} of ${roleRef.kind} ${JSON.stringify(roleRef.name)} to ${s.kind} ${to}`;
 }
 
+const escapeHtml = (text: string): string =>
+  text.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;");
+
 /**
  * Builds the 403 Forbidden error for an unauthorized request, with the same message as upstream.
  */
@@ -157,7 +174,7 @@ export function forbiddenFor(a: Attributes, reason = ""): StatusError {
     return forbidden(
       { resource: "" },
       "",
-      `User ${user} cannot ${a.verb} path ${JSON.stringify(a.path)}${why}`,
+      escapeHtml(`User ${user} cannot ${a.verb} path ${JSON.stringify(a.path)}`) + why,
     );
   const resource = combinedResource(r);
   const where = r.namespace
@@ -166,6 +183,8 @@ export function forbiddenFor(a: Attributes, reason = ""): StatusError {
   return forbidden(
     { group: r.group, resource: r.resource },
     r.name ?? "",
-    `User ${user} cannot ${a.verb} resource ${JSON.stringify(resource)} in API group ${JSON.stringify(r.group)} ${where}${why}`,
+    escapeHtml(
+      `User ${user} cannot ${a.verb} resource ${JSON.stringify(resource)} in API group ${JSON.stringify(r.group)} ${where}`,
+    ) + why,
   );
 }

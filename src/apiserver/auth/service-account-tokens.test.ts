@@ -16,6 +16,7 @@ import {
   type ServiceAccountTokenOptions,
   ServiceAccountTokens,
 } from "./service-account-tokens.ts";
+import { TokenNotes } from "./tokens/source.ts";
 
 const ISSUER = "https://issuer.test";
 const START = "2030-01-01T00:00:00Z";
@@ -133,20 +134,43 @@ describe("verification", () => {
     expect((await setUp().tokens.verify(await sign(validClaims)))?.extra).toEqual({});
   });
 
-  test("a token expires at its exp, even if it was verified before", async () => {
+  test("a token expires a minute after its exp, even if it was verified before", async () => {
     const { tokens } = setUp();
     const token = await sign(validClaims);
-    setElapsed(599_999);
+    setElapsed(659_999);
     expect(await tokens.verify(token)).toBeDefined();
-    setElapsed(600_000);
-    expect(await tokens.verify(token)).toBeUndefined();
+    setElapsed(660_001);
+    const notes = new TokenNotes();
+    expect(await tokens.verify(token, notes)).toBeUndefined();
+    expect(notes.problems).toEqual(["service account token has expired"]);
+  });
+
+  test.each([
+    ["no exp", { exp: undefined }],
+    ["no audience", { aud: undefined }],
+    ["the nbf of an API server whose clock is ahead", { nbf: START_SECONDS + 59 }],
+  ])("a token with %s is valid", async (_, change) => {
+    const token = await sign({ ...validClaims, ...change });
+    expect((await setUp().tokens.verify(token))?.name).toBe(USERNAME);
+  });
+
+  test("a token is valid before the cache has its service account", async () => {
+    let cached: KubeObject | undefined;
+    const find = () => cached;
+    const whenFresh = mock(async () => {
+      cached = { metadata: account };
+    });
+    const lookup = { serviceAccount: find, pod: find, secret: find, node: find, whenFresh };
+    const { tokens } = setUp({ lookup });
+    const token = await sign(validClaims);
+    expect((await tokens.verify(token))?.name).toBe(USERNAME);
+    await tokens.verify(token);
+    expect(whenFresh).toHaveBeenCalledTimes(1);
   });
 
   test.each([
     ["an unknown issuer", { iss: "https://other.test" }],
-    ["no exp", { exp: undefined }],
     ["an nbf in the future", { nbf: START_SECONDS + 300 }],
-    ["no audience", { aud: undefined }],
     ["a part of the audience", { aud: ["https://issuer"] }],
     ["no kubernetes.io claim", { "kubernetes.io": undefined }],
   ])("a token with %s is invalid", async (_, change) => {
@@ -257,7 +281,7 @@ describe("a legacy token", () => {
     const { tokens, token, secret, onLegacyTokenUsed } = await setUpSecret();
     secret.metadata.labels = { [INVALID_SINCE_LABEL]: "2029-12-31" };
     expect(await tokens.verify(token)).toBeUndefined();
-    expect(onLegacyTokenUsed).toHaveBeenCalledTimes(1);
+    expect(onLegacyTokenUsed).toHaveBeenCalledWith(secret);
   });
 });
 

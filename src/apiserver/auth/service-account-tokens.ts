@@ -2,13 +2,10 @@
 // (k8s.io/kubernetes/pkg/serviceaccount).
 
 import type * as authenticationV1 from "../../api/gen/authentication/v1.ts";
-import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import {
-  INVALID_SINCE_LABEL,
   LEGACY_TOKEN_ISSUER,
   POD_TOKEN_SECONDS,
-  parseLegacyTokenClaims,
   serviceAccountUsername,
 } from "../../api/rules/account-secrets.ts";
 import { timestamp } from "../../api/rules/time.ts";
@@ -21,10 +18,20 @@ import {
   type KeyObject,
 } from "../../platform/crypto/x509/keys.ts";
 import { randomUUID } from "../../platform/uuid.ts";
-import { CREDENTIAL_ID_KEY, type UserInfo } from "../model/request.ts";
+import type { UserInfo } from "../model/request.ts";
 import type { Signer } from "../model/signer.ts";
-
-type Lookup = (namespace: string, name: string) => KubeObject | undefined;
+import { formatQuotedList } from "./rule-text.ts";
+import {
+  ANNOTATION,
+  type Claims,
+  checkBoundToken,
+  checkSecretToken,
+  LEEWAY,
+  type Reference,
+  type TokenLookup,
+  type Verdict,
+} from "./service-account-bindings.ts";
+import { matchingAudiences, type TokenNotes } from "./tokens/source.ts";
 
 export interface ServiceAccountTokenOptions {
   issuer: string;
@@ -43,34 +50,9 @@ export interface ServiceAccountTokenOptions {
   extendsPodTokens?: boolean;
   /** --service-account-lookup=false: a token from a Secret is valid by its signature alone. */
   skipsLegacyLookup?: boolean;
-  lookup: {
-    serviceAccount: Lookup;
-    pod: Lookup;
-    secret: Lookup;
-    node(name: string): KubeObject | undefined;
-  };
+  lookup: TokenLookup;
   /** Called for each use of a legacy Secret-based token. */
   onLegacyTokenUsed?: (secret: KubeObject) => void;
-}
-
-interface Reference {
-  name: string;
-  uid: string;
-}
-
-interface Claims {
-  iss?: string;
-  sub?: string;
-  exp?: number;
-  aud?: string | string[];
-  jti?: string;
-  "kubernetes.io"?: {
-    namespace: string;
-    serviceaccount: Reference;
-    pod?: Reference;
-    secret?: Reference;
-    node?: Reference;
-  };
 }
 
 export interface BoundObject {
@@ -78,7 +60,7 @@ export interface BoundObject {
   name: string;
   uid: string;
   /** The node of a bound pod. */
-  node?: Reference;
+  node?: { name: string; uid?: string };
 }
 
 /** A token's user and its matching audiences. */
@@ -87,27 +69,12 @@ export interface TokenReviewResult {
   readonly audiences: readonly string[];
 }
 
-const EXTRA = "authentication.kubernetes.io";
+const EXPIRED = "service account token has expired";
 const MIN_SECONDS = 600;
 const MAX_SECONDS = 2 ** 32;
 const EXTENDED_SECONDS = 365 * 86_400;
 /** The number of verified tokens that are cached. */
 const MAX_CACHED = 1000;
-/** Milliseconds for which a token outlives the deletionTimestamp of an object that it is bound to. */
-const DELETION_LEEWAY = 60_000;
-
-/** Whether a token's object still exists. A finalizer must not keep the token valid. */
-function stillExists({ uid }: Reference, found: KubeObject | undefined): boolean {
-  if (!found || found.metadata.uid !== uid) return false;
-  const { deletionTimestamp } = found.metadata;
-  return !deletionTimestamp || Date.now() <= Date.parse(deletionTimestamp) + DELETION_LEEWAY;
-}
-
-const accountInfo = ({ namespace, name, uid }: { namespace: string } & Reference): UserInfo => ({
-  name: serviceAccountUsername(namespace, name),
-  uid,
-  groups: ["system:serviceaccounts", `system:serviceaccounts:${namespace}`, "system:authenticated"],
-});
 
 const byCurve: Readonly<Record<string, string>> = {
   prime256v1: "ES256",
@@ -141,55 +108,54 @@ export class ServiceAccountTokens {
   }
 
   /** A token's user, or undefined if the token is invalid. */
-  async verify(token: string): Promise<UserInfo | undefined> {
-    return (await this.review(token))?.user;
+  async verify(token: string, notes?: TokenNotes): Promise<UserInfo | undefined> {
+    return (await this.review(token, this.#audiences, notes))?.user;
   }
 
   /** Verifies a token for the given audiences, and returns those that match. */
   async review(
     token: string,
     audiences: readonly string[] = this.#audiences,
+    notes?: TokenNotes,
   ): Promise<TokenReviewResult | undefined> {
-    const claims = this.#verifiedClaims.get(token) ?? (await this.#check(token));
-    if (claims?.iss === LEGACY_TOKEN_ISSUER) return this.#reviewSecret(token, claims, audiences);
-    if (!claims || (claims.exp ?? 0) * 1000 <= Date.now()) return undefined;
-    const { aud = [] } = claims;
-    const matching = (Array.isArray(aud) ? aud : [aud]).filter((a) => audiences.includes(a));
-    const user = matching.length ? this.#user(claims) : undefined;
-    return user && { user, audiences: matching };
+    const claims = this.#verifiedClaims.get(token) ?? (await this.#check(token, notes));
+    if (!claims) return undefined;
+    if (claims.exp !== undefined && claims.exp * 1000 + LEEWAY < Date.now())
+      return notes?.reject(EXPIRED);
+    // A token that names no audience is for the API server.
+    const named = typeof claims.aud === "string" ? [claims.aud] : (claims.aud ?? []);
+    const valid = named.length > 0 ? named : this.#audiences;
+    if (notes && named.length === 0)
+      notes.annotations[`${ANNOTATION}/legacy-token`] = claims.sub ?? "";
+    const matching = matchingAudiences(valid, audiences);
+    if (matching.length === 0)
+      return notes?.reject(
+        `token audiences ${formatQuotedList(valid)} is invalid for the target audiences ${formatQuotedList(audiences)}`,
+      );
+    let verdict = this.#judge(token, claims, notes);
+    if (typeof verdict === "string") {
+      // Another API server may have just created the object. Without etcd, the cache decides.
+      await this.#options.lookup.whenFresh?.().catch(() => undefined);
+      verdict = this.#judge(token, claims, notes);
+    }
+    if (typeof verdict === "string") return notes?.reject(verdict);
+    return { user: verdict, audiences: matching };
   }
 
-  /**
-   * A legacy token is valid while its Secret and service account exist, and only for the API
-   * server's audiences.
-   */
-  #reviewSecret(
-    token: string,
-    claims: Claims,
-    audiences: readonly string[],
-  ): TokenReviewResult | undefined {
-    const matching = this.#audiences.filter((a) => audiences.includes(a));
-    const secretClaims = parseLegacyTokenClaims({ ...claims });
-    if (!secretClaims || !matching.length) return undefined;
-    if (this.#options.skipsLegacyLookup)
-      return { user: accountInfo(secretClaims.account), audiences: matching };
-    const { namespace, name, uid } = secretClaims.account;
-    const { lookup, onLegacyTokenUsed } = this.#options;
-    const secret = lookup.secret(namespace, secretClaims.secret) as core.Secret | undefined;
-    const account = lookup.serviceAccount(namespace, name);
-    if (
-      !secret ||
-      secret.metadata.deletionTimestamp ||
-      secret.data?.token !== Buffer.from(token).toString("base64")
-    )
-      return undefined;
-    if (account?.metadata.uid !== uid || account.metadata.deletionTimestamp) return undefined;
-    onLegacyTokenUsed?.(secret);
-    if (secret.metadata.labels?.[INVALID_SINCE_LABEL]) return undefined;
-    return { user: accountInfo(secretClaims.account), audiences: matching };
+  #judge(token: string, claims: Claims, notes: TokenNotes | undefined): Verdict {
+    const { lookup, skipsLegacyLookup, onLegacyTokenUsed } = this.#options;
+    return claims.iss === LEGACY_TOKEN_ISSUER
+      ? checkSecretToken(
+          token,
+          claims,
+          skipsLegacyLookup ? undefined : lookup,
+          onLegacyTokenUsed,
+          notes,
+        )
+      : checkBoundToken(claims, lookup, notes);
   }
 
-  async #check(token: string): Promise<Claims | undefined> {
+  async #check(token: string, notes: TokenNotes | undefined): Promise<Claims | undefined> {
     const [{ jwtVerify }, errors] = await Promise.all([
       import("jose/jwt/verify"),
       import("jose/errors"),
@@ -199,6 +165,7 @@ export class ServiceAccountTokens {
         const options = {
           issuer: [...this.#issuers, LEGACY_TOKEN_ISSUER],
           algorithms: algorithmsOf(key),
+          clockTolerance: LEEWAY / 1000,
         };
         const { payload } = await jwtVerify(token, key, options);
         // Do not cache the result, because an external signer can revoke its key at any time.
@@ -207,7 +174,10 @@ export class ServiceAccountTokens {
         this.#verifiedClaims.set(token, payload as Claims);
         return payload as Claims;
       } catch (e) {
-        // The token is malformed, expired or signed by another key.
+        if (e instanceof errors.JWTExpired) return notes?.reject(EXPIRED);
+        if (e instanceof errors.JWTClaimValidationFailed && e.claim === "nbf")
+          return notes?.reject("service account token is not valid yet");
+        // The token is malformed, or signed by another key.
         if (!(e instanceof errors.JOSEError) && !(e instanceof TypeError)) throw e;
       }
     }
@@ -219,35 +189,6 @@ export class ServiceAccountTokens {
     if (!signer) return this.#keys;
     const id = keyIdOf(token);
     return id === undefined ? [] : (await signer.keys(id)).map(({ key }) => key);
-  }
-
-  #user(claims: Claims): UserInfo | undefined {
-    const k = claims["kubernetes.io"];
-    if (!k) return undefined;
-    const { lookup } = this.#options;
-    if (!stillExists(k.serviceaccount, lookup.serviceAccount(k.namespace, k.serviceaccount.name)))
-      return undefined;
-    if (k.pod && !stillExists(k.pod, lookup.pod(k.namespace, k.pod.name))) return undefined;
-    if (k.secret && !stillExists(k.secret, lookup.secret(k.namespace, k.secret.name)))
-      return undefined;
-    // In a pod-bound token, the node claim is only informational.
-    if (k.node && !k.pod && !stillExists(k.node, lookup.node(k.node.name))) return undefined;
-    const extra: Record<string, string[]> = {};
-    if (claims.jti) extra[CREDENTIAL_ID_KEY] = [`JTI=${claims.jti}`];
-    if (k.pod) {
-      extra[`${EXTRA}/pod-name`] = [k.pod.name];
-      extra[`${EXTRA}/pod-uid`] = [k.pod.uid];
-    }
-    if (k.node) {
-      extra[`${EXTRA}/node-name`] = [k.node.name];
-      extra[`${EXTRA}/node-uid`] = [k.node.uid];
-    }
-    const { name, uid, groups } = accountInfo({
-      namespace: k.namespace,
-      name: k.serviceaccount.name,
-      uid: k.serviceaccount.uid,
-    });
-    return { name, uid, groups, extra };
   }
 
   /** The API server's own audiences. */

@@ -17,6 +17,7 @@ function beginRecord(audit: Audit, incoming: Incoming): AuditRecord | undefined 
     userAgent: incoming.header("user-agent") ?? "",
     sourceIPs: sourceIPsOf(incoming),
     isUnauthenticated: !user,
+    annotations: state.tokenAnnotations,
   });
   return state.audit;
 }

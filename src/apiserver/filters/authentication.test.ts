@@ -59,7 +59,7 @@ test("the credentials decide the user", async () => {
   const request = requestOf("GET /api", asBob, peerOf(tls));
   expect((await chain(request)).payload).toBe("bob");
   expect(request.state.authenticatedUser).toBe(bob);
-  expect(authenticate).toHaveBeenCalledWith({ ...tls, ...asBob });
+  expect(authenticate).toHaveBeenCalledWith({ ...tls, ...asBob }, expect.anything());
 });
 
 test("an anonymous request is served only on the allowed paths", async () => {

@@ -1,6 +1,7 @@
 import { unauthorized } from "../../api/status.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
 import type { NodeRevocation } from "../auth/node-revocation.ts";
+import { TokenNotes } from "../auth/tokens/source.ts";
 import type { FrontProxy } from "../http/front-proxy.ts";
 import type { Incoming } from "../http/incoming.ts";
 import type { ApiMetrics } from "../http/metrics.ts";
@@ -41,18 +42,20 @@ export function withAuthentication(options: AuthenticationOptions, metrics: ApiM
   async function authenticate(incoming: Incoming): Promise<UserInfo> {
     const { certificate, certificateError } = incoming;
     const authorization = incoming.header("authorization");
+    const notes = authorization === undefined ? undefined : new TokenNotes();
     let user: UserInfo;
     try {
-      user = await options.authenticator.authenticate({
-        certificate,
-        certificateError,
-        authorization,
-      });
+      user = await options.authenticator.authenticate(
+        { certificate, certificateError, authorization },
+        notes,
+      );
       admit(user, incoming);
     } catch (error) {
       if (options.closesUnauthenticated) incoming.sendGoaway();
       throw error;
     }
+    incoming.state.tokenAnnotations = notes?.annotations;
+    for (const text of notes?.warnings ?? []) incoming.state.warnings.add(text);
     if (options.closesUnauthenticated && isAnonymous(user)) incoming.sendGoaway();
     return user;
   }

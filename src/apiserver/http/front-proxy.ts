@@ -2,7 +2,7 @@
 // --requestheader-* flags).
 import { subjectOf } from "../../platform/crypto/x509/subject.ts";
 import { type Validity, verifyClient } from "../../platform/tls/verify.ts";
-import type { UserInfo } from "../model/request.ts";
+import { type UserInfo, withAuthenticatedGroup } from "../model/request.ts";
 import type { RequestHeaders } from "../model/request-headers.ts";
 import type { Incoming } from "./incoming.ts";
 import { parseExtraHeaders, utf8HeaderValues } from "./user-headers.ts";
@@ -61,16 +61,7 @@ export class FrontProxy {
     const groups = this.#names.group
       .flatMap((header) => utf8HeaderValues(incoming, header))
       .filter(Boolean);
-    const hasAuthGroup =
-      name === "system:anonymous" ||
-      groups.includes("system:authenticated") ||
-      groups.includes("system:unauthenticated");
-    return {
-      name,
-      groups: hasAuthGroup ? groups : [...groups, "system:authenticated"],
-      ...(uid && { uid }),
-      ...(extra && { extra }),
-    };
+    return withAuthenticatedGroup({ name, groups, ...(uid && { uid }), ...(extra && { extra }) });
   }
 
   /**

@@ -83,7 +83,11 @@ export const statusCodeOf = (response: Response): number =>
 export const textReply = (code: number, body: string): Reply =>
   new Reply(
     code,
-    { "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" },
+    {
+      "content-type": "text/plain; charset=utf-8",
+      "cache-control": "no-cache, private",
+      "x-content-type-options": "nosniff",
+    },
     body,
   );
 export const jsonReply = (code: number, value: unknown): Reply =>

@@ -88,8 +88,8 @@ const verbsWithSelectors = new Set(["list", "watch", "deletecollection"]);
 
 /** The authorization attributes of a request. The resource need not exist. */
 export function attributesOf(requestInfo: RequestInfo, method: string, user: UserInfo): Attributes {
-  const { path, query, target, verb = method.toLowerCase() } = requestInfo;
-  if (!target) return { user, verb, path };
+  const { path, query, target, verb = "" } = requestInfo;
+  if (!target) return { user, verb: method.toLowerCase(), path };
   const { group, version, resource, subresource, namespace, name } = target;
   // A Namespace is authorized within its own namespace.
   const effectiveNamespace =

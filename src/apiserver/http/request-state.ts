@@ -60,6 +60,8 @@ export class RequestState {
    * certificate is revoked.
    */
   subscribeToRevocation: SubscribeToRevocation | undefined;
+  /** What authentication adds to the audit events. */
+  tokenAnnotations: Readonly<Record<string, string>> | undefined;
   /** Set if the request is audited. */
   audit: AuditRecord | undefined;
   #user: UserInfo | undefined;

@@ -227,7 +227,12 @@ export const patchResource: VerbHandler = async (api, request, { context, form, 
 
 async function readDeleteOptions(request: ResourceRequest): Promise<DeleteOptions> {
   const body = await readOptionalBody(request, "DeleteOptions");
-  if (body) request.incoming.state.audit?.logRequestBody(body.value);
+  if (body)
+    request.incoming.state.audit?.logRequestBody({
+      kind: "DeleteOptions",
+      apiVersion: "meta.k8s.io/v1",
+      ...(body.value as object),
+    });
   return deleteOptions(request.query, body);
 }
 

@@ -16,6 +16,16 @@ export const CREDENTIAL_ID_KEY = "authentication.kubernetes.io/credential-id";
 
 export const anonymous: UserInfo = { name: "system:anonymous", groups: ["system:unauthenticated"] };
 
+/** Adds the group system:authenticated, unless the user has it or is declared anonymous. */
+export function withAuthenticatedGroup(user: UserInfo): UserInfo {
+  const { name, groups } = user;
+  const isSettled =
+    name === anonymous.name ||
+    groups.includes("system:authenticated") ||
+    groups.includes("system:unauthenticated");
+  return isSettled ? user : { ...user, groups: [...groups, "system:authenticated"] };
+}
+
 /**
  * Maps an impersonated user to the authenticated user's name. This is not a field of UserInfo,
  * because that is sent to webhooks.

@@ -47,11 +47,9 @@ async function resolveBoundObject(
     throw badRequest(
       `cannot bind token for serviceaccount ${JSON.stringify(account.metadata.name)} to pod running with different serviceaccount name.`,
     );
-  const node =
-    spec.nodeName && registry.resources.mustFind("", "v1", "nodes").watchCache.get(spec.nodeName);
-  return node
-    ? { ...bound, node: { name: spec.nodeName!, uid: node.object.metadata.uid ?? "" } }
-    : bound;
+  if (!spec.nodeName) return bound;
+  const node = registry.resources.mustFind("", "v1", "nodes").watchCache.get(spec.nodeName);
+  return { ...bound, node: { name: spec.nodeName, uid: node?.object.metadata.uid } };
 }
 
 export const token: Subresource<authn.TokenRequest> = {

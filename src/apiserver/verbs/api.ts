@@ -121,7 +121,9 @@ export class Api {
     verb: string,
     target: ResourceAttributes,
   ): Promise<void> | void {
-    const resource = isNamespaceRequest(target) ? { ...target, namespace: target.name! } : target;
+    // A name that only a selector gives does not put a list into that namespace.
+    const isInside = isNamespaceRequest(target) && target.fieldSelector === undefined;
+    const resource = isInside ? { ...target, namespace: target.name! } : target;
     return this.authorizeAttributes({ user, verb, resource, path: "" }, audit);
   }
 
@@ -154,8 +156,11 @@ export class Api {
    */
   authorizeAttributes(attributes: Attributes, audit?: AuditContext): Promise<void> | void {
     const enforce = ({ allowed, reason, error }: Decision) => {
-      audit?.logDecision(allowed, error ? "internal error" : reason);
-      if (error) throw internalError(error);
+      if (error) {
+        audit?.annotate("authorization.k8s.io/reason", "internal error");
+        throw internalError(error);
+      }
+      audit?.logDecision(allowed, reason);
       if (!allowed) throw forbiddenFor(attributes, reason);
     };
     const decision = this.#authorizer.authorize(attributes);

@@ -19,11 +19,12 @@ import {
   type Requirement,
 } from "../../api/rules/selectors.ts";
 import { timestamp } from "../../api/rules/time.ts";
-import { badRequest, invalid } from "../../api/status.ts";
+import { aggregateMessages, badRequest, invalid } from "../../api/status.ts";
 import { withEarlierWording } from "../../api/validation/earlier-wording.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
 import type { UnionAuthorizer } from "../auth/modes.ts";
+import { TokenNotes } from "../auth/tokens/source.ts";
 import type { ApiObject } from "../model/object.ts";
 import type { Attributes, RequestContext, UserInfo } from "../model/request.ts";
 import { managedFieldsOf } from "../registry/managed.ts";
@@ -246,8 +247,8 @@ const subject = (spec: authz.SubjectAccessReviewSpec): UserInfo => ({
 const userInfo = (user: UserInfo): authn.UserInfo => ({
   ...(user.name ? { username: user.name } : {}),
   ...(user.uid ? { uid: user.uid } : {}),
-  groups: [...user.groups],
-  ...(user.extra
+  ...(user.groups.length > 0 ? { groups: [...user.groups] } : {}),
+  ...(user.extra && Object.keys(user.extra).length > 0
     ? { extra: Object.fromEntries(Object.entries(user.extra).map(([k, v]) => [k, [...v]])) }
     : {}),
 });
@@ -356,8 +357,10 @@ const reviewKinds: readonly ReviewKind[] = [
   row("authentication.k8s.io/v1/TokenReview", ({ authenticator }) => async (r) => {
     const { token, audiences = [] } = r.spec;
     if (!token) throw badRequest("token is required for TokenReview in authentication");
-    const identity = await authenticator.review(token, audiences);
-    if (!identity) return { user: {}, error: "invalid bearer token" };
+    const notes = new TokenNotes();
+    const identity = await authenticator.review(token, audiences, notes);
+    if (!identity)
+      return { user: {}, error: aggregateMessages(["invalid bearer token", ...notes.problems]) };
     return {
       authenticated: true,
       user: userInfo(identity.user),

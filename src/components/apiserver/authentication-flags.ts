@@ -79,6 +79,10 @@ const signingAlgorithms = [
 
 type Values = Settings<typeof authenticationFlags>;
 
+/** Undoes the splitting of a list at a comma that belongs to a value, as in "team=a,b". */
+const pairsOf = (items: readonly string[]): string[] =>
+  items.length === 0 ? [] : items.join().split(/,(?=[^,]*=)/);
+
 /** Converts the --oidc-* flags to a JWT authenticator of an AuthenticationConfiguration. */
 function issuerOf(o: Values, certificateAuthority: string | undefined) {
   const {
@@ -107,11 +111,11 @@ function issuerOf(o: Values, certificateAuthority: string | undefined) {
     claimMappings: {
       username: {
         claim: name,
-        prefix: prefix === "-" ? "" : (prefix ?? (name === "email" ? "" : `${url}#`)),
+        prefix: prefix === "-" ? "" : prefix || (name === "email" ? "" : `${url}#`),
       },
       ...(groups ? { groups: { claim: groups, prefix: groupsPrefix } } : {}),
     },
-    claimValidationRules: o["oidc-required-claim"].map((pair) => {
+    claimValidationRules: pairsOf(o["oidc-required-claim"]).map((pair) => {
       const [claim, requiredValue] = pair.split(/=(.*)/s, 2);
       if (!claim || requiredValue === undefined)
         throw new UsageError(`--oidc-required-claim: ${pair} is not KEY=VALUE`);

@@ -4,7 +4,7 @@ import type { FeatureGates } from "../../api/features/gates.ts";
 import { emulatedVersion } from "../../api/features/option.ts";
 import { bool, list, type Option, optionalText, text } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
-import { parseTokenFile } from "../../apiserver/auth/authenticator.ts";
+import { parseTokenFile } from "../../apiserver/auth/tokens/file.ts";
 import type { ApiServerOptions } from "../../apiserver/mod.ts";
 import { type AuthorizationMode, apiServerOptions } from "../../apiserver/model/settings.ts";
 import { readTextFile } from "../../platform/text-file.ts";

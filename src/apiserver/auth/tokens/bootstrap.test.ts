@@ -60,27 +60,25 @@ test("a token of another format does not match a Secret with an empty ID", async
 });
 
 test.each([
-  ["token-secret", "0123456789abcdee", "it has an invalid value for token-secret"],
-  ["token-secret", "0123456789abcdef0", "it has an invalid value for token-secret"],
-  ["token-secret", "", "it has an invalid value for token-secret"],
-  ["token-id", "other1", "it has an invalid value for token-id"],
-  ["expiration", NOW, "it is expired"],
-  ["expiration", "soon", "it is expired"],
-  ["expiration", "2999-01-01", "it is expired"],
-  ["usage-bootstrap-authentication", "", "it is not marked usage-bootstrap-authentication"],
-  ["usage-bootstrap-authentication", "True", "it is not marked usage-bootstrap-authentication"],
-  ["auth-extra-groups", "system:bootstrappers:a,system:nodes", 'bootstrap group "system:nodes"'],
-  ["auth-extra-groups", "system:bootstrappers:", 'bootstrap group "system:bootstrappers:"'],
-  ["auth-extra-groups", "x:system:bootstrappers:a", 'bootstrap group "x:system:bootstrappers:a"'],
-])("a token whose Secret has the %s %j is rejected", async (key, value, reason) => {
-  await expect(authenticate(TOKEN, { [key]: value })).rejects.toThrow(
-    `bootstrap token abcdef: ${reason}`,
-  );
+  ["token-secret", "0123456789abcdee"],
+  ["token-secret", "0123456789abcdef0"],
+  ["token-secret", ""],
+  ["token-id", "other1"],
+  ["expiration", NOW],
+  ["expiration", "soon"],
+  ["expiration", "2999-01-01"],
+  ["usage-bootstrap-authentication", ""],
+  ["usage-bootstrap-authentication", "True"],
+  ["auth-extra-groups", "system:bootstrappers:a,system:nodes"],
+  ["auth-extra-groups", "system:bootstrappers:"],
+  ["auth-extra-groups", "x:system:bootstrappers:a"],
+])("a token whose Secret has the %s %j is rejected", async (key, value) => {
+  expect(await authenticate(TOKEN, { [key]: value })).toBeUndefined();
 });
 
-test.each([
-  [{ metadata: { deletionTimestamp: NOW } }, "it is deleted and awaiting removal"],
-  [{ type: "Opaque" }, "it has an invalid type"],
-])("a token whose Secret has %j is rejected", async (change, reason) => {
-  await expect(authenticate(TOKEN, {}, change)).rejects.toThrow(reason);
-});
+test.each([[{ metadata: { deletionTimestamp: NOW } }], [{ type: "Opaque" }]])(
+  "a token whose Secret has %j is rejected",
+  async (change) => {
+    expect(await authenticate(TOKEN, {}, change)).toBeUndefined();
+  },
+);

@@ -10,7 +10,10 @@ import {
 } from "../../../api/rules/bootstrap-tokens.ts";
 import { Buffer } from "../../../platform/buffer.ts";
 import { timingSafeEqual } from "../../../platform/hash.ts";
+import { logger } from "../../../platform/log.ts";
 import type { TokenSource } from "./source.ts";
+
+const log = logger("kube-apiserver");
 
 const TOKEN_PATTERN = /^([a-z0-9]{6})\.([a-z0-9]{16})$/;
 const GROUP = /^system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]$/;
@@ -37,6 +40,11 @@ function rejectionReason(
     : "it is not marked usage-bootstrap-authentication";
 }
 
+/** Only the log has the reason. A TokenReview would tell its sender which IDs exist. */
+function refuse(id: string, problem: string): undefined {
+  log.warn("Unable to authenticate the bootstrap token", { id, problem });
+}
+
 /** @param secret looks up a Secret in kube-system */
 export function bootstrapTokens(
   secret: (name: string) => KubeObject | undefined,
@@ -50,15 +58,16 @@ export function bootstrapTokens(
         : undefined;
       if (!found) return undefined;
       const why = rejectionReason(found, id, tokenSecret, now());
-      if (why) throw new Error(`bootstrap token ${id}: ${why}`);
+      if (why) return refuse(id, why);
       const groups = bootstrapField(found, "auth-extra-groups").split(",").filter(Boolean);
       const invalidGroup = groups.find((group) => !GROUP.test(group));
       if (invalidGroup !== undefined)
-        throw new Error(
-          `bootstrap token ${id}: bootstrap group ${JSON.stringify(invalidGroup)} is invalid`,
-        );
+        return refuse(id, `bootstrap group ${JSON.stringify(invalidGroup)} is invalid`);
       return {
-        user: { name: `system:bootstrap:${id}`, groups: [...new Set([DEFAULT_GROUP, ...groups])] },
+        user: {
+          name: `system:bootstrap:${id}`,
+          groups: [...new Set([DEFAULT_GROUP, ...groups])].sort(),
+        },
       };
     },
   };

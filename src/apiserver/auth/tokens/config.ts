@@ -2,6 +2,8 @@
 // (k8s.io/apiserver/pkg/apis/apiserver).
 
 import { X509Certificate } from "node:crypto";
+import { childrenOf, type Expr } from "../../../api/cel/ast.ts";
+import { parse } from "../../../api/cel/parser.ts";
 import type { Shape } from "../../../api/config/shape.ts";
 import { aggregateMessages } from "../../../api/status.ts";
 import { ErrorList } from "../../../api/validation/errors.ts";
@@ -222,8 +224,17 @@ function checkMapping(
 }
 
 /** Whether an expression reads a claim, as either `claims.NAME` or `claims.?NAME`. */
-const usesClaim = (expression: string | undefined, claim: string) =>
-  new RegExp(`\\bclaims\\s*\\.\\s*\\??\\s*${claim}\\b(?!\\s*\\()`).test(expression ?? "");
+function usesClaim(expression: string | undefined, claim: string): boolean {
+  const isClaims = (e: Expr | undefined): boolean => e?.kind === "ident" && e.name === "claims";
+  const reads = (e: Expr): boolean => {
+    if (e.kind === "select" && e.field === claim && isClaims(e.operand)) return true;
+    const [operand, field] = e.kind === "call" && e.name === "_?._" ? e.args : [];
+    if (field?.kind === "literal" && field.value === claim && isClaims(operand)) return true;
+    return childrenOf(e).some(reads);
+  };
+  const parsed = parse(expression ?? "", { hasBind: false, hasSortBy: false });
+  return "expr" in parsed && reads(parsed.expr);
+}
 
 export function checkJwt(
   config: JwtConfig,

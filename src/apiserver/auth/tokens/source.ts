@@ -19,3 +19,22 @@ export interface TokenSource {
     audiences: readonly string[],
   ): Promise<TokenIdentity | undefined>;
 }
+
+/** What authenticators find out about a token besides its user. */
+export class TokenNotes {
+  /** Why authenticators that recognized the token rejected it. */
+  readonly problems: string[] = [];
+  /** For the request's audit events. */
+  readonly annotations: Record<string, string> = {};
+  readonly warnings: string[] = [];
+
+  reject(problem: string): undefined {
+    this.problems.push(problem);
+  }
+}
+
+/** The requested audiences that are among the valid ones, in the order of the request. */
+export const matchingAudiences = (
+  valid: readonly string[],
+  requested: readonly string[],
+): string[] => requested.filter((audience) => valid.includes(audience));

@@ -27,7 +27,9 @@ test("the webhook gets a TokenReview of its version, and names the user", async 
   expect(respond).toHaveBeenCalledWith({
     apiVersion: "authentication.k8s.io/v1beta1",
     kind: "TokenReview",
+    metadata: {},
     spec: { token: "a", audiences: ["api"] },
+    status: { user: {} },
   });
 });
 

@@ -6,7 +6,7 @@ import { messageSchema } from "../../../api/schema.ts";
 import { LruCache } from "../../../platform/lru-cache.ts";
 import type { UserInfo } from "../../model/request.ts";
 import type { ReviewClient } from "../webhooks/review-client.ts";
-import type { TokenIdentity, TokenSource } from "./source.ts";
+import { matchingAudiences, type TokenIdentity, type TokenSource } from "./source.ts";
 
 export interface TokenWebhookOptions {
   readonly client: Pick<ReviewClient, "review">;
@@ -63,7 +63,9 @@ export class TokenWebhook implements TokenSource {
     const review = {
       apiVersion: `authentication.k8s.io/${version}`,
       kind: "TokenReview",
-      spec: { token, audiences },
+      metadata: {},
+      spec: { token, ...(audiences.length > 0 && { audiences }) },
+      status: { user: {} },
     };
     const status = await client.review<authentication.TokenReviewStatus>(review, tokenReview);
     if (!status.authenticated) {
@@ -73,7 +75,7 @@ export class TokenWebhook implements TokenSource {
     // If the response lists no audiences, the token is valid for the API server's audiences.
     const user = userOf(status.user ?? {});
     return status.audiences?.length
-      ? { user, audiences: audiences.filter((a) => status.audiences!.includes(a)) }
+      ? { user, audiences: matchingAudiences(audiences, status.audiences) }
       : { user };
   }
 }

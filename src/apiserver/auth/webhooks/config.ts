@@ -10,8 +10,9 @@ import { type ConfigKind, readConfig } from "../../model/config-file.ts";
 
 export interface WebhookConfig {
   readonly timeout: string;
-  readonly authorizedTTL: string;
-  readonly unauthorizedTTL: string;
+  /** Absent or zero means the default. */
+  readonly authorizedTTL?: string;
+  readonly unauthorizedTTL?: string;
   readonly cacheAuthorizedRequests?: boolean;
   readonly cacheUnauthorizedRequests?: boolean;
   readonly subjectAccessReviewVersion: string;
@@ -48,6 +49,9 @@ const kind: ConfigKind = {
   fields: { authorizers: [{ type: "string", name: "string", webhook }] },
 };
 
+/** Nanoseconds. */
+const MAX_TIMEOUT = 30e9;
+
 const types = ["AlwaysAllow", "AlwaysDeny", "Node", "RBAC", "Webhook"];
 
 /** Parses and validates the file. Throws an Error that lists all problems. */
@@ -81,16 +85,10 @@ export function parseAuthorizationConfig(text: string): readonly AuthorizerConfi
 }
 
 function checkWebhook(c: WebhookConfig, at: string, errors: ErrorList): void {
-  for (const key of ["timeout", "authorizedTTL", "unauthorizedTTL"] as const) {
-    const time = c[key] ? parseDuration(c[key]) : 0;
-    if (time === 0) errors.required(`${at}.${key}`);
-    else if (time < 0 || (key === "timeout" && time > 30e9))
-      errors.invalid(
-        `${at}.${key}`,
-        c[key],
-        key === "timeout" ? "must be > 0s and <= 30s" : "must be > 0s",
-      );
-  }
+  const timeout = parseDuration(c.timeout ?? "0s");
+  if (timeout === 0) errors.required(`${at}.timeout`);
+  else if (timeout > MAX_TIMEOUT)
+    errors.invalid(`${at}.timeout`, c.timeout, "must be > 0s and <= 30s");
   const choices = [
     ["subjectAccessReviewVersion", ["v1", "v1beta1"]],
     ["failurePolicy", ["NoOpinion", "Deny"]],

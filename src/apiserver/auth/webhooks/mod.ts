@@ -11,7 +11,11 @@ import { AuthorizationWebhook } from "./webhook.ts";
 
 export type ChainAuthorizer = AuthorizationMode | AuthorizationWebhook;
 
-const milliseconds = (duration: string) => parseDuration(duration) / 1e6;
+/** The defaults of authorizedTTL and unauthorizedTTL, in milliseconds. */
+const AUTHORIZED_TTL = 300_000;
+const UNAUTHORIZED_TTL = 30_000;
+
+const milliseconds = (duration = "0s"): number => parseDuration(duration) / 1e6;
 
 async function createAuthorizer(
   { type, name, webhook: c }: AuthorizerConfig,
@@ -29,8 +33,12 @@ async function createAuthorizer(
     name,
     client,
     version: c.subjectAccessReviewVersion,
-    authorizedTtl: c.cacheAuthorizedRequests === false ? 0 : milliseconds(c.authorizedTTL),
-    unauthorizedTtl: c.cacheUnauthorizedRequests === false ? 0 : milliseconds(c.unauthorizedTTL),
+    authorizedTtl:
+      c.cacheAuthorizedRequests === false ? 0 : milliseconds(c.authorizedTTL) || AUTHORIZED_TTL,
+    unauthorizedTtl:
+      c.cacheUnauthorizedRequests === false
+        ? 0
+        : milliseconds(c.unauthorizedTTL) || UNAUTHORIZED_TTL,
     failsClosed: c.failurePolicy === "Deny",
     ...(c.matchConditions?.length
       ? { matches: compileMatchConditions(c.matchConditions, at) }
@@ -40,6 +48,13 @@ async function createAuthorizer(
 
 const load = async (text: string) =>
   Promise.all(parseAuthorizationConfig(text).map(createAuthorizer));
+
+/** A reload may reorder these, but a mistake in the file must not lock everyone out, or in. */
+const builtInModes = (steps: readonly ChainAuthorizer[]): string =>
+  steps
+    .filter((step) => typeof step === "string")
+    .sort()
+    .join(" ");
 
 export class Authorization {
   readonly #metrics = new MetricSet();
@@ -60,7 +75,13 @@ export class Authorization {
       text,
       opened.#metrics,
       async (next) => {
-        opened.#steps = await load(next);
+        const steps = await load(next);
+        const expected = builtInModes(opened.#steps);
+        if (builtInModes(steps) !== expected)
+          throw new Error(
+            `non-webhook authorizer types must not change: want [${expected}], got [${builtInModes(steps)}]; restart the API server`,
+          );
+        opened.#steps = steps;
       },
     );
     return opened;

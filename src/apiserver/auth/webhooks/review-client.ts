@@ -35,8 +35,8 @@ export interface ReviewClientOptions {
   /** Milliseconds before the second attempt. */
   readonly backoff?: number;
   /**
-   * Whether to also retry connection failures and timeouts. Off by default, so that API requests
-   * waiting for the webhook fail fast.
+   * Whether to also retry connection failures, timeouts and responses such as 401. Off by default,
+   * so that API requests waiting for the webhook fail fast.
    */
   readonly retriesUnreachable?: boolean;
 }
@@ -87,8 +87,9 @@ export class ReviewClient {
   }
 
   #isRetried(error: unknown): boolean {
+    if (this.#options.retriesUnreachable) return true;
     if (error instanceof ResponseError) return error.status === 429 || error.status >= 500;
-    return this.#options.retriesUnreachable || (error as { code?: string }).code === "ECONNRESET";
+    return (error as { code?: string }).code === "ECONNRESET";
   }
 
   /**

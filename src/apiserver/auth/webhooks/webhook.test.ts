@@ -61,7 +61,15 @@ describe("a SubjectAccessReview", () => {
     const { webhook, respond } = setUp({}, { version });
     await webhook.authorize(request);
     expect(respond.mock.calls).toEqual([
-      [{ apiVersion: `authorization.k8s.io/${version}`, kind: "SubjectAccessReview", spec: sent }],
+      [
+        {
+          apiVersion: `authorization.k8s.io/${version}`,
+          kind: "SubjectAccessReview",
+          metadata: {},
+          spec: sent,
+          status: { allowed: false },
+        },
+      ],
     ]);
   });
 });
@@ -79,6 +87,12 @@ describe("the cache", () => {
     expect(webhook.authorize(request)).toEqual(decision);
     clock.advance(1);
     await webhook.authorize(request);
+    expect(respond).toHaveBeenCalledTimes(2);
+  });
+
+  test("does not keep the decision for a huge name", async () => {
+    const { webhook, respond } = setUp({ allowed: true });
+    for (let i = 0; i < 2; i++) await webhook.authorize({ ...request, path: "a".repeat(50_000) });
     expect(respond).toHaveBeenCalledTimes(2);
   });
 

@@ -11,6 +11,8 @@ import { specOf } from "./spec.ts";
 
 const log = logger("kube-apiserver");
 const MAX_CACHED = 8192;
+/** Larger reviews are not cached, because any client could fill the memory with them. */
+const MAX_KEY_LENGTH = 32 * 1024;
 
 /** The status of v1beta1 has the same fields. */
 const subjectAccessReview = messageSchema("k8s.io.api.authorization.v1.SubjectAccessReview");
@@ -58,6 +60,7 @@ export class AuthorizationWebhook {
       return this.#failed(error as Error);
     }
     const key = JSON.stringify(spec);
+    if (key.length > MAX_KEY_LENGTH) return this.#review(spec).then(({ decision }) => decision);
     const cached = this.#cache.get(key);
     if (cached && cached.until > now()) return cached.decision;
     const decision = this.#review(spec).then((found) => {
@@ -77,7 +80,9 @@ export class AuthorizationWebhook {
       const review = {
         apiVersion: `authorization.k8s.io/${version}`,
         kind: "SubjectAccessReview",
+        metadata: {},
         spec: versionedSpec,
+        status: { allowed: false },
       };
       const {
         allowed = false,

@@ -31,8 +31,6 @@ const config = (more: object = {}) =>
         name: "mine",
         webhook: {
           timeout: "3s",
-          authorizedTTL: "30s",
-          unauthorizedTTL: "30s",
           subjectAccessReviewVersion: "v1",
           matchConditionSubjectAccessReviewVersion: "v1",
           failurePolicy: "Deny",
@@ -214,7 +212,7 @@ test("a policy that asks the authorizer does not make admission run again", asyn
 test("an invalid configuration is rejected with the reason", async () => {
   const rows: [more: object, why: string][] = [
     [{ timeout: "1m" }, "must be > 0s and <= 30s"],
-    [{ authorizedTTL: undefined }, "authorizers[0].authorizedTTL: Required value"],
+    [{ timeout: undefined }, "authorizers[0].timeout: Required value"],
     [{ failurePolicy: "Allow" }, 'supported values: "NoOpinion", "Deny"'],
     [
       { connectionInfo: { type: "KubeConfigFile", kubeConfigFile: "a" } },
