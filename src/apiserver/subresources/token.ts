@@ -72,7 +72,7 @@ export const token: Subresource<authn.TokenRequest> = {
     if (name !== target.name) {
       const errors = new ErrorList();
       errors.invalid("metadata.name", name, "must match the service account name if specified");
-      throw invalid(info, "", errors.list);
+      throw invalid(info, target.name, errors.list);
     }
     const account = (await get(resource, target.namespace, target.name)).object;
     if (registry.gates.enabled("TokenRequestServiceAccountUIDValidation")) {
