@@ -220,7 +220,10 @@ test("a token authenticates only for its audiences", async () => {
       kind: string;
     };
   const [own, vault] = [await token(), await token("vault")];
-  const refused = { user: {}, error: "invalid bearer token" };
+  const refused = {
+    user: {},
+    error: expect.stringContaining("[invalid bearer token, token audiences"),
+  };
   expect((await review({ token: own, audiences: ["vault"] })).status).toEqual(refused);
   expect((await review({ token: vault })).status).toEqual(refused);
   expect(await review({ token: vault, audiences: ["vault", "consul"] })).toMatchObject({

@@ -18,9 +18,9 @@ const accepted: readonly Accepted[] = [
     reason: "A static token is never sent to the webhook, even if its audience is wrong.",
   },
   {
-    name: /^bootstrap token (comma0|badexp)$/,
+    name: /^bootstrap token comma0$/,
     path: /./,
-    reason: "A bootstrap token may have a comma too many in its groups, or expire on a plain date.",
+    reason: "A bootstrap token may have a comma too many in its groups.",
   },
   {
     name: /^header "Bearer {2}plain"$/,
