@@ -129,3 +129,18 @@ test("in strict mode, a request waits for the webhook and fails with it", async 
   isUp = true;
   expect((await s.call("GET", "/api/v1/namespaces/default/configmaps/untold")).code).toBe(404);
 });
+
+test("a slow webhook gets several batches at once before any event is dropped", async () => {
+  const response = Promise.withResolvers<Response>();
+  let sent = 0;
+  const send = (): Promise<Response> => {
+    sent++;
+    return response.promise;
+  };
+  const options = { bufferSize: 10, batchSize: 1, batchBytes: 1000, maxBatchWait: 1000 };
+  const webhook = new AuditWebhook({ client: { send }, ...options }, () => {});
+  for (let i = 0; i < 50; i++) expect(webhook.enqueue("{}")).toBe(true);
+  response.resolve(new Response());
+  await webhook.flush();
+  expect(sent).toBe(50);
+});

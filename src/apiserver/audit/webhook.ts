@@ -3,6 +3,7 @@ import { logger } from "../../platform/log.ts";
 import type { ReviewClient } from "../auth/webhooks/review-client.ts";
 
 const log = logger("kube-apiserver");
+const MAX_EXTRA_SENDERS = 64;
 
 export interface AuditWebhookOptions {
   readonly client: Pick<ReviewClient, "send">;
@@ -24,6 +25,7 @@ export class AuditWebhook {
   #buffer: string[] = [];
   #timer: ReturnType<typeof setTimeout> | undefined;
   #sending: Promise<void> = Promise.resolve();
+  readonly #extraSenders = new Set<Promise<void>>();
 
   /** @param onDropped called with the number of dropped events */
   constructor(options: AuditWebhookOptions, onDropped: (events: number) => void) {
@@ -42,9 +44,18 @@ export class AuditWebhook {
       return false;
     }
     this.#buffer.push(event);
+    if (this.#buffer.length > bufferSize / 2) this.#addSender();
     if (this.#buffer.length >= batchSize) void this.flush();
     else this.#timer ??= setTimeout(() => void this.flush(), maxBatchWait);
     return true;
+  }
+
+  /** One batch at a time keeps the events in order, but that matters less than losing none. */
+  #addSender(): void {
+    if (this.#extraSenders.size >= MAX_EXTRA_SENDERS) return;
+    if (this.#buffer.length <= this.#options.batchSize) return;
+    const sender = this.#sendAll().finally(() => this.#extraSenders.delete(sender));
+    this.#extraSenders.add(sender);
   }
 
   /** Sends an event without buffering. Resolves with whether the webhook accepted it. */
@@ -53,11 +64,12 @@ export class AuditWebhook {
   }
 
   /** Resolves when all buffered events are sent or dropped. */
-  flush(): Promise<void> {
+  async flush(): Promise<void> {
     clearTimeout(this.#timer);
     this.#timer = undefined;
     this.#sending = this.#sending.then(() => this.#sendAll());
-    return this.#sending;
+    await this.#sending;
+    await Promise.all(this.#extraSenders);
   }
 
   async #sendAll(): Promise<void> {

@@ -10,7 +10,10 @@ import { uncoveredRules } from "./covers.ts";
 export const AUTOUPDATE = "rbac.authorization.kubernetes.io/autoupdate";
 
 type RbacObject = KubeObject &
-  Partial<Pick<rbac.ClusterRole, "rules" | "aggregationRule">> & { subjects?: readonly unknown[] };
+  Partial<Pick<rbac.ClusterRole, "rules" | "aggregationRule">> & {
+    subjects?: readonly unknown[];
+    roleRef?: rbac.RoleRef;
+  };
 
 const missing = <T>(live: readonly T[] = [], wanted: readonly T[] = []) =>
   wanted.filter((w) => !live.some((l) => deepEqual(l, w)));
@@ -28,7 +31,11 @@ export function reconcileRbacObject(
   withdrawn: readonly rbac.PolicyRule[] = [],
 ): RbacObject | undefined {
   if (!allowsAutoUpdate(live)) return undefined;
+  // The default subjects must not get another role.
+  if (live.roleRef?.name !== wanted.roleRef?.name) return undefined;
   const { aggregationRule } = live;
+  const liveSelectors = aggregationRule?.clusterRoleSelectors ?? [];
+  const selectors = missing(liveSelectors, wanted.aggregationRule?.clusterRoleSelectors);
   const kept = missing(withdrawn, live.rules ?? []);
   // An aggregated role gets its rules from other roles.
   const rules = aggregationRule
@@ -41,6 +48,9 @@ export function reconcileRbacObject(
     metadata: { ...live.metadata, labels },
     ...(live.rules || rules.length ? { rules: [...kept, ...rules] } : {}),
     ...(subjects.length ? { subjects: [...(live.subjects ?? []), ...subjects] } : {}),
+    ...(selectors.length > 0 && {
+      aggregationRule: { clusterRoleSelectors: [...liveSelectors, ...selectors] },
+    }),
     ...(wanted.aggregationRule &&
       !aggregationRule && { aggregationRule: wanted.aggregationRule, rules: wanted.rules }),
   };

@@ -15,6 +15,8 @@ export interface QueueRequest {
   readonly seats: number;
   /** Called when a queued request is dispatched. */
   onDispatch?: () => void;
+  /** The virtual time at which it was queued. */
+  arrival?: number;
 }
 
 interface Queue {
@@ -84,6 +86,7 @@ export class QueueSet {
       queue.virtualStart = this.#virtualTime;
     }
     queue.load += request.seats;
+    request.arrival = this.#virtualTime;
     queue.waiting.push(request);
     this.waiting++;
     this.waitingSeats += request.seats;
@@ -167,7 +170,12 @@ export class QueueSet {
   #nextQueueToDispatch(): Queue {
     let best: Queue | undefined;
     const end = (q: Queue) => q.virtualStart + ESTIMATED_DURATION * q.waiting[0]!.seats;
-    for (const q of this.#active) if (q.waiting.length && (!best || end(q) < end(best))) best = q;
+    for (const q of this.#active) {
+      if (q.waiting.length === 0) continue;
+      // A queue cannot save up the share that it has left unused.
+      q.virtualStart = Math.max(q.virtualStart, q.waiting[0]!.arrival!);
+      if (!best || end(q) < end(best)) best = q;
+    }
     return best!;
   }
 

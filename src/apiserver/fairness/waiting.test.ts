@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, expect, jest, test } from "bun:test";
 import { defaultLevels, defaultSchemas } from "./defaults.ts";
 import { FlowController, type Waiter } from "./fairness.ts";
+import { type QueueRequest, QueueSet } from "./queues.ts";
 
 const request = {
   user: { name: "joe", groups: ["system:authenticated"] },
@@ -58,4 +59,31 @@ test("a request leaves the queue when its client disconnects", async () => {
   client.abort();
   await expect(seats).rejects.toThrow("Too many requests");
   expect(queues.waiting).toBe(0);
+});
+
+test("a flow that has long used less than its share cannot starve another afterwards", () => {
+  const queues = new QueueSet(10, { queues: 3, lengthLimit: 1000 });
+  const running: [QueueRequest, number][] = [];
+  let now = 0;
+  const send = (flow: number, count: number): void => {
+    for (let i = 0; i < count; i++) {
+      const one: QueueRequest = { seats: 1, onDispatch: () => running.push([one, flow]) };
+      queues.startRequest(one, [flow], now);
+    }
+  };
+  /** Ends the oldest request, and sends another of its flow. Returns the flow. */
+  const step = (): number => {
+    now += 10;
+    const [one, flow] = running.shift()!;
+    send(flow, 1);
+    queues.finish(one, now);
+    return flow;
+  };
+  send(0, 1);
+  send(1, 50);
+  for (let i = 0; i < 5000; i++) step();
+  send(0, 50);
+  send(2, 50);
+  const served = Array.from({ length: 400 }, step);
+  expect(served.filter((flow) => flow === 2).length).toBeGreaterThan(150);
 });
