@@ -151,6 +151,8 @@ export class Kubelet implements Component {
       this.#log.warn(
         "--default-pod-sysctls is ignored: it needs Kubernetes 1.38, or the feature gate DefaultPodSysctls in 1.37",
       );
+    if (this.#options.qosReserved.memory && !gatesOf(this.#options).enabled("QOSReserved"))
+      this.#log.warn("--qos-reserved is ignored: it needs the feature gate QOSReserved");
     this.#thresholds = thresholdsOf(this.#options);
     this.#shutdownGroups = shutdownGroups(this.#options);
     this.#drivers = new CsiDrivers(transport, options.nodeName, this.#clock);

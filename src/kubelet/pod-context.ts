@@ -215,6 +215,13 @@ export function podContext(
         cpuPeriod: Math.round(o.cpuCFSQuotaPeriod * 1000),
         cpu: cpuForPods,
         allPids: pidLimit,
+        qosMemory:
+          o.qosReserved.memory && gates.enabled("QOSReserved")
+            ? {
+                total: deps.resources.memoryForPods,
+                reserved: Number.parseInt(o.qosReserved.memory, 10) / 100,
+              }
+            : undefined,
         hasCpuQuota: o.cpuCFSQuota,
         memory: memoryLimit,
         hugePages,

@@ -637,6 +637,7 @@ export const gatesByComponent = {
     "PodCertificateRequest",
     "PodsAPI",
     "PreventStaticPodAPIReferences",
+    "QOSReserved",
     "ResourceHealthStatus",
     "ResourceHealthStatusMessage",
     "RestartAllContainersOnContainerExits",

@@ -6,7 +6,6 @@ import {
   forFlags,
   ignoredBoolean,
   ignoredFlag,
-  rejectedFlag,
   rejectedIfTrue,
   type UnusedFlags,
 } from "../model/unused-flags.ts";
@@ -45,7 +44,6 @@ export const unusedKubeletFlags: UnusedFlags = {
     ignoredFlag("there is no periodic collection; use --maximum-dead-containers-per-container"),
   ),
   "pod-infra-container-image": ignoredFlag("the container runtime chooses the sandbox image"),
-  "qos-reserved": rejectedFlag("requested memory is not reserved per QoS class"),
   "read-only-port": ignoredFlag(
     "the port stays closed, because it would show all pods to anyone; use --port with credentials",
     "0",

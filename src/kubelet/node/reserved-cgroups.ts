@@ -38,7 +38,21 @@ const cgroupOption = (owner: string): Option<string> =>
     `existing cgroup that is limited to --${owner}-reserved, if --enforce-node-allocatable says so`,
   );
 
+const qosReserved: Option<Readonly<{ memory?: string }>> = {
+  placeholder: "memory=PERCENT",
+  fallback: {},
+  help: "share of each QoS class's memory requests that the lower classes cannot use; needs the feature gate QOSReserved",
+  parse(s) {
+    if (s === "") return {};
+    const [, memory] = /^memory=((?:100|\d\d?)%)$/.exec(s.trim()) ?? [];
+    if (memory === undefined) throw new Error("must be memory=0% to memory=100%");
+    return { memory };
+  },
+  merge: (before, next) => ({ ...before, ...next }),
+};
+
 export const reservationOptions = {
+  qosReserved,
   enforceNodeAllocatable,
   systemReservedCgroup: cgroupOption("system"),
   kubeReservedCgroup: cgroupOption("kube"),

@@ -39,6 +39,8 @@ export interface PodLimits {
   memory: number | undefined;
   /** The PID limit for all pods together; undefined for unlimited. */
   allPids?: number | undefined;
+  /** With --qos-reserved: the bytes that pods may use, and the fraction of requests that is reserved. */
+  qosMemory?: { total: number; reserved: number } | undefined;
   /** False if CPU limits are not enforced. */
   hasCpuQuota?: boolean;
   /** The node's huge page capacity. */
@@ -75,8 +77,10 @@ class ManagedPodCgroups {
   readonly #log: Logger;
   /** Milli-CPUs that each Burstable pod requests, by UID. */
   readonly #burstable = new Map<string, number>();
+  /** The memory requests of the pods that reserve memory from lower classes, by UID. */
+  readonly #memoryRequests = new Map<string, { qos: coreV1.PodQOSClass; bytes: number }>();
   /**
-   * The queue of updates to the Burstable cgroup's CPU shares. They run one at a time, so that the
+   * The queue of updates to the cgroups of QoS classes. They run one at a time, so that the
    * last one wins.
    */
   #sharesUpdates: Promise<void> = Promise.resolve();
@@ -95,6 +99,7 @@ class ManagedPodCgroups {
     const pids = this.#limits.allPids ?? Number.POSITIVE_INFINITY;
     await this.#set(podsCgroup(this.#layout), () => ({ cpuShares: cpuShares(cpu), memory, pids }));
     await this.#set(qosCgroup(this.#layout, "BestEffort"), () => ({ cpuShares: cpuShares(0) }));
+    await this.#updateQosMemory();
   }
 
   /** Whether the cgroups of pods have this file of the memory controller. */
@@ -103,13 +108,36 @@ class ManagedPodCgroups {
     return dir !== undefined && existsSync(`${dir}/${name}`);
   }
 
-  /** Counts the current CPU request of a running pod toward the weight of its QoS class. */
+  /** Counts the current requests of a running pod toward the weight and reserve of its QoS class. */
   async updateQosShares({ metadata, spec, status }: coreV1.Pod): Promise<void> {
-    if (podQos({ spec, status }) !== "Burstable") return;
+    const qos = podQos({ spec, status });
+    const bytes = this.#limits.qosMemory && (podRequests(spec).get("memory") ?? 0);
+    if (bytes !== undefined && this.#memoryRequests.get(metadata.uid!)?.bytes !== bytes) {
+      this.#memoryRequests.set(metadata.uid!, { qos, bytes });
+      await this.#updateQosMemory();
+    }
+    if (qos !== "Burstable") return;
     const request = podRequests(spec).get("cpu") ?? 0;
     if (this.#burstable.get(metadata.uid!) === request) return;
     this.#burstable.set(metadata.uid!, request);
     await this.#updateBurstableShares();
+  }
+
+  /** Limits each class to what the higher ones have not reserved. */
+  #updateQosMemory(): Promise<void> {
+    const { total, reserved = 0 } = this.#limits.qosMemory ?? {};
+    const reserveOf = (wanted: coreV1.PodQOSClass): number => {
+      const requests = [...this.#memoryRequests.values()].filter(({ qos }) => qos === wanted);
+      return Math.floor(requests.reduce((sum, { bytes }) => sum + bytes, 0) * reserved);
+    };
+    this.#sharesUpdates = this.#sharesUpdates.then(async () => {
+      if (total === undefined) return;
+      const burstable = total - reserveOf("Guaranteed");
+      const bestEffort = burstable - reserveOf("Burstable");
+      await this.#set(qosCgroup(this.#layout, "Burstable"), () => ({ memory: burstable }));
+      await this.#set(qosCgroup(this.#layout, "BestEffort"), () => ({ memory: bestEffort }));
+    });
+    return this.#sharesUpdates;
   }
 
   #updateBurstableShares(): Promise<void> {
@@ -179,6 +207,7 @@ class ManagedPodCgroups {
 
   async remove(pod: coreV1.Pod): Promise<void> {
     await this.#remove(podCgroup(this.#layout, pod));
+    if (this.#memoryRequests.delete(pod.metadata.uid!)) await this.#updateQosMemory();
     if (this.#burstable.delete(pod.metadata.uid!)) await this.#updateBurstableShares();
   }
 

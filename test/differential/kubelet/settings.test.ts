@@ -80,7 +80,8 @@ const all: Record<string, Case> = {
         "nodefs.available": "1Mi",
         "imagefs.available": "1Mi",
       },
-      featureGates: { KubeletCrashLoopBackOffMax: true },
+      featureGates: { KubeletCrashLoopBackOffMax: true, QOSReserved: true },
+      qosReserved: { memory: "50%" },
       crashLoopBackOff: { maxContainerRestartPeriod: "3s" },
       resolvConf: "",
     }),
@@ -213,6 +214,8 @@ async function observe(
     view.source = mirror.metadata.annotations?.["kubernetes.io/config.source"];
   }
   view.pod = await podView(api, side);
+  // BestEffort has the limit of Burstable, less its reserve.
+  view.bestEffortMemory = limitsOf(`/${side.name}/kubepods/besteffort`)[2];
   view.reservedCgroups = ["kube", "system"].map((owner) => limitsOf(`/${side.name}-${owner}`));
   // Without a reservation, upstream writes the machine's capacity where we write no limit.
   if (limitsAllPods) view.allPods = limitsOf(`/${side.name}/kubepods`);

@@ -1,6 +1,8 @@
 // The kubelet as a process: under systemd and kubeadm, and with the flags that act on the process.
 //
 // @peers upstream
+// @long
+// @reads src/cmd/components/kubelet.ts src/components/kubelet/ src/platform/linux/systemd.ts
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
