@@ -26,6 +26,9 @@ import { unknownCommand } from "./suggest.ts";
 import { commandGroups, commands } from "./table.ts";
 import version from "./version.ts";
 
+/** The flags with which a component prints something and exits: --version, and calico-node's. */
+const ONLY_REPORTS = /^(version|shutdown|(felix|bird6?)-(live|ready))$/;
+
 const commandsInGroup = (group: readonly string[]) =>
   commands.filter((c) => c.name.startsWith(`${group.join(" ")} `));
 
@@ -121,7 +124,8 @@ async function run(invocation: Invocation, service?: ServiceSettings): Promise<n
     shrinkWhenIdle();
     deferJitWhileIdle();
   }
-  if (isPartName(row.name) && !process.env.KUBUN_ENVTEST && !parsed.given.has("version")) {
+  const startsNothing = [...parsed.given].some((flag) => ONLY_REPORTS.test(flag));
+  if (isPartName(row.name) && !process.env.KUBUN_ENVTEST && !startsNothing) {
     const { usesLocalCluster } = await import("../cluster/local/select.ts");
     const hasShortName = !invocation.isByLink && name === row.name.split(" ")[0];
     const request = await localRequest(row.name, hasShortName, command, parsed);
@@ -130,7 +134,7 @@ async function run(invocation: Invocation, service?: ServiceSettings): Promise<n
       return (await runLocalComponent(request, command, parsed)) ?? 0;
     }
   }
-  if (!parsed.given.has("version")) installPackages(packagesByCommand[row.name] ?? []);
+  if (!startsNothing) installPackages(packagesByCommand[row.name] ?? []);
   const work = () => command.run(parsed.values, parsed.args, parsed.given);
   return (
     (await (command.progressMessage

@@ -24,6 +24,7 @@ const links: Record<string, string> = {
   crictl: "crictl",
   calico: "calico cni",
   "calico-ipam": "calico cni ipam",
+  "calico-node": "calico node",
 };
 
 /**
@@ -63,6 +64,7 @@ function subcommandFirst(words: string[]): string[] {
  */
 function expandShorthands([first, ...rest]: readonly string[]): string[] {
   if (first === "help" && rest.length > 0 && !rest[0]!.startsWith("-")) return [...rest, "--help"];
+  if (first === "calico-node") return ["calico", "node", ...rest];
   return first === undefined ? [] : [first === "--version" ? "version" : first, ...rest];
 }
 
@@ -90,6 +92,8 @@ export interface Invocation {
 export function processInvocation(): Invocation {
   const called = calledAs();
   const argv = process.argv.slice(2);
+  // Upstream's -v prints the version, where kubun's would start a node.
+  if (called === "calico node" && argv.join() === "-v") argv[0] = "--version";
   const words = called ? [...called.split(" "), ...argv] : subcommandFirst(expandShorthands(argv));
   return { words, isByLink: called !== undefined };
 }

@@ -23,6 +23,8 @@ export interface BgpNodeOptions extends Partial<Settings<typeof bgpOptions>>, Co
   protocol?: number;
   /** Whether to wait for a missing Node, instead of failing to start. */
   waitsForNode?: boolean;
+  /** Neither listens nor peers, and only installs the blackhole routes of the node's own blocks. */
+  hasNoPeers?: boolean | undefined;
 }
 
 /** The rtm_protocol of this speaker's routes. It is unassigned in iproute2's rt_protos. */
@@ -90,6 +92,10 @@ export class BgpNode implements Component {
     const { maxPrefixes } = this.#o;
     const compiled = compile(resources, this.#o.node, this.#o);
     for (const problem of compiled.problems) this.#log.warn(problem);
+    if (this.#o.hasNoPeers) {
+      const speaker = { ...compiled.speaker, neighbors: [] };
+      return { ...compiled, speaker, transports: new Map(), failedPeers: new Map(), listen: [] };
+    }
     if (maxPrefixes > 0)
       compiled.speaker = {
         ...compiled.speaker,

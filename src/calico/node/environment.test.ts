@@ -19,7 +19,7 @@ test("the variables of calico.yaml are accepted, and those of missing features a
   ];
   expect(felixEnvironment(env)).toEqual({
     spec: { vxlanMTU: 1400, defaultEndpointToHostAction: "ACCEPT", failsafeInboundHostPorts },
-    ignored: ["FELIX_HEALTHENABLED"],
+    ignored: [],
   });
   expect(() => checkEnvironment({ DATASTORE_TYPE: "etcdv2" })).toThrow(
     "DATASTORE_TYPE=etcdv2 is not supported",
@@ -45,4 +45,12 @@ test.each([
     { link: "eth1", address: "198.51.100.1" },
   ];
   expect(autodetectAddress(method, all, ["198.51.100.1"])?.link).toBe(link);
+});
+
+test("one message names each variable that is not supported, and the ignored ones are returned", () => {
+  expect(() => checkEnvironment({ USE_POD_CIDR: "true", AS: "x", FELIX_VXLANMTU: "y" })).toThrow(
+    /USE_POD_CIDR=true is not supported.*AS=x.*FELIX_VXLANMTU=y is not valid/,
+  );
+  const env = { CALICO_ROUTER_ID: "hash", IP6_AUTODETECTION_METHOD: "first-found", IP6: "" };
+  expect(checkEnvironment(env)).toEqual(["CALICO_ROUTER_ID"]);
 });

@@ -11,25 +11,58 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 const supportedValues: Readonly<Record<string, readonly string[]>> = {
   DATASTORE_TYPE: ["kubernetes", "etcdv3"],
   FELIX_DATASTORETYPE: ["kubernetes", "etcdv3"],
-  CALICO_NETWORKING_BACKEND: ["bird"],
-  CALICO_ROUTER_ID: [],
+  CALICO_NETWORKING_BACKEND: ["bird", "vxlan"],
   USE_POD_CIDR: ["false"],
   IP6: ["autodetect", "none"],
+};
+
+/** Variables that have no effect, with the values that say what kubun does anyway. */
+const ignoredVariables: Readonly<Record<string, readonly string[]>> = {
+  CALICO_ROUTER_ID: [],
   IP6_AUTODETECTION_METHOD: ["first-found", "kubernetes-internal-ip"],
 };
 
-/** Throws an Error that names a variable whose value kubun does not support. */
-export function checkEnvironment(env: Environment): void {
-  for (const [name, values] of Object.entries(supportedValues)) {
-    const value = env[name];
-    if (value && !values.includes(value.toLowerCase()))
-      throw new Error(
-        `${name}=${value} is not supported: unset it${values.length > 0 ? ` or use ${values.join(" or ")}` : ""}`,
-      );
-  }
+/** Read by `healthAddressOf`. */
+const HEALTH_VARIABLE = /^FELIX_HEALTH(ENABLED|HOST|PORT)$/;
+
+/**
+ * Returns the variables that have no effect. Throws an Error that names each variable whose value
+ * kubun does not support.
+ */
+export function checkEnvironment(env: Environment): string[] {
+  const hasOtherValue = ([name, values]: [string, readonly string[]]): boolean =>
+    Boolean(env[name]) && !values.includes(env[name]!.toLowerCase());
+  const problems = Object.entries(supportedValues)
+    .filter(hasOtherValue)
+    .map(
+      ([name, values]) =>
+        `${name}=${env[name]} is not supported: unset it or use ${values.join(" or ")}`,
+    );
   if (env.AS && !(/^[1-9]\d*$/.test(env.AS) && Number(env.AS) < 2 ** 32))
-    throw new Error(`AS=${env.AS} is not an AS number`);
+    problems.push(`AS=${env.AS} is not an AS number`);
+  const felix = readFelixVariables(env);
+  throwAll([...problems, ...felix.problems]);
+  return [
+    ...Object.entries(ignoredVariables)
+      .filter(hasOtherValue)
+      .map(([name]) => name),
+    ...felix.ignored,
+  ];
 }
+
+function throwAll(problems: readonly string[]): void {
+  if (problems.length > 0)
+    throw new Error(problems.length > 1 ? `[${problems.join(", ")}]` : problems[0]);
+}
+
+/** Where Felix serves /liveness and /readiness, if FELIX_HEALTHENABLED is true. */
+export const healthAddressOf = (env: Environment): { host: string; port: number } => ({
+  host: (env.FELIX_HEALTHHOST || "localhost").replace(/^localhost$/, "127.0.0.1"),
+  port: Number(env.FELIX_HEALTHPORT || 9099),
+});
+
+export const servesHealth = (env: Environment): boolean =>
+  parseValue("healthEnabled", "boolean", env.FELIX_HEALTHENABLED ?? "") === true;
 
 const fieldNames = new Map([
   ...Object.keys(felixFields).map((name) => [name.toUpperCase(), name] as const),
@@ -64,11 +97,23 @@ function parseValue(field: string, type: unknown, text: string): unknown {
  * variables that have no effect. Throws if a variable has an unsupported or invalid value.
  */
 export function felixEnvironment(env: Environment): { spec: FelixSpec; ignored: string[] } {
+  const { spec, ignored, problems } = readFelixVariables(env);
+  throwAll(problems);
+  return { spec, ignored };
+}
+
+function readFelixVariables(env: Environment): {
+  spec: FelixSpec;
+  ignored: string[];
+  problems: string[];
+} {
   const spec: Record<string, unknown> = {};
+  const problems: string[] = [];
   const ignored: string[] = [];
   for (const [name, text] of Object.entries(env)) {
     if (!text || !name.toUpperCase().startsWith("FELIX_") || datastoreVariables.includes(name))
       continue;
+    if (HEALTH_VARIABLE.test(name)) continue;
     const field = fieldNames.get(name.slice("FELIX_".length).toUpperCase());
     const schema = felixFields[field ?? ""];
     if (!field || !schema || isIgnored(schema)) {
@@ -77,14 +122,16 @@ export function felixEnvironment(env: Environment): { spec: FelixSpec; ignored: 
     }
     const value = parseValue(field, schema.type, text);
     if (value === 0 && field.includes("MTU")) continue;
-    if (value === undefined || !(field in withoutInvalidFields({ [field]: value })))
-      throw new Error(`${name}=${text} is not valid`);
+    if (value === undefined || !(field in withoutInvalidFields({ [field]: value }))) {
+      problems.push(`${name}=${text} is not valid`);
+      continue;
+    }
     const isForEtcd = field === "interfacePrefix" && usesEtcd(datastoreSettings(env));
     if (!isForEtcd && isUnsupported(schema, value))
-      throw new Error(`${name}=${text}: ${schema.description}`);
+      problems.push(`${name}=${text}: ${schema.description}`);
     spec[field] = value;
   }
-  return { spec, ignored };
+  return { spec, ignored, problems };
 }
 
 export interface HostAddress {

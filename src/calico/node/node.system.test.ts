@@ -4,11 +4,18 @@ import { run } from "../../platform/process.ts";
 import { lacks } from "../../testing/needs.ts";
 import { DEADLINE } from "../../testing/until.ts";
 
-test.skipIf(lacks("root", "ip", "nft", "unshare"))(
-  "calico node gives a host of any cluster its routes, tunnels and NAT",
-  async () => {
+test.skipIf(lacks("root", "ip", "ss", "nft", "unshare")).each(["bird", "vxlan"])(
+  "with the backend %s, calico node gives a host its routes, tunnels and NAT, and answers its probes",
+  async (backend) => {
     const { stdout, stderr } = await run(
-      ["unshare", "--net", "--mount", process.execPath, join(import.meta.dir, "testing/host.ts")],
+      [
+        "unshare",
+        "--net",
+        "--mount",
+        process.execPath,
+        join(import.meta.dir, "testing/host.ts"),
+        backend,
+      ],
       {
         timeout: DEADLINE,
       },
@@ -22,6 +29,13 @@ test.skipIf(lacks("root", "ip", "nft", "unshare"))(
       "projectcalico.org/IPv4Address": "192.0.2.1/24",
       "projectcalico.org/IPv4VXLANTunnelAddr": expect.stringMatching(/^10\.8\./),
     });
+    expect(found.listensForBgp).toBe(backend === "bird");
+    const noPeer =
+      "1 calico/node is not ready: BIRD is not ready: BGP not established with 192.0.2.2";
+    expect(found.probes).toEqual([
+      expect.stringMatching(/^1 calico\/node is not ready: Felix is not live/),
+      ...["0", "0", backend === "bird" ? noPeer : "0", "0"],
+    ]);
     expect([found.ready, found.left, found.code]).toEqual(["ready", "0 addresses", 0]);
   },
 );

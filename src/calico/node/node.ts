@@ -15,7 +15,7 @@ import type { ListWorkloads } from "../ipam/collector.ts";
 import { Ipam, IpamGarbageCollector } from "../ipam/mod.ts";
 import { Overlay, type OverlayOptions, type OverlayState } from "../overlay/overlay.ts";
 import { kubeControllersConfigurations, leakGracePeriod } from "../resources/kube-controllers.ts";
-import type { ReportClass } from "../resources/node-status.ts";
+import type { NodeReport, ReportClass } from "../resources/node-status.ts";
 import { NodeAddressPublisher } from "./publisher.ts";
 import { NodeStatusReporter } from "./reporter.ts";
 
@@ -33,6 +33,8 @@ export interface CalicoNodeOptions {
   advertisedHostAddresses?: readonly string[];
   /** The control socket's path, or "" for none. */
   controlSocket: string;
+  /** CALICO_NETWORKING_BACKEND=vxlan. */
+  withoutBgp?: boolean;
   /** The rtm_protocol that identifies the BGP speaker's kernel routes. */
   protocol: number;
   overlay: Pick<
@@ -99,6 +101,7 @@ export class CalicoNode implements Component {
       source: new ClusterSource({ transport, namespace: options.secretNamespace || "kube-system" }),
       hostAddresses: options.advertisedHostAddresses,
       waitsForNode: true,
+      hasNoPeers: options.withoutBgp,
     });
     const report = (classes: readonly ReportClass[]) => this.#bgp.report(classes);
     this.#reporter = new NodeStatusReporter({
@@ -134,6 +137,11 @@ export class CalicoNode implements Component {
       this.#overlay.notReady() ??
       this.#bgp.notReady()
     );
+  }
+
+  /** The state of the speaker and its peers, or undefined while none runs. */
+  bgpReport(): NodeReport | undefined {
+    return this.#bgp.report(["Agent", "BGP"]);
   }
 
   /** The pods' MTU. */

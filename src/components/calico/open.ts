@@ -47,6 +47,7 @@ import {
   whenAvailable,
 } from "./datastore.ts";
 import type { CalicoNames } from "./pod-network.ts";
+import type { NodeHealth } from "./probes.ts";
 
 /** The link names that upstream's components use. */
 const links = { IPv4: "vxlan.calico", IPv6: "vxlan-v6.calico", ipip: "tunl0" } as const;
@@ -110,11 +111,13 @@ export async function openCalicoNode(
   o: Settings<typeof clientFlags> & Record<"node-name" | "interface", string>,
   resources: AsyncDisposableStack,
   local?: LocalCalico,
-): Promise<{ component: Component } & Omit<MonitoredComponent, "notReady">> {
+): Promise<
+  { component: Component } & Pick<NodeHealth, "bgpReport"> & Omit<MonitoredComponent, "notReady">
+> {
   // A local cluster has its own pools.
   const env: Environment = local ? { ...process.env, NO_DEFAULT_POOLS: "true" } : process.env;
-  checkEnvironment(env);
-  const { spec: overrides, ignored } = felixEnvironment(env);
+  const ignored = checkEnvironment(env);
+  const { spec: overrides } = felixEnvironment(env);
   if (ignored.length > 0)
     logger("calico").warn("Ignoring environment variables that have no effect in kubun", {
       names: ignored.join(),
@@ -151,6 +154,7 @@ export async function openCalicoNode(
     secretNamespace: env.POD_NAMESPACE,
     onChange: (state) => host?.update(state),
     controlSocket,
+    withoutBgp: env.CALICO_NETWORKING_BACKEND?.toLowerCase() === "vxlan",
     protocol,
     overlay: { ...overlay, uplinkMtu: link!.rows[0]?.mtu ?? 1500, overrides },
   });
@@ -171,6 +175,7 @@ export async function openCalicoNode(
   return {
     apiProblem,
     component: host?.around(network) ?? network,
+    bgpReport: () => routes.bgpReport(),
     metrics: () => routes.metrics() + felix.metrics.text() + staleCacheMetric(apiProblem()),
     metricsForbidden: () => felix.metricsDisabledReason(),
   };

@@ -57,10 +57,6 @@ export const controllerManagerFlags = {
     "node-cidr-mask-size-ipv4": ignoredFlag("each node of this cluster gets a /24", "0", "24"),
     "node-cidr-mask-size-ipv6": ignoredFlag("each node of this cluster gets a /64", "0", "64"),
     ...forFlags(
-      "node-cidr-mask-size-ipv4 node-cidr-mask-size-ipv6",
-      ignoredFlag("each node gets a /24, or a /64 of IPv6", "24", "64"),
-    ),
-    ...forFlags(
       `root-ca-file service-account-private-key-file ${signingFiles.join(" ")}`,
       clusterManagedFlag("its keys and certificates are in DATA-DIR/pki"),
     ),

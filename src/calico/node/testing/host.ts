@@ -66,6 +66,12 @@ await resource(api, ipPools).patch("default-ipv4-ippool", "merge", {
   spec: { vxlanMode: "Always" },
 });
 
+const probe = async (...flags: string[]): Promise<string> => {
+  const { code, stdout } = await run([executable, "calico-node", ...flags]);
+  return `${code} ${stdout}`.trim();
+};
+const probeBeforeStart = await probe("-felix-live");
+
 const child = Bun.spawn([executable, "calico", "node", `--kubeconfig=${server.kubeconfig}`], {
   env: {
     ...process.env,
@@ -73,6 +79,8 @@ const child = Bun.spawn([executable, "calico", "node", `--kubeconfig=${server.ku
     IP: "autodetect",
     IP_AUTODETECTION_METHOD: "can-reach=192.0.2.2",
     FELIX_DEFAULTENDPOINTTOHOSTACTION: "DROP",
+    FELIX_HEALTHENABLED: "true",
+    CALICO_NETWORKING_BACKEND: process.argv[2],
   },
   stdin: "ignore",
   stdout: "ignore",
@@ -98,6 +106,14 @@ const ready = await untilOutput(async () =>
 await untilOutput(
   async () => (await run(["nft", "list", "chain", "ip", "calico", "pods-to-host"])).stdout,
 );
+const probes = [
+  probeBeforeStart,
+  await probe("-felix-live", "-bird-live"),
+  await probe("-felix-ready"),
+  await probe("-felix-ready", "-bird-ready"),
+  await probe("-shutdown"),
+];
+const listensForBgp = (await run(["ss", "-Hltn", "sport", "179"])).stdout !== "";
 const { metadata } = await resource(api, nodes).get("n1");
 // Without a VXLAN pool, the device is removed and its address is released.
 await resource(api, ipPools).patch("default-ipv4-ippool", "merge", {
@@ -120,6 +136,8 @@ process.stdout.write(
     nat,
     ready,
     left,
+    probes,
+    listensForBgp,
     annotations: metadata.annotations,
     code: await child.exited,
   }),
