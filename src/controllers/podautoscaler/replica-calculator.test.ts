@@ -138,3 +138,7 @@ test.each([
     ).toBe(expected);
   },
 );
+
+test("a value above its target proposes nothing while the target has no pods", () => {
+  expect(() => usageRatioReplicaCount(3, 300, 100, tolerances, [])).toThrow("no pods returned");
+});

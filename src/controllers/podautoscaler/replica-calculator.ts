@@ -53,6 +53,8 @@ export interface Proposal {
   average: number;
 }
 
+const NO_PODS = "no pods returned by selector while calculating replica count";
+
 export const isWithinTolerance = (ratio: number, { down, up }: Tolerances): boolean =>
   1 - down <= ratio && ratio <= 1 + up;
 
@@ -85,8 +87,7 @@ export function calculateReplicas({
   tolerances,
   timing,
 }: ReplicaInput): Proposal {
-  if (pods.length === 0)
-    throw new Error("no pods returned by selector while calculating replica count");
+  if (pods.length === 0) throw new Error(NO_PODS);
   const values = new Map<string, number>();
   const unready: string[] = [];
   const missing: string[] = [];
@@ -201,6 +202,7 @@ export function usageRatioReplicaCount(
   const ratio = total / target;
   if (current === 0) return Math.ceil(ratio);
   if (isWithinTolerance(ratio, tolerances)) return current;
+  if (pods.length === 0) throw new Error(`unable to calculate ready pods: ${NO_PODS}`);
   return Math.min(
     2 ** 31 - 1,
     Math.ceil(ratio * pods.filter((pod) => pod.status?.phase === "Running" && isReady(pod)).length),
