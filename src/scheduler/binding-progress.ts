@@ -3,7 +3,7 @@ import type * as core from "../api/gen/core/v1.ts";
 import { volumeAnnotations, volumeMatchesNode } from "../api/rules/volumes.ts";
 import { keyOf } from "../client/resources.ts";
 import type { Lister } from "../client/store.ts";
-import { isOlder } from "./is-older.ts";
+import { isOlder } from "./framework/is-older.ts";
 import type { BindingInfo } from "./volumes.ts";
 
 export interface PodBindings {

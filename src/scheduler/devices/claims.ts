@@ -5,7 +5,7 @@ import type * as resource from "../../api/gen/resource/v1.ts";
 import { parseQuantity } from "../../api/quantity.ts";
 import { keyOf } from "../../client/resources.ts";
 import type { Lister } from "../../client/store.ts";
-import { isOlder } from "../is-older.ts";
+import { isOlder } from "../framework/is-older.ts";
 import { type AllocatedState, type DeviceId, deviceId } from "./model.ts";
 
 type Claim = resource.ResourceClaim;

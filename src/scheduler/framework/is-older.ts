@@ -1,4 +1,4 @@
-import type { KubeObject } from "../api/object.ts";
+import type { KubeObject } from "../../api/object.ts";
 
 /** Whether `a` is an earlier revision than `b`, as when a cache does not show a write yet. */
 export const isOlder = (a: KubeObject, b: KubeObject): boolean =>
