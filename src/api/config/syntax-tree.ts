@@ -29,6 +29,19 @@ const isEmpty = ({ contents, errors }: Document): boolean =>
   errors.length === 0 && (contents === null || (isScalar(contents) && contents.source === ""));
 
 /**
+ * To Go, a number that no float can hold is a string, so kubectl writes an ID such as 3e912345
+ * without quotes. Written back as `.inf`, it would make the whole file unreadable.
+ */
+function keepOverflowsAsStrings(document: Document): void {
+  visit(document, {
+    Scalar(_, scalar): void {
+      const isInfinite = typeof scalar.value === "number" && !Number.isFinite(scalar.value);
+      if (isInfinite && /\d/.test(scalar.source ?? "")) scalar.value = scalar.source;
+    },
+  });
+}
+
+/**
  * Parses a text with one document. Empty documents around it, as after a trailing `---`, are
  * dropped.
  */
@@ -42,6 +55,7 @@ export function parseTree(text: string, scalars: keyof typeof schemas): SyntaxTr
     const comments: Document = parseDocument(text.replace(/^(---|\.\.\.)/gm, ""), options);
     return { document: comments, lineAt };
   }
+  keepOverflowsAsStrings(document);
   const [first] = document.errors;
   if (first !== undefined)
     return {
