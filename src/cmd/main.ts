@@ -26,8 +26,8 @@ import { unknownCommand } from "./suggest.ts";
 import { commandGroups, commands } from "./table.ts";
 import version from "./version.ts";
 
-/** The flags with which a component prints something and exits: --version, and calico-node's. */
-const ONLY_REPORTS = /^(version|shutdown|(felix|bird6?)-(live|ready))$/;
+/** The flags with which a component only reports something and exits. */
+const ONLY_REPORTS = /^(version|write-config-to|shutdown|(felix|bird6?)-(live|ready))$/;
 
 const commandsInGroup = (group: readonly string[]) =>
   commands.filter((c) => c.name.startsWith(`${group.join(" ")} `));

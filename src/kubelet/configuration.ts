@@ -54,6 +54,7 @@ export function kubeletConfiguration(
     authorizationMode,
     maxContainerRestartPeriod,
     idsPerPod,
+    authenticationTokenWebhookCacheTtl: tokenTtl,
     authorizationWebhookCacheAuthorizedTtl: allowedTtl,
     authorizationWebhookCacheUnauthorizedTtl: deniedTtl,
     ...fields
@@ -82,7 +83,7 @@ export function kubeletConfiguration(
     cgroupsPerQOS: true,
     authentication: {
       x509: {},
-      webhook: { enabled: acceptsTokens(settings), cacheTTL: "0s" },
+      webhook: { enabled: acceptsTokens(settings), cacheTTL: duration(tokenTtl) },
       anonymous: { enabled: false },
     },
     authorization: {

@@ -52,6 +52,17 @@ export function setLoggerVerbosity(name: string, level: number | undefined): voi
   verbosityByName.set(name, level ?? 0);
 }
 
+let verbosityByPattern: readonly (readonly [RegExp, number])[] = [];
+
+/** Raises the verbosity of loggers by their names. The first pattern that matches counts. */
+export function setVerbosityByPattern(patterns: typeof verbosityByPattern): void {
+  verbosityByPattern = patterns;
+}
+
+const matchesPattern = (name: string, level: number): boolean =>
+  verbosityByPattern.length > 0 &&
+  level <= (verbosityByPattern.find(([pattern]) => pattern.test(name))?.[1] ?? 0);
+
 /** Sends the lines of the loggers of this name to a second writer too. */
 export function copyLog(name: string, write: Write): Disposable {
   copyByName.set(name, write);
@@ -135,7 +146,9 @@ export const stackOf = (error: unknown): string | undefined =>
  */
 export function logger(name: string, copyTo?: Write): Logger {
   const isEnabled = (level: number): boolean =>
-    level <= settingsOf(name).verbosity || level <= (verbosityByName.get(name) ?? 0);
+    level <= settingsOf(name).verbosity ||
+    level <= (verbosityByName.get(name) ?? 0) ||
+    matchesPattern(name, level);
   const write = (entry: LogEntry): void => {
     const { severity, message, fields } = entry;
     const settings = settingsOf(name);

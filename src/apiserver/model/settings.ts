@@ -272,6 +272,9 @@ export const apiServerOptions = {
     true,
     "add the finalizers for orphan and foreground deletion; must match the controller manager's",
   ),
+  deleteCollectionWorkers: lenient(
+    integer("N", 16, "objects that one deletecollection request deletes at once; 0 means 1"),
+  ),
   externalHostname: text(
     "NAME",
     "",
@@ -309,6 +312,7 @@ export type RequestSettings = Pick<
   | "enableAggregatorRouting"
   | "aggregatorRejectForwardingRedirect"
   | "enableGarbageCollector"
+  | "deleteCollectionWorkers"
 >;
 
 export type ApiServerSettings = Settings<typeof apiServerOptions>;

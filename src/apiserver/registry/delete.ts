@@ -8,6 +8,7 @@ import { ErrorList } from "../../api/validation/errors.ts";
 import type { ListOptions } from "../../client/transport.ts";
 import type { MutableObject, Stored } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
+import { apiServerOptions } from "../model/settings.ts";
 import { Entry } from "../storage/entry.ts";
 import { mayHaveBeenApplied } from "../storage/errors.ts";
 import { objectKey } from "../storage/keys.ts";
@@ -277,9 +278,6 @@ export async function remove(
   return { entry: await loadServedView(resource, entry), deletedImmediately };
 }
 
-/** The number of objects that one deletecollection request deletes concurrently. */
-const DELETE_WORKERS = 16;
-
 /** Deletes the objects that match a selection, and returns them. */
 export async function removeCollection(
   registry: Registry,
@@ -304,6 +302,9 @@ export async function removeCollection(
       }
     }
   };
-  await Promise.all(Array.from({ length: Math.min(DELETE_WORKERS, queue.length) }, worker));
+  const workers =
+    registry.resources.settings?.deleteCollectionWorkers ??
+    apiServerOptions.deleteCollectionWorkers.fallback;
+  await Promise.all(Array.from({ length: Math.min(workers || 1, queue.length) }, worker));
   return { entries: [...found.entries], resourceVersion: found.resourceVersion };
 }

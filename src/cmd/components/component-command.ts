@@ -15,6 +15,7 @@ import {
   type Command,
   command,
   type FlagTable,
+  optionalText,
   withSettings,
 } from "../model/flags.ts";
 import { printKubernetesVersion, versionFlag } from "../model/version-flag.ts";
@@ -27,6 +28,10 @@ export interface ComponentCommand<F extends FlagTable> extends Omit<Command<F>, 
   /** @param texts the values of the implemented flags, for /flagz */
   run(...args: [...Parameters<Command<F>["run"]>, texts: FlagValues]): Promise<number | void>;
 }
+
+const writeFlags = {
+  "write-config-to": optionalText("FILE", "write these flags as a configuration file, and exit"),
+};
 
 export function componentCommand<F extends FlagTable>({
   config,
@@ -46,13 +51,18 @@ export function componentCommand<F extends FlagTable>({
   return command<FlagTable>({
     ...(c as unknown as AnyCommand),
     ...syntax,
-    flags: { ...syntax.flags, version: versionFlag },
+    flags: { ...syntax.flags, ...(config?.writtenFields && writeFlags), version: versionFlag },
     flagsInConfig: async (parsed) => (await configOf(definition, parsed))?.values,
     async run(values, args, given) {
       const { kubernetesVersion } = featuresIn({ values, given });
       if (values.version !== "false")
         return printKubernetesVersion(values.version as string, kubernetesVersion);
       const resolved = await resolveFlags(definition, { values, given }, applyLogFlags);
+      const target = values["write-config-to"] as string | undefined;
+      if (target && config) {
+        const { writeConfig } = await import("../../components/model/write-config.ts");
+        return writeConfig(target, config, syntax.flags, resolved.values);
+      }
       await applyMetricFlags(resolved.values as Settings<typeof processFlags>);
       return run(resolved.values, args, given, resolved.texts);
     },

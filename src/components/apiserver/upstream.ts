@@ -35,7 +35,6 @@ export const unusedApiserverFlags: UnusedFlags = {
   ),
   "watch-cache-sizes": ignoredFlag(WATCH_CACHE),
   "watch-cache": ignoredBoolean(WATCH_CACHE, "true"),
-  "delete-collection-workers": ignoredFlag("the objects of a collection are deleted concurrently"),
   "disable-http2-serving": securityRelevant(
     ignoredBoolean("kubun's own components and its gRPC API need HTTP/2", "false"),
   ),

@@ -30,7 +30,7 @@ export const unusedManagerFlags: UnusedFlags = {
     "RangeAllocator",
   ),
   "cloud-provider": rejectedFlag(NO_CLOUD, "external"),
-  ...forFlags("cloud-config external-cloud-volume-plugin", ignoredFlag(NO_CLOUD, "external")),
+  ...forFlags("cloud-config external-cloud-volume-plugin", ignoredFlag(NO_CLOUD)),
   ...forFlags("allow-untagged-cloud configure-cloud-routes", ignoredBoolean(NO_CLOUD, "false")),
   "route-reconciliation-period": ignoredFlag(NO_CLOUD),
   "cluster-domain": ignoredFlag(NO_SERVING_SIGNER, "cluster.local"),

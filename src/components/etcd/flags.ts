@@ -201,7 +201,11 @@ const implementedFlags = {
   "feature-gates": list(
     "GATE=BOOL,…",
     [],
-    "etcd feature gates; InitialCorruptCheck compares data with the other members before serving",
+    "etcd feature gates; InitialCorruptCheck compares data with the other members before serving, and CompactHashCheck periodically",
+  ),
+  "compact-hash-check-time": duration(
+    60_000,
+    "with the gate CompactHashCheck, --corrupt-check-time if that is not set",
   ),
   "log-level": choice(
     ["debug", "info", "warn", "error", "dpanic", "panic", "fatal"],
@@ -229,6 +233,10 @@ export const renamedFlags = {
   "experimental-watch-progress-notify-interval": "watch-progress-notify-interval",
   "experimental-warning-apply-duration": "warning-apply-duration",
   "experimental-corrupt-check-time": "corrupt-check-time",
+  "experimental-warning-unary-request-duration": "warning-unary-request-duration",
+  "experimental-compaction-batch-limit": "compaction-batch-limit",
+  "experimental-compaction-sleep-interval": "compaction-sleep-interval",
+  "experimental-compact-hash-check-time": "compact-hash-check-time",
   "experimental-max-learners": "max-learners",
   "experimental-snapshot-catchup-entries": "snapshot-catchup-entries",
 } as const satisfies Record<string, string>;
@@ -238,7 +246,7 @@ const settings = flagsOf(storeOptions);
 const renamed = Object.fromEntries(
   Object.entries(renamedFlags).map(([old, current]) => [
     old,
-    { ...settings[current]!, hidden: true },
+    { ...({ ...settings, ...implementedFlags } as Options)[current]!, hidden: true },
   ]),
 ) satisfies Options;
 
@@ -246,6 +254,10 @@ const renamed = Object.fromEntries(
 const hidden = {
   "experimental-initial-corrupt-check": {
     ...bool(false, "compare data with the other members before serving"),
+    hidden: true,
+  },
+  "experimental-compact-hash-check-enabled": {
+    ...bool(false, "as the gate CompactHashCheck"),
     hidden: true,
   },
   "experimental-peer-skip-client-san-verification": {

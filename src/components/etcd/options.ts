@@ -138,8 +138,12 @@ async function buildClusterOptions(
     throw new UsageError((error as Error).message);
   }
   const tls = await serverTls("listen-peer-urls", "peer-", listen, v, dataDir);
+  const checksHashes =
+    v["experimental-compact-hash-check-enabled"] || gates.get("CompactHashCheck");
   return {
     ...settings,
+    corruptCheckTime:
+      settings.corruptCheckTime || (checksHashes ? v["compact-hash-check-time"] : 0),
     peerUrls,
     initialCluster,
     initialClusterState: v["initial-cluster-state"],
@@ -172,7 +176,10 @@ function parseFeatureGates(v: EtcdFlagValues, warnings: string[]): ReadonlyMap<s
       );
     if (value === undefined) throw invalid(`missing bool value for ${name}`);
     if (!/^(true|t|1|false|f|0)$/i.test(value)) throw invalid(`invalid value of ${name}=${value}`);
-    if (name !== "InitialCorruptCheck" && !Object.hasOwn(unusedGates, name))
+    if (
+      !["InitialCorruptCheck", "CompactHashCheck"].includes(name) &&
+      !Object.hasOwn(unusedGates, name)
+    )
       throw invalid(`unrecognized feature gate: ${name}`);
     const enabled = /^(true|t|1)$/i.test(value);
     const unused = unusedGates[name];

@@ -201,8 +201,7 @@ test("an unimplemented flag is rejected if users may rely on it, and causes a wa
     "--proxy off --enable-v2=false --discovery-fallback exit --pre-vote --metrics basic --host-whitelist * --enable-pprof=false";
   expect((await planned(silent)).warnings).toEqual([]);
   expect(
-    (await planned("--max-wals 3 --max-snapshots 2 --experimental-compaction-batch-limit 100"))
-      .warnings,
+    (await planned("--max-wals 3 --max-snapshots 2 --backend-batch-limit 100")).warnings,
   ).toHaveLength(3);
   expect((await planned("--unsafe-no-fsync")).store.unsafeNoFsync).toBe(true);
   expect(await refusal("--feature-gates=InitialCorruptCheck=true,None=true")).toContain(
@@ -253,4 +252,14 @@ test("a trusted CA alone makes client certificates mandatory, and a restriction 
   );
   expect(store.tls?.requireClientCert).toBe(true);
   expect(warnings).toEqual([expect.stringContaining("LeaseCheckpoint is not enforced")]);
+});
+
+test.each([
+  ["--compact-hash-check-time 2m", 0],
+  ["--feature-gates CompactHashCheck=true", 60_000],
+  ["--experimental-compact-hash-check-enabled --experimental-compact-hash-check-time 2m", 120_000],
+  ["--feature-gates CompactHashCheck=true --corrupt-check-time 3h", 10_800_000],
+])("with %s, the members' data is compared every %d ms", async (line, interval) => {
+  const { store, warnings } = await planned(line);
+  expect([store.corruptCheckTime, warnings]).toEqual([interval, []]);
 });

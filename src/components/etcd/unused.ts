@@ -12,7 +12,6 @@ const NO_FILE_RETENTION = "files that a newer snapshot covers are removed immedi
 const NO_DISCOVERY = "discovery is not supported; list the members with --initial-cluster";
 const NO_V2 = "there is no v2 API";
 const NO_TRACING = "requests are not traced";
-const BATCHED_COMPACTION = "compaction runs in small batches between requests";
 const NO_LEASE_CHECKPOINTS = "lease TTLs restart under a new leader";
 
 const tracing = ["", "experimental-"].flatMap((prefix) => [
@@ -59,27 +58,11 @@ export const unusedEtcdFlags: UnusedFlags = {
   "proxy-dial-timeout": ignoredFlag("proxy mode is not supported"),
   "proxy-write-timeout": ignoredFlag("proxy mode is not supported"),
   "proxy-read-timeout": ignoredFlag("proxy mode is not supported"),
-  "compact-hash-check-time": ignoredFlag("--corrupt-check-time compares all of the data"),
-  "experimental-compact-hash-check-enabled": ignoredBoolean(
-    "--corrupt-check-time compares all of the data",
-    "false",
-  ),
-  "experimental-compact-hash-check-time": ignoredFlag(
-    "--corrupt-check-time compares all of the data",
-  ),
   "experimental-enable-lease-checkpoint": securityRelevant(
     ignoredBoolean(NO_LEASE_CHECKPOINTS, "false"),
   ),
   "experimental-enable-lease-checkpoint-persist": securityRelevant(
     ignoredBoolean(NO_LEASE_CHECKPOINTS, "false"),
-  ),
-  "compaction-batch-limit": ignoredFlag(BATCHED_COMPACTION),
-  "compaction-sleep-interval": ignoredFlag(BATCHED_COMPACTION),
-  "experimental-compaction-batch-limit": ignoredFlag(BATCHED_COMPACTION),
-  "experimental-compaction-sleep-interval": ignoredFlag(BATCHED_COMPACTION),
-  "warning-unary-request-duration": ignoredFlag("slow requests are not logged individually"),
-  "experimental-warning-unary-request-duration": ignoredFlag(
-    "slow requests are not logged individually",
   ),
   "downgrade-check-time": ignoredFlag("downgrades are not automatic"),
   "experimental-downgrade-check-time": ignoredFlag("downgrades are not automatic"),
@@ -95,11 +78,10 @@ export const unusedEtcdFlags: UnusedFlags = {
   ...Object.fromEntries(tracing),
 };
 
-/** The gates of etcd 3.6 other than InitialCorruptCheck. */
+/** The gates of etcd 3.6 other than InitialCorruptCheck and CompactHashCheck. */
 export const unusedGates: UnusedFlags = {
   AllAlpha: ignoredBoolean("name each gate instead", "false"),
   AllBeta: ignoredBoolean("name each gate instead", "false"),
-  CompactHashCheck: unusedEtcdFlags["experimental-compact-hash-check-enabled"]!,
   LeaseCheckpoint: unusedEtcdFlags["experimental-enable-lease-checkpoint"]!,
   LeaseCheckpointPersist: unusedEtcdFlags["experimental-enable-lease-checkpoint-persist"]!,
   SetMemberLocalAddr: ignoredBoolean(

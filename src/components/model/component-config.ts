@@ -24,6 +24,8 @@ export interface ConfigKind extends ParseOptions {
   isInactive?(path: string, config: Readonly<Record<string, unknown>>): boolean;
   /** Returns the configuration with the fields that upstream derives from others. */
   withImpliedFields?(config: Readonly<Record<string, unknown>>): object;
+  /** The fields that --write-config-to writes. Without them, the command has no such flag. */
+  writtenFields?: readonly string[];
   /** The command takes --config-dir. */
   dropIns?: boolean;
 }
@@ -96,10 +98,13 @@ interface ListItem {
   shutdownGracePeriodSeconds?: number;
   numaNode?: number;
   limits?: object;
+  filePattern?: string;
+  verbosity?: number;
 }
 
-/** Formats a NUMA memory reservation, a shutdown grace period by priority, or a taint. */
+/** Formats a NUMA memory reservation, a shutdown grace period by priority, a vmodule or a taint. */
 function formatItem(value: ListItem): string {
+  if (value.filePattern) return `${value.filePattern}=${value.verbosity ?? 0}`;
   if (value.limits) return `${value.numaNode ?? 0}:${toFlagValue(value.limits)}`;
   if (value.shutdownGracePeriodSeconds !== undefined)
     return `${value.priority ?? 0}=${value.shutdownGracePeriodSeconds}`;
@@ -162,6 +167,9 @@ export async function readConfig(
   return flagsOfConfig(rest, configKind, flags, [file, dir].filter(Boolean).join(" or "));
 }
 
+export const flagOfField = ({ flags }: ConfigKind, path: string): string =>
+  flags[path] ?? kebabCase(path.replaceAll(".", "-"));
+
 /** @param source names the configuration in messages */
 export function flagsOfConfig(
   config: object,
@@ -174,7 +182,7 @@ export function flagsOfConfig(
       ([name]) => !configKind.fieldsWithoutFlag?.includes(name),
     ),
   );
-  const flagOf = (path: string) => configKind.flags[path] ?? kebabCase(path.replaceAll(".", "-"));
+  const flagOf = (path: string): string => flagOfField(configKind, path);
   const values = new Map<string, string>();
   const origins = new Map<string, string>();
   const warnings: string[] = [];

@@ -9,6 +9,7 @@ import {
   logger,
   setLogFormat,
   setLogWriter,
+  setVerbosityByPattern,
 } from "../../platform/log.ts";
 import { writeLogLine } from "../../platform/log-output.ts";
 import { readTextFile } from "../../platform/text-file.ts";
@@ -39,7 +40,27 @@ const allowMetricLabels: Option<AllowedLabels> = {
   merge: (before, next) => ({ ...before, ...next }),
 };
 
+const vmodule: Option<readonly (readonly [RegExp, number])[]> = {
+  placeholder: "PATTERN=N,…",
+  fallback: [],
+  help: "log verbosity by the name before the ] in a line, which may have the wildcards * and ?",
+  show: () => "",
+  isUnsetIfEmpty: true,
+  parse: (text) =>
+    text
+      .split(",")
+      .filter(Boolean)
+      .map((pair) => {
+        const [, glob, level] = /^([^=]+)=(\d+)$/.exec(pair) ?? [];
+        if (!glob) throw new Error("must be PATTERN=N");
+        const source = glob.replace(/\W/g, (c) => (c === "*" ? ".*" : c === "?" ? "." : `\\${c}`));
+        return [new RegExp(`^${source}$`), Number(level)] as const;
+      }),
+  merge: (before, next) => [...before, ...next],
+};
+
 export const processFlags = {
+  vmodule,
   "logging-format": choice(["text", "json"], "text", "format of the log"),
   "log-text-split-stream": bool(false, "in the text format, write all but errors to stdout"),
   "log-json-split-stream": bool(false, "in the JSON format, write all but errors to stdout"),
@@ -55,6 +76,7 @@ const SHARED_LOG = "the cluster's components share one log, in klog's text forma
 
 /** What a component in a cluster of `up` or kind says about these flags. */
 export const ignoredProcessFlags: UnusedFlags = {
+  vmodule: ignoredFlag("use -v of 'kubun up'"),
   "logging-format": ignoredFlag(SHARED_LOG, "text"),
   ...forFlags("log-text-split-stream log-json-split-stream", ignoredBoolean(SHARED_LOG, "false")),
   ...forFlags(
@@ -69,6 +91,7 @@ export const ignoredProcessFlags: UnusedFlags = {
 export const loggingFields: Readonly<Record<string, string>> = {
   "logging.flushFrequency": "log-flush-frequency",
   "logging.verbosity": "v",
+  "logging.vmodule": "vmodule",
   "logging.options.text.splitStream": "log-text-split-stream",
   "logging.options.json.splitStream": "log-json-split-stream",
 };
@@ -82,6 +105,7 @@ function jsonLine({ severity, name, level, message, fields }: LogEntry): string 
 }
 
 export function applyLogFlags(values: Values): void {
+  setVerbosityByPattern(values.vmodule);
   const format = values["logging-format"];
   if (format === "json") setLogFormat(jsonLine);
   if (values[`log-${format}-split-stream`])

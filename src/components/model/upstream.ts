@@ -8,7 +8,6 @@ export const unusedCommonFlags: UnusedFlags = {
     "log-flush-frequency log-text-info-buffer-size log-json-info-buffer-size",
     ignoredFlag("logs are not buffered"),
   ),
-  vmodule: ignoredFlag("-v applies to the whole process"),
   "show-hidden-metrics-for-version": ignoredFlag("no metric is hidden"),
   ...forFlags("profiling contention-profiling", ignoredBoolean(NO_PROFILES, "false")),
 };

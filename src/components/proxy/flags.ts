@@ -77,6 +77,7 @@ export const proxyFlags = {
     "cluster-cidr": clusterManagedFlag("use --pod-cidr of 'kubun up'"),
     "nftables-table": clusterManagedFlag("the tables are named after the cluster's ID"),
     cleanup: clusterManagedFlag("use 'kubun down'", "false"),
+    "write-config-to": clusterManagedFlag("run the component's own command"),
     "init-only": rejectedIfTrue("kube-proxy runs in its node's process"),
     "oom-score-adj": ignoredFlag("kube-proxy has the score of its node's process", "-999"),
     "bind-address-hard-fail": ignoredBoolean("a port that is in use does not stop a node", "false"),

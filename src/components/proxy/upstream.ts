@@ -2,13 +2,7 @@
 
 import type { ConfigKind } from "../model/component-config.ts";
 import { loggingFields } from "../model/process-flags.ts";
-import {
-  forFlags,
-  ignoredBoolean,
-  ignoredFlag,
-  rejectedFlag,
-  type UnusedFlags,
-} from "../model/unused-flags.ts";
+import { forFlags, ignoredBoolean, ignoredFlag, type UnusedFlags } from "../model/unused-flags.ts";
 import { unusedClientFlags, unusedCommonFlags } from "../model/upstream.ts";
 import { isOfOtherMode } from "./mode-flags.ts";
 
@@ -17,7 +11,7 @@ const NO_IPVS = "the ipvs mode is served with nftables, and has no IPVS rules or
 export const unusedProxyFlags: UnusedFlags = {
   ...unusedCommonFlags,
   ...unusedClientFlags,
-  "write-config-to": rejectedFlag("kube-proxy does not write its configuration"),
+  ...forFlags("boot-id-file machine-id-file", ignoredFlag("upstream does not read it either")),
   "config-sync-period": ignoredFlag("changes arrive through watches", "15m0s", "15m"),
   ...forFlags(
     "ipvs-exclude-cidrs ipvs-tcp-timeout ipvs-tcpfin-timeout ipvs-udp-timeout",
@@ -31,6 +25,17 @@ export const proxyConfig: ConfigKind = {
   apiVersion: "kubeproxy.config.k8s.io/v1alpha1",
   allowDuplicates: true,
   isInactive: isOfOtherMode,
+  writtenFields: `bindAddress bindAddressHardFail clusterCIDR detectLocalMode featureGates
+    healthzBindAddress hostnameOverride metricsBindAddress mode nodePortAddresses oomScoreAdj
+    clientConnection.kubeconfig clientConnection.qps clientConnection.burst logging.verbosity
+    conntrack.maxPerCore conntrack.min conntrack.tcpBeLiberal conntrack.tcpCloseWaitTimeout
+    conntrack.tcpEstablishedTimeout conntrack.udpStreamTimeout conntrack.udpTimeout
+    detectLocal.bridgeInterface detectLocal.interfaceNamePrefix
+    iptables.localhostNodePorts iptables.masqueradeAll iptables.masqueradeBit
+    iptables.minSyncPeriod iptables.syncPeriod ipvs.minSyncPeriod ipvs.scheduler ipvs.syncPeriod
+    nftables.masqueradeAll nftables.masqueradeBit nftables.minSyncPeriod nftables.syncPeriod`.split(
+    /\s+/,
+  ),
   flags: {
     "clientConnection.kubeconfig": "kubeconfig",
     "clientConnection.burst": "kube-api-burst",

@@ -6,6 +6,7 @@ import type { SchedulerOptions } from "../../scheduler/mod.ts";
 import { schedulerOptions } from "../../scheduler/settings.ts";
 import {
   type ComponentFlags,
+  clusterManagedFlag,
   expandConfig,
   resolveArguments,
   splitArgument,
@@ -24,7 +25,10 @@ export const schedulerFlags = {
   flags: { plugin: pluginFlag, ...flagsOf(portOptions), "emulated-version": emulatedVersion },
   settings: schedulerOptions,
   unused: unusedSchedulerFlags,
-  managed: standaloneOnlyFlags,
+  managed: {
+    ...standaloneOnlyFlags,
+    "write-config-to": clusterManagedFlag("run the component's own command"),
+  },
   config: schedulerConfig,
 } satisfies ComponentFlags;
 

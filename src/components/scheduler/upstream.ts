@@ -1,6 +1,6 @@
 // kube-scheduler's flags that kubun does not implement.
 import type { ConfigKind } from "../model/component-config.ts";
-import { rejectedFlag, type UnusedFlags } from "../model/unused-flags.ts";
+import type { UnusedFlags } from "../model/unused-flags.ts";
 import {
   unusedClientFlags,
   unusedCommonFlags,
@@ -13,7 +13,6 @@ export const unusedSchedulerFlags: UnusedFlags = {
   ...unusedEmulationFlags,
   ...unusedServingFlags,
   ...unusedClientFlags,
-  "write-config-to": rejectedFlag("the scheduler does not write its configuration"),
 };
 
 export const schedulerConfig: ConfigKind = {
@@ -41,6 +40,10 @@ export const schedulerConfig: ConfigKind = {
     ),
     "leaderElection.leaderElect": "leader-elect",
   },
+  writtenFields: `clientConnection.kubeconfig clientConnection.qps clientConnection.burst
+    leaderElection.leaderElect leaderElection.leaseDuration leaderElection.renewDeadline
+    leaderElection.retryPeriod leaderElection.resourceLock leaderElection.resourceName
+    leaderElection.resourceNamespace`.split(/\s+/),
   fieldsWithoutFlag: [
     "profiles",
     "extenders",

@@ -242,7 +242,7 @@ for (const { name, command, definition, refused, asCommand, asManifest } of case
   test(`each flag of ${name} has the same value, or the same error, in a manifest as in the command`, async () => {
     const port = freePort();
     const flags = Object.keys(command.flags).filter(
-      (flag) => flag !== "version" && !(flag in processFlags),
+      (flag) => !/^(version|write-config-to)$/.test(flag) && !(flag in processFlags),
     );
     const refusals: string[] = [];
     const opened: string[] = [];

@@ -123,6 +123,11 @@ export class Member implements ConsensusHost {
       setClusterVersion: (version) => this.propose({ type: "clusterVersion", version }),
     });
     this.snapshots = new Snapshots(`${options.dataDir}/snap`, this.state, this.metrics, this.clock);
+    const { compactionBatchLimit, compactionSleepInterval } = this.#options;
+    this.snapshots.pacing = {
+      batchLimit: compactionBatchLimit,
+      sleepInterval: compactionSleepInterval,
+    };
   }
 
   /**

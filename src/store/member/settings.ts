@@ -85,6 +85,13 @@ export const storeOptions = {
     "warning-apply-duration",
     duration(SLOW_APPLY, "duration above which an apply counts as slow"),
   ),
+  warningUnaryRequestDuration: duration(0, "duration above which a request is logged; 0 logs none"),
+  compactionBatchLimit: integer(
+    "N",
+    0,
+    "revisions that a compaction frees in one batch; 0 frees as many as 5 ms allow",
+  ),
+  compactionSleepInterval: duration(0, "pause between those batches"),
   progressInterval: withFlag(
     "watch-progress-notify-interval",
     duration(600_000, "interval between progress notifications to idle watches that request them"),

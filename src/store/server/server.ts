@@ -1,4 +1,5 @@
 // Serves a member over etcd's gRPC API.
+
 import { createRequire } from "node:module";
 import { lacksRequire } from "../../platform/program.ts";
 import { HealthStatus } from "../../rpc/health.ts";
@@ -26,11 +27,18 @@ import { LeaderLossMonitor, withLeaderChecks } from "./leadership.ts";
 import { leaseService } from "./lease.ts";
 import { lockService } from "./lock.ts";
 import { maintenanceService } from "./maintenance.ts";
+import { withSlowRequestLog } from "./slow-requests.ts";
 import { StartupGate, withStartupGate } from "./startup-gate.ts";
 import { watchService } from "./watch.ts";
 
 type ServerSetting =
-  "name" | "progressInterval" | "maxRequestBytes" | "maxTxnOps" | "electionTimeout" | "gateway";
+  | "name"
+  | "progressInterval"
+  | "maxRequestBytes"
+  | "maxTxnOps"
+  | "electionTimeout"
+  | "gateway"
+  | "warningUnaryRequestDuration";
 
 export interface EtcdServerOptions extends Pick<StoreSettings, ServerSetting> {
   tls?: TlsServerOptions;
@@ -121,7 +129,13 @@ export async function serveEtcd(
         withLeaderChecks(withAuthorization(s, member, context.authenticator), member, leader),
       ),
       new HealthStatus().service,
-    ].map((s) => withStartupGate(s, gate)),
+    ].map((s) =>
+      withSlowRequestLog(
+        withStartupGate(s, gate),
+        options.warningUnaryRequestDuration,
+        member.clock,
+      ),
+    ),
     tls: options.tls,
     refusal: options.refusal,
     reusePort: connections.reusePort,

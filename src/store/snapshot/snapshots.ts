@@ -1,9 +1,10 @@
 // Writes, loads and installs a member's snapshots. Also prunes compacted versions, except while a
 // snapshot is written or installed.
+
 import { existsSync, mkdirSync, renameSync } from "node:fs";
 import { syncDirectory } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
-import { type Clock, realClock } from "../../platform/time/clock.ts";
+import { type Clock, realClock, wait } from "../../platform/time/clock.ts";
 import type { MemberMetrics } from "../model/metrics.ts";
 import type { SnapshotMeta } from "../raft/entry.ts";
 import { StateMachine } from "../state/machine.ts";
@@ -116,6 +117,9 @@ export class Snapshots {
     await removeOlderSnapshots(this.dir, meta);
   }
 
+  /** --compaction-batch-limit, and --compaction-sleep-interval in milliseconds. 0 means none. */
+  pacing = { batchLimit: 0, sleepInterval: 0 };
+
   /** Frees compacted versions in the background, unless they are being read. */
   prune(): void {
     if (this.#pruning || this.#saving || this.#installing || this.#openReaders > 0) return;
@@ -130,9 +134,11 @@ export class Snapshots {
       // with the compaction.
       await nextTurn();
       const sliceStart = performance.now();
-      do done = this.#state.mvcc.prune(1);
-      while (!done && performance.now() - sliceStart < PRUNE_SLICE);
+      const { batchLimit, sleepInterval } = this.pacing;
+      do done = this.#state.mvcc.prune(batchLimit || 1);
+      while (!done && !batchLimit && performance.now() - sliceStart < PRUNE_SLICE);
       compactionPause.observe(performance.now() - sliceStart);
+      if (!done && sleepInterval > 0) await wait(this.#clock, sleepInterval);
     }
     compaction.observe(performance.now() - start);
     this.#pruning = undefined;

@@ -134,6 +134,7 @@ for (const side of sides)
         ...["--enable-aggregator-routing=false", "--service-cluster-ip-range=127.1.0.0/24"],
         "--aggregator-reject-forwarding-redirect=false",
         "--enable-garbage-collector=false",
+        "--delete-collection-workers=1",
         "--external-hostname=api.test",
         "--kubernetes-service-node-port=30443",
         "--service-account-lookup=false",
@@ -248,6 +249,20 @@ for (const side of sides)
         200,
       );
       expect((await api.call("GET", `${maps}/a`))[0]).toBe(404);
+    });
+
+    test("--delete-collection-workers=1 deletes one object after another", async () => {
+      const maps = "/api/v1/namespaces/default/configmaps";
+      const metadata = { labels: { many: "yes" }, finalizers: ["a.test/keep"] };
+      for (const name of "abcdefgh")
+        await api.call("POST", maps, { metadata: { ...metadata, name: `many-${name}` } });
+      await api.call("DELETE", `${maps}?labelSelector=many`);
+      const [, { items }] = await api.call("GET", `${maps}?labelSelector=many`);
+      const versions = items.map((map: { metadata: { resourceVersion: string } }) =>
+        Number(map.metadata.resourceVersion),
+      );
+      expect(versions).toEqual(versions.toSorted((a: number, b: number) => a - b));
+      expect(items[7].metadata.deletionTimestamp).toBeString();
     });
 
     test("--external-hostname is in the OpenID discovery document", async () => {

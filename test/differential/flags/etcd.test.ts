@@ -12,7 +12,7 @@ import { executable } from "../../../src/testing/executable.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { freePorts } from "../../../src/testing/ports.ts";
 import { DEADLINE, eventually } from "../../../src/testing/until.ts";
-import { codeOf, type RequestOptions, type Side, sides, Workspace } from "./programs.ts";
+import { codeOf, get, type RequestOptions, type Side, sides, Workspace } from "./programs.ts";
 
 setDefaultTimeout(2 * DEADLINE);
 
@@ -44,7 +44,11 @@ function member(side: Side, space: Workspace, scheme = "http", ports = freePorts
     `--initial-cluster=default=${peer}`,
   ];
   const start = (...flags: string[]) => space.start([...command, ...flags], `${metrics}/health`);
-  return { client, peer, dir, command, start };
+  const etcdctl = (...words: string[]): Promise<string> =>
+    mustRun(["etcdctl", `--endpoints=${client}`, ...words], {
+      env: { ...process.env, ...etcdctlEnv },
+    });
+  return { etcdctl, metrics, client, peer, dir, command, start };
 }
 
 /** Upstream ends the connection of a refused client, and kubun answers 403. */
@@ -82,7 +86,7 @@ for (const side of sides)
   describe.skipIf(lacks("etcd", "etcdctl", "openssl"))(side, () => {
     test("--wal-dir= is unset, and --initial-cluster may name the advertised address", async () => {
       await using space = new Workspace();
-      const { peer, client, start } = member(side, space);
+      const { peer, etcdctl, start } = member(side, space);
       // In lower case, upstream does not resolve this name.
       const named = peer.replace("127.0.0.1", "LOCALHOST");
       await start(
@@ -91,10 +95,7 @@ for (const side of sides)
         "--enable-v2",
         `--initial-cluster=default=${named}`,
       );
-      const list = ["etcdctl", `--endpoints=${client}`, "member", "list"];
-      expect(await mustRun(list, { env: { ...process.env, ...etcdctlEnv } })).toMatch(
-        new RegExp(named, "i"),
-      );
+      expect(await etcdctl("member", "list")).toMatch(new RegExp(named, "i"));
     });
 
     test("a member with data ignores --initial-cluster", async () => {
@@ -132,12 +133,11 @@ for (const side of sides)
 
     test("--host-whitelist checks HTTP requests, but not gRPC", async () => {
       await using space = new Workspace();
-      const { client, start } = member(side, space);
+      const { client, etcdctl, start } = member(side, space);
       await start("--host-whitelist=a.test");
       const served = (host: string) => isServed(`${client}/version`, { headers: { host } });
       expect([await served("a.test:1"), await served("b.test")]).toEqual([true, false]);
-      const put = ["etcdctl", `--endpoints=${client}`, "put", "a", "b"];
-      expect(await mustRun(put, { env: { ...process.env, ...etcdctlEnv } })).toContain("OK");
+      expect(await etcdctl("put", "a", "b")).toContain("OK");
     });
   });
 
@@ -168,6 +168,30 @@ describe("flags that Debian's etcd 3.4 lacks", () => {
     await eventually(() =>
       expect(readdirSync(space.dir).filter((name) => /^etcd-.*log$/.test(name))).toHaveLength(1),
     );
+  });
+
+  test("--warning-unary-request-duration logs a slower request", async () => {
+    await using space = new Workspace();
+    const { start, etcdctl } = member("kubun", space);
+    const started = await start("--experimental-warning-unary-request-duration=1ns");
+    await etcdctl("put", "a", "b");
+    await eventually(() =>
+      expect(started.log()).toContain('Slow request method="/etcdserverpb.KV/Put"'),
+    );
+  });
+
+  test("--compaction-batch-limit sets the number of batches, and --compaction-sleep-interval holds the next back", async () => {
+    await using space = new Workspace();
+    const batchesOf = async (physical: string[], ...flags: string[]): Promise<number> => {
+      const { start, etcdctl, metrics } = member("kubun", space);
+      await start("--compaction-batch-limit=2", ...flags);
+      for (let i = 0; i < 6; i++) await etcdctl("put", "a", "b");
+      await etcdctl("compact", "7", ...physical);
+      const text = await (await get(`${metrics}/metrics`)).text();
+      return Number(/^etcd_debugging_mvcc_db_compaction_pause\w+_count (\d+)/m.exec(text)?.[1]);
+    };
+    expect(await batchesOf(["--physical"])).toBe(3);
+    expect(await batchesOf([], "--compaction-sleep-interval=1h")).toBe(1);
   });
 
   test("--socket-reuse-port lets a second member listen", async () => {

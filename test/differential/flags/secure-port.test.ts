@@ -19,6 +19,7 @@ setDefaultTimeout(2 * DEADLINE);
 const proxyPki = testPki();
 const api = await startApiServer({
   kubernetesVersion: "1.34",
+  disabledAdmission: ["ServiceAccount"],
   requestHeaders: {
     clientCa: proxyPki.ca,
     allowedNames: ["front-proxy"],
@@ -158,6 +159,47 @@ for (const side of sides)
         ]);
         expect(text).not.toContain("scheduler_preemption_attempts_total");
       });
+    });
+
+    test("--vmodule raises the verbosity of what it names", async () => {
+      await using space = new Workspace();
+      const { scheduler } = await start(space, ["--vmodule=none=0,*=5"]);
+      const quiet = await start(space, ["--vmodule=none=4"]);
+      await api.call("POST", "/api/v1/namespaces/default/pods", {
+        metadata: { name: side },
+        spec: { containers: [{ name: "a", image: "a" }] },
+      });
+      await eventually(() => expect(scheduler.log()).toContain(`pod="default/${side}"`));
+      expect(quiet.scheduler.log()).not.toMatch(/^I.*pod="default/m);
+    });
+
+    test("the values that kubun accepts silently do what it always does", async () => {
+      await using space = new Workspace();
+      const types = new Set<string | null>();
+      await using recorder = Bun.serve({
+        hostname: "127.0.0.1",
+        port: 0,
+        fetch({ headers }) {
+          types.add(headers.get("accept")?.split(/[,;]/)[0] ?? null);
+          return new Response("", { status: 503 });
+        },
+      });
+      const flags = [
+        ...[
+          "--profiling=false",
+          "--permit-address-sharing",
+          "--kube-api-content-type=application/json",
+        ],
+        "--authorization-always-allow-paths=/*",
+      ];
+      const { port, scheduler } = await start(space, flags);
+      expect(await codeOf(`https://127.0.0.1:${port}/debug/pprof/`)).toBe(404);
+      // The server has closed that connection, which keeps its port in TIME_WAIT.
+      await scheduler.end("SIGKILL");
+      const again = [...schedulerOf(side, port), ...flags, `--master=${recorder.url.origin}`];
+      const second = await space.start(again, async () => types.size > 0);
+      await eventually(() => expect(second.log()).toContain("Serving securely"));
+      expect([...types]).toEqual(["application/json"]);
     });
 
     test("--logging-format=json writes an object on each line", async () => {

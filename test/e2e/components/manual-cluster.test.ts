@@ -19,6 +19,8 @@ import {
   writeFiles,
 } from "../support/manual-cluster.ts";
 
+const FORWARD = "echo 1 >/proc/sys/net/ipv4/ip_forward";
+
 test.skipIf(lacks(...hosts, ...containerdContainers, "nft", "kubectl", "etcdctl"))(
   "with only the programs replaced, Secrets are encrypted, and port-forward, exec, logs and NodePorts work",
   async () => {
@@ -38,7 +40,9 @@ test.skipIf(lacks(...hosts, ...containerdContainers, "nft", "kubectl", "etcdctl"
         writeFiles({ ...files, "/run/hosts": known }),
         "mount --bind /run/hosts /etc/hosts",
       ];
-      return host.sh([...steps, installPrograms(executable), ...routes, ...starts].join("\n"));
+      return host.sh(
+        [...steps, installPrograms(executable), FORWARD, ...routes, ...starts].join("\n"),
+      );
     };
 
     const cluster = new ManualCluster();
