@@ -18,7 +18,7 @@ import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
 import { healthPaths } from "../platform/health-endpoints.ts";
 import { type Logger, logger } from "../platform/log.ts";
-import { type Clock, realClock } from "../platform/time/clock.ts";
+import { type Clock, realClock, wait } from "../platform/time/clock.ts";
 import type { Controller, ControllerContext } from "./framework/context.ts";
 import { type ManagerSettings, managerOptions } from "./framework/settings.ts";
 import { Metrics } from "./metrics.ts";
@@ -175,7 +175,11 @@ export class ControllerManager implements Component {
       new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true })),
     ]);
     if (signal.aborted) return;
-    for (const { name, controller, usedInformers } of built) {
+    for (const [index, { name, controller, usedInformers }] of built.entries()) {
+      if (index > 0 && settings.controllerStartInterval > 0) {
+        await wait(this.#clock, settings.controllerStartInterval, signal);
+        if (signal.aborted) return;
+      }
       if (usedInformers.every(({ hasSynced }) => hasSynced)) controller.start();
       else {
         // As upstream, a disabled API version blocks only the controllers that read it.

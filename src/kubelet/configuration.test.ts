@@ -47,7 +47,9 @@ test("settings without a KubeletConfiguration field are omitted, and durations a
   );
   expect(durations.length).toBeGreaterThan(3);
   const { webhook } = found.authorization as { webhook: Record<string, unknown> };
+  const { webhook: tokens } = found.authentication as { webhook: Record<string, unknown> };
   const nested = {
+    authenticationTokenWebhookCacheTtl: tokens.cacheTTL,
     ...(found.crashLoopBackOff as object),
     authorizationWebhookCacheAuthorizedTtl: webhook.cacheAuthorizedTTL,
     authorizationWebhookCacheUnauthorizedTtl: webhook.cacheUnauthorizedTTL,

@@ -47,7 +47,6 @@ export const unusedManagerFlags: UnusedFlags = {
     "1",
   ),
   "controller-shutdown-timeout": ignoredFlag("a shutdown waits until every controller has stopped"),
-  "controller-start-interval": ignoredFlag("controllers start together", "0s", "0"),
   "disable-attach-detach-reconcile-sync": ignoredBoolean(WATCHED, "true"),
   "attach-detach-reconcile-sync-period": ignoredFlag(WATCHED),
   "enable-hostpath-provisioner": ignoredBoolean(

@@ -218,6 +218,7 @@ test("an unimplemented flag is rejected if users may rely on it, and causes a wa
 
 /** The flags whose default differs from that of Debian's 3.4.23, with the reason. */
 const otherDefaults: Record<string, string> = {
+  "experimental-compaction-batch-limit": "a batch is limited by its duration",
   "data-dir": "NAME.etcd, which is what we do",
   "snapshot-count": "10 000 since 3.6",
   "initial-cluster": "made of --name and --initial-advertise-peer-urls, as etcd's is",

@@ -115,6 +115,7 @@ export const managerOptions = {
   endpointUpdatesBatchPeriod: batchPeriod("pods", "Endpoints"),
   endpointsliceUpdatesBatchPeriod: batchPeriod("pods", "EndpointSlices"),
   mirroringEndpointsliceUpdatesBatchPeriod: batchPeriod("mirrored EndpointSlices", "them again"),
+  controllerStartInterval: lenient(duration(0, "pause between the starts of two controllers")),
   enableGarbageCollector: bool(true, "delete the objects whose owners are gone"),
   enableDynamicProvisioning: bool(true, "ask a StorageClass's provisioner for the volumes of PVCs"),
   concurrentCertificateSyncs: lenient(syncs(5, "certificate")),
