@@ -232,7 +232,10 @@ for (const side of sides)
       await api.call("POST", "/apis/apiregistration.k8s.io/v1/apiservices", {
         metadata: { name: "v1.a.test" },
         spec: {
-          ...{ group: "a.test", version: "v1", groupPriorityMinimum: 1, versionPriority: 1 },
+          group: "a.test",
+          version: "v1",
+          groupPriorityMinimum: 1,
+          versionPriority: 1,
           service: { namespace: "default", name: "backend", port: backend.port },
           insecureSkipTLSVerify: true,
         },

@@ -131,16 +131,18 @@ for (const side of sides)
         clientConnection: { kubeconfig: api.kubeconfig },
         mode: "nftables",
         iptables: { masqueradeAll: true },
-        ...{ healthzBindAddress: "127.0.0.2", metricsBindAddress: "127.0.0.3" },
-        ...{ bindAddress: node.ip, nodePortAddresses: ["primary"], oomScoreAdj: 123 },
+        healthzBindAddress: "127.0.0.2",
+        metricsBindAddress: "127.0.0.3",
+        bindAddress: node.ip,
+        nodePortAddresses: ["primary"],
+        oomScoreAdj: 123,
         conntrack: {
-          ...{
-            maxPerCore: 0,
-            tcpBeLiberal: true,
-            tcpEstablishedTimeout: "2h",
-            tcpCloseWaitTimeout: "3m",
-          },
-          ...{ udpTimeout: "41s", udpStreamTimeout: "142s" },
+          maxPerCore: 0,
+          tcpBeLiberal: true,
+          tcpEstablishedTimeout: "2h",
+          tcpCloseWaitTimeout: "3m",
+          udpTimeout: "41s",
+          udpStreamTimeout: "142s",
         },
       });
       const proxy = await start(side, space, `--config=${config}`);

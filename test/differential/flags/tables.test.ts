@@ -107,8 +107,12 @@ test.skipIf(lacks(upstreamProgram("kube-proxy")))(
       ]);
       await mustRun([upstream("kube-proxy"), `--config=${written}`, `--write-config-to=${reread}`]);
       expect(parseDocument(readFileSync(reread, "utf8")), side).toMatchObject({
-        ...{ mode: "ipvs", clusterCIDR: "10.1.0.0/16", nodePortAddresses: ["primary"] },
-        ...{ iptables: { masqueradeAll: true }, conntrack: { min: 7 }, ipvs: { syncPeriod: "9s" } },
+        mode: "ipvs",
+        clusterCIDR: "10.1.0.0/16",
+        nodePortAddresses: ["primary"],
+        iptables: { masqueradeAll: true },
+        conntrack: { min: 7 },
+        ipvs: { syncPeriod: "9s" },
       });
     }
   },
@@ -128,7 +132,8 @@ test("the scheduler's --write-config-to keeps its profiles, and adds its flags",
     `--write-config-to=${space.dir}/out`,
   ]);
   expect(parseDocument(readFileSync(`${space.dir}/out`, "utf8"))).toMatchObject({
-    ...{ ...head, profiles },
+    ...head,
+    profiles,
     leaderElection: { retryPeriod: "3s" },
   });
 });

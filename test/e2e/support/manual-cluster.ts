@@ -88,9 +88,12 @@ export class ManualCluster {
     const tokens = this.#issue("tokens");
     const aescbc = { keys: [{ name: "first", secret: randomBytes(32).toString("base64") }] };
     const files = inDir({
-      ...{ "ca.crt": this.#ca.cert, "ca.key": this.#ca.key },
-      ...{ "api.crt": serving.cert, "api.key": serving.key },
-      ...{ "tokens.crt": tokens.cert, "tokens.key": tokens.key },
+      "ca.crt": this.#ca.cert,
+      "ca.key": this.#ca.key,
+      "api.crt": serving.cert,
+      "api.key": serving.key,
+      "tokens.crt": tokens.cert,
+      "tokens.key": tokens.key,
       "admin.kubeconfig": this.#kubeconfig(this.#issue("admin", "system:masters")),
       "manager.kubeconfig": this.#kubeconfig(this.#issue("system:kube-controller-manager")),
       "scheduler.kubeconfig": this.#kubeconfig(this.#issue("system:kube-scheduler")),
@@ -141,7 +144,9 @@ export class ManualCluster {
     const pair = this.#issue(`system:node:${name}`, "system:nodes", [name]);
     const ipam = { type: "host-local", subnet: podCidrOf(index), routes: [{ dst: "0.0.0.0/0" }] };
     const files = inDir({
-      ...{ "ca.crt": this.#ca.cert, "node.crt": pair.cert, "node.key": pair.key },
+      "ca.crt": this.#ca.cert,
+      "node.crt": pair.cert,
+      "node.key": pair.key,
       "node.kubeconfig": this.#kubeconfig(pair),
       "proxy.kubeconfig": this.#kubeconfig(this.#issue("system:kube-proxy")),
       "cni/pods.conf": { cniVersion: "1.0.0", name: "pods", type: "bridge", isGateway: true, ipam },
@@ -159,8 +164,11 @@ export class ManualCluster {
         apiVersion: "kubelet.config.k8s.io/v1beta1",
         kind: "KubeletConfiguration",
         authentication: { x509: { clientCAFile: `${DIR}/ca.crt` } },
-        ...{ tlsCertFile: `${DIR}/node.crt`, tlsPrivateKeyFile: `${DIR}/node.key` },
-        ...{ cgroupDriver, failSwapOn: false, runtimeRequestTimeout: "10m" },
+        tlsCertFile: `${DIR}/node.crt`,
+        tlsPrivateKeyFile: `${DIR}/node.key`,
+        cgroupDriver,
+        failSwapOn: false,
+        runtimeRequestTimeout: "10m",
       },
       "proxy.json": {
         apiVersion: "kubeproxy.config.k8s.io/v1alpha1",
