@@ -92,8 +92,8 @@ export class Nft {
     try {
       if (before) await this.apply(before);
     } catch (error) {
-      if (stages.some((p) => p.createsTable) && /File exists/.test((error as Error).message))
-        return await applyAtomically();
+      // For a table that exists, nft 1.0.6 may fail on its cached maps before it gets to "File exists".
+      if (stages.some((p) => p.createsTable)) return await applyAtomically();
       throw error;
     }
     for (const batch of batches(newSetElements)) {

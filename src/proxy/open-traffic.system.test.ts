@@ -182,6 +182,17 @@ describeModes("Open traffic", lacks("root", "ip", "nft", "conntrack"), (mode, te
     expect(backends).toContain(await during);
   });
 
+  test("a proxy restarts over a table with thousands of elements", async () => {
+    for (let i = 1; i <= 4; i++) {
+      const ports = portsAt(80).map((port) => ({ ...port, nodePort: 30_000 + i }));
+      const spec = { type: "NodePort" as const, ports, externalIPs: [`10.96.6.${i}`] };
+      await create(`large-${i}`, { ...spec, clusterIP: `10.96.5.${i}` }, backends);
+    }
+    await proxy.stop();
+    await start();
+    expect(backends).toContain(await askNew(at("tcp", "10.96.5.1")));
+  });
+
   test("pod egress keeps its address once masquerading is switched off", async () => {
     await node.serve("outside", 7000, "outside");
     expect(await node.get(1, "10.98.0.2:7000")).toBe(`outside ${node.ip}`);
