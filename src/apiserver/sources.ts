@@ -148,11 +148,13 @@ export function admissionSource(
     },
     resourceForKind: (version, kind) =>
       [...resources.all()].find(({ info }) => info.kind === kind && apiVersion(info) === version),
-    equivalentResources: (resource) =>
-      [...resources.all()].filter(
+    equivalentResources: (resource) => [
+      ...[...resources.all()].filter(
         (r) =>
           r !== resource && r.watchCache === resource.watchCache && !resources.disabled.has(r.info),
       ),
+      ...(resource.strategy.unservedVersions?.() ?? []).map((kind) => ({ ...resource, ...kind })),
+    ],
     async ensureNamespace(name) {
       const object = { kind: "Namespace", apiVersion: "v1", metadata: { name }, spec: {} };
       await create(

@@ -7,6 +7,7 @@ import { type Kind, storageVersionOf } from "../kinds/model/kind.ts";
 import { apiVersion, type GroupVersionKind } from "../object.ts";
 import { CALICO_V1_GROUP, STORAGE_GROUP_ANNOTATION } from "../rules/calico-groups.ts";
 import type { KubernetesVersion } from "../version.ts";
+import { priorities } from "./priorities.ts";
 import { aggregateRemote, crdPriority, type RemoteVersion } from "./remote-discovery.ts";
 
 const createOnly = ["create"];
@@ -53,37 +54,15 @@ export function subresourceOf(
   };
 }
 
-/**
- * The order of groups in discovery. If two groups have a kind of the same name, clients use the
- * first. Unlisted groups come last.
- */
-const groupOrder = [
-  "",
-  "apiregistration.k8s.io",
-  "apps",
-  "events.k8s.io",
-  "authentication.k8s.io",
-  "authorization.k8s.io",
-  "autoscaling",
-  "batch",
-  "certificates.k8s.io",
-  "networking.k8s.io",
-  "policy",
-  "rbac.authorization.k8s.io",
-  "storage.k8s.io",
-  "admissionregistration.k8s.io",
-  "apiextensions.k8s.io",
-  "scheduling.k8s.io",
-  "coordination.k8s.io",
-  "node.k8s.io",
-  "discovery.k8s.io",
-  "resource.k8s.io",
-  "flowcontrol.apiserver.k8s.io",
-];
-const rank = (group: string) => {
-  const i = groupOrder.indexOf(group);
-  return i < 0 ? groupOrder.length : i;
-};
+/** The group of APIServices has none of its own, and is listed first. */
+const REGISTRATION_PRIORITY = 20_001;
+
+/** Orders the groups. If two groups have a kind of the same name, clients use the first. */
+function priorityOf(kind: Kind): number {
+  if (kind.group === "apiregistration.k8s.io") return REGISTRATION_PRIORITY;
+  if (Object.hasOwn(priorities, kind.group)) return priorities[kind.group]!.group;
+  return crdPriority.group - Number(isCalicoAliasGroup(kind));
+}
 
 /** v2 before v1 before v1beta1 (k8s.io/apimachinery/pkg/version). */
 export function compareVersions(a: string, b: string): number {
@@ -143,10 +122,7 @@ export class Discovery {
       return g;
     };
     for (const kind of resources) {
-      const { versions } = groupOf(
-        kind.group,
-        crdPriority.group - Number(isCalicoAliasGroup(kind)),
-      );
+      const { versions } = groupOf(kind.group, priorityOf(kind));
       versions.set(kind.version, [...(versions.get(kind.version) ?? []), kind]);
     }
     for (const served of remote) {
@@ -162,7 +138,8 @@ export class Discovery {
       );
     }
     this.#groups = [...groups.values()].sort(
-      (a, b) => rank(a.name) - rank(b.name) || b.priority - a.priority || byName(a, b),
+      (a, b) =>
+        Number(b.name === "") - Number(a.name === "") || b.priority - a.priority || byName(a, b),
     );
   }
 

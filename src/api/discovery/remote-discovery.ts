@@ -1,6 +1,13 @@
 // Discovery for the group versions of aggregated API servers.
 import type * as metaV1 from "../gen/meta/v1.ts";
 
+/** The paths of one group version in an OpenAPI v2 document, and the definitions that they need. */
+export interface RemoteSwagger {
+  readonly paths: Readonly<Record<string, unknown>>;
+  readonly definitions: Readonly<Record<string, Record<string, unknown>>>;
+  readonly hash: string;
+}
+
 /** A version behind an APIService. */
 export interface RemoteVersion {
   readonly group: string;
@@ -11,7 +18,9 @@ export interface RemoteVersion {
   readonly resources: readonly metaV1.APIResource[];
   /** The location of its OpenAPI v3 document, if any. */
   readonly openapi?: string;
-  /** Whether the aggregated API server is currently unavailable. */
+  /** Its part of /openapi/v2, if any. */
+  readonly swagger?: RemoteSwagger | undefined;
+  /** Whether the server is unavailable, or its resources are not known. */
   readonly stale: boolean;
 }
 

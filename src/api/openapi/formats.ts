@@ -11,6 +11,8 @@ import { v3Document, v3PathItem } from "./v3.ts";
 export interface Format {
   readonly dialect: Dialect;
   paths(paths: readonly Path[]): Uint8Array;
+  /** Paths that are already path items. */
+  pathItems(items: Json): Uint8Array;
   definition(name: string, schema: Json): Uint8Array;
   /** @param version of the server */
   document(
@@ -46,6 +48,7 @@ function json(dialect: Dialect, item: (path: Path) => Json, frame: typeof v2Docu
   return {
     dialect,
     paths: (paths) => members(itemsOf(paths, item)),
+    pathItems: members,
     definition: (name, schema) => members({ [name]: schema }),
     document(version, paths, definitions) {
       const [head, middle, tail] = JSON.stringify(frame(version, PLACEHOLDER, PLACEHOLDER)).split(
@@ -69,6 +72,7 @@ export const v3Json = json(3, v3PathItem, v3Document);
 export const v2Protobuf: Format = {
   dialect: 2,
   paths: (paths) => encodeV2({ paths: itemsOf(paths, v2PathItem) }),
+  pathItems: (paths) => encodeV2({ paths }),
   definition: (name, schema) => encodeV2({ definitions: { [name]: schema } }),
   document: (version, paths, definitions) => [
     ...paths,

@@ -6,6 +6,7 @@ import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { hexDigest } from "../../platform/hash.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
+import type { RemoteSwagger, RemoteVersion } from "../discovery/remote-discovery.ts";
 import type { Kind } from "../kinds/model/kind.ts";
 import { apiVersion } from "../object.ts";
 import { type MessageSchema, messageSchema, schemaForVersion, schemaText } from "../schema.ts";
@@ -15,7 +16,7 @@ import { docsText } from "./docs.ts";
 import { type Format, v2Json, v2Protobuf, v3Json } from "./formats.ts";
 import type { v2MediaTypes } from "./media.ts";
 import { pathsOf } from "./operations.ts";
-import { definitionBuilder, definitionName, reachableMessages } from "./schemas.ts";
+import { definitionBuilder, definitionName, PATCH_NAME, reachableMessages } from "./schemas.ts";
 
 export interface Document {
   /** The document's bytes, in chunks. */
@@ -74,7 +75,11 @@ class Builder {
     this.#format = format;
   }
 
-  async build(kinds: readonly Kind[], version: KubernetesVersion): Promise<Uint8Array[]> {
+  async build(
+    kinds: readonly Kind[],
+    version: KubernetesVersion,
+    remote: readonly RemoteSwagger[] = [],
+  ): Promise<Uint8Array[]> {
     const format = this.#format;
     const paths = await cachedMap(kinds, this.#paths, (kind) => {
       const all = pathsOf(kind).sort((a, b) => (a.path < b.path ? -1 : 1));
@@ -100,10 +105,13 @@ class Builder {
     const definitions = await cachedMap(schemasByName.values(), this.#definitions, (s) =>
       format.definition(definitionName(s.name), define(s)),
     );
+    // Of definitions with one name, such as ObjectMeta, this server's is kept.
+    const added = new Map(remote.flatMap((part) => Object.entries(part.definitions)));
+    for (const name of [...schemasByName.keys(), PATCH_NAME]) added.delete(name);
     return format.document(
       releaseOf(version),
-      paths.map((p) => p.part),
-      definitions,
+      [...paths.map((p) => p.part), ...remote.map((part) => format.pathItems(part.paths))],
+      [...definitions, ...added.entries().map((entry) => format.definition(...entry))],
     );
   }
 }
@@ -121,8 +129,14 @@ export class OpenApi {
   readonly #resources: ReadonlyMap<string, Kind[]>;
   readonly #version: KubernetesVersion;
   readonly #built = new Map<string, Promise<Document>>();
+  readonly #remote: readonly RemoteVersion[];
 
-  constructor(resources: Iterable<Kind>, version: KubernetesVersion) {
+  constructor(
+    resources: Iterable<Kind>,
+    version: KubernetesVersion,
+    remote: Iterable<RemoteVersion> = [],
+  ) {
+    this.#remote = [...remote].filter(({ swagger }) => swagger);
     this.#version = version;
     this.#resources = Map.groupBy(resources, pathOf);
   }
@@ -181,10 +195,12 @@ export class OpenApi {
   v2(mediaType: (typeof v2MediaTypes)[number] = "application/json"): Promise<Document> {
     const builder = mediaType === "application/json" ? builders.v2Json : builders.v2Protobuf;
     return this.#cached(mediaType, async () => {
-      const kinds = [...this.#resources.values()].flat();
+      const replaced = new Set(this.#remote.map(pathOf));
+      const kinds = [...this.#resources].flatMap(([path, all]) => (replaced.has(path) ? [] : all));
+      const remote = this.#remote.map(({ swagger }) => swagger!);
       return {
-        parts: await builder.build(kinds, this.#version),
-        hash: await this.#hash(kinds, mediaType),
+        parts: await builder.build(kinds, this.#version, remote),
+        hash: await this.#hash(kinds, mediaType + remote.map(({ hash }) => hash).join()),
       };
     });
   }

@@ -184,3 +184,19 @@ describe("an invalid configuration file is rejected with the reason", () => {
   ];
   for (const [plugin, why] of rows) test(why, () => expect(config(plugin)).rejects.toThrow(why));
 });
+
+test("PodSecurity warns that it ignores the labels of an exempt namespace", async () => {
+  const labels = { "pod-security.kubernetes.io/enforce": "restricted" };
+  await s.call("POST", "/api/v1/namespaces", { metadata: { name: "free" } });
+  const merge = "application/merge-patch+json";
+  const path = "/api/v1/namespaces/free?dryRun=All";
+  const { headers } = await s.call("PATCH", path, { metadata: { labels } }, merge);
+  expect(headers.get("warning")).toContain(
+    "is exempt from Pod Security, and the policy (enforce=restricted:latest) will be ignored",
+  );
+});
+
+test("an empty name among PodSecurity's exemptions is refused", async () => {
+  const plugin = all[3]!.replace("namespaces: [free]", 'runtimeClasses: [""]');
+  await expect(config(plugin)).rejects.toThrow("exemptions.runtimeClasses[0]: Invalid value");
+});

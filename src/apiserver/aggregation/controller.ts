@@ -2,7 +2,7 @@
 
 import { struct } from "../../api/codec/go-types.ts";
 import { decodeKubernetesReply, decodeReply } from "../../api/codec/reply.ts";
-import type { RemoteVersion } from "../../api/discovery/remote-discovery.ts";
+import type { RemoteSwagger, RemoteVersion } from "../../api/discovery/remote-discovery.ts";
 import { deepEqual } from "../../api/equal.ts";
 import type * as apiregistration from "../../api/gen/apiregistration/v1.ts";
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
@@ -11,8 +11,8 @@ import { timestamp } from "../../api/rules/time.ts";
 import { messageSchema } from "../../api/schema.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";
 import { ExponentialLimiter, type Outcome, WorkQueue } from "../../client/workqueue.ts";
-import { Buffer } from "../../platform/buffer.ts";
 import { logger } from "../../platform/log.ts";
+import { fieldValue } from "../../rpc/model/fields.ts";
 import { loopbackUser, type RequestContext } from "../model/request.ts";
 import { mutableCopy } from "../registry/patch.ts";
 import type { Registry, Resource } from "../registry/registry.ts";
@@ -27,6 +27,7 @@ import {
   simulatedEndpoints,
   withAvailable,
 } from "./availability.ts";
+import type { HeaderList } from "./headers.ts";
 import { identityHeaders } from "./headers.ts";
 import { sendRequest } from "./relay.ts";
 import {
@@ -55,6 +56,8 @@ const aggregatorUser = { name: "system:kube-aggregator", groups: ["system:master
 const INTERVAL = 30_000;
 /** Milliseconds that a check may take. */
 const CHECK_TIMEOUT = 5000;
+/** How many more checks run, all at once, if the first fails. */
+const FURTHER_ATTEMPTS = 4;
 
 export class AvailabilityController {
   readonly #registry: Registry;
@@ -66,6 +69,7 @@ export class AvailabilityController {
   readonly #resourceLists = new Map<string, metaV1.APIResourceList>();
   /** OpenAPI document URLs by APIService. */
   readonly #openapi = new Map<string, string>();
+  readonly #swaggers = new Map<string, { etag: string | undefined; part: RemoteSwagger }>();
   readonly #stopping = new AbortController();
   readonly #unsubscribers: (() => void)[] = [];
 
@@ -94,7 +98,9 @@ export class AvailabilityController {
         priority: { group: groupPriorityMinimum, version: versionPriority },
         resources: this.#resourceLists.get(key)?.resources ?? [],
         openapi: this.#openapi.get(key),
-        stale: condition(service, "Available")?.status !== "True",
+        swagger: this.#swaggers.get(key)?.part,
+        // An empty list that counts as current would let a namespace go before its objects.
+        stale: condition(service, "Available")?.status !== "True" || !this.#resourceLists.has(key),
       };
     });
   }
@@ -157,6 +163,7 @@ export class AvailabilityController {
     if (!isRemote(service)) {
       this.#resourceLists.delete(name);
       this.#openapi.delete(name);
+      this.#swaggers.delete(name);
       if (service) await this.#updateCondition(name, localAvailability);
       return;
     }
@@ -178,35 +185,67 @@ export class AvailabilityController {
   async #check(name: string, service: RemoteService): Promise<Availability> {
     const { group, version } = service.spec;
     const path = `/apis/${group}/${version}`;
-    let url = path;
-    try {
-      const backend = await backendOf(this.#registry.resources, service, this.#client);
-      url = backend.origin + path;
-      const { code, body } = await this.#get(backend, path);
-      if (code < 200 || code > 299) throw new Error(`bad status from ${url}: ${code}`);
-      // OpenAPI is optional, and does not affect availability.
-      const index = await this.#get(backend, "/openapi/v3").catch(() => undefined);
-      const before = this.#openapi.get(name);
-      const document =
-        index?.code === 200 ? openApiUrlOf(index.body.toString(), path.slice(1)) : undefined;
-      if (document) this.#openapi.set(name, document);
-      else this.#openapi.delete(name);
-      if (document !== before) this.#onDiscoveryChanged();
-      this.#cacheDiscovery(name, body.toString());
-      return allChecksPassed;
-    } catch (error) {
-      return failedCheck(`failing or missing response from ${url}: ${(error as Error).message}`);
-    }
+    const probe = async (): Promise<{ backend: Backend; body: string }> => {
+      let url = path;
+      try {
+        const backend = await backendOf(this.#registry.resources, service, this.#client);
+        url = backend.origin + path;
+        const { code, body } = await this.#get(backend, path);
+        if (code < 200 || code > 299) throw new Error(`bad status from ${url}: ${code}`);
+        return { backend, body };
+      } catch (error) {
+        throw new Error(`failing or missing response from ${url}: ${(error as Error).message}`);
+      }
+    };
+    // Each attempt picks an endpoint, so that one bad replica does not take the API down.
+    const answer = await probe()
+      .catch(() => Promise.any(Array.from({ length: FURTHER_ATTEMPTS }, probe)))
+      .catch(({ errors }: AggregateError) => errors[0] as Error);
+    if (answer instanceof Error) return failedCheck(answer.message);
+    this.#cacheDiscovery(name, answer.body);
+    // OpenAPI is optional, and does not affect availability.
+    await Promise.allSettled([
+      this.#cacheOpenApiUrl(name, answer.backend, path),
+      this.#cacheSwagger(name, answer.backend, path),
+    ]);
+    return allChecksPassed;
   }
 
-  async #get(backend: Backend, path: string): Promise<{ code: number; body: Buffer }> {
+  async #cacheOpenApiUrl(name: string, backend: Backend, path: string): Promise<void> {
+    const { code, body } = await this.#get(backend, "/openapi/v3");
+    const url = code === 200 ? openApiUrlOf(body, path.slice(1)) : undefined;
+    if (url === this.#openapi.get(name)) return;
+    if (url) this.#openapi.set(name, url);
+    else this.#openapi.delete(name);
+    this.#onDiscoveryChanged();
+  }
+
+  /** Keeps the last usable document. */
+  async #cacheSwagger(name: string, backend: Backend, path: string): Promise<void> {
+    const before = this.#swaggers.get(name);
+    const unlessSame: HeaderList = before?.etag ? [["if-none-match", before.etag]] : [];
+    const { code, body, etag } = await this.#get(backend, "/openapi/v2", unlessSame);
+    if (code !== 200) return;
+    const { remoteSwaggerOf } = await import("../../api/openapi/remote.ts");
+    const part = remoteSwaggerOf(body, `${path}/`);
+    this.#swaggers.set(name, { etag, part });
+    if (part.hash !== before?.part.hash) this.#onDiscoveryChanged();
+  }
+
+  async #get(
+    backend: Backend,
+    path: string,
+    more: HeaderList = [],
+  ): Promise<{ code: number; body: string; etag: string | undefined }> {
     const signal = AbortSignal.any([this.#stopping.signal, AbortSignal.timeout(CHECK_TIMEOUT)]);
-    const headers = [["accept", "application/json"] as const, ...identityHeaders(aggregatorUser)];
-    const { status, body } = await sendRequest(
-      { ...backend, method: "GET", path, headers },
-      signal,
-    );
-    return { code: status, body: Buffer.from(await new Response(body).arrayBuffer()) };
+    const headers: HeaderList = [
+      ["accept", "application/json"],
+      ...identityHeaders(aggregatorUser),
+      ...more,
+    ];
+    const response = await sendRequest({ ...backend, method: "GET", path, headers }, signal);
+    const body = await new Response(response.body).text();
+    return { code: response.status, body, etag: fieldValue(response.headers, "etag") };
   }
 
   /** A server with an invalid discovery document still counts as available. */

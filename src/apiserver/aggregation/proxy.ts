@@ -141,7 +141,7 @@ export class AggregationProxy {
     const to = {
       ...backend,
       path: pathOf(request),
-      headers: [...headersOf(request), ...extraHeaders],
+      headers: [...withOriginalUrl(headersOf(request), request), ...extraHeaders],
     };
     try {
       const response = await forwardRequest(
@@ -247,3 +247,14 @@ const headersOf = ({ incoming, user }: ProxiedRequest): HeaderList => [
   ...identityHeaders(user),
   ...auditIdHeader(incoming),
 ];
+
+/** Tells the backend which URL the client asked for, whatever the client itself claims. */
+function withOriginalUrl(headers: HeaderList, request: ProxiedRequest): HeaderList {
+  const { incoming } = request;
+  const original = new Map([
+    ["x-forwarded-host", incoming.header("host") ?? incoming.header(":authority") ?? ""],
+    ["x-forwarded-proto", "https"],
+    ["x-forwarded-uri", pathOf(request).split("?")[0]!],
+  ]);
+  return [...headers.filter(([name]) => !original.has(name)), ...original];
+}

@@ -1,6 +1,8 @@
 // Registers local APIServices for built-in group versions and CRDs.
 
+import { priorities } from "../../api/discovery/priorities.ts";
 import { crdPriority } from "../../api/discovery/remote-discovery.ts";
+import { deepEqual } from "../../api/equal.ts";
 import type * as apiextensions from "../../api/gen/apiextensions/v1.ts";
 import type * as apiregistration from "../../api/gen/apiregistration/v1.ts";
 import { resourceKinds } from "../../api/kinds/mod.ts";
@@ -13,10 +15,10 @@ import { logger } from "../../platform/log.ts";
 import type { MutableObject } from "../model/object.ts";
 import { loopbackUser, type RequestContext } from "../model/request.ts";
 import { remove } from "../registry/delete.ts";
+import { mutableCopy } from "../registry/patch.ts";
 import type { Registry, Resource } from "../registry/registry.ts";
-import { create } from "../registry/write.ts";
+import { create, update } from "../registry/write.ts";
 import { localAvailability, withAvailable } from "./availability.ts";
-import { priorities } from "./priorities.ts";
 
 /** Marks an APIService that the server syncs at startup ("onstart") or continuously ("true"). */
 const AUTOMANAGED_LABEL = "kube-aggregator.kubernetes.io/automanaged";
@@ -106,6 +108,14 @@ export class AutoRegisterController {
     });
   }
 
+  /** The APIService of a CRD stays local for as long as it has the label. */
+  async #restoreSpec(found: apiregistration.APIService, spec: object): Promise<void> {
+    if (deepEqual(found.spec, spec)) return;
+    const restored = { ...mutableCopy(found), spec } as MutableObject;
+    const { name = "" } = found.metadata;
+    await update(this.#registry, this.#services, loopbackContext, undefined, name, () => restored);
+  }
+
   async #reconcile(name: string): Promise<void> {
     const at = name.indexOf(".");
     const [version, group] = [name.slice(0, at), name.slice(at + 1)];
@@ -113,14 +123,17 @@ export class AutoRegisterController {
       | apiregistration.APIService
       | undefined;
     const isServed = this.#isServed(group, version);
+    const desired = localService(group, version, "true", crdPriority);
     try {
-      if (isServed && !found)
+      if (isServed && found?.metadata.labels?.[AUTOMANAGED_LABEL] === "true")
+        await this.#restoreSpec(found, desired.spec);
+      else if (isServed && !found)
         await create(
           this.#registry,
           this.#services,
           loopbackContext,
           undefined,
-          localService(group, version, "true", crdPriority) as unknown as MutableObject,
+          desired as unknown as MutableObject,
         );
       else if (!isServed && found && isManaged(found))
         await remove(this.#registry, this.#services, loopbackContext, undefined, name, {

@@ -1,23 +1,29 @@
 // Deletes all objects of a custom resource, and waits for their finalizers.
 
 import type { RequestContext } from "../model/request.ts";
+import { loopbackUser } from "../model/request.ts";
 import { removeCollection } from "../registry/delete.ts";
 import type { Registry, Resource } from "../registry/registry.ts";
 
-/** Resolves when no objects remain, or `shouldStop` returns true. */
+/**
+ * Resolves when no objects remain, or `shouldStop` returns true. It calls neither admission nor
+ * conversion webhooks, which are often uninstalled together with their CRD.
+ */
 export async function deleteObjects(
   registry: Registry,
-  resource: Resource,
-  context: RequestContext,
+  served: Resource,
   shouldStop: () => boolean,
 ): Promise<void> {
+  const resource: Resource = { ...served, strategy: {} };
+  const context: RequestContext = { user: loopbackUser, skipAdmission: true };
   const { watchCache, storage } = resource;
   while (!shouldStop()) {
     await removeCollection(registry, resource, context, undefined, {}, {});
     if (watchCache.size === 0) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     const undo = [
-      watchCache.listen(() => watchCache.size === 0 && resolve()),
+      // A create that was admitted before the deletion began can be stored after it.
+      watchCache.listen(({ before }) => (watchCache.size === 0 || !before) && resolve()),
       storage.onReset(resolve),
     ];
     if (watchCache.size > 0) await promise;

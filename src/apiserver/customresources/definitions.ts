@@ -1,7 +1,12 @@
 // The CRD controller: serves each CRD's kinds, updates its status, and deletes its objects when it
 // is deleted.
+
 import { deepEqual } from "../../api/equal.ts";
-import type { CustomResourceDefinition } from "../../api/gen/apiextensions/v1.ts";
+import type {
+  CustomResourceDefinition,
+  CustomResourceDefinitionNames,
+} from "../../api/gen/apiextensions/v1.ts";
+import { resourceKinds } from "../../api/kinds/mod.ts";
 import { crdNameInOtherGroup } from "../../api/rules/calico-groups.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { timestamp } from "../../api/rules/time.ts";
@@ -40,6 +45,10 @@ const isSame = (a: CustomResourceDefinition, b: CustomResourceDefinition): boole
   (a.spec.versions.some((v) => v.served) ||
     a.metadata.deletionTimestamp === b.metadata.deletionTimestamp);
 
+const builtinCollections: ReadonlySet<string> = new Set(
+  resourceKinds.map(({ collection }) => collection),
+);
+
 /** The retry backoff, in milliseconds. */
 const retryBackoff = { initial: 1000, max: 60_000 };
 /** The timeout of conversion webhooks. */
@@ -53,6 +62,8 @@ export class CrdController {
   readonly #cleanupFinalizer: string;
   /** Serializes the syncs of each CRD. */
   readonly #syncs = new Map<string, Promise<void>>();
+  /** The names that each CRD has been given, including those that its status does not show yet. */
+  readonly #claimedNames = new Map<string, CustomResourceDefinitionNames | undefined>();
   readonly #failures = new Map<string, number>();
   readonly #cleaning = new Set<string>();
   readonly #unsubscribers: (() => void)[] = [];
@@ -155,6 +166,7 @@ export class CrdController {
     const definition = this.#find(name);
     const counterpart = crdNameInOtherGroup(name);
     if (!definition) {
+      this.#claimedNames.delete(name);
       const source =
         counterpart && this.#served.has(counterpart) ? this.#find(counterpart) : undefined;
       const synthesized = source && synthesizeV1Crd(source);
@@ -168,17 +180,20 @@ export class CrdController {
     // Names that the CRD has already accepted cannot conflict.
     const groupCrds = deepEqual(definition.spec.names, definition.status?.acceptedNames)
       ? []
-      : this.#crdsInGroup(definition.spec.group);
+      : this.#rivalsOf(definition);
     const status = statusOf(definition, groupCrds, timestamp(this.#registry.now()));
     const next = { ...definition, status };
+    this.#claimedNames.set(name, status.acceptedNames);
     // Serve the kinds before reporting Established.
     if (isCrdConditionTrue(next, "NamesAccepted") || isCrdConditionTrue(next, "Established"))
       await this.#serve(next);
     if (counterpart && !this.#find(counterpart)) void this.#reconcile(counterpart);
     if (status !== definition.status) {
-      await this.#updateStatus(name, (current) =>
-        statusOf(current, this.#crdsInGroup(current.spec.group), timestamp(this.#registry.now())),
-      );
+      await this.#updateStatus(name, (current) => {
+        const written = statusOf(current, this.#rivalsOf(current), timestamp(this.#registry.now()));
+        this.#claimedNames.set(name, written.acceptedNames);
+        return written;
+      });
       if (
         definition.status?.acceptedNames?.plural &&
         !deepEqual(status.acceptedNames, definition.status.acceptedNames)
@@ -204,6 +219,15 @@ export class CrdController {
   #resyncNameConflicts(group: string): void {
     for (const other of this.#crdsInGroup(group))
       if (!isCrdConditionTrue(other, "NamesAccepted")) void this.#reconcile(other.metadata.name!);
+  }
+
+  /** The CRDs of the same group. They are synced concurrently, so their claims count too. */
+  #rivalsOf({ metadata, spec }: CustomResourceDefinition): CustomResourceDefinition[] {
+    return this.#crdsInGroup(spec.group).flatMap((other) => {
+      const acceptedNames = this.#claimedNames.get(other.metadata.name!);
+      if (!acceptedNames || other.metadata.name === metadata.name) return [other];
+      return [other, { ...other, status: { acceptedNames } }];
+    });
   }
 
   #crdsInGroup(group: string): CustomResourceDefinition[] {
@@ -268,7 +292,8 @@ export class CrdController {
       gates: this.#registry.gates,
     }).filter(({ info }) => {
       const existing = resources.find(info.group, info.version, info.plural);
-      // A CRD must not replace a built-in kind.
+      // A CRD must not replace a built-in kind, nor reach its objects through another version.
+      if (builtinCollections.has(info.collection)) return false;
       return !existing || (before?.kinds.some((k) => k.info === existing.info) ?? false);
     });
     await Promise.all(kinds.map(({ info, strategy }) => resources.add(info, strategy)));
@@ -340,7 +365,7 @@ export class CrdController {
         "CustomResource deletion is in progress",
       );
     const resource = this.#registry.resources.mustFind(info.group, info.version, info.plural);
-    await deleteObjects(this.#registry, resource, loopbackContext, () => this.#stopped);
+    await deleteObjects(this.#registry, resource, () => this.#stopped);
     if (this.#stopped) return;
     await setTerminating(
       "False",

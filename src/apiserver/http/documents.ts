@@ -109,7 +109,8 @@ export class DiscoveryDocuments {
   /** Loads the OpenAPI code on first use. */
   #openapi(): Promise<OpenApi> {
     this.#api ??= import("../../api/openapi/mod.ts").then(
-      (m) => new m.OpenApi(this.#options.resources(), this.#options.version),
+      (m) =>
+        new m.OpenApi(this.#options.resources(), this.#options.version, this.#options.remote?.()),
     );
     return this.#api;
   }

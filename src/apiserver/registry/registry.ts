@@ -83,6 +83,8 @@ export interface Strategy<T = ApiObject> {
    */
   readonly conversion?: Conversion<T, KubeObject>;
   readonly versions?: VersionConverter;
+  /** The versions that clients cannot use, but that admission rules can still name. */
+  unservedVersions?(): readonly Pick<Resource, "info" | "strategy">[];
   prepareCreate?(object: T, context: RequestContext, gates: FeatureGates): void;
   /** Prepares an update. `old` is frozen. */
   prepareUpdate?(next: T, old: T, context: RequestContext, gates: FeatureGates): void;

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { KubeObject } from "../../api/object.ts";
 import { issueCertificate } from "../../platform/crypto/certificate.ts";
 import { WatchCache } from "../storage/watch-cache.ts";
-import { callWebhook } from "./client.ts";
+import { callWebhook, resolveServiceEndpoint } from "./client.ts";
 
 let server: Bun.Server<undefined>;
 let caBundle: string;
@@ -110,4 +110,23 @@ test("call failures have a reason", async () => {
     'no service port 8443 found for service "hook"',
   );
   await expect(refused({}, false)).rejects.toThrow('no endpoints available for service "hook"');
+});
+
+test("a dual-stack Service is reached over its primary IP family", async () => {
+  const slice = (addressType: string, address: string) => ({
+    object: {
+      metadata: { namespace: "tools", labels: { "kubernetes.io/service-name": "hook" } },
+      addressType,
+      endpoints: [{ addresses: [address] }],
+      ports: [{ port: 1 }],
+    },
+  });
+  const watchCache = {
+    get: () => ({ object: { spec: { ipFamilies: ["IPv6", "IPv4"], ports: [{ port: 443 }] } } }),
+    inNamespace: () => [slice("IPv4", "127.0.0.1"), slice("IPv6", "::1")],
+  } as unknown as WatchCache;
+  for (let i = 0; i < 20; i++) {
+    const { origin } = await resolveServiceEndpoint({ mustFind: () => ({ watchCache }) }, service);
+    expect(origin).toBe("https://[::1]:1");
+  }
 });

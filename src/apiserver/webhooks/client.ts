@@ -150,14 +150,18 @@ export async function resolveServiceEndpoint(
     if (serviceKeyOf(slice) !== `${namespace}/${name}` || targetPort === undefined) return [];
     const ready = (slice.endpoints ?? []).filter((e) => e.conditions?.ready !== false);
     return ready.flatMap(({ addresses, nodeName }) =>
-      addresses.map((ip) => ({
+      addresses.slice(0, 1).map((ip) => ({
         nodeName,
+        isPrimary: slice.addressType === found.spec.ipFamilies?.[0],
         origin: `https://${ip.includes(":") ? `[${ip}]` : ip}:${targetPort}`,
       })),
     );
   });
   if (origins.length === 0)
     throw new Error(`no endpoints available for service ${JSON.stringify(name)}`);
-  const { nodeName, origin } = origins[Math.floor(Math.random() * origins.length)]!;
+  // The server of a dual-stack Service need not listen on its second family.
+  const primary = origins.filter(({ isPrimary }) => isPrimary);
+  const candidates = primary.length > 0 ? primary : origins;
+  const { nodeName, origin } = candidates[Math.floor(Math.random() * candidates.length)]!;
   return { origin: (await resources.tunnels?.route(nodeName, origin)) ?? origin, serverName };
 }

@@ -143,6 +143,39 @@ const accepted: readonly Accepted[] = [
     step: /^others: b(inding|ound) /,
     field: /topology\.kubernetes\.io\/zone$/,
   },
+  {
+    reason: "A kind's group and version are filled in, and an empty list is not left out.",
+    step: /^aggregated: aggregated discovery$/,
+    field: /responseKind\.(group|version)$|^body\.versions\[\]\.resources$/,
+    upstream: /^(""|absent)$/,
+  },
+  {
+    reason: "The path is the same, with other characters escaped.",
+    step: /^aggregated: get$/,
+    field: /x-forwarded-uri$/,
+    ours: /a%3Ab%20c/,
+  },
+  {
+    reason: "Clients that know only the beta version of aggregated discovery still get it.",
+    step: /^discovery: v2beta1$/,
+    field: /^body/,
+  },
+  {
+    reason: "A terminating CRD keeps its verbs in discovery. Updates and patches still work.",
+    step: /^deletion: discovery$/,
+    field: /^body$/,
+  },
+  {
+    reason:
+      "Fractions, huge numbers and angle brackets are printed without Go's escapes and overflow.",
+    step: /^tables: (1\.5e-7|1234567\.5|1e\+30|\["<"\])$/,
+    field: /^body$/,
+  },
+  {
+    reason: "A path that does not exist gets no warning of a deprecated version.",
+    step: /^tables: an unknown subresource$/,
+    field: /^warnings/,
+  },
 ];
 
 export const isAccepted = (step: string, { field, ours, upstream }: Difference): boolean =>

@@ -39,7 +39,7 @@ export class HookServer implements AsyncDisposable {
     return { url: `https://127.0.0.1:${this.port}/${name}`, caBundle: btoa(this.ca) };
   }
 
-  /** The reviews since the last call. */
+  /** The reviews since the last call, except those for the name "unrecorded". */
   takeCalls(): Call[] {
     const calls = this.#calls;
     this.#calls = [];
@@ -52,7 +52,8 @@ export class HookServer implements AsyncDisposable {
     if (!handler) return new Response("not found", { status: 404 });
     const text = await request.text();
     const body = text ? JSON.parse(text) : undefined;
-    if (body?.kind?.endsWith("Review")) this.#calls.push({ hook, body: JSON.parse(text) });
+    if (hook !== "unrecorded" && body?.kind?.endsWith("Review"))
+      this.#calls.push({ hook, body: JSON.parse(text) });
     const reply = await handler(body, request);
     return reply instanceof Response ? reply : Response.json(reply);
   }

@@ -1,4 +1,5 @@
-// The plugins that are off by default, and the configuration files of all.
+// Scenarios that need a plugin which is off by default, or a configuration file.
+
 import { types } from "../../../src/apiserver/testing/raw-requests.ts";
 import { certificateRequest } from "../../../src/testing/certificates.ts";
 import type { Body } from "./hooks.ts";
@@ -14,29 +15,10 @@ import {
   NODES,
   pod,
 } from "./objects.ts";
-import { addQuota, relabel, securityLabels } from "./plugins.ts";
-import type { Configuration } from "./programs.ts";
+import { addQuota, relabel, securityLabels, untilWarned } from "./plugins.ts";
 import { dryRun, patch, post, remove, type Scenario, type Trial } from "./trial.ts";
 
 const named = (name: string, more?: object): Body => ({ metadata: { name }, ...more });
-
-export const admissionFile = (plugins: Readonly<Record<string, object>>): object => ({
-  apiVersion: "apiserver.config.k8s.io/v1",
-  kind: "AdmissionConfiguration",
-  plugins: Object.entries(plugins).map(([name, configuration]) => ({ name, configuration })),
-});
-
-export const podSecurityFile = (fields: object): object => ({
-  apiVersion: "pod-security.admission.config.k8s.io/v1",
-  kind: "PodSecurityConfiguration",
-  ...fields,
-});
-
-export const tolerationsFile = (fields: object): object => ({
-  apiVersion: "podtolerationrestriction.admission.k8s.io/v1alpha1",
-  kind: "Configuration",
-  ...fields,
-});
 
 /** Creates a namespace with annotations, and returns the path of its pods. */
 async function podsUnder(t: Trial, i: number, annotations: object): Promise<string> {
@@ -46,7 +28,7 @@ async function podsUnder(t: Trial, i: number, annotations: object): Promise<stri
   return `${NAMESPACES}/${name}/pods`;
 }
 
-const selectors: Scenario = async (t) => {
+export const selectors: Scenario = async (t) => {
   const pick = ({ spec }: Body): unknown => spec.nodeSelector;
   const nodeSelectors = [{}, { zone: "b" }, { disk: "ssd" }, { other: "a" }];
   for (const nodeSelector of nodeSelectors)
@@ -59,7 +41,7 @@ const selectors: Scenario = async (t) => {
   }
 };
 
-const tolerations: Scenario = async (t) => {
+export const tolerations: Scenario = async (t) => {
   const pick = ({ spec }: Body): unknown => spec.tolerations;
   const allowed = "scheduler.alpha.kubernetes.io/tolerationsWhitelist";
   const defaults = "scheduler.alpha.kubernetes.io/defaultTolerations";
@@ -88,7 +70,7 @@ const tolerations: Scenario = async (t) => {
   }
 };
 
-const images: Scenario = async (t) => {
+export const images: Scenario = async (t) => {
   t.hooks.add("images", (review) => {
     const { image } = review.spec.containers.at(-1);
     if (image === "failing") return new Response("no", { status: 400 });
@@ -114,7 +96,7 @@ const images: Scenario = async (t) => {
   await t.step("delete", remove(`${pods}/a`));
 };
 
-const events: Scenario = async (t) => {
+export const events: Scenario = async (t) => {
   const involvedObject = { namespace: t.name };
   const event = { metadata: { generateName: "gen-" }, involvedObject };
   await t.step("dry run", dryRun(t.path("events"), event));
@@ -145,7 +127,7 @@ const events: Scenario = async (t) => {
   }
 };
 
-const owners: Scenario = async (t) => {
+export const owners: Scenario = async (t) => {
   const path = t.path("configmaps");
   await grant(
     t,
@@ -171,7 +153,7 @@ const owners: Scenario = async (t) => {
     }
 };
 
-const nodes: Scenario = async (t) => {
+export const nodes: Scenario = async (t) => {
   const user = ["system:node:n1", "system:nodes", "system:masters"] as const;
   const step = (label: string, request: Body): Promise<Body> =>
     t.step(label, request, { user, pick: () => null });
@@ -205,7 +187,8 @@ const nodes: Scenario = async (t) => {
   const { metadata: claiming } = await t.prepare(
     post(pods, pod("claiming", { nodeName: "n1", volumes: missingClaim })),
   );
-  await t.waitFor(dryRun(`${pods}/claiming/eviction`, named("claiming")), "201");
+  await t.waitFor(dryRun(`${pods}/claiming/eviction`, named("claiming")), "201", user);
+  await t.waitFor(dryRun(pods, pod("a", { nodeName: "n1" }, mirror)), "201", user);
   for (const volume of volumes) {
     const spec = { nodeName: "n1", volumes: [{ name: "v", ...volume }] };
     await step(`mirror ${JSON.stringify(volume)}`, dryRun(pods, pod("a", spec, mirror)));
@@ -255,7 +238,7 @@ const nodes: Scenario = async (t) => {
   }
 };
 
-const exempt: Scenario = async (t) => {
+export const exempt: Scenario = async (t) => {
   const bad = { hostPID: true };
   for (const labels of [
     {},
@@ -272,13 +255,14 @@ const exempt: Scenario = async (t) => {
   await relabel(t, { enforce: "restricted", "enforce-version": "v1.30", audit: "baseline" });
 };
 
-const defaults: Scenario = async (t) => {
+export const defaults: Scenario = async (t) => {
   const pods = t.path("pods");
   const bad = { hostPID: true };
   await t.prepare(post("/apis/node.k8s.io/v1/runtimeclasses", named("sandbox", { handler: "a" })));
   await t.step("default levels", post(pods, pod("a", bad)));
   await t.step("exempt class", post(pods, pod("b", { ...bad, runtimeClassName: "sandbox" })));
   await t.step("exempt user", post(pods, pod("c", bad)), { user: ["trusted", "system:masters"] });
+  await untilWarned(t, "and 1 other pod");
   await relabel(t, { enforce: "baseline" });
   await t.waitFor(dryRun(pods, pod("d", bad)), "403");
   await t.step("a default warn level that is stricter", post(pods, pod("d")));
@@ -288,7 +272,7 @@ const defaults: Scenario = async (t) => {
   );
 };
 
-const limited: Scenario = async (t) => {
+export const limited: Scenario = async (t) => {
   const pods = t.path("pods");
   const claims = t.path("persistentvolumeclaims");
   const critical = pod("a", { priorityClassName: "system-cluster-critical" });
@@ -319,7 +303,7 @@ const limited: Scenario = async (t) => {
   );
 };
 
-const others: Scenario = async (t) => {
+export const others: Scenario = async (t) => {
   const services = t.path("services");
   const spec = { ports: [{ port: 1 }], externalIPs: ["192.0.2.2"] };
   await t.step("externalIPs", post(services, { metadata: { generateName: "gen-" }, spec }));
@@ -344,32 +328,7 @@ const others: Scenario = async (t) => {
   }
 };
 
-const imagePolicy = (dir: string, more?: object): object => ({
-  imagePolicy: { kubeConfigFile: `${dir}/images`, retryBackoff: 1, ...more },
-});
-
-const imagesKubeconfig = ({ port, ca }: { port: number; ca: string }): object => ({
-  clusters: [
-    {
-      name: "a",
-      cluster: {
-        server: `https://127.0.0.1:${port}/images`,
-        "certificate-authority-data": btoa(ca),
-      },
-    },
-  ],
-  contexts: [{ name: "a", context: { cluster: "a" } }],
-  "current-context": "a",
-});
-
-const nodeSelectorsFile = {
-  podNodeSelectorPluginConfig: {
-    clusterDefaultNodeSelector: "zone=a",
-    selectors: "zone=a, disk=ssd",
-  },
-};
-
-const namespaces: Scenario = async (t) => {
+export const namespaces: Scenario = async (t) => {
   const missing = `${NAMESPACES}/missing/configmaps`;
   await t.step("dry run", dryRun(missing, named("a")));
   await t.step("create", post(missing, named("a")));
@@ -381,102 +340,4 @@ const namespaces: Scenario = async (t) => {
     "system class",
     remove("/apis/scheduling.k8s.io/v1/priorityclasses/system-node-critical"),
   );
-};
-
-type Suite = readonly [Configuration, Readonly<Record<string, Scenario>>];
-
-export const suites: Readonly<Record<string, Suite>> = {
-  "with limits and exemptions": [
-    {
-      plugins: [
-        "DenyServiceExternalIPs",
-        "EventRateLimit",
-        "LimitPodHardAntiAffinityTopology",
-        "NodeRestriction",
-        "OwnerReferencesPermissionEnforcement",
-      ],
-      gates: { PodTopologyLabelsAdmission: true },
-      files: () => ({
-        admission: admissionFile({
-          EventRateLimit: {
-            apiVersion: "eventratelimit.admission.k8s.io/v1alpha1",
-            kind: "Configuration",
-            limits: [{ type: "Namespace", qps: 1, burst: 1 }],
-          },
-          PodSecurity: podSecurityFile({
-            defaults: {
-              enforce: "",
-              warn: "restricted",
-              "warn-version": "v1.25",
-              audit: "baseline",
-            },
-            exemptions: {
-              namespaces: ["exempt", "exempt-2"],
-              usernames: ["trusted"],
-              runtimeClasses: ["sandbox"],
-            },
-          }),
-          ResourceQuota: {
-            apiVersion: "resourcequota.admission.k8s.io/v1beta1",
-            kind: "Configuration",
-            limitedResources: [
-              { resource: "persistentvolumeclaims", matchContains: ["k8s.io/requests.storage"] },
-              {
-                resource: "pods",
-                matchContains: ["requests.ephemeral-storage"],
-                matchScopes: [
-                  {
-                    scopeName: "PriorityClass",
-                    operator: "In",
-                    values: ["system-cluster-critical"],
-                  },
-                ],
-              },
-            ],
-          },
-        }),
-      }),
-    },
-    { events, owners, nodes, exempt, defaults, limited, others },
-  ],
-  "with a file that has no kind": [
-    {
-      plugins: [
-        "AlwaysPullImages",
-        "ImagePolicyWebhook",
-        "NamespaceAutoProvision",
-        "PodNodeSelector",
-      ],
-      disabledPlugins: ["Priority"],
-      files: ({ dir, hooks }) => ({
-        admission: {
-          ...imagePolicy(dir, { defaultAllow: true, denyTTL: -1 }),
-          ...nodeSelectorsFile,
-        },
-        images: imagesKubeconfig(hooks),
-      }),
-    },
-    { images, selectors, namespaces },
-  ],
-  "with a file for each plugin": [
-    {
-      plugins: ["ExtendedResourceToleration", "NamespaceExists", "PodTolerationRestriction"],
-      disabledPlugins: ["NamespaceLifecycle"],
-      files: () => ({
-        admission: {
-          apiVersion: "apiserver.k8s.io/v1alpha1",
-          kind: "AdmissionConfiguration",
-          plugins: [{ name: "PodTolerationRestriction", path: "tolerations" }],
-        },
-        tolerations: tolerationsFile({
-          default: [{ key: "b", operator: "Exists" }],
-          whitelist: [
-            { operator: "Exists", effect: "NoExecute" },
-            { key: "b", operator: "Exists" },
-          ],
-        }),
-      }),
-    },
-    { tolerations, namespaces },
-  ],
 };

@@ -257,11 +257,18 @@ export async function relabel(t: Trial, labels: Record<string, string | null>): 
   );
 }
 
+/** Waits until upstream's cache has the pods that a stricter level would warn of. */
+export async function untilWarned(t: Trial, text: string): Promise<void> {
+  const metadata = securityLabels({ enforce: "baseline" });
+  await t.waitFor(patch(`${NAMESPACES}/${t.name}?dryRun=All`, { metadata }), text);
+}
+
 const security: Scenario = async (t) => {
   const pods = t.path("pods");
   const bad = { hostPID: true };
   for (const name of ["a", "b"]) await t.prepare(post(pods, pod(name, bad)));
   await t.prepare(post(t.path("deployments", "apps/v1"), deployment("a", bad)));
+  await untilWarned(t, "and 1 other pod");
   await relabel(t, { enforce: "bad" });
   await relabel(t, { enforce: "baseline", audit: "restricted", "warn-version": "v1.20" });
   await t.waitFor(dryRun(pods, pod("c", bad)), "violates");

@@ -86,11 +86,15 @@ export class Trial implements Disposable {
     return parsed(text);
   }
 
-  /** Repeats a request of the scenario's user until the response or a warning has the text. */
-  async waitFor(request: RawRequest, text: string): Promise<void> {
+  /** Repeats a request until the response or a warning has the text. */
+  async waitFor(
+    request: RawRequest,
+    text: string,
+    user: User = [this.name, "system:masters"],
+  ): Promise<void> {
     let last = "";
     const hasText = async (): Promise<boolean> => {
-      const response = await this.#clientOf([this.name, "system:masters"]).send(request);
+      const response = await this.#clientOf(user).send(request);
       last = `${response.code} ${response.warnings} ${response.text}`;
       return last.includes(text);
     };

@@ -12,6 +12,8 @@ import {
 } from "../../../api/printers/column.ts";
 import { stringifyJson } from "../../../platform/bigint-json.ts";
 
+const RFC_3339 = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/;
+
 const ageColumn: CustomResourceColumnDefinition = {
   name: "Age",
   type: "date",
@@ -83,7 +85,8 @@ function cellOf(type: string, path: Path, object: KubeObject): Cell {
   if (type === "number") return typeof value === "number" ? value : null;
   if (type === "boolean") return typeof value === "boolean" ? value : null;
   if (type !== "date" || typeof value !== "string") return null;
-  return Number.isNaN(Date.parse(value)) ? "<invalid>" : timeSince(value);
+  if (value === "" || value === "null") return timeSince(undefined);
+  return RFC_3339.test(value) && !Number.isNaN(Date.parse(value)) ? timeSince(value) : "<invalid>";
 }
 
 function textOf(value: unknown): string {

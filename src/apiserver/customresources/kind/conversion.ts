@@ -53,6 +53,8 @@ export class Converter {
       kind: "ConversionReview",
       apiVersion: version,
       request: { uid, desiredAPIVersion, objects: [...objects] },
+      // Webhooks may fill this in and send the review back.
+      response: { uid: "", convertedObjects: null as never, result: { metadata: {} } },
     };
     const answer = await this.#sendReview(this.#webhook, request)
       .then((text) => decodeKubernetesReply<ConversionReview>(text, conversionReview, request))

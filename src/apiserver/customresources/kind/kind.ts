@@ -60,10 +60,7 @@ export function kindsOf(
   const kindForVersion = (name: string): CustomKind | undefined => {
     const version = versions.find((v) => v.name === name);
     if (version && !byVersion.has(name))
-      byVersion.set(
-        name,
-        kindOf(definition, version, host, (other) => kindForVersion(other)?.info),
-      );
+      byVersion.set(name, kindOf(definition, version, host, kindForVersion));
     return byVersion.get(name);
   };
   return (isHidden ? versions.filter((v) => v.storage) : served).map(
@@ -75,7 +72,7 @@ function kindOf(
   definition: CustomResourceDefinition,
   version: CustomResourceDefinitionVersion,
   host: CustomKindDependencies,
-  inVersion: Kind["inVersion"],
+  kindForVersion: (name: string) => CustomKind | undefined,
 ): CustomKind {
   const { spec, status } = definition;
   const { group, scope } = spec;
@@ -131,7 +128,7 @@ function kindOf(
       resetFields: host.gates.has("CRDStatusResetFields") ? undefined : { status: ["spec"] },
       fields: Object.fromEntries(selectable.map((path) => [path, fieldAt(path)])),
       definition,
-      inVersion,
+      inVersion: (name) => kindForVersion(name)?.info,
       ...(shared
         ? { collection: `${storageGroup}/${nameInCalicoGroup(storageGroup, plural)}` }
         : {}),
@@ -150,6 +147,8 @@ function kindOf(
   );
   const strategy: Strategy = {
     versions: createVersionConverter(definition, version.name, host.sendReview),
+    unservedVersions: () =>
+      spec.versions.filter((v) => !v.served).map(({ name }) => kindForVersion(name)!),
     ...(shared ? sharedStorageStrategy(definition, schema) : {}),
     validate(object, old, subresource, context, gates) {
       const { errors, warnings } = validateCustomResource(checks, object, old, subresource, gates);
