@@ -1,9 +1,7 @@
 // A write that did not happen is retried, and holds up no work that does not depend on it.
-import { expect, onTestFinished, test } from "bun:test";
+import { expect, test } from "bun:test";
 import type * as batch from "../api/gen/batch/v1.ts";
-import type { KubeObject } from "../api/object.ts";
 import {
-  type Collection,
   configMaps,
   controllerRevisions,
   cronJobs,
@@ -17,58 +15,11 @@ import {
   podDisruptionBudgets,
   pods,
   replicaSets,
-  resource,
   statefulSets,
   volumeAttachments,
 } from "../client/resources.ts";
 import { controllerReference } from "./framework/controller-ref-manager.ts";
-import { Cluster, fakeKubelet } from "./testing.ts";
-
-const TASKS = 60;
-const labels = { app: "a" };
-const containers = [{ name: "c", image: "v1" }];
-const workload = {
-  selector: { matchLabels: labels },
-  template: { metadata: { labels }, spec: { containers } },
-};
-
-async function start(...controllers: string[]) {
-  const cluster = new Cluster(controllers, { rootCaPem: "PEM", clusterCidr: "10.0.0.0/22" });
-  onTestFinished(async () => {
-    cluster.api.beforeWrite = undefined;
-    await cluster.edit(cronJobs, "tick", (c) => ({ ...c, spec: { ...c.spec, suspend: true } }));
-    await cluster.settle();
-    await cluster.stop();
-  });
-  await cluster.start();
-  const client = <T extends KubeObject>(of: Collection<T>) =>
-    resource(cluster.api, of, of.namespaced ? "default" : undefined);
-  return {
-    cluster,
-    client,
-    create: <T extends KubeObject>(of: Collection<T>, name: string, fields: object = {}) =>
-      client(of).create({
-        ...fields,
-        metadata: { name, ...(fields as Partial<KubeObject>).metadata },
-      } as T),
-    names: <T extends KubeObject>(of: Collection<T>) =>
-      cluster.list(of).map(({ metadata }) => metadata.name),
-    /** Refuses the writes whose "VERB RESOURCE NAME" matches. */
-    refuse(pattern: RegExp): void {
-      cluster.api.beforeWrite = (verb, target, object) => {
-        const name = target.name ?? object?.metadata.name;
-        if (pattern.test(`${verb} ${target.resource} ${name}`)) throw new Error("refused");
-      };
-    },
-    async pass(seconds: number): Promise<void> {
-      await cluster.runMacrotasks(TASKS);
-      for (let i = 0; i < 4; i++) {
-        cluster.clock.advance(seconds * 250);
-        await cluster.runMacrotasks(TASKS);
-      }
-    },
-  };
-}
+import { containers, fakeKubelet, labels, start, workload } from "./testing.ts";
 
 test("a StatefulSet gets its pod as soon as that of its predecessor is gone", async () => {
   const { cluster, client, create, pass } = await start("statefulset");

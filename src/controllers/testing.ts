@@ -1,12 +1,13 @@
 // Runs controllers under injected faults: stale caches, writes that fail before or after they are
 // stored, concurrent writers, and crashes between any two writes. Time is simulated, so a seed
 // reproduces a run.
+import { onTestFinished } from "bun:test";
 import type * as core from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { isNotFound } from "../api/status.ts";
 import { DEFAULT_VERSION } from "../api/version.ts";
-import { type Collection, pods, resource } from "../client/resources.ts";
+import { type Collection, coreEvents, cronJobs, pods, resource } from "../client/resources.ts";
 import type { ApiTransport, Target } from "../client/transport.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
 import { CheckedManager } from "../testing/checked-manager.ts";
@@ -232,3 +233,56 @@ export const fakeKubelet =
 const nodeFor = ({ spec }: core.Pod): string =>
   spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms[0]
     ?.matchFields?.[0]?.values?.[0] ?? "n1";
+
+const TASKS = 60;
+const required = { rootCaPem: "PEM", clusterCidr: "10.0.0.0/22" };
+export const labels = { app: "a" };
+export const containers = [{ name: "c", image: "v1" }];
+export const workload = {
+  selector: { matchLabels: labels },
+  template: { metadata: { labels }, spec: { containers } },
+};
+
+/** Starts the controllers until the test ends, and returns short steps for it. */
+export const start = (...controllers: string[]) => startWith({}, ...controllers);
+
+export async function startWith(settings: Partial<ManagerSettings>, ...controllers: string[]) {
+  const cluster = new Cluster(controllers, { ...required, ...settings });
+  onTestFinished(async () => {
+    cluster.api.beforeWrite = undefined;
+    for (const { metadata } of cluster.list(cronJobs))
+      await client(cronJobs).patch(metadata.name!, "merge", { spec: { suspend: true } });
+    await cluster.settle();
+    await cluster.stop();
+  });
+  await cluster.start();
+  const client = <T extends KubeObject>(of: Collection<T>) =>
+    resource(cluster.api, of, of.namespaced ? "default" : undefined);
+  return {
+    cluster,
+    client,
+    create: <T extends KubeObject>(of: Collection<T>, name: string, fields: object = {}) =>
+      client(of).create({
+        ...fields,
+        metadata: { name, ...(fields as Partial<KubeObject>).metadata },
+      } as T),
+    names: <T extends KubeObject>(of: Collection<T>) =>
+      cluster.list(of).map(({ metadata }) => metadata.name),
+    /** Each as "REASON: MESSAGE". */
+    events: () => cluster.list(coreEvents).map(({ reason, message }) => `${reason}: ${message}`),
+    /** Refuses the writes whose "VERB RESOURCE NAME" matches. */
+    refuse(pattern: RegExp): void {
+      cluster.api.beforeWrite = (verb, target, object) => {
+        const name = target.name ?? object?.metadata.name;
+        if (pattern.test(`${verb} ${target.resource} ${name}`)) throw new Error("refused");
+      };
+    },
+    async pass(seconds: number): Promise<void> {
+      await cluster.runMacrotasks(TASKS);
+      for (let i = 0; i < 4; i++) {
+        cluster.clock.advance(seconds * 250);
+        await cluster.runMacrotasks(TASKS);
+      }
+    },
+  };
+}
