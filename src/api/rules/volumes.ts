@@ -75,11 +75,11 @@ export const candidateVolumes = (
 
 const requested = ({ spec }: Claim): string => spec.resources?.requests?.storage ?? "0";
 const capacity = ({ spec }: Volume): string => spec.capacity?.storage ?? "0";
-const sameMode = (volume: Volume, claim: Claim) =>
+export const hasVolumeMode = (volume: Volume, claim: Claim): boolean =>
   (volume.spec.volumeMode ?? "Filesystem") === (claim.spec.volumeMode ?? "Filesystem");
 const sameAttributes = (volume: Volume, claim: Claim) =>
   (volume.spec.volumeAttributesClassName ?? "") === (claim.spec.volumeAttributesClassName ?? "");
-const hasModes = (volume: Volume, claim: Claim) =>
+export const hasAccessModes = (volume: Volume, claim: Claim): boolean =>
   (claim.spec.accessModes ?? []).every((mode) => volume.spec.accessModes?.includes(mode) ?? false);
 
 /**
@@ -92,8 +92,8 @@ export function volumeMismatchReason(volume: Volume, claim: Claim): string | und
   if (compareQuantity(capacity(volume), requested(claim)) < 0) return "requested PV is too small";
   if (storageClassOf(volume) !== storageClassOf(claim)) return "storageClassName does not match";
   if (!sameAttributes(volume, claim)) return "volumeAttributesClassName does not match";
-  if (!sameMode(volume, claim)) return "incompatible volumeMode";
-  if (!hasModes(volume, claim)) return "incompatible accessMode";
+  if (!hasVolumeMode(volume, claim)) return "incompatible volumeMode";
+  if (!hasAccessModes(volume, claim)) return "incompatible accessMode";
   return undefined;
 }
 
@@ -120,7 +120,7 @@ export function findVolume(
     if (volume.spec.claimRef && !reserved) continue;
     if (
       compareQuantity(capacity(volume), requested(claim)) < 0 ||
-      !sameMode(volume, claim) ||
+      !hasVolumeMode(volume, claim) ||
       !sameAttributes(volume, claim)
     )
       continue;
@@ -132,7 +132,7 @@ export function findVolume(
     if (
       storageClassOf(volume) !== storageClassOf(claim) ||
       !matches(volume.metadata.labels) ||
-      !hasModes(volume, claim)
+      !hasAccessModes(volume, claim)
     )
       continue;
     if (!best || compareQuantity(capacity(volume), capacity(best)) < 0) best = volume;

@@ -1,10 +1,13 @@
 // Computes the next step in binding a PVC
 // (k8s.io/kubernetes/pkg/controller/volume/persistentvolume, syncClaim).
+
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
+import { canonicalQuantity } from "../../api/quantity.ts";
 import {
   findVolume,
+  hasAccessModes,
   isDelayBindingMode,
   isVolumeBoundToClaim,
   storageClassOf,
@@ -14,6 +17,7 @@ import {
 import type { EventType } from "../../client/events.ts";
 import { persistentVolumeClaims, persistentVolumes } from "../../client/resources.ts";
 import { event, update, updateStatus, type Write } from "../framework/write.ts";
+import { updateVolumePhase } from "./volume.ts";
 
 export interface ClaimInput {
   claim: core.PersistentVolumeClaim;
@@ -25,7 +29,12 @@ export interface ClaimInput {
   enableDynamicProvisioning?: boolean;
 }
 
-const DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class";
+const defaultClassAnnotations = [
+  "storageclass.kubernetes.io/is-default-class",
+  "storageclass.beta.kubernetes.io/is-default-class",
+];
+/** On a PV that was expanded without a PVC: the size that its file system still has. */
+const PRE_RESIZE_CAPACITY = "volume.alpha.kubernetes.io/pre-resize-capacity";
 
 /**
  * Returns the default StorageClass. As upstream, the newest wins if several are marked as the
@@ -35,7 +44,7 @@ export const defaultStorageClass = (
   classes: readonly storage.StorageClass[],
 ): storage.StorageClass | undefined =>
   classes
-    .filter((c) => c.metadata.annotations?.[DEFAULT_CLASS] === "true")
+    .filter((c) => defaultClassAnnotations.some((key) => c.metadata.annotations?.[key] === "true"))
     .sort((a, b) => {
       const [x = "", y = ""] = [a.metadata.creationTimestamp, b.metadata.creationTimestamp];
       return x === y ? (a.metadata.name! < b.metadata.name! ? -1 : 1) : x > y ? -1 : 1;
@@ -106,9 +115,10 @@ function syncUnboundClaim({
   const name = storageClassOf(claim);
   const storageClass = classes.find((c) => c.metadata.name === name);
   const delayBinding = isDelayBindingMode(storageClass);
-  const found = findVolume(claim, volumes, { preBoundOnly: delayBinding });
+  const found = findBestMatch(claim, volumes, delayBinding);
   if (found) return bind(claim, found);
-  if (claim.spec.storageClassName === undefined && name === "") {
+  const annotatedClass = claim.metadata.annotations?.[volumeAnnotations.betaClass];
+  if (claim.spec.storageClassName === undefined && annotatedClass === undefined) {
     // The PVC was created before there was a default StorageClass.
     const defaultClass = defaultStorageClass(classes);
     if (defaultClass)
@@ -151,10 +161,36 @@ function syncUnboundClaim({
   return provisionClaim(claim, storageClass.provisioner);
 }
 
+/**
+ * Prefers a PV that is reserved for the PVC, and then the PVs with the fewest access modes, which
+ * leaves the others to the PVCs that need them.
+ */
+function findBestMatch(
+  claim: core.PersistentVolumeClaim,
+  volumes: readonly core.PersistentVolume[],
+  preBoundOnly: boolean,
+): core.PersistentVolume | undefined {
+  const usable = volumes.filter((volume) => hasAccessModes(volume, claim));
+  const reserved = findVolume(claim, usable, { preBoundOnly: true });
+  if (reserved || preBoundOnly) return reserved;
+  const byModeCount = Map.groupBy(usable, ({ spec }) => new Set(spec.accessModes).size);
+  for (const [, group] of [...byModeCount].sort(([a], [b]) => a - b)) {
+    const found = findVolume(claim, group);
+    if (found) return found;
+  }
+  return undefined;
+}
+
 /** Annotates the PVC with its provisioner. External provisioners watch for that annotation. */
 function provisionClaim(claim: core.PersistentVolumeClaim, provisioner: string): Write[] {
   // This StorageClass has only manually created PVs.
-  if (provisioner === "kubernetes.io/no-provisioner") return markPending(claim);
+  if (provisioner === "kubernetes.io/no-provisioner")
+    return markPending(
+      claim,
+      "Warning",
+      "ProvisioningFailed",
+      `no volume plugin matched name: ${provisioner}`,
+    );
   const annotations = {
     ...claim.metadata.annotations,
     [volumeAnnotations.provisioner]: provisioner,
@@ -197,6 +233,9 @@ function bind(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume):
       }),
     ];
   }
+  // A client that has waited for the PVC finds the PV bound too, and protected from deletion.
+  if (claim.status?.phase !== "Bound" && volume.status?.phase !== "Bound")
+    return updateVolumePhase(volume, "Bound");
   const annotations = {
     ...metadata.annotations,
     ...(claim.spec.volumeName ? {} : { [volumeAnnotations.boundByController]: "yes" }),
@@ -216,7 +255,7 @@ function bind(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume):
   const size =
     phase === "Bound" && capacity?.storage
       ? capacity
-      : { ...capacity, storage: volume.spec.capacity?.storage ?? "0" };
+      : { ...capacity, storage: usableCapacity(volume) };
   const attributes = volume.spec.volumeAttributesClassName;
   const status = {
     ...claim.status,
@@ -230,6 +269,29 @@ function bind(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume):
   return [updateStatus(persistentVolumeClaims, { ...claim, status })];
 }
 
+/** A smaller capacity in the PVC's status makes the kubelet expand the file system. */
+function usableCapacity({ metadata, spec }: core.PersistentVolume): string {
+  const size = spec.capacity?.storage ?? "0";
+  const before = metadata.annotations?.[PRE_RESIZE_CAPACITY];
+  if (before === undefined) return size;
+  try {
+    return canonicalQuantity(before);
+  } catch {
+    return size;
+  }
+}
+
+/** Drops what described the PV. The other fields of the status belong to the resizer. */
+function updateUnbound(claim: core.PersistentVolumeClaim, phase: "Pending" | "Lost"): Write {
+  const {
+    accessModes: _a,
+    capacity: _c,
+    currentVolumeAttributesClassName: _v,
+    ...others
+  } = claim.status ?? {};
+  return updateStatus(persistentVolumeClaims, { ...claim, status: { ...others, phase } });
+}
+
 function markPending(
   claim: core.PersistentVolumeClaim,
   type?: EventType,
@@ -238,16 +300,13 @@ function markPending(
 ): Write[] {
   const events = type ? [event(persistentVolumeClaims, claim, type, reason, message)] : [];
   if (claim.status?.phase === "Pending") return events;
-  return [
-    ...events,
-    updateStatus(persistentVolumeClaims, { ...claim, status: { phase: "Pending" } }),
-  ];
+  return [...events, updateUnbound(claim, "Pending")];
 }
 
 function markLost(claim: core.PersistentVolumeClaim, reason: string, message: string): Write[] {
   if (claim.status?.phase === "Lost") return [];
   return [
-    updateStatus(persistentVolumeClaims, { ...claim, status: { phase: "Lost" } }),
+    updateUnbound(claim, "Lost"),
     event(persistentVolumeClaims, claim, "Warning", reason, message),
   ];
 }

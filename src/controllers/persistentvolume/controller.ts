@@ -1,9 +1,16 @@
 // The PersistentVolume binder: watches PVCs and PVs, and executes the steps of claim.ts and
 // volume.ts.
+
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { pvcNamesOf } from "../../api/rules/pod-references.ts";
-import { candidateVolumes, storageClassOf, volumeIndexes } from "../../api/rules/volumes.ts";
+import { isTerminal } from "../../api/rules/pods.ts";
+import {
+  candidateVolumes,
+  isDelayBindingMode,
+  storageClassOf,
+  volumeIndexes,
+} from "../../api/rules/volumes.ts";
 import { ignoreNotFound } from "../../api/status.ts";
 import {
   keyOf,
@@ -13,7 +20,7 @@ import {
   storageClasses,
 } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { QuietPeriods } from "../../platform/time/quiet-period.ts";
+import { QUIET_PERIOD, QuietPeriods } from "../../platform/time/quiet-period.ts";
 import {
   type Controller,
   type ControllerContext,
@@ -36,6 +43,11 @@ const VOLUME = "volume ";
 const claimKey = ({ spec: { claimRef } }: core.PersistentVolume): string =>
   claimRef ? `${claimRef.namespace}/${claimRef.name}` : "";
 
+const unscheduledClaimsOf = (pod: core.Pod): string[] =>
+  pod.spec.nodeName || isTerminal(pod)
+    ? []
+    : Array.from(pvcNamesOf(pod), (name) => `${pod.metadata.namespace}/${name}`);
+
 export function persistentVolumeBinder(
   ctx: ControllerContext,
   { deleteHostPath, enableDynamicProvisioning }: ManagerSettings,
@@ -48,9 +60,7 @@ export function persistentVolumeBinder(
   for (const [name, values] of Object.entries(volumeIndexes)) volumes.addIndex(name, values);
   claims.addIndex("requested volume", ({ spec }) => (spec.volumeName ? [spec.volumeName] : []));
   claims.addIndex("waiting by class", (c) => (c.spec.volumeName ? [] : [storageClassOf(c)]));
-  allPods.addIndex("claims without a node", (p) =>
-    p.spec.nodeName ? [] : Array.from(pvcNamesOf(p), (name) => `${p.metadata.namespace}/${name}`),
-  );
+  allPods.addIndex("claims without a node", unscheduledClaimsOf);
 
   // Without expectations, the next PVC could choose a PV that was just bound.
   const expectations = new Expectations(ctx.clock);
@@ -169,6 +179,17 @@ export function persistentVolumeBinder(
     delete: (v) => {
       expectations.forget(v.metadata.uid!);
       if (v.spec.claimRef) queue.add(CLAIM + claimKey(v));
+    },
+  });
+  // A PVC reports the pods that it waits for, unless they are scheduled right away.
+  allPods.on({
+    add: (pod) => {
+      for (const key of unscheduledClaimsOf(pod)) {
+        const claim = claims.lister.get(key);
+        if (!claim || claim.spec.volumeName) continue;
+        if (isDelayBindingMode(classes.lister.get(storageClassOf(claim))))
+          queue.addAfter(CLAIM + key, QUIET_PERIOD);
+      }
     },
   });
   const onClass = ({ metadata }: KubeObject): void => {

@@ -1,8 +1,9 @@
 // Computes a PV's phase, and reclaims it (k8s.io/kubernetes/pkg/controller/volume/persistentvolume,
 // syncVolume).
+
 import type * as core from "../../api/gen/core/v1.ts";
-import { volumeAnnotations } from "../../api/rules/volumes.ts";
-import { persistentVolumes } from "../../client/resources.ts";
+import { hasVolumeMode, volumeAnnotations } from "../../api/rules/volumes.ts";
+import { persistentVolumeClaims, persistentVolumes } from "../../client/resources.ts";
 import { event, update, updateStatus, type Write } from "../framework/write.ts";
 
 type Volume = core.PersistentVolume;
@@ -13,7 +14,8 @@ export function syncVolume(volume: Volume, claim: core.PersistentVolumeClaim | u
   if (!ref?.uid) return updateVolumePhase(volume, "Available");
   // A recreated PVC is a different claim.
   if (claim?.metadata.uid !== ref.uid) return reclaimVolume(volume);
-  if (!claim.spec.volumeName) return [];
+  if (!claim.spec.volumeName)
+    return hasVolumeMode(volume, claim) ? [] : reportVolumeMode(volume, claim);
   if (claim.spec.volumeName === volume.metadata.name) return updateVolumePhase(volume, "Bound");
   // The PVC is bound to another PV.
   const { provisionedBy, boundByController } = volumeAnnotations;
@@ -36,6 +38,20 @@ export function syncVolume(volume: Volume, claim: core.PersistentVolumeClaim | u
   // A user pre-bound the PV, so clear only the UID.
   const { uid: _, ...reserved } = ref;
   return [update(persistentVolumes, { ...volume, spec: { ...volume.spec, claimRef: reserved } })];
+}
+
+/** The PV is reserved for a PVC that can never use it. */
+function reportVolumeMode(volume: Volume, claim: core.PersistentVolumeClaim): Write[] {
+  const quoted = ({ metadata }: Volume | core.PersistentVolumeClaim): string =>
+    JSON.stringify(metadata.name);
+  const message = (from: string, to: string): string =>
+    `Cannot bind ${from} to requested ${to} due to incompatible volumeMode.`;
+  const onVolume = message("PersistentVolume", `PersistentVolumeClaim ${quoted(claim)}`);
+  const onClaim = message(`PersistentVolume ${quoted(volume)}`, "PersistentVolumeClaim");
+  return [
+    event(persistentVolumes, volume, "Warning", "VolumeMismatch", onVolume),
+    event(persistentVolumeClaims, claim, "Warning", "VolumeMismatch", onClaim),
+  ];
 }
 
 /**
@@ -101,7 +117,7 @@ export function failVolume(volume: Volume, reason: string, message: string): Wri
   ];
 }
 
-function updateVolumePhase(
+export function updateVolumePhase(
   volume: Volume,
   to: core.PersistentVolumePhase,
   message?: string,
