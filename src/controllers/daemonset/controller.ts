@@ -7,7 +7,7 @@ import { labelMatcher } from "../../api/rules/label-matcher.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
 import { daemonSets, keyOf, nodes } from "../../client/resources.ts";
-import { ExponentialLimiter, type Outcome, WorkQueue } from "../../client/workqueue.ts";
+import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import {
   type Controller,
   type ControllerContext,
@@ -24,6 +24,7 @@ import { Replacements } from "../framework/replacements.ts";
 import { Revisions } from "../framework/revisions.ts";
 import { updateStatus } from "../framework/write.ts";
 import { reconcileDaemonSet } from "./core.ts";
+import { FailedPodsBackoff } from "./failed-pods.ts";
 import { nodeShouldRunDaemonPod } from "./placement.ts";
 
 /** How many pods one sync creates, and how many it deletes. Their watch events trigger the next. */
@@ -41,9 +42,7 @@ class DaemonSetController implements Controller {
   readonly #revisions: Revisions<appsV1.DaemonSet>;
   readonly #replacements: Replacements<appsV1.DaemonSet>;
   readonly #queue: WorkQueue;
-  /** Delays the replacement of a pod that keeps failing on a node, from 1 s to 15 min. */
-  readonly #failedPodsBackoff = new ExponentialLimiter(1000, 900_000);
-  readonly #retryAt = new Map<string, number>();
+  readonly #failedPodsBackoff = new FailedPodsBackoff();
 
   constructor(ctx: ControllerContext, workers: number) {
     this.#ctx = ctx;
@@ -57,6 +56,7 @@ class DaemonSetController implements Controller {
       ownerCollection: daemonSets,
       events: this.#events,
       matcher: (ds) => labelMatcher(ds.spec.selector),
+      adoptsFinished: true,
       enqueue: (key) => this.#queue.add(key),
     });
     this.#replacements = new Replacements(ctx, this.#control, this.#queue);
@@ -73,7 +73,8 @@ class DaemonSetController implements Controller {
     this.#nodes.on({
       add: (node) => this.#enqueueForNode(node),
       update: (before, after) => this.#enqueueForNode(after, before),
-      delete: (node) => this.#enqueueForNode(node),
+      // A pod may be pinned to the node even if it should no longer run there.
+      delete: () => this.#control.owners.lister.list().forEach(enqueue),
     });
   }
 
@@ -137,9 +138,10 @@ class DaemonSetController implements Controller {
       pods,
       nodes: this.#nodes.lister.list(),
       hash: hashOf(history.current),
+      equalHashes: history.equal.map(hashOf),
       now,
       canReplaceFailedPod: (node) => {
-        const wait = (this.#retryAt.get(backoffKey(node)) ?? 0) - this.#ctx.clock.elapsed();
+        const wait = this.#failedPodsBackoff.remaining(backoffKey(node), this.#ctx.clock.elapsed());
         // The queue keeps only the earliest timer of a key, so each sync asks again.
         if (wait > 0) this.#queue.addAfter(key, wait);
         return wait <= 0;
@@ -196,7 +198,6 @@ class DaemonSetController implements Controller {
       "FailedDaemonPod",
       `Found failed ${description}, will try to kill it`,
     );
-    const wait = this.#failedPodsBackoff.when(backoffKey);
-    this.#retryAt.set(backoffKey, this.#ctx.clock.elapsed() + wait);
+    this.#failedPodsBackoff.recordFailure(backoffKey, this.#ctx.clock.elapsed());
   }
 }

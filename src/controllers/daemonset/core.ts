@@ -17,6 +17,8 @@ export interface DaemonInput {
   nodes: readonly coreV1.Node[];
   /** The hash of the present template. */
   hash: string;
+  /** The hashes of other ControllerRevisions of the same template. */
+  equalHashes?: readonly string[];
   now: number;
   /** Whether a failed pod on this node may be replaced yet. */
   canReplaceFailedPod(node: string): boolean;
@@ -56,6 +58,7 @@ export function reconcileDaemonSet(input: DaemonInput): DaemonPlan {
     type === "OnDelete"
       ? 0
       : scaledValueFromIntOrPercent(rollingUpdate?.maxSurge ?? 0, desired, true);
+  const hashes = new Set<string | undefined>([input.hash, ...(input.equalHashes ?? [])]);
   const rollout: Rollout = {
     maxSurge,
     maxUnavailable:
@@ -66,12 +69,12 @@ export function reconcileDaemonSet(input: DaemonInput): DaemonPlan {
             scaledValueFromIntOrPercent(rollingUpdate?.maxUnavailable ?? 1, desired, true),
           ),
     desired,
-    isNew: (pod) => pod.metadata.labels?.[REVISION_LABEL] === input.hash,
+    isNew: (pod) => hashes.has(pod.metadata.labels?.[REVISION_LABEL]),
     isAvailable: (pod) => isAvailable(pod, set.spec.minReadySeconds ?? 0, now),
   };
   const plan: DaemonPlan = {
     create: [],
-    remove: [],
+    remove: unscheduledPodsWithoutNode(input.pods, nodePods),
     terminated: [],
     status: statusOf(set, nodePods, rollout),
   };
@@ -98,14 +101,27 @@ function getNodesToDaemonPods({ set, pods, nodes }: DaemonInput): NodePods[] {
     const { shouldRun, shouldContinueRunning } = nodeShouldRunDaemonPod(set.spec.template, node);
     nodePods.set(name, { name, shouldRun, shouldContinueRunning, pods: [] });
   }
-  // PodGC deletes the pods of a missing node. A terminal pod that is being deleted only waits for a
-  // finalizer.
+  // A terminal pod that is being deleted only waits for a finalizer.
   for (const pod of pods)
     if (!isTerminal(pod) || !pod.metadata.deletionTimestamp)
       nodePods.get(getTargetNodeName(pod) ?? "")?.pods.push(pod);
   for (const entry of nodePods.values())
     if (entry.pods.length > 1) entry.pods.sort(byAssignedThenCreation);
   return [...nodePods.values()];
+}
+
+/** PodGC deletes only the pods that are bound to a missing node. */
+function unscheduledPodsWithoutNode(
+  pods: readonly coreV1.Pod[],
+  nodePods: readonly NodePods[],
+): coreV1.Pod[] {
+  const unscheduled = pods.filter((pod) => !pod.spec.nodeName && !pod.metadata.deletionTimestamp);
+  if (unscheduled.length === 0) return [];
+  const names = new Set(nodePods.map(({ name }) => name));
+  return unscheduled.filter((pod) => {
+    const target = getTargetNodeName(pod);
+    return target !== undefined && !names.has(target);
+  });
 }
 
 /** Plans the creations and deletions that leave the node with the right pod. */

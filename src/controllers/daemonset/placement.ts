@@ -26,12 +26,12 @@ export function tolerationsFor(spec: coreV1.PodSpec): coreV1.Toleration[] {
     ? [...daemonTolerations, hostNetworkToleration]
     : daemonTolerations;
   const present = spec.tolerations ?? [];
+  const isSame = (a: coreV1.Toleration, b: coreV1.Toleration): boolean =>
+    a.key === b.key && a.effect === b.effect && a.operator === b.operator;
+  // A template's tolerationSeconds would evict the pod from a node that is not ready, again and again.
   return [
-    ...present,
-    ...added.filter(
-      (a) =>
-        !present.some((p) => p.key === a.key && p.effect === a.effect && p.operator === a.operator),
-    ),
+    ...present.map((own) => added.find((a) => isSame(a, own)) ?? own),
+    ...added.filter((a) => !present.some((own) => isSame(a, own))),
   ];
 }
 
@@ -61,20 +61,17 @@ export function nodeShouldRunDaemonPod(
   };
 }
 
-/** Pins the pod to one node by node affinity, so that the scheduler still binds it. */
+/**
+ * Pins the pod to one node by node affinity, so that the scheduler still binds it. The template's
+ * required terms have chosen that node already.
+ */
 export function withNodeNameAffinity(spec: coreV1.PodSpec, node: string): coreV1.PodSpec {
   const field: coreV1.NodeSelectorRequirement = {
     key: "metadata.name",
     operator: "In",
     values: [node],
   };
-  const terms =
-    spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution
-      ?.nodeSelectorTerms ?? [];
-  const nodeSelectorTerms =
-    terms.length > 0
-      ? terms.map((t) => ({ ...t, matchFields: [field] }))
-      : [{ matchFields: [field] }];
+  const nodeSelectorTerms = [{ matchFields: [field] }];
   return {
     ...spec,
     affinity: {

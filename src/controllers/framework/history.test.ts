@@ -35,6 +35,7 @@ test("a revision of 1.33 has the null creationTimestamps that its kubectl compar
   expect(syncHistory({ ...input, revisions: [current], version: "1.34" })).toEqual({
     current,
     old: [],
+    equal: [],
     writes: [],
   });
 });

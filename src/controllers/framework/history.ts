@@ -87,6 +87,8 @@ export interface History {
   current: Revision;
   /** The other revisions, oldest first. */
   old: Revision[];
+  /** Those of `old` that have the current template too. */
+  equal: Revision[];
   writes: Write[];
 }
 
@@ -108,12 +110,13 @@ export function syncHistory<T extends KubeObject>(input: HistoryInput<T>): Histo
   const sorted = [...input.revisions].sort(byRevision);
   const data = revisionData(input.template, input.version);
   const next = (sorted.at(-1)?.revision ?? 0) + 1;
-  const found = sorted.findLast((r) => haveSameTemplate(r, { data }));
+  const equal = sorted.filter((r) => haveSameTemplate(r, { data }));
+  const found = equal.pop();
   if (found) {
     const old = sorted.filter((r) => r !== found);
-    if (found === sorted.at(-1)) return { current: found, old, writes: [] };
+    if (found === sorted.at(-1)) return { current: found, old, equal, writes: [] };
     const renumbered = { ...found, revision: next };
-    return { current: renumbered, old, writes: [update(controllerRevisions, renumbered)] };
+    return { current: renumbered, old, equal, writes: [update(controllerRevisions, renumbered)] };
   }
   const hash = computeHash(input.template, input.collisionCount);
   const created: Revision = {
@@ -131,7 +134,7 @@ export function syncHistory<T extends KubeObject>(input: HistoryInput<T>): Histo
     data,
     revision: next,
   };
-  return { current: created, old: sorted, writes: [create(controllerRevisions, created)] };
+  return { current: created, old: sorted, equal, writes: [create(controllerRevisions, created)] };
 }
 
 function withoutLastApplied(all: Record<string, string>): Record<string, string> {
