@@ -24,6 +24,7 @@ import {
   withReplicasAnnotations,
   withRevision,
 } from "./revision.ts";
+import { rollBack, rollbackTarget } from "./rollback.ts";
 import {
   type Condition,
   calculateStatus,
@@ -97,7 +98,10 @@ export function reconcileDeployment(input: DeploymentInput): Plan {
   const rollout = new Rollout(input);
   if (d.metadata.deletionTimestamp) return rollout.finish(false);
   rollout.checkPausedConditions();
-  if (d.spec.paused || rollout.isScalingEvent) return rollout.scale();
+  if (d.spec.paused) return rollout.scale();
+  const revision = rollbackTarget(d);
+  if (revision !== undefined) return rollout.rollBack(revision);
+  if (rollout.isScalingEvent) return rollout.scale();
   return isRolling(d) ? rollout.rolloutRolling() : rollout.rolloutRecreate();
 }
 
@@ -218,6 +222,14 @@ class Rollout {
     this.#events.push(event(deployments, this.#d, "Normal", "ScalingReplicaSet", message));
   }
 
+  /** The current template gets its revision first, so that it can be returned to. */
+  rollBack(revision: bigint): Plan {
+    this.#syncNewSet(true);
+    return {
+      writes: [...this.#writes, ...this.#events, ...rollBack(this.#d, this.#all, revision)],
+    };
+  }
+
   rolloutRolling(): Plan {
     this.#syncNewSet(true);
     if (this.#reconcileNewReplicaSet()) return this.finish(true);
@@ -295,7 +307,8 @@ class Rollout {
     const single = this.#findActiveOrLatest();
     if (single === "none") return;
     if (single) {
-      this.#scaleReplicaSet(single, replicasOf(d));
+      if (isActiveSet(single)) this.#scaleAndAnnotate(single, replicasOf(d));
+      else this.#scaleReplicaSet(single, replicasOf(d));
       return;
     }
     if (this.#isSaturated()) {
@@ -318,10 +331,14 @@ class Rollout {
     });
     // The rounding remainder goes to the largest ReplicaSet.
     if (toAdd !== 0 && sizes.length > 0) sizes[0] = Math.max(0, sizes[0]! + toAdd - added);
-    active.forEach((rs, i) => {
-      const annotated = withReplicasAnnotations(rs, d);
-      if (!this.#scaleReplicaSet(rs, sizes[i]!) && annotated !== rs) this.#replace(rs, annotated);
-    });
+    for (const [i, rs] of active.entries()) this.#scaleAndAnnotate(rs, sizes[i]!);
+  }
+
+  /** A scaling event lasts until the annotations are up to date, even if the size already is. */
+  #scaleAndAnnotate(rs: ReplicaSet, replicas: number): void {
+    if (this.#scaleReplicaSet(rs, replicas)) return;
+    const annotated = withReplicasAnnotations(rs, this.#d);
+    if (annotated !== rs) this.#replace(rs, annotated);
   }
 
   /**

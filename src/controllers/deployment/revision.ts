@@ -17,10 +17,12 @@ import {
   revisionOf,
 } from "./util.ts";
 
+export const ROLLBACK_TO = "deprecated.deployment.rollback.to";
+
 /** A Deployment's annotations that are not copied to its ReplicaSets. */
-const annotationsToSkip: ReadonlySet<string> = new Set([
+export const annotationsToSkip: ReadonlySet<string> = new Set([
   "kubectl.kubernetes.io/last-applied-configuration",
-  "deprecated.deployment.rollback.to",
+  ROLLBACK_TO,
   ...Object.values(annotations),
 ]);
 
