@@ -4,7 +4,7 @@ import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import type * as policyV1 from "../../api/gen/policy/v1.ts";
-import type { KubeObject } from "../../api/object.ts";
+import { type KubeObject, parseApiVersion } from "../../api/object.ts";
 import { selectorOf } from "../../api/rules/label-matcher.ts";
 import { type EventType, referenceTo } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
@@ -42,7 +42,14 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
   const selectors = new SelectorIndex();
   const owners = new Map<string, Informer<KubeObject>>();
   for (const collection of [replicaSets, replicationControllers, statefulSets, deployments])
-    owners.set(collection.kind, ctx.informers.for<KubeObject>(collection as never));
+    owners.set(
+      `${collection.group}/${collection.kind}`,
+      ctx.informers.for<KubeObject>(collection as never),
+    );
+
+  /** A custom resource may have the name of a built-in kind. */
+  const ownersOf = (ref: metaV1.OwnerReference): Informer<KubeObject> | undefined =>
+    owners.get(`${parseApiVersion(ref.apiVersion).group}/${ref.kind}`);
 
   const replicas = (o: KubeObject) => (o as { spec?: { replicas?: number } }).spec?.replicas ?? 1;
 
@@ -53,8 +60,7 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
   const scaleController = (pod: coreV1.Pod): KubeObject | undefined => {
     const find = (o: KubeObject) => {
       const ref = controllerOf(o);
-      const found =
-        ref && owners.get(ref.kind)?.lister.get(`${pod.metadata.namespace}/${ref.name}`);
+      const found = ref && ownersOf(ref)?.lister.get(`${pod.metadata.namespace}/${ref.name}`);
       return found && found.metadata.uid === ref.uid ? found : undefined;
     };
     const first = find(pod);
@@ -75,7 +81,7 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
         continue;
       }
       try {
-        const scale = owners.has(ref.kind)
+        const scale = ownersOf(ref)
           ? undefined
           : await scales.getReplicas(ref, pod.metadata.namespace);
         if (scale === undefined)
@@ -150,7 +156,11 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
       // No event announces that a custom resource's scale can be read again.
       if (scale instanceof Error) queue.addAfter(key, RECHECK_INTERVAL);
       const gone = evicted.get(key);
-      const { status, requeueAfter } = reconcileBudget({
+      const {
+        status,
+        requeueAfter,
+        notDeleted = [],
+      } = reconcileBudget({
         budget: gone ? withoutDisruptions(budget, gone) : budget,
         pods: matching,
         scale,
@@ -162,6 +172,9 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
           sink,
           updateStatus(podDisruptionBudgets, { ...budget, status }),
         );
+      const overdue = `Pod was expected by PDB ${key} to be deleted but it wasn't`;
+      for (const pod of notDeleted)
+        sink.event(referenceTo(pod, pods), "Warning", "NotDeleted", overdue);
       if (evicted.get(key) === gone) evicted.delete(key);
       return requeueAfter === undefined ? undefined : { requeueAfter };
     },

@@ -37,6 +37,8 @@ export const needsExpectedScale = ({ spec }: Budget) =>
 export function reconcileBudget(input: DisruptionInput): {
   status: policyV1.PodDisruptionBudgetStatus;
   requeueAfter?: number;
+  /** The evicted pods whose deletion did not follow in time. */
+  notDeleted?: coreV1.Pod[];
 } {
   const { budget, pods, now } = input;
   const { minAvailable, maxUnavailable } = budget.spec;
@@ -55,13 +57,17 @@ export function reconcileBudget(input: DisruptionInput): {
         : (minAvailable ?? 0);
 
   const disrupted: Record<string, string> = {};
+  const notDeleted: coreV1.Pod[] = [];
   let requeueAfter: number | undefined;
   for (const pod of pods) {
     const name = pod.metadata.name ?? "";
     const since = budget.status?.disruptedPods?.[name];
     if (since === undefined || pod.metadata.deletionTimestamp) continue;
     const untilTimeout = Date.parse(since) + DELETION_TIMEOUT - now;
-    if (untilTimeout <= 0) continue;
+    if (untilTimeout <= 0) {
+      notDeleted.push(pod);
+      continue;
+    }
     disrupted[name] = since;
     requeueAfter = Math.min(requeueAfter ?? untilTimeout, untilTimeout);
   }
@@ -85,7 +91,7 @@ export function reconcileBudget(input: DisruptionInput): {
       disruptionAllowedState(allowed),
     ),
   };
-  return requeueAfter === undefined ? { status } : { status, requeueAfter };
+  return { status, requeueAfter, notDeleted };
 }
 
 /** Allows no disruption while the counts are unknown. */

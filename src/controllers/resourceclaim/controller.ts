@@ -148,6 +148,8 @@ class ResourceClaimController implements Controller {
         this.#events,
         patch(pods, pod, "strategic", body, "status"),
       );
+      // The cached status may still name a claim that is not this pod's. The change syncs it again.
+      return;
     }
     // The scheduler reserves the claims of unscheduled pods.
     if (!pod.spec.nodeName) return;
@@ -184,7 +186,12 @@ class ResourceClaimController implements Controller {
         `resource claim template ${JSON.stringify(template)}: resourceclaimtemplate.resource.k8s.io ${JSON.stringify(template)} not found`,
       );
     const claim = newClaim(pod, name, claimTemplate, !this.#ctx.gates.has("ClaimDoesNotBlockPod"));
-    const created = await execute(this.#ctx.transport, this.#events, create(resourceClaims, claim));
+    const write = create(resourceClaims, claim);
+    const created = await execute(this.#ctx.transport, this.#events, write).catch(
+      (error: unknown) => {
+        throw new Error(`create ResourceClaim : ${messageOf(error)}`);
+      },
+    );
     const all = this.#created.get(uid) ?? new Map<string, string>();
     this.#created.set(uid, all.set(name, created!.metadata.name!));
     return created!.metadata.name;
