@@ -1,9 +1,10 @@
 // The Endpoints controller: watches Services and pods, and writes what core.ts computes.
 
+import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { MonitoredComponent } from "../../api/rules/metrics-ports.ts";
-import { isNamespaceTerminating, isNotFound } from "../../api/status.ts";
-import type { EventSink } from "../../client/events.ts";
-import { endpoints, keyOf, pods, services } from "../../client/resources.ts";
+import { ignoreNotFound, isNamespaceTerminating, isNotFound } from "../../api/status.ts";
+import { type EventSink, referenceTo } from "../../client/events.ts";
+import { endpoints, keyOf, pods, resource, services } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import {
   type ComponentEndpoints,
@@ -16,11 +17,14 @@ import {
   type Controller,
   type ControllerContext,
   execute,
+  isRace,
   queueOptions,
 } from "../framework/context.ts";
+import { Expectations } from "../framework/expectations.ts";
+import { messageOf } from "../framework/pod-control.ts";
 import { SyncThrottle } from "../framework/sync-throttle.ts";
-import { remove } from "../framework/write.ts";
-import { reconcileDnsEndpoints, reconcileEndpoints } from "./core.ts";
+import { remove, type Write } from "../framework/write.ts";
+import { isManaged, reconcileDnsEndpoints, reconcileEndpoints } from "./core.ts";
 
 export function endpointsController(
   ctx: ControllerContext,
@@ -39,11 +43,44 @@ export function endpointsController(
     queue.add(key),
   );
 
+  // No sync follows an update of the Endpoints, so one that compared with a stale copy could leave
+  // them wrong for good.
+  const expectations = new Expectations(ctx.clock);
+
+  async function currentEndpoints(key: string): Promise<coreV1.Endpoints | undefined> {
+    const cached = allEndpoints.lister.get(key);
+    if (!cached) return undefined;
+    const { namespace, name = "" } = cached.metadata;
+    const fromServer = async (): Promise<coreV1.Endpoints[]> => [
+      (await resource(ctx.transport, endpoints, namespace).get(name).catch(ignoreNotFound)) ??
+        cached,
+    ];
+    await expectations.relistIfUncertain(key, fromServer, () => []);
+    return expectations.latest(key, cached);
+  }
+
+  async function save(key: string, write: Write | undefined): Promise<void> {
+    if (!write || !("object" in write)) return;
+    try {
+      expectations.expectWrite(key, (await execute(ctx.transport, sink, write))!);
+    } catch (error) {
+      expectations.recordFailure(key, error);
+      const [reason, what] =
+        write.op === "create"
+          ? ["FailedToCreateEndpoint", "create endpoint for service"]
+          : ["FailedToUpdateEndpoint", "update endpoint"];
+      const message = `Failed to ${what} ${key}: ${messageOf(error)}`;
+      if (!isRace(error) && !isNamespaceTerminating(error))
+        sink.event(referenceTo(write.object, endpoints), "Warning", reason, message);
+      throw error;
+    }
+  }
+
   const queue: WorkQueue = new WorkQueue(
     "endpoint",
     async (key) => {
+      const current = await currentEndpoints(key);
       const service = allServices.lister.get(key);
-      const current = allEndpoints.lister.get(key);
       try {
         if (!service) {
           triggerTimes.forget(key);
@@ -56,7 +93,7 @@ export function endpointsController(
         const selector = service.spec?.selector;
         if (components && key === DNS_SERVICE && !selector) {
           const write = reconcileDnsEndpoints(service, components.dnsSlices(), current);
-          if (write) await execute(ctx.transport, sink, write);
+          await save(key, write);
           return;
         }
         if (
@@ -76,7 +113,7 @@ export function endpointsController(
             triggerTimes.computeTriggerTime(service, matching),
           );
         });
-        if (write) await execute(ctx.transport, sink, write);
+        await save(key, write);
       } catch (error) {
         if (!isNamespaceTerminating(error) && !isNotFound(error)) throw error;
       }
@@ -88,10 +125,13 @@ export function endpointsController(
   allEndpoints.on({
     // The Service may have been deleted while the controller was down.
     add: (e) => {
-      if (e.metadata.labels?.["endpoints.kubernetes.io/managed-by"]) enqueue(e);
+      if (isManaged(e)) enqueue(e);
     },
+    // This frees the copy of the last write.
+    update: (_, e) => void expectations.latest(keyOf(e), e),
     // The Endpoints of a Service with a selector are recreated.
     delete: (e) => {
+      expectations.forget(keyOf(e));
       if (allServices.lister.get(keyOf(e))) enqueue(e);
     },
   });

@@ -23,6 +23,10 @@ const OVER_CAPACITY = "endpoints.kubernetes.io/over-capacity";
 /** The maximum number of addresses in one Endpoints object. */
 const MAX_CAPACITY = 1000;
 
+/** Whether this controller wrote the Endpoints. */
+export const isManaged = ({ metadata }: coreV1.Endpoints): boolean =>
+  ["endpoint-controller", "kubun.dev"].includes(metadata.labels?.[MANAGED_BY] ?? "");
+
 /**
  * Returns the write that brings the Service's Endpoints up to date, or undefined if none is needed.
  * @param triggerTime The time of the earliest change that triggered this sync.

@@ -15,12 +15,16 @@ import {
   type Controller,
   type ControllerContext,
   execute,
+  isRace,
   queueOptions,
 } from "../framework/context.ts";
 import { Expectations, RECHECK_INTERVAL } from "../framework/expectations.ts";
+import { Failures } from "../framework/failures.ts";
+import { messageOf } from "../framework/pod-control.ts";
 import { podsByNode } from "../framework/pods-by-node.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { SyncThrottle } from "../framework/sync-throttle.ts";
+import type { Write } from "../framework/write.ts";
 import { type ComponentEndpoints, watchComponents } from "./components.ts";
 import { HINTS_ENABLED, reconcileSlices } from "./core.ts";
 import { labels, SLICE_MANAGER } from "./endpoints.ts";
@@ -154,12 +158,7 @@ class EndpointSliceController implements Controller {
       return; // The garbage collector deletes the Service's slices.
     }
     const selector = service.spec?.selector;
-    if (
-      service.spec?.type === "ExternalName" ||
-      !selector ||
-      Object.keys(selector).length === 0 ||
-      service.metadata.deletionTimestamp
-    )
+    if (service.spec?.type === "ExternalName" || !selector || Object.keys(selector).length === 0)
       return;
     const labelSelector = `${labels.serviceName}=${service.metadata.name},${labels.managedBy}=${SLICE_MANAGER}`;
     const cached = () => this.#slices.lister.byIndex(SERVICE_INDEX, key);
@@ -194,8 +193,11 @@ class EndpointSliceController implements Controller {
     this.#lastEvents.set(key, messages);
     if (messages.length === 0 && before.some((m) => m.startsWith(HINTS_ENABLED)))
       this.#recordHintsDisabled(service, "Topology Aware Hints has been disabled");
+    const failures = new Failures();
     for (const write of writes) {
       if (write.op === "event" && before.includes(write.message)) continue;
+      // An old slice may still have the endpoints that a new one failed to get.
+      if (write.op === "delete" && failures.hasAny) continue;
       try {
         const done = await execute(this.#ctx.transport, this.#events, write);
         if (done) this.#expectations.expectWrite(key, done);
@@ -203,10 +205,23 @@ class EndpointSliceController implements Controller {
       } catch (error) {
         if (isNamespaceTerminating(error)) return;
         this.#expectations.recordFailure(key, error);
-        throw error;
+        if (!isRace(error)) this.#recordFailure(service, write, error);
+        failures.add(error);
       }
     }
-    return;
+    failures.throwFirst();
+  }
+
+  #recordFailure(service: coreV1.Service, write: Write, error: unknown): void {
+    const { name } = ("object" in write ? write.object : write.target).metadata;
+    const slice = name ? `${name} EndpointSlice` : "EndpointSlice";
+    const whose = `for Service ${keyOf(service)}`;
+    this.#events.event(
+      referenceTo(service, services),
+      "Warning",
+      "FailedToUpdateEndpointSlices",
+      `Error updating Endpoint Slices ${whose}: failed to ${write.op} ${slice} ${whose}: ${messageOf(error)}`,
+    );
   }
 
   #recordHintsDisabled(service: coreV1.Service, message: string): void {

@@ -54,7 +54,13 @@ export function reconcileSlices(input: SliceInput): Write[] {
     ),
   );
   const writes = types.flatMap((type) => reconcileType({ ...input, slices: ours! }, type));
-  return [...writes, ...others!.map((slice) => remove(endpointSlices, slice))];
+  const obsolete = others!.filter(({ metadata }) => !metadata.deletionTimestamp);
+  // A terminating Service still carries traffic, but new slices would only be collected again.
+  const isTerminating = input.service.metadata.deletionTimestamp !== undefined;
+  return [
+    ...writes.filter(({ op }) => !(isTerminating && op === "create")),
+    ...obsolete.map((slice) => remove(endpointSlices, slice)),
+  ];
 }
 
 interface Group {

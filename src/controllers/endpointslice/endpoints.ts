@@ -1,6 +1,7 @@
 // Converts pods to endpoints, for both the EndpointSlice and the Endpoints controller
 // (k8s.io/endpointslice and k8s.io/kubernetes/pkg/controller/endpoint).
 
+import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
@@ -149,7 +150,7 @@ function hintsFor(
 export function endpointChanged(before: coreV1.Pod, after: coreV1.Pod): boolean {
   return (
     before.status?.podIP !== after.status?.podIP ||
-    before.status?.podIPs?.length !== after.status?.podIPs?.length ||
+    !deepEqual(before.status?.podIPs, after.status?.podIPs) ||
     before.spec.nodeName !== after.spec.nodeName ||
     !before.metadata.deletionTimestamp !== !after.metadata.deletionTimestamp ||
     isTerminal(before) !== isTerminal(after) ||

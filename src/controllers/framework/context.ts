@@ -38,6 +38,9 @@ export interface ControllerContext {
   events(component: string): EventSink;
 }
 
+/** Whether a write failed only because the cache was stale. */
+export const isRace = (error: unknown): boolean => isStaleWrite(error) || isAlreadyExists(error);
+
 /**
  * @param maxRetryDelay the longest wait after a failure, in milliseconds, if upstream retries
  *   sooner than every 1000 s
@@ -52,7 +55,7 @@ export const queueOptions = (
   clock,
   log,
   metrics,
-  isRace: (error) => isStaleWrite(error) || isAlreadyExists(error),
+  isRace,
 });
 
 /** The field manager that is recorded in managedFields for the controllers' writes. */
