@@ -307,3 +307,13 @@ describe("a collector that is stopped", () => {
     expect([nextTimerDelay, child.metadata?.name]).toEqual([undefined, "child"]);
   });
 });
+
+test("a custom resource named events is collected", async () => {
+  await using gc = new TestCollector();
+  const custom = collection("example.com", "v1", "events", "Event");
+  gc.api.resources.push(custom);
+  const child = await gc.create("child", garbage, custom);
+  await gc.start();
+  await gc.settle();
+  expect(child.metadata).toBeUndefined();
+});
