@@ -37,6 +37,7 @@ export const versionChanges = {
       "The error for a CSR that is both approved and denied is at the list of conditions.",
   },
   "1.35": {
+    CapitalizedStatefulSetEvents: "The message of a StatefulSet's Event begins with a capital.",
     GateDependencies: "A feature gate cannot be on while one that it depends on is off.",
     PreferCloseDeprecated: "A trafficDistribution of PreferClose gets a warning.",
     RuntimeClassTolerationsPath:

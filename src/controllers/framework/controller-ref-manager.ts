@@ -2,7 +2,6 @@
 // (k8s.io/kubernetes/pkg/controller).
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
-import type { LabelMatcher } from "../../api/rules/label-matcher.ts";
 import type { Collection } from "../../client/resources.ts";
 import { patch, type Write } from "./write.ts";
 
@@ -59,7 +58,7 @@ export function claimObjects<O extends KubeObject, T extends KubeObject>(
   owner: O,
   collection: Collection<T>,
   children: Iterable<T>,
-  matches: LabelMatcher,
+  matches: (labels: metaV1.ObjectMeta["labels"], child: T) => boolean,
   finalizer?: string,
 ): ClaimResult<T> {
   const claimed: ClaimResult<T> = { owned: [], adopt: [], release: [] };
@@ -67,7 +66,7 @@ export function claimObjects<O extends KubeObject, T extends KubeObject>(
     const controller = controllerOf(child);
     if (controller) {
       if (controller.uid !== owner.metadata.uid) continue;
-      if (matches(child.metadata.labels)) claimed.owned.push(child);
+      if (matches(child.metadata.labels, child)) claimed.owned.push(child);
       else if (!owner.metadata.deletionTimestamp)
         claimed.release.push(releasePatch(collection, child, owner));
       continue;
@@ -75,7 +74,7 @@ export function claimObjects<O extends KubeObject, T extends KubeObject>(
     if (
       owner.metadata.deletionTimestamp ||
       child.metadata.deletionTimestamp ||
-      !matches(child.metadata.labels)
+      !matches(child.metadata.labels, child)
     )
       continue;
     claimed.adopt.push(adoptPatch(ownerCollection, owner, collection, child, finalizer));

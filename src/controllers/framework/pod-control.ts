@@ -160,7 +160,10 @@ export class PodControl<T extends KubeObject> {
         this.#options.enqueue(keyOf(owner), pod);
   }
 
-  /** Adopts matching orphans, releases pods that no longer match, and returns the owner's pods. */
+  /**
+   * Adopts matching orphans, releases pods that no longer match, and returns the owner's pods.
+   * @param filter what a pod must satisfy besides the selector
+   */
   async claimPods(
     owner: T,
     filter: (pod: coreV1.Pod) => boolean = () => true,
@@ -173,8 +176,11 @@ export class PodControl<T extends KubeObject> {
     const children = [
       ...this.pods.lister.byIndex(byController.name, byController.ownerKey(owner)),
       ...(adoptsFinished ? orphans : orphans.filter(isActive)),
-    ].filter(filter);
-    const claimed = claimObjects(ownerCollection, owner, pods, children, matcher(owner), finalizer);
+    ];
+    const matches = matcher(owner);
+    const isMatch = (labels: coreV1.Pod["metadata"]["labels"], pod: coreV1.Pod): boolean =>
+      matches(labels) && filter(pod);
+    const claimed = claimObjects(ownerCollection, owner, pods, children, isMatch, finalizer);
     if (claimed.adopt.length > 0)
       await recheckDeletionTimestamp(this.#ctx.transport, ownerCollection, owner);
     const adopted = await adoptAndRelease(this.#ctx.transport, events, claimed);
@@ -273,7 +279,7 @@ export class PodControl<T extends KubeObject> {
     const undone = toDelete.filter((_, i) => results[i]!.status === "rejected");
     return {
       reason: "FailedDelete",
-      message: messageOf(failed.reason),
+      message: `unable to delete pods: ${messageOf(failed.reason)}`,
       error: failed.reason,
       undone,
     };

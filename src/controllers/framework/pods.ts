@@ -45,12 +45,6 @@ export function timeUntilAvailable(
   return soonest;
 }
 
-export function maxContainerRestarts(pod: coreV1.Pod): number {
-  let n = 0;
-  for (const s of pod.status?.containerStatuses ?? []) n = Math.max(n, s.restartCount ?? 0);
-  return n;
-}
-
 /** A new pod from a controller's template; the apiserver completes its name. */
 export function podFromTemplate<T extends KubeObject>(
   ownerCollection: Collection<T>,

@@ -8,7 +8,7 @@ import { isReady } from "../../api/rules/conditions.ts";
 import { isActive, isTerminating } from "../../api/rules/pods.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import type { PodControlFailure } from "../framework/pod-control.ts";
-import { podsToDelete } from "../framework/ranking.ts";
+import { leastAdvancedPods } from "../framework/ranking.ts";
 import {
   type BackoffRecord,
   finishedAt,
@@ -285,7 +285,7 @@ function manageJob(
     completions === undefined && counts.succeeded > 0
       ? active.length
       : Math.min(parallelism, remainingCompletions);
-  plan.removeUncounted = activePodsForRemoval(job, active, active.length - desired, now).slice(
+  plan.removeUncounted = activePodsForRemoval(job, active, active.length - desired).slice(
     0,
     MAX_POD_CREATE_DELETE_PER_SYNC,
   );
@@ -333,24 +333,21 @@ function activePodsForRemoval(
   job: Job,
   active: readonly coreV1.Pod[],
   count: number,
-  now: number,
 ): coreV1.Pod[] {
   const rest: coreV1.Pod[] = [];
   const out: coreV1.Pod[] = [];
   if (job.spec.completionMode === "Indexed") {
     const byIndex = Map.groupBy(active, (p) => getCompletionIndex(p, job.spec.completions ?? 0));
     for (const [index, podsOfIndex] of byIndex) {
-      const extra = podsToDelete(
+      const extra = leastAdvancedPods(
         podsOfIndex,
-        [],
         index === undefined ? podsOfIndex.length : podsOfIndex.length - 1,
-        now,
       );
       out.push(...extra);
       rest.push(...podsOfIndex.filter((p) => !extra.includes(p)));
     }
   } else rest.push(...active);
-  return count > out.length ? [...out, ...podsToDelete(rest, [], count - out.length, now)] : out;
+  return count > out.length ? [...out, ...leastAdvancedPods(rest, count - out.length)] : out;
 }
 
 function requeueWithin(plan: JobPlan, ms: number): void {

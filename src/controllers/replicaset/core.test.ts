@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isActive } from "../../api/rules/pods.ts";
-import { podsToDelete } from "../framework/ranking.ts";
+import { leastAdvancedPods, podsToDelete } from "../framework/ranking.ts";
 import {
   BURST_REPLICAS,
   calculateStatus,
@@ -79,6 +79,24 @@ describe("of two pods the first to be deleted is the one", () => {
       expect(podsToDelete([second, first], [second, first], 1, now)[0]).toBe(first);
       expect(podsToDelete([first, second], [second, first], 1, now)[0]).toBe(first);
     });
+
+  test("whose sidecar restarted more often", () => {
+    const [steady, restarted] = [0, 3].map((restartCount): coreV1.Pod => {
+      const base = pod(`p${restartCount}`, { readyFor: 10 });
+      const sidecar = { name: "s", image: "s", restartPolicy: "Always" as const };
+      const initContainerStatuses = [{ ...sidecar, imageID: "", ready: true, restartCount }];
+      const spec = { ...base.spec, initContainers: [sidecar] };
+      return { ...base, spec, status: { ...base.status, initContainerStatuses } };
+    });
+    expect(podsToDelete([steady!, restarted!], [], 1, now)).toEqual([restarted!]);
+  });
+
+  test("for a Job, that is slightly younger, whatever the deletion cost", () => {
+    const older = pod("a", { readyFor: 101 });
+    older.metadata.annotations = { "controller.kubernetes.io/pod-deletion-cost": "-5" };
+    const younger = pod("b", { readyFor: 100 });
+    expect(leastAdvancedPods([older, younger], 1)).toEqual([younger]);
+  });
 
   test("whose node has more related pods", () => {
     const alone = pod("a", { readyFor: 10, node: "n2" });

@@ -69,6 +69,8 @@ class StatefulSetController implements Controller {
       ownerCollection: statefulSets,
       events: this.#events,
       matcher: (s) => labelMatcher(s.spec.selector),
+      // A finished orphan would otherwise keep its name from the set forever.
+      adoptsFinished: true,
       enqueue: (key) => this.#queue.add(key),
     });
     this.#replacements = new Replacements(ctx, this.#control, this.#queue);
@@ -194,23 +196,42 @@ class StatefulSetController implements Controller {
     owned: readonly coreV1.Pod[],
   ): Promise<void> {
     const { transport } = this.#ctx;
-    // The PVCs' owner references must be up to date before a pod is deleted.
+    const failures = new Failures();
     const unchecked = owned.filter(
       (pod) => this.#checked.get(pod) !== (set.metadata.generation ?? 0),
     );
-    await Promise.all(unchecked.map((pod) => this.#updateStatefulPod(set, pod)));
+    // The PVCs' owner references must be up to date before a pod is deleted.
+    const unrepaired = new Set<coreV1.Pod>();
+    await Promise.all(
+      unchecked.map(async (pod) => {
+        if (
+          pod.status?.phase === "Pending" &&
+          !pod.metadata.deletionTimestamp &&
+          podInOrdinalRange(set, pod)
+        )
+          await failures.attempt(() =>
+            this.#createClaims(set, pod, claimsOf(set, pod.metadata.name!)),
+          );
+        await this.#updateStatefulPod(set, pod).catch((error: unknown) => {
+          unrepaired.add(pod);
+          failures.add(error);
+        });
+      }),
+    );
     const mayCreate =
       plan.create.length > 0 && this.#replacements.mayCreate(set, set.spec.replicas ?? 1);
     const attempts = [
       this.#createStatefulPods(set, mayCreate ? plan.create : []),
-      ...plan.remove.map((pod) =>
-        this.#withEvent(set, "Delete", `Pod ${pod.metadata.name}`, () =>
-          execute(transport, this.#events, remove(pods, pod)),
+      ...plan.remove
+        .filter((pod) => !unrepaired.has(pod))
+        .map((pod) =>
+          this.#withEvent(set, "Delete", `Pod ${pod.metadata.name}`, () =>
+            execute(transport, this.#events, remove(pods, pod)),
+          ),
         ),
-      ),
     ];
-    const failed = (await Promise.allSettled(attempts)).find((r) => r.status === "rejected");
-    if (failed) throw failed.reason;
+    await Promise.all(attempts.map((attempt) => failures.attempt<unknown>(() => attempt)));
+    failures.throwFirst();
   }
 
   /**
@@ -254,25 +275,29 @@ class StatefulSetController implements Controller {
       if (existing?.metadata.deletionTimestamp)
         failures.add(new Error(`pvc ${claim.metadata.name} is being deleted`));
       if (existing) continue;
-      const make = () =>
-        execute(this.#ctx.transport, this.#events, create(persistentVolumeClaims, claim));
-      const what = `Claim ${claim.metadata.name} Pod ${pod.metadata.name}`;
-      await this.#withEvent(set, "Create", what, make, "success").catch((error: unknown) => {
+      this.#throwIfRefused(set);
+      const what = `Claim ${claim.metadata.name}`;
+      const forPod = `Pod ${pod.metadata.name}`;
+      try {
+        await execute(this.#ctx.transport, this.#events, create(persistentVolumeClaims, claim));
+        this.#recordSuccess(set, "Create", `${what} ${forPod}`, "success");
+      } catch (error) {
         // The pod needs only a PVC of this name, and the cache may be stale.
-        if (!isAlreadyExists(error)) failures.add(error);
-      });
+        if (isAlreadyExists(error)) continue;
+        this.#recordFailure(set, "Create", `${what} for ${forPod}`, error);
+        const message = `failed to create PVC ${claim.metadata.name}: ${messageOf(error)}`;
+        failures.add(new Error(message));
+      }
     }
     failures.throwFirst();
   }
 
-  /** Repairs the pod's identity labels, missing PVCs and their owner references. */
+  /** Repairs the pod's identity labels, and the owner references of its PVCs. */
   async #updateStatefulPod(set: appsV1.StatefulSet, pod: coreV1.Pod): Promise<void> {
     const { transport } = this.#ctx;
     const { name = "", labels = {} } = pod.metadata;
     const claims = claimsOf(set, name);
     let isIntact = pod.status?.phase !== "Pending" && labels[POD_NAME_LABEL] === name;
-    if (pod.status?.phase === "Pending" && !pod.metadata.deletionTimestamp)
-      await this.#createClaims(set, pod, claims);
     for (const claim of claims) {
       const existing = this.#claims.lister.get(keyOf(claim));
       const { owners, hasUnexpectedController } = existing
@@ -311,28 +336,37 @@ class StatefulSetController implements Controller {
     verb: string,
     what: string,
     work: () => Promise<unknown>,
-    successText = "successful",
   ): Promise<void> {
-    const message = `${verb} ${what} in StatefulSet ${set.metadata.name}`;
-    const { refusals } = this.#control;
-    const refusal = verb === "Create" && refusals.standing(set);
-    if (refusal) throw refusal;
+    if (verb === "Create") this.#throwIfRefused(set);
     try {
       await work();
-      if (verb === "Create") refusals.forget(keyOf(set));
-      this.#recordEvent(set, "Normal", `Successful${verb}`, `${message} ${successText}`);
+      this.#recordSuccess(set, verb, what, "successful");
     } catch (error) {
       // The cache is stale, or a pod of an earlier StatefulSet is still stopping.
-      if (isAlreadyExists(error)) throw error;
-      this.#recordEvent(
-        set,
-        "Warning",
-        `Failed${verb}`,
-        `${message} failed error: ${messageOf(error)}`,
-      );
-      refusals.record(set, error, () => this.#queue.add(keyOf(set)));
+      if (!isAlreadyExists(error)) this.#recordFailure(set, verb, what, error);
       throw error;
     }
+  }
+
+  #throwIfRefused(set: appsV1.StatefulSet): void {
+    const refusal = this.#control.refusals.standing(set);
+    if (refusal) throw refusal;
+  }
+
+  #recordSuccess(set: appsV1.StatefulSet, verb: string, what: string, outcome: string): void {
+    if (verb === "Create") this.#control.refusals.forget(keyOf(set));
+    this.#recordEvent(set, "Normal", `Successful${verb}`, this.#message(set, verb, what, outcome));
+  }
+
+  #recordFailure(set: appsV1.StatefulSet, verb: string, what: string, error: unknown): void {
+    const message = this.#message(set, verb, what, `failed error: ${messageOf(error)}`);
+    this.#recordEvent(set, "Warning", `Failed${verb}`, message);
+    this.#control.refusals.record(set, error, () => this.#queue.add(keyOf(set)));
+  }
+
+  #message(set: appsV1.StatefulSet, verb: string, what: string, outcome: string): string {
+    const word = this.#ctx.gates.has("CapitalizedStatefulSetEvents") ? verb : verb.toLowerCase();
+    return `${word} ${what} in StatefulSet ${set.metadata.name} ${outcome}`;
   }
 
   #recordEvent(

@@ -291,6 +291,7 @@ function newPod(
       (v) => !templates.some((t) => t.metadata.name === v.name),
     ),
   ];
+  const { subdomain: _, ...spec } = fromTemplate.spec;
   const pod: coreV1.Pod = {
     ...fromTemplate,
     metadata: {
@@ -304,7 +305,7 @@ function newPod(
       ownerReferences: [controllerReference(statefulSets, set)],
     },
     spec: {
-      ...fromTemplate.spec,
+      ...spec,
       hostname: name,
       ...(set.spec.serviceName ? { subdomain: set.spec.serviceName } : {}),
       ...(volumes.length > 0 ? { volumes } : {}),
