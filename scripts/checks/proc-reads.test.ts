@@ -44,7 +44,12 @@ const onNodes = [
 ];
 
 /** The caller tests for the file, or catches the error. */
-const guarded = ["/proc/net/route", "/proc/self/smaps_rollup", "/proc/sys/*"];
+const guarded = [
+  "/proc/net/route",
+  "/proc/self/smaps_rollup",
+  "/proc/sys/*",
+  "/proc/thread-self/net/*",
+];
 
 const THROWING_READ = /\b(?:readFile|readdir|readlink|open)Sync\(\s*["`](\/(?:proc|sys)\b[^"`]*)/g;
 
