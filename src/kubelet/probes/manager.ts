@@ -12,7 +12,12 @@ import { findContainer, type RuntimeContainer, type RuntimePod } from "../../pod
 import type { ProbeTarget } from "./actions.ts";
 import { ProbeCounter, type ProbeResult } from "./counter.ts";
 import type { ProbeOutcome } from "./outcome.ts";
-import { type ContainerTimes, ProbeSchedule, type ProbeType } from "./schedule.ts";
+import {
+  type ContainerTimes,
+  ProbeSchedule,
+  type ProbeType,
+  waitsForDueStartup,
+} from "./schedule.ts";
 
 export interface ProbeManagerOptions {
   run(
@@ -259,10 +264,9 @@ export class ProbeManager implements ProbeResults {
     const { clock } = this.#options;
     const reportedAt = clock.elapsed();
     const startedAt = reportedAt - Math.max(0, clock.now() - runtime.startedAt);
-    const isSidecar = pod.spec.initContainers?.includes(container) ?? false;
     const entry: Entry = {
       subject,
-      times: { startedAt, reportedAt, isSidecar: isSidecar },
+      times: { startedAt, reportedAt, waitsForDueStartup: waitsForDueStartup(pod, container) },
       syncState: undefined,
       workers: new Map(),
     };

@@ -190,3 +190,9 @@ test("a sidecar gets no early startup probe, whose success would start the next 
   const { runs } = await probed(database, setsItselfUp, 0, "sidecar").until(65);
   expect(runs.startup).toEqual([10, 20, 30, 40, 50]);
 });
+
+test("with a liveness probe and a short startup period, a container is started only once liveness applies", async () => {
+  const probes = { startup: { periodSeconds: 1 }, liveness: { periodSeconds: 1 } };
+  const { runs, changes } = await probed(probes, () => true).until(3);
+  expect([runs.startup, runs.liveness, changes]).toEqual([[2], [3], ["ready at 2"]]);
+});

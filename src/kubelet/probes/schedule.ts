@@ -14,8 +14,8 @@ export interface ContainerTimes {
   reportedAt: number;
   /** When the startup probe that it has passed was due. */
   startupDueAt?: number;
-  /** Whether its startup probe lets other containers start, which cannot be undone. */
-  isSidecar?: boolean;
+  /** See `waitsForDueStartup`. */
+  waitsForDueStartup?: boolean;
 }
 
 /** Milliseconds that upstream takes to see a container run: its relist period. */
@@ -32,6 +32,17 @@ const refusedRetry = { initial: 10, factor: 1.3, max: 250 };
 const SYNC_PERIOD = 75_000;
 
 const NEVER = Number.POSITIVE_INFINITY;
+
+/**
+ * Whether a container gets no early startup probe. A sidecar's success starts the next container,
+ * which cannot be undone. With a short period there is little to gain, and `started` then means that
+ * the liveness probe applies, as it does upstream.
+ */
+export function waitsForDueStartup({ spec }: coreV1.Pod, container: coreV1.Container): boolean {
+  if (spec.initContainers?.includes(container)) return true;
+  const period = (container.startupProbe?.periodSeconds || 10) * 1000;
+  return container.livenessProbe !== undefined && period <= EARLY_PERIOD;
+}
 
 export class ProbeSchedule {
   readonly #type: ProbeType;
@@ -51,7 +62,8 @@ export class ProbeSchedule {
     this.#period = (probe.periodSeconds || 10) * 1000;
     this.#notBefore = startedAt + (probe.initialDelaySeconds ?? 0) * 1000;
     this.#untilReadyAt = startupDueAt ?? reportedAt + EARLY_PERIOD;
-    const hasEarlyProbes = type === "Readiness" || (type === "Startup" && !times.isSidecar);
+    const hasEarlyProbes =
+      type === "Readiness" || (type === "Startup" && !times.waitsForDueStartup);
     this.#earlyAt = hasEarlyProbes ? this.#notBefore : NEVER;
     this.#earlyUntil = hasEarlyProbes ? reportedAt + EARLY_PERIOD : reportedAt;
     if (type === "Readiness") {
