@@ -9,6 +9,7 @@ import { dirname, join } from "node:path";
 import type * as coordination from "../api/gen/coordination/v1.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import { coreEvents, leases, nodes, pods } from "../client/resources.ts";
+import { cgroupUsage } from "../platform/linux/cgroup.ts";
 import { wait } from "../platform/time/clock.ts";
 import { testPki } from "../testing/certificates.ts";
 import { eventually, until } from "../testing/until.ts";
@@ -267,3 +268,23 @@ test("a kubelet without a pod network is healthy, but not ready", async () => {
   kubelet.syncNode();
   await until("the kubelet is not healthy", () => kubelet.healthProblem());
 });
+
+test("--boot-id-file is read from the first file that exists", async () => {
+  await using own = await startMemoryNode({
+    bootIdFile: ["/nonexistent", "/proc/sys/kernel/ostype"],
+  });
+  expect((await own.node.node()).status?.nodeInfo?.bootID).toBe("Linux");
+});
+
+test.each([
+  ["", false],
+  ["/", true],
+])(
+  "with --runtime-cgroups=%s, the summary has the runtime's usage: %p",
+  async (runtimeCgroups, isShown) => {
+    await using own = await startMemoryNode({ runtimeCgroups });
+    const { node } = await (await own.node.get("/stats/summary")).json();
+    const names = node.systemContainers.map(({ name }: { name: string }) => name);
+    expect(names.includes("runtime")).toBe(isShown && cgroupUsage("/") !== undefined);
+  },
+);
