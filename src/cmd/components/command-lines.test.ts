@@ -81,6 +81,8 @@ describe("an empty value leaves a flag unset", () => {
     ["scheduler", "bind-address"],
     ["proxy", "proxy-mode"],
     ["flannel", "healthz-ip"],
+    ["flannel", "iface"],
+    ["flannel", "iface-regex"],
   ])("%s --%s=", async (name, flag) => {
     const { values, given } = await parse(name, `--${flag}=`);
     expect(values[flag]).toEqual((await load(name)).flags[flag]!.fallback);

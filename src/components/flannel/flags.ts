@@ -1,6 +1,6 @@
 // flanneld's flags and FLANNELD_… variables.
 
-import { bool, text } from "../../api/options/option.ts";
+import { bool, text, unsetIfEmpty } from "../../api/options/option.ts";
 import { flagsOf, type Options, type Settings } from "../../api/options/settings.ts";
 import { flannelOptions } from "../../flannel/settings.ts";
 import {
@@ -46,13 +46,17 @@ export const flannelFlags = {
     true,
     "set the node's NetworkUnavailable condition to False once the network is up, with --kube-subnet-mgr",
   ),
-  iface: repeated(
-    "NAME|IP",
-    "interface for traffic to other hosts, by name or IP address; may be repeated, and the first that exists is used",
+  iface: unsetIfEmpty(
+    repeated(
+      "NAME|IP",
+      "interface for traffic to other hosts, by name or IP address; may be repeated, and the first that exists is used",
+    ),
   ),
-  "iface-regex": repeated(
-    "REGEX",
-    "regular expression that selects the interface by IP address or else by name, if no --iface exists",
+  "iface-regex": unsetIfEmpty(
+    repeated(
+      "REGEX",
+      "regular expression that selects the interface by IP address or else by name, if no --iface exists",
+    ),
   ),
   "iface-can-reach": text("IP", "", "select the interface that has the route to this IP address"),
   "public-ip": text(
