@@ -28,8 +28,11 @@ export class CallTimes {
   readonly counts = new Float64Array(CallTimes.BOUNDS.length + 1);
   /** The sum of all latencies, in seconds. */
   sum = 0;
+  /** Called with each latency, in seconds. */
+  onObserved: ((seconds: number) => void) | undefined;
 
   observe(seconds: number): void {
+    this.onObserved?.(seconds);
     let i = 0;
     while (i < CallTimes.BOUNDS.length && seconds > CallTimes.BOUNDS[i]!) i++;
     this.counts[i]!++;

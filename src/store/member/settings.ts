@@ -85,7 +85,10 @@ export const storeOptions = {
     "warning-apply-duration",
     duration(SLOW_APPLY, "duration above which an apply counts as slow"),
   ),
-  warningUnaryRequestDuration: duration(0, "duration above which a request is logged; 0 logs none"),
+  warningUnaryRequestDuration: duration(
+    0,
+    "duration above which a request is logged, which implies --metrics=extensive; 0 logs none",
+  ),
   compactionBatchLimit: integer(
     "N",
     0,

@@ -27,7 +27,7 @@ import { LeaderLossMonitor, withLeaderChecks } from "./leadership.ts";
 import { leaseService } from "./lease.ts";
 import { lockService } from "./lock.ts";
 import { maintenanceService } from "./maintenance.ts";
-import { withSlowRequestLog } from "./slow-requests.ts";
+import { logSlowRequests } from "./slow-requests.ts";
 import { StartupGate, withStartupGate } from "./startup-gate.ts";
 import { watchService } from "./watch.ts";
 
@@ -120,7 +120,7 @@ export async function serveEtcd(
     lockService(context),
     electionService(context),
   ];
-  const { connections = {} } = options;
+  const { connections = {}, warningUnaryRequestDuration: slowLimit } = options;
   const leader = new LeaderLossMonitor(member, options.electionTimeout);
   const gate = new StartupGate(member, options.electionTimeout);
   const server: RpcServer = createRpcServer({
@@ -129,13 +129,7 @@ export async function serveEtcd(
         withLeaderChecks(withAuthorization(s, member, context.authenticator), member, leader),
       ),
       new HealthStatus().service,
-    ].map((s) =>
-      withSlowRequestLog(
-        withStartupGate(s, gate),
-        options.warningUnaryRequestDuration,
-        member.clock,
-      ),
-    ),
+    ].map((s) => withStartupGate(s, gate)),
     tls: options.tls,
     refusal: options.refusal,
     reusePort: connections.reusePort,
@@ -152,7 +146,7 @@ export async function serveEtcd(
       timeout: connections.keepaliveTimeout ?? 20_000,
     },
     http2: { maxConcurrentStreams: connections.maxConcurrentStreams ?? 0xffffffff },
-    timed: options.timeCalls,
+    timed: options.timeCalls || slowLimit > 0,
     clock: member.clock,
     maxReceiveSize: maxRequest + GRPC_OVERHEAD,
     gateway: options.gateway === false ? undefined : gateway(context.authenticator),
@@ -160,6 +154,7 @@ export async function serveEtcd(
     fetch: async (request) =>
       (await import("./http.ts")).handleHttp({ member, methods: server.methods }, request),
   });
+  if (slowLimit > 0) logSlowRequests(server.methods, slowLimit);
   const listeners = await listenAt(server, "client", addresses);
   const urls = listeners.map(({ address }, i) =>
     urlOf(address, options.tls !== undefined && !addresses[i]!.insecure),

@@ -41,6 +41,7 @@ async function flagsOf(program: string): Promise<UpstreamFlag[]> {
  */
 const alwaysSo: Readonly<Record<string, string>> = {
   "profiling=false": "/debug/pprof is not served: secure-port.test.ts",
+  "contention-profiling=false": "it only adds to /debug/pprof",
   "permit-address-sharing=true":
     "a restarted scheduler binds its port at once: secure-port.test.ts",
   "kube-api-content-type=application/json": "requests are JSON: secure-port.test.ts",
