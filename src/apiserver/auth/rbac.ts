@@ -43,7 +43,7 @@ function resourceMatches(
 function pathMatches(urls: readonly string[] | undefined, path: string): boolean {
   if (!urls) return false;
   for (const u of urls)
-    if (u === "*" || u === path || (u.endsWith("*") && path.startsWith(u.slice(0, -1))))
+    if (u === "*" || u === path || (u.endsWith("*") && path.startsWith(u.replace(/\*+$/, ""))))
       return true;
   return false;
 }
@@ -55,7 +55,7 @@ function ruleAllows(rule: rbac.PolicyRule, a: Attributes, requested: string): bo
     resourceMatches(rule.resources, requested, r.subresource) &&
     has(rule.apiGroups, r.group) &&
     has(rule.verbs, a.verb) &&
-    (!rule.resourceNames?.length || (r.name !== undefined && rule.resourceNames.includes(r.name)))
+    (!rule.resourceNames?.length || rule.resourceNames.includes(r.name ?? ""))
   );
 }
 

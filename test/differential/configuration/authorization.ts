@@ -245,3 +245,32 @@ export const furtherChecks: Scenario = async (side) => {
   });
   side.observe("rules with a missing role", { error: body.status.evaluationError });
 };
+
+export const unusualRules: Scenario = async (side) => {
+  const metadata = { name: "unusual" };
+  const rules = [
+    { verbs: ["list"], apiGroups: [""], resources: ["secrets"], resourceNames: [""] },
+    { verbs: ["get"], apiGroups: ["*"], resources: ["*/scale", "pods/*"] },
+    { verbs: ["get"], nonResourceURLs: ["/a**", "/b/*/c"] },
+  ];
+  await side.create(`${RBAC}/clusterroles`, { metadata, rules });
+  await side.create(`${RBAC}/clusterrolebindings`, {
+    metadata,
+    roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: "unusual" },
+    subjects: [{ kind: "User", name: "unusual" }],
+  });
+  const isAllowed = async (attributes: object): Promise<boolean> => {
+    const spec = { user: "unusual", ...attributes };
+    return (await side.create(`${REVIEWS}/subjectaccessreviews`, { spec })).status.allowed;
+  };
+  const scale = { verb: "get", resource: "a", subresource: "scale" };
+  await until("the binding", () => isAllowed({ resourceAttributes: scale }));
+  const requests = [
+    { resourceAttributes: { verb: "list", resource: "secrets" } },
+    { resourceAttributes: { verb: "list", resource: "secrets", name: "a" } },
+    { resourceAttributes: { verb: "get", resource: "pods", subresource: "log" } },
+    ...["/ab", "/b/x/c"].map((path) => ({ nonResourceAttributes: { verb: "get", path } })),
+  ];
+  for (const request of requests)
+    side.observe(JSON.stringify(request), { allowed: await isAllowed(request) });
+};

@@ -32,6 +32,7 @@ test.skipIf(lacks(upstreamProgram("kube-apiserver"), upstreamSince("1.34"), "etc
       authorization.reviews,
       authorization.impersonation,
       authorization.furtherChecks,
+      authorization.unusualRules,
       nodeAuthorizer,
       verbs,
     ];
