@@ -16,6 +16,9 @@ import type { ManagerSettings } from "../framework/settings.ts";
 import { patch } from "../framework/write.ts";
 import { CidrSet } from "./cidr-set.ts";
 
+/** The writes that must fail in a row for an Event. */
+const ATTEMPTS = 3;
+
 const defaultSize = { IPv4: 24, IPv6: 64 };
 
 function createSets(settings: ManagerSettings): CidrSet[] {
@@ -69,13 +72,16 @@ export function nodeIpamController(ctx: ControllerContext, settings: ManagerSett
     // A new node of this name must not get them, because the old one's deletion releases them.
     const metadata = { uid: node.metadata.uid };
     const spec = { podCIDR: cidrs[0], podCIDRs: cidrs };
-    try {
-      await execute(ctx.transport, sink, patch(nodes, node, "merge", { metadata, spec }));
-    } catch (error) {
-      if (isNotFound(error)) return;
-      report(node, "CIDRAssignmentFailed");
-      throw error;
-    }
+    for (let attempt = 1; ; attempt++)
+      try {
+        await execute(ctx.transport, sink, patch(nodes, node, "merge", { metadata, spec }));
+        return;
+      } catch (error) {
+        if (isNotFound(error)) return;
+        if (attempt < ATTEMPTS) continue;
+        report(node, "CIDRAssignmentFailed");
+        throw error;
+      }
   }
 
   const queue = new WorkQueue("node_ipam", reconcile, queueOptions(ctx, 1));
