@@ -209,3 +209,87 @@ export function patternFor(
         pattern.when?.(side, difference) !== false,
     );
 }
+
+interface ScriptPattern {
+  script: RegExp;
+  /** Such as "Pod/web.status.phase", or "Event/FailedCreate". */
+  path: RegExp;
+  /** Upstream's value as JSON. */
+  upstream?: RegExp;
+}
+
+const scriptDifferences: readonly Row<ScriptPattern>[] = [
+  {
+    difference:
+      "Volumes are also attached to a node without the annotation `volumes.kubernetes.io/controller-managed-attach-detach`.",
+    reason: "A simulated node has no kubelet to set it.",
+  },
+  {
+    difference: "A node keeps the `not-ready` taint of its registration until its first status.",
+    reason: "Upstream removes it at once, so that pods can be bound to a node that never starts.",
+  },
+  {
+    difference: "While a terminating namespace waits for its pods, its conditions say so.",
+    reason: "Upstream reports that all content is removed.",
+  },
+  {
+    accepts: [{ script: /^subsets overlap$/, path: /\.metadata\.generateName$/ }],
+    difference: "A mirrored EndpointSlice keeps its `generateName` when it gets other ports.",
+    reason: "Upstream drops it when it reuses the slice.",
+  },
+  {
+    accepts: [{ script: /^a pod has a claim template$/, path: /^Pod\/web\.managers$/ }],
+    difference:
+      "The field manager of a pod's `resourceClaimStatuses` is `kube-controller-manager`.",
+    reason: "They are patched. Upstream applies them as `ResourceClaimController`.",
+  },
+  {
+    accepts: [{ script: /^a Service$/, path: /^Event\/FailedToCreateEndpoint$/ }],
+    difference: "Endpoints that cannot be created have an Event in their namespace.",
+    reason: "It tells why the Service has none. Upstream 1.34 records no Event there.",
+  },
+  {
+    accepts: [{ script: /^approved requests/, path: /-4\.status\.certificate\.subject$/ }],
+    difference: "In an issued certificate, each organization is a part of the subject of its own.",
+    reason: "Upstream puts them into one part with several values. The groups are the same.",
+  },
+  {
+    accepts: [
+      { script: /^memory is requested by no container$/, path: /^Event\/FailedGetResourceMetric$/ },
+    ],
+    difference: "If several pods lack a request, an autoscaler's Event always names the first.",
+    reason: "Upstream names one at random.",
+  },
+  {
+    accepts: [
+      {
+        script: /^roles are aggregated$/,
+        path: /^ClusterRole\/SCOPE\.managers$/,
+        upstream: /^"test Update "$/,
+      },
+    ],
+    difference: "The aggregation controller also owns an empty list of rules.",
+    reason: "Upstream applies no field then, which leaves the rules that another manager owns.",
+  },
+  {
+    accepts: [
+      {
+        script: /^a Deployment$/,
+        path: /^Event\/ReplicaSetCreateError$|^Deployment\/web\.status\.conditions\.message$/,
+      },
+    ],
+    difference: "A pod template's hash differs from upstream's.",
+    reason: "Upstream hashes a dump of its Go structures.",
+  },
+];
+
+export const isAcceptedInScript = (name: string, found: Difference, version: string): boolean =>
+  comparedVersions.includes(version) &&
+  scriptDifferences
+    .flatMap(({ accepts = [] }) => accepts)
+    .some(
+      ({ script, path, upstream }) =>
+        script.test(name) &&
+        path.test(found.path) &&
+        upstream?.test(JSON.stringify(found.upstream)) !== false,
+    );

@@ -27,6 +27,8 @@ const dropped = new Set([
 /** Lists whose order depends on timing or chance. */
 const unordered = new Set([
   "conditions",
+  "taints",
+  "volumesAttached",
   "endpoints",
   "addresses",
   "notReadyAddresses",
