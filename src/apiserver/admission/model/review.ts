@@ -9,7 +9,7 @@ import type { MutableObject } from "../../model/object.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
 
 /** Converts an object in the write pipeline to an equivalent resource's version. */
-export async function toMatchedVersion(
+async function toMatchedVersion(
   object: KubeObject,
   from: Resource,
   to: Resource,
