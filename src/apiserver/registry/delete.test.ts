@@ -53,6 +53,7 @@ async function start(
   const registry = {
     admission,
     slicer,
+    resources: {},
     gates: defaultGates,
     now: () => NOW,
   } as unknown as Registry;
