@@ -29,7 +29,7 @@ export interface VirtualRoutes {
   addresses: readonly string[];
   /** Single ports of addresses whose other traffic is routed as before. */
   ports?: readonly VirtualPort[];
-  /** CIDRs whose other addresses are rejected. After `stop`, their packets are dropped. */
+  /** CIDRs whose other addresses are rejected, also after the namespace has ended. */
   unreachable?: readonly string[];
 }
 
@@ -137,7 +137,6 @@ export class VirtualAddresses {
   /** Ends the namespace. Only the routes of the unreachable CIDRs stay. */
   async stop(): Promise<void> {
     if (this.#namespaceFd === undefined) return;
-    await this.suspendRejections();
     closeSync(this.#namespaceFd);
     this.#namespaceFd = undefined;
     await this.#disconnect();

@@ -186,6 +186,7 @@ export class UserspaceProxier implements Proxier {
     await this.#unwatchNetwork?.();
     await this.#options.loop.running();
     this.#retry?.cancel();
+    await this.#addresses.suspendRejections();
     await this.#sessionFile?.close();
     // The resets of open connections need the link.
     await this.#relay.stop();
