@@ -226,3 +226,12 @@ test("the server is ready only while it serves, and reports a Corefile that it i
   await server!.stop();
   expect(server!.notReady()).toBe("stopped");
 });
+
+test("with lameduck, the server answers while it stops", async () => {
+  const corefile = ". {\n kubernetes\n health {\n lameduck 1s\n }\n}";
+  const port = await start(corefile, { hasLameDuck: true });
+  const stopped = server!.stop();
+  expect(server!.notReady()).toBe("stopped");
+  expect((await sendQuery(port, "web.default.svc.cluster.local", "A")).rcode).toBe("NOERROR");
+  await stopped;
+});
