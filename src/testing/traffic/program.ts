@@ -64,17 +64,18 @@ const methods = {
     await done;
     return tally;
   },
-  /** The status of an HTTP GET, or 0 without a response. */
-  status: (url: string): Promise<number> =>
-    fetch(url, { keepalive: false }).then(
-      ({ status }) => status,
-      () => 0,
-    ),
-  text: (url: string): Promise<string> =>
-    fetch(url, { keepalive: false }).then(
-      (response) => response.text(),
-      () => "",
-    ),
+  /** Without a response, the status is 0. */
+  async http(
+    url: string,
+    init: BunFetchRequestInit = {},
+  ): Promise<{ status: number; text: string }> {
+    try {
+      const response = await fetch(url, { ...init, keepalive: false });
+      return { status: response.status, text: await response.text() };
+    } catch (error) {
+      return { status: 0, text: String(error) };
+    }
+  },
 };
 
 export type Methods = typeof methods;

@@ -22,13 +22,18 @@ const role = [
 
 export class LabApi {
   readonly #lab: Lab;
-  readonly #admin: string;
+  /** The administrator's. */
+  readonly kubeconfig: string;
+  readonly server: string;
+  #command: readonly string[] = [];
+  #daemon: Daemon | undefined;
   /** Where a pod of flannel finds the apiserver and its configuration. */
   readonly #env: Record<string, string>;
 
   private constructor(lab: Lab) {
     this.#lab = lab;
-    this.#admin = join(lab.dir, "admin.kubeconfig");
+    this.kubeconfig = join(lab.dir, "admin.kubeconfig");
+    this.server = `https://${lab.address}:${PORT}`;
     this.#env = {
       KUBERNETES_SERVICE_HOST: lab.address,
       KUBERNETES_SERVICE_PORT: String(PORT),
@@ -61,9 +66,8 @@ export class LabApi {
       commonName: "kubernetes-admin",
       organizations: ["system:masters"],
     });
-    const server = `https://${lab.address}:${PORT}`;
-    await writeKubeconfig(api.#admin, {
-      server,
+    await writeKubeconfig(api.kubeconfig, {
+      server: api.server,
       caPem: pki.ca.cert,
       name: "admin",
       certPem: admin.cert,
@@ -80,23 +84,30 @@ export class LabApi {
       "service-account-key-file": file("sa.pub"),
       "service-account-signing-key-file": file("sa.key"),
       "service-account-issuer": "https://kubernetes.default.svc.cluster.local",
-      "service-cluster-ip-range": "10.96.0.0/16",
+      "service-cluster-ip-range": "10.96.0.0/16,fd96::/112",
       "authorization-mode": "Node,RBAC",
     };
     const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-    const daemon = new Daemon(
-      "apiserver",
-      lab.machine.inside([...program, "apiserver", ...args]),
-      join(lab.dir, "apiserver.log"),
-    );
-    lab.daemons.push(daemon);
-    await daemon.until(
-      "it to be ready",
-      async () => (await lab.machine.run(["curl", "-fsSk", `${server}/readyz`])).code === 0,
-    );
+    api.#command = lab.machine.inside([...program, "apiserver", ...args]);
+    await api.startServer();
     writeFileSync(api.#env.FLANNELD_NET_CONFIG_PATH!, JSON.stringify(netConf));
     await api.#objects(nodes);
     return api;
+  }
+
+  /** Resolves when it is ready. */
+  async startServer(): Promise<void> {
+    const lab = this.#lab;
+    this.#daemon = new Daemon("apiserver", this.#command, join(lab.dir, "apiserver.log"));
+    lab.daemons.push(this.#daemon);
+    await this.#daemon.until(
+      "it to be ready",
+      async () => (await lab.machine.run(["curl", "-fsSk", `${this.server}/readyz`])).code === 0,
+    );
+  }
+
+  async kill(): Promise<void> {
+    await this.#daemon!.end("SIGKILL");
   }
 
   async #objects(nodes: Readonly<Record<string, readonly string[]>>): Promise<void> {
@@ -134,7 +145,7 @@ export class LabApi {
 
   /** kubectl as the administrator; returns what it printed. */
   kubectl(args: readonly string[], stdin?: string): Promise<string> {
-    const env = { KUBECONFIG: this.#admin, HOME: this.#lab.dir };
+    const env = { KUBECONFIG: this.kubeconfig, HOME: this.#lab.dir };
     return this.#lab.machine.ok([kubectlOnPath(), ...args], {
       env,
       ...(stdin === undefined ? {} : { stdin }),

@@ -9,6 +9,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { TrafficAgent } from "../../../../src/testing/traffic/agent.ts";
 import { type Result, type RunOptions, until } from "../cluster.ts";
 import { OwnMachine } from "../own-machine.ts";
 import { Daemon } from "./daemon.ts";
@@ -85,6 +86,12 @@ export class Lab implements AsyncDisposable {
     await this.machine.serve(
       netns ? ["nsenter", `--net=/run/netns/${netns}`, "--", ...program] : program,
     );
+  }
+
+  /** Starts a traffic agent on the switch, or in a namespace. It ends with the machine. */
+  agent(netns?: string): TrafficAgent {
+    const enter = netns ? ["nsenter", `--net=/run/netns/${netns}`, "--"] : [];
+    return new TrafficAgent((command) => this.machine.inside([...enter, ...command]));
   }
 
   nextPod(): number {
