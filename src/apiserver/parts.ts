@@ -29,6 +29,7 @@ import type { CompleteOptions } from "./options.ts";
 import type { Registry, Resources } from "./registry/registry.ts";
 import { ResourceTable, virtualKinds } from "./registry/resources.ts";
 import { ServiceAllocation } from "./services/services.ts";
+import { serviceWarnings } from "./services/warnings.ts";
 import { admissionSource, rbacSource, roleGetter, tokenLookup } from "./sources.ts";
 import { StorageSizes } from "./storage/sizes.ts";
 import { Storage } from "./storage/storage.ts";
@@ -115,6 +116,7 @@ export function createServerComponents(
     resources,
     serviceCidrs,
     nodePorts: options.nodePorts,
+    warn: serviceWarnings(() => registry),
     now,
   });
   const escalation: EscalationOptions = {
@@ -155,6 +157,16 @@ export function createServerComponents(
         resources
           .mustFind("apiextensions.k8s.io", "v1", "customresourcedefinitions")
           .watchCache.get(name)?.object as never,
+      pluralOf: ({ group, version, kind }) =>
+        [...resources.all()].find(
+          ({ info }) => info.kind === kind && info.group === group && info.version === version,
+        )?.info.plural,
+      async getPolicy(plural, name) {
+        const found = [...resources.all()].find(
+          ({ info }) => info.group === "admissionregistration.k8s.io" && info.plural === plural,
+        );
+        return (await found?.storage.get(found.watchCache, name))?.object;
+      },
       getNamespaceLabels: (namespace) =>
         resources.mustFind("", "v1", "namespaces").watchCache.get(namespace)?.object.metadata
           .labels,

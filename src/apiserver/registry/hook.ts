@@ -1,6 +1,8 @@
 // Hooks that allocate resources for a write, and the server components that strategies use.
+
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type { Kinds } from "../../api/gen/kinds.ts";
+import type { GroupVersionKind, KubeObject } from "../../api/object.ts";
 import type { EscalationOptions } from "../auth/escalation.ts";
 import type { ServiceAccountTokens } from "../auth/service-account-tokens.ts";
 import type { ApiObject } from "../model/object.ts";
@@ -46,6 +48,10 @@ export interface StrategyDependencies {
    */
   readonly minWatchSeconds: number;
   getCrd(name: string): Kinds["apiextensions.k8s.io/v1/CustomResourceDefinition"] | undefined;
+  /** The resource that serves a kind, if this server has one. */
+  pluralOf(kind: GroupVersionKind): string | undefined;
+  /** A consistent read of an admission policy. */
+  getPolicy(plural: string, name: string): Promise<KubeObject | undefined>;
   /** A namespace's labels, or undefined if it does not exist. */
   getNamespaceLabels(namespace: string): Readonly<Record<string, string>> | undefined;
 }

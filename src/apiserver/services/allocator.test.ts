@@ -43,5 +43,5 @@ test("ports come from the range, and those below it are rejected with upstream's
 });
 
 test("the static band is as wide as upstream's", () => {
-  expect([8, 16, 254, 4094, 65_534].map((n) => staticBandSize(n))).toEqual([0, 16, 16, 255, 256]);
+  expect([16, 32, 256, 4096, 65_536].map((n) => staticBandSize(n))).toEqual([0, 16, 16, 256, 256]);
 });

@@ -20,7 +20,7 @@ export class AllocationError extends Error {
  * between 16 and 256.
  */
 export function staticBandSize(size: number, min = 16, max = 256, divisor = 16): number {
-  return size < min ? 0 : Math.min(Math.max(min, Math.floor(size / divisor)), max);
+  return size <= min ? 0 : Math.min(Math.max(min, Math.floor(size / divisor)), max);
 }
 
 type Random = () => number;
@@ -63,7 +63,7 @@ export function pickFreeAddress(
   const size = Math.min(Number(addressCount(network)), MAX_ADDRESSES);
   const last = network.family === "IPv4" ? size - 1 : size;
   const text = (n: number) => formatAddress(nthAddress(network, n));
-  const found = pick(1, last, staticBandSize(size - 2), (n) => isTaken(text(n)), random);
+  const found = pick(1, last, staticBandSize(size), (n) => isTaken(text(n)), random);
   if (found === undefined) throw new AllocationError("range is full");
   return text(found);
 }

@@ -15,18 +15,17 @@ import { clusterIpLabel, isClusterIp } from "../../api/rules/ip-addresses.ts";
 import { clusterIPsOf } from "../../api/rules/services.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { type FieldError, internalError, invalid } from "../../api/status.ts";
-import { logger } from "../../platform/log.ts";
 import { randomUUID } from "../../platform/uuid.ts";
 import type { Resources } from "../registry/registry.ts";
 import type { Entry } from "../storage/entry.ts";
-import { TxnPartConflict } from "../storage/errors.ts";
 import { objectKey } from "../storage/keys.ts";
 import type { Storage } from "../storage/storage.ts";
 import { mergeTxnParts, type TxnPart } from "../storage/txn-part.ts";
 import type { WatchCache } from "../storage/watch-cache.ts";
 import { AllocationError, checkAddress, pickFreeAddress } from "./allocator.ts";
+import type { WarnAboutService } from "./warnings.ts";
 
-const log = logger("kube-apiserver");
+const DEFAULT_CIDR = "kubernetes";
 /**
  * Milliseconds before an IPAddress without a Service counts as leaked. Other servers may write the
  * Service later.
@@ -107,6 +106,7 @@ export interface ClusterIpOptions {
   resources: Resources;
   /** At most one CIDR per IP family, the primary first. */
   serviceCidrs: readonly Network[];
+  warn: WarnAboutService;
   now(): number;
 }
 
@@ -121,6 +121,9 @@ export class ClusterIps {
 
   get #addresses(): WatchCache {
     return this.#options.resources.mustFind("networking.k8s.io", "v1", "ipaddresses").watchCache;
+  }
+  get #serviceCidrs(): WatchCache {
+    return this.#options.resources.mustFind("networking.k8s.io", "v1", "servicecidrs").watchCache;
   }
   get #services(): WatchCache {
     return this.#options.resources.mustFind("", "v1", "services").watchCache;
@@ -200,28 +203,21 @@ export class ClusterIps {
     return writes;
   }
 
-  /** The usable CIDRs of a family: the default, and any added ServiceCIDRs. */
+  /**
+   * The usable CIDRs of a family: the default, and any added ServiceCIDRs. A default that is being
+   * deleted comes last, so that recreated Services leave it.
+   */
   #networks(family: string): Network[] {
     const defaults = this.#options.serviceCidrs.filter((n) => n.family === family);
-    const { watchCache } = this.#options.resources.mustFind(
-      "networking.k8s.io",
-      "v1",
-      "servicecidrs",
-    );
-    const added = watchCache
+    const added = this.#serviceCidrs
       .all()
-      .flatMap(({ object }) =>
-        isServing(object as networking.ServiceCIDR)
-          ? (object as networking.ServiceCIDR).spec!.cidrs!
-          : [],
-      )
-      .map(parseNetwork);
-    return [
-      ...defaults,
-      ...added.filter(
-        (n) => n.family === family && !defaults.some((o) => overlaps(o, n) && o.prefix <= n.prefix),
-      ),
-    ];
+      .map(({ object }) => object as networking.ServiceCIDR)
+      .flatMap((cidr) => (isServing(cidr) ? cidr.spec!.cidrs! : []))
+      .map(parseNetwork)
+      .filter((n) => n.family === family)
+      .filter((n) => !defaults.some((o) => overlaps(o, n) && o.prefix <= n.prefix));
+    const isLeaving = this.#serviceCidrs.get(DEFAULT_CIDR)?.object.metadata.deletionTimestamp;
+    return isLeaving ? [...added, ...defaults] : [...defaults, ...added];
   }
 
   /** Builds the allocation of the requested address, or of a free one. */
@@ -298,23 +294,59 @@ export class ClusterIps {
     } as KubeObject;
   }
 
-  /** Creates missing IPAddress objects, and deletes leaked ones. */
+  /**
+   * Calls back when the IPAddress of a Service is deleted or taken from it, since another Service
+   * could then get that address. Returns a function that unsubscribes.
+   */
+  onAddressLost(callback: () => void): () => void {
+    return this.#addresses.listen(({ type, entry, before }) => {
+      if (!before) return;
+      const { namespace, name = "" } = parentOf(before);
+      // The rest of the transaction, which may delete the Service too, is not yet in the cache.
+      queueMicrotask(() => {
+        const service = this.#services.get(objectKey(namespace, name))?.object as core.Service;
+        if (!service || !clusterIPsOf(service.spec).includes(before.key)) return;
+        if (type === "DELETED" || !isAllocatedTo(entry, service)) callback();
+      });
+    });
+  }
+
+  /** The Service of each address in use. Reports those that cannot be repaired. */
+  async #holders(): Promise<Map<string, Entry>> {
+    const { warn, serviceCidrs } = this.#options;
+    const networks = this.#serviceCidrs
+      .all()
+      .flatMap(({ object }) => (object as networking.ServiceCIDR).spec?.cidrs ?? [])
+      .map(parseNetwork)
+      .concat(serviceCidrs);
+    const holders = new Map<string, Entry>();
+    for (const service of this.#services.all())
+      for (const ip of clusterIPsOf((service.object as core.Service).spec)) {
+        const address = parseAddress(ip);
+        if (address && !networks.some((network) => contains(network, address))) {
+          const message = `${describe(ip)} is not within any configured Service CIDR; please recreate service`;
+          await warn(service.object, "ClusterIPOutOfRange", message);
+        }
+        const other = holders.get(ip);
+        const allocated = this.#addresses.get(ip);
+        const isOwner = !other || (allocated && isAllocatedTo(allocated, service.object));
+        if (isOwner) holders.set(ip, service);
+        if (!other) continue;
+        const message = `${describe(ip)} was assigned to multiple services; please recreate service`;
+        await warn((isOwner ? other : service).object, "ClusterIPAlreadyAllocated", message);
+      }
+    return holders;
+  }
+
+  /** Restores missing and changed IPAddress objects, and deletes leaked ones. */
   async repair(): Promise<void> {
     const { storage, now } = this.#options;
     const addresses = this.#addresses;
-    const holders = new Map<string, Entry>();
-    for (const service of this.#services.all())
-      for (const ip of clusterIPsOf((service.object as unknown as core.Service).spec)) {
-        const other = holders.get(ip);
-        if (other)
-          log.error("ClusterIP is assigned to multiple services; recreate one of them", undefined, {
-            ip,
-            services: [other.key, service.key],
-          });
-        else holders.set(ip, service);
-      }
-    for (const [ip, service] of holders)
-      if (!addresses.get(ip)) await this.#createIPAddress(service, ip);
+    const holders = await this.#holders();
+    for (const [ip, service] of holders) {
+      const address = addresses.get(ip);
+      if (!address || !isAllocatedTo(address, service.object)) await this.#restore(service, ip);
+    }
     for (const address of addresses.all()) {
       const isPastGrace =
         Date.parse(address.object.metadata.creationTimestamp ?? "") < now() - LEAK_GRACE_PERIOD;
@@ -326,23 +358,21 @@ export class ClusterIps {
   }
 
   /** The write is conditional on the Service's revision, since it may be deleted concurrently. */
-  async #createIPAddress(service: Entry, ip: string): Promise<void> {
-    const { storage } = this.#options;
-    const { compare } = storage.txnPart(this.#services, service.key, service.revision, undefined);
-    try {
-      await storage.create(
-        this.#addresses,
-        ip,
-        this.#addressObject(ip, service.object),
-        undefined,
-        { compare, ops: [] },
-      );
-    } catch (error) {
-      // The next repair retries.
-      if (!(error instanceof TxnPartConflict)) throw error;
-    }
+  async #restore(service: Entry, ip: string): Promise<void> {
+    const { storage, warn } = this.#options;
+    const { changed } = await storage.update(this.#addresses, ip, async (current) => {
+      const latest = await storage.get(this.#services, service.key);
+      const holds = latest && clusterIPsOf((latest.object as core.Service).spec).includes(ip);
+      if (!holds || (current && isAllocatedTo(current, latest.object))) return { keep: true };
+      const { compare } = storage.txnPart(this.#services, latest.key, latest.revision, undefined);
+      return { put: this.#addressObject(ip, latest.object), txnPart: { compare, ops: [] } };
+    });
+    const message = `${describe(ip)} is not allocated; repairing`;
+    if (changed) await warn(service.object, "ClusterIPNotAllocated", message);
   }
 }
+
+const describe = (ip: string): string => `Cluster IP [${parseAddress(ip)?.family}]: ${ip}`;
 
 const serviceKey = (service: KubeObject): string =>
   objectKey(service.metadata.namespace, service.metadata.name!);

@@ -86,15 +86,21 @@ export function allocateNodePorts(
   // Allocate requested ports first, so that random allocation cannot take them.
   for (const [i, port] of ports.entries())
     if (port) allocateRequested(`spec.ports[${i}].nodePort`, port);
-  if (needsHealthCheckNodePort(spec) && spec.healthCheckNodePort)
-    allocateRequested("spec.healthCheckNodePort", spec.healthCheckNodePort);
+  const { healthCheckNodePort: healthPort } = spec;
+  if (needsHealthCheckNodePort(spec) && healthPort) {
+    const field = "spec.healthCheckNodePort";
+    // kube-proxy answers health checks itself, so no traffic can share their port.
+    if (ports.includes(healthPort))
+      throw new PortUnavailableError(field, healthPort, "provided port is already allocated");
+    allocateRequested(field, healthPort);
+  }
   if (needsNodePorts(spec))
     for (const [i, p] of servicePorts.entries()) {
-      // TCP and UDP on the same port, as for DNS, share a node port.
+      // TCP and UDP on the same port, as for DNS, share a node port. As upstream, only in a new Service.
       const sharedPort = ports.find(
         (port, k) => k !== i && port !== undefined && sharesNumber(servicePorts[k]!, p),
       );
-      ports[i] ??= sharedPort ?? allocateFree();
+      ports[i] ??= (before ? undefined : sharedPort) ?? allocateFree();
     }
   return {
     ports,

@@ -105,6 +105,18 @@ test("a service gets addresses of a range that was added, unless that is not rea
   await expect(createWithIp("late", "10.200.0.9")).rejects.toThrow("not in the valid range");
 });
 
+test("the default range is used last while it is being deleted", async () => {
+  const admin = await apiServer(new MemoryStore(), "/leaving");
+  const cidrs = { group: "networking.k8s.io", version: "v1", resource: "servicecidrs" };
+  await admin.create(cidrs, { metadata: { name: "next" }, spec: { cidrs: ["10.200.0.0/24"] } });
+  const old = { ...cidrs, name: "kubernetes" };
+  const { metadata, spec } = await admin.get<networking.ServiceCIDR>(old);
+  await admin.update(old, { metadata: { ...metadata, finalizers: ["example.com/hold"] }, spec });
+  await admin.delete(old);
+  const created = await admin.create<core.Service>(services, service("s"));
+  expect(created.spec!.clusterIP).toStartWith("10.200.0.");
+});
+
 /**
  * Checks that every address and port has one Service, and that the allocations match the Services.
  */

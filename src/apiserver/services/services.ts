@@ -1,11 +1,15 @@
 // The write hook that allocates a Service's cluster IPs and node ports before the Service is
 // stored.
+
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
+import { timestamp } from "../../api/rules/time.ts";
 import { internalError, invalid } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { logger } from "../../platform/log.ts";
 import type { AllocationHook, Reservation } from "../registry/hook.ts";
+import { CoalescedTask } from "../storage/coalesced-task.ts";
+import { objectKey } from "../storage/keys.ts";
 import { AllocationError, type PortRange } from "./allocator.ts";
 import { type ClusterIpOptions, ClusterIps, throwInvalidField } from "./cluster-ips.ts";
 import { initIPFamilies } from "./ip-families.ts";
@@ -26,12 +30,19 @@ export interface ServiceAllocationOptions extends ClusterIpOptions {
   nodePorts: PortRange;
 }
 
+const logFailure = (error: unknown): void =>
+  log.error("Failed to repair ClusterIP and node port allocations", error);
+
 type Spec = core.ServiceSpec;
 
 export class ServiceAllocation implements AllocationHook<core.Service> {
   readonly #options: ServiceAllocationOptions;
   readonly #addresses: ClusterIps;
   readonly #ports: NodePorts;
+  readonly #addressRepairs = new CoalescedTask(async () => {
+    if (this.#seesAllServices) await this.#addresses.repair();
+  });
+  #unsubscribe: (() => void) | undefined;
   #timer: ReturnType<typeof setInterval> | undefined;
 
   constructor(options: ServiceAllocationOptions) {
@@ -47,23 +58,43 @@ export class ServiceAllocation implements AllocationHook<core.Service> {
   /** Repairs the allocations now and periodically. */
   async start(): Promise<void> {
     await this.repair();
-    this.#timer = setInterval(() => {
-      this.repair().catch((error: unknown) =>
-        log.error("Failed to repair ClusterIP and node port allocations", error),
-      );
-    }, REPAIR_INTERVAL);
+    this.#unsubscribe = this.#addresses.onAddressLost(
+      () => void this.#addressRepairs.call().catch(logFailure),
+    );
+    this.#timer = setInterval(() => void this.repair().catch(logFailure), REPAIR_INTERVAL);
     this.#timer.unref?.();
   }
 
   stop(): void {
+    this.#unsubscribe?.();
     clearInterval(this.#timer);
   }
 
   async repair(): Promise<void> {
-    // The address and ports of a Service that cannot be decrypted would look leaked.
-    if (this.#options.resources.mustFind("", "v1", "services").watchCache.undecrypted.size > 0)
-      return;
-    await Promise.all([this.#addresses.repair(), this.#ports.repair()]);
+    if (!this.#seesAllServices) return;
+    await Promise.all([this.#addressRepairs.call(), this.#ports.repair()]);
+    await this.#reportPorts();
+  }
+
+  /** The address and ports of a Service that cannot be decrypted would look leaked. */
+  get #seesAllServices(): boolean {
+    return this.#options.resources.mustFind("", "v1", "services").watchCache.undecrypted.size === 0;
+  }
+
+  /** Reports the node ports that cannot be repaired. */
+  async #reportPorts(): Promise<void> {
+    const { resources, nodePorts: range, warn } = this.#options;
+    const used = new Set<number>();
+    for (const { object } of resources.mustFind("", "v1", "services").watchCache.all())
+      for (const port of nodePortsOf((object as core.Service).spec)) {
+        const report = (reason: string, problem: string): Promise<void> =>
+          warn(object, reason, `Port ${port} ${problem}; please recreate service`);
+        if (used.has(port))
+          await report("PortAlreadyAllocated", "was assigned to multiple services");
+        else if (port < range.from || port > range.to)
+          await report("PortOutOfRange", `is not within the port range ${range.from}-${range.to}`);
+        used.add(port);
+      }
   }
 
   prepare(
@@ -91,8 +122,30 @@ export class ServiceAllocation implements AllocationHook<core.Service> {
     const txnPart = await this.#addresses.release(service);
     return {
       txnPart,
-      settle: async (stored) => (stored ? this.#release(nodePortsOf(service.spec)) : undefined),
+      settle: async (stored) => {
+        if (!stored) return;
+        await Promise.all([
+          this.#release(nodePortsOf(service.spec)),
+          this.#deleteEndpoints(service),
+        ]);
+      },
     };
+  }
+
+  /** As upstream, they go with the Service even if no controller runs. A failure is only logged. */
+  async #deleteEndpoints({ metadata: { namespace, name } }: core.Service): Promise<void> {
+    const { resources, now } = this.#options;
+    const { storage, watchCache } = resources.mustFind("", "v1", "endpoints");
+    const deleted = storage.update(watchCache, objectKey(namespace, name!), (current) => {
+      if (!current || current.object.metadata.deletionTimestamp) return { keep: true };
+      const { resourceVersion: _, ...metadata } = current.object.metadata;
+      if (!metadata.finalizers?.length) return { delete: true };
+      const marks = { deletionTimestamp: timestamp(now()), deletionGracePeriodSeconds: 0 };
+      return { put: { ...current.object, metadata: { ...metadata, ...marks } } };
+    });
+    await deleted.catch((error: unknown) =>
+      log.error("Failed to delete the Endpoints of a Service", error, { namespace, name }),
+    );
   }
 
   async #reserve(service: core.Service, before: Spec | undefined): Promise<Reservation> {
