@@ -156,8 +156,11 @@ export const timeout = (why: string, seconds = 0) =>
 
 const reasons: Readonly<Record<number, string>> = {
   400: "BadRequest",
+  401: "Unauthorized",
   403: "Forbidden",
   404: "NotFound",
+  429: "TooManyRequests",
+  503: "ServiceUnavailable",
 };
 
 /** Wraps a plain-text error of a kubelet or a runtime in a Status, without gRPC's prefix. */

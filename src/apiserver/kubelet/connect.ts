@@ -3,31 +3,28 @@
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
-import type * as discovery from "../../api/gen/discovery/v1.ts";
-import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
 import { lacksKubelet } from "../../api/rules/simulated.ts";
 import {
   badRequest,
   internalError,
   methodNotAllowed,
-  notFound,
   StatusError,
   serviceUnavailable,
 } from "../../api/status.ts";
 import type { Target } from "../../client/transport.ts";
 import { Buffer } from "../../platform/buffer.ts";
-import { urlPort } from "../../platform/url-port.ts";
 import { fieldValue, withoutFields } from "../../rpc/model/fields.ts";
 import type { RelayRequest, RelayResponse } from "../../rpc/proxy/relay.ts";
 import { forwardedHeaders, type HeaderList } from "../aggregation/headers.ts";
 import { forwardRequest, forwardUpgrade, replyOf } from "../aggregation/relay.ts";
 import type { Incoming } from "../http/incoming.ts";
 import type { ResourcePath } from "../http/path.ts";
-import { type Payload, pipeBody, Reply, UpgradeReply } from "../http/reply.ts";
+import { pipeBody, Reply, UpgradeReply } from "../http/reply.ts";
 import type { RequestContext } from "../model/request.ts";
 import { runAdmission } from "../registry/admit.ts";
 import { simulatedLog } from "../simulated/logs.ts";
 import type { Api } from "../verbs/api.ts";
+import { getCoreObject, ProxyBackends } from "./backends.ts";
 import type { KubeletClient } from "./client.ts";
 import { withContentType } from "./content-type.ts";
 import { type LinkRewriteContext, rewriteHtmlLinks, rewriteLink } from "./links.ts";
@@ -35,11 +32,10 @@ import {
   connectOptions,
   containerOf,
   type KubeletLocation,
-  kubeletOrigin,
   logQuery,
   podLocation,
 } from "./location.ts";
-import { isGlobalUnicast, originOf, proxyTarget } from "./proxy-target.ts";
+import { isGlobalUnicast } from "./proxy-target.ts";
 
 const streams = ["exec", "attach", "portforward"] as const;
 type Stream = (typeof streams)[number];
@@ -149,8 +145,6 @@ const queryOf = (options: object): URLSearchParams =>
     Object.entries(options).flatMap(([name, value]) => [value].flat().map((v) => [name, `${v}`])),
   );
 
-type Backend = Pick<KubeletLocation, "origin" | "node">;
-
 export interface ConnectRequest {
   readonly incoming: Incoming;
   readonly context: RequestContext;
@@ -161,7 +155,7 @@ export interface ConnectRequest {
 export class ConnectHandler {
   readonly #api: Api;
   readonly #kubelets: KubeletClient;
-  readonly #isProxyableIp: (ip: string) => boolean;
+  readonly #backends: ProxyBackends;
 
   /** @param isProxyableIp whether the proxy may connect to a pod IP */
   constructor(
@@ -171,7 +165,7 @@ export class ConnectHandler {
   ) {
     this.#api = api;
     this.#kubelets = kubelets;
-    this.#isProxyableIp = isProxyableIp;
+    this.#backends = new ProxyBackends(api.registry, isProxyableIp);
   }
 
   /** Whether the target is a connect subresource. */
@@ -197,22 +191,22 @@ export class ConnectHandler {
       await this.#pod(target);
       throw badRequest("Upgrade request required");
     }
-    const [pod, node] = [await this.#pod(target), await this.#nodeOf(target)];
+    const options = logQuery(query, target.name!);
+    const pod = await this.#pod(target);
+    const container = containerOf(pod, query.get("container"));
+    const node = await this.#nodeOf(pod);
     const headers = { "content-type": "text/plain", "cache-control": "no-cache, private" };
-    if (node && lacksKubelet(node))
-      return new Reply(200, headers, this.#simulatedLog(target, pod, query));
+    if (node && lacksKubelet(node)) {
+      const now = this.#api.registry.now();
+      const log = simulatedLog(pod, container, options, now, () => this.#pod(target));
+      return new Reply(200, headers, log);
+    }
     const location = podLocation("log", pod, node, query, this.#api.registry.resources.settings);
     if (!location) return new Reply(204, { "cache-control": headers["cache-control"] });
     const response = await this.#kubelets.get(location, incoming.signal);
     const { body } = response;
     if (!body) return new Reply(200, headers, "");
     return new Reply(200, headers, (sink) => pipeBody(body, sink));
-  }
-
-  #simulatedLog(target: Target, pod: core.Pod, query: URLSearchParams): Payload {
-    const options = logQuery(query, target.name!);
-    const container = containerOf(pod, query.get("container"));
-    return simulatedLog(pod, container, options, this.#api.registry.now(), () => this.#pod(target));
   }
 
   /**
@@ -242,7 +236,7 @@ export class ConnectHandler {
     const location = podLocation(
       kind,
       pod,
-      await this.#nodeOf(target),
+      await this.#nodeOf(pod),
       query,
       this.#api.registry.resources.settings,
     );
@@ -254,11 +248,12 @@ export class ConnectHandler {
     const { incoming, target } = request;
     await this.#admit(request, { path: target.proxyPath ?? "" });
     const to = await this.#destination(request);
+    const authority = incoming.header("host") ?? incoming.header(":authority") ?? to.authority;
     // The backend must see the method that was authorized.
     const { method } = incoming;
     if (method !== "GET" && method !== "POST")
       throw badRequest("an upgrade needs the method GET or POST");
-    return forwardUpgrade(incoming, { ...to, method });
+    return forwardUpgrade(incoming, { ...to, authority, method });
   }
 
   /**
@@ -304,42 +299,13 @@ export class ConnectHandler {
     return admitted;
   }
 
-  async #isPodAddress(
-    { ip, targetRef }: core.EndpointAddress,
-    namespace: string,
-  ): Promise<boolean> {
-    if (
-      targetRef?.kind !== "Pod" ||
-      targetRef.namespace !== namespace ||
-      !targetRef.name ||
-      !this.#isProxyableIp(ip)
-    )
-      return false;
-    const pod = (await this.#find("pods", namespace, targetRef.name).catch(() => undefined)) as
-      | core.Pod
-      | undefined;
-    return pod?.status?.podIPs?.some((p) => p.ip === ip) === true;
+  #pod({ namespace, name }: Target): Promise<core.Pod> {
+    return getCoreObject(this.#api.registry, "pods", namespace, name!);
   }
 
-  async #pod(target: Target): Promise<core.Pod> {
-    return (await this.#find("pods", target.namespace, target.name!)) as core.Pod;
-  }
-
-  async #kubeletOrigin(name: string): Promise<string> {
-    const node = (await this.#find("nodes", undefined, name)) as core.Node;
-    return kubeletOrigin(node, this.#api.registry.resources.settings);
-  }
-
-  async #nodeOf(target: Target): Promise<core.Node | undefined> {
-    const { nodeName } = (await this.#pod(target)).spec;
-    return nodeName ? ((await this.#find("nodes", undefined, nodeName)) as core.Node) : undefined;
-  }
-
-  async #find(plural: string, namespace: string | undefined, name: string) {
-    const { storage, watchCache } = this.#api.registry.resources.mustFind("", "v1", plural);
-    const found = await storage.get(watchCache, namespace ? `${namespace}/${name}` : name);
-    if (!found) throw notFound({ resource: plural }, name);
-    return found.object;
+  async #nodeOf({ spec: { nodeName } }: core.Pod): Promise<core.Node | undefined> {
+    if (!nodeName) return undefined;
+    return getCoreObject<core.Node>(this.#api.registry, "nodes", undefined, nodeName);
   }
 
   async #proxy(request: ConnectRequest): Promise<Response> {
@@ -350,11 +316,17 @@ export class ConnectHandler {
     if (!target.proxyPath && !rawPath.endsWith("/") && ["GET", "HEAD"].includes(incoming.method))
       return new Reply(301, { location: `${rawPath}/${query}` });
     const prefix = rawPath.slice(0, rawPath.length - (target.proxyPath ?? "/").length);
-    const hosts = [incoming.header("host") ?? incoming.header(":authority") ?? "", to.authority];
+    // As upstream, the backend sees the client's Host, from which it builds its own URLs.
+    const host = incoming.header("host") ?? incoming.header(":authority") ?? to.authority;
+    const page = { prefix, hosts: [host, to.authority] };
     try {
       return replyOf(
         await withContentType(
-          rewriteResponse(await forwardRequest(incoming, to), { prefix, hosts }, incoming.method),
+          rewriteResponse(
+            await forwardRequest(incoming, { ...to, authority: host }),
+            page,
+            incoming.method,
+          ),
         ),
       );
     } catch (error) {
@@ -372,12 +344,12 @@ export class ConnectHandler {
     target,
   }: ConnectRequest): Promise<Omit<RelayRequest, "method"> & { authority: string }> {
     const path = `${target.proxyPath ?? "/"}${splitTarget(incoming).query}`;
-    const kubelet = target.resource === "nodes" ? await this.#kubeletOf(target.name!) : undefined;
-    const backend = kubelet ?? (await this.#originOf(target));
-    const { url, tls } = kubelet
-      ? await this.#kubelets.connectionInfo({ ...kubelet, path })
+    const backend = await this.#backends.resolve(target);
+    const { tunnels } = this.#api.registry.resources;
+    const { url, tls } = backend.isKubelet
+      ? await this.#kubelets.connectionInfo({ ...backend, path })
       : {
-          url: (await this.#routeThroughTunnel(backend)) + path,
+          url: (await tunnels.route(backend.node, backend.origin)) + path,
           tls: { insecureSkipVerify: true },
         };
     const { origin, pathname, search } = new URL(url);
@@ -388,96 +360,5 @@ export class ConnectHandler {
       path: pathname + search,
       headers: proxiedHeaders(incoming),
     };
-  }
-
-  #routeThroughTunnel({ node, origin }: Backend): Promise<string> {
-    return this.#api.registry.resources.tunnels.route(node, origin);
-  }
-
-  /**
-   * The address of a node's kubelet, or undefined if the request names another port of the node.
-   */
-  async #kubeletOf(text: string): Promise<Backend | undefined> {
-    const { name, port } = proxyTarget(text);
-    const origin = await this.#kubeletOrigin(name);
-    return !port || port === String(urlPort(origin)) ? { origin, node: name } : undefined;
-  }
-
-  /** The origin of a pod, or of a ready pod behind a Service, such as "http://10.0.0.5:8080". */
-  async #originOf(target: Target): Promise<Backend> {
-    const { scheme, name, port } = proxyTarget(target.name!);
-    if (target.resource === "nodes") {
-      const { hostname } = new URL(await this.#kubeletOrigin(name));
-      const ip = hostname.replace(/^\[|\]$/g, "");
-      if (!/^\d{1,5}$/.test(port) || !this.#isProxyableIp(ip))
-        throw badRequest("address not allowed");
-      return { origin: originOf(scheme, ip, port), node: name };
-    }
-    if (target.resource === "pods") {
-      // A non-numeric port could inject another host.
-      if (!/^\d{0,5}$/.test(port))
-        throw badRequest(`invalid pod request ${JSON.stringify(target.name)}`);
-      const pod = (await this.#find("pods", target.namespace, name)) as core.Pod;
-      const ip = pod.status?.podIP ?? "";
-      if (!this.#isProxyableIp(ip)) throw badRequest("address not allowed");
-      const first = pod.spec.containers.flatMap((c) => c.ports ?? [])[0]?.containerPort ?? 80;
-      return { origin: originOf(scheme, ip, port || String(first)), node: pod.spec.nodeName };
-    }
-    const service = (await this.#find("services", target.namespace, name)) as core.Service;
-    const ports = service.spec.ports ?? [];
-    const servicePort = port
-      ? ports.find((p) => p.name === port || String(p.port) === port)
-      : ports.length === 1
-        ? ports[0]
-        : ports.find((p) => !p.name);
-    if (!servicePort)
-      throw serviceUnavailable(
-        `no service port ${JSON.stringify(port)} found for service ${JSON.stringify(name)}`,
-      );
-    for (const subset of await this.#subsetsOf(service)) {
-      const to = subset.ports?.find((p) => (p.name ?? "") === (servicePort.name ?? ""));
-      if (!to) continue;
-      // Users can put any address in an endpoint, so proxy only to addresses that belong to a pod
-      // in this namespace.
-      const pods = await Promise.all(
-        (subset.addresses ?? []).map((a) => this.#isPodAddress(a, target.namespace!)),
-      );
-      const usable = (subset.addresses ?? []).filter((_, i) => pods[i]);
-      const chosen = usable[Math.floor(Math.random() * usable.length)];
-      if (chosen)
-        return { origin: originOf(scheme, chosen.ip, String(to.port)), node: chosen.nodeName };
-    }
-    throw serviceUnavailable(`no endpoints available for service ${JSON.stringify(name)}`);
-  }
-
-  /**
-   * The ready addresses of a Service. From 1.37 on they come from its EndpointSlices, those of its
-   * primary IP family first.
-   */
-  async #subsetsOf({
-    metadata: { namespace = "", name = "" },
-    spec,
-  }: core.Service): Promise<readonly core.EndpointSubset[]> {
-    const { gates, resources } = this.#api.registry;
-    if (!gates.has("ServiceProxyEndpointSlices"))
-      return ((await this.#find("endpoints", namespace, name)) as core.Endpoints).subsets ?? [];
-    const rank = ({ addressType }: discovery.EndpointSlice) =>
-      addressType === spec.ipFamilies?.[0] ? 0 : 1;
-    return resources
-      .mustFind("discovery.k8s.io", "v1", "endpointslices")
-      .watchCache.inNamespace(namespace)
-      .map(({ object }) => object as discovery.EndpointSlice)
-      .filter((slice) => serviceKeyOf(slice) === `${namespace}/${name}`)
-      .sort((a, b) => rank(a) - rank(b))
-      .map(({ ports, endpoints }) => ({
-        ports: (ports ?? []).flatMap(({ name, port }) => (port ? [{ name, port }] : [])),
-        addresses: (endpoints ?? [])
-          .filter(({ conditions }) => conditions?.ready !== false)
-          .map(({ addresses, nodeName, targetRef }) => ({
-            ip: addresses[0]!,
-            nodeName,
-            targetRef,
-          })),
-      }));
   }
 }

@@ -1,18 +1,22 @@
 import { contains, parseAddress, parseNetwork, unmapIPv4 } from "../../api/rules/ip.ts";
 
+export interface ProxyTarget {
+  readonly scheme: "http" | "https";
+  readonly name: string;
+  /** A number, a name, or empty. */
+  readonly port: string;
+}
+
 /**
  * Parses the name in a proxy path: "web", "web:8080", "https:web:https" (apimachinery's
- * SplitSchemeNamePort).
+ * SplitSchemeNamePort). Undefined if it is malformed.
  */
-export function proxyTarget(text: string): {
-  scheme: "http" | "https";
-  name: string;
-  port: string;
-} {
+export function proxyTarget(text: string): ProxyTarget | undefined {
   const parts = text.split(":");
-  if (parts.length === 3 && (parts[0] === "http" || parts[0] === "https" || parts[0] === ""))
-    return { scheme: parts[0] || "http", name: parts[1]!, port: parts[2]! };
-  return { scheme: "http", name: parts[0]!, port: parts[1] ?? "" };
+  const scheme = (parts.length === 3 && parts.shift()) || "http";
+  const [name, port = ""] = parts;
+  if (!name || parts.length > 2 || (scheme !== "http" && scheme !== "https")) return undefined;
+  return { scheme, name, port };
 }
 
 /** "http://10.0.0.5:8080" */
