@@ -1,5 +1,7 @@
 // Evictions and PodDisruptionBudgets.
+
 import { expect, test } from "bun:test";
+import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer } from "../../testing/api-server.ts";
 
 test("a denied eviction has a reason, and Retry-After only if retrying helps", async () => {
@@ -130,4 +132,40 @@ test("an evicted pod gets the DisruptionTarget condition", async () => {
       ],
     },
   });
+});
+
+test("a pod that becomes ready during its eviction is protected by its budget", async () => {
+  const store = new MemoryStore();
+  await using s = await startApiServer({ store });
+  const pods = "/api/v1/namespaces/default/pods";
+  await s.call("POST", "/api/v1/namespaces/default/serviceaccounts", {
+    metadata: { name: "default" },
+  });
+  await s.call("POST", pods, {
+    metadata: { name: "p" },
+    spec: { nodeName: "n", containers: [{ name: "c", image: "c" }] },
+  });
+  const setReady = (status: string) =>
+    s.call(
+      "PATCH",
+      `${pods}/p/status`,
+      { status: { phase: "Running", conditions: [{ type: "Ready", status }] } },
+      "application/merge-patch+json",
+    );
+  await setReady("False");
+  await s.call("POST", "/apis/policy/v1/namespaces/default/poddisruptionbudgets", {
+    metadata: { name: "one" },
+    spec: { minAvailable: 1, selector: {}, unhealthyPodEvictionPolicy: "AlwaysAllow" },
+  });
+  const txn = store.txn.bind(store);
+  store.txn = async (compare, success, failure) => {
+    if (success.some(({ key }) => Buffer.from(key).toString().endsWith("/pods/default/p"))) {
+      store.txn = txn;
+      await setReady("True");
+    }
+    return txn(compare, success, failure);
+  };
+  const { code } = await s.call("POST", `${pods}/p/eviction`, { metadata: { name: "p" } });
+  expect(code).toBe(429);
+  expect((await s.call("GET", `${pods}/p`)).body.metadata.deletionTimestamp).toBeUndefined();
 });

@@ -17,16 +17,16 @@ import {
   badRequest,
   ClientMistakeError,
   forbidden,
-  internalError,
   invalid,
   type StatusError,
   tooManyRequests,
+  unknownError,
 } from "../../api/status.ts";
 import type { RequestContext } from "../model/request.ts";
 import { checkDeleteOptions, type DeleteOptions, remove } from "../registry/delete.ts";
 import { mutableCopy } from "../registry/patch.ts";
 import { checkPreconditions } from "../registry/preconditions.ts";
-import { get } from "../registry/read.ts";
+import { get, list } from "../registry/read.ts";
 import type { Registry, Resource, Subresource } from "../registry/registry.ts";
 import { update } from "../registry/write.ts";
 import { successMeta, successStatus } from "./success.ts";
@@ -35,10 +35,14 @@ const info = kindOf({ group: "policy", version: "v1", kind: "Eviction" })!;
 /** The maximum number of entries in a budget's disruptedPods. */
 const MAX_DISRUPTED = 2000;
 
-function budgetsOf(registry: Registry, pod: core.Pod): policy.PodDisruptionBudget[] {
-  const { watchCache } = registry.resources.mustFind("policy", "v1", "poddisruptionbudgets");
-  return watchCache
-    .inNamespace(pod.metadata.namespace ?? "")
+/** The pod became ready or was replaced after its budget had been consulted. */
+class PodChanged extends Error {}
+
+/** A consistent read, because another API server may have just stored a budget. */
+async function budgetsOf(registry: Registry, pod: core.Pod): Promise<policy.PodDisruptionBudget[]> {
+  const budgets = registry.resources.mustFind("policy", "v1", "poddisruptionbudgets");
+  const { entries } = await list(budgets, pod.metadata.namespace, {});
+  return entries
     .map((e) => e.object as policy.PodDisruptionBudget)
     .filter((b) => labelSelectorAsSelector(b.spec?.selector).matches(pod.metadata.labels));
 }
@@ -85,7 +89,7 @@ async function checkAndDecrement(
   const resource = registry.resources.mustFind("policy", "v1", "poddisruptionbudgets");
   const { name = "", namespace } = budget.metadata;
   const invalidBudget = (why: string, cause = why): StatusError => {
-    const error = forbidden({ group: "policy", resource: resource.info.plural }, name, why);
+    const error = forbidden({ group: "policy", resource: resource.info.singular }, name, why);
     const message = `The disruption budget ${name} does not allow evicting pods currently: ${cause}`;
     if (registry.gates.has("EvictionBudgetCause"))
       error.status.details = {
@@ -136,6 +140,7 @@ async function checkAndDecrement(
 /**
  * Adds the DisruptionTarget condition for Job failure policies. Returns the delete options with the
  * new resourceVersion.
+ * @throws {PodChanged} unless the decision to evict `stillHolds` for the stored pod
  */
 async function addDisruptionCondition(
   registry: Registry,
@@ -143,6 +148,7 @@ async function addDisruptionCondition(
   context: RequestContext,
   target: { namespace?: string; name: string },
   options: DeleteOptions,
+  stillHolds: (pod: core.Pod) => boolean,
 ): Promise<DeleteOptions> {
   const { preconditions } = options;
   // Go encodes an unset time as null.
@@ -156,6 +162,7 @@ async function addDisruptionCondition(
   };
   const append = (current: core.Pod) => {
     checkPreconditions("delete", { ...target, resource, context }, preconditions, current.metadata);
+    if (!stillHolds(current)) throw new PodChanged();
     const next = mutableCopy(current);
     next.status = {
       ...next.status,
@@ -176,11 +183,34 @@ async function addDisruptionCondition(
       skipManagedFields: true,
     },
   );
-  if (preconditions?.resourceVersion === undefined) return options;
-  return {
-    ...options,
-    preconditions: { ...preconditions, resourceVersion: entry.object.metadata.resourceVersion },
-  };
+  const { uid, resourceVersion } = entry.object.metadata;
+  const hasVersion = preconditions?.resourceVersion !== undefined;
+  return { ...options, preconditions: { uid, ...(hasVersion && { resourceVersion }) } };
+}
+
+/**
+ * Charges the pod's budget, or throws if that allows no eviction. Returns whether the decision also
+ * holds for a later state of the pod.
+ */
+async function consultBudget(
+  registry: Registry,
+  context: RequestContext,
+  pod: core.Pod,
+): Promise<(later: core.Pod) => boolean> {
+  const isSame = ({ metadata }: core.Pod): boolean => metadata.uid === pod.metadata.uid;
+  if (canIgnoreBudget(pod)) return (later) => isSame(later) && canIgnoreBudget(later);
+  const [budget, another] = await budgetsOf(registry, pod);
+  if (another)
+    throw unknownError(
+      "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.",
+    );
+  if (!budget) return isSame;
+  const { currentHealthy = 0, desiredHealthy = 0 } = budget.status ?? {};
+  const healthy = desiredHealthy > 0 && currentHealthy >= desiredHealthy;
+  if (!isReady(pod) && (budget.spec?.unhealthyPodEvictionPolicy === "AlwaysAllow" || healthy))
+    return (later) => isSame(later) && !isReady(later);
+  await checkAndDecrement(registry, context, budget, pod.metadata.name!);
+  return isSame;
 }
 
 export const eviction: Subresource<policy.Eviction> = {
@@ -205,37 +235,21 @@ export const eviction: Subresource<policy.Eviction> = {
         `Non-matching dry-run options in request and content: [All] and [${options.dryRun.join(" ")}]`,
         ["deleteOptions.dryRun"],
       );
-    const pod = (await get(resource, target.namespace, target.name)).object as core.Pod;
     checkDeleteOptions(options);
-    const evictionContext = {
-      ...context,
-      dryRun: context.dryRun || (options.dryRun?.length ?? 0) > 0,
-    };
-    if (!canIgnoreBudget(pod)) {
-      const budgets = budgetsOf(registry, pod);
-      if (budgets.length > 1)
-        throw internalError(
-          "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.",
-        );
-      const [budget] = budgets;
-      const { currentHealthy = 0, desiredHealthy = 0 } = budget?.status ?? {};
-      const healthy = desiredHealthy > 0 && currentHealthy >= desiredHealthy;
-      const skipsBudget =
-        !isReady(pod) && (budget?.spec?.unhealthyPodEvictionPolicy === "AlwaysAllow" || healthy);
-      if (budget && !skipsBudget)
-        await checkAndDecrement(registry, evictionContext, budget, target.name);
+    const inner = { ...context, dryRun: context.dryRun || (options.dryRun?.length ?? 0) > 0 };
+    const { namespace } = target;
+    for (;;) {
+      const pod = (await get(resource, namespace, target.name)).object as core.Pod;
+      const stillHolds = await consultBudget(registry, inner, pod);
+      try {
+        const guarded = inner.dryRun
+          ? options
+          : await addDisruptionCondition(registry, resource, inner, target, options, stillHolds);
+        const { entry } = await remove(registry, resource, inner, namespace, target.name, guarded);
+        return successStatus(201, undefined, successMeta(entry, registry.gates));
+      } catch (error) {
+        if (!(error instanceof PodChanged)) throw error;
+      }
     }
-    const deleteOptions = evictionContext.dryRun
-      ? options
-      : await addDisruptionCondition(registry, resource, evictionContext, target, options);
-    const { entry } = await remove(
-      registry,
-      resource,
-      evictionContext,
-      target.namespace,
-      target.name,
-      deleteOptions,
-    );
-    return successStatus(201, undefined, successMeta(entry, registry.gates));
   },
 };

@@ -29,6 +29,7 @@ async function resolveBoundObject(
   const [version, group = ""] = apiVersion.split("/").reverse();
   if (!plural || group)
     throw badRequest(`cannot bind token to object of type ${group}/${version}, Kind=${kind}`);
+  if (!name) throw badRequest("Name parameter required.");
   const resource = registry.resources.mustFind("", "v1", plural);
   const { object } = await get(resource, kind === "Node" ? undefined : namespace, name);
   const uid = object.metadata.uid ?? "";
