@@ -201,11 +201,25 @@ export function reconcileFlowControlObject(
   live: FlowControlObject,
   wanted: FlowControlObject,
 ): FlowControlObject | undefined {
-  const { name, annotations } = live.metadata;
-  if (!mandatoryFlowSchemas.has(name!) && annotations?.[AUTOUPDATE] !== "true") return undefined;
+  const { name, annotations, generation } = live.metadata;
+  const stated = parseBool(annotations?.[AUTOUPDATE]);
+  // Without the annotation, only an object that nobody has edited is maintained.
+  const isMaintained = mandatoryFlowSchemas.has(name!) || (stated ?? generation === 1);
   // Administrators may configure the exempt level's shares.
   const exemptConfig =
     "exempt" in live.spec && live.spec.exempt ? { exempt: live.spec.exempt } : {};
-  const spec = { ...wanted.spec, ...exemptConfig };
-  return deepEqual(spec, live.spec) ? undefined : ({ ...live, spec } as FlowControlObject);
+  const spec = isMaintained ? { ...wanted.spec, ...exemptConfig } : live.spec;
+  if (stated === isMaintained && deepEqual(spec, live.spec)) return undefined;
+  const marked = { ...annotations, [AUTOUPDATE]: String(isMaintained) };
+  return {
+    ...live,
+    metadata: { ...live.metadata, annotations: marked },
+    spec,
+  } as FlowControlObject;
+}
+
+/** Go's strconv.ParseBool, with undefined for an error. */
+function parseBool(text = ""): boolean | undefined {
+  if (/^(1|t|T|true|True|TRUE)$/.test(text)) return true;
+  return /^(0|f|F|false|False|FALSE)$/.test(text) ? false : undefined;
 }
