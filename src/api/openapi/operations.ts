@@ -312,7 +312,8 @@ const remove = (info: Kind): Operation => ({
   description: `delete a ${info.kind}`,
   parameters: deleteParameters,
   body: deleteOptionsSchema,
-  response: info.returnDeletedObject ? info.schema : statusSchema,
+  // Upstream declares a Status for a Namespace, although it returns the object.
+  response: info.returnDeletedObject && info.kind !== "Namespace" ? info.schema : statusSchema,
   successCodes: [200, 202],
 });
 

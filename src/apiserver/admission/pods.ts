@@ -115,11 +115,7 @@ export const priority: AdmissionPluginFactory = (source) => ({
     const { name = "" } = metadata;
     const refuse = (why: string) =>
       forbidden({ group: kind.group, resource: kind.plural }, name, why);
-    if (operation === "delete") {
-      if (name.startsWith("system-"))
-        throw refuse("this is a system priority class and cannot be deleted");
-      return;
-    }
+    if (operation === "delete") return;
     const other = globalDefault && defaultClass(source)?.metadata.name;
     if (other && (operation === "create" || other !== name))
       throw refuse(

@@ -44,6 +44,7 @@ import { resourceClaimV1beta2 as resourceResourceClaimV1beta2 } from "../kinds/r
 import { resourceClaimTemplateV1beta2 as resourceResourceClaimTemplateV1beta2 } from "../kinds/resource/resource-claim-template-v1beta2.ts";
 import { deviceClassV1beta2 as resourceDeviceClassV1beta2 } from "../kinds/resource/device-class-v1beta2.ts";
 import { deviceTaintRuleV1beta2 as resourceDeviceTaintRuleV1beta2 } from "../kinds/resource/device-taint-rule-v1beta2.ts";
+import { priorityClass as schedulingPriorityClass } from "../kinds/scheduling/priority-class.ts";
 import { csiNode as storageCsiNode } from "../kinds/storage/csi-node.ts";
 
 export const strategies: { readonly [K in keyof Kinds]?: Strategy<Kinds[K]> } = {
@@ -90,5 +91,6 @@ export const strategies: { readonly [K in keyof Kinds]?: Strategy<Kinds[K]> } = 
   "resource.k8s.io/v1beta2/ResourceClaimTemplate": resourceResourceClaimTemplateV1beta2,
   "resource.k8s.io/v1beta2/DeviceClass": resourceDeviceClassV1beta2,
   "resource.k8s.io/v1beta2/DeviceTaintRule": resourceDeviceTaintRuleV1beta2,
+  "scheduling.k8s.io/v1/PriorityClass": schedulingPriorityClass,
   "storage.k8s.io/v1/CSINode": storageCsiNode,
 };

@@ -247,13 +247,13 @@ export const deleteResource: VerbHandler = async (api, request, { context, form 
 
 export const deleteCollection: VerbHandler = async (api, request, { context, form, selection }) => {
   const { target } = request;
-  const { entries, resourceVersion } = await api.deleteCollection(
+  const deleted = await api.deleteCollection(
     context,
     target,
     () => readDeleteOptions(request),
     selection,
   );
-  return respondWithList(request, api.listKind(target), { entries, resourceVersion }, form);
+  return respondWithList(request, api.listKind(target), deleted, form);
 };
 
 type Named = ResourcePath & { name: string };

@@ -55,6 +55,7 @@ async function start(
     slicer,
     resources: {},
     gates: defaultGates,
+    resources: {},
     now: () => NOW,
   } as unknown as Registry;
   const put = (name: string, more: metaV1.ObjectMeta = {}) => {

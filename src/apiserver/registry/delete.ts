@@ -14,7 +14,7 @@ import { mayHaveBeenApplied } from "../storage/errors.ts";
 import { objectKey } from "../storage/keys.ts";
 import type { UpdateAction } from "../storage/storage.ts";
 import { checkPreconditions, type Preconditions } from "./preconditions.ts";
-import { groupResourceOf, list } from "./read.ts";
+import { groupResourceOf, type ListResult, list } from "./read.ts";
 import {
   type AdmissionRequest,
   allocationHookOf,
@@ -220,6 +220,7 @@ export async function remove(
     attempt = new WriteAttempt();
     if (!current) throw notFound(groupResourceOf(resource), name);
     const old = (await inStrategyVersion(resource, current)) as Stored;
+    resource.strategy.checkDelete?.(old);
     const operation = info.group === "" && info.kind === "Namespace" ? "deleteNamespace" : "delete";
     const at = { resource, context, namespace, name };
     checkPreconditions(operation, at, options.preconditions, old.metadata);
@@ -287,7 +288,7 @@ export async function removeCollection(
   options: DeleteOptions,
   selection: ListOptions,
   shard?: Shard,
-): Promise<{ entries: Entry[]; resourceVersion: string }> {
+): Promise<ListResult> {
   checkDeleteOptions(options);
   const found = await list(resource, namespace, selection, undefined, shard);
   const queue = [...found.entries];
@@ -306,5 +307,5 @@ export async function removeCollection(
     registry.resources.settings?.deleteCollectionWorkers ??
     apiServerOptions.deleteCollectionWorkers.fallback;
   await Promise.all(Array.from({ length: Math.min(workers || 1, queue.length) }, worker));
-  return { entries: [...found.entries], resourceVersion: found.resourceVersion };
+  return found;
 }

@@ -89,6 +89,8 @@ export interface Strategy<T = ApiObject> {
   /** Prepares an update. `old` is frozen. */
   prepareUpdate?(next: T, old: T, context: RequestContext, gates: FeatureGates): void;
   prepareStatus?(next: T, old: T): void;
+  /** Throws a StatusError if the object must never be deleted. */
+  checkDelete?(object: T): void;
   /** The grace period in seconds, or undefined to delete immediately. */
   gracePeriod?(object: T, requested: number | undefined): number | undefined;
   /** A finalizer that is added when deletion begins. */

@@ -77,6 +77,8 @@ export function parseSelection(
       ? badRequest(`field label not supported: ${name}`)
       : unknownFieldSelectorError(name);
   }
+  if (onlyName !== undefined && field && field.requiresExact("metadata.name") !== onlyName)
+    throw badRequest("fieldSelector metadata.name doesn't match requested name");
   const name = onlyName ?? field?.requiresExact("metadata.name");
   const inNamespace = namespace ?? field?.requiresExact("metadata.namespace");
   const matchers: ((e: Entry) => boolean)[] = [];

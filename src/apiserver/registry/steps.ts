@@ -83,7 +83,7 @@ function withTypeMeta(resource: Resource, object: MutableObject): MutableObject 
  * has a different namespace.
  */
 export function checkNamespace(
-  resource: Resource,
+  resource: Pick<Resource, "info">,
   object: MutableObject,
   namespace: string | undefined,
 ): void {

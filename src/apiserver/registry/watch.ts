@@ -1,14 +1,8 @@
 // WATCH: streams the changes of selected objects from a resourceVersion.
 
-import {
-  badRequest,
-  internalError,
-  invalid,
-  type Status,
-  type StatusError,
-} from "../../api/status.ts";
+import { internalError, invalid, type Status, type StatusError } from "../../api/status.ts";
 import type { WatchOptions } from "../../client/transport.ts";
-import type { Entry, WatchCacheEvent } from "../storage/entry.ts";
+import { Entry, type WatchCacheEvent } from "../storage/entry.ts";
 import type { Storage } from "../storage/storage.ts";
 import { parseResourceVersion, resourceVersionTooOld } from "./read.ts";
 import type { Resource } from "./registry.ts";
@@ -38,6 +32,21 @@ const MAX_QUEUED = 10_000;
 export const MAX_QUEUED_BYTES = 32 * 2 ** 20;
 const BOOKMARK_INTERVAL = 60_000;
 
+/** All watchers of a change share one entry, and so its encoding. */
+const previousStates = new WeakMap<Entry, Entry>();
+
+/** An object before a change, with the change's revision. A watcher sees only what it selects. */
+function lastMatchingState({ entry }: WatchCacheEvent, before: Entry): Entry {
+  let state = previousStates.get(entry);
+  if (!state) {
+    const { resourceVersion } = entry.object.metadata;
+    const metadata = Object.freeze({ ...before.object.metadata, resourceVersion });
+    state = new Entry(entry.key, entry.revision, Object.freeze({ ...before.object, metadata }));
+    previousStates.set(entry, state);
+  }
+  return state;
+}
+
 /**
  * Translates a change for a selector. An object that starts or stops matching is ADDED or DELETED.
  */
@@ -52,7 +61,7 @@ function forSelection(
   const matchesNow = matchesSelection(s, entry);
   const matchedBefore = before !== undefined && matchesSelection(s, before);
   if (matchesNow) return { type: matchedBefore ? "MODIFIED" : "ADDED", entry };
-  return matchedBefore ? { type: "DELETED", entry } : undefined;
+  return matchedBefore ? { type: "DELETED", entry: lastMatchingState(change, before) } : undefined;
 }
 
 /** The event queue of one watch. Events are read in batches, to avoid a wake-up per event. */
@@ -275,6 +284,4 @@ function checkOptions(options: WatchOptions): void {
       "resourceVersionMatch",
       "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided",
     );
-  if (options.timeoutSeconds !== undefined && options.timeoutSeconds < 0)
-    throw badRequest("timeoutSeconds must not be negative");
 }

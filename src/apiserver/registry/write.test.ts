@@ -1,5 +1,8 @@
 // Which fields a write accepts, and what it returns.
+
 import { afterAll, expect, test } from "bun:test";
+import { StoreError } from "../../client/etcd/store-client.ts";
+import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer } from "../../testing/api-server.ts";
 import { until } from "../../testing/until.ts";
 
@@ -217,4 +220,36 @@ test("a malformed selector or dry run deletes nothing", async () => {
   for (const query of ["labelSelector=a=b;c", "dryRun=All%"])
     await s.call("DELETE", `${CORE}/secrets?${query}`);
   expect((await s.call("GET", `${CORE}/secrets/kept`)).code).toBe(200);
+});
+
+test("a write that only its managedFields make too large is stored without them, except an apply", async () => {
+  const store = new MemoryStore();
+  await using limited = await startApiServer({ store });
+  const txn = store.txn.bind(store);
+  store.txn = (compare, success, failure) =>
+    success.some((op) => op.type === "put" && op.value.length > 30_000)
+      ? Promise.reject(new StoreError("invalid", "etcdserver: request is too large"))
+      : txn(compare, success, failure);
+  const maps = `${CORE}/configmaps`;
+  const map = (name: string, keys: number) => ({
+    apiVersion: "v1",
+    kind: "ConfigMap",
+    metadata: { name },
+    data: Object.fromEntries(Array.from({ length: keys }, (_, i) => [`${i}`.padEnd(200, "k"), ""])),
+  });
+  for (const name of ["b", "c"]) await limited.call("POST", maps, map(name, 1));
+  const answers = [
+    await limited.call("POST", maps, map("a", 100)),
+    await limited.call("PUT", `${maps}/b`, map("b", 100)),
+    await limited.call("PATCH", `${maps}/c`, map("c", 100), "application/merge-patch+json"),
+    await limited.call(
+      "PATCH",
+      `${maps}/d?fieldManager=m`,
+      map("d", 100),
+      "application/apply-patch+yaml",
+    ),
+    await limited.call("POST", maps, map("e", 200)),
+  ];
+  expect(answers.map(({ code }) => code)).toEqual([201, 200, 200, 500, 500]);
+  expect(answers.flatMap(({ body }) => body.metadata.managedFields ?? [])).toEqual([]);
 });

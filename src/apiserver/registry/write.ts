@@ -16,7 +16,7 @@ import {
 import type { MutableObject, Stored } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import { Entry } from "../storage/entry.ts";
-import { mayHaveBeenApplied, TxnPartConflict } from "../storage/errors.ts";
+import { isTooLarge, mayHaveBeenApplied, TxnPartConflict } from "../storage/errors.ts";
 import { objectKey } from "../storage/keys.ts";
 import { runWritePipeline, validateAllocated } from "./pipeline.ts";
 import { checkPreconditions } from "./preconditions.ts";
@@ -122,6 +122,13 @@ async function createNamed(
   }
 }
 
+/**
+ * managedFields can double an object's size. As upstream, a write that only they make too large is
+ * stored without them, unless it is an apply.
+ */
+const mayDropManagers = (error: unknown, options: WriteOptions): boolean =>
+  isTooLarge(error) && !options.skipManagedFields;
+
 /** Test frameworks and installers wait and retry if the message says that the object is leaving. */
 function nameTaken(resource: Resource, { metadata }: KubeObject, existing?: Entry): StatusError {
   const { status } = alreadyExists(groupResourceOf(resource), metadata.name!);
@@ -182,7 +189,9 @@ async function insert(write: Write, ignoresExisting: boolean): Promise<Entry> {
       return await loadServedView(resource, entry);
     } catch (error) {
       if (mayHaveBeenApplied(error)) stored = undefined;
-      if (!(error instanceof TxnPartConflict)) throw error;
+      if (mayDropManagers(error, write.options) && object.metadata.managedFields)
+        delete object.metadata.managedFields;
+      else if (!(error instanceof TxnPartConflict)) throw error;
     } finally {
       await attempt.finish(stored);
     }
@@ -204,7 +213,7 @@ export interface UpdateOptions extends WriteOptions {
 }
 
 /** Updates an object. `created` reports that it did not exist. */
-export async function update(
+export function update(
   registry: Registry,
   resource: Resource,
   context: RequestContext,
@@ -212,6 +221,28 @@ export async function update(
   name: string,
   transform: Transform,
   options: UpdateOptions = {},
+): Promise<{ entry: Entry; created: boolean }> {
+  const attempt = (next: Transform, given: UpdateOptions) =>
+    tryUpdate(registry, resource, context, namespace, name, next, given);
+  return attempt(transform, options).catch((error: unknown) => {
+    if (!mayDropManagers(error, options)) throw error;
+    const withoutManagers: Transform = async (current) => {
+      const object = await transform(current);
+      delete object.metadata.managedFields;
+      return object;
+    };
+    return attempt(withoutManagers, { ...options, skipManagedFields: true });
+  });
+}
+
+async function tryUpdate(
+  registry: Registry,
+  resource: Resource,
+  context: RequestContext,
+  namespace: string | undefined,
+  name: string,
+  transform: Transform,
+  options: UpdateOptions,
 ): Promise<{ entry: Entry; created: boolean }> {
   const { info, storage, watchCache } = resource;
   const key = objectKey(namespace, name);

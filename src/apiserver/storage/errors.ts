@@ -8,6 +8,8 @@ import {
 } from "../../api/status.ts";
 import { StoreError } from "../../client/etcd/store-client.ts";
 
+const TOO_LARGE = "etcdserver: request is too large";
+
 /**
  * As upstream, only compaction has its own reason. Other etcd messages reach the client verbatim,
  * with code 500.
@@ -32,12 +34,15 @@ function statusOf(error: StoreError): StatusError {
     case "deadline":
       return timeout("request did not complete within the allotted timeout");
     default:
-      if (error.message !== "etcdserver: request is too large") return unknownError(error.message);
+      if (error.message !== TOO_LARGE) return unknownError(error.message);
       return new ClientMistakeError(
         `${error.message}: an object may not exceed the store's --max-request-bytes, 1.5 MiB by default`,
       );
   }
 }
+
+export const isTooLarge = (error: unknown): boolean =>
+  error instanceof StatusError && (error.cause as Error | undefined)?.message === TOO_LARGE;
 
 /** Errors which guarantee that nothing was applied. */
 const notAppliedReasons: ReadonlySet<string> = new Set<StoreError["reason"]>([

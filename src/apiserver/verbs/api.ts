@@ -303,6 +303,7 @@ export class Api {
     if (virtual?.create) {
       const object = await decode(this.#scope(virtual.info, context), body);
       context.audit?.logRequestObject(virtual.info, object);
+      checkNamespace(virtual, object, target.namespace);
       return { entry: await virtual.create(context, target, object), created: true };
     }
     const resource = this.resource(target);

@@ -5,12 +5,15 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { kindNamed } from "../../api/kinds/mod.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { type Health, holderHealth } from "../../api/rules/leases.ts";
+import { parseFieldSelector, parseLabelSelector } from "../../api/rules/selectors.ts";
 import { badRequest } from "../../api/status.ts";
 import type { StoreClient } from "../../client/etcd/store-client.ts";
+import type { ListOptions } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import type { Explainers } from "../model/explainers.ts";
 import { runAdmission } from "../registry/admit.ts";
 import type { Registry } from "../registry/registry.ts";
+import { parseSelector, unknownFieldSelectorError } from "../registry/select.ts";
 import { checkNamespace } from "../registry/steps.ts";
 import { Entry } from "../storage/entry.ts";
 import { objectKey } from "../storage/keys.ts";
@@ -55,7 +58,13 @@ export function coreVirtualResources(
     const { components = [] } = (await explainers?.health?.()) ?? {};
     return components.find((c) => c.name === name) ?? published;
   };
-  const list = async () => {
+  const list = async ({ labelSelector = "", fieldSelector = "" }: ListOptions) => {
+    const labels = parseSelector(parseLabelSelector, labelSelector);
+    const fields = parseSelector(parseFieldSelector, fieldSelector);
+    for (const { field } of fields.requirements)
+      if (!/^metadata\.name(space)?$/.test(field)) throw unknownFieldSelectorError(field);
+    const isSelected = ({ key }: Entry): boolean =>
+      labels.matches({}) && fields.matches((field) => (field === "metadata.name" ? key : ""));
     const entries = await Promise.all(
       ["controller-manager", "scheduler"].map(async (name) =>
         entryOf(name, await componentHealth(`kube-${name}`)),
@@ -65,7 +74,8 @@ export function coreVirtualResources(
       ({ errors }) => errors[0],
       (error: Error) => error.message,
     );
-    return { entries: [entryOf("etcd-0", healthOf(problem)), ...entries], resourceVersion: "" };
+    const all = [entryOf("etcd-0", healthOf(problem)), ...entries];
+    return { entries: all.filter(isSelected), resourceVersion: "" };
   };
   const bindingKind = kindNamed("v1/Binding");
   return [

@@ -159,7 +159,7 @@ export class DirectTransport implements ApiTransport {
     const stop = () => watcher.close();
     signal.addEventListener("abort", stop, { once: true });
     const timer = options.timeoutSeconds
-      ? setTimeout(stop, Math.min(options.timeoutSeconds * 1000, MAX_TIMER_DELAY))
+      ? setTimeout(stop, Math.max(0, Math.min(options.timeoutSeconds * 1000, MAX_TIMER_DELAY)))
       : undefined;
     const { info } = this.#api.resource(target);
     try {

@@ -386,7 +386,6 @@ export const reviewResources = (options: ReviewOptions): VirtualResource[] =>
         );
         dropDisabled(info.schema, options.gates, object);
         const { metadata, spec = {}, ...rest } = object;
-        if (info.namespaced) metadata.namespace ||= target.namespace;
         const status = await handler({ ...object, spec }, context, target.namespace);
         if (managedFields) metadata.managedFields = managedFields;
         const response = {

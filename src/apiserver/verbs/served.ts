@@ -15,12 +15,16 @@ export function unknownPath(): StatusError {
   return error;
 }
 
-function unsupportedVerb({ definition, group, plural }: Kind, verb: string): StatusError {
-  if (!definition || !verb) return methodNotAllowed();
+function unsupportedVerb({ definition, group, plural, verbs }: Kind, verb: string): StatusError {
+  // A watch shares its route with the list, so upstream's handler refuses it, and not its router.
+  const reachesHandler = definition
+    ? verb !== ""
+    : verb === "watch" && verbs.includes("list") && !verbs.includes(verb);
+  if (!reachesHandler) return methodNotAllowed();
   return new StatusError({
     ...methodNotAllowed().status,
-    message: `${verb} is not supported on resources of kind "${plural}.${group}"`,
-    details: { group, kind: plural },
+    message: `${verb} is not supported on resources of kind "${group ? `${plural}.${group}` : plural}"`,
+    details: { ...(group && { group }), kind: plural },
   });
 }
 

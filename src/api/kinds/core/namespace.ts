@@ -5,6 +5,7 @@ import { isQualifiedFinalizer } from "../../validation/meta.ts";
 import type { Rules } from "../model/kind.ts";
 
 export const namespace: Rules<core.Namespace> = {
+  returnDeletedObject: true,
   deleteCollection: false,
   nameErrors: dns1123Label,
   resetFields: { finalize: ["status"] },
