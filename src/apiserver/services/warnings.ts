@@ -6,6 +6,7 @@ import { timestamp } from "../../api/rules/time.ts";
 import { referenceTo } from "../../client/events.ts";
 import { logger } from "../../platform/log.ts";
 import { LruCache } from "../../platform/lru-cache.ts";
+import { randomUUID } from "../../platform/uuid.ts";
 import type { MutableObject } from "../model/object.ts";
 import { loopbackUser } from "../model/request.ts";
 import type { Registry } from "../registry/registry.ts";
@@ -36,7 +37,7 @@ export function serviceWarnings(getRegistry: () => Registry): WarnAboutService {
     const now = timestamp(registry.now());
     const controller = reason.startsWith("Port") ? "portallocator" : "ipallocator";
     const event = {
-      metadata: { name: nameWithSuffix(name, `.${crypto.randomUUID().slice(0, 8)}`) },
+      metadata: { name: nameWithSuffix(name, `.${randomUUID().slice(0, 8)}`) },
       involvedObject: referenceTo(service),
       reason,
       message,
