@@ -55,7 +55,6 @@ async function start(
     slicer,
     resources: {},
     gates: defaultGates,
-    resources: {},
     now: () => NOW,
   } as unknown as Registry;
   const put = (name: string, more: metaV1.ObjectMeta = {}) => {
