@@ -317,3 +317,16 @@ test("a custom resource named events is collected", async () => {
   await gc.settle();
   expect(child.metadata).toBeUndefined();
 });
+
+test("an owner's kind may be in lower case", async () => {
+  await using gc = new TestCollector();
+  const owner = await gc.create("owner");
+  const ownerReferences = [{ ...owner.ref, kind: "configmap" }];
+  const child = await gc.create("child", { ownerReferences });
+  await gc.start();
+  await gc.settle(PERIOD);
+  expect(child.metadata).toBeDefined();
+  await owner.delete();
+  await gc.settle();
+  expect(child.metadata).toBeUndefined();
+});

@@ -15,7 +15,11 @@ export class RestMapper {
   update({ allVersions, failures }: Discovery): void {
     const failed = new Set(failures.map((f) => f.groupVersion));
     this.#kinds = new Map([...this.#kinds].filter(([, of]) => failed.has(apiVersion(of))));
-    for (const r of allVersions) this.#kinds.set(`${apiVersion(r)}/${r.kind}`, r);
+    for (const r of allVersions) {
+      this.#kinds.set(`${apiVersion(r)}/${r.kind}`, r);
+      // Upstream accepts an owner reference with the kind in lower case.
+      this.#kinds.set(`${apiVersion(r)}/${r.kind.toLowerCase()}`, r);
+    }
   }
 
   /** Throws UnknownKind when the apiserver does not serve this version of the kind. */

@@ -40,15 +40,16 @@ test("fewer access modes count for more than a closer size", async () => {
   expect(current().spec.volumeName).toBe("large");
 });
 
-test("the PV is Bound before its PVC is", async () => {
+test("a PVC is not Bound until its PV is", async () => {
   const { cluster, create, current, pass } = await binder();
   await create(persistentVolumes, "v", volume());
   await pass(0);
-  cluster.pauseWatch("persistentvolumes");
+  cluster.api.beforeWrite = (_, { resource, subresource }) => {
+    if (resource === "persistentvolumes" && subresource === "status") throw new Error("refused");
+  };
   await create(persistentVolumeClaims, "c", claim());
-  await pass(0);
-  const phases = [current().status?.phase, cluster.list(persistentVolumes)[0]?.status?.phase];
-  expect(phases).not.toEqual(["Bound", "Available"]);
+  await pass(1);
+  expect(current().status?.phase).not.toBe("Bound");
 });
 
 test.each([

@@ -48,7 +48,8 @@ export function ordinalOf(set: StatefulSet, pod: Pick<coreV1.Pod, "metadata">): 
   const parent = set.metadata.name ?? "";
   if (name[parent.length] !== "-" || !name.startsWith(parent)) return undefined;
   const suffix = name.slice(parent.length + 1);
-  return /^(?:0|[1-9]\d*)$/.test(suffix) ? Number(suffix) : undefined;
+  const ordinal = /^(?:0|[1-9]\d*)$/.test(suffix) ? Number(suffix) : Number.NaN;
+  return ordinal < 2 ** 31 ? ordinal : undefined;
 }
 
 export function reconcileStatefulSet(input: StatefulInput): StatefulPlan {

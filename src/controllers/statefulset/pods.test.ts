@@ -63,3 +63,11 @@ test.each([
     `FailedCreate: ${verb} Pod db-0 ${failed} failed to create PVC data-db-0: refused`,
   ]);
 });
+
+test("a pod whose name ends in a timestamp is not scaled away", async () => {
+  const { create, names, pass } = await start("statefulset");
+  await create(pods, "db-20270104180000", workload.template);
+  await create(statefulSets, "db", { spec: { ...workload, replicas: 0 } });
+  await pass(1);
+  expect(names(pods)).toEqual(["db-20270104180000"]);
+});
