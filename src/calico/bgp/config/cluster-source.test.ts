@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { HttpTransport } from "../../../client/http.ts";
 import { defaultConfig } from "../../../client/kubeconfig.ts";
+import { SimulatedClock } from "../../../platform/time/clock.ts";
 import { startApiServer } from "../../../testing/api-server.ts";
 import { until, untilTrue } from "../../../testing/until.ts";
 import { bgpDefinitions } from "../../resources/bgp.ts";
@@ -69,4 +70,37 @@ test("Calico's resources are watched once their CRD exists, and Services once th
   } finally {
     await source.close();
   }
+});
+
+test("the source opens although the Services to advertise cannot be listed", async () => {
+  await using cluster = await startApiServer();
+  for (const definition of bgpDefinitions)
+    await cluster.call(
+      "POST",
+      "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+      definition,
+    );
+  const configuration = {
+    apiVersion: "projectcalico.org/v3",
+    kind: "BGPConfiguration",
+    metadata: { name: "default" },
+    spec: { serviceClusterIPs: [{ cidr: "10.96.0.0/16" }] },
+  };
+  const path = "/apis/projectcalico.org/v3/bgpconfigurations";
+  await untilTrue(async () => (await cluster.call("POST", path, configuration)).code === 201);
+  const transport = new HttpTransport(await defaultConfig(cluster.kubeconfig));
+  const list = transport.list.bind(transport);
+  transport.list = (target, options) =>
+    target.resource === "services" ? Promise.reject(new Error("refused")) : list(target, options);
+  const clock = new SimulatedClock();
+  const source = new ClusterSource({ transport, namespace: "kube-system", clock });
+  await using _ = { [Symbol.asyncDispose]: () => source.close() };
+  let opened: Resources | undefined;
+  void source.open(() => {}).then((resources) => (opened = resources));
+  await until("the source to open", () => {
+    clock.advance(1000);
+    return opened;
+  });
+  expect(opened!.configurations).toHaveLength(1);
+  expect(source.syncError()).toContain("refused");
 });
