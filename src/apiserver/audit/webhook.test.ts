@@ -144,3 +144,20 @@ test("a slow webhook gets several batches at once before any event is dropped", 
   await webhook.flush();
   expect(sent).toBe(50);
 });
+
+test("a batch is sent again after a 4xx response, but a review is not", async () => {
+  let statuses = [401, 404, 200];
+  await using flaky = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    tls: { cert, key },
+    fetch: () => new Response(null, { status: statuses.shift()! }),
+  });
+  const config = { server: `https://localhost:${flaky.port}`, ca: pki.ca };
+  const client = new ReviewClient(config, { retriesUnreachable: true, backoff: 1 });
+  const options = { client, bufferSize: 1, batchSize: 1, batchBytes: 100, maxBatchWait: 1000 };
+  expect(await new AuditWebhook(options, () => {}).deliver("{}")).toBe(true);
+  expect(statuses).toEqual([]);
+  statuses = [401, 200];
+  await expect(new ReviewClient(config, { backoff: 1 }).send("{}")).rejects.toThrow("401");
+});

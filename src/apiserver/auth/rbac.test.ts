@@ -16,6 +16,25 @@ const get = (resource: Partial<Resource> = {}, user = jane): Attributes => ({
   resource: { group: "", version: "v1", resource: "pods", ...resource },
 });
 
+test("the cache of RoleBindings is bounded, whatever namespaces clients name", () => {
+  const reads: string[] = [];
+  const authorizer = new RbacAuthorizer({
+    clusterRole: () => undefined,
+    role: () => undefined,
+    generation: () => 0,
+    clusterRoleBindings: () => [],
+    roleBindings(namespace) {
+      reads.push(namespace);
+      return [];
+    },
+  });
+  for (const namespace of ["first", "first", "x".repeat(64)]) authorizer.rulesFor(jane, namespace);
+  expect(reads).toEqual(["first"]);
+  for (let i = 0; i < 50_000; i++) authorizer.rulesFor(jane, `n${i}`);
+  authorizer.rulesFor(jane, "first");
+  expect(reads.at(-1)).toBe("first");
+});
+
 describe("a rule to get pods", () => {
   type Row = [change: Partial<rbac.PolicyRule>, request: Partial<Resource>];
   const log = { subresource: "log" };
