@@ -22,3 +22,13 @@ test("a default ClusterRole gets its aggregation selector back, and keeps the us
     roleOf("own", "default"),
   );
 });
+
+test("a default ClusterRole that was made an aggregated one gets its rules back", () => {
+  const wanted = { metadata, rules: [{ verbs: ["get"], nonResourceURLs: ["/api"] }] };
+  const aggregationRule = { clusterRoleSelectors: [{ matchLabels: { own: "" } }] };
+  for (const rules of [[], wanted.rules]) {
+    const restored = reconcileRbacObject({ metadata, aggregationRule, rules }, wanted);
+    expect(restored?.rules).toEqual(wanted.rules);
+    expect(restored).not.toHaveProperty("aggregationRule");
+  }
+});

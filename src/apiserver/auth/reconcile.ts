@@ -33,6 +33,11 @@ export function reconcileRbacObject(
   if (!allowsAutoUpdate(live)) return undefined;
   // The default subjects must not get another role.
   if (live.roleRef?.name !== wanted.roleRef?.name) return undefined;
+  // The aggregation controller would replace the default rules with those of other roles.
+  if (live.aggregationRule && !wanted.aggregationRule) {
+    const { aggregationRule: _, ...plain } = live;
+    return reconcileRbacObject(plain, wanted, withdrawn) ?? plain;
+  }
   const { aggregationRule } = live;
   const liveSelectors = aggregationRule?.clusterRoleSelectors ?? [];
   const selectors = missing(liveSelectors, wanted.aggregationRule?.clusterRoleSelectors);

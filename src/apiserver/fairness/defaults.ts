@@ -5,6 +5,7 @@ import { deepEqual } from "../../api/equal.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as flowcontrol from "../../api/gen/flowcontrol/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { parseBool } from "../../api/options/switch.ts";
 import {
   mandatoryFlowSchemas,
   mandatoryPriorityLevels,
@@ -202,24 +203,18 @@ export function reconcileFlowControlObject(
   wanted: FlowControlObject,
 ): FlowControlObject | undefined {
   const { name, annotations, generation } = live.metadata;
-  const stated = parseBool(annotations?.[AUTOUPDATE]);
+  const stated = parseBool(annotations?.[AUTOUPDATE] ?? "");
   // Without the annotation, only an object that nobody has edited is maintained.
   const isMaintained = mandatoryFlowSchemas.has(name!) || (stated ?? generation === 1);
   // Administrators may configure the exempt level's shares.
   const exemptConfig =
     "exempt" in live.spec && live.spec.exempt ? { exempt: live.spec.exempt } : {};
   const spec = isMaintained ? { ...wanted.spec, ...exemptConfig } : live.spec;
-  if (stated === isMaintained && deepEqual(spec, live.spec)) return undefined;
-  const marked = { ...annotations, [AUTOUPDATE]: String(isMaintained) };
-  return {
-    ...live,
-    metadata: { ...live.metadata, annotations: marked },
-    spec,
-  } as FlowControlObject;
-}
-
-/** Go's strconv.ParseBool, with undefined for an error. */
-function parseBool(text = ""): boolean | undefined {
-  if (/^(1|t|T|true|True|TRUE)$/.test(text)) return true;
-  return /^(0|f|F|false|False|FALSE)$/.test(text) ? false : undefined;
+  const keepsSpec = deepEqual(spec, live.spec);
+  if (stated === isMaintained && keepsSpec) return undefined;
+  const metadata = { ...live.metadata };
+  if (stated !== isMaintained)
+    metadata.annotations = { ...annotations, [AUTOUPDATE]: String(isMaintained) };
+  if (!keepsSpec) metadata.generation = (generation ?? 0) + 1;
+  return { ...live, metadata, spec } as FlowControlObject;
 }
