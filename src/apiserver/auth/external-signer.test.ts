@@ -22,9 +22,11 @@ test("tokens are signed by an external signer, and verified by the keys that it 
   );
   // The first key signs.
   let keys = [keyOf("one")];
+  let outage: (() => Promise<object>) | undefined;
   const impl = service(ExternalJWTSigner, {
     metadata: () => ({ maxTokenExpirationSeconds: 1200n }),
-    fetchKeys: () => ({
+    fetchKeys: async () => ({
+      ...(await outage?.()),
       refreshHintSeconds: 60n,
       keys: keys.map(({ id, publicKey, isExcluded }) => ({
         keyId: id,
@@ -88,4 +90,22 @@ test("tokens are signed by an external signer, and verified by the keys that it 
   keys.shift();
   now += 60_000;
   expect(await userOf(token)).toBeUndefined();
+
+  // Verifiers must not cache the keys beyond the signer's refresh hint.
+  now += 15_000;
+  const { headers } = await s.call("GET", "/openid/v1/jwks");
+  expect(headers.get("cache-control")).toBe("public, max-age=45");
+
+  // Once a fetch has failed, a known key does not wait for the next.
+  outage = () => Promise.reject(new Error("down"));
+  now += 60_000;
+  expect(await signer.keys("two")).toHaveLength(1);
+  const recovery = Promise.withResolvers<object>();
+  outage = () => recovery.promise;
+  keys = [keyOf("three")];
+  now += 60_000;
+  const during = signer.keys("two");
+  recovery.resolve({});
+  expect(await during).toHaveLength(1);
+  expect(await signer.keys("three")).toHaveLength(1);
 });

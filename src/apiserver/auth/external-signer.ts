@@ -35,6 +35,7 @@ export class ExternalSigner implements Signer {
   #fetchedAt = 0;
   #staleAt = 0;
   #fetching: Promise<void> | undefined;
+  #isFailing = false;
 
   private constructor(socket: string, now: () => number) {
     this.#channel = connect({ unix: socket.replace(/^@/, "\0") });
@@ -62,6 +63,10 @@ export class ExternalSigner implements Signer {
       signer.close();
       throw error;
     }
+  }
+
+  get cacheSeconds(): number {
+    return Math.max(0, Math.floor((this.#staleAt - this.#now()) / 1000));
   }
 
   close(): void {
@@ -98,9 +103,11 @@ export class ExternalSigner implements Signer {
 
   async keys(id?: string): Promise<readonly SignerKey[]> {
     const matchingKeys = () => this.#keys.filter((key) => !id || key.id === id);
-    const refreshAt =
-      matchingKeys().length > 0 ? this.#staleAt : this.#fetchedAt + MIN_FETCH_INTERVAL;
-    if (this.#now() >= refreshAt) await this.#refresh();
+    const isKnown = matchingKeys().length > 0;
+    const refreshAt = isKnown ? this.#staleAt : this.#fetchedAt + MIN_FETCH_INTERVAL;
+    const refreshed = this.#now() >= refreshAt ? this.#refresh() : undefined;
+    // Otherwise each retry against a signer that hangs would stall every pod's requests.
+    if (!(isKnown && this.#isFailing)) await refreshed;
     return matchingKeys();
   }
 
@@ -112,6 +119,7 @@ export class ExternalSigner implements Signer {
           "Failed to fetch keys from the external JWT signer; keeping the previous ones",
           error,
         );
+        this.#isFailing = true;
         this.#staleAt = this.#now() + RETRY_DELAY;
       })
       .finally(() => {
@@ -134,6 +142,7 @@ export class ExternalSigner implements Signer {
         isPublished: !excludeFromOidcDiscovery,
       };
     });
+    this.#isFailing = false;
     this.#staleAt = this.#now() + Number(refreshHintSeconds) * 1000;
   }
 }

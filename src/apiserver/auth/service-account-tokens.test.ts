@@ -362,6 +362,7 @@ describe("issuing", () => {
 describe("with an external signer", () => {
   const signerOf = (findKeys: Signer["keys"]): Signer => ({
     maxSeconds: 1200,
+    cacheSeconds: 60,
     sign: (claims) => sign(claims),
     keys: findKeys,
   });
@@ -372,6 +373,11 @@ describe("with an external signer", () => {
       (maxSeconds) => setUp({ signer, maxSeconds }).tokens.maxSeconds,
     );
     expect(limits).toEqual([1200, 900, 1200]);
+  });
+
+  test("another issuer's token does not wait for the signer's keys", async () => {
+    const { tokens } = setUp({ signer: signerOf(() => Promise.reject(new Error("asked"))) });
+    expect(await tokens.verify(await sign({ iss: "https://other.example" }))).toBeUndefined();
   });
 
   test("only the signer's current keys with the token's kid verify it", async () => {

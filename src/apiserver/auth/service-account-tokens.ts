@@ -31,6 +31,7 @@ import {
   type TokenLookup,
   type Verdict,
 } from "./service-account-bindings.ts";
+import { parseToken } from "./tokens/id-token.ts";
 import { matchingAudiences, type TokenNotes } from "./tokens/source.ts";
 
 export interface ServiceAccountTokenOptions {
@@ -156,6 +157,9 @@ export class ServiceAccountTokens {
   }
 
   async #check(token: string, notes: TokenNotes | undefined): Promise<Claims | undefined> {
+    // Another issuer's token must not wait for an external signer's keys.
+    const issuer = [...this.#issuers, LEGACY_TOKEN_ISSUER];
+    if (!issuer.includes(parseToken(token)?.claims.iss as string)) return undefined;
     const [{ jwtVerify }, errors] = await Promise.all([
       import("jose/jwt/verify"),
       import("jose/errors"),
@@ -163,7 +167,7 @@ export class ServiceAccountTokens {
     for (const key of await this.#keysFor(token)) {
       try {
         const options = {
-          issuer: [...this.#issuers, LEGACY_TOKEN_ISSUER],
+          issuer,
           algorithms: algorithmsOf(key),
           clockTolerance: LEEWAY / 1000,
         };

@@ -34,7 +34,8 @@ const aggregated: Transform[] = ["v2", "v2beta1"].map((v) => ({
 
 const discoveryFormats: Format[] = ["json", "yaml", "protobuf"];
 
-const keysCaching = { "cache-control": "public, max-age=3600" };
+/** Seconds for which verifiers may cache keys from files. */
+const KEYS_MAX_AGE = 3600;
 
 export interface DiscoveryDocumentsOptions {
   version: KubernetesVersion;
@@ -281,18 +282,24 @@ export class DiscoveryDocuments {
     };
     return new Reply(
       200,
-      { "content-type": mediaTypes.json, ...keysCaching },
+      { "content-type": mediaTypes.json, ...this.#keysCaching() },
       JSON.stringify(document),
     );
   }
 
   /** /openid/v1/jwks */
   async jwks(): Promise<Reply> {
+    const keys = await this.#keys();
     return new Reply(
       200,
-      { "content-type": "application/jwk-set+json", ...keysCaching },
-      JSON.stringify({ keys: await this.#keys() }),
+      { "content-type": "application/jwk-set+json", ...this.#keysCaching() },
+      JSON.stringify({ keys }),
     );
+  }
+
+  #keysCaching(): Record<string, string> {
+    const seconds = this.#options.signer?.cacheSeconds ?? KEYS_MAX_AGE;
+    return { "cache-control": `public, max-age=${seconds}` };
   }
 
   async #keys() {

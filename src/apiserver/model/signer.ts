@@ -11,6 +11,8 @@ export interface SignerKey {
 export interface Signer {
   /** The longest lifetime of a token. */
   readonly maxSeconds: number;
+  /** For how long others may cache the current keys. */
+  readonly cacheSeconds: number;
   /** Resolves with the whole JWT. */
   sign(claims: object): Promise<string>;
   /** Returns the public keys with this key ID, or all keys if no ID is given. Never rejects. */
