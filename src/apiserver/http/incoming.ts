@@ -105,6 +105,12 @@ export class Incoming {
     this.#peer?.goAway?.();
   }
 
+  /** Like `sendGoaway`, but also for an HTTP/1.1 client. */
+  closeAfterResponse(): void {
+    this.sendGoaway();
+    this.#exchange?.disableKeepAlive?.();
+  }
+
   /** Returns the first value of a header. `name` must be lower case. */
   header(name: string): string | undefined {
     const { fields } = this;

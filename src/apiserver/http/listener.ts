@@ -55,10 +55,12 @@ const TCP_KEEP_ALIVE = 180_000;
 /** Milliseconds that streams and tunnels get at shutdown, after other requests have finished. */
 const STREAM_CLOSE_GRACE = 200;
 
-/** Load balancers and probes still get their answers during a shutdown. */
-const ALWAYS_SERVED = /^\/(readyz|livez|healthz|version)\b/;
+/** Load balancers, probes and scrapers still get their answers during a shutdown. */
+const ALWAYS_SERVED = /^\/(readyz|livez|healthz|version|metrics)\b/;
 
-function retryLater(): Reply {
+function retryLater(request: Incoming): Reply {
+  // On a new connection, the retry can reach another API server.
+  request.closeAfterResponse();
   const reply = textReply(429, "The apiserver is shutting down, please try again later.\n");
   reply.headerFields["retry-after"] = "5";
   return reply;
@@ -74,7 +76,7 @@ export class Listener {
     this.#options = options;
     const handler: ListenerOptions["handler"] = async (request) =>
       this.#isClosing && !ALWAYS_SERVED.test(request.target)
-        ? retryLater()
+        ? retryLater(request)
         : options.handler(request);
     this.#dispatcher = new Dispatcher(
       options.shutdownSendRetryAfter ? { ...options, handler } : options,

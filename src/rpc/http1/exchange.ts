@@ -68,6 +68,10 @@ export class Http1Exchange implements Exchange {
     return this.#expectsContinue;
   }
 
+  disableKeepAlive(): void {
+    this.#keepAlive = false;
+  }
+
   proceed(): void {
     if (!this.#expectsContinue || this.#ended || this.#headersSent) return;
     this.#expectsContinue = false;

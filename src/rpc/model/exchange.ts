@@ -21,6 +21,8 @@ export interface Exchange {
   proceed?(): void;
   /** Whether the client is still waiting for 100 (Continue). */
   readonly withheld?: boolean;
+  /** Ends an HTTP/1.1 connection after this response. Call it before the headers are sent. */
+  disableKeepAlive?(): void;
   /** Aborts the exchange. */
   reset(code: ErrorCode): void;
 }
