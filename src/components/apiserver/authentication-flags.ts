@@ -83,6 +83,18 @@ type Values = Settings<typeof authenticationFlags>;
 const pairsOf = (items: readonly string[]): string[] =>
   items.length === 0 ? [] : items.join().split(/,(?=[^,]*=)/);
 
+/** As upstream, spaces around keys and values are dropped, and the last value of a key counts. */
+function requiredClaimsOf(items: readonly string[]): { claim: string; requiredValue: string }[] {
+  const values = new Map<string, string>();
+  for (const pair of pairsOf(items)) {
+    const [claim, value] = pair.split(/=(.*)/s, 2).map((part) => part.trim());
+    if (!claim || value === undefined)
+      throw new UsageError(`--oidc-required-claim: ${pair} is not KEY=VALUE`);
+    values.set(claim, value);
+  }
+  return Array.from(values, ([claim, requiredValue]) => ({ claim, requiredValue }));
+}
+
 /** Converts the --oidc-* flags to a JWT authenticator of an AuthenticationConfiguration. */
 function issuerOf(o: Values, certificateAuthority: string | undefined) {
   const {
@@ -115,12 +127,7 @@ function issuerOf(o: Values, certificateAuthority: string | undefined) {
       },
       ...(groups ? { groups: { claim: groups, prefix: groupsPrefix } } : {}),
     },
-    claimValidationRules: pairsOf(o["oidc-required-claim"]).map((pair) => {
-      const [claim, requiredValue] = pair.split(/=(.*)/s, 2);
-      if (!claim || requiredValue === undefined)
-        throw new UsageError(`--oidc-required-claim: ${pair} is not KEY=VALUE`);
-      return { claim, requiredValue };
-    }),
+    claimValidationRules: requiredClaimsOf(o["oidc-required-claim"]),
     algorithms,
   };
 }
@@ -141,7 +148,8 @@ export async function openAuthentication(
     "oidc-ca-file": ca,
   } = o;
   const issuer = issuerOf(o, ca ? readFlagFile("oidc-ca-file", ca) : undefined);
-  if (path && issuer)
+  // The file's issuers would accept tokens without the claim.
+  if (path && (issuer || o["oidc-required-claim"].length > 0))
     throw new UsageError("authentication-config file and oidc-* flags are mutually exclusive");
   if (!path && !issuer && !webhook) return undefined;
   const { Authentication } = await import("../../apiserver/auth/tokens/mod.ts");

@@ -44,6 +44,8 @@ export const listenerFlags = {
 interface Loaded {
   readonly context: SecureContext;
   readonly names: ReadonlySet<string>;
+  /** Whether the flag lists the names. These take precedence over names in certificates. */
+  readonly isExplicit: boolean;
 }
 
 function namesIn(pem: string): string[] {
@@ -56,6 +58,7 @@ function namesIn(pem: string): string[] {
 const load = (pair: KeyPair, names: readonly string[]): Loaded => ({
   context: createSecureContext(pair),
   names: new Set((names.length > 0 ? names : namesIn(pair.cert)).map((n) => n.toLowerCase())),
+  isExplicit: names.length > 0,
 });
 
 /**
@@ -85,7 +88,10 @@ export function openListenerFlags(
     return first;
   });
   if (loaded.length === 0) return { reusePort };
-  const find = (name: string) => loaded.find(({ names }) => names.has(name))?.context;
+  const find = (name: string): SecureContext | undefined => {
+    const matching = loaded.filter(({ names }) => names.has(name));
+    return (matching.find(({ isExplicit }) => isExplicit) ?? matching[0])?.context;
+  };
   return {
     reusePort,
     certificateFor(serverName) {

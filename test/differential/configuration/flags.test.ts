@@ -28,7 +28,7 @@ function oidcFlags(issuer: Issuer): Flags {
     "oidc-signing-algs": "ES256",
     "oidc-username-prefix": "",
     "oidc-groups-claim": "groups",
-    "oidc-required-claim": "team=a,b",
+    "oidc-required-claim": " team = a,b",
   };
 }
 
