@@ -106,6 +106,17 @@ const accepted: readonly Accepted[] = [
     reason: "DeleteOptions are audited with a public version.",
   },
   {
+    name: /^a pod's token for 3607 s$/,
+    path: /^lifetime$/,
+    ours: /^7200$/,
+    reason: "--service-account-max-token-expiration also limits an extended token.",
+  },
+  {
+    name: /^\/version during a shutdown$/,
+    path: /./,
+    reason: "Load balancers that probe /version get their answer during a shutdown.",
+  },
+  {
     path: /^providers\.ranges$/,
     reason: "Node ports are allocated from the Services, so no bitmap of them is stored.",
   },

@@ -57,6 +57,7 @@ export class Side {
   /** The names of the observed requests, by their audit IDs. */
   readonly #audited = new Map<string, string>();
   readonly #clients = new Map<KeyPair, Client>();
+  #child: Bun.Subprocess | undefined;
 
   constructor(name: Side["name"], site: Site) {
     this.name = name;
@@ -65,16 +66,18 @@ export class Side {
     this.auditLog = site.newFile("");
   }
 
-  async start(etcd: string, flags: Flags): Promise<void> {
+  /** @param repeated arguments for flags that are given more than once */
+  async start(etcd: string, flags: Flags, repeated: readonly string[] = []): Promise<void> {
     const { site } = this;
     const all = { ...site.baseFlags(etcd, this.port), "etcd-prefix": `/${this.name}`, ...flags };
     const log = Bun.file(site.newFile(""));
     const args = site.argumentsOf(all).map((flag) => `--${flag}`);
-    const child = Bun.spawn([...commandOf(this.name), ...args], {
+    const child = Bun.spawn([...commandOf(this.name), ...args, ...repeated], {
       stdout: "ignore",
       stderr: log,
       env: { GOGC: "400", HOME: site.dir },
     });
+    this.#child = child;
     site.defer(async () => {
       child.kill("SIGKILL");
       await child.exited;
@@ -85,6 +88,13 @@ export class Side {
       return (await this.send({ path: "/readyz" }).catch(() => undefined))?.code === 200;
     };
     await until(`the API server (${this.name})`, isReady, { productDelay: 80_000 });
+  }
+
+  /** Begins a graceful shutdown, and resolves when the server has exited. */
+  async stop(): Promise<void> {
+    this.#clients.clear();
+    this.#child!.kill("SIGTERM");
+    await this.#child!.exited;
   }
 
   get url(): string {
