@@ -5,6 +5,7 @@ import { createPublicKey } from "node:crypto";
 import { struct } from "../../api/codec/go-types.ts";
 import { decodeReply } from "../../api/codec/reply.ts";
 import { logger } from "../../platform/log.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
 import { ExternalJWTSigner } from "../../rpc/gen/externaljwt/v1_pb.ts";
 import type { CallOptions, Client } from "../../rpc/model/types.ts";
@@ -18,6 +19,8 @@ const log = logger("kube-apiserver");
 const START_TIMEOUT = 60_000;
 const CALL_TIMEOUT = 10_000;
 const RETRY_DELAY = 10_000;
+/** How long a known key waits for a refresh. A signer that hangs must not stall every pod. */
+const MAX_STALE_WAIT = 1000;
 /**
  * The minimum milliseconds between key fetches triggered by an unknown key ID. Any client can send
  * such a token.
@@ -106,8 +109,8 @@ export class ExternalSigner implements Signer {
     const isKnown = matchingKeys().length > 0;
     const refreshAt = isKnown ? this.#staleAt : this.#fetchedAt + MIN_FETCH_INTERVAL;
     const refreshed = this.#now() >= refreshAt ? this.#refresh() : undefined;
-    // Otherwise each retry against a signer that hangs would stall every pod's requests.
-    if (!(isKnown && this.#isFailing)) await refreshed;
+    if (!isKnown) await refreshed;
+    else if (refreshed && !this.#isFailing) await waitAtMost(refreshed, MAX_STALE_WAIT);
     return matchingKeys();
   }
 

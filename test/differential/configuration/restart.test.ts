@@ -3,6 +3,7 @@
 //
 // @long
 // @peers upstream
+// @reads src/apiserver/bootstrap.ts src/apiserver/http/listener.ts src/components/serving/
 import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect, type TLSSocket } from "node:tls";
