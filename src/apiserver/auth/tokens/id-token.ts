@@ -1,4 +1,5 @@
 // The standard claims of an ID token (OpenID Connect Core, sections 3.1.3.7 and 5.6.2).
+import { Buffer } from "../../../platform/buffer.ts";
 import type { Claims } from "./claims.ts";
 
 /** Milliseconds by which the issuer's clock may be ahead. Expiry has no such leeway. */
