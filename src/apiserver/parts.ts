@@ -26,6 +26,7 @@ import { createLegacyTokenTracker } from "./kinds/core/secret-use.ts";
 import { ControllerMetrics } from "./model/controller-metrics.ts";
 import { nodeSource } from "./node-source.ts";
 import type { CompleteOptions } from "./options.ts";
+import { admitReview } from "./registry/admit.ts";
 import type { Registry, Resources } from "./registry/registry.ts";
 import { ResourceTable, virtualKinds } from "./registry/resources.ts";
 import { ServiceAllocation } from "./services/services.ts";
@@ -201,7 +202,12 @@ export function createServerComponents(
     registry: registry,
     authorizer,
     virtual: [
-      ...reviewResources({ authorizer, authenticator, gates: registry.gates }),
+      ...reviewResources({
+        authorizer,
+        authenticator,
+        gates: registry.gates,
+        admit: (...review) => admitReview(registry, ...review),
+      }),
       ...coreVirtualResources(registry, options, colocated),
       ...metricsApiResources(resources, clientTls.kubelet, now),
     ],
@@ -212,6 +218,7 @@ export function createServerComponents(
     version: gates.version,
     resources: () => servedKinds(resources),
     remote: () => availability.remoteVersions(),
+    localPriorities: () => availability.localPriorities(),
     peers: () => peers.groups(),
     serverAddress,
     issuer,

@@ -130,6 +130,7 @@ export class SecureServing {
             this.#components.api,
             this.#components.clientTls.proxy,
             this.#components.peers,
+            this.#components.availability,
           ),
           connect: new ConnectHandler(
             this.#components.api,

@@ -2,6 +2,7 @@
 
 import { Buffer } from "../../platform/buffer.ts";
 import { deepEqual } from "../equal.ts";
+import { durationTerms } from "./library/duration-terms.ts";
 import { parseDuration, parseTimestamp } from "./library/time.ts";
 import {
   boolType,
@@ -273,9 +274,19 @@ const inGoUnits = (text: string): string =>
     },
   );
 
+function durationOf(text: string): Value {
+  try {
+    return parseDuration(inGoUnits(text));
+  } catch (error) {
+    const terms = durationTerms(text);
+    if (terms.length === 0) throw error;
+    return parseDuration(inGoUnits(terms.join("")));
+  }
+}
+
 function fromText(text: string, format?: string): Value {
   try {
-    if (format === "duration") return parseDuration(inGoUnits(text));
+    if (format === "duration") return durationOf(text);
     if (format === "date") return parseTimestamp(`${text}T00:00:00Z`);
     if (format === "date-time") return parseTimestamp(text);
   } catch (e) {

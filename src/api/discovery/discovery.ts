@@ -8,7 +8,12 @@ import { apiVersion, type GroupVersionKind } from "../object.ts";
 import { CALICO_V1_GROUP, STORAGE_GROUP_ANNOTATION } from "../rules/calico-groups.ts";
 import type { KubernetesVersion } from "../version.ts";
 import { priorities } from "./priorities.ts";
-import { aggregateRemote, crdPriority, type RemoteVersion } from "./remote-discovery.ts";
+import {
+  aggregateRemote,
+  crdPriority,
+  type Priority,
+  type RemoteVersion,
+} from "./remote-discovery.ts";
 
 const createOnly = ["create"];
 const readWrite = ["get", "patch", "update"];
@@ -108,10 +113,12 @@ export class Discovery {
   readonly #groups: Group[];
   readonly #version: KubernetesVersion;
 
+  /** @param local the priorities of local APIServices, by name */
   constructor(
     resources: Iterable<Kind>,
     remote: Iterable<RemoteVersion>,
     version: KubernetesVersion,
+    local: ReadonlyMap<string, Priority> = new Map(),
   ) {
     this.#version = version;
     const groups = new Map<string, Group>();
@@ -122,7 +129,8 @@ export class Discovery {
       return g;
     };
     for (const kind of resources) {
-      const { versions } = groupOf(kind.group, priorityOf(kind));
+      const priority = local.get(`${kind.version}.${kind.group}`)?.group ?? priorityOf(kind);
+      const { versions } = groupOf(kind.group, priority);
       versions.set(kind.version, [...(versions.get(kind.version) ?? []), kind]);
     }
     for (const served of remote) {
@@ -132,7 +140,8 @@ export class Discovery {
     }
     for (const g of groups.values()) {
       const priority = (version: string) =>
-        g.remote.get(version)?.priority.version ?? crdPriority.version;
+        (g.remote.get(version)?.priority ?? local.get(`${version}.${g.name}`) ?? crdPriority)
+          .version;
       g.versions = new Map(
         [...g.versions].sort(([a], [b]) => priority(b) - priority(a) || compareVersions(a, b)),
       );

@@ -9,6 +9,7 @@ export interface GroupDiscovery {
 
 interface VersionDiscovery {
   readonly version: string;
+  readonly freshness?: string;
   readonly resources?: readonly { readonly resource: string }[];
 }
 

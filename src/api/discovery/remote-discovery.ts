@@ -8,14 +8,21 @@ export interface RemoteSwagger {
   readonly hash: string;
 }
 
+/** An APIService's priorities. Higher ones are listed first. */
+export interface Priority {
+  readonly group: number;
+  readonly version: number;
+}
+
 /** A version behind an APIService. */
 export interface RemoteVersion {
   readonly group: string;
   readonly version: string;
-  /** Higher priorities are listed first. */
-  readonly priority: { readonly group: number; readonly version: number };
+  readonly priority: Priority;
   /** From the server's last discovery response; empty before the first. */
   readonly resources: readonly metaV1.APIResource[];
+  /** From the server's own aggregated discovery, if it has that. */
+  readonly discovered?: readonly ResourceDiscovery[] | undefined;
   /** The location of its OpenAPI v3 document, if any. */
   readonly openapi?: string;
   /** Its part of /openapi/v2, if any. */
@@ -27,14 +34,27 @@ export interface RemoteVersion {
 /** The discovery priorities of groups and versions that CRDs define. */
 export const crdPriority = { group: 1000, version: 100 } as const;
 
-interface ResourceDiscovery {
+export interface ResourceDiscovery {
   readonly resource: string;
   readonly scope: string;
   readonly subresources?: object[];
 }
 
-/** Converts a legacy resource list to aggregated discovery. */
-export function aggregateRemote({ group, version, resources }: RemoteVersion): ResourceDiscovery[] {
+/** Whether a version's OpenAPI v3 document has to be made from its v2 document. */
+export const needsOpenApiConversion = ({
+  openapi,
+  swagger,
+}: Pick<RemoteVersion, "openapi" | "swagger">): boolean =>
+  !openapi && Object.keys(swagger?.paths ?? {}).length > 0;
+
+/** A version's aggregated discovery, which is made from its resource list if the server has none. */
+export function aggregateRemote({
+  group,
+  version,
+  resources,
+  discovered,
+}: RemoteVersion): ResourceDiscovery[] {
+  if (discovered) return [...discovered];
   const responseKind = (r: metaV1.APIResource) =>
     r.kind
       ? { group: r.group || group, version: r.version || version, kind: r.kind }

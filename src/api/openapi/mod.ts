@@ -6,7 +6,11 @@ import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { hexDigest } from "../../platform/hash.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
-import type { RemoteSwagger, RemoteVersion } from "../discovery/remote-discovery.ts";
+import {
+  needsOpenApiConversion,
+  type RemoteSwagger,
+  type RemoteVersion,
+} from "../discovery/remote-discovery.ts";
 import type { Kind } from "../kinds/model/kind.ts";
 import { apiVersion } from "../object.ts";
 import { type MessageSchema, messageSchema, schemaForVersion, schemaText } from "../schema.ts";
@@ -16,6 +20,7 @@ import { docsText } from "./docs.ts";
 import { type Format, v2Json, v2Protobuf, v3Json } from "./formats.ts";
 import type { v2MediaTypes } from "./media.ts";
 import { pathsOf } from "./operations.ts";
+import { v3TextOf } from "./remote-v3.ts";
 import { definitionBuilder, definitionName, PATCH_NAME, reachableMessages } from "./schemas.ts";
 
 export interface Document {
@@ -183,6 +188,12 @@ export class OpenApi {
 
   /** /openapi/v3/PATH as JSON, for a path such as "apis/apps/v1"; undefined if it is not served. */
   async v3(path: string): Promise<Document | undefined> {
+    const remote = this.#remote.find((one) => pathOf(one) === path);
+    if (remote && needsOpenApiConversion(remote))
+      return this.#cached(`v3/${path}`, async () => ({
+        parts: [Buffer.from(v3TextOf(remote.swagger!, releaseOf(this.#version)))],
+        hash: remote.swagger!.hash,
+      }));
     const kinds = this.#resources.get(path);
     if (!kinds) return undefined;
     return this.#cached(`v3/${path}`, async () => ({

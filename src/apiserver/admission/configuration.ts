@@ -14,6 +14,7 @@ import { ErrorList, Errors } from "../../api/validation/errors.ts";
 import { validateTolerations } from "../../api/validation/tolerations.ts";
 import { ReviewClient } from "../auth/webhooks/review-client.ts";
 import { type ConfigKind, readConfig, readFields } from "../model/config-file.ts";
+import { readWebhookCredentials } from "../webhooks/credentials.ts";
 import type { ManifestKind } from "./manifests.ts";
 import {
   type EventLimit,
@@ -256,21 +257,26 @@ const manifestsReader =
       kind,
       group: CONFIG_GROUP,
       versions: ["v1"],
+      aliases:
+        kind === WEBHOOKS
+          ? [{ apiVersion: `${CONFIG_GROUP}/v1alpha1`, kind: "WebhookAdmission" }]
+          : [],
       fields,
       allowDuplicates: kind === WEBHOOKS,
     });
-    if (kubeConfigFile)
-      throw new Error(
-        "kubeConfigFile is not supported: the API server presents no credentials to webhooks",
-      );
     const errors = new ErrorList();
+    if (kubeConfigFile && !isAbsolute(kubeConfigFile))
+      errors.invalid("kubeConfigFile", kubeConfigFile, "must be an absolute file path");
     const orders = kinds[0] === "MutatingWebhookConfiguration" ? staticOrders : ["StaticFirst"];
     if (order && !orders.some((known) => known === order))
       errors.notSupported("staticOrder", order, orders);
     else if (order && !dir)
       errors.invalid("staticOrder", order, "may only be set when staticManifestsDir is set");
     check(errors);
-    if (!dir) return undefined;
+    const credentials = kubeConfigFile
+      ? { credentials: await readWebhookCredentials(kubeConfigFile) }
+      : undefined;
+    if (!dir) return credentials;
     if (!gates.enabled("ManifestBasedAdmissionControlConfig"))
       throw new Error(
         "staticManifestsDir needs the feature gate ManifestBasedAdmissionControlConfig, which is on from Kubernetes 1.37",
@@ -280,7 +286,11 @@ const manifestsReader =
         `staticManifestsDir: Invalid value: ${JSON.stringify(dir)}: must be an absolute file path`,
       );
     const directory = new (await import("./manifests.ts")).ManifestDirectory(dir, kinds, gates);
-    return { objectsOfKind: (name) => directory.objectsOfKind(name), order } satisfies Manifests;
+    return {
+      objectsOfKind: (name) => directory.objectsOfKind(name),
+      order,
+      ...credentials,
+    } satisfies Manifests;
   };
 
 const WEBHOOKS = "WebhookAdmissionConfiguration";

@@ -146,6 +146,8 @@ export class Admission {
   readonly #source: AdmissionSource;
   readonly #mutating: Chain;
   readonly #validating: Chain;
+  /** The phases for token and access reviews. */
+  readonly #reviewPhases: readonly Chain[];
 
   /** Runs the default plugins plus `enabled`, minus `disabled`. */
   constructor(
@@ -174,6 +176,16 @@ export class Admission {
     this.#source = source;
     this.#mutating = new Chain("admit", plugins, source.metrics);
     this.#validating = new Chain("validate", plugins, source.metrics);
+    const webhooks = plugins.filter(([name]) => name.endsWith("AdmissionWebhook"));
+    const phases = ["admit", "validate"] as const;
+    this.#reviewPhases = source.gates.enabled("ExcludeAdmissionWebhookVirtualResources")
+      ? []
+      : phases.map((phase) => new Chain(phase, webhooks, source.metrics));
+  }
+
+  /** Both phases for a token or access review, to which only webhooks apply. */
+  async admitReview(request: AdmissionRequest): Promise<void> {
+    for (const phase of this.#reviewPhases) await phase.run(request);
   }
 
   /** The mutating phase, which changes `request.object`. Throws a StatusError to refuse. */

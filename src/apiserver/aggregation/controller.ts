@@ -2,10 +2,17 @@
 
 import { struct } from "../../api/codec/go-types.ts";
 import { decodeKubernetesReply, decodeReply } from "../../api/codec/reply.ts";
-import type { RemoteSwagger, RemoteVersion } from "../../api/discovery/remote-discovery.ts";
+import {
+  needsOpenApiConversion,
+  type Priority,
+  type RemoteSwagger,
+  type RemoteVersion,
+  type ResourceDiscovery,
+} from "../../api/discovery/remote-discovery.ts";
 import { deepEqual } from "../../api/equal.ts";
 import type * as apiregistration from "../../api/gen/apiregistration/v1.ts";
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
+import type { KubeObject } from "../../api/object.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { messageSchema } from "../../api/schema.ts";
@@ -27,8 +34,10 @@ import {
   simulatedEndpoints,
   withAvailable,
 } from "./availability.ts";
+import { ACCEPT_AGGREGATED, discoveredResources } from "./discovery.ts";
 import type { HeaderList } from "./headers.ts";
 import { identityHeaders } from "./headers.ts";
+import { localPriorityOf } from "./registration.ts";
 import { sendRequest } from "./relay.ts";
 import {
   type Backend,
@@ -67,6 +76,7 @@ export class AvailabilityController {
   readonly #queue: WorkQueue;
   readonly #retries = new ExponentialLimiter(100, INTERVAL);
   readonly #resourceLists = new Map<string, metaV1.APIResourceList>();
+  readonly #discovered = new Map<string, readonly ResourceDiscovery[] | undefined>();
   /** OpenAPI document URLs by APIService. */
   readonly #openapi = new Map<string, string>();
   readonly #swaggers = new Map<string, { etag: string | undefined; part: RemoteSwagger }>();
@@ -97,11 +107,32 @@ export class AvailabilityController {
         version,
         priority: { group: groupPriorityMinimum, version: versionPriority },
         resources: this.#resourceLists.get(key)?.resources ?? [],
+        discovered: this.#discovered.get(key),
         openapi: this.#openapi.get(key),
         swagger: this.#swaggers.get(key)?.part,
         // An empty list that counts as current would let a namespace go before its objects.
-        stale: condition(service, "Available")?.status !== "True" || !this.#resourceLists.has(key),
+        stale:
+          condition(service, "Available")?.status !== "True" ||
+          !(this.#resourceLists.has(key) || this.#discovered.get(key)),
       };
+    });
+  }
+
+  /** By the name of the APIService. */
+  localPriorities(): Map<string, Priority> {
+    const found = new Map<string, Priority>();
+    for (const { key, object } of this.#resource.watchCache.all()) {
+      const priority = localPriorityOf(object);
+      if (priority) found.set(key, priority);
+    }
+    return found;
+  }
+
+  /** Whether this server answers for an APIService's OpenAPI v3 document. */
+  convertsOpenApi(name: string): boolean {
+    return needsOpenApiConversion({
+      openapi: this.#openapi.get(name),
+      swagger: this.#swaggers.get(name)?.part,
     });
   }
 
@@ -113,10 +144,9 @@ export class AvailabilityController {
     };
     this.#unsubscribers.push(
       watchCache.listen(({ entry, before }) => {
-        if (
-          isRemote(entry.object as apiregistration.APIService) ||
-          isRemote(before?.object as apiregistration.APIService | undefined)
-        )
+        const affectsDiscovery = (object: KubeObject | undefined) =>
+          isRemote(object as apiregistration.APIService | undefined) || localPriorityOf(object);
+        if (affectsDiscovery(entry.object) || affectsDiscovery(before?.object))
           this.#onDiscoveryChanged();
         this.#queue.add(entry.key);
       }),
@@ -162,6 +192,7 @@ export class AvailabilityController {
       | undefined;
     if (!isRemote(service)) {
       this.#resourceLists.delete(name);
+      this.#discovered.delete(name);
       this.#openapi.delete(name);
       this.#swaggers.delete(name);
       if (service) await this.#updateCondition(name, localAvailability);
@@ -203,12 +234,29 @@ export class AvailabilityController {
       .catch(({ errors }: AggregateError) => errors[0] as Error);
     if (answer instanceof Error) return failedCheck(answer.message);
     this.#cacheDiscovery(name, answer.body);
-    // OpenAPI is optional, and does not affect availability.
+    // These documents are optional, and do not affect availability.
     await Promise.allSettled([
+      this.#cacheAggregatedDiscovery(name, answer.backend, service),
       this.#cacheOpenApiUrl(name, answer.backend, path),
       this.#cacheSwagger(name, answer.backend, path),
     ]);
     return allChecksPassed;
+  }
+
+  async #cacheAggregatedDiscovery(
+    name: string,
+    backend: Backend,
+    { spec }: RemoteService,
+  ): Promise<void> {
+    const resources = await this.#get(backend, "/apis", [], ACCEPT_AGGREGATED)
+      .then(({ code, body }) =>
+        code === 200 ? discoveredResources(body, spec.group, spec.version) : undefined,
+      )
+      // The resource list, which has just been read, is better than an old document.
+      .catch(() => undefined);
+    if (deepEqual(resources, this.#discovered.get(name))) return;
+    this.#discovered.set(name, resources);
+    this.#onDiscoveryChanged();
   }
 
   async #cacheOpenApiUrl(name: string, backend: Backend, path: string): Promise<void> {
@@ -236,13 +284,10 @@ export class AvailabilityController {
     backend: Backend,
     path: string,
     more: HeaderList = [],
+    accept = "application/json",
   ): Promise<{ code: number; body: string; etag: string | undefined }> {
     const signal = AbortSignal.any([this.#stopping.signal, AbortSignal.timeout(CHECK_TIMEOUT)]);
-    const headers: HeaderList = [
-      ["accept", "application/json"],
-      ...identityHeaders(aggregatorUser),
-      ...more,
-    ];
+    const headers: HeaderList = [["accept", accept], ...identityHeaders(aggregatorUser), ...more];
     const response = await sendRequest({ ...backend, method: "GET", path, headers }, signal);
     const body = await new Response(response.body).text();
     return { code: response.status, body, etag: fieldValue(response.headers, "etag") };

@@ -1,5 +1,6 @@
 // Proxies requests to aggregated API servers, with identity headers and the front proxy client
 // certificate.
+
 import type { APIService } from "../../api/gen/apiregistration/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { badRequest, methodNotAllowed } from "../../api/status.ts";
@@ -13,6 +14,7 @@ import { attributesOf, resourceVerb } from "../http/request-info.ts";
 import type { RequestInfo } from "../http/request-state.ts";
 import type { UserInfo } from "../model/request.ts";
 import type { Api } from "../verbs/api.ts";
+import type { AvailabilityController } from "./controller.ts";
 import { forwardedHeaders, type HeaderList, identityHeaders } from "./headers.ts";
 import type { Peers } from "./peers.ts";
 import { forwardRequest, forwardUpgrade, replyOf } from "./relay.ts";
@@ -46,13 +48,15 @@ export class AggregationProxy {
   readonly #api: Api;
   readonly #client: ProxyClient;
   readonly #peers: Peers;
+  readonly #availability: AvailabilityController;
   readonly #metrics = new MetricSet();
   readonly #rerouted = this.#metrics.counter(
     "apiserver_rerouted_request_total",
     "Requests that were forwarded to a peer API server, by code, group, version and resource.",
   );
 
-  constructor(api: Api, client: ProxyClient, peers: Peers) {
+  constructor(api: Api, client: ProxyClient, peers: Peers, availability: AvailabilityController) {
+    this.#availability = availability;
     this.#peers = peers;
     this.#api = api;
     this.#client = client;
@@ -62,6 +66,8 @@ export class AggregationProxy {
   apiServiceForPath(path: string): RemoteService | undefined {
     const [, group, version] = /^(?:\/openapi\/v3)?\/apis\/([^/]+)\/([^/]+)/.exec(path) ?? [];
     if (!group || !version) return undefined;
+    if (path.startsWith("/openapi/") && this.#availability.convertsOpenApi(`${version}.${group}`))
+      return undefined;
     return remoteServiceOf(this.#api.registry.resources, group, version);
   }
 

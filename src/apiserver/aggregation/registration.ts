@@ -1,7 +1,7 @@
 // Registers local APIServices for built-in group versions and CRDs.
 
 import { priorities } from "../../api/discovery/priorities.ts";
-import { crdPriority } from "../../api/discovery/remote-discovery.ts";
+import { crdPriority, type Priority } from "../../api/discovery/remote-discovery.ts";
 import { deepEqual } from "../../api/equal.ts";
 import type * as apiextensions from "../../api/gen/apiextensions/v1.ts";
 import type * as apiregistration from "../../api/gen/apiregistration/v1.ts";
@@ -49,6 +49,13 @@ export function builtinServices(now: number, disabledKinds: ReadonlySet<Kind>): 
       .filter(([v]) => served.has(`${name}/${v}`))
       .map(([v, version]) => ({ ...localService(name, v, "onstart", { group, version }), status })),
   );
+}
+
+/** The priorities of a local APIService, unless the server keeps them at those of CRDs. */
+export function localPriorityOf(object: KubeObject | undefined): Priority | undefined {
+  const { spec } = (object as apiregistration.APIService | undefined) ?? {};
+  if (!spec || spec.service || isManaged(object!)) return undefined;
+  return { group: spec.groupPriorityMinimum, version: spec.versionPriority };
 }
 
 export class AutoRegisterController {

@@ -30,3 +30,35 @@ export async function deleteObjects(
     for (const end of undo) end();
   }
 }
+
+/** Milliseconds after which a CRD reports that its objects are still there. */
+const DELETION_TIMEOUT = 60_000;
+
+/**
+ * Waits for a deletion, and reports why the CRD stays if it fails or is overdue.
+ * @param report sets the reason and message of the Terminating condition
+ */
+export async function superviseDeletion(
+  deletion: Promise<void>,
+  report: (reason: string, message: string) => Promise<void>,
+  timeout: number = DELETION_TIMEOUT,
+): Promise<void> {
+  const overdue = Promise.withResolvers<"overdue">();
+  const timer = setTimeout(overdue.resolve, timeout, "overdue");
+  timer.unref?.();
+  try {
+    if ((await Promise.race([deletion, overdue.promise])) !== "overdue") return;
+    const why = "could not confirm zero CustomResources remaining: context deadline exceeded";
+    // The deletion goes on, whether or not this can be written.
+    await Promise.allSettled([report("InstanceDeletionCheck", why)]);
+    await deletion;
+  } catch (error) {
+    await report(
+      "InstanceDeletionFailed",
+      `could not issue all deletes: ${(error as Error).message}`,
+    );
+    throw error;
+  } finally {
+    clearTimeout(timer);
+  }
+}

@@ -19,7 +19,7 @@ import type { Registry, Resource } from "../registry/registry.ts";
 import { servedView } from "../registry/view.ts";
 import { update } from "../registry/write.ts";
 import { callWebhook } from "../webhooks/client.ts";
-import { deleteObjects } from "./cleanup.ts";
+import { deleteObjects, superviseDeletion } from "./cleanup.ts";
 import { isCrdConditionTrue, statusOf, withCondition } from "./definition/status.ts";
 import { sharesCalicoStorage, storageGroupOf, synthesizeV1Crd } from "./kind/calico.ts";
 import type { SendReview } from "./kind/conversion.ts";
@@ -358,14 +358,19 @@ export class CrdController {
       { status: { conditions: definition?.status?.conditions ?? [] } },
       "Terminating",
     );
-    if (before?.reason !== "InstanceDeletionInProgress")
+    // Each status write starts another attempt, so a retry must not change the reason back.
+    if (!/^InstanceDeletion(InProgress|Failed|Check)$/.test(before?.reason ?? ""))
       await setTerminating(
         "True",
         "InstanceDeletionInProgress",
         "CustomResource deletion is in progress",
       );
     const resource = this.#registry.resources.mustFind(info.group, info.version, info.plural);
-    await deleteObjects(this.#registry, resource, () => this.#stopped);
+    const deletion = deleteObjects(this.#registry, resource, () => this.#stopped);
+    await superviseDeletion(deletion, async (reason, message) => {
+      if (!this.#stopped && reason !== before?.reason)
+        await setTerminating("True", reason, message);
+    });
     if (this.#stopped) return;
     await setTerminating(
       "False",

@@ -10,7 +10,11 @@ import {
 } from "../../api/codec/media.ts";
 import { Discovery } from "../../api/discovery/discovery.ts";
 import { type GroupDiscovery, mergeDiscovery } from "../../api/discovery/peer-discovery.ts";
-import type { RemoteVersion } from "../../api/discovery/remote-discovery.ts";
+import {
+  needsOpenApiConversion,
+  type Priority,
+  type RemoteVersion,
+} from "../../api/discovery/remote-discovery.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import type { GroupVersionKind } from "../../api/object.ts";
 import { v2ContentTypes, v2MediaTypes } from "../../api/openapi/media.ts";
@@ -43,6 +47,8 @@ export interface DiscoveryDocumentsOptions {
   resources(): Iterable<Kind>;
   /** The group versions of aggregated API servers. */
   remote?(): Iterable<RemoteVersion>;
+  /** The priorities of local APIServices, by name. */
+  localPriorities?(): ReadonlyMap<string, Priority>;
   /** The groups that peer API servers serve. */
   peers?(): readonly GroupDiscovery[];
   /** Returns the "host:port" that clients use to reach this server. */
@@ -86,6 +92,7 @@ export class DiscoveryDocuments {
       this.#options.resources(),
       this.#options.remote?.() ?? [],
       this.#options.version,
+      this.#options.localPriorities?.(),
     );
     return this.#discovery;
   }
@@ -156,10 +163,13 @@ export class DiscoveryDocuments {
     const { paths } = JSON.parse(Buffer.concat(index.parts).toString()) as {
       paths: Record<string, object>;
     };
-    for (const { group, version, openapi } of remoteVersions) {
+    for (const remote of remoteVersions) {
+      const { group, version, openapi, swagger } = remote;
       const path = `apis/${group}/${version}`;
       delete paths[path];
       if (openapi) paths[path] = { serverRelativeURL: openapi };
+      else if (needsOpenApiConversion(remote))
+        paths[path] = { serverRelativeURL: `/openapi/v3/${path}?hash=${swagger!.hash}` };
     }
     const bytes = Buffer.from(JSON.stringify({ paths }));
     return { parts: [bytes], hash: createHash("sha512").update(bytes).digest("hex").toUpperCase() };

@@ -1,7 +1,9 @@
 // Admission outside the write pipeline, for subresource bodies and connect options.
 
+import type { Kind } from "../../api/kinds/model/kind.ts";
 import type { MutableObject } from "../model/object.ts";
-import type { AdmissionRequest, Registry } from "./registry.ts";
+import type { RequestContext } from "../model/request.ts";
+import type { AdmissionRequest, Registry, Resource } from "./registry.ts";
 import { WriteAttempt } from "./write-attempt.ts";
 
 type Request<T> = Omit<AdmissionRequest, "kind" | "gates" | "attempt" | "object"> & {
@@ -29,4 +31,25 @@ export async function runAdmission<T extends object>(
   await registry.admission.validate({ ...request, object: completed });
   await request.attempt.finish(!request.context.dryRun);
   return request.object as unknown as T;
+}
+
+/** Returns a token or access review as webhooks leave it. Throws a StatusError if one denies it. */
+export async function admitReview(
+  registry: Registry,
+  kind: Kind,
+  context: RequestContext,
+  object: MutableObject,
+): Promise<MutableObject> {
+  const request: AdmissionRequest = {
+    operation: "create",
+    kind,
+    // A review has no storage, and webhooks use none.
+    resource: { info: kind, strategy: {} } as Resource,
+    object,
+    context,
+    gates: registry.gates,
+    attempt: new WriteAttempt(),
+  };
+  await registry.admission.admitReview(request);
+  return request.object;
 }

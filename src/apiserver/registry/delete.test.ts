@@ -46,6 +46,7 @@ async function start(
     watchers: new Set(),
   };
   const admission = {
+    admitReview: async () => {},
     admit: jest.fn(async (_: AdmissionRequest) => {}),
     validate: jest.fn(async (_: AdmissionRequest) => {}),
   };

@@ -33,6 +33,7 @@ const registry: Registry = {
   gates: new FeatureGates({}, DEFAULT_VERSION),
   now: Date.now,
   admission: {
+    admitReview: async () => {},
     admit: async (request: AdmissionRequest) => recordOutcome(request),
     validate: async () => {},
   },

@@ -29,6 +29,7 @@ export interface Registry {
     admit(request: AdmissionRequest): Promise<void>;
     /** Runs validating admission on the final object. */
     validate(request: AdmissionRequest): Promise<void>;
+    admitReview(request: AdmissionRequest): Promise<void>;
   };
   readonly dependencies: StrategyDependencies;
   readonly metrics: ControllerMetrics;

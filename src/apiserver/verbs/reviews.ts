@@ -25,7 +25,7 @@ import { Errors } from "../../api/validation/errors.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
 import type { UnionAuthorizer } from "../auth/modes.ts";
 import { TokenNotes } from "../auth/tokens/source.ts";
-import type { ApiObject } from "../model/object.ts";
+import type { ApiObject, MutableObject } from "../model/object.ts";
 import type { Attributes, RequestContext, UserInfo } from "../model/request.ts";
 import { managedFieldsOf } from "../registry/managed.ts";
 import { dedupeOwners } from "../registry/owner-references.ts";
@@ -37,6 +37,8 @@ export interface ReviewOptions {
   authorizer: Authorizer & Pick<UnionAuthorizer, "rulesFor">;
   authenticator: Authenticator;
   gates: FeatureGates;
+  /** Calls admission webhooks, and returns the review with their changes. */
+  admit(kind: Kind, context: RequestContext, review: MutableObject): Promise<MutableObject>;
 }
 
 /** Computes a review's status. */
@@ -375,19 +377,21 @@ export const reviewResources = (options: ReviewOptions): VirtualResource[] =>
     const handler = row.createHandler(options);
     return {
       info,
-      async create(context, target, object) {
-        dedupeOwners({ object, context });
+      async create(context, target, given) {
+        dedupeOwners({ object: given, context });
         const managedFields = managedFieldsOf(
           { info, gates: options.gates, context },
           undefined,
-          object,
+          given,
           "",
           timestamp(Date.now()),
         );
-        dropDisabled(info.schema, options.gates, object);
+        dropDisabled(info.schema, options.gates, given);
+        if (info.namespaced) given.metadata.namespace ||= target.namespace;
+        if (managedFields) given.metadata.managedFields = managedFields;
+        const object = await options.admit(info, context, given);
         const { metadata, spec = {}, ...rest } = object;
         const status = await handler({ ...object, spec }, context, target.namespace);
-        if (managedFields) metadata.managedFields = managedFields;
         const response = {
           ...rest,
           spec: object.spec,

@@ -8,9 +8,11 @@ import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import { causeOfRequestError } from "../../platform/runtime/request-error.ts";
+import { unlessAborted } from "../../platform/time/wait.ts";
 import { tlsTrustOptions } from "../../platform/tls-trust.ts";
 import type { RequestSettings } from "../model/settings.ts";
 import type { NodeTunnels } from "../model/tunnels.ts";
+import type { WebhookCredentials } from "../model/webhook-credentials.ts";
 import type { Resource } from "../registry/registry.ts";
 import { objectKey } from "../storage/keys.ts";
 
@@ -50,6 +52,7 @@ export async function callWebhook(
   address: WebhookAddress,
   body: object,
   seconds: number,
+  credentials?: WebhookCredentials,
 ): Promise<string> {
   const { url, service, caBundle = "" } = address;
   const webhookUrl =
@@ -64,19 +67,25 @@ export async function callWebhook(
   const tls = { ...tlsTrustOptions(ca), ...(endpoint ? { serverName: endpoint.serverName } : {}) };
   let response: Response;
   try {
+    const signal = AbortSignal.timeout(seconds * 1000);
+    const identity = credentials?.(requestUrl);
+    const credential = identity && (await unlessAborted(identity.credentials.get(), signal));
     response = await directFetch(target, {
       method: "POST",
       headers: {
         "content-type": "application/json",
         accept: "application/json",
+        ...identity?.headers,
+        ...(credential?.authorization && { authorization: credential.authorization }),
         ...(endpoint ? { host: endpoint.serverName } : {}),
       },
       body: stringifyJson(body),
       redirect: "manual",
-      signal: AbortSignal.timeout(seconds * 1000),
-      tls,
+      signal,
+      tls: { ...tls, ...(identity?.keyPair ?? credential?.keyPair) },
       checksExtraCertificates: true,
     });
+    if (credential && response.status === 401) identity.credentials.reject(credential);
   } catch (error) {
     const isTimeout = (error as Error).name === "TimeoutError";
     throw new Error(

@@ -176,6 +176,42 @@ const accepted: readonly Accepted[] = [
     step: /^tables: an unknown subresource$/,
     field: /^warnings/,
   },
+  {
+    reason: "A required body stays required when OpenAPI v2 is converted.",
+    step: /: OpenAPI v3 from v2$/,
+    field: /requestBody\.required$/,
+  },
+  {
+    reason:
+      "Both forms of discovery follow the priorities of a CRD's APIService. Upstream's aggregated form does not.",
+    step: /^priorities: aggregated$/,
+    field: /^body$/,
+    ours: /^"v1\.priorities/,
+  },
+  {
+    reason: "A schema's numbers are used and printed as written, without truncation or exponents.",
+    step: /^keywords: (zero|negative|half|largeFloat) /,
+    field: /^outcome$/,
+  },
+  {
+    reason:
+      "An empty `required` for metadata, and a needless backslash in a fieldPath, do no harm.",
+    step: /^definitions: .*("required":\[\]|\\q)/,
+    field: /^outcome$/,
+    ours: /^"201/,
+  },
+  {
+    reason: "A CRD's list is described like a built-in one, and OpenAPI v2 keeps defaults.",
+    step: /^published: /,
+    field:
+      /ThingList\.(properties\.(items\.items|metadata\.default)|x-kubernetes-selectable)|defaulted\.default$/,
+  },
+  {
+    reason: "A duplicate is printed with its fields in the client's order.",
+    step: /^keywords: set /,
+    field: /^outcome$/,
+    ours: /^"422.*set\[1\]: Duplicate value/,
+  },
 ];
 
 export const isAccepted = (step: string, { field, ours, upstream }: Difference): boolean =>

@@ -1,6 +1,6 @@
 // APIServices, and discovery.
 import type { Body } from "./hooks.ts";
-import { define, groupOf } from "./objects.ts";
+import { crdVersion, define, groupOf } from "./objects.ts";
 import { BACKEND } from "./programs.ts";
 import { get, patch, post, remove, type Scenario, type Trial } from "./trial.ts";
 
@@ -22,15 +22,29 @@ function openApiV2(group: string): object {
   const schema = { $ref: "#/definitions/com.example.Thing" };
   const responses = { 200: { description: "OK", schema } };
   const kinds = [{ group, version: "v1", kind: "Thing" }];
+  const query = { name: "dryRun", in: "query", type: "string", uniqueItems: true };
+  const patch = {
+    operationId: "patchThing",
+    consumes: ["application/merge-patch+json"],
+    produces: ["application/json"],
+    parameters: [{ name: "body", in: "body", required: true, schema }, query],
+    responses: { ...responses, 401: { description: "Unauthorized" } },
+    "x-kubernetes-group-version-kind": kinds[0],
+  };
+  const properties = { a: { ...schema, description: "a" }, b: { type: "array", items: schema } };
   return {
     swagger: "2.0",
     info: { title: "backend", version: "v1" },
     paths: {
-      [`/apis/${group}/v1/things`]: { get: { operationId: "listThing", responses } },
+      [`/apis/${group}/v1/things`]: {
+        get: { operationId: "listThing", responses },
+        patch,
+        parameters: [{ ...query, name: "pretty" }],
+      },
       "/apis/other.example.com/v1/things": { get: { operationId: "listOther", responses } },
     },
     definitions: {
-      "com.example.Thing": { type: "object", "x-kubernetes-group-version-kind": kinds },
+      "com.example.Thing": { type: "object", properties, "x-kubernetes-group-version-kind": kinds },
       "com.example.Unused": { type: "object" },
     },
   };
@@ -54,10 +68,12 @@ async function startBackend(t: Trial): Promise<void> {
     const path = decodeURIComponent(pathname);
     return { method: request.method, path, query, body, headers: Object.fromEntries(headers) };
   });
+  await addService(t, BACKEND);
+}
+
+async function addService(t: Trial, name: string): Promise<void> {
   const spec = { type: "ExternalName", externalName: "127.0.0.1" };
-  await t.prepare(
-    post("/api/v1/namespaces/default/services", { metadata: { name: BACKEND }, spec }),
-  );
+  await t.prepare(post("/api/v1/namespaces/default/services", { metadata: { name }, spec }));
 }
 
 async function register(t: Trial, version: string, reason: string, more?: object): Promise<void> {
@@ -116,6 +132,11 @@ const aggregated: Scenario = async (t) => {
       Object.entries(definitions).filter(([key]) => /^com\.example\.\w+$/.test(key)),
     ],
   });
+  const v3 = get(`/openapi/v3/apis/${group}/v1`);
+  await t.waitFor(get("/openapi/v3"), `apis/${group}/v1?hash=`);
+  await t.step("OpenAPI v3 from v2", v3, {
+    pick: ({ paths, components }) => [paths[`/apis/${group}/v1/things`], components.schemas],
+  });
   for (const version of ["v1", "v2", "v3"])
     await t.prepare(remove(`${API_SERVICES}/${version}.${group}`));
 };
@@ -143,4 +164,67 @@ const discovery: Scenario = async (t) => {
   await t.waitFor(get(service), '"spec":{"group"');
 };
 
-export const aggregationScenarios: Readonly<Record<string, Scenario>> = { aggregated, discovery };
+/** Versions that a CRD serves, with APIServices that an administrator has taken over. */
+const priorities: Scenario = async (t) => {
+  const group = groupOf(t);
+  const spec = { group, version: "v1", groupPriorityMinimum: 17_950, versionPriority: 200 };
+  await t.prepare(post(API_SERVICES, { metadata: { name: `v1.${group}` }, spec }));
+  await define(t, "Thing", {
+    versions: [crdVersion("v1"), { ...crdVersion("v2"), storage: false }],
+  });
+  await t.waitFor(get(`/apis/${group}`), `${group}/v2`);
+  await t.step("group", get(`/apis/${group}`));
+  await t.step("groups", get("/apis"), { pick: ({ groups }) => groups.slice(0, 3) });
+  await t.waitFor(get("/apis", accepting("v2")), `"group":"${group}","version":"v2"`);
+  await t.step("aggregated", get("/apis", accepting("v2")), {
+    pick: ({ items }) =>
+      items
+        .map(({ metadata, versions }: Body) => `${versions[0].version}.${metadata.name}`)
+        .filter((name: string) => name.endsWith(group) || name === "v1.apps")
+        .join(),
+  });
+  await t.prepare(remove(`${API_SERVICES}/v1.${group}`));
+};
+
+/** A server whose aggregated discovery says more than its list of resources. */
+const modern: Scenario = async (t) => {
+  const group = groupOf(t);
+  const responseKind = { group, version: "v1", kind: "Rich" };
+  const subresources = [{ subresource: "log", acceptedTypes: [responseKind], verbs: ["get"] }];
+  const rich = {
+    resource: "riches",
+    responseKind,
+    scope: "Cluster",
+    singularResource: "rich",
+    verbs: ["get"],
+    subresources,
+  };
+  const versions = [{ version: "v1", resources: [rich], freshness: "Current" }];
+  const list = {
+    kind: "APIGroupDiscoveryList",
+    apiVersion: "apidiscovery.k8s.io/v2",
+    items: [{ metadata: { name: group }, versions }],
+  };
+  const headers = { "content-type": accepting("v2").accept!.split(",")[0]! };
+  t.hooks.add("apis", (_, { url }) =>
+    url.endsWith("/apis") ? new Response(JSON.stringify(list), { headers }) : {},
+  );
+  await addService(t, "modern");
+  await register(t, "v1", "Passed", {
+    service: { namespace: "default", name: "modern", port: t.hooks.port },
+    caBundle: undefined,
+    insecureSkipTLSVerify: true,
+  });
+  await t.waitFor(get("/apis", accepting("v2")), "riches");
+  await t.step("aggregated discovery", get("/apis", accepting("v2")), {
+    pick: ({ items }) => items.find(({ metadata }: Body) => metadata.name === group),
+  });
+  await t.prepare(remove(`${API_SERVICES}/v1.${group}`));
+};
+
+export const aggregationScenarios: Readonly<Record<string, Scenario>> = {
+  aggregated,
+  modern,
+  discovery,
+  priorities,
+};

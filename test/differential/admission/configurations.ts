@@ -1,4 +1,6 @@
 // Configuration files, and the scenarios that run under each.
+import { accessReviews, contextUser, credentials, webhookUsers } from "./credentials.ts";
+import { nodeIdentity } from "./node-identity.ts";
 import {
   defaults,
   events,
@@ -31,6 +33,12 @@ const tolerationsFile = (fields: object): object => ({
   apiVersion: "podtolerationrestriction.admission.k8s.io/v1alpha1",
   kind: "Configuration",
   ...fields,
+});
+
+const webhookFile = (kubeConfigFile: string): object => ({
+  apiVersion: "apiserver.config.k8s.io/v1",
+  kind: "WebhookAdmissionConfiguration",
+  kubeConfigFile,
 });
 
 const imagePolicy = (dir: string, more?: object): object => ({
@@ -154,6 +162,25 @@ export const suites: Readonly<Record<string, Suite>> = {
     },
     { tolerations, namespaces },
   ],
+  "with credentials for webhooks": [
+    {
+      plugins: ["AlwaysAdmit", "NodeRestriction"],
+      files: ({ dir, hooks }) => ({
+        admission: admissionFile({
+          MutatingAdmissionWebhook: webhookFile(`${dir}/users`),
+          ValidatingAdmissionWebhook: {
+            ...webhookFile(`${dir}/context`),
+            apiVersion: "apiserver.config.k8s.io/v1alpha1",
+            kind: "WebhookAdmission",
+          },
+        }),
+        users: webhookUsers(hooks),
+        context: contextUser,
+        token: 1234,
+      }),
+    },
+    { credentials, "access-reviews": accessReviews, "node-identity": nodeIdentity },
+  ],
 };
 
 const withPlugin = (name: string, configuration: object): Configuration => ({
@@ -179,5 +206,6 @@ export const invalidConfigurations: Readonly<Record<string, Configuration>> = {
     "PodTolerationRestriction",
     tolerationsFile({ whitelist: [{ value: "a" }] }),
   ),
+  "a relative kubeConfigFile": withPlugin("ValidatingAdmissionWebhook", webhookFile("users")),
   "no limits for Events": { plugins: ["EventRateLimit"] },
 };

@@ -12,6 +12,7 @@ import type {
   RequestContext,
 } from "../../model/request.ts";
 import type { ApiServerSettings } from "../../model/settings.ts";
+import type { WebhookCredentials } from "../../model/webhook-credentials.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
 import type { PipelinedUpdate } from "../../storage/chain.ts";
 import type { WebhookAddress } from "../../webhooks/client.ts";
@@ -48,7 +49,12 @@ export interface AdmissionSource {
   /** Creates a namespace, unless it already exists. */
   ensureNamespace(namespace: string): Promise<void>;
   /** Calls a webhook. Rejects with upstream's message if the call fails. */
-  callWebhook(address: WebhookAddress, body: object, seconds: number): Promise<string>;
+  callWebhook(
+    address: WebhookAddress,
+    body: object,
+    seconds: number,
+    credentials?: WebhookCredentials,
+  ): Promise<string>;
   /** Whether a webhook's pods, and all nodes, are simulated. */
   isSimulatedWebhook(address: WebhookAddress): boolean;
   /** The server's authorizer. */

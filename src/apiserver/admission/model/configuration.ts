@@ -2,6 +2,7 @@
 
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
+import type { WebhookCredentials } from "../../model/webhook-credentials.ts";
 
 export interface EventLimit {
   readonly type: "Server" | "Namespace" | "User" | "SourceAndObject";
@@ -62,11 +63,15 @@ export interface Manifests {
   readonly order?: StaticOrder | undefined;
 }
 
+export interface WebhookSettings extends Partial<Manifests> {
+  readonly credentials?: WebhookCredentials;
+}
+
 export interface PluginConfigurations {
   readonly MutatingAdmissionPolicy?: Manifests;
-  readonly MutatingAdmissionWebhook?: Manifests;
+  readonly MutatingAdmissionWebhook?: WebhookSettings;
   readonly ValidatingAdmissionPolicy?: Manifests;
-  readonly ValidatingAdmissionWebhook?: Manifests;
+  readonly ValidatingAdmissionWebhook?: WebhookSettings;
   readonly EventRateLimit?: readonly EventLimit[];
   readonly ImagePolicyWebhook?: ImagePolicy;
   /**

@@ -3,6 +3,7 @@
 
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { ValidatingWebhook } from "../../../api/gen/admissionregistration/v1.ts";
+import type { Kind } from "../../../api/kinds/model/kind.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import type { FieldError } from "../../../api/status.ts";
 import { ErrorList } from "../../../api/validation/errors.ts";
@@ -39,6 +40,8 @@ const reviews: ReadonlySet<string> = new Set([
     "subjectaccessreviews",
   ].map((name) => `${name}.authorization.k8s.io`),
 ]);
+
+export const isReview = ({ plural, group }: Kind): boolean => reviews.has(`${plural}.${group}`);
 
 /** Warns of rules that name token and access reviews, for which webhooks are not called. */
 export function warnOfExcludedResources(

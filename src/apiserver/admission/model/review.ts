@@ -7,6 +7,7 @@ import type { GroupVersionKind, KubeObject } from "../../../api/object.ts";
 import { randomUUID } from "../../../platform/uuid.ts";
 import type { MutableObject } from "../../model/object.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
+import { isReview } from "./reserved.ts";
 
 /** Converts an object in the write pipeline to an equivalent resource's version. */
 async function toMatchedVersion(
@@ -93,7 +94,9 @@ export async function buildAdmissionRequest(
       ? withEarlierNulls(version, matched.info.schema, o)
       : o;
   const convert = (o: KubeObject) =>
-    bodyKind ? withKind(o, bodyKind) : toMatchedVersion(o, resource, matched);
+    bodyKind || isReview(kind)
+      ? withKind(o, bodyKind ?? kind)
+      : toMatchedVersion(o, resource, matched);
   // By the validating phase, an unconditional update has the version that it replaces.
   const resourceVersion = object.metadata.resourceVersion || old?.metadata.resourceVersion;
   const written =

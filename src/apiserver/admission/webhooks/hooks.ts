@@ -20,6 +20,7 @@ import {
   variablesOf,
 } from "../model/expressions.ts";
 import { type MatchCriteria, matchCriteriaOf, matchRequest } from "../model/matching.ts";
+import { isReview } from "../model/reserved.ts";
 import { buildAdmissionRequest } from "../model/review.ts";
 
 export interface Hook {
@@ -64,6 +65,16 @@ export interface Invocation {
   readonly admissionRequest: admission.AdmissionRequest;
 }
 
+/**
+ * Only a rule that names a token or access review matches it. Kubelets and aggregated APIs
+ * authenticate with these, and must not depend on every webhook for "*".
+ */
+function criteriaFor({ criteria }: Hook, { kind }: AdmissionRequest): MatchCriteria {
+  if (!isReview(kind)) return criteria;
+  const rules = criteria.rules?.filter(({ resources }) => resources?.includes(kind.plural));
+  return { ...criteria, rules };
+}
+
 /** Returns undefined if the webhook does not match. Throws a StatusError if matching fails. */
 export async function invocationOf(
   hook: Hook,
@@ -71,7 +82,7 @@ export async function invocationOf(
   source: AdmissionSource,
   isMutating: boolean,
 ): Promise<Invocation | undefined> {
-  const matchedResource = await matchRequest(hook.criteria, request, source);
+  const matchedResource = await matchRequest(criteriaFor(hook, request), request, source);
   if (!matchedResource) return undefined;
   const admissionRequest = await buildAdmissionRequest(request, matchedResource, isMutating);
   const decisions = new AuthorizationCache(source.authorize);

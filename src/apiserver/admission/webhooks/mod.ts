@@ -2,7 +2,7 @@
 import type { KubeObject } from "../../../api/object.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
 import type { AdmissionPluginFactory, AdmissionSource } from "../model/admission.ts";
-import type { Manifests } from "../model/configuration.ts";
+import type { WebhookSettings } from "../model/configuration.ts";
 
 const GROUP = "admissionregistration.k8s.io";
 
@@ -17,17 +17,29 @@ function configurations(
   request: AdmissionRequest,
   source: AdmissionSource,
   kind: string,
-  manifests: Manifests | undefined,
+  settings: WebhookSettings | undefined,
 ): KubeObject[] {
   const stored =
     request.kind.group === GROUP ? [] : [...source.list(GROUP, `${kind.toLowerCase()}s`)];
   stored.sort(byName);
-  if (!manifests) return stored;
+  if (!settings?.objectsOfKind) return stored;
+  const manifests = settings.objectsOfKind(kind);
   const all =
-    manifests.order === "StaticLast"
-      ? [...stored, ...manifests.objectsOfKind(kind)]
-      : [...manifests.objectsOfKind(kind), ...stored];
-  return manifests.order === "ByName" ? all.sort(byName) : all;
+    settings.order === "StaticLast" ? [...stored, ...manifests] : [...manifests, ...stored];
+  return settings.order === "ByName" ? all.sort(byName) : all;
+}
+
+/** Each of the two plugins has credentials of its own. */
+function withCredentials(
+  source: AdmissionSource,
+  { credentials }: WebhookSettings = {},
+): AdmissionSource {
+  if (!credentials) return source;
+  return {
+    ...source,
+    callWebhook: (address, body, seconds) =>
+      source.callWebhook(address, body, seconds, credentials),
+  };
 }
 
 /** Counts the time of webhook calls as waiting. */
@@ -49,7 +61,10 @@ export const mutatingAdmissionWebhook: AdmissionPluginFactory = (
     // Loaded lazily, because most clusters have no webhooks.
     if (found.length === 0) return;
     return import("./mutate.ts").then(({ mutate }) =>
-      tracked(request, mutate(request, found, source)),
+      tracked(
+        request,
+        mutate(request, found, withCredentials(source, configured.MutatingAdmissionWebhook)),
+      ),
     );
   },
 });
@@ -68,7 +83,10 @@ export const validatingAdmissionWebhook: AdmissionPluginFactory = (
     );
     if (found.length === 0) return;
     return import("./validate.ts").then(({ validate }) =>
-      tracked(request, validate(request, found, source)),
+      tracked(
+        request,
+        validate(request, found, withCredentials(source, configured.ValidatingAdmissionWebhook)),
+      ),
     );
   },
 });

@@ -1,6 +1,7 @@
 // Validates the default values in a CRD's schema.
 import { copy, deepEqual } from "../../../api/equal.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
+import { aggregateMessages } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { checkSchema } from "../schema/check.ts";
 import { checkEmbedded } from "../schema/embedded.ts";
@@ -35,27 +36,64 @@ export function checkDefaults(
   at: string,
   options: DefaultsOptions,
 ): void {
-  check(schema, errors, at, options, false, true);
+  check(schema, errors, at, options, undefined, true);
 }
 
+/** Builds the fields of a resource that has a value at some place in its metadata, kind or apiVersion. */
+type Surround = (value: Json) => Json;
+
+/** Reports a default that would make an embedded resource invalid. Returns whether it is valid. */
+function checkInResource(value: Json, surround: Surround, errors: Errors, at: string): boolean {
+  const resource = {
+    apiVersion: "validation/v1",
+    kind: "Validation",
+    ...(surround(value) as object),
+  };
+  const found = new Errors(errors.gates);
+  checkEmbedded(resource, { "x-kubernetes-embedded-resource": true }, found, "");
+  const messages = found.list.map(
+    ({ field, message }) => `${field.replace(/^\./, "")}: ${message}`,
+  );
+  if (messages.length > 0)
+    errors.invalid(at, value, `must result in valid metadata: ${aggregateMessages(messages)}`);
+  return messages.length === 0;
+}
+
+/** @param inMeta set inside a resource's metadata, kind or apiVersion */
 function check(
   schema: JSONSchemaProps,
   errors: Errors,
   at: string,
   options: DefaultsOptions,
-  inMeta: boolean,
+  inMeta: Surround | undefined,
   isRoot: boolean,
 ): void {
   const isResource = isRoot || schema["x-kubernetes-embedded-resource"] === true;
   if (schema.default !== undefined && schema.default !== null) {
     if (!inMeta && !options.allowsUnpruned && hasUnprunedDefault(schema))
       errors.invalid(`${at}.default`, schema.default, "must not have unknown fields");
-    checkValue(schema.default as Json, schema, errors, `${at}.default`, isResource, options.isNew);
+    // An earlier release may have stored such a default.
+    const isValid =
+      !inMeta ||
+      !options.isNew ||
+      checkInResource(schema.default as Json, inMeta, errors, `${at}.default`);
+    if (isValid)
+      checkValue(
+        schema.default as Json,
+        schema,
+        errors,
+        `${at}.default`,
+        isResource,
+        options.isNew,
+      );
   }
   const items = itemsOf(schema);
-  if (items) check(items, errors, `${at}.items`, options, inMeta && !isResource, false);
+  const inItem = inMeta && !isResource ? (value: Json) => inMeta([value]) : undefined;
+  if (items) check(items, errors, `${at}.items`, options, inItem, false);
   for (const [name, property] of Object.entries(schema.properties ?? {})) {
-    const meta = isResource ? metaFields.has(name) : inMeta;
+    const inField: Surround = (value) => ({ [name]: value });
+    const inResource = metaFields.has(name) ? inField : undefined;
+    const meta = isResource ? inResource : inMeta && ((value: Json) => inMeta(inField(value)));
     check(property, errors, `${at}.properties[${name}]`, options, meta, false);
   }
 }

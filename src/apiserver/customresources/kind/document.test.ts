@@ -58,5 +58,5 @@ test("a kind that preserves unknown fields lists none, or kubectl would reject t
 test("selectable fields are published", () => {
   const selectable = { "x-kubernetes-selectable-fields": [{ fieldPath: "spec.a" }] };
   expect(buildOpenApiSchema({ type: "object" }, 3, ["spec.a"])).toMatchObject(selectable);
-  expect(buildOpenApiSchema({ type: "object" }, 2, ["spec.a"])).not.toMatchObject(selectable);
+  expect(buildOpenApiSchema({ type: "object" }, 2, ["spec.a"])).toMatchObject(selectable);
 });

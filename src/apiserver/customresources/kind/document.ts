@@ -3,7 +3,8 @@
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { type Dialect, schemaRef, typeMeta } from "../../../api/openapi/schemas.ts";
 import { messageSchema } from "../../../api/schema.ts";
-import { itemsOf } from "../schema/fields.ts";
+import { fieldSchemaOf, itemsOf } from "../schema/fields.ts";
+import { intOrString, isIntOrString } from "../schema/structural.ts";
 
 type Document = Record<string, unknown>;
 
@@ -30,7 +31,7 @@ export function buildOpenApiSchema(
   selectable: readonly string[] = [],
 ): Document {
   const document = describe(schema, dialect);
-  if (dialect === 3 && selectable.length > 0)
+  if (selectable.length > 0)
     document["x-kubernetes-selectable-fields"] = selectable.map((fieldPath) => ({ fieldPath }));
   return document;
 }
@@ -95,8 +96,12 @@ function toOpenApi(schema: JSONSchemaProps, dialect: Dialect): Document {
     for (const name of ["allOf", "anyOf", "oneOf"] as const)
       if (schema[name]) document[name] = schema[name].map((s) => toOpenApi(s, dialect));
     if (schema.not) document.not = toOpenApi(schema.not, dialect);
-    if (schema["x-kubernetes-int-or-string"])
-      document.anyOf ??= [{ type: "integer" }, { type: "string" }];
+    const namesTypes = isIntOrString(schema.anyOf) || isIntOrString(schema.allOf?.[0]?.anyOf);
+    if (schema["x-kubernetes-int-or-string"] && !namesTypes) {
+      if (schema.anyOf)
+        document.allOf = [{ anyOf: intOrString }, ...((document.allOf as Document[]) ?? [])];
+      else document.anyOf = intOrString;
+    }
   } else {
     if (
       nullable ||
@@ -105,7 +110,7 @@ function toOpenApi(schema: JSONSchemaProps, dialect: Dialect): Document {
     )
       delete document.type;
     const required = (schema.required ?? []).filter(
-      (name) => omitsSubschemas || !properties?.[name]?.nullable,
+      (name) => omitsSubschemas || !fieldSchemaOf(schema, name)?.nullable,
     );
     if (required.length > 0) document.required = required;
     else delete document.required;

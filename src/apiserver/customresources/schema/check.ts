@@ -287,6 +287,11 @@ class Checker {
       !(path === "" && (name === "kind" || name === "apiVersion"))
         ? { value: old[name]! }
         : undefined;
+    if (additionalProperties === false)
+      for (const name of Object.keys(value).filter((key) => !Object.hasOwn(properties, key))) {
+        const message = `${path}.${name} in body is a forbidden property`;
+        result.add(path, message, (errors, at) => errors.invalid(at, name, message));
+      }
     if (typeof additionalProperties === "object")
       for (const name in value)
         if (!Object.hasOwn(properties, name))

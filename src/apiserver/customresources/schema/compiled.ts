@@ -13,7 +13,7 @@ import { checkSchema } from "./check.ts";
 import { checkEmbedded } from "./embedded.ts";
 import { itemsOf, type Json } from "./fields.ts";
 import { enforcedFormat, hasFormat, isInRange, isInt64 } from "./formats.ts";
-import { checkLists } from "./lists.ts";
+import { checkLists, identityOf } from "./lists.ts";
 
 type Accepts = (value: Json) => boolean;
 
@@ -60,6 +60,7 @@ const knownKeywords: ReadonlySet<string> = new Set([
 
 function compilerOf(schema: JSONSchemaProps): Compile {
   const isKnown =
+    schema.additionalProperties !== false &&
     Object.keys(schema).every((key) => knownKeywords.has(key)) &&
     (!schema.enum || schema.type === "string");
   return (isKnown && compilers.get(schema.type)) || interpreted;
@@ -111,7 +112,9 @@ const compileArray: Compile = (schema, gates) => {
   if (!items) return interpreted(schema, gates);
   const acceptsItem = compileSchema(items, gates);
   const identity = (item: Json) =>
-    stringifyJson(type === "map" ? keys.map((key) => isObject(item) && (item[key] ?? null)) : item);
+    type === "map"
+      ? stringifyJson(keys.map((key) => isObject(item) && (item[key] ?? null)))
+      : identityOf(item);
   const isUnique = (all: Json[]) =>
     all.length < 2 || new Set(all.map(identity)).size === all.length;
   return (value) =>

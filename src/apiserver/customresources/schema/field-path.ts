@@ -10,6 +10,16 @@ export interface ResolvedField {
   readonly schema: JSONSchemaProps | undefined;
 }
 
+const ESCAPES: Readonly<Record<string, string>> = {
+  a: "\x07",
+  b: "\b",
+  f: "\f",
+  n: "\n",
+  r: "\r",
+  t: "\t",
+  v: "\v",
+};
+
 /** Matches delimiters, single-quoted strings and bare names. */
 const TOKENS = /[.[\]]|'(?:\\.|[^'\\])*'|[^.[\]]+/g;
 
@@ -51,8 +61,8 @@ export function findField(
       continue;
     }
     if (!/^'.*'$/s.test(name)) return { error: `expected single quoted string but got ${name}` };
-    if (!step(name.slice(1, -1).replace(/\\(.)/g, "$1")))
-      return { error: "does not refer to a valid field" };
+    const unescaped = name.slice(1, -1).replace(/\\(.)/g, (_, c) => ESCAPES[c] ?? c);
+    if (!step(unescaped)) return { error: "does not refer to a valid field" };
     const end = parts[++i];
     if (end === undefined) return { error: "unexpected end of JSON path" };
     if (end !== "]") return { error: `expected ] but got ${end}` };

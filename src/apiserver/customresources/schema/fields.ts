@@ -65,7 +65,7 @@ function pruneValue(
     if (schema?.["x-kubernetes-embedded-resource"] && metaFields.has(name)) continue;
     const fieldSchema = fieldSchemaOf(schema, name);
     const at = child(path, name);
-    if (fieldSchema || schema?.additionalProperties === true)
+    if (fieldSchema || schema?.additionalProperties !== undefined)
       pruneValue(value[name]!, fieldSchema, at, removed);
     else if (!preservesUnknown) {
       delete value[name];
@@ -166,7 +166,7 @@ function isValueNormalized(
   for (const name in value) {
     const fieldSchema = fieldSchemaOf(schema, name);
     const isMeta = hasMeta && metaFields.has(name);
-    if (fieldSchema || isMeta || schema?.additionalProperties === true) {
+    if (fieldSchema || isMeta || schema?.additionalProperties !== undefined) {
       if (!isValueNormalized(value[name]!, fieldSchema, isMeta)) return false;
     } else if (!preservesUnknown) return false;
   }

@@ -1,4 +1,5 @@
 // The "format" keyword, as upstream's strfmt implements it. Unknown formats are ignored.
+import { durationTerms } from "../../../api/cel/library/duration-terms.ts";
 import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { dns1123Label, dns1123Subdomain } from "../../../api/names.ts";
@@ -26,25 +27,21 @@ function isDate(text: string): boolean {
   );
 }
 
-function isDateTime(text: string): boolean {
-  const m = /^(\d{4}-\d\d-\d\d)[Tt ](\d\d:\d\d:\d\d)(?:\.\d+)?(?:[Zz]|[+-]\d\d:?\d\d)$/.exec(text);
-  return m !== null && isDate(m[1]!) && !Number.isNaN(Date.parse(`${m[1]}T${m[2]}Z`));
-}
+const DATE_TIME = /^(.{10})T(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:[.,]\d+)?(?:Z|[+-]\d\d:\d\d)$/i;
 
-const DURATION_UNIT =
-  /^(?:ns|us|µs|μs|ms|s|m|h|nanoseconds?|nanos?|microseconds?|micros?|milliseconds?|millis?|seconds?|secs?|minutes?|mins?|hours?|hrs?|days?|d|weeks?|wks?|w)$/i;
-const DURATION_TERM = /(?:\d+(?:\.\d*)?|\.\d+)\s*([a-zµμ]+)\s*/giy;
+const isDateTime = (text: string): boolean => isDate(DATE_TIME.exec(text)?.[1] ?? "");
 
-/** Matches one term at a time, because a single pattern for the whole text would backtrack. */
-function isDuration(text: string): boolean {
-  const unsigned = text.replace(/^[+-]/, "");
-  let length = 0;
-  for (const [term, unit] of unsigned.matchAll(DURATION_TERM)) {
-    if (!DURATION_UNIT.test(unit!)) return false;
-    length += term.length;
-  }
-  return unsigned === "0" || (length > 0 && length === unsigned.length);
-}
+const GO_DURATION = /^[+-]?(?:0|(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+)$/;
+
+const isDuration = (text: string): boolean =>
+  durationTerms(text).length > 0 || GO_DURATION.test(text);
+
+const ATOM = String.raw`[^\s\p{Cc}()<>[\]:;@\\,."]+`;
+const DOTTED = String.raw`${ATOM}(?:\.${ATOM})*`;
+const QUOTED = String.raw`"(?:[^"\\]|\\.)+"`;
+const ADDRESS = String.raw`(?:${DOTTED}|${QUOTED})@(?:${DOTTED}|\[[\da-fA-F.:]+\])`;
+/** An address of RFC 5322, alone or after a name, and an optional comment. */
+const EMAIL = new RegExp(String.raw`^(?:${ADDRESS}|[^<>]*<${ADDRESS}>)(?:\s*\([^()]*\))?$`, "u");
 
 const digits = (text: string) => text.replace(/[^0-9]/g, "");
 
@@ -91,7 +88,7 @@ const isCidr = (text: string) => {
 const formats: Readonly<Record<string, (text: string) => boolean>> = {
   bsonobjectid: matches(/^[0-9a-f]{24}$/i),
   uri: isRequestUri,
-  email: matches(/^(?:[^<>]*<)?[^\s@<>]+@[^\s@<>]+>?$/),
+  email: (text) => EMAIL.test(text.trim()),
   hostname: isHostname,
   ipv4: (text) => text.includes(".") && parseAddress(withoutZeros(text)) !== undefined,
   ipv6: (text) => parseAddress(text)?.family === "IPv6",
@@ -107,10 +104,10 @@ const formats: Readonly<Record<string, (text: string) => boolean>> = {
   isbn10: isIsbn10,
   isbn13: isIsbn13,
   creditcard: isCreditCard,
-  ssn: matches(/^\d{3}[- ]?\d{2}[- ]?\d{4}$/),
+  ssn: matches(/^\d{3}[- ]\d{2}[- ]\d{4}$/),
   hexcolor: matches(/^#?(?:[0-9a-fA-F]{3}|[0-9a-fA-F]{6})$/),
   rgbcolor: matches(
-    /^rgb\(\s*(?:\d{1,2}|1\d\d|2[0-4]\d|25[0-5])\s*(?:,\s*(?:\d{1,2}|1\d\d|2[0-4]\d|25[0-5])\s*){2}\)$/,
+    /^rgb\(\s*(?:[1-9]?\d|1\d\d|2[0-4]\d|25[0-5])\s*(?:,\s*(?:[1-9]?\d|1\d\d|2[0-4]\d|25[0-5])\s*){2}\)$/,
   ),
   byte: matches(/^(?!$)(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/),
   password: () => true,

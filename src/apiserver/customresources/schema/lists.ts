@@ -52,11 +52,21 @@ function checkKeys(
   for (const i of duplicateIndexes(identities)) errors.duplicate(`${at}[${i}]`, identities[i]);
 }
 
+/** A text that equal values share, whatever the order of their fields. */
+export function identityOf(value: Json): string {
+  if (typeof value !== "object" || value === null) return stringifyJson(value);
+  if (Array.isArray(value)) return `[${value.map(identityOf).join()}]`;
+  const fields = Object.keys(value)
+    .sort()
+    .map((name) => `${JSON.stringify(name)}:${identityOf(value[name]!)}`);
+  return `{${fields.join()}}`;
+}
+
 /** The index of each value's second occurrence. Later ones are not reported. */
 function duplicateIndexes(values: readonly Json[]): number[] {
   const seen = new Map<string, number>();
   return values.flatMap((value, i) => {
-    const text = stringifyJson(value);
+    const text = identityOf(value);
     const times = seen.get(text) ?? 0;
     seen.set(text, times + 1);
     return times === 1 ? [i] : [];

@@ -214,9 +214,7 @@ class RuleEvaluator {
         (rule.message ? rule.message.trim() : `failed rule: ${trimmed}`);
       const child = rule.fieldPath ? findField(rule.fieldPath, schema) : undefined;
       const errorPath =
-        child && "path" in child
-          ? `${at}${at === "" || child.path.startsWith("[") ? "" : "."}${child.path}`
-          : field;
+        child && "path" in child ? `${at}${at === "" ? "" : "."}${child.path}` : field;
       const found = failure(
         errorPath,
         this.errors.gates.has("CELErrorShowsValue") ? value : type,

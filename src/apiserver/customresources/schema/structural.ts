@@ -9,8 +9,8 @@ import { itemsOf } from "./fields.ts";
 
 type Level = "root" | "item" | "field";
 
-const intOrString: readonly JSONSchemaProps[] = [{ type: "integer" }, { type: "string" }];
-const isIntOrString = (alternatives: readonly JSONSchemaProps[] | undefined) =>
+export const intOrString: readonly JSONSchemaProps[] = [{ type: "integer" }, { type: "string" }];
+export const isIntOrString = (alternatives: readonly JSONSchemaProps[] | undefined): boolean =>
   deepEqual(alternatives, intOrString);
 
 export function checkStructural(schema: JSONSchemaProps, errors: ErrorList, at: string): void {
@@ -103,7 +103,12 @@ function checkResource(
   const { type: _, default: __, properties: fields = {}, ...rest } = metadata;
   const onlyNames = Object.keys(fields).every((name) => name === "name" || name === "generateName");
   const hasOtherKeywords = Object.entries(rest).some(
-    ([, value]) => value !== undefined && value !== false && value !== "",
+    ([name, value]) =>
+      name !== "example" &&
+      name !== "externalDocs" &&
+      value !== undefined &&
+      value !== false &&
+      value !== "",
   );
   if (level === "root" && (!onlyNames || hasOtherKeywords))
     errors.forbidden(
