@@ -4,7 +4,7 @@ import { AUTOUPDATE, defaultSchemas, reconcileFlowControlObject } from "./defaul
 test.each([
   ["global-default", "true", 2, "true", true],
   ["global-default", "false", 1, "false", false],
-  ["global-default", undefined, 1, "true", true],
+  ["global-default", undefined, 1, "false", false],
   ["global-default", "maybe", 2, "false", false],
   ["catch-all", "false", 2, "true", true],
 ])("%s with autoupdate %p in generation %d", (name, stated, generation, marked, isRestored) => {

@@ -204,8 +204,9 @@ export function reconcileFlowControlObject(
 ): FlowControlObject | undefined {
   const { name, annotations, generation } = live.metadata;
   const stated = parseBool(annotations?.[AUTOUPDATE] ?? "");
-  // Without the annotation, only an object that nobody has edited is maintained.
-  const isMaintained = mandatoryFlowSchemas.has(name!) || (stated ?? generation === 1);
+  // Upstream adopts any unmarked object in generation 1, also one that a user has recreated.
+  const isUntouched = generation === 1 && deepEqual(live.spec, wanted.spec);
+  const isMaintained = mandatoryFlowSchemas.has(name!) || (stated ?? isUntouched);
   // Administrators may configure the exempt level's shares.
   const exemptConfig =
     "exempt" in live.spec && live.spec.exempt ? { exempt: live.spec.exempt } : {};
