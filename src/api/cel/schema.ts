@@ -288,7 +288,7 @@ function fromText(text: string, format?: string): Value {
   try {
     if (format === "duration") return durationOf(text);
     if (format === "date") return parseTimestamp(`${text}T00:00:00Z`);
-    if (format === "date-time") return parseTimestamp(text);
+    if (format === "date-time") return parseTimestamp(text.replace(",", "."));
   } catch (e) {
     if (e instanceof CelError)
       throw new CelError(`Invalid ${format} formatted string ${text}: ${e.message}`);

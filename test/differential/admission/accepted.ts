@@ -212,6 +212,19 @@ const accepted: readonly Accepted[] = [
     field: /^outcome$/,
     ours: /^"422.*set\[1\]: Duplicate value/,
   },
+  {
+    reason: "Rules can read every time and base64 text that the format accepts.",
+    step: /^keywords: (instant|encoded) /,
+    field: /^outcome$/,
+    ours: /^"201/,
+  },
+  {
+    reason:
+      "Rules compare sets of objects, lists, bytes, times and durations by value. Upstream fails or finds them unequal.",
+    step: /^transitions: (objects|lists|bytes|times|periods) /,
+    field: /^outcome$/,
+    upstream: /unhashable type|"(times|periods)\\" is invalid/,
+  },
 ];
 
 export const isAccepted = (step: string, { field, ours, upstream }: Difference): boolean =>

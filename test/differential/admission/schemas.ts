@@ -1,7 +1,7 @@
 // The validation of CRDs' schemas and of their objects, and the schemas that OpenAPI publishes.
 import type { Body } from "./hooks.ts";
 import { CRDS, crd, define, groupOf } from "./objects.ts";
-import { dryRun, get, patch, post, type Scenario, type Trial } from "./trial.ts";
+import { dryRun, get, patch, post, put, type Scenario, type Trial } from "./trial.ts";
 
 const text = { type: "string" };
 const integer = { type: "integer" };
@@ -107,6 +107,16 @@ const values = valuesScenario({
   escape: [mapOf(text, rule("false", { fieldPath: "['a\\tb']" })), {}],
   duplicate: [object({ a: text }, rule("false", { reason: "FieldValueDuplicate" })), { a: "1" }],
   list: [listOf(text, rule("false")), ["a"]],
+  reserved: [
+    object({ namespace: text }, rule("self.namespace == self.__namespace__")),
+    { namespace: "a" },
+  ],
+  instant: [
+    { ...text, format: "date-time", ...rule("self.getHours() == 1") },
+    "2020-01-01t01:00:00z",
+    "2020-01-01T01:00:00,5Z",
+  ],
+  encoded: [{ ...text, format: "byte", ...rule("size(self) == 3") }, "+/+/", "YWJj"],
   period: [
     { ...text, format: "duration", ...rule("self == duration('26h')") },
     "P1DT2H",
@@ -165,6 +175,61 @@ const ratcheting: Scenario = async (t) => {
   await change("plain", { plain: [{ k: "a" }, { k: "b" }] });
 };
 
+const set = { "x-kubernetes-list-type": "set", maxItems: 5 };
+const mapList = {
+  "x-kubernetes-list-type": "map",
+  "x-kubernetes-list-map-keys": ["a"],
+  maxItems: 5,
+};
+const time = { ...text, format: "date-time" };
+const noon = "2020-01-01T12:00:00Z";
+
+/** A field's schema, its stored value, and the updates that `self == oldSelf` judges. */
+const immutables: Readonly<Record<string, Row>> = {
+  objects: [listOf(atomicPair, set), [{ a: "1" }], [{ a: "2" }], [{ a: "1" }]],
+  lists: [listOf(listOf(text), set), [["a"]], [["b"]], [["a"]]],
+  times: [listOf(time, set), [noon], ["2020-01-02T12:00:00Z"], ["2020-01-01T13:00:00+01:00"]],
+  periods: [listOf({ ...text, format: "duration" }, set), ["1h"], ["2h"], ["60m"]],
+  bytes: [listOf({ ...text, format: "byte" }, set), ["YQ=="], ["Yg=="]],
+  either: [listOf(intOrString, set), [1, "a"], ["a", 1], ["1", "a"]],
+  keyed: [
+    listOf(object({ a: text, b: text }, { required: ["a"] }), mapList),
+    [{ a: "1" }, { a: "2" }],
+    [{ a: "2" }, { a: "1" }],
+    [{ a: "2" }, { a: "1", b: "1" }],
+  ],
+  unknown: [{ type: "object", ...preserving }, { a: 1 }, { a: 2 }, { b: 1 }, {}],
+  open: [mapOf(true), { a: 1 }, { a: 2 }, { b: 1 }],
+  nullable: [object({ a: { ...text, nullable: true } }), { a: null }, {}, { a: "1" }, { a: null }],
+  values: [mapOf({ ...text, nullable: true }), { a: null }, { b: null }, { a: null }],
+  odd: [object({ "a b": text, "1": text }), { "a b": "1" }, { "a b": "2" }, { "1": "1" }],
+  untyped: [object({ a: preserving }), { a: { b: 1 } }, { a: { b: 2 } }, { a: { b: 1 } }],
+  resource: [
+    { type: "object", ...embedded, ...preserving },
+    resource,
+    { ...resource, metadata: { name: "b" } },
+    { ...resource, metadata: { name: "a", labels: { a: "b" } } },
+  ],
+};
+
+const transitions: Scenario = async (t) => {
+  const rows = Object.entries(immutables);
+  const properties = rows.map(([name, [schema]]) => [
+    name,
+    { ...schema, ...rule("self == oldSelf") },
+  ]);
+  await define(t, "Thing", specWith(Object.fromEntries(properties)));
+  for (const [name, [, stored, ...updates]] of rows) {
+    const { metadata } = await t.prepare(
+      post(pathOf(t), thing(t, { metadata: { name }, [name]: stored })),
+    );
+    for (const value of updates) {
+      const request = put(`${pathOf(t)}/${name}?dryRun=All`, thing(t, { metadata, [name]: value }));
+      await t.step(`${name} ${JSON.stringify(value)}`, request, { pick });
+    }
+  }
+};
+
 const published: Scenario = async (t) => {
   const properties = {
     example: { ...text, example: "a", externalDocs: { url: "https://example.com" } },
@@ -197,5 +262,6 @@ export const schemaScenarios: Readonly<Record<string, Scenario>> = {
   keywords: values,
   definitions,
   ratcheting,
+  transitions,
   published,
 };
