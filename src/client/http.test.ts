@@ -431,3 +431,18 @@ describe("more watches than Bun's fetch runs at a time", () => {
     },
   );
 });
+
+test.each([
+  ["", 400],
+  [".", 404],
+  ["..", 404],
+])("a deletion of %p, whose path is that of more objects, is not sent", async (name, code) => {
+  let requests = 0;
+  const plain = createPlainServer((_, res) => res.end(`${++requests}`));
+  closers.push(() => plain.close());
+  await new Promise<void>((resolve) => plain.listen(0, "127.0.0.1", resolve));
+  const server = `http://127.0.0.1:${(plain.address() as AddressInfo).port}`;
+  const deleted = new HttpTransport({ server }).delete({ ...pods, namespace: "a", name });
+  await expect(deleted).rejects.toMatchObject({ code });
+  expect(requests).toBe(0);
+});

@@ -5,7 +5,7 @@ import { roundIntegers } from "../api/codec/exact.ts";
 import { jsonSerializer } from "../api/codec/serializer.ts";
 import { deepFreeze } from "../api/equal.ts";
 import { apiVersion, type KubeList, type KubeObject } from "../api/object.ts";
-import { type Status, StatusError } from "../api/status.ts";
+import { badRequest, type Status, StatusError } from "../api/status.ts";
 import { FETCH_BUDGET } from "../platform/runtime/fetch-budget.ts";
 import type { FetchOptions } from "../platform/runtime/model/fetch.ts";
 import { isBun } from "../platform/runtime/name.ts";
@@ -227,6 +227,8 @@ export class HttpTransport implements ApiTransport {
     target: Target & { name: string },
     options?: DeleteOptions,
   ): Promise<T> {
+    // The path would be that of the whole collection.
+    if (!target.name) throw badRequest("resource name may not be empty");
     return await this.#json<T>("DELETE", pathOf(target), deleteBody(options), "application/json");
   }
 

@@ -10,17 +10,18 @@ export const patchContentTypes: Readonly<Record<PatchType, string>> = {
   apply: "application/apply-patch+yaml",
 };
 
-const hasSlash = (name = ""): boolean => /\//.test(name);
+const changesPath = (name = ""): boolean => /\/|^\.\.?$/.test(name);
 
 /**
  * Returns a target's URL path, such as "/apis/apps/v1/namespaces/default/deployments/web/status".
- * @throws StatusError NotFound for a name with a slash, which no object has. API servers decode
- *   %2F before routing, so the namespace "a/pods" would be all pods of the namespace a.
+ * @throws StatusError NotFound for ".", ".." or a name with a slash, which no object has. API
+ *   servers decode %2F before routing, so the namespace "a/pods" would be all pods of the namespace
+ *   a. URLs drop dot segments, so the pod ".." would be its namespace.
  */
 export function pathOf(target: Target): string {
-  if (hasSlash(target.namespace))
+  if (changesPath(target.namespace))
     throw notFound({ group: "", resource: "namespaces" }, target.namespace!);
-  if (hasSlash(target.name)) throw notFound(target, target.name!);
+  if (changesPath(target.name)) throw notFound(target, target.name!);
   let path =
     target.group === "" ? `/api/${target.version}` : `/apis/${target.group}/${target.version}`;
   if (target.namespace) path += `/namespaces/${encodeURIComponent(target.namespace)}`;

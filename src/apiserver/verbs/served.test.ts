@@ -26,6 +26,9 @@ test.each([
   ["GET", `${DEFAULT}/pods/a/status/more`, 404],
   ["GET", "/api/v1/watch/namespaces/default/pods/a/log", 404],
   ["GET", "/api/v2/namespaces/default/pods/a/log", 404],
+  ["GET", "/api/v1/namespaces//secrets", 200],
+  ["DELETE", "/api/v1/namespaces//secrets", 400],
+  ["GET", "/api/v1/namespaces//pods/a/log", 400],
   // A Role in that namespace would grant these.
   ["GET", `${DEFAULT}/nodes/a/proxy/`, 404],
   ["GET", "/api/v2/namespaces/default/nodes/a/proxy/", 404],
@@ -51,6 +54,9 @@ test("an in-process client cannot reach a collection with the permission for a p
   expect(await codeOf(transport.list({ ...pods, name: "a", subresource: "status" }))).toBe(405);
   expect(await codeOf(transport.deleteCollection({ ...pods, subresource: "status" }))).toBe(404);
   expect(await codeOf(transport.deleteCollection({ ...secrets, name: "b" }))).toBe(405);
+  expect(await codeOf(transport.deleteCollection({ ...secrets, namespace: "" }))).toBe(400);
+  expect(await codeOf(transport.deleteCollection({ ...secrets, namespace: undefined }))).toBe(405);
+  expect(await codeOf(transport.delete({ ...secrets, name: "" }))).toBe(404);
   expect((await transport.list(secrets)).items).toHaveLength(1);
 });
 

@@ -3,7 +3,7 @@
 
 import { subresourceOf } from "../../api/discovery/discovery.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
-import { methodNotAllowed, notFound, StatusError } from "../../api/status.ts";
+import { badRequest, methodNotAllowed, notFound, StatusError } from "../../api/status.ts";
 import type { Target } from "../../client/transport.ts";
 
 /** Builds upstream's 404 error for an unknown URL path. */
@@ -62,7 +62,8 @@ function fitsTarget(
 }
 
 /**
- * Throws 404 if there is no such path, and 405 if it does not serve the verb.
+ * Throws 404 if there is no such path, 405 if it does not serve the verb, and 400 if the verb
+ * needs a namespace and that is empty.
  * @param info the kind that the target names, if there is one
  */
 export function checkServed(info: Kind | undefined, verb: string, target: Target): void {
@@ -70,4 +71,7 @@ export function checkServed(info: Kind | undefined, verb: string, target: Target
   if (target.subresource) checkSubresource(info, verb, target, target.subresource);
   else if (!info.verbs.includes(verb) || !fitsTarget(info, verb, target))
     throw unsupportedVerb(info, verb);
+  // As in /namespaces//secrets, from an unset variable. Only a read may take it for all namespaces.
+  if (target.namespace === "" && verb !== "list" && verb !== "watch")
+    throw info.definition ? unknownPath() : badRequest("Namespace parameter required.");
 }

@@ -14,6 +14,7 @@ import {
   type Case,
   createCallers,
   describeCase,
+  emptyNamespaceCases,
   methodCases,
   playCase,
   type Route,
@@ -65,6 +66,10 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))(
 
     test("every method on every subresource", async () => {
       expect(await play("method", methodCases(routes))).toHaveLength(0);
+    }, 300_000);
+
+    test("an empty namespace in the path", async () => {
+      expect(await play("empty", emptyNamespaceCases(routes))).toHaveLength(0);
     }, 300_000);
 
     test(

@@ -99,6 +99,10 @@ const envelopes = {
     request.method === "GET" ? request : withQuery(request, "watch=true"),
   trailingSlash: (request) => ({ ...request, path: request.path.replace("?", "/?") }),
   otherVersion: (request) => ({ ...request, path: request.path.replace(/\/v\d\//, "/v9/") }),
+  emptyNamespace: (request) => ({
+    ...request,
+    path: request.path.replace(/\/namespaces\/[^/?]+\/(?!status|finalize)/, "/namespaces//"),
+  }),
   noBody: withoutBody,
   noBodyAsText: (request) => typed("text/plain")(withoutBody(request)),
   noBodyAsPatch: (request) => typed(types.merge)(withoutBody(request)),
@@ -185,8 +189,27 @@ export const methodCases = (routes: readonly Route[]): Case[] =>
       })),
     );
 
+/** Reads and deletions of every collection and object below /namespaces//. */
+export const emptyNamespaceCases = (routes: readonly Route[]): Case[] =>
+  routes
+    .filter(({ target, subresource }) => !subresource && target.path.includes("/namespaces/"))
+    // Upstream adds its warnings about these kinds to the refusal.
+    .filter(({ target }) => target.kind !== "Job" && target.kind !== "Endpoints")
+    .flatMap((route) =>
+      (["get", "delete"] as const).map((operation) => ({
+        route,
+        state: "live" as const,
+        operation,
+        claims: [],
+        envelope: "emptyNamespace" as const,
+      })),
+    );
+
 /** Kinds whose writes have rules of their own, and so are drawn more often. */
 const FAVORED = /^(Pod|Namespace|Service|ServiceAccount|Deployment|Lease|Widget)$/;
+
+/** With an empty namespace, both refuse a creation, but upstream with 422. */
+const drawnEnvelopes = (Object.keys(envelopes) as Envelope[]).filter((e) => e !== "emptyNamespace");
 
 const NAMELESS = /^(noBody|nullBody|emptyObject|blank)/;
 
@@ -197,7 +220,7 @@ export function randomCase(routes: readonly Route[], random: Random): Case {
   const operation = isCreated && random.chance(0.7) ? "create" : random.pick(operationNames);
   const claimNames = Object.keys(claims) as Claim[];
   const drawn = Array.from({ length: random.below(3) }, () => random.pick(claimNames));
-  const envelope = random.chance(0.6) ? "plain" : random.pick(Object.keys(envelopes) as Envelope[]);
+  const envelope = random.chance(0.6) ? "plain" : random.pick(drawnEnvelopes);
   // For a Service without a name, upstream tries every IP address while other requests wait.
   if (route.target.kind === "Service" && operation === "create" && NAMELESS.test(envelope))
     return randomCase(routes, random);
