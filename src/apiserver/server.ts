@@ -105,7 +105,10 @@ export class ApiServer implements Component {
     await this.#writers.startTogether([
       groupMember("APIService availability", availability),
       groupMember("APIService registration", new AutoRegisterController(registry)),
-      groupMember("admission policy status", new PolicyStatusController(registry.resources)),
+      groupMember(
+        "admission policy status",
+        new PolicyStatusController(registry.resources, this.transport(loopbackUser)),
+      ),
     ]);
     if (this.#hasPeers && this.#options.peers?.ca)
       await this.#coreComponents.start({

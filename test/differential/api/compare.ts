@@ -69,6 +69,8 @@ function normalized(text: string, ignoresStatus = false): JsonObject {
       .filter(({ subresource }) => !(ignoresStatus && subresource === "status"))
       // Their order depends on the second in which each wrote.
       .sort((a, b) => keyOf(a).localeCompare(keyOf(b)));
+  if (ignoresStatus && (metadata?.managedFields as unknown[] | undefined)?.length === 0)
+    delete metadata!.managedFields;
   if (ignoresStatus && body.kind !== "Status") delete body.status;
   for (const column of (body.columnDefinitions ?? []) as JsonObject[]) delete column.description;
   return body;

@@ -246,6 +246,14 @@ test("a policy's status has type checking warnings (kubernetes#135155)", async (
     "object.spec.template.spec.containers.all(c, has(c.image))",
   ];
   expect(await status("good", ["apps", "deployments"], ...good)).toEqual({});
+  const { body: checked } = await s.call("GET", `${GROUP}/validatingadmissionpolicies/good`);
+  expect(checked.metadata.managedFields).toContainEqual(
+    expect.objectContaining({
+      manager: "validatingadmissionpolicy-status",
+      operation: "Apply",
+      subresource: "status",
+    }),
+  );
   const { expressionWarnings: wrong } = await status(
     "wrong",
     ["apps", "deployments"],
