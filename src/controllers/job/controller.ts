@@ -14,6 +14,7 @@ import {
   type Controller,
   type ControllerContext,
   execute,
+  isRace,
   queueOptions,
 } from "../framework/context.ts";
 import { byController, controllerOf } from "../framework/controller-ref-manager.ts";
@@ -238,7 +239,11 @@ class JobController implements Controller {
         this.#ctx.transport,
         this.#events,
         updateStatus(jobs, { ...job, status }),
-      );
+      ).catch(async (error: unknown) => {
+        // A failed Job's pods must stop even while its status cannot be written.
+        if (!isRace(error)) await this.#control.remove(key, job, plan.removeNext);
+        throw error;
+      });
       if (written) this.#expectations.expectWrite(key, written);
       recordStatus(this.#ctx.controllerMetrics, job, plan);
     }

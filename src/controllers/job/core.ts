@@ -48,6 +48,8 @@ export interface JobPlan {
   create: coreV1.Pod[];
   /** Pods to delete that the stored status already records as failed. */
   remove: coreV1.Pod[];
+  /** A failed Job's other active pods. The next sync deletes them, once this status is stored. */
+  removeNext: coreV1.Pod[];
   /**
    * Unneeded pods to delete. Their finalizer is removed first, so that they do not count as failed.
    */
@@ -77,7 +79,8 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
   let conditions = currentStatus.conditions ?? [];
   const wasSuspended = findTrueCondition(conditions, "Suspended");
   // Suspending stops the timer of activeDeadlineSeconds, and resuming resets it.
-  const resumed = wasSuspended && !spec.suspend;
+  const isDeleted = !!job.metadata.deletionTimestamp;
+  const resumed = wasSuspended && !spec.suspend && !isDeleted;
   let startTime = currentStatus.startTime ?? (spec.suspend ? undefined : timestamp(now));
   let target =
     findTrueCondition(conditions, "SuccessCriteriaMet") ??
@@ -86,6 +89,7 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
   const plan: JobPlan = {
     create: [],
     remove: [],
+    removeNext: [],
     removeUncounted: [],
     removeFinalizerFrom: [],
     status: {},
@@ -99,9 +103,11 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
     },
   };
   if (!target) {
+    // A work queue that has had its success does not wait for the pods that a suspension stops.
+    const awaited = spec.suspend && !isDeleted ? 0 : active.length;
     target =
       failureTarget(job, pods, counts, resumed ? undefined : startTime, now) ??
-      successCriteriaMet(job, counts, active.length, now);
+      successCriteriaMet(job, counts, awaited, now);
     if (target) counts = trackJobStatus(job, pods, targetType(target));
   }
   plan.removeFinalizerFrom = counts.removeFinalizerFrom;
@@ -109,11 +115,12 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
   if (target) {
     conditions = withCondition(conditions, target);
     const uncountedFailed = new Set(currentStatus.uncountedTerminatedPods?.failed);
-    if (target.type === "FailureTarget")
-      plan.remove = active.filter(
-        (p) => !hasTrackingFinalizer(p) || uncountedFailed.has(p.metadata.uid ?? ""),
-      );
-    else plan.removeUncounted = active;
+    const isRecorded = (pod: coreV1.Pod): boolean =>
+      !hasTrackingFinalizer(pod) || uncountedFailed.has(pod.metadata.uid ?? "");
+    if (target.type === "FailureTarget") {
+      plan.remove = active.filter(isRecorded);
+      plan.removeNext = active.filter((pod) => !isRecorded(pod));
+    } else plan.removeUncounted = active;
     // The terminal condition waits until every pod has terminated and is counted.
     const { succeeded = [], failed = [] } = counts.status.uncountedTerminatedPods ?? {};
     if (
@@ -128,8 +135,10 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
         now,
       );
       conditions = withCondition(conditions, plan.finishedCondition);
+      // A suspended Job may have no start time, which the API server demands of a finished one.
+      if (spec.completions !== 0) startTime ??= timestamp(now);
     }
-  } else if (!job.metadata.deletionTimestamp) {
+  } else if (!isDeleted) {
     if (spec.suspend) {
       plan.removeUncounted = active;
       if (!wasSuspended) plan.suspended = true;
@@ -150,10 +159,10 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
         });
       }
       manageJob(job, pods, active, counts, now, plan);
-      if (spec.activeDeadlineSeconds !== undefined && startTime)
-        requeueWithin(plan, Date.parse(startTime) + spec.activeDeadlineSeconds * 1000 - now);
     }
   }
+  if (!target && !spec.suspend && spec.activeDeadlineSeconds !== undefined && startTime)
+    requeueWithin(plan, Date.parse(startTime) + spec.activeDeadlineSeconds * 1000 - now);
 
   const deleting = new Set([...plan.remove, ...plan.removeUncounted]);
   const remaining = active.filter((p) => !deleting.has(p));

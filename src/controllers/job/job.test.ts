@@ -234,6 +234,33 @@ describe("counting terminated pods", () => {
     c.settle();
     expect([c.pods.filter(hasTrackingFinalizer).length, c.created.length]).toEqual([0, 2]);
   });
+
+  test("a deleted Job releases the failed pods that backoffLimitPerIndex keeps", () => {
+    const c = new Cluster({ completionMode: "Indexed", backoffLimitPerIndex: 1 });
+    expect(c.endAll("Failed").pods.filter(hasTrackingFinalizer)).toHaveLength(1);
+    c.job = { ...c.job, metadata: { ...c.job.metadata, deletionTimestamp: timestamp(c.now) } };
+    expect(c.settle().pods.filter(hasTrackingFinalizer)).toEqual([]);
+  });
+
+  test("a deleted Job is synced again at its activeDeadlineSeconds", () => {
+    const { job, pods, now } = new Cluster({ activeDeadlineSeconds: 60 });
+    const deleted = { ...job, metadata: { ...job.metadata, deletionTimestamp: timestamp(now) } };
+    const plan = reconcileJob({ job: deleted, pods, now, gates: defaultGates });
+    expect(plan.requeueAfter).toBe(60_000);
+  });
+
+  test("suspending a work queue after a success completes it", () => {
+    const c = new Cluster({ parallelism: 2, completions: undefined });
+    c.end("j-0", "Succeeded").spec({ suspend: true }).end("j-1", "Failed");
+    expect(c.events).toEqual(["Complete CompletionsReached"]);
+  });
+
+  test("a Job that finishes while suspended has a startTime", () => {
+    const { job, now } = new Cluster({ suspend: true });
+    const done = { ...job, status: { ...job.status, succeeded: 1 } };
+    const { status } = reconcileJob({ job: done, pods: [], now, gates: defaultGates });
+    expect(status).toMatchObject({ startTime: timestamp(now), completionTime: timestamp(now) });
+  });
 });
 
 describe("an Indexed Job", () => {

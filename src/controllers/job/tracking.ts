@@ -117,8 +117,9 @@ export function trackJobStatus(
       ...failedIndexes,
       ...pods.filter(isActive).map((p) => getCompletionIndex(p, completions)),
     ]);
+  // A Job that is being deleted replaces no pod, and a foreground deletion waits for all of them.
   const delayedDeletion =
-    perIndex === undefined || target
+    perIndex === undefined || target || job.metadata.deletionTimestamp
       ? new Map<number, coreV1.Pod>()
       : podsWithDelayedDeletionPerIndex(failedPods, completions, needNoReplacement());
   const delayedPods = new Set(delayedDeletion.values());

@@ -1,6 +1,7 @@
 import { accounts, bootstrapTokens, legacyTokens } from "./accounts.ts";
 import { autoscaler } from "./autoscaler.ts";
 import { certificates } from "./certificates.ts";
+import { jobs } from "./jobs.ts";
 import { namespaces } from "./namespaces.ts";
 import {
   fullNodeRange,
@@ -23,6 +24,7 @@ export const suites: readonly Suite[] = [
   podCollection,
   nodeAddresses,
   services,
+  jobs,
   autoscaler,
   namespaces,
   unhealthyZone,
