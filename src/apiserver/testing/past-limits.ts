@@ -121,7 +121,7 @@ export const overLimitRequests: [
   ["fields", post(WIDGETS, widget("z", { any: times(200_001, () => ({})) })), 413, "200000 fields"],
   [
     "a duration that backtracks",
-    post(WIDGETS, widget("z", { duration: `${"111s".repeat(30)}!` })),
+    post(WIDGETS, widget("z", { duration: `${"111μs".repeat(30)}!` })),
     422,
     "must be of type duration",
   ],
