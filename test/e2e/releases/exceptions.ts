@@ -11,39 +11,6 @@ export interface Exception {
   today: string;
 }
 
-type Replacement = Pick<Exception, "released" | "today">;
-
-const moveOutcomes: readonly Replacement[] = [
-  {
-    released: `expect(back.stderr).toContain(
-      \`\${data} keeps its objects in the etcd at http://\${etcd.endpoint}, not in the built-in etcd\`,
-    );`,
-    today: "expect((await up(data, servers())).code).toBe(0);",
-  },
-  {
-    released: `expect(away.stderr).toContain(
-      \`\${own} keeps its objects in the built-in etcd, and they would be missing there\`,
-    );`,
-    today:
-      'expect((await kubun(["down", "--data-dir", own])).stdout).toContain("stay in the etcd");',
-  },
-  { released: "away.code]).toEqual([2, 2, 2]);", today: "away.code]).toEqual([0, 2, 0]);" },
-];
-
-const moveAsSetting: Replacement = {
-  released: 'testRows("refused", "etcdServers+etcdCafile");',
-  today: 'testRows("applied", "etcdServers+etcdCafile");',
-};
-
-const movesStore = (release: string, file: string, texts: readonly Replacement[]): Exception[] =>
-  texts.map((each) => ({
-    ...each,
-    release,
-    file,
-    kind: "lifted refusal",
-    reason: "up refused to move a cluster between the built-in etcd and an external one",
-  }));
-
 const namesNoNewPrivs = (release: string, file: string): Exception => ({
   release,
   file,
@@ -74,13 +41,8 @@ const holdsLeases = (release: string): Exception => ({
 
 /** Any failure is a break, whatever the changelog says. */
 export const exceptions: readonly Exception[] = [
-  ...movesStore("eda5ec37f", "test/e2e/components/outside-store.test.ts", moveOutcomes),
-  ...movesStore("eda5ec37f", "test/e2e/lifecycle/settings.test.ts", [moveAsSetting]),
-  namesNoNewPrivs("eda5ec37f", "test/e2e/kind/kind.test.ts"),
   namesNoNewPrivs("b9ad24351", "test/e2e/kind/kind.test.ts"),
-  usesBunLayerFirst("eda5ec37f"),
   usesBunLayerFirst("b9ad24351"),
-  holdsLeases("eda5ec37f"),
   holdsLeases("b9ad24351"),
 ];
 

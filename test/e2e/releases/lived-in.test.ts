@@ -12,6 +12,9 @@ const [last, previous] = lastTwoReleases;
 await testLivedIn(last, "up");
 await testLivedIn(previous, "up");
 await testLivedIn(previous, "kind");
+// 0.6.0
+await testLivedIn("eda5ec37f", "up");
+await testLivedIn("eda5ec37f", "kind");
 // 0.5.0
 await testLivedIn("4da5e0d53", "up");
 await testLivedIn("4da5e0d53", "kind");

@@ -36,10 +36,11 @@ export const releases = [
   "4da5e0d53", // 0.5.0
   "eda5ec37f", // 0.6.0
   "b9ad24351", // 0.7.0
+  "5d0f0b328", // 0.8.0
 ] as const;
 
 /** The releases whose programs must work, newest first. Change them after each release. */
-export const lastTwoReleases = ["b9ad24351", "eda5ec37f"] as const;
+export const lastTwoReleases = ["5d0f0b328", "b9ad24351"] as const;
 
 /** A shallow clone lacks earlier releases. */
 export async function releaseInHistory(commit: string): Promise<Need> {

@@ -36,8 +36,8 @@ function edit(path: string, change: (text: string) => string): void {
 function useTodaysExecutable(dir: string): void {
   const dist = join(tools.root, "dist");
   for (const entry of readdirSync(dist, { withFileTypes: true }))
-    if (entry.name === "kubun" || entry.isSymbolicLink())
-      cpSync(join(dist, entry.name), join(dir, "dist", entry.name));
+    if (entry.name === "kubun" || entry.name === "deno" || entry.isSymbolicLink())
+      cpSync(join(dist, entry.name), join(dir, "dist", entry.name), { recursive: true });
   writeFileSync(join(dir, "bin/kubun"), LAUNCHER);
   // This record lists only some of the linked packages, so `bun run` would try to install the rest.
   rmSync(join(dir, "node_modules/.package-lock.json"), { force: true });
