@@ -53,6 +53,7 @@ export class ApiServer implements Component {
   #clientCa: string;
   #systemObjects: SystemObjects | undefined;
   #notReadyReason: string | undefined = "not started";
+  #hasStarted = false;
 
   constructor(given: ApiServerOptions) {
     const options = { ...given, ...withDefaults(apiServerOptions, given) };
@@ -68,7 +69,12 @@ export class ApiServer implements Component {
       this.colocatedComponents,
     );
     if (this.#hasPeers) peerLeases(this.#components.registry);
-    const health = healthChecks(options, this.#components.storages, () => this.#notReadyReason);
+    const health = healthChecks(
+      options,
+      this.#components.storages,
+      () => this.#notReadyReason,
+      () => this.#hasStarted,
+    );
     if (options.testing)
       options.testing.faults.withPluralName = (text) =>
         withPluralName(this.#components.registry.resources, text);
@@ -119,6 +125,7 @@ export class ApiServer implements Component {
     await this.#coreComponents.startTogether(this.#etcdMaintenance());
     this.#serving.startMonitoring();
     this.#notReadyReason = undefined;
+    this.#hasStarted = true;
   }
 
   async #startHistory(historyOptions: NonNullable<CompleteOptions["history"]>): Promise<void> {

@@ -157,10 +157,12 @@ export function admissionSource(
     ],
     async ensureNamespace(name) {
       const object = { kind: "Namespace", apiVersion: "v1", metadata: { name }, spec: {} };
+      const namespaces = resources.mustFind("", "v1", "namespaces");
+      namespaces.info.defaults?.(object, registry().gates);
       await create(
         registry(),
-        resources.mustFind("", "v1", "namespaces"),
-        { user: loopbackUser },
+        namespaces,
+        { user: loopbackUser, fieldManager: "kube-apiserver" },
         undefined,
         object,
       ).catch((error) => {

@@ -2,6 +2,7 @@
 
 import { copy, deepEqual } from "../equal.ts";
 import type { FeatureGates } from "../features/gates.ts";
+import { pathSegment } from "../names.ts";
 import { fieldAt, type KubeObject } from "../object.ts";
 import type { MessageSchema } from "../schema.ts";
 import type { FieldError } from "../status.ts";
@@ -40,6 +41,13 @@ function validateImmutable(
 const isWithin = (field: string, parts: ReadonlySet<string>): boolean =>
   field.matchAll(/[.[]|$/g).some(({ index }) => parts.has(field.slice(0, index)));
 
+/** Once a custom resource exists, its generateName need only be a path segment. */
+function updateRulesOf(kind: ValidatedKind): NamingRules {
+  if (!kind.schema.customShape) return kind;
+  const { namespaced, allowUnqualifiedFinalizers } = kind;
+  return { namespaced, allowUnqualifiedFinalizers, nameErrors: pathSegment };
+}
+
 function check(
   kind: ValidatedKind,
   object: KubeObject,
@@ -52,7 +60,7 @@ function check(
     validateObjectMetaUpdate(object.metadata, old.metadata, errors);
     validateImmutable(kind, object, old, errors);
   }
-  validateObjectMeta(kind, object.metadata, errors);
+  validateObjectMeta(old ? updateRulesOf(kind) : kind, object.metadata, errors);
   const validated = kind.transformForValidation?.(object) ?? object;
   const enumErrorsStart = errors.list.length;
   // When the stored object itself is validated, no field is skipped as unchanged.

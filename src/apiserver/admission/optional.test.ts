@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
+import { apiServerOptions } from "../model/settings.ts";
 import { admissionPlugins } from "./mod.ts";
 
 const NAMESPACE = "/api/v1/namespaces/default";
@@ -155,4 +156,8 @@ test("blockOwnerDeletion needs permission to update the owner's finalizers", asy
     return response.status;
   };
   expect([await create("a", false), await create("b", true)]).toEqual([201, 403]);
+});
+
+test("--default-unreachable-toleration-seconds may be negative, which evicts at once", () => {
+  expect(apiServerOptions.unreachableToleration.parse("-5")).toBe(-5);
 });

@@ -45,6 +45,11 @@ test("the first matching rule sets the level", () => {
   expect(level("get /metrics/slis")).toBe("None");
 });
 
+test("a rule for users does not match a request that failed authentication", () => {
+  const policy = read('- { level: None, users: [""] }\n- { level: Metadata }');
+  expect(evaluatePolicy(policy, attributesOf("get pods", "")).level).toBe("Metadata");
+});
+
 test("the policy's omitted stages are added to a rule's", () => {
   const policy = parsePolicy(
     `${HEAD}omitStages: [RequestReceived]\nrules: [{ level: Metadata, omitStages: [Panic] }]`,

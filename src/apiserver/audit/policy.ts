@@ -66,6 +66,8 @@ const matchesAny = (list: readonly string[] | undefined, ...values: readonly str
   !list?.length || values.some((v) => list.includes(v));
 
 function ruleMatches(rule: Rule, { user, verb, resource, path }: Attributes): boolean {
+  // A request that failed authentication has no user, so even the empty name does not match it.
+  if (rule.users?.length && !user.name) return false;
   if (
     !matchesAny(rule.users, user.name) ||
     !matchesAny(rule.userGroups, ...user.groups) ||

@@ -28,9 +28,9 @@ const tokens = [{ token: "static", user: "jane" }];
 const jane = { name: "jane", groups: [AUTHENTICATED] };
 const joe = { name: "joe", groups: [AUTHENTICATED] };
 
-const certificateOf = (commonName: string): Uint8Array =>
+const certificateOf = (commonName: string, uids: string[] = []): Uint8Array =>
   new X509Certificate(
-    issueCertificate({ commonName, notBefore: new Date(), notAfter: new Date() }).cert,
+    issueCertificate({ commonName, uids, notBefore: new Date(), notAfter: new Date() }).cert,
   ).raw;
 
 const sourceOf = (identity: TokenIdentity | undefined) => ({
@@ -76,6 +76,17 @@ describe("a request", () => {
     await expect(authenticate("Basic static")).rejects.toThrow("Unauthorized");
     expect(await authenticate("Bearer static")).toEqual(jane);
   });
+
+  test.each([[[""]], [["1", "2"]]])(
+    "with the certificate UIDs %j is rejected, unless it has a valid token",
+    async (uids) => {
+      const certificate = certificateOf("joe", uids);
+      await expect(authenticator.authenticate({ certificate })).rejects.toThrow("Unauthorized");
+      expect(
+        await authenticator.authenticate({ certificate, authorization: "Bearer static" }),
+      ).toEqual(jane);
+    },
+  );
 
   test("with another scheme than Bearer is anonymous", async () => {
     expect(await authenticator.authenticate({ authorization: "Basic static" })).toBe(anonymous);

@@ -46,8 +46,14 @@ function credentialId(certificate: Uint8Array): string {
   return id;
 }
 
-/** CN is the user and each O a group (x509 request authentication). */
-function certificateUser(certificate: Uint8Array, readsUid: boolean): UserInfo | undefined {
+/**
+ * CN is the user and each O a group (x509 request authentication). Returns undefined without a CN,
+ * and "invalid" for an empty or ambiguous UID.
+ */
+function certificateUser(
+  certificate: Uint8Array,
+  readsUid: boolean,
+): UserInfo | "invalid" | undefined {
   const { commonName: name, organizations, uids } = subjectOf(certificate);
   if (!name) return undefined;
   const user = withAuthenticatedGroup({
@@ -56,7 +62,7 @@ function certificateUser(certificate: Uint8Array, readsUid: boolean): UserInfo |
     extra: { [CREDENTIAL_ID_KEY]: [credentialId(certificate)] },
   });
   if (!readsUid || !uids) return user;
-  if (uids.length > 1 || uids[0] === "") throw unauthorized();
+  if (uids.length > 1 || uids[0] === "") return "invalid";
   return { ...user, uid: uids[0]! };
 }
 
@@ -88,9 +94,9 @@ export class Authenticator {
   ): Promise<UserInfo> {
     const user =
       certificate && certificateUser(certificate, this.#options.readsCertificateUid ?? true);
-    if (user) return user;
+    if (user && user !== "invalid") return user;
     const unauthenticated = () => {
-      if (certificateError !== undefined) throw unauthorized();
+      if (certificateError !== undefined || user === "invalid") throw unauthorized();
       return anonymous;
     };
     const token = bearerTokenOf(authorization);

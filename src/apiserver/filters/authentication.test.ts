@@ -53,6 +53,18 @@ const peerOf = (fields: Partial<ApiPeer>): ApiPeer => ({
   ...fields,
 });
 
+function frontProxyOf(clientCa: string): FrontProxy {
+  const headerNames = {
+    clientCa,
+    allowedNames: [],
+    usernameHeaders: ["x-remote-user"],
+    uidHeaders: [],
+    groupHeaders: [],
+    extraHeadersPrefix: [],
+  };
+  return new FrontProxy(headerNames, Date.now);
+}
+
 test("the credentials decide the user", async () => {
   const { chain, authenticate } = setUp();
   const tls = { certificate, certificateError: "expired" };
@@ -81,15 +93,7 @@ test("a request that only asks for its user does not reach the handler", async (
 });
 
 test("the embedding program's user comes first, then a front proxy's, then the token's", async () => {
-  const headerNames = {
-    clientCa: pki.ca,
-    allowedNames: [],
-    usernameHeaders: ["x-remote-user"],
-    uidHeaders: [],
-    groupHeaders: [],
-    extraHeadersPrefix: [],
-  };
-  const { chain } = setUp({ frontProxy: new FrontProxy(headerNames, Date.now) });
+  const { chain } = setUp({ frontProxy: frontProxyOf(pki.ca) });
   const userOf = async (peer: Partial<ApiPeer>) =>
     (await chain(requestOf("GET /api", { ...asBob, "x-remote-user": "carol" }, peerOf(peer))))
       .payload;
@@ -125,12 +129,23 @@ describe("a client certificate", () => {
     expect(request.state.authenticatedUser).toBeUndefined();
   });
 
-  test("has its expiry recorded in the metrics", async () => {
+  test("without a CN is anonymous, unless the front proxy's CA refuses it", async () => {
+    const codeWith = async (frontProxy?: FrontProxy): Promise<number> =>
+      (await setUp({ frontProxy }).chain(requestOf("GET /healthz", {}, peerOf({ certificate }))))
+        .code;
+    expect(await codeWith()).toBe(200);
+    expect(await codeWith(frontProxyOf(pki.ca))).toBe(200);
+    expect(await codeWith(frontProxyOf(testPki().ca))).toBe(401);
+  });
+
+  test("has its expiry recorded in the metrics, even if it is refused", async () => {
     const { chain, metrics } = setUp();
+    for (const unverified of [certificate, Uint8Array.of(1)])
+      expect((await chain(requestOf("GET /api", {}, peerOf({ unverified })))).code).toBe(401);
     await chain(requestOf("GET /api", asBob, peerOf({ certificate })));
     await chain(requestOf("GET /api", asBob));
     expect(metrics.histograms.flatMap((histogram) => histogram.lines())).toContain(
-      "apiserver_client_certificate_expiration_seconds_count 1",
+      "apiserver_client_certificate_expiration_seconds_count 2",
     );
   });
 });

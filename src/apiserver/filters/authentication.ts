@@ -32,15 +32,19 @@ export function withAuthentication(options: AuthenticationOptions, metrics: ApiM
     const { certificate, state } = incoming;
     const { path, target } = state.requestInfo;
     if (certificate) {
-      metrics.observeClientCertificate(certificate);
       const resourceRead = isRead(incoming.method) ? target?.resource : undefined;
       state.subscribeToRevocation = options.revocation.check(user, certificate, resourceRead);
     }
-    if (user === anonymous && !options.allowsAnonymous(path)) throw unauthorized();
+    if (user !== anonymous) return;
+    if (!options.allowsAnonymous(path)) throw unauthorized();
+    // A certificate without a CN is an error if it was also checked as a front proxy's.
+    if (certificate && options.frontProxy?.refuses(incoming)) throw unauthorized();
   }
 
   async function authenticate(incoming: Incoming): Promise<UserInfo> {
-    const { certificate, certificateError } = incoming;
+    const { certificate, certificateError, presentedCertificate } = incoming;
+    // Refused certificates count too: alerts look for the clients whose certificates have expired.
+    if (presentedCertificate) metrics.observeClientCertificate(presentedCertificate);
     const authorization = incoming.header("authorization");
     const notes = authorization === undefined ? undefined : new TokenNotes();
     let user: UserInfo;

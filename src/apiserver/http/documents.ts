@@ -202,7 +202,7 @@ export class DiscoveryDocuments {
       formats: discoveryFormats,
       transforms: aggregated,
     });
-    if (!negotiated) throw notAcceptable(Object.values(mediaTypes));
+    if (!negotiated) throw notAcceptable(discoveryFormats.map((format) => mediaTypes[format]));
     const { as, format } = negotiated;
     const type = as
       ? `${mediaTypes[format]};g=${as.group};v=${as.version};as=${as.kind}`
@@ -244,7 +244,7 @@ export class DiscoveryDocuments {
     make: () => object | undefined,
   ): Promise<Reply | undefined> {
     const negotiated = negotiate(request.incoming.header("accept"), { formats: discoveryFormats });
-    if (!negotiated) throw notAcceptable(Object.values(mediaTypes));
+    if (!negotiated) throw notAcceptable(discoveryFormats.map((format) => mediaTypes[format]));
     const { format } = negotiated;
     if (!make()) return undefined;
     return this.#document(`${name} ${format}`, mediaTypes[format], request, negotiated, make);

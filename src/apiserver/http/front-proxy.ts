@@ -44,6 +44,11 @@ export class FrontProxy {
     return user;
   }
 
+  /** Whether the client's certificate is not that of a trusted proxy. */
+  refuses(incoming: Incoming): boolean {
+    return !this.#isProxy(incoming);
+  }
+
   #isIdentityHeader(name: string): boolean {
     return (
       this.#exactHeaderNames.has(name) ||

@@ -11,6 +11,8 @@ export interface HealthChecks {
   /** The checks of /healthz, if they differ from those of /livez. */
   readonly healthy?: ReadonlyMap<string, Check>;
   readonly ready: ReadonlyMap<string, Check>;
+  /** Steps of the start. They are served only by name, so a slow start does not fail /livez. */
+  readonly started?: ReadonlyMap<string, Check>;
 }
 
 /** Serves /healthz, /livez, /readyz and their individual checks. */
@@ -20,14 +22,16 @@ export async function health(
   checks: HealthChecks,
   results: HealthResults,
 ): Promise<Reply | undefined> {
-  const [, kind = "", single, ...more] = path.split("/");
+  const [, kind = "", ...parts] = path.split("/");
+  const single = parts.length > 0 ? parts.join("/") : undefined;
   const all =
     kind === "readyz" ? checks.ready : (kind === "healthz" && checks.healthy) || checks.live;
-  if (single !== undefined && (more.length || !all.has(single))) return undefined;
+  const named = single === undefined ? undefined : (all.get(single) ?? checks.started?.get(single));
+  if (single !== undefined && !named) return undefined;
   const excluded = query.getAll("exclude");
   const lines: string[] = [];
   let failed = 0;
-  for (const [name, check] of single === undefined ? all : [[single, all.get(single)!] as const]) {
+  for (const [name, check] of single === undefined ? all : [[single, named!] as const]) {
     // Excluding etcd also excludes the per-resource overrides.
     if (
       excluded.includes(name) ||

@@ -167,14 +167,14 @@ export class ApiMetrics {
     this.#terminations.inc(1, { ...labels, component: "apiserver", code: String(code) });
   }
 
-  /** @param certificate the verified client certificate of a request, in DER */
+  /** @param certificate the client certificate of a request in DER, which may be malformed */
   observeClientCertificate(certificate: Uint8Array): void {
     let expiry = expiries.get(certificate);
     if (expiry === undefined) {
-      expiry = new X509Certificate(certificate).validToDate.getTime();
+      expiry = expiryOf(certificate);
       expiries.set(certificate, expiry);
     }
-    this.#certificates.observe((expiry - Date.now()) / 1000);
+    if (!Number.isNaN(expiry)) this.#certificates.observe((expiry - Date.now()) / 1000);
   }
 
   /** Drops the series of a resource that is no longer served. */
@@ -210,5 +210,14 @@ export class ApiMetrics {
     for (const [resource, count] of objects) this.#objects.set(count, { resource });
     for (const [id, bytes] of sizes) this.#size.set(bytes, { storage_cluster_id: id });
     return this.#set.text();
+  }
+}
+
+/** Milliseconds since the epoch, or NaN for a malformed certificate. */
+function expiryOf(certificate: Uint8Array): number {
+  try {
+    return new X509Certificate(certificate).validToDate.getTime();
+  } catch {
+    return Number.NaN;
   }
 }

@@ -178,7 +178,7 @@ export const apiServerOptions = {
       "N",
       300,
       "tolerationSeconds for the not-ready:NoExecute taint, added to pods that have no such toleration",
-      [0, 2 ** 31],
+      [-(2 ** 31), 2 ** 31],
     ),
   ),
   unreachableToleration: withFlag(
@@ -187,7 +187,7 @@ export const apiServerOptions = {
       "N",
       300,
       "tolerationSeconds for the unreachable:NoExecute taint, added to pods that have no such toleration",
-      [0, 2 ** 31],
+      [-(2 ** 31), 2 ** 31],
     ),
   ),
   fairness: withFlag(

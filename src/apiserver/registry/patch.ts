@@ -1,6 +1,6 @@
 // The four kinds of PATCH as functions from the current object to the next.
 
-import { copy } from "../../api/equal.ts";
+import { copy, isObject } from "../../api/equal.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
 import { goText, PatchError } from "../../api/patch/errors.ts";
@@ -94,6 +94,11 @@ function decodePatched(
   patch: Body,
 ): MutableObject {
   try {
+    if (scope.info.schema.customShape && isObject(next.value) && !next.value.kind)
+      throw new BodyDecodeError(
+        scope.info,
+        `Object 'Kind' is missing in '${stringifyJson(next.value)}'`,
+      );
     return decodeBody(scope, next);
   } catch (error) {
     if (!(error instanceof BodyDecodeError)) throw error;

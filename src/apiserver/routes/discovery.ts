@@ -2,6 +2,7 @@
 
 import type { FeatureGates } from "../../api/features/gates.ts";
 import { enabledZPagePaths } from "../../api/features/z-pages.ts";
+import { methodNotAllowed } from "../../api/status.ts";
 import type { DiscoveryDocuments, DocumentRequest } from "../http/documents.ts";
 import { jsonReply } from "../http/reply.ts";
 import type { Api } from "../verbs/api.ts";
@@ -60,6 +61,12 @@ export function discoveryRoutes(documents: DiscoveryDocuments, api: Api): Routes
     return (await documents.resources(group, version, requestOf(c))) ?? c.notFound();
   }
 
+  async function refuseMethod(c: RouteContext, group: string): Promise<Response> {
+    if (!documents.discovery.resources({ group, version: c.req.param("version")! }))
+      return c.notFound();
+    throw methodNotAllowed();
+  }
+
   return createRoutes()
     .get("/", () => jsonReply(200, { paths: rootPaths(documents, api.registry.gates) }))
     .get("/version", () => documents.version())
@@ -73,5 +80,7 @@ export function discoveryRoutes(documents: DiscoveryDocuments, api: Api): Routes
     .get("/apis/:group", (c) => versions(c, c.req.param("group")!))
     .get("/apis/:group/:version", (c) =>
       resources(c, c.req.param("group")!, c.req.param("version")!),
-    );
+    )
+    .all("/api/:version", (c) => refuseMethod(c, ""))
+    .all("/apis/:group/:version", (c) => refuseMethod(c, c.req.param("group")!));
 }

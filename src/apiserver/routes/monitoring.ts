@@ -78,7 +78,7 @@ export function monitoringRoutes(options: MonitoringOptions, metrics: ApiMetrics
 
   const routes = createRoutes();
   for (const path of ["/healthz", "/livez", "/readyz"])
-    routes.get(path, checkHealth).get(`${path}/:check`, checkHealth);
+    routes.get(path, checkHealth).get(`${path}/*`, checkHealth);
   for (const path of enabledZPagePaths(componentInfo.gates))
     routes.get(path, async (c) => {
       const { status, headers, body } = await renderZPage(

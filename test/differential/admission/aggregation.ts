@@ -147,6 +147,13 @@ const discovery: Scenario = async (t) => {
     await t.step(version, get("/apis", accepting(version)), { pick: kindOf });
   for (const path of ["/api/", "/apis/", "/apis/apps/", "/apis/apps/v1/", "/apis/none", "/api/v2"])
     await t.step(path, get(path), { pick: kindOf });
+  for (const hook of ["apiservice-registration-controller", "rbac/bootstrap-roles"])
+    await t.step(hook, get(`/readyz/poststarthook/${hook}`));
+  for (const path of ["/api/v1", "/apis/apps/v1"]) {
+    await t.step(`DELETE ${path}`, remove(path));
+    const accept = "application/json;as=Table;g=meta.k8s.io;v=v1";
+    await t.step(`a Table of ${path}`, get(path, { accept }));
+  }
   await t.step("OpenAPI v3", get("/openapi/v3"), {
     pick: ({ paths }) =>
       Object.keys(paths)

@@ -218,11 +218,27 @@ const tables: Scenario = async (t) => {
   await t.step("an unknown subresource", get(`${things(t)}/t0/status`));
 };
 
+const validation: Scenario = async (t) => {
+  const subresources = { status: {}, scale: { ...scale, labelSelectorPath: ".status.pods.of" } };
+  await define(t, "Thing", { versions: [crdVersion("v1", { subresources })] });
+  const path = `${things(t)}/a`;
+  await t.prepare(post(things(t), thing(t, "v1", "a")));
+  for (const value of ["text", 3, [1], true]) {
+    await t.step(`spec ${value}`, post(things(t), thing(t, "v1", "b", { spec: value })));
+    await t.step(`status ${value}`, patch(`${path}/status`, { status: { pods: value } }));
+  }
+  await t.step("generateName", patch(path, { metadata: { generateName: "A_" } }));
+  await t.step("generateName with a slash", patch(path, { metadata: { generateName: "a/" } }));
+  // The error quotes the object, whose keys have another order upstream.
+  await t.waitFor(patch(path, { kind: null }), "Object 'Kind' is missing");
+};
+
 export const customResourceScenarios: Readonly<Record<string, Scenario>> = {
   conversion,
   deletion,
   naming,
   unserved,
   tables,
+  validation,
   overlap,
 };

@@ -16,7 +16,7 @@ import {
   pod,
 } from "./objects.ts";
 import { addQuota, relabel, securityLabels, untilWarned } from "./plugins.ts";
-import { dryRun, patch, post, remove, type Scenario, type Trial } from "./trial.ts";
+import { dryRun, get, patch, post, remove, type Scenario, type Trial } from "./trial.ts";
 
 const named = (name: string, more?: object): Body => ({ metadata: { name }, ...more });
 
@@ -332,6 +332,7 @@ export const namespaces: Scenario = async (t) => {
   const missing = `${NAMESPACES}/missing/configmaps`;
   await t.step("dry run", dryRun(missing, named("a")));
   await t.step("create", post(missing, named("a")));
+  await t.step("the provisioned namespace", get(`${NAMESPACES}/missing`));
   await t.step("invalid name", post(`${NAMESPACES}/Missing/configmaps`, named("a")));
   await t.step("delete the default one", remove(`${NAMESPACES}/default?dryRun=All`), {
     pick: () => null,

@@ -138,6 +138,7 @@ function kindOf(
           .filter(
             (name) => !isQualifiedFinalizer(name) && !old?.metadata.finalizers?.includes(name),
           )
+          .sort()
           .map(unqualifiedFinalizerWarning),
       table: tableOf(version.additionalPrinterColumns),
       ...(version.deprecated

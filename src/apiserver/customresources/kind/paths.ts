@@ -1,7 +1,7 @@
 // Reads and writes the fields that a CRD refers to by simple JSON paths, such as ".spec.replicas".
 
 import { roundInt64 } from "../../../api/codec/exact.ts";
-import type { Mutable } from "../../../api/equal.ts";
+import { isObject, type Mutable } from "../../../api/equal.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { stringifyJson } from "../../../platform/bigint-json.ts";
 import { isInt64 } from "../schema/formats.ts";
@@ -47,7 +47,20 @@ const mismatch = (path: string, value: unknown, expected: string) => {
   return `.${pathSegments(path).join(".")} accessor error: ${shown} is of the type ${goType(value)}, expected ${expected}`;
 };
 
+/** The error for a parent of the field that is neither an object nor null. */
+export function parentError(object: KubeObject, path: string): string | undefined {
+  let value: unknown = object;
+  for (const name of pathSegments(path)) {
+    if (value === undefined || value === null) return undefined;
+    if (!isObject(value)) return mismatch(path, value, "map[string]interface{}");
+    value = value[name];
+  }
+  return undefined;
+}
+
 export function integerAt(object: KubeObject, path: string): FieldLookup<number> {
+  const error = parentError(object, path);
+  if (error) return { value: 0, error };
   const value = valueAt(object, path);
   if (value === undefined) return { value: 0, missing: true };
   if (typeof value === "bigint") return { value: roundInt64(value) };
@@ -57,6 +70,8 @@ export function integerAt(object: KubeObject, path: string): FieldLookup<number>
 }
 
 export function textAt(object: KubeObject, path: string): FieldLookup<string> {
+  const error = parentError(object, path);
+  if (error) return { value: "", error };
   const value = valueAt(object, path);
   if (value === undefined) return { value: "", missing: true };
   return typeof value === "string"

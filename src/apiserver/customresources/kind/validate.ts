@@ -14,7 +14,7 @@ import { checkEmbedded } from "../schema/embedded.ts";
 import type { Json } from "../schema/fields.ts";
 import { checkLists } from "../schema/lists.ts";
 import { type CelRuleTree, checkRules } from "../schema/rules.ts";
-import { integerAt, textAt } from "./paths.ts";
+import { integerAt, parentError, textAt } from "./paths.ts";
 
 export interface CustomResourceValidators {
   /** Undefined if the version has no structural schema to validate against. */
@@ -58,7 +58,7 @@ export function validateCustomResource(
     if (status && value.status !== undefined)
       checkSchema(value.status, status, errors, { value: before?.status ?? null }, "status");
   } else if (schemaToCheck) checkSchema(value, schemaToCheck, errors, before && { value: before });
-  if (scale) checkScale(scale, object, errors, subresource);
+  if (scale) checkScale(scale, object, old, errors, subresource);
   if (
     schemaToCheck &&
     subresource !== "status" &&
@@ -96,11 +96,16 @@ const MAX_REPLICAS = 2 ** 31 - 1;
 function checkScale(
   scale: CustomResourceSubresourceScale,
   object: KubeObject,
+  old: KubeObject | undefined,
   errors: Errors,
   subresource: string,
 ): void {
+  // Earlier releases stored such parents, and their objects must remain updatable.
+  const isStored = (path: string, error: string | undefined): boolean =>
+    error !== undefined && old !== undefined && error === parentError(old, path);
   const replicas = (path: string) => {
     const { value, error } = integerAt(object, path);
+    if (isStored(path, error)) return;
     if (error) errors.invalid(path, 0, error);
     else if (value < 0) errors.invalid(path, value, "should be a non-negative integer");
     else if (value > MAX_REPLICAS)
@@ -110,5 +115,5 @@ function checkScale(
   replicas(scale.statusReplicasPath);
   const { labelSelectorPath } = scale;
   const { error } = labelSelectorPath ? textAt(object, labelSelectorPath) : {};
-  if (error) errors.invalid(labelSelectorPath!, "", error);
+  if (error && !isStored(labelSelectorPath!, error)) errors.invalid(labelSelectorPath!, "", error);
 }
