@@ -267,6 +267,43 @@ describe("on a strict node", () => {
     await pod("device", "Ready");
   });
 
+  test("a pod with a nodeName outside its volume's nodeAffinity waits for the node's label", async () => {
+    const storage = { storage: "1Gi" };
+    const shared = { accessModes: ["ReadWriteOnce"], storageClassName: "" };
+    const metadata = { name: "far" };
+    const matchExpressions = [{ key: "rack", operator: "Exists" }];
+    const nodeAffinity = { required: { nodeSelectorTerms: [{ matchExpressions }] } };
+    await cluster.apply([
+      {
+        apiVersion: "v1",
+        kind: "PersistentVolume",
+        metadata,
+        spec: { ...shared, capacity: storage, local: { path: "/data" }, nodeAffinity },
+      },
+      {
+        apiVersion: "v1",
+        kind: "PersistentVolumeClaim",
+        metadata,
+        spec: { ...shared, volumeName: "far", resources: { requests: storage } },
+      },
+    ]);
+    await cluster.waitFor("v1/PersistentVolumeClaim", "far", (c) => c.status?.phase === "Bound");
+    await create("near", { containers: [container] });
+    const { nodeName } = (await pod("near", "Ready")).spec;
+    await create("far", {
+      nodeName,
+      volumes: [{ name: "v", persistentVolumeClaim: { claimName: "far" } }],
+      containers: [{ ...container, volumeMounts: [{ name: "v", mountPath: "/v" }] }],
+    });
+    expect((await eventOf("far", "FailedMount")).message).toBe(
+      'MountVolume.NodeAffinity check failed for volume "far" : no matching NodeSelectorTerms',
+    );
+    await pod("far", waitsFor("ContainerCreating"));
+    const labels = { rack: "a" };
+    await cluster.apply([{ apiVersion: "v1", kind: "Node", metadata: { name: nodeName, labels } }]);
+    await pod("far", "Ready");
+  });
+
   test("a pod waits for a ConfigMap that it mounts, and then for a key of a Secret", async () => {
     const env = [{ name: "A", valueFrom: { secretKeyRef: { name: "keys", key: "a" } } }];
     const volumes = [{ name: "v", configMap: { name: "settings" } }];

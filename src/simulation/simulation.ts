@@ -1,6 +1,7 @@
 // Creates the simulated nodes, renews their Leases, and runs one controller per kind: a
 // StageController if the kind has Stages, and kubun's built-in simulation otherwise.
 
+import { deepEqual } from "../api/equal.ts";
 import { type Features, gatesOf } from "../api/features/gates.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
@@ -226,8 +227,11 @@ export class Simulation implements Component {
     // Resync the node's pods: they may have reached the cache before the node, or been marked not
     // ready while the node was down.
     const isNew = this.#leases.add(node);
+    // A new label may satisfy a volume's nodeAffinity.
+    const isRelabeled = isStrict(node) && !deepEqual(node.metadata.labels, before?.metadata.labels);
     if (
       isNew ||
+      isRelabeled ||
       (before && (isReady(node) > isReady(before) || isStrict(node) !== isStrict(before)))
     )
       for (const pod of this.#pods.lister.byIndex(BY_NODE, name)) this.#podController?.enqueue(pod);

@@ -12,6 +12,7 @@ import {
   configMaps,
   keyOf,
   persistentVolumeClaims,
+  persistentVolumes,
   pods,
   secrets,
 } from "../../client/resources.ts";
@@ -273,7 +274,7 @@ export class SimulatedKubelet {
       pod.status?.startTime && !this.#blocked.has(pod.metadata.namespace!, keyOf(pod));
     const listener = hasPassed || pod.metadata.deletionTimestamp ? undefined : onStartCheck;
     if (!listener && !isStrict(node)) return undefined;
-    const errors = await this.#startErrors(pod);
+    const errors = await this.#startErrors(pod, node);
     listener?.(
       pod,
       admissionFailure(pod, [], admissionContextOf(node, gates))?.message ??
@@ -282,17 +283,18 @@ export class SimulatedKubelet {
     return isStrict(node) ? errors : undefined;
   }
 
-  async #startErrors(pod: core.Pod): Promise<StartErrors> {
+  async #startErrors(pod: core.Pod, node: core.Node): Promise<StartErrors> {
     const { informers } = this.#options;
     const [configMapInformer, secretInformer, claimInformer] = [
       informers.for(configMaps),
       informers.for(secrets),
       informers.for(persistentVolumeClaims),
     ];
+    const volumeInformer = informers.for(persistentVolumes);
     this.#referencesSynced ??= Promise.race([
       this.#stopped.promise,
       Promise.all(
-        [configMapInformer, secretInformer, claimInformer].map((each) =>
+        [configMapInformer, secretInformer, claimInformer, volumeInformer].map((each) =>
           this.#retryBlockedPodsOnChange(each),
         ),
       ),
@@ -305,8 +307,9 @@ export class SimulatedKubelet {
       configmap: (name) => configMapInformer.lister.get(`${namespace}/${name}`),
       secret: (name) => secretInformer.lister.get(`${namespace}/${name}`),
       claim: (name) => claimInformer.lister.get(`${namespace}/${name}`),
+      volume: (name) => volumeInformer.lister.get(name),
     };
-    const startErrors = await startErrorsOf(pod, objects, this.#options.clusterDomain);
+    const startErrors = await startErrorsOf(pod, objects, node, this.#options.clusterDomain);
     if (firstStartError(startErrors) === undefined) this.#blocked.delete(namespace, keyOf(pod));
     return startErrors;
   }

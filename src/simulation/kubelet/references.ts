@@ -4,6 +4,7 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import { pvcNameOf } from "../../api/rules/pod-references.ts";
 import { allContainers } from "../../api/rules/pods.ts";
+import { volumeMatchesNode } from "../../api/rules/volumes.ts";
 import { notFound } from "../../api/status.ts";
 import { ConfigError } from "../../pod/config-error.ts";
 import type { WaitReason } from "../../pod/container-status.ts";
@@ -15,11 +16,12 @@ import { verifyProcMount } from "../../pod/proc-mount.ts";
 import { subPathOf } from "../../pod/sub-path.ts";
 import { emptyDirMediumError, usedVolumes, volumeModeError } from "../../pod/volumes.ts";
 
-/** The objects in the pod's namespace. */
+/** The objects in the pod's namespace, and PersistentVolumes. */
 export interface ReferencedObjects {
   configmap(name: string): core.ConfigMap | undefined;
   secret(name: string): core.Secret | undefined;
   claim(name: string): core.PersistentVolumeClaim | undefined;
+  volume(name: string): core.PersistentVolume | undefined;
 }
 
 export interface StartErrors {
@@ -76,6 +78,21 @@ function mountError(
         : secret && missingFrom(objects, "secret", secret),
     )
     .find(Boolean);
+}
+
+/** Returns the Event of a pod that bypassed the scheduler for a volume of other nodes. */
+function nodeAffinityError(
+  pod: core.Pod,
+  volume: core.Volume,
+  objects: ReferencedObjects,
+  node: core.Node,
+): string | undefined {
+  const claim = pvcNameOf(pod, volume);
+  const name = claim && objects.claim(claim)?.spec.volumeName;
+  const bound = name ? objects.volume(name) : undefined;
+  if (!bound || volumeMatchesNode(bound, node)) return undefined;
+  const operation = bound.spec.volumeMode === "Block" ? "MapVolume" : "MountVolume";
+  return `${operation}.NodeAffinity check failed for volume ${JSON.stringify(name)} : no matching NodeSelectorTerms`;
 }
 
 async function configError(
@@ -158,13 +175,14 @@ export function firstStartError({
 export async function startErrorsOf(
   pod: core.Pod,
   objects: ReferencedObjects,
+  node: core.Node,
   clusterDomain: string,
 ): Promise<StartErrors> {
   const mountErrors = usedVolumes(pod).flatMap((volume) => {
     const error = mountError(pod, volume, objects);
     return error
       ? [`MountVolume.SetUp failed for volume ${JSON.stringify(volume.name)} : ${error}`]
-      : [];
+      : (nodeAffinityError(pod, volume, objects, node) ?? []);
   });
   const containerErrors = new Map<string, WaitReason>();
   for (const container of allContainers(pod.spec)) {
