@@ -2,7 +2,7 @@
 // labels (upstream's pkg/volume/csi/nodeinfomanager).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as storageV1 from "../../api/gen/storage/v1.ts";
-import { ignoreNotFound } from "../../api/status.ts";
+import { ignoreNotFound, isReason } from "../../api/status.ts";
 import { csiDrivers, csiNodes, nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
@@ -13,6 +13,9 @@ import type { PluginHandler, PluginInfo } from "./registry.ts";
 const NODE_ID_ANNOTATION = "csi.volume.kubernetes.io/nodeid";
 /** Timeout of driver calls, in milliseconds (upstream's csiTimeout). */
 const TIMEOUT = 120_000;
+
+/** The largest count of a CSINode. Drivers report larger ones to mean no limit. */
+const MAX_VOLUME_COUNT = 2 ** 31 - 1;
 
 interface Registered extends CsiDriver {
   channel: Channel;
@@ -162,16 +165,23 @@ export class CsiDrivers implements PluginHandler {
     const topology = info.accessibleTopology?.segments ?? {};
     await this.#serialize(() => this.#updateNode(name, info.nodeId, topology));
     await this.ensureCsiNode();
-    await this.#serialize(() =>
-      this.#updateCsiNode(name, {
-        name,
-        nodeID: info.nodeId,
-        topologyKeys: Object.keys(topology).sort(),
-        ...(info.maxVolumesPerNode > 0n
-          ? { allocatable: { count: Number(info.maxVolumesPerNode) } }
-          : {}),
-      }),
-    );
+    const count = Math.min(Number(info.maxVolumesPerNode), MAX_VOLUME_COUNT);
+    const entry = {
+      name,
+      nodeID: info.nodeId,
+      topologyKeys: Object.keys(topology).sort(),
+      ...(count > 0 ? { allocatable: { count } } : {}),
+    };
+    await this.#serialize(async () => {
+      try {
+        await this.#updateCsiNode(name, entry);
+      } catch (error) {
+        if (!isReason(error, "Invalid")) throw error;
+        // Entries are immutable, and the driver may have changed while no kubelet ran.
+        await this.#updateCsiNode(name, undefined);
+        await this.#updateCsiNode(name, entry);
+      }
+    });
   }
 
   async #updateNode(

@@ -1,10 +1,11 @@
 import { expect, test } from "bun:test";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { logger } from "../../platform/log.ts";
 import { SimulatedClock } from "../../platform/time/clock.ts";
 import { TestCsiDriver } from "../../testing/csi-driver.ts";
+import { until } from "../../testing/until.ts";
 import { type PluginHandler, PluginRegistry, registryDir } from "./registry.ts";
 
 test("a plugin that hangs does not keep another from registering", async () => {
@@ -34,4 +35,37 @@ test("a plugin that hangs does not keep another from registering", async () => {
   expect(await register("quick")).toBe("");
   released.resolve();
   expect(await stuck).toBe("");
+});
+
+test("a plugin in a subdirectory is registered, and unregistered once the API server is back", async () => {
+  await using undo = new AsyncDisposableStack();
+  const rootDir = undo.adopt(mkdtempSync(join(tmpdir(), "kubun-plugins-")), (dir) =>
+    rmSync(dir, { recursive: true }),
+  );
+  const calls: string[] = [];
+  const handler: PluginHandler = {
+    register: async () => void calls.push("register"),
+    async unregister() {
+      calls.push("unregister");
+      if (calls.length === 2) throw new Error("connection refused");
+    },
+  };
+  const clock = new SimulatedClock();
+  const registry = undo.adopt(
+    new PluginRegistry({ rootDir, handlers: { CSIPlugin: handler }, log: logger("test"), clock }),
+    (made) => made.stop(),
+  );
+  const after = (count: number): Promise<boolean> =>
+    until(`${count} calls`, () => {
+      clock.advance(500);
+      return calls.length >= count;
+    });
+  await registry.start();
+  const nested = join(registryDir(rootDir), "vendor");
+  mkdirSync(nested);
+  const driver = undo.use(await TestCsiDriver.start(join(rootDir, "driver")));
+  await Promise.all([driver.register(nested), after(1)]);
+  rmSync(nested, { recursive: true });
+  await after(3);
+  expect(calls).toEqual(["register", "unregister", "unregister"]);
 });

@@ -4,6 +4,7 @@
 import { lstat, mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { FailureLog } from "../../platform/failure-log.ts";
+import { readdirOrEmpty } from "../../platform/files.ts";
 import type { Logger } from "../../platform/log.ts";
 import { type Clock, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
@@ -58,6 +59,23 @@ interface RegisteredSocket {
 
 export const registryDir = (rootDir: string) => join(rootDir, "plugins_registry");
 
+/** Returns the identity of each socket below a directory, and whether it has subdirectories. */
+async function findSockets(
+  dir: string,
+): Promise<[sockets: Map<string, string>, isNested: boolean]> {
+  const sockets = new Map<string, string>();
+  const paths = (await readdir(dir)).map((name) => join(dir, name));
+  let isNested = false;
+  for (const path of paths) {
+    const found = await lstat(path).catch(() => undefined);
+    if (found?.isSocket()) sockets.set(path, `${found.ino} ${found.ctimeMs}`);
+    if (!found?.isDirectory()) continue;
+    isNested = true;
+    paths.push(...(await readdirOrEmpty(path)).map((name) => join(path, name)));
+  }
+  return [sockets, isNested];
+}
+
 export class PluginRegistry {
   readonly #o: PluginRegistryOptions;
   readonly #dir: string;
@@ -66,6 +84,8 @@ export class PluginRegistry {
   /** By the path of a socket that does not answer. */
   readonly #failures = new Map<string, FailureLog>();
   readonly #registering = new Set<string>();
+  /** Plugins that are gone, but whose handler has failed to unregister them. */
+  readonly #leaving = new Set<{ type: string; name: string }>();
   #watcher: { close(): void } | undefined;
   #timer: Timer | undefined;
   #scanning: Promise<void> | undefined;
@@ -119,24 +139,19 @@ export class PluginRegistry {
   }
 
   async #scan(): Promise<void> {
-    const sockets = new Map<string, string>();
-    for (const name of await readdir(this.#dir)) {
-      const path = join(this.#dir, name);
-      const found = await lstat(path).catch(() => undefined);
-      if (found?.isSocket()) sockets.set(path, `${found.ino} ${found.ctimeMs}`);
-    }
+    const [sockets, isNested] = await findSockets(this.#dir);
+    // A handshake that is under way may be the successor's.
+    if (this.#registering.size === 0)
+      for (const plugin of [...this.#leaving]) await this.#unregister(plugin);
     for (const [path, { identity, type, name, endpoint }] of this.#registered) {
       if (sockets.get(path) === identity) continue;
       this.#registered.delete(path);
       if (type && name && endpoint) this.#o.handlers[type]!.unregisterEndpoint?.(name, endpoint);
-      // The same plugin may have registered again through another socket.
-      const hasOtherSocket = [...this.#registered.values()].some(
-        (k) => k.type === type && k.name === name,
-      );
-      if (type && name && !hasOtherSocket) await this.#o.handlers[type]!.unregister(name);
+      if (type && name) await this.#unregister({ type, name });
     }
     for (const path of this.#failures.keys()) if (!sockets.has(path)) this.#failures.delete(path);
-    let needsRetry = false;
+    // Subdirectories are rare, so they are polled and not watched.
+    let needsRetry = isNested || this.#leaving.size > 0;
     for (const [path, identity] of sockets) {
       if (this.#registered.has(path)) continue;
       if (!this.#registering.has(path))
@@ -146,6 +161,21 @@ export class PluginRegistry {
     this.#timer?.cancel();
     if ((!needsRetry && this.#watcher) || this.#stopped) return;
     this.#timer = this.#o.clock.after(RETRY_DELAY, () => void this.rescan(), UNREF);
+  }
+
+  /** Never throws, because the plugin's next socket still has to be registered. */
+  async #unregister(plugin: { type: string; name: string }): Promise<void> {
+    const { type, name } = plugin;
+    this.#leaving.delete(plugin);
+    // The same plugin may have registered again through another socket.
+    if (this.#registered.values().some((each) => each.type === type && each.name === name)) return;
+    try {
+      await this.#o.handlers[type]!.unregister(name);
+    } catch (error) {
+      this.#leaving.add(plugin);
+      const err = formatRpcError(error);
+      this.#o.log.warn("Failed to unregister plugin", { type, plugin: name, err });
+    }
   }
 
   async #register(path: string, identity: string): Promise<void> {
