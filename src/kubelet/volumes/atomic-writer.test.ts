@@ -105,3 +105,10 @@ test("paths that cannot be files leave nothing behind", async () => {
   await expect(writeAtomically(dir, payload({ a: "", "a/b": "" }))).rejects.toThrow();
   expect(readdirSync(dir)).toEqual([]);
 });
+
+test("an error names the items of which one would be the other's directory", async () => {
+  await expect(writeAtomically(dir, payload({ "x/y/z": "1", x: "2" }))).rejects.toThrow(
+    'cannot write "x/y/z": "x" is a file of the volume too',
+  );
+  expect(readdirSync(dir)).toEqual([]);
+});

@@ -4,7 +4,7 @@
 
 import { closeSync, fchmodSync, fchownSync, openSync, writeFileSync } from "node:fs";
 import { chown, lstat, readdir, readFile, readlink, rename, rm, symlink } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { PathHandle } from "../../platform/linux/secure-join.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
@@ -59,6 +59,8 @@ async function listFiles(dir: string, prefix = ""): Promise<string[]> {
 const modeOf = ({ mode }: FileContent, { fsGroup }: Ownership): number =>
   fsGroup === undefined ? mode : mode | 0o040;
 
+const directoryMode = ({ fsGroup }: Ownership): number => (fsGroup === undefined ? 0o755 : 0o2755);
+
 async function matchesPayload(
   dir: string,
   payload: Payload,
@@ -111,7 +113,7 @@ async function writeInside(
 ): Promise<void> {
   const { fsGroup } = ownership;
   if (rest.length > 0) {
-    using child = directory.ensureDirectory(name!, 0o755);
+    using child = directory.ensureDirectory(name!, directoryMode(ownership));
     if (fsGroup !== undefined) await chown(child.path, 0, fsGroup);
     return writeInside(child, rest, content, ownership);
   }
@@ -132,6 +134,16 @@ function cleanPath(path: string): string {
   if (path.startsWith("/") || path.startsWith("..") || parts.includes("..") || parts.length === 0)
     throw new RangeError(`invalid path: ${JSON.stringify(path)}`);
   return parts.join("/");
+}
+
+/** Throws RangeError if one file's path is the directory of another. */
+function checkNesting(payload: Payload): void {
+  for (const path of payload.keys())
+    for (let parent = dirname(path); parent !== "."; parent = dirname(parent))
+      if (payload.has(parent))
+        throw new RangeError(
+          `cannot write ${JSON.stringify(path)}: ${JSON.stringify(parent)} is a file of the volume too`,
+        );
 }
 
 async function writeFiles(root: PathHandle, payload: Payload, ownership: Ownership): Promise<void> {
@@ -157,6 +169,7 @@ export async function writeAtomically(
   const payload: Payload = new Map(Array.from(files, ([path, file]) => [cleanPath(path), file]));
   if (payload.values().reduce((bytes, { data }) => bytes + data.length, 0) > MAX_PAYLOAD)
     throw new RangeError(`the files of the volume exceed the limit of ${MAX_PAYLOAD >> 20} MiB`);
+  checkNesting(payload);
   using top = new PathHandle(dir);
   const before = await currentDataDir(dir);
   // Sync the visible links even if the content is unchanged: a kubelet may have been killed right
@@ -165,7 +178,7 @@ export async function writeAtomically(
     return await syncVisibleLinks(dir, payload);
 
   const name = timeName(new Date());
-  using root = top.ensureDirectory(name, ownership.fsGroup === undefined ? 0o755 : 0o2775);
+  using root = top.ensureDirectory(name, directoryMode(ownership));
   try {
     await writeFiles(root, payload, ownership);
   } catch (error) {
