@@ -66,8 +66,7 @@ import { NodeShutdown } from "./shutdown/manager.ts";
 import type { StaticPodSource } from "./static-pod-source.ts";
 import type { TopologyManager } from "./topology/manager.ts";
 import { needsTopologyManager } from "./topology/settings.ts";
-import { listStagedVolumes } from "./volumes/csi-data.ts";
-import { uniqueVolumeName } from "./volumes/csi-names.ts";
+import { volumesInUse } from "./volumes/csi-data.ts";
 import { VolumeReconciler } from "./volumes/reconciler.ts";
 
 /** Milliseconds between attempts to connect to a runtime that is starting. */
@@ -283,7 +282,7 @@ export class Kubelet implements Component {
       devices: this.#devices,
       onProbeResultChanged: (uid) => this.#pods?.probeResultChanged(uid),
       fetchNode: () => this.#node!.fetchNode(),
-      volumesChanged: () => void this.#node?.update(),
+      volumesChanged: async (added) => await this.#node?.reportVolumesInUse(added),
       cri,
       runtimeName: version.runtimeName,
       runtimeVersion: version.runtimeVersion,
@@ -334,10 +333,7 @@ export class Kubelet implements Component {
       allocatable: nodeAllocatable,
       pressureConditions: () => this.#eviction?.conditions ?? [],
       devices: () => this.#devices.resources(),
-      volumesInUse: async () =>
-        (await listStagedVolumes(o.rootDir))
-          .map((v) => uniqueVolumeName(v.driverName, v.volumeHandle))
-          .sort(),
+      volumesInUse: () => volumesInUse(o.rootDir),
       notReadyReasons: () => [
         ...(this.#runtimeError ? [`PLEG is not healthy: ${this.#runtimeError}`] : []),
         ...(this.#shutdown?.notReadyReasons ?? []),

@@ -67,7 +67,7 @@ export interface PodContextDependencies {
   onProbeResultChanged(uid: string): void;
   fetchNode(): Promise<coreV1.Node>;
   /** Called when the volumes in use change. */
-  volumesChanged(): void;
+  volumesChanged(added?: string): Promise<void>;
   cri: Cri;
   runtimeName: string;
   runtimeVersion: string;
@@ -181,6 +181,7 @@ export function podContext(
         rootDir: o.rootDir,
         nodeName: o.nodeName,
         onVolumesInUseChanged: deps.volumesChanged,
+        events,
       }),
       node: deps.fetchNode,
       warn: (pod, reason, message) => recorder(context, pod)("Warning", reason, message),

@@ -19,7 +19,9 @@ const SYSTEM_ERROR = /\b(EROFS|EDQUOT|EIO|EMFILE|ENFILE|ENOMEM|EPERM)\b/;
 
 /** A missing hostPath is a mistake in the pod's spec, but the path of a bound claim had its data. */
 function describeLostData(pod: core.Pod, step: StartStep, message: string): string | undefined {
-  const path = /hostPath type check failed: (.+) is not a/.exec(message)?.[1];
+  const path =
+    /hostPath type check failed: (.+) is not a/.exec(message)?.[1] ??
+    /: path "(.+)" does not exist$/.exec(message)?.[1];
   const volume = path && pod.spec.volumes?.find(({ name }) => step === `volume ${name}`);
   if (!volume || volume.hostPath) return undefined;
   return `${path}, which has the data of its PersistentVolume, is missing: mount or restore it`;

@@ -385,6 +385,15 @@ export class NodeAgent {
     });
   }
 
+  /** Reports the volumes in use. Throws if the Node's status does not list `added` afterwards. */
+  async reportVolumesInUse(added?: string): Promise<void> {
+    // An update that is under way may have listed the volumes too early.
+    await this.#updating;
+    await this.update();
+    if (added && !this.#node?.status?.volumesInUse?.includes(added))
+      throw new Error("the volume has not been added to volumesInUse in the node's status yet");
+  }
+
   /** Collects the node's status, and reports it if it changed. */
   update(): Promise<void> {
     if (this.#updating) {

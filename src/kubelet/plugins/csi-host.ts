@@ -2,9 +2,11 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as storageV1 from "../../api/gen/storage/v1.ts";
 import { isForbidden, isNotFound } from "../../api/status.ts";
+import { type EventSink, referenceTo } from "../../client/events.ts";
 import {
   csiDrivers,
   persistentVolumeClaims,
+  pods,
   secrets,
   volumeAttachments,
 } from "../../client/resources.ts";
@@ -20,7 +22,8 @@ export interface CsiHostOptions {
   tokens: TokenManager;
   rootDir: string;
   nodeName: string;
-  onVolumesInUseChanged(): void;
+  onVolumesInUseChanged: CsiHost["onVolumesInUseChanged"];
+  events?: EventSink;
   clock?: Clock;
 }
 
@@ -31,6 +34,7 @@ export function csiHost({
   rootDir,
   nodeName,
   onVolumesInUseChanged,
+  events,
   clock,
 }: CsiHostOptions): CsiHost {
   const orUndefined = <T>(get: Promise<T>, isAbsent = isNotFound): Promise<T | undefined> =>
@@ -43,6 +47,11 @@ export function csiHost({
     clock,
     nodeName,
     onVolumesInUseChanged,
+    event({ pod, claim }, ...event) {
+      events?.event(referenceTo(pod, { ...pods, kind: "Pod" }), ...event);
+      const kind = { ...persistentVolumeClaims, kind: "PersistentVolumeClaim" };
+      if (claim) events?.event(referenceTo(claim, kind), ...event);
+    },
     driver: (name) => drivers.get(name),
     driverObject: (name) =>
       orUndefined(transport.get<storageV1.CSIDriver>({ ...csiDrivers, name })),

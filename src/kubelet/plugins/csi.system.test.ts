@@ -24,7 +24,7 @@ import {
   resource,
   volumeAttachments,
 } from "../../client/resources.ts";
-import { detachAllUnder } from "../../platform/linux/mount.ts";
+import { bindMount, detachAllUnder } from "../../platform/linux/mount.ts";
 import { logger } from "../../platform/log.ts";
 import { realClock } from "../../platform/time/clock.ts";
 import { makePod } from "../../pod/testing.ts";
@@ -34,7 +34,7 @@ import { lacks } from "../../testing/needs.ts";
 import { until } from "../../testing/until.ts";
 import { TokenManager } from "../config/tokens.ts";
 import { KubeletTestApi } from "../testing/api.ts";
-import { listStagedVolumes } from "../volumes/csi-data.ts";
+import { listStagedVolumes, volumesInUse } from "../volumes/csi-data.ts";
 import { attachmentName } from "../volumes/csi-names.ts";
 import { VolumeManager } from "../volumes/manager.ts";
 import { AttachLimitError } from "../volumes/plugin.ts";
@@ -57,7 +57,7 @@ const registry = new PluginRegistry({
 let driver: TestCsiDriver;
 
 /** Creates the state of a newly started kubelet. */
-function volumeManager(): VolumeManager {
+function volumeManager(onVolumesInUseChanged: (added?: string) => void = () => {}): VolumeManager {
   const tokens = new TokenManager(api);
   return new VolumeManager({
     rootDir,
@@ -75,7 +75,7 @@ function volumeManager(): VolumeManager {
       tokens,
       rootDir,
       nodeName: "n1",
-      onVolumesInUseChanged: () => {},
+      onVolumesInUseChanged,
     }),
   });
 }
@@ -162,7 +162,6 @@ test.skipIf(lacks("root"))(
     expect(driver.calls).toEqual([
       "NodeStageVolume v1",
       "NodePublishVolume v1",
-      "NodeStageVolume v1",
       "NodePublishVolume v1",
     ]);
     expect(driver.lastPublish.get("v1")).toMatchObject({
@@ -259,6 +258,7 @@ test.skipIf(lacks("root"))(
 for (const [call, code, undone] of [
   ["NodeStageVolume", "InvalidArgument", []],
   ["NodeStageVolume", "DeadlineExceeded", ["NodeUnstageVolume v1"]],
+  ["NodePublishVolume", "NotFound", ["NodeUnstageVolume v1"]],
   ["NodePublishVolume", "DeadlineExceeded", ["NodeUnpublishVolume v1", "NodeUnstageVolume v1"]],
 ] as const)
   test.skipIf(lacks("root"))(
@@ -275,11 +275,38 @@ for (const [call, code, undone] of [
     },
   );
 
-test.skipIf(lacks("root"))("a failed unstage is retried", async () => {
+test.skipIf(lacks("root"))("subPaths are unmounted before the driver is called", async () => {
+  const manager = volumeManager();
+  const pod = podWith("part", claimed);
+  await manager.setUp(pod, claimed);
+  const subPath = join(manager.podDir("part"), "volume-subpaths/pv/c/0");
+  mkdirSync(subPath, { recursive: true });
+  bindMount(manager.volume(pod, "data").path, subPath);
+  driver.failures.set("NodeUnpublishVolume", "busy");
+  await expect(manager.tearDown("part", false)).rejects.toThrow("busy");
+  expect(existsSync(subPath)).toBe(false);
+  await manager.tearDown("part", false);
+  expect(existsSync(join(driver.directory("v1"), "file"))).toBe(true);
+});
+
+test.skipIf(lacks("root"))("a volume is not staged until the Node lists it as in use", async () => {
+  const manager = volumeManager((added) => {
+    if (added) throw new Error("not listed");
+  });
+  driver.calls.length = 0;
+  await expect(manager.setUp(podWith("unlisted", claimed), claimed)).rejects.toThrow("not listed");
+  await manager.tearDown("unlisted", false);
+  expect(driver.calls).toEqual([]);
+  expect(await volumesInUse(rootDir)).toEqual([]);
+});
+
+test.skipIf(lacks("root"))("a failed unstage does not hold the pod, and is retried", async () => {
   await volumeManager().setUp(podWith("last", claimed), claimed);
   driver.failures.set("NodeUnstageVolume", "busy");
-  await expect(volumeManager().tearDown("last", false)).rejects.toThrow("busy");
   await volumeManager().tearDown("last", false);
+  expect(existsSync(join(rootDir, "pods/last"))).toBe(false);
+  expect(await volumesInUse(rootDir)).toEqual([`kubernetes.io/csi/${driver.name}^v1`]);
+  await volumeManager().reconcile();
   expect(driver.volumes.get("v1")?.staged.size).toBe(0);
   expect(await listStagedVolumes(rootDir)).toEqual([]);
 });
@@ -352,7 +379,10 @@ test.skipIf(lacks("root"))(
     await expect(manager.setUp(podWith("second", claimed), claimed)).rejects.toThrow(
       "already in use by another pod",
     );
-    await manager.tearDown("first", false);
+    await expect(volumeManager().setUp(podWith("after-restart", claimed), claimed)).rejects.toThrow(
+      "already in use by another pod",
+    );
+    await manager.tearDown("first", true);
     await manager.setUp(podWith("second", claimed), claimed);
     await manager.tearDown("second", false);
     await mode("ReadWriteOnce");

@@ -4,7 +4,7 @@
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { usedVolumes } from "../../pod/volumes.ts";
-import { AttachLimitError, MissingSourceError, NodeAffinityError } from "../volumes/plugin.ts";
+import { AttachLimitError, MissingSourceError, OperationError } from "../volumes/plugin.ts";
 import { type PodContext, recorder } from "./context.ts";
 import { RefreshTimer } from "./refresh-timer.ts";
 
@@ -144,8 +144,8 @@ export class PodVolumes {
           startFailures.failed(pod, `volume ${volume.name}`, message, clock.elapsed());
           recorder(this.#ctx, pod)(
             "Warning",
-            "FailedMount",
-            error instanceof NodeAffinityError
+            error instanceof OperationError ? error.reason : "FailedMount",
+            error instanceof OperationError
               ? message
               : `MountVolume.SetUp failed for volume ${JSON.stringify(volume.name)} : ${message}`,
           );

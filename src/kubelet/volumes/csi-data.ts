@@ -1,8 +1,12 @@
 // Upstream's vol_data.json, which is stored beside each CSI mount so that a later kubelet can
 // unmount it.
-import { readdir, readFile } from "node:fs/promises";
+import { lstat, readdir, readFile, rmdir, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { writeDurable } from "../../platform/files.ts";
+import { uniqueVolumeName } from "./csi-names.ts";
+
+/** Relative to the kubelet's root directory. */
+export const PLUGIN_DIR = "plugins/kubernetes.io/csi";
 
 export interface VolumeData {
   volumeHandle: string;
@@ -16,6 +20,13 @@ export interface VolumeData {
   seLinuxMountContext?: string | undefined;
   /** Set once the fsGroup has been applied. */
   fsGroup?: string;
+  /**
+   * Where the driver mounts a block volume, relative to the kubelet's root directory. If absent, it
+   * is the mount point beside this file.
+   */
+  mountPath?: string | undefined;
+  /** Set for a staging mount that stays out of the Node's volumesInUse. */
+  attachRequired?: "false" | undefined;
   /** Nothing is mounted, so teardown skips the driver. */
   vacant?: "true";
 }
@@ -36,43 +47,63 @@ export async function loadVolumeData(mount: string): Promise<VolumeData | undefi
   return text === undefined ? undefined : (JSON.parse(text) as VolumeData);
 }
 
+/** Returns where the driver mounts the volume that is recorded beside `mount`. */
+export const mountPathOf = (rootDir: string, mount: string, data?: VolumeData): string =>
+  data?.mountPath ? join(rootDir, data.mountPath) : mount;
+
+/** Removes a file or an empty directory, if it exists. Throws if something is mounted there. */
+export async function removeEntry(path: string): Promise<void> {
+  const stats = await lstat(path).catch(ignoreMissing);
+  if (stats) await (stats.isDirectory() ? rmdir(path) : unlink(path));
+}
+
+/**
+ * Removes a mount point, which not all drivers do. Its data file goes last, because a retry needs
+ * that to identify the volume.
+ */
+export async function removeMountPoint(
+  rootDir: string,
+  mount: string,
+  data: VolumeData | undefined,
+): Promise<void> {
+  const paths = [mountPathOf(rootDir, mount, data), mount, join(dirname(mount), FILE)];
+  for (const path of [...paths, dirname(mount)]) await removeEntry(path);
+}
+
 const subdirectories = async (path: string): Promise<string[]> =>
   ((await readdir(path).catch(ignoreMissing)) ?? []).map((name) => join(path, name));
 
 /** Lists a pod's CSI mounts from their data files. */
-async function mountsOf(podDir: string): Promise<{ mount: string; data: VolumeData }[]> {
+async function mountsOf(podDir: string): Promise<VolumeData[]> {
   const all = await subdirectories(join(podDir, "volumes", "kubernetes.io~csi"));
-  const found = await Promise.all(
-    all.map(async (dir) => ({
-      mount: join(dir, "mount"),
-      data: await loadVolumeData(join(dir, "mount")),
-    })),
-  );
-  return found.flatMap(({ mount, data }) => (data ? [{ mount, data }] : []));
+  const found = await Promise.all(all.map((dir) => loadVolumeData(join(dir, "mount"))));
+  return found.flatMap((data) => data ?? []);
 }
 
 /** Lists the node's staged volumes. */
 export async function listStagedVolumes(rootDir: string): Promise<VolumeData[]> {
-  const drivers = await subdirectories(join(rootDir, "plugins", "kubernetes.io", "csi"));
+  const drivers = await subdirectories(join(rootDir, PLUGIN_DIR));
   const volumes = (await Promise.all(drivers.map(subdirectories))).flat();
   return (
     await Promise.all(volumes.map((dir) => loadVolumeData(join(dir, "globalmount"))))
   ).flatMap((data) => data ?? []);
 }
 
-/** Whether a pod has mounted the volume, or is mounting it, at a path other than `exceptMount`. */
-export async function hasOtherMounts(
-  rootDir: string,
-  { driverName, volumeHandle }: VolumeData,
-  exceptMount: string,
-): Promise<boolean> {
+const nameOf = (data: VolumeData): string => uniqueVolumeName(data.driverName, data.volumeHandle);
+
+/** Returns the Node's volumesInUse, which has only volumes that get attached. */
+export async function volumesInUse(rootDir: string): Promise<string[]> {
+  const staged = await listStagedVolumes(rootDir);
+  return staged
+    .filter(({ attachRequired }) => attachRequired !== "false")
+    .map(nameOf)
+    .sort();
+}
+
+/** Returns the unique names of the volumes that some pod has mounted, or is mounting. */
+export async function publishedVolumes(rootDir: string): Promise<Set<string>> {
+  const names = new Set<string>();
   for (const pod of await subdirectories(join(rootDir, "pods")))
-    for (const { mount, data } of await mountsOf(pod))
-      if (
-        mount !== exceptMount &&
-        data.driverName === driverName &&
-        data.volumeHandle === volumeHandle
-      )
-        return true;
-  return false;
+    for (const data of await mountsOf(pod)) names.add(nameOf(data));
+  return names;
 }

@@ -1,6 +1,12 @@
 // Classifies the errors of CSI calls.
 import { Code, RpcError } from "../../rpc/model/types.ts";
 
+/**
+ * Timeout of driver calls and of waiting for an attachment, in milliseconds (upstream's
+ * csiTimeout).
+ */
+export const CALL_TIMEOUT = 120_000;
+
 const uncertainCodes: readonly Code[] = [
   Code.Canceled,
   Code.DeadlineExceeded,

@@ -3,7 +3,7 @@ import { persistentVolumeClaims, resource } from "../../client/resources.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { expandIfNeeded } from "./csi-expansion.ts";
-import type { VolumeHost } from "./plugin.ts";
+import type { VolumeHost, VolumeTarget } from "./plugin.ts";
 
 const FAILED = "1Gi NodeResizeInProgress Other,NodeResizeError";
 const INFEASIBLE = "1Gi NodeResizeInfeasible Other,NodeResizeError";
@@ -40,12 +40,16 @@ test.each<[size: string, answers: (keyof typeof Code | "")[], status: string, fa
     const host = {
       persistentVolume: () => volume,
       claim: () => claims.get("c"),
-      csi: { patchClaimStatus },
+      csi: { patchClaimStatus, event() {} },
     } as unknown as VolumeHost;
     const errors: unknown[] = [];
     for (const answer of answers)
-      await expandIfNeeded(volume, host, async () => {
-        if (answer) throw new RpcError(Code[answer], "no");
+      await expandIfNeeded({ volume, host } as unknown as VolumeTarget, {
+        state: {},
+        readOnly: false,
+        async grow() {
+          if (answer) throw new RpcError(Code[answer], "no");
+        },
       }).catch((error) => errors.push(error));
     const { capacity, allocatedResourceStatuses, conditions } = (await claims.get("c")).status!;
     expect(

@@ -4,7 +4,8 @@ import { compareQuantity } from "../../api/quantity.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { Code, type RpcError } from "../../rpc/model/types.ts";
 import { isFinalError, isInfeasible } from "./csi-errors.ts";
-import type { VolumeHost } from "./plugin.ts";
+import type { StagedVolume } from "./csi-staging.ts";
+import type { VolumeTarget } from "./plugin.ts";
 
 type Status = coreV1.PersistentVolumeClaimStatus;
 
@@ -19,6 +20,16 @@ const nodeResizeStatuses = [undefined, "NodeResizePending", "NodeResizeInProgres
 const needsExpansion = (status: Status, size: string) =>
   compareQuantity(size, status.capacity?.storage ?? size) > 0 &&
   nodeResizeStatuses.includes(status.allocatedResourceStatuses?.storage);
+
+/** Whether another node has finished an expansion that this node's mount still needs. */
+const isExpandedElsewhere = (
+  { spec, status = {} }: coreV1.PersistentVolumeClaim,
+  size: string,
+  ownSize: string,
+): boolean =>
+  Boolean(spec.accessModes?.includes("ReadWriteMany")) &&
+  status.allocatedResourceStatuses?.storage === undefined &&
+  compareQuantity(size, ownSize) > 0;
 
 const resizedStatus = ({ conditions = [] }: Status, storage: string) => ({
   capacity: { storage },
@@ -51,23 +62,39 @@ function failedStatus(
   };
 }
 
+export interface Expansion {
+  /** Shared by the volume's pods on this node. */
+  state: Pick<StagedVolume, "size">;
+  readOnly: boolean;
+  grow(volume: coreV1.PersistentVolume, size: string): Promise<unknown>;
+}
+
 /**
- * Calls `grow` if the PersistentVolume is larger than the PVC's status shows. Rethrows its errors.
+ * Calls `grow` if the PersistentVolume is larger than the PVC's status shows, or than it is on this
+ * node. Rethrows its errors.
  */
 export async function expandIfNeeded(
-  { metadata, spec }: coreV1.PersistentVolume,
-  host: VolumeHost,
-  grow: (volume: coreV1.PersistentVolume, size: string) => Promise<unknown>,
+  { pod, host, volume: mounted }: VolumeTarget,
+  { state, readOnly, grow }: Expansion,
 ): Promise<void> {
-  const ref = spec.claimRef;
+  const name = mounted!.metadata.name!;
+  const ref = mounted!.spec.claimRef;
   if (!ref?.name) return;
   const [volume, claim] = await Promise.all([
-    host.persistentVolume(metadata.name!),
+    host.persistentVolume(name),
     host.claim(ref.namespace!, ref.name),
   ]);
   const size = volume.spec.capacity?.storage ?? "0";
   const { status = {} } = claim;
-  if (!needsExpansion(status, size)) return;
+  state.size ??= status.capacity?.storage ?? size;
+  const updatesClaim = needsExpansion(status, size);
+  if (!updatesClaim && !isExpandedElsewhere(claim, size, state.size)) return;
+  const describe = (outcome: string): string =>
+    `MountVolume.NodeExpandVolume ${outcome} for volume ${JSON.stringify(name)}`;
+  if (readOnly) {
+    const message = `${describe("failed")} requested read-only file system`;
+    return host.csi.event({ pod, claim }, "Warning", "FileSystemResizeFailed", message);
+  }
   if (status.allocatedResourceStatuses?.storage === "NodeResizePending")
     await host.csi.patchClaimStatus(claim, {
       allocatedResourceStatuses: { storage: "NodeResizeInProgress" },
@@ -76,10 +103,13 @@ export async function expandIfNeeded(
     await grow(volume, size);
   } catch (error) {
     if (!isFinalError(error)) throw error;
-    await host.csi.patchClaimStatus(claim, failedStatus(claim, size, error));
+    if (updatesClaim) await host.csi.patchClaimStatus(claim, failedStatus(claim, size, error));
     // The driver cannot expand the volume online, so pods keep the current size.
     if (error.code === Code.FailedPrecondition) return;
     throw error;
   }
-  await host.csi.patchClaimStatus(claim, resizedStatus(status, size));
+  state.size = size;
+  const message = `${describe("succeeded")} ${host.csi.nodeName}`;
+  host.csi.event({ pod, claim }, "Normal", "FileSystemResizeSuccessful", message);
+  if (updatesClaim) await host.csi.patchClaimStatus(claim, resizedStatus(status, size));
 }

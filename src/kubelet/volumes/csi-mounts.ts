@@ -1,24 +1,43 @@
-// Stages CSI volumes once per node and publishes them to each pod (upstream's pkg/volume/csi).
+// Publishes CSI volumes to pods (upstream's pkg/volume/csi).
 
-import { lstat, mkdir, rmdir, unlink } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { mkdir, symlink } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as storageV1 from "../../api/gen/storage/v1.ts";
 import { toBytes } from "../../api/quantity.ts";
+import { removeDirIfEmpty } from "../../platform/remove-tree.ts";
 import { pollUntil } from "../../platform/time/wait.ts";
 import { utf8 } from "../../pod/utf8.ts";
 import { VolumeUsage_Unit as Unit } from "../../rpc/gen/csi/v1_pb.ts";
-import { Code } from "../../rpc/model/types.ts";
+import { Code, RpcError } from "../../rpc/model/types.ts";
+import { formatRpcError } from "../cri/client.ts";
 import type { CsiDriver } from "../model/csi-driver.ts";
 import { KeyedLock } from "../model/keyed-lock.ts";
-import { hasOtherMounts, loadVolumeData, saveVolumeData, type VolumeData } from "./csi-data.ts";
-import { isFinalError } from "./csi-errors.ts";
+import {
+  loadVolumeData,
+  mountPathOf,
+  PLUGIN_DIR,
+  removeEntry,
+  removeMountPoint,
+  saveVolumeData,
+  type VolumeData,
+} from "./csi-data.ts";
+import { CALL_TIMEOUT, isFinalError, isInfeasible } from "./csi-errors.ts";
 import { expandIfNeeded } from "./csi-expansion.ts";
-import { attachmentName, inlineHandle, stagingDir, uniqueVolumeName } from "./csi-names.ts";
+import { attachmentName, inlineHandle, uniqueVolumeName } from "./csi-names.ts";
 import { capability, podInfo, supportsFsGroup } from "./csi-requests.ts";
+import {
+  loadStaged,
+  stage,
+  stagingTargetPath,
+  stateOf,
+  unstageIfUnused,
+  withVolumeLock,
+} from "./csi-staging.ts";
 import { setVolumeOwnership } from "./ownership.ts";
 import {
   AttachLimitError,
+  OperationError,
   VolumeError,
   type VolumeHost,
   type VolumeSource,
@@ -27,12 +46,9 @@ import {
 import { contextOptions, mountLabel } from "./selinux.ts";
 import { fileSystemUsage, type VolumeUsage } from "./usage.ts";
 
-/**
- * Timeout of driver calls and of waiting for an attachment, in milliseconds (upstream's
- * csiTimeout).
- */
-const TIMEOUT = 120_000;
 const ATTACH_PERIOD = 500;
+/** Drivers and backup programs expect block volumes at upstream's paths. */
+const DEVICES_DIR = `${PLUGIN_DIR}/volumeDevices`;
 
 interface CsiVolume {
   driver: CsiDriver;
@@ -47,8 +63,29 @@ interface CsiVolume {
   label?: string | undefined;
 }
 
-/** Serializes calls per volume. */
-const lock = new KeyedLock();
+/** Makes one of a volume's pods expand it. */
+const expansions = new KeyedLock();
+
+const idOf = ({ driver, handle }: CsiVolume): VolumeData => ({
+  volumeHandle: handle,
+  driverName: driver.name,
+});
+
+const isBlock = ({ volume }: Pick<VolumeTarget, "volume">): boolean =>
+  volume?.spec.volumeMode === "Block";
+
+/** Returns a function that throws an error as that of one of upstream's operations. */
+const failedIn =
+  ({ volume, name }: VolumeTarget, forFiles: string, forBlock: string) =>
+  (cause: unknown): never => {
+    const operation = isBlock({ volume }) ? `MapVolume.${forBlock}` : `MountVolume.${forFiles}`;
+    const why = formatRpcError(cause);
+    throw new OperationError(operation, volume?.metadata.name ?? name, why, { cause });
+  };
+
+/** Returns pods/UID/volumeDevices/kubernetes.io~csi/PV for a pod's mount point. */
+const deviceLinkOf = (mount: string): string =>
+  join(mount, "../../../../volumeDevices/kubernetes.io~csi", basename(dirname(mount)));
 
 async function resolveVolume(
   source: VolumeSource<"csi">,
@@ -78,16 +115,6 @@ async function resolveVolume(
   };
 }
 
-const stagingPath = (host: VolumeHost, driver: string, handle: string): string =>
-  join(
-    host.csi.rootDir,
-    "plugins",
-    "kubernetes.io",
-    "csi",
-    stagingDir(driver, handle),
-    "globalmount",
-  );
-
 /** Waits for the VolumeAttachment, if the driver needs one, and returns its publish context. */
 async function waitForAttachment(
   { driver, driverObject, handle }: CsiVolume,
@@ -113,7 +140,7 @@ async function waitForAttachment(
   };
   const publishContext = await pollUntil(metadata, {
     interval: ATTACH_PERIOD,
-    timeout: TIMEOUT,
+    timeout: CALL_TIMEOUT,
     clock: host.csi.clock,
   });
   if (!publishContext)
@@ -160,39 +187,33 @@ const capabilityOf = ({ driver, volume, fsType, label }: CsiVolume, group: numbe
     supportsMultiWriter: driver.hasCapability("SINGLE_NODE_MULTI_WRITER"),
   });
 
-async function stage(
+async function stageVolume(
   csiVolume: CsiVolume,
-  { pod, host }: VolumeTarget,
+  target: VolumeTarget,
   publishContext: Record<string, string>,
-): Promise<string> {
-  const { driver, handle, volume } = csiVolume;
-  const path = stagingPath(host, driver.name, handle);
-  await mkdir(path, { recursive: true, mode: 0o750 });
-  // Write vol_data.json even if the driver does not support staging, because the Node's
-  // volumesInUse is derived from these files.
-  const before = await loadVolumeData(path);
-  const data = {
-    volumeHandle: handle,
-    driverName: driver.name,
+): Promise<void> {
+  const { driver, driverObject, handle, volume } = csiVolume;
+  const { pod, host } = target;
+  const data: VolumeData = {
+    ...idOf(csiVolume),
     seLinuxMountContext: csiVolume.label,
+    attachRequired: driverObject?.spec.attachRequired === false ? "false" : undefined,
+    mountPath: isBlock(target) ? `${DEVICES_DIR}/staging/${volume!.metadata.name}` : undefined,
   };
-  saveVolumeData(path, data);
-  if (!before) host.csi.onVolumesInUseChanged();
-  if (!driver.hasCapability("STAGE_UNSTAGE_VOLUME")) return "";
-  const request = {
-    volumeId: handle,
-    publishContext,
-    stagingTargetPath: driver.pathFor(path),
-    volumeCapability: capabilityOf(csiVolume, pod.spec.securityContext?.fsGroup),
-    secrets: await secretOf(host, volume!.spec.csi!.nodeStageSecretRef),
-    volumeContext: csiVolume.attributes,
-  };
-  await driver.node.nodeStageVolume(request, { timeout: TIMEOUT }).catch((error: unknown) => {
-    if (isFinalError(error) && (!before || before.vacant))
-      saveVolumeData(path, { ...data, vacant: "true" });
-    throw error;
-  });
-  return path;
+  await stage(host.csi, data, async () => {
+    const request = {
+      volumeId: handle,
+      publishContext,
+      volumeCapability: capabilityOf(csiVolume, pod.spec.securityContext?.fsGroup),
+      secrets: await secretOf(host, volume!.spec.csi!.nodeStageSecretRef),
+      volumeContext: csiVolume.attributes,
+    };
+    return (path) =>
+      driver.node.nodeStageVolume(
+        { ...request, stagingTargetPath: path },
+        { timeout: CALL_TIMEOUT },
+      );
+  }).catch(failedIn(target, "MountDevice", "SetUpDevice"));
 }
 
 /**
@@ -205,7 +226,7 @@ async function labelOf(
 ): Promise<string | undefined> {
   if (!host.seLinuxMountEnabled || !volume) return undefined;
   const label = mountLabel(pod, name, driverObject);
-  const staged = await loadVolumeData(stagingPath(host, driver.name, handle));
+  const staged = await loadStaged(host.csi, { driverName: driver.name, volumeHandle: handle });
   if (staged && !staged.vacant && staged.seLinuxMountContext !== label)
     throw new VolumeError(
       `conflicting SELinux labels of volume ${volume.metadata.name}: ${JSON.stringify(staged.seLinuxMountContext ?? "")} and ${JSON.stringify(label ?? "")}; use the same label, or seLinuxChangePolicy: Recursive, in all of its pods`,
@@ -219,7 +240,7 @@ async function labelOf(
  */
 async function recordMount(csiVolume: CsiVolume, target: VolumeTarget): Promise<VolumeData> {
   const { driver, handle, volume } = csiVolume;
-  const { name, path, host } = target;
+  const { pod, name, path, host } = target;
   const before = await loadVolumeData(path);
   if (before) return before;
   const { nodeName } = host.csi;
@@ -231,6 +252,9 @@ async function recordMount(csiVolume: CsiVolume, target: VolumeTarget): Promise<
     volumeLifecycleMode: volume ? "Persistent" : "Ephemeral",
     attachmentID: attachmentName(handle, driver.name, nodeName),
     seLinuxMountContext: await labelOf(csiVolume, target),
+    mountPath: isBlock(target)
+      ? `${DEVICES_DIR}/publish/${volume!.metadata.name}/${pod.metadata.uid}`
+      : undefined,
     vacant: "true",
   };
   await mkdir(dirname(path), { recursive: true, mode: 0o750 });
@@ -242,18 +266,19 @@ async function publish(
   csiVolume: CsiVolume,
   target: VolumeTarget,
   publishContext: Record<string, string>,
-  staging: string,
+  { vacant, ...data }: VolumeData,
 ): Promise<void> {
   const { driver, driverObject, handle, volume } = csiVolume;
   const { pod, path, host } = target;
+  const mountPath = mountPathOf(host.csi.rootDir, path, data);
   const accountTokens = await tokens(csiVolume, target);
   const isSecret = driverObject?.spec.serviceAccountTokenInSecrets ?? false;
   const ref = volume ? volume.spec.csi!.nodePublishSecretRef : inlineSecret(target);
   const request = {
     volumeId: handle,
     publishContext,
-    stagingTargetPath: staging && driver.pathFor(staging),
-    targetPath: driver.pathFor(path),
+    stagingTargetPath: volume ? await stagingTargetPath(host.csi, data) : "",
+    targetPath: driver.pathFor(mountPath),
     volumeCapability: capabilityOf(csiVolume, pod.spec.securityContext?.fsGroup),
     readonly: csiVolume.readOnly,
     secrets: { ...(await secretOf(host, ref)), ...(isSecret ? accountTokens : {}) },
@@ -263,7 +288,29 @@ async function publish(
       ...(isSecret ? {} : accountTokens),
     },
   };
-  await driver.node.nodePublishVolume(request, { timeout: TIMEOUT });
+  await mkdir(dirname(mountPath), { recursive: true, mode: 0o750 });
+  if (vacant) saveVolumeData(path, data);
+  try {
+    await driver.node.nodePublishVolume(request, { timeout: CALL_TIMEOUT });
+  } catch (error) {
+    // A driver that has refused a volume may refuse to unpublish it too, which would keep the pod
+    // forever. It is still asked to if it has left something at the path.
+    if (vacant && isFinalError(error))
+      await removeEntry(mountPath).then(
+        () => saveVolumeData(path, { ...data, vacant }),
+        () => undefined,
+      );
+    throw error;
+  }
+  if (data.mountPath)
+    for (const link of [path, deviceLinkOf(path)]) await ensureLink(link, mountPath);
+}
+
+async function ensureLink(link: string, target: string): Promise<void> {
+  await mkdir(dirname(link), { recursive: true, mode: 0o750 });
+  await symlink(target, link).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== "EEXIST") throw error;
+  });
 }
 
 function inlineSecret({ pod, name }: VolumeTarget): coreV1.SecretReference | undefined {
@@ -274,85 +321,60 @@ function inlineSecret({ pod, name }: VolumeTarget): coreV1.SecretReference | und
 async function mount(source: VolumeSource<"csi">, target: VolumeTarget): Promise<CsiVolume> {
   const csiVolume = await resolveVolume(source, target);
   const context = csiVolume.volume ? await waitForAttachment(csiVolume, target) : {};
-  await lock.run([uniqueVolumeName(csiVolume.driver.name, csiVolume.handle)], async () => {
-    const { vacant: isUnmounted, ...data } = await recordMount(csiVolume, target);
+  await withVolumeLock(idOf(csiVolume), async () => {
+    // The pod may have been deleted while the call for another pod was slow.
+    target.signal?.throwIfAborted();
+    const data = await recordMount(csiVolume, target);
     csiVolume.label = data.seLinuxMountContext;
-    const staging = csiVolume.volume ? await stage(csiVolume, target, context) : "";
-    if (isUnmounted) saveVolumeData(target.path, data);
-    await publish(csiVolume, target, context, staging);
+    if (csiVolume.volume) await stageVolume(csiVolume, target, context);
+    await publish(csiVolume, target, context, data).catch(
+      failedIn(target, "SetUp", "MapPodDevice"),
+    );
   });
   return csiVolume;
 }
 
-/**
- * Removes a target path and its data file. The driver should have removed the target, but not all
- * drivers do.
- */
-async function removeTarget(path: string): Promise<void> {
-  const ignoreMissing = (error: NodeJS.ErrnoException) => {
-    if (error.code !== "ENOENT") throw error;
-  };
-  // A block volume is published as a file.
-  const stats = await lstat(path).catch(ignoreMissing);
-  if (stats) await (stats.isDirectory() ? rmdir(path) : unlink(path));
-  await unlink(join(dirname(path), "vol_data.json")).catch(ignoreMissing);
-  await rmdir(dirname(path)).catch(ignoreMissing);
-}
-
-async function unstage(host: VolumeHost, data: VolumeData): Promise<void> {
-  const path = stagingPath(host, data.driverName, data.volumeHandle);
-  const staged = await loadVolumeData(path);
-  if (!staged) return;
-  const driver = host.csi.driver(data.driverName);
-  if (!staged.vacant && driver.hasCapability("STAGE_UNSTAGE_VOLUME"))
-    await driver.node.nodeUnstageVolume(
-      { volumeId: data.volumeHandle, stagingTargetPath: driver.pathFor(path) },
-      { timeout: TIMEOUT },
-    );
-  await removeTarget(path);
-  host.csi.onVolumesInUseChanged();
-}
-
-export async function tearDown(path: string, host: VolumeHost): Promise<void> {
+export async function tearDown(path: string, { csi }: VolumeHost): Promise<void> {
   const data = await loadVolumeData(path);
   if (!data) return;
-  await lock.run([uniqueVolumeName(data.driverName, data.volumeHandle)], async () => {
+  const mountPath = mountPathOf(csi.rootDir, path, data);
+  await withVolumeLock(data, async () => {
     if (!data.vacant) {
-      const driver = host.csi.driver(data.driverName);
+      const driver = csi.driver(data.driverName);
       await driver.node.nodeUnpublishVolume(
-        { volumeId: data.volumeHandle, targetPath: driver.pathFor(path) },
-        { timeout: TIMEOUT },
+        { volumeId: data.volumeHandle, targetPath: driver.pathFor(mountPath) },
+        { timeout: CALL_TIMEOUT },
       );
     }
-    if (
-      data.volumeLifecycleMode !== "Ephemeral" &&
-      !(await hasOtherMounts(host.csi.rootDir, data, path))
-    )
-      await unstage(host, data);
-    // Delete the data file last, because a retried teardown needs that file to identify the volume.
-    await removeTarget(path);
+    if (data.mountPath) await removeEntry(deviceLinkOf(path));
+    await removeMountPoint(csi.rootDir, path, data);
+    if (data.mountPath) removeDirIfEmpty(dirname(mountPath));
   });
+  if (data.volumeLifecycleMode !== "Ephemeral") await unstageIfUnused(csi, data);
 }
 
 /** Expands the file system to the volume's size. */
-async function expand(csiVolume: CsiVolume, { path, host }: VolumeTarget): Promise<void> {
-  const { driver, handle, volume } = csiVolume;
-  if (!volume || csiVolume.readOnly || !driver.hasCapability("EXPAND_VOLUME")) return;
-  await expandIfNeeded(volume, host, async ({ spec }, size) => {
+async function expand(csiVolume: CsiVolume, target: VolumeTarget): Promise<void> {
+  const { driver, handle, volume, readOnly } = csiVolume;
+  const { path, host } = target;
+  if (!volume || !driver.hasCapability("EXPAND_VOLUME")) return;
+  const id = idOf(csiVolume);
+  const grow = async ({ spec }: coreV1.PersistentVolume, size: string): Promise<void> => {
     const request = {
       volumeId: handle,
-      volumePath: driver.pathFor(path),
+      volumePath: driver.pathFor(mountPathOf(host.csi.rootDir, path, await loadVolumeData(path))),
       capacityRange: { requiredBytes: BigInt(toBytes(size)) },
-      stagingTargetPath: driver.hasCapability("STAGE_UNSTAGE_VOLUME")
-        ? driver.pathFor(stagingPath(host, driver.name, handle))
-        : "",
+      stagingTargetPath: await stagingTargetPath(host.csi, id),
       volumeCapability: capabilityOf(csiVolume, undefined),
       secrets: await secretOf(host, spec.csi?.nodeExpandSecretRef),
     };
-    await lock.run([uniqueVolumeName(driver.name, handle)], () =>
-      driver.node.nodeExpandVolume(request, { timeout: TIMEOUT }),
+    await withVolumeLock(id, () =>
+      driver.node.nodeExpandVolume(request, { timeout: CALL_TIMEOUT }),
     );
-  });
+  };
+  await expansions.run([uniqueVolumeName(driver.name, handle)], () =>
+    expandIfNeeded(target, { state: stateOf(host.csi, id), readOnly, grow }),
+  );
 }
 
 /**
@@ -369,6 +391,7 @@ export async function usage(path: string, host: VolumeHost): Promise<VolumeUsage
     { volumeId: data!.volumeHandle, volumePath: driver.pathFor(path) },
     { timeout: STATS_TIMEOUT },
   );
+  if (parts.length === 0) throw new VolumeError("NodeGetVolumeStats returned no usage");
   const usageIn = (unit: Unit) => parts.find((part) => part.unit === unit);
   const [bytes, inodes] = [usageIn(Unit.BYTES), usageIn(Unit.INODES)];
   const bytesAndInodes = (what: "used" | "available" | "total") => ({
@@ -396,7 +419,7 @@ export async function setUp(source: VolumeSource<"csi">, target: VolumeTarget): 
   if (
     group !== undefined &&
     appliesFsGroup &&
-    volume?.spec.volumeMode !== "Block" &&
+    !isBlock(target) &&
     !csiVolume.driver.hasCapability("VOLUME_MOUNT_GROUP")
   ) {
     const data = await loadVolumeData(target.path);
@@ -413,5 +436,15 @@ export async function reconcile(source: VolumeSource<"csi">, target: VolumeTarge
   const csiVolume = await resolveVolume(source, target);
   // Some drivers' volumes have changing content, such as tokens.
   if (csiVolume.driverObject?.spec.requiresRepublish) await mount(source, target);
-  await expand(csiVolume, target);
+  if (csiVolume.readOnly) return;
+  await expand(csiVolume, target).catch((error: unknown) => {
+    if (error instanceof RpcError) {
+      const separator = isInfeasible(error) ? " " : " : ";
+      const why = `Expander.NodeExpand failed to expand the volume${separator}${formatRpcError(error)}`;
+      const name = JSON.stringify(target.volume!.metadata.name);
+      const message = `NodeExpandVolume.NodeExpandVolume failed for volume ${name} : ${why}`;
+      target.host.csi.event({ pod: target.pod }, "Warning", "VolumeResizeFailed", message);
+    }
+    throw error;
+  });
 }

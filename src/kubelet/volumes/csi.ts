@@ -1,3 +1,4 @@
+import { listStagedVolumes } from "./csi-data.ts";
 import type { MountPlugin } from "./plugin.ts";
 
 /** Loads the CSI code on first use, because most nodes have no CSI volumes. */
@@ -11,4 +12,9 @@ export const csi: MountPlugin<"csi"> = {
   tearDown: async (path, host) => (await mounts()).tearDown(path, host),
   usage: async (path, host) => (await mounts()).usage(path, host),
   reconcile: async (source, target) => (await mounts()).reconcile(source, target),
+  async releaseUnused(host) {
+    if ((await listStagedVolumes(host.csi.rootDir)).length === 0) return;
+    const { unstageAllUnused } = await import("./csi-staging.ts");
+    await unstageAllUnused(host.csi);
+  },
 };

@@ -1,7 +1,7 @@
 // hostPath volumes.
 import type { Stats } from "node:fs";
 import { mkdir, stat, writeFile } from "node:fs/promises";
-import { type MountPlugin, VolumeError } from "./plugin.ts";
+import { type MountPlugin, OperationError, VolumeError } from "./plugin.ts";
 
 /** The required file type for each hostPath type. */
 const checks: Record<string, [what: string, is: (found: Stats) => boolean]> = {
@@ -22,7 +22,7 @@ export const hostPath: MountPlugin<"hostPath"> = {
   type: "hostPath",
   dirName: "host-path",
   path: ({ path }) => path,
-  async setUp({ path: specPath, type = "" }, { path, host: { paths } }) {
+  async setUp({ path: specPath, type = "" }, { path, volume, host: { paths } }) {
     // Create the parents of the node's mapped directories, so that a hostPath such as /etc/cni
     // works even if the host lacks it.
     if (!(await find(path)))
@@ -33,6 +33,14 @@ export const hostPath: MountPlugin<"hostPath"> = {
     // Without a type, a missing path becomes a directory, as with other runtimes.
     if (!found && (type === "DirectoryOrCreate" || !(type in checks)))
       return void (await mkdir(path, { recursive: true, mode: 0o755 }));
+    if (volume?.spec.local && type === "Directory" && !found?.isDirectory())
+      throw new OperationError(
+        "MountVolume.NewMounter initialization",
+        volume.metadata.name!,
+        found
+          ? "only directory and block device are supported"
+          : `path ${JSON.stringify(specPath)} does not exist`,
+      );
     const check = checks[type.replace("OrCreate", "")];
     if (check && !(found && check[1](found)))
       throw new VolumeError(`hostPath type check failed: ${specPath} is not ${check[0]}`);

@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { makePod } from "../../pod/testing.ts";
+import { StartFailures } from "../model/start-failures.ts";
 import { VolumeManager, type VolumeOptions } from "./manager.ts";
 
 const GROUP = process.getgid!();
@@ -92,4 +93,14 @@ test("a PV whose nodeAffinity excludes the node is not mounted", async () => {
     'MountVolume.NodeAffinity check failed for volume "data" : no matching NodeSelectorTerms',
   );
   expect(takeMode()).toBe("700");
+});
+
+test("a PV whose directory is missing is not mounted, and is a finding of the node", async () => {
+  const [db, volume] = pod("db", GROUP, "lost");
+  const path = join(dir, "lost");
+  const message = `MountVolume.NewMounter initialization failed for volume "lost" : path "${path}" does not exist`;
+  await expect(kubelet().setUp(db, volume)).rejects.toThrow(message);
+  const failures = new StartFailures();
+  failures.failed(db, "volume v", message, 0);
+  expect(failures.findings(new Set(["db"]), 0)[0]?.detail).toContain(`${path}, which has the data`);
 });

@@ -10,13 +10,16 @@ import { detachAllUnder } from "../../platform/linux/mount.ts";
 import { checkMountResponsive } from "../../platform/linux/remote-mounts.ts";
 import { logger } from "../../platform/log.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
-import type { Clock } from "../../platform/time/clock.ts";
+import { type Clock, realClock } from "../../platform/time/clock.ts";
+import { waitAtMost } from "../../platform/time/wait.ts";
 import { volumeModeError } from "../../pod/volumes.ts";
 import type { TokenManager } from "../config/tokens.ts";
 import { KeyedLock } from "../model/keyed-lock.ts";
 import { metrics } from "../model/metrics.ts";
+import { EXCLUSIVE_VOLUMES_DIR, ExclusiveVolumes } from "./exclusive.ts";
 import { LOCAL_VOLUMES_DIR, type LocalVolume, LocalVolumeUsers } from "./local-users.ts";
 import {
+  MAX_PERIODIC_WAIT,
   type MountPlugin,
   type ResolvedClaim,
   VolumeError,
@@ -79,6 +82,7 @@ const isClaimReadOnly = (pod: coreV1.Pod, claim: string | undefined): boolean =>
     (volume) => pvcNameOf(pod, volume) !== claim || volume.persistentVolumeClaim?.readOnly,
   );
 
+const SUBPATHS_DIR = "volume-subpaths";
 const GID_ANNOTATION = "pv.beta.kubernetes.io/gid";
 
 const pluginName = ({ dirName }: MountPlugin): string => `kubernetes.io/${dirName}`;
@@ -127,8 +131,10 @@ export class VolumeManager {
   /** By the pod's UID and the volume's name. */
   readonly #volumes = new Map<string, Map<string, ResolvedVolume>>();
   readonly #operations = new Map<string, PodOperations>();
-  /** The UID of the pod that holds each ReadWriteOncePod volume, by PersistentVolume name. */
-  readonly #holders = new Map<string, string>();
+  readonly #exclusive: ExclusiveVolumes;
+  /** The paths of the volumes whose periodic work is still running. */
+  readonly #reconciling = new Set<string>();
+  readonly #reconcileErrors: [coreV1.Pod, unknown][] = [];
   /** Serializes plugin calls per volume path. */
   readonly #lock = new KeyedLock();
   readonly #localUsers: LocalVolumeUsers;
@@ -136,6 +142,7 @@ export class VolumeManager {
   constructor(options: VolumeOptions) {
     this.#options = options;
     this.#localUsers = new LocalVolumeUsers(join(options.rootDir, "pods"));
+    this.#exclusive = new ExclusiveVolumes(join(options.rootDir, "pods"));
     this.#plugins = new Map(
       (options.plugins ?? volumePlugins).map((plugin) => [plugin.type, plugin]),
     );
@@ -238,7 +245,7 @@ export class VolumeManager {
 
   async #setUp(pod: coreV1.Pod, name: string, resolved: ResolvedVolume): Promise<void> {
     await this.#call(resolved, async () => {
-      this.#claimExclusive(resolved.target);
+      this.#exclusive.claim(resolved.target);
       // A CSI driver is called even if the mount is unresponsive, because the call may repair it.
       if (!resolved.plugin.tearDown) await checkMountResponsive(resolved.path);
       await measure(resolved.plugin, "volume_mount", () =>
@@ -268,20 +275,9 @@ export class VolumeManager {
     await call.finally(() => calls.delete(call));
   }
 
-  /** Enforces ReadWriteOncePod for pods that bypass the scheduler. */
-  #claimExclusive({ pod, volume }: VolumeTarget): void {
-    if (!volume?.spec.accessModes?.includes("ReadWriteOncePod")) return;
-    const [name, uid] = [volume.metadata.name!, pod.metadata.uid!];
-    if ((this.#holders.get(name) ?? uid) !== uid)
-      throw new VolumeError(
-        "volume uses the ReadWriteOncePod access mode and is already in use by another pod",
-      );
-    this.#holders.set(name, uid);
-  }
-
   #markSetUp(pod: coreV1.Pod, name: string, resolved: ResolvedVolume): void {
     if (resolved.target.signal?.aborted) return;
-    this.#claimExclusive(resolved.target);
+    this.#exclusive.claim(resolved.target);
     const uid = pod.metadata.uid!;
     this.#volumes.set(uid, (this.#volumes.get(uid) ?? new Map()).set(name, resolved));
   }
@@ -349,18 +345,27 @@ export class VolumeManager {
     return join(this.podDir(uid), "volumes", `kubernetes.io~${plugin.dirName}`);
   }
 
-  /** Runs the plugins' periodic work, such as expansion. Returns the errors with their pods. */
+  /**
+   * Runs the plugins' periodic work, such as expansion. Returns the errors with their pods. Those of
+   * slow drivers come with a later call.
+   */
   async reconcile(): Promise<[pod: coreV1.Pod, error: unknown][]> {
-    const failed: [coreV1.Pod, unknown][] = [];
-    for (const resolved of [...this.#volumes.values()].flatMap((volumes) => [
-      ...volumes.values(),
-    ])) {
-      if (resolved.plugin.reconcile)
-        await this.#call(resolved, () =>
-          resolved.plugin.reconcile!(resolved.source as never, resolved.target),
-        ).catch((error: unknown) => failed.push([resolved.target.pod, error]));
+    const clock = this.#options.csi.clock ?? realClock;
+    for (const resolved of [...this.#volumes.values()].flatMap((each) => [...each.values()])) {
+      const { plugin, source, target, path } = resolved;
+      if (!plugin.reconcile || this.#reconciling.has(path)) continue;
+      this.#reconciling.add(path);
+      const work = this.#call(resolved, () => plugin.reconcile!(source as never, target))
+        .catch((error: unknown) => void this.#reconcileErrors.push([target.pod, error]))
+        .finally(() => this.#reconciling.delete(path));
+      await waitAtMost(work, MAX_PERIODIC_WAIT, clock);
     }
-    return failed;
+    for (const plugin of this.#plugins.values())
+      if (!("resolve" in plugin))
+        await plugin
+          .releaseUnused?.(this.#options)
+          .catch((error: unknown) => log.warn("Failed to release unused volumes", { err: error }));
+    return this.#reconcileErrors.splice(0);
   }
 
   /**
@@ -387,20 +392,31 @@ export class VolumeManager {
     this.#volumes.delete(uid);
     this.#options.tokens.forget(uid);
     this.#options.certificates?.forget(uid);
-    for (const plugin of this.#plugins.values()) {
-      if ("resolve" in plugin || !plugin.tearDown) continue;
-      const pluginDir = this.#pluginDir(uid, plugin);
-      for (const name of await readdirOrEmpty(pluginDir))
-        await measure(plugin, "volume_unmount", () =>
-          plugin.tearDown!(join(pluginDir, name, plugin.mountSubdirectory ?? ""), this.#options),
-        );
-    }
-    for (const [name, holder] of this.#holders) if (holder === uid) this.#holders.delete(name);
+    for (const plugin of this.#plugins.values())
+      if (!("resolve" in plugin) && plugin.tearDown) await this.#tearDownWith(plugin, uid);
     if (!keepPodDir) return removePodDir(this.#options.rootDir, uid);
     const dir = this.podDir(uid);
     detachAllUnder(dir);
-    const subdirectories = ["volumes", "volume-subpaths", LOCAL_VOLUMES_DIR];
+    const subdirectories = ["volumes", SUBPATHS_DIR, LOCAL_VOLUMES_DIR, EXCLUSIVE_VOLUMES_DIR];
     await Promise.all(subdirectories.map((name) => removeTree(join(dir, name))));
+  }
+
+  async #tearDownWith(plugin: MountPlugin, uid: string): Promise<void> {
+    const pluginDir = this.#pluginDir(uid, plugin);
+    const names = await readdirOrEmpty(pluginDir);
+    if (names.length === 0) return;
+    // A subPath's bind mount would keep the file system mounted while its disk is detached.
+    const subPaths = join(this.podDir(uid), SUBPATHS_DIR);
+    detachAllUnder(subPaths);
+    await removeTree(subPaths);
+    // One volume that fails or hangs must not keep the others on this node.
+    const calls = names.map((name) =>
+      measure(plugin, "volume_unmount", () =>
+        plugin.tearDown!(join(pluginDir, name, plugin.mountSubdirectory ?? ""), this.#options),
+      ),
+    );
+    await Promise.allSettled(calls);
+    await Promise.all(calls);
   }
 
   /** Lists the plugin of each desired volume and of each mounted one. */

@@ -11,6 +11,9 @@ import type { CsiDriver } from "../model/csi-driver.ts";
 import type { NodePaths } from "../model/node-paths.ts";
 import type { VolumeUsage } from "./usage.ts";
 
+/** Milliseconds that periodic work waits for one volume before it goes on to the next. */
+export const MAX_PERIODIC_WAIT = 5000;
+
 /** Sources that only a PersistentVolume can have. */
 interface Persistent {
   localDevice?: coreV1.LocalVolumeSource;
@@ -31,13 +34,24 @@ export class VolumeError extends Error {
 /** The Secret or ConfigMap that a volume refers to does not exist. */
 export class MissingSourceError extends VolumeError {}
 
-/** A PersistentVolume belongs to other nodes. The message is that of upstream's Event. */
-export class NodeAffinityError extends VolumeError {
+/** A step of upstream's, such as "MountVolume.MountDevice", failed. The message is its Event's. */
+export class OperationError extends VolumeError {
+  /** The reason of the Event. */
+  readonly reason: string;
+
+  constructor(operation: string, volume: string, why: string, options?: ErrorOptions) {
+    super(`${operation} failed for volume ${JSON.stringify(volume)} : ${why}`, options);
+    this.reason = operation.startsWith("MapVolume") ? "FailedMapVolume" : "FailedMount";
+  }
+}
+
+/** A PersistentVolume belongs to other nodes. */
+export class NodeAffinityError extends OperationError {
+  override readonly reason = "FailedMount";
+
   constructor({ metadata, spec }: coreV1.PersistentVolume) {
     const operation = spec.volumeMode === "Block" ? "MapVolume" : "MountVolume";
-    super(
-      `${operation}.NodeAffinity check failed for volume ${JSON.stringify(metadata.name)} : no matching NodeSelectorTerms`,
-    );
+    super(`${operation}.NodeAffinity check`, metadata.name!, "no matching NodeSelectorTerms");
   }
 }
 
@@ -94,8 +108,18 @@ export interface CsiHost {
   patchClaimStatus(claim: coreV1.PersistentVolumeClaim, status: object): Promise<unknown>;
   /** Refreshes a driver's volume limit in the CSINode. */
   refreshVolumeLimit(driver: string): Promise<void>;
-  /** Called when the volumes in use change. */
-  onVolumesInUseChanged(): void;
+  /**
+   * Updates the Node's volumesInUse. Rejects only if the volume with the unique name `added` could
+   * not be listed there.
+   */
+  onVolumesInUseChanged(added?: string): void | Promise<void>;
+  /** Records an Event for a pod, and for its PVC if that is given. */
+  event(
+    about: { pod: coreV1.Pod; claim?: coreV1.PersistentVolumeClaim },
+    type: "Normal" | "Warning",
+    reason: string,
+    message: string,
+  ): void;
   clock?: Clock;
 }
 
@@ -136,6 +160,8 @@ export interface MountPlugin<T extends VolumeType = VolumeType> {
   usage?(path: string, host: VolumeHost): Promise<VolumeUsage>;
   /** Called periodically while a pod uses the volume. */
   reconcile?(source: VolumeSource<T>, target: VolumeTarget): Promise<void>;
+  /** Called periodically to release what no pod uses any more. */
+  releaseUnused?(host: VolumeHost): Promise<void>;
 }
 
 /** A volume type that resolves to another source, such as a PVC. */

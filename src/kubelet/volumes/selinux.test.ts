@@ -99,5 +99,5 @@ test("a pod with another label waits until the volume is unmounted, and a mounte
   // Mounted before an upgrade turned the feature on.
   await mount("c", "s0:c3", { ...host, seLinuxMountEnabled: false });
   await mount("c", "s0:c3");
-  expect(flags).toEqual(Array(4).fill("noatime"));
+  expect(flags).toEqual(Array(3).fill("noatime"));
 });
