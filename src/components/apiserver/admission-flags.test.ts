@@ -24,6 +24,7 @@ test("a disabled plugin neither mutates nor rejects", async () => {
   } as unknown as AdmissionRequest;
   const source = {
     get: async () => undefined,
+    gates: defaultGates,
     metrics: new AdmissionMetrics(),
   } as unknown as AdmissionSource;
   const settings = withDefaults(apiServerOptions, {});
