@@ -37,7 +37,7 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   /** The addresses to listen on. Port 0 picks a free port. */
   listen: { host: string; port: number }[];
   /** The serving certificate, its key and the client CAs, in PEM. */
-  tls: { cert: string; key: string; clientCa: string };
+  tls: { cert: string; key: string; clientCa: string; http1Only?: boolean };
   /** The address to publish as an endpoint of the Service "kubernetes". */
   advertiseAddress?: string;
   serviceAccount: {

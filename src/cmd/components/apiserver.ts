@@ -1,5 +1,6 @@
 // `kubun apiserver`: kube-apiserver with upstream's flags.
 
+import { bool } from "../../api/options/option.ts";
 import type { ApiServerOptions, ClusterHealth } from "../../apiserver/mod.ts";
 import { waitForStore } from "../../client/etcd/external.ts";
 import { apiServerFromFlags, type OpenApiServer } from "../../components/apiserver/command-line.ts";
@@ -14,6 +15,10 @@ import { runComponent, waitForShutdownSignal } from "./run-component.ts";
 export const apiServerCommand = (lifecycle: ApiServerLifecycle): AnyCommand =>
   componentCommand({
     ...apiServerDefinition,
+    flags: {
+      ...apiServerDefinition.flags,
+      "disable-http2-serving": bool(false, "serve only HTTP/1.1, and so no gRPC"),
+    },
     summary: "Runs the Kubernetes API server on etcd",
     examples: [
       [
@@ -46,6 +51,7 @@ export const apiServerCommand = (lifecycle: ApiServerLifecycle): AnyCommand =>
           },
           complete: (options) => ({
             ...options,
+            tls: { ...options.tls, http1Only: values["disable-http2-serving"] },
             explainers: { ...options.explainers!, health: () => health(options) },
           }),
           create: envtest?.envtestServer,

@@ -23,7 +23,7 @@ import { auditFlags, auditOptions } from "./audit-flags.ts";
 import { authenticationFlags, openAuthentication } from "./authentication-flags.ts";
 import { authorizationFlags, openAuthorization } from "./authorization-flags.ts";
 import { encryptionFlags, openEncryption } from "./encryption-flags.ts";
-import { unusedApiserverFlags } from "./upstream.ts";
+import { unusedApiserverFlags, unusedInCluster } from "./upstream.ts";
 
 const storageBackend: Option<string> = {
   ...text("NAME", "", 'storage backend; only "etcd3", the default, is supported'),
@@ -74,6 +74,7 @@ export const apiServerFlags = {
   managed: {
     ...sharedVerbosityFlag,
     ...clusterListenerFlags,
+    ...unusedInCluster,
     ...Object.fromEntries(
       "etcd-servers etcd-cafile etcd-certfile etcd-keyfile etcd-prefix storage-media-type bind-address"
         .split(" ")

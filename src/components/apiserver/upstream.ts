@@ -35,9 +35,6 @@ export const unusedApiserverFlags: UnusedFlags = {
   ),
   "watch-cache-sizes": ignoredFlag(WATCH_CACHE),
   "watch-cache": ignoredBoolean(WATCH_CACHE, "true"),
-  "disable-http2-serving": securityRelevant(
-    ignoredBoolean("kubun's own components and its gRPC API need HTTP/2", "false"),
-  ),
   "disable-pod-subresources": rejectedFlag("deny them with RBAC or a ValidatingAdmissionPolicy"),
   "egress-selector-config-file": rejectedFlag("nodes, pods and etcd are reached directly"),
   "emulation-forward-compatible": ignoredBoolean(
@@ -65,4 +62,11 @@ export const unusedApiserverFlags: UnusedFlags = {
     "1m",
   ),
   "tracing-config-file": rejectedFlag("requests are not traced"),
+};
+
+/** What the API server's own command implements, but a cluster of `up` or kind cannot. */
+export const unusedInCluster: UnusedFlags = {
+  "disable-http2-serving": securityRelevant(
+    ignoredBoolean("the cluster's gRPC API needs HTTP/2", "false"),
+  ),
 };

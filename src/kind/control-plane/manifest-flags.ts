@@ -8,6 +8,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { storageOptions } from "../../cluster/model/spec.ts";
 import { apiServerDefinition } from "../../components/apiserver/definition.ts";
 import { apiServerFlags } from "../../components/apiserver/flags.ts";
+import { unusedInCluster } from "../../components/apiserver/upstream.ts";
 import { controllerManagerDefinition } from "../../components/controller-manager/command-line.ts";
 import { controllerManagerFlags } from "../../components/controller-manager/flags.ts";
 import { type ComponentFlags, splitArgument } from "../../components/model/arguments.ts";
@@ -34,7 +35,13 @@ import type { ControlPlaneHost } from "../kubeadm/node.ts";
 import type { ManifestArguments } from "./manifest-arguments.ts";
 
 const components = {
-  "kube-apiserver": { definition: apiServerDefinition, inSpec: apiServerFlags },
+  "kube-apiserver": {
+    definition: {
+      ...apiServerDefinition,
+      unused: { ...apiServerDefinition.unused, ...unusedInCluster },
+    },
+    inSpec: apiServerFlags,
+  },
   "kube-controller-manager": {
     definition: controllerManagerDefinition,
     inSpec: controllerManagerFlags,

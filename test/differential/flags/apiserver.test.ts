@@ -103,29 +103,49 @@ function legacyToken(): string {
   return `${signed}.${createSign("sha256").update(signed).sign(signingKey, "base64url")}`;
 }
 
+interface AuditSink {
+  batches(): number;
+  /** Sends each event alone, with a burst of three and almost no rate after it. */
+  flagsOf(space: Workspace): string[];
+}
+
+function startAuditSink(stack: AsyncDisposableStack): AuditSink {
+  let batches = 0;
+  const sink = stack.use(
+    Bun.serve({
+      hostname: "127.0.0.1",
+      port: 0,
+      fetch: () => Response.json({ seen: ++batches }),
+    }),
+  );
+  const sinkConfig = {
+    clusters: [{ name: "a", cluster: { server: sink.url.href } }],
+    contexts: [{ name: "a", context: { cluster: "a" } }],
+    "current-context": "a",
+  };
+  const policy = {
+    apiVersion: "audit.k8s.io/v1",
+    kind: "Policy",
+    rules: [{ level: "Metadata" }],
+  };
+  return {
+    batches: () => batches,
+    flagsOf: (space) => [
+      `--audit-policy-file=${space.file("policy", policy)}`,
+      `--audit-webhook-config-file=${space.file("sink", sinkConfig)}`,
+      ...["--audit-webhook-batch-max-size=1", "--audit-webhook-version=audit.k8s.io/v1"],
+      ...["--audit-webhook-batch-throttle-qps=0.0001", "--audit-webhook-batch-throttle-burst=3"],
+    ],
+  };
+}
+
 for (const side of sides)
   describe.skipIf(lacks("etcd", ...needsOf(side, "kube-apiserver")))(side, () => {
     const stack = new AsyncDisposableStack();
     let api: Awaited<ReturnType<typeof startServer>>;
-    let batches = 0;
+    let sink: AuditSink;
     beforeAll(async () => {
-      const sink = stack.use(
-        Bun.serve({
-          hostname: "127.0.0.1",
-          port: 0,
-          fetch: () => Response.json({ seen: ++batches }),
-        }),
-      );
-      const sinkConfig = {
-        clusters: [{ name: "a", cluster: { server: sink.url.href } }],
-        contexts: [{ name: "a", context: { cluster: "a" } }],
-        "current-context": "a",
-      };
-      const policy = {
-        apiVersion: "audit.k8s.io/v1",
-        kind: "Policy",
-        rules: [{ level: "Metadata" }],
-      };
+      sink = startAuditSink(stack);
       api = await startServer(side, stack, (space) => [
         ...["--authorization-mode=Node", "--authorization-mode=RBAC", "--etcd-servers-overrides="],
         "--allow-privileged=false",
@@ -138,10 +158,7 @@ for (const side of sides)
         "--external-hostname=api.test",
         "--kubernetes-service-node-port=30443",
         "--service-account-lookup=false",
-        `--audit-policy-file=${space.file("policy", policy)}`,
-        `--audit-webhook-config-file=${space.file("sink", sinkConfig)}`,
-        ...["--audit-webhook-batch-max-size=1", "--audit-webhook-version=audit.k8s.io/v1"],
-        ...["--audit-webhook-batch-throttle-qps=0.0001", "--audit-webhook-batch-throttle-burst=3"],
+        ...sink.flagsOf(space),
         ...(side === "kubun" ? ["--identity-lease-duration-seconds=77"] : []),
         ...(side === "kubun" ? ["--identity-lease-renew-interval-seconds=1"] : []),
       ]);
@@ -287,7 +304,17 @@ for (const side of sides)
     });
 
     test("--audit-webhook-batch-throttle-… lets only the burst through", async () => {
-      await eventually(() => expect(batches).toBe(3));
+      await eventually(() => expect(sink.batches()).toBe(3));
+    });
+
+    test("--audit-webhook-batch-throttle-enable=false lifts that limit", async () => {
+      await using own = new AsyncDisposableStack();
+      const unlimited = startAuditSink(own);
+      await startServer(side, own, (space) => [
+        ...[...unlimited.flagsOf(space), "--audit-webhook-batch-throttle-enable=false"],
+        ...["--authorization-mode=RBAC", "--service-cluster-ip-range=10.0.0.0/24"],
+      ]);
+      await eventually(() => expect(unlimited.batches()).toBeGreaterThan(3));
     });
 
     if (side === "kubun")
@@ -300,6 +327,44 @@ for (const side of sides)
           expect(renewals.add(items[0].spec.renewTime).size).toBe(2);
         });
       });
+
+    test("--disable-http2-serving offers only HTTP/1.1, over which kubun's components work", async () => {
+      await using own = new AsyncDisposableStack();
+      const { url, port, call } = await startServer(side, own, () => [
+        "--disable-http2-serving",
+        ...["--authorization-mode=RBAC", "--service-cluster-ip-range=10.0.0.0/24"],
+      ]);
+      const protocolAt = async (at: number): Promise<unknown> => {
+        const tls = { rejectUnauthorized: false, ALPNProtocols: ["h2", "http/1.1"] };
+        const socket = connect({ host: "127.0.0.1", port: at, ...tls });
+        await once(socket, "secureConnect");
+        const { alpnProtocol } = socket;
+        socket.destroy();
+        return alpnProtocol;
+      };
+      expect([await protocolAt(api.port), await protocolAt(port)]).toEqual(["h2", "http/1.1"]);
+
+      const space = own.use(new Workspace());
+      const kubeconfig = space.file("kubeconfig", {
+        clusters: [{ name: "a", cluster: { server: url, "insecure-skip-tls-verify": true } }],
+        users: [{ name: "a", user: { token: "admin" } }],
+        contexts: [{ name: "a", context: { cluster: "a", user: "a" } }],
+        "current-context": "a",
+      });
+      const hasAccount = (namespace: string) => async (): Promise<boolean> =>
+        (await call("GET", `/api/v1/namespaces/${namespace}/serviceaccounts/default`))[0] === 200;
+      const flags = [
+        `--kubeconfig=${kubeconfig}`,
+        "--controllers=serviceaccount",
+        "--secure-port=0",
+      ];
+      await space.start(
+        [...commandOf("kubun", "kube-controller-manager"), ...flags],
+        hasAccount("default"),
+      );
+      await call("POST", "/api/v1/namespaces", { metadata: { name: "watched" } });
+      await eventually(async () => expect(await hasAccount("watched")()).toBe(true));
+    });
 
     test("a kubelet's certificate may have only the node's name, and --shutdown-send-retry-after answers 429", async () => {
       await using own = new AsyncDisposableStack();
