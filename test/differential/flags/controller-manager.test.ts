@@ -4,7 +4,9 @@
 // @peers upstream
 // @reads src/components/controller-manager/ src/controllers/framework/settings.ts
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { issueCertificate } from "../../../src/platform/crypto/certificate.ts";
 import { startApiServer, type TestApiServer } from "../../../src/testing/api-server.ts";
+import { certificateRequest, testPki } from "../../../src/testing/certificates.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { freePort } from "../../../src/testing/ports.ts";
 import { DEADLINE, eventually } from "../../../src/testing/until.ts";
@@ -14,6 +16,7 @@ setDefaultTimeout(3 * DEADLINE);
 
 const CORE = "/api/v1/namespaces/default";
 const SLICES = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices";
+const CSRS = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
 const MERGE = "application/merge-patch+json";
 
 async function startManager(
@@ -80,6 +83,39 @@ async function addressCount(api: TestApiServer, service: string): Promise<number
   return body.subsets[0].addresses.length;
 }
 
+async function addApprovedRequest(api: TestApiServer, name: string): Promise<void> {
+  const spec = {
+    request: await certificateRequest(`CN=${name}`),
+    signerName: "kubernetes.io/kube-apiserver-client",
+    usages: ["client auth"],
+  };
+  await api.call("POST", CSRS, { metadata: { name }, spec });
+  const status = { conditions: [{ type: "Approved", status: "True" }] };
+  await api.call("PATCH", `${CSRS}/${name}/approval`, { status }, MERGE);
+}
+
+/** Makes each write of a signed certificate wait for the webhook at `url`. */
+async function holdSignatures(api: TestApiServer, url: string, ca: string): Promise<void> {
+  const rule = {
+    apiGroups: ["certificates.k8s.io"],
+    apiVersions: ["v1"],
+    operations: ["UPDATE"],
+    resources: ["certificatesigningrequests/status"],
+  };
+  const webhook = {
+    name: "hold.a.test",
+    admissionReviewVersions: ["v1"],
+    sideEffects: "None",
+    timeoutSeconds: 30,
+    clientConfig: { url, caBundle: btoa(ca) },
+    rules: [rule],
+  };
+  await api.call("POST", "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations", {
+    metadata: { name: "hold" },
+    webhooks: [webhook],
+  });
+}
+
 for (const side of sides)
   describe.skipIf(lacks(...needsOf(side, "kube-controller-manager")))(side, () => {
     const stack = new AsyncDisposableStack();
@@ -125,16 +161,25 @@ for (const side of sides)
     test("--max-endpoints-per-slice splits slices, and the batch periods hold changes of pods back", async () => {
       await eventually(async () => expect(await sliceSizes(api, "web")).toEqual([1, 2]));
       await eventually(async () => expect(await addressCount(api, "web")).toBe(3));
-      await addPod(api, "web", 4);
-      // A new Service is synced at once, which shows that the controllers have seen the pod.
-      await eventually(async () => {
-        const name = `probe-${Date.now()}`;
-        await addService(api, name, "web");
-        await eventually(async () => expect(await addressCount(api, name)).toBeGreaterThan(0));
-        await eventually(async () => expect(await sliceSizes(api, name)).toHaveLength(2));
-        expect([await addressCount(api, name), await sliceSizes(api, name)]).toEqual([4, [2, 2]]);
-      });
-      expect([await addressCount(api, "web"), await sliceSizes(api, "web")]).toEqual([3, [1, 2]]);
+      const countsOf = async (service: string): Promise<number[]> => [
+        await addressCount(api, service),
+        (await sliceSizes(api, service)).reduce((sum, size) => sum + size, 0),
+      ];
+      // The controller's own slices cause one more sync, which may still take in a new pod.
+      for (let pods = 4; pods < 8; pods++) {
+        await addPod(api, "web", pods);
+        // A new Service is synced at once, which shows that the controllers have seen the pod.
+        await eventually(async () => {
+          const name = `probe-${Date.now()}`;
+          await addService(api, name, "web");
+          await eventually(async () => expect(await countsOf(name)).not.toContain(0));
+          expect(await countsOf(name)).toEqual([pods, pods]);
+        });
+        const [addresses, endpoints] = await countsOf("web");
+        expect(addresses).toBe(3);
+        if (endpoints! < pods) return;
+      }
+      throw new Error("each pod reached the EndpointSlices at once");
     });
 
     test("--mirroring-endpointslice-updates-batch-period delays the repair of a mirrored slice", async () => {
@@ -186,6 +231,55 @@ for (const side of sides)
       expect((await api.call("GET", `${CORE}/configmaps/orphan`)).code).toBe(200);
     });
 
+    test("--resource-quota-sync-period releases the quota of a pod that is stuck terminating", async () => {
+      await using own = new AsyncDisposableStack();
+      const flags = ["--controllers=resourcequota", "--resource-quota-sync-period=500ms"];
+      const cluster = await startManager(side, own, flags, (early) => addPod(early, "stuck", 1));
+      await cluster.call("POST", `${CORE}/resourcequotas`, {
+        metadata: { name: "q" },
+        spec: { hard: { pods: "5" } },
+      });
+      const used = async (): Promise<string> =>
+        (await cluster.call("GET", `${CORE}/resourcequotas/q`)).body.status.used.pods;
+      await eventually(async () => expect(await used()).toBe("1"));
+      // The end of a grace period causes no event, and the default period exceeds the deadline.
+      await cluster.call("DELETE", `${CORE}/pods/stuck-1?gracePeriodSeconds=3`);
+      await eventually(async () => expect(await used()).toBe("0"));
+    });
+
+    test("--horizontal-pod-autoscaler-sync-period sets how often a scale is corrected", async () => {
+      await using own = new AsyncDisposableStack();
+      const cluster = await startManager(side, own, [
+        "--controllers=horizontalpodautoscaling",
+        "--horizontal-pod-autoscaler-sync-period=200ms",
+      ]);
+      const deployments = "/apis/apps/v1/namespaces/default/deployments";
+      const labels = { app: "web" };
+      const template = { metadata: { labels }, spec: { containers: [{ name: "a", image: "a" }] } };
+      await cluster.call("POST", deployments, {
+        metadata: { name: "web" },
+        spec: { replicas: 5, selector: { matchLabels: labels }, template },
+      });
+      const scaleTargetRef = { apiVersion: "apps/v1", kind: "Deployment", name: "web" };
+      await cluster.call(
+        "POST",
+        "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers",
+        {
+          metadata: { name: "web" },
+          spec: { scaleTargetRef, maxReplicas: 2 },
+        },
+      );
+      // At the default of 15s, ten corrections exceed the deadline.
+      let corrections = 0;
+      await eventually(async () => {
+        if ((await cluster.call("GET", `${deployments}/web`)).body.spec.replicas === 2) {
+          corrections++;
+          await cluster.call("PATCH", `${deployments}/web`, { spec: { replicas: 5 } }, MERGE);
+        }
+        expect(corrections).toBe(10);
+      });
+    });
+
     // Three of four nodes have failed. By default that stops all evictions in a small cluster.
     test.each([
       "--unhealthy-zone-threshold=0.8 --node-eviction-rate=100",
@@ -214,3 +308,50 @@ for (const side of sides)
       });
     });
   });
+
+// The default is 5.
+test.each([2, 7])(
+  "--concurrent-certificate-syncs=%d, which 1.34 lacks, signs that many requests at a time",
+  async (workers) => {
+    await using stack = new AsyncDisposableStack();
+    const pki = testPki();
+    const release = Promise.withResolvers<void>();
+    let inFlight = 0;
+    let peak = 0;
+    const webhook = stack.use(
+      Bun.serve({
+        hostname: "127.0.0.1",
+        port: 0,
+        idleTimeout: 0,
+        tls: pki.issue("webhook"),
+        async fetch(request) {
+          const review = (await request.json()) as { request: { uid: string } };
+          peak = Math.max(peak, ++inFlight);
+          await release.promise;
+          inFlight--;
+          return Response.json({ ...review, response: { uid: review.request.uid, allowed: true } });
+        },
+      }),
+    );
+    stack.defer(release.resolve);
+    const now = Date.now();
+    const validity = { notBefore: new Date(now - 60_000), notAfter: new Date(now + 7.2e6) };
+    const ca = issueCertificate({ commonName: "ca", isCa: true, ...validity });
+    const [cert, key] = stack.use(new Workspace()).pair("ca", ca);
+    const flags = [
+      ...["--controllers=csrsigning", `--concurrent-certificate-syncs=${workers}`],
+      ...[`--cluster-signing-cert-file=${cert}`, `--cluster-signing-key-file=${key}`],
+    ];
+    const api = await startManager("kubun", stack, flags, async (early) => {
+      await holdSignatures(early, webhook.url.href, pki.ca);
+      for (let n = 0; n < 9; n++) await addApprovedRequest(early, `r${n}`);
+    });
+    const signed = async (): Promise<number> =>
+      JSON.stringify((await api.call("GET", CSRS)).body).split('"certificate":').length - 1;
+    await eventually(() => expect(peak).toBeGreaterThanOrEqual(workers));
+    expect(await signed()).toBe(0);
+    release.resolve();
+    await eventually(async () => expect(await signed()).toBe(9));
+    expect(peak).toBe(workers);
+  },
+);

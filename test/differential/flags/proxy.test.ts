@@ -5,6 +5,7 @@
 // @reads src/components/proxy/ src/cmd/components/proxy.ts src/proxy/local-traffic.ts src/proxy/conntrack-
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { readFileSync } from "node:fs";
+import { cpus } from "node:os";
 import { run } from "../../../src/platform/process.ts";
 import { sh, TestNode } from "../../../src/proxy/testing.ts";
 import { startApiServer, type TestApiServer } from "../../../src/testing/api-server.ts";
@@ -97,6 +98,61 @@ const seenClients = (): Promise<string[]> =>
 const conntrack = async (name: string): Promise<number> =>
   Number(await node.in("node", "cat", `/proc/sys/net/netfilter/nf_conntrack_${name}`));
 
+/** The sum of a metric's series. */
+async function metric(name: string): Promise<number> {
+  const text = await node.in("node", "curl", "-sf", "127.0.0.1:10249/metrics");
+  const series = new RegExp(`^kubeproxy_sync_proxy_rules_${name}\\S* (\\S+)$`, "gm");
+  return [...text.matchAll(series)].reduce((sum, [, value]) => sum + Number(value), 0);
+}
+
+let changes = 0;
+
+/** Gives the Service another external IP, and waits until kube-proxy has seen that. */
+async function changeService(): Promise<void> {
+  const seen = (): Promise<number> => metric("service_changes_total");
+  const before = await seen();
+  const patch = { spec: { externalIPs: [`192.0.2.${++changes}`] } };
+  const path = "/api/v1/namespaces/default/services/web";
+  await api.call("PATCH", path, patch, "application/merge-patch+json");
+  await eventually(async () => expect(await seen()).toBeGreaterThan(before));
+}
+
+function testSyncPeriods(side: Side, mode: "iptables" | "ipvs"): void {
+  test(`--${mode}-sync-period sets how often flushed rules are restored`, async () => {
+    await using space = new Workspace();
+    const periods = [`--${mode}-sync-period=500ms`, `--${mode}-min-sync-period=100ms`];
+    await start(side, space, `--proxy-mode=${mode}`, ...periods);
+    // At the default of 30s, five repairs exceed the deadline.
+    let flushes = 0;
+    await eventually(async () => {
+      expect(await node.reaches(1, CLUSTER_IP, 1)).toBe(true);
+      await node.in("node", "nft", "flush", "ruleset");
+      expect(++flushes).toBe(6);
+    });
+  });
+
+  test.each([
+    ["1ms", true],
+    ["1h", false],
+  ])(
+    `with --${mode}-min-sync-period=%s, each change gets its own sync: %p`,
+    async (period, isPrompt) => {
+      await using space = new Workspace();
+      const periods = [`--${mode}-sync-period=1h`, `--${mode}-min-sync-period=${period}`];
+      await start(side, space, `--proxy-mode=${mode}`, ...periods);
+      const syncs = (): Promise<number> => metric("duration_seconds_count");
+      // The first changes may use up a burst.
+      for (let n = 0; n < 3; n++) await changeService();
+      for (let n = 0; n < 5; n++) {
+        const before = await syncs();
+        await changeService();
+        if (isPrompt) await eventually(async () => expect(await syncs()).toBeGreaterThan(before));
+        else expect(await syncs()).toBe(before);
+      }
+    },
+  );
+}
+
 for (const side of sides)
   describe.skipIf(lacksNode || lacks(...needsOf(side, "kube-proxy")))(side, () => {
     test.each([
@@ -182,6 +238,36 @@ for (const side of sides)
       expect(await conntrack("udp_timeout")).toBe(seconds);
     });
 
+    testSyncPeriods(side, "iptables");
+
+    test.each([
+      ["--conntrack-max-per-core=0 --conntrack-min=900000", 1000, 100],
+      ["--conntrack-max-per-core=1 --conntrack-min=200000", 200_000, 50_000],
+      ["--conntrack-max-per-core=400000", 400_000 * cpus().length, 100_000 * cpus().length],
+    ])("with %s, conntrack has %d entries in %d buckets", async (line, entries, buckets) => {
+      await using space = new Workspace();
+      const max = space.file("max", "1000");
+      const hashSize = space.file("hashsize", "100");
+      // The sizes belong to the whole machine, so kube-proxy gets plain files in their place, and a
+      // directory of its own for the values that it would restore.
+      const script = `mount --bind ${max} /proc/sys/net/netfilter/nf_conntrack_max
+        mount --bind ${hashSize} /proc/sys/net/netfilter/nf_conntrack_buckets
+        mount --bind ${hashSize} /sys/module/nf_conntrack/parameters/hashsize
+        mount -t tmpfs tmpfs /run
+        exec "$@"`;
+      const isolated = ["unshare", "--mount", "sh", "-ec", script, "sh"];
+      const flags = [`--kubeconfig=${api.kubeconfig}`, "--hostname-override=n", "--init-only"];
+      await node.in(
+        "node",
+        ...isolated,
+        ...commandOf(side, "kube-proxy"),
+        ...flags,
+        ...line.split(" "),
+      );
+      const sizes = [max, hashSize].map((file) => Number(readFileSync(file, "utf8")));
+      expect(sizes).toEqual([entries, buckets]);
+    });
+
     test("--bind-address-hard-fail decides whether a port in use is fatal, and --healthz-port completes an address", async () => {
       await using space = new Workspace();
       const holder = await node.start(
@@ -205,6 +291,8 @@ describe.skipIf(lacksNode)("kubun alone, since this kernel may lack IPVS", () =>
       await node.in("node", "nft", "list", "map", "ip", "kube-proxy", "service-ips"),
     ).toContain("client-hash");
   });
+
+  testSyncPeriods("kubun", "ipvs");
 
   test("rules that upstream's kube-proxy has left cause a warning", async () => {
     await using space = new Workspace();

@@ -83,6 +83,34 @@ for (const side of sides)
       expect(await codeOf(metrics, { client: api.admin })).not.toBe(200);
     });
 
+    test("--requestheader-username-headers and -group-headers replace the default headers", async () => {
+      await using space = new Workspace();
+      const own = testPki();
+      const { metrics } = await start(space, [
+        ...[...delegated, "--authentication-skip-lookup"],
+        `--requestheader-client-ca-file=${space.file("ca.crt", own.ca)}`,
+        ...["--requestheader-username-headers=x-who", "--requestheader-group-headers=x-team"],
+      ]);
+      const codeWith = (user: string, group: string): Promise<number> =>
+        codeOf(metrics, {
+          client: own.issue("a"),
+          headers: { [user]: "b", [group]: "system:masters" },
+        });
+      expect(await codeWith("x-who", "x-team")).toBe(200);
+      expect(await codeWith("x-who", "x-remote-group")).toBe(403);
+      expect(await codeWith("x-remote-user", "x-team")).not.toBe(200);
+    });
+
+    test("--leader-elect-resource-lock takes only leases, and holds one", async () => {
+      await using space = new Workspace();
+      const flags = ["--leader-elect", `--leader-elect-resource-name=${side}`];
+      const other = [...flags, "--leader-elect-resource-lock=endpoints"];
+      expect((await run([...schedulerOf(side, freePort()), ...other])).code).not.toBe(0);
+      await start(space, [...flags, "--leader-elect-resource-lock=leases"]);
+      const lease = `/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/${side}`;
+      await eventually(async () => expect((await api.call("GET", lease)).code).toBe(200));
+    });
+
     test("--authentication-tolerate-lookup-failure=false needs the ConfigMap", async () => {
       const { code, stderr } = await run([
         ...schedulerOf(side, freePort()),
@@ -158,6 +186,20 @@ for (const side of sides)
           "unexpected",
         ]);
         expect(text).not.toContain("scheduler_preemption_attempts_total");
+      });
+    });
+
+    test("--allow-metric-labels-manifest reads the allowed values from a file", async () => {
+      await using space = new Workspace();
+      const manifest = space.file("labels", "scheduler_pending_pods,queue: active\n");
+      const { metrics } = await start(space, [
+        "--authorization-always-allow-paths=/healthz,/metrics",
+        `--allow-metric-labels-manifest=${manifest}`,
+      ]);
+      await eventually(async () => {
+        const text = await (await get(metrics)).text();
+        const queues = text.match(/(?<=^scheduler_pending_pods\{queue=")\w+/gm);
+        expect(queues?.sort()).toEqual(["active", "unexpected"]);
       });
     });
 
