@@ -3,8 +3,9 @@
 // @reads src/components/etcd/ src/store/member/upstream-guard.ts
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
-import { existsSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { unusedEtcdFlags, unusedGates } from "../../../src/components/etcd/unused.ts";
 import { issueCertificate, type KeyPair } from "../../../src/platform/crypto/certificate.ts";
 import { mustRun, run } from "../../../src/platform/process.ts";
 import { etcdctlEnv } from "../../../src/testing/etcd.ts";
@@ -12,7 +13,15 @@ import { executable } from "../../../src/testing/executable.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { freePorts } from "../../../src/testing/ports.ts";
 import { DEADLINE, eventually } from "../../../src/testing/until.ts";
-import { codeOf, get, type RequestOptions, type Side, sides, Workspace } from "./programs.ts";
+import {
+  codeOf,
+  get,
+  type RequestOptions,
+  type Side,
+  sides,
+  silentValuesOf,
+  Workspace,
+} from "./programs.ts";
 
 setDefaultTimeout(2 * DEADLINE);
 
@@ -82,6 +91,45 @@ function tlsFlags(space: Workspace): string[] {
   ]);
 }
 
+/** The values that kubun accepts silently, of the flags that Debian's etcd 3.4 has. */
+const silentValues = [
+  ...["initial-election-tick-advance=true", "discovery-fallback=exit", "discovery-fallback=proxy"],
+  ...["pre-vote=true", "enable-v2=false", "enable-pprof=false", "proxy=off"],
+  "experimental-enable-lease-checkpoint=false",
+];
+
+/** Those of later versions. Each turns off what kubun lacks, or asks for what it always does. */
+const laterSilentValues = [
+  ...["socket-reuse-address=true", "disable-log-sampling=true"],
+  ...["not-yet", "write-only", "write-only-drop-data", "gone"].map(
+    (stage) => `v2-deprecation=${stage}`,
+  ),
+  ...["", "experimental-"].flatMap((prefix) => [
+    `${prefix}memory-mlock=false`,
+    `${prefix}bootstrap-defrag-threshold-megabytes=0`,
+    `${prefix}enable-distributed-tracing=false`,
+  ]),
+  "experimental-enable-lease-checkpoint-persist=false",
+  "experimental-txn-mode-write-with-shared-buffer=true",
+  "experimental-stop-grpc-service-on-defrag=false",
+];
+
+const silentGates = [
+  ...["AllAlpha=false", "AllBeta=false", "LeaseCheckpoint=false", "LeaseCheckpointPersist=false"],
+  ...[
+    "SetMemberLocalAddr=false",
+    "StopGRPCServiceOnDefrag=false",
+    "TxnModeWriteWithSharedBuffer=true",
+  ],
+];
+
+test("each value that is accepted silently is in a test here", () => {
+  expect(silentValuesOf(unusedEtcdFlags).sort()).toEqual(
+    [...silentValues, ...laterSilentValues].sort(),
+  );
+  expect(silentValuesOf(unusedGates)).toEqual(silentGates);
+});
+
 for (const side of sides)
   describe.skipIf(lacks("etcd", "etcdctl", "openssl"))(side, () => {
     test("--wal-dir= is unset, and --initial-cluster may name the advertised address", async () => {
@@ -96,6 +144,44 @@ for (const side of sides)
         `--initial-cluster=default=${named}`,
       );
       expect(await etcdctl("member", "list")).toMatch(new RegExp(named, "i"));
+    });
+
+    test("with the silent values, there is no v2 API, profile or locked memory, and a restart binds the ports at once", async () => {
+      await using space = new Workspace();
+      const { client, etcdctl, start } = member(side, space);
+      const later = [...laterSilentValues, `feature-gates=${silentGates.join()}`];
+      const flags = [...silentValues, ...(side === "kubun" ? later : [])].map(
+        (each) => `--${each}`,
+      );
+      const first = await start(...flags);
+      expect(first.log()).not.toMatch(/ is (ignored|not enforced)/);
+      for (const path of ["/v2/keys", "/debug/pprof/"])
+        expect(await codeOf(client + path), path).toBe(404);
+      expect(readFileSync(`/proc/${first.pid}/status`, "utf8")).toMatch(/VmLck:\s+0 kB/);
+      await etcdctl("put", "a", "kept");
+      expect(await etcdctl("defrag")).toContain("Finished defragmenting");
+      // The server has closed connections, which keep its port in TIME_WAIT.
+      await first.end("SIGKILL");
+      await start(...flags);
+      expect(await etcdctl("get", "a")).toContain("kept");
+    });
+
+    test("with --pre-vote=true, a member that has lost its quorum keeps its term", async () => {
+      await using space = new Workspace();
+      const { metrics, etcdctl, start } = member(side, space);
+      await start("--pre-vote=true", "--heartbeat-interval=10", "--election-timeout=50");
+      const term = async (): Promise<number> =>
+        JSON.parse(await etcdctl("endpoint", "status", "-w", "json"))[0].Status.raftTerm;
+      const before = await term();
+      await etcdctl("member", "add", "absent", `--peer-urls=http://127.0.0.1:${freePorts(1)[0]}`);
+      await eventually(async () =>
+        expect(await (await get(`${metrics}/metrics`)).text()).toContain(
+          "etcd_server_has_leader 0",
+        ),
+      );
+      // A write fails only after many election timeouts.
+      await expect(etcdctl("put", "a", "b", "--command-timeout=1s")).rejects.toThrow();
+      expect(await term()).toBe(before);
     });
 
     test("a member with data ignores --initial-cluster", async () => {

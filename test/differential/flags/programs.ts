@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { UnusedFlags } from "../../../src/components/model/unused-flags.ts";
 import type { KeyPair } from "../../../src/platform/crypto/certificate.ts";
 import { executable } from "../../../src/testing/executable.ts";
 import type { Need } from "../../../src/testing/needs.ts";
@@ -16,6 +17,12 @@ export const needsOf = (side: Side, program: string): Need[] =>
 
 export const commandOf = (side: Side, program: string): string[] =>
   side === "upstream" ? [upstream(program)] : [executable, program];
+
+/** Each value that a table accepts without a warning, as "name=value". */
+export const silentValuesOf = (table: UnusedFlags): string[] =>
+  Object.entries(table).flatMap(([name, { acceptedValues }]) =>
+    acceptedValues.filter(Boolean).map((value) => `${name}=${value}`),
+  );
 
 /** A test's files and processes. */
 export class Workspace implements AsyncDisposable {
