@@ -92,7 +92,11 @@ const special: Record<string, string> = {
   STRING_LIST: "string[]",
 };
 
-function typesFile(file: DescFile): string {
+/** A description as a doc comment. A star before a slash would end the comment. */
+const docComment = (text: string | undefined, indent: string): string =>
+  text ? `${indent}/** ${text.replaceAll("*/", "*\\/")} */\n` : "";
+
+function typesFile(file: DescFile, docs: Readonly<Record<string, string>>): string {
   const imports = new Map<string, string>();
   const ref = (m: DescMessage): string => {
     const s = special[jsonKind(m)];
@@ -136,6 +140,7 @@ function typesFile(file: DescFile): string {
   for (const m of file.messages) {
     const kind = jsonKind(m);
     const s = special[kind];
+    body += docComment(docs[m.typeName], "");
     if (s) {
       body += `export type ${m.name} = ${s};\n\n`;
       continue;
@@ -157,6 +162,7 @@ function typesFile(file: DescFile): string {
     for (const f of m.fields) {
       if (fieldOptions(f).inline) continue;
       const name = jsonName(f);
+      body += docComment(docs[`${m.typeName}.${name}`], "  ");
       const must = fieldOptions(f).required || (isKind && (name === "metadata" || name === "spec"));
       body += `  ${/^[A-Za-z_$]\w*$/.test(name) ? name : JSON.stringify(name)}${must ? "" : "?"}: ${fieldType(f)}${fieldOptions(f).nullable ? " | null" : ""};\n`;
     }
@@ -169,8 +175,6 @@ function typesFile(file: DescFile): string {
     .join("");
   return `${BANNER}${head ? `${head}\n` : "\n"}${body.trimEnd()}\n`;
 }
-
-for (const f of files) write(`src/api/gen/${moduleOf(f)}.ts`, typesFile(f));
 
 // The schema table
 
@@ -261,8 +265,8 @@ for (const file of files) {
     });
   }
 }
-/** The comments of proto/, by message or message and field: the descriptions in OpenAPI. */
-const docs: Record<string, string> = {};
+/** The comments of proto/, by message or message and field. */
+const written: Record<string, string> = {};
 for (const file of files) {
   const comments = new Map(
     file.proto.sourceCodeInfo?.location.map((l) => [l.path.join("."), l.leadingComments]),
@@ -271,7 +275,7 @@ for (const file of files) {
     const m = file.messages.find((x) => x.name === proto.name)!;
     const note = (key: string, path: string) => {
       const text = comments.get(path)?.replace(/\s+/g, " ").trim();
-      if (text) docs[key] = text;
+      if (text) written[key] = text;
     };
     // In a descriptor, 4 is a file's messages and 2 a message's fields.
     note(m.typeName, `4.${i}`);
@@ -289,7 +293,19 @@ const lines = (value: unknown) =>
   `${JSON.stringify(value).replaceAll('},"', '},\n"').replaceAll("},{", "},\n{")}\n`;
 write("src/api/gen/schema.json", lines({ messages, stringTypes }));
 write("src/api/gen/kinds.json", lines(kindRows));
-writeRules();
+const hasRules = writeRules();
+
+// Descriptions, for OpenAPI and the TypeScript types
+
+// A new kind needs its types before it has rules.
+let docs = written;
+if (hasRules) {
+  // Imported late, because the rules load the tables that were just written.
+  const { describe } = await import("./descriptions/describe.ts");
+  docs = describe(written);
+}
+for (const f of files) write(`src/api/gen/${moduleOf(f)}.ts`, typesFile(f, docs));
+if (!hasRules) process.exit(1);
 write("src/api/gen/docs.json", `${JSON.stringify(docs, null, 1)}\n`);
 
 // Tables of the hand-written rules for each kind
@@ -304,9 +320,9 @@ function fileName(kind: string): string {
 
 /**
  * Writes the type of all served kinds, and the table of their rules from src/api/kinds. The file of
- * an older version has the version as a suffix.
+ * an older version has the version as a suffix. Returns false if a kind's file is missing.
  */
-function writeRules(): void {
+function writeRules(): boolean {
   const served = kindRows.filter((k) => k.plural !== "");
   const stableLast = served.toSorted(
     (a, b) => Number(/^v\d+$/.test(a.version)) - Number(/^v\d+$/.test(b.version)),
@@ -327,7 +343,7 @@ function writeRules(): void {
     console.error(
       `generate: src/api/kinds/${r.path}.ts is missing: it exports ${r.constant}: Rules<${r.alias}.${r.type}>, what is special about ${r.name}`,
     );
-  if (missing.length) process.exit(1);
+  if (missing.length) return false;
   const modules = new Map(rows.map((r) => [r.alias, r.module]));
   const types = [...modules]
     .sort()
@@ -364,6 +380,7 @@ function writeRules(): void {
     'import type { Kinds } from "../../api/gen/kinds.ts";\nimport type { Strategy } from "../registry/registry.ts";\n',
     "strategies: { readonly [K in keyof Kinds]?: Strategy<Kinds[K]> }",
   );
+  return true;
 }
 
 // WebAssembly kernels

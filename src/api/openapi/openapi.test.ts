@@ -280,7 +280,8 @@ test.skipIf(lacks("kubectl"))("kubectl explains a field from the v3 document", a
     "GROUP:      apps\nKIND:       Deployment\nVERSION:    v1\n\nFIELD: containers <[]Container>",
   );
   expect(out).toContain("imagePullPolicy\t<string>");
-  expect(out).toContain("When the image is pulled: Always, IfNotPresent or Never.");
+  expect(out).toContain("When the kubelet pulls the image");
+  expect(out).toContain('Defaults to "/dev/termination-log".');
 });
 
 test.skipIf(lacks("kubectl"))(
