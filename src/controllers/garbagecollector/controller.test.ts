@@ -427,18 +427,18 @@ describe("orphaning", () => {
     expect(gc.clock.nextTimerDelay).toBe(RECHECK - RETRY);
   });
 
-  test("finishes while a resource cannot be listed, and orphans its objects later", async () => {
+  test("waits until every resource has been listed, since any may hold a dependent", async () => {
     await using gc = new TestCollector();
     const listed = Promise.withResolvers<void>();
     gc.once("list configmaps", () => listed.promise);
     const { owner, child } = await family(gc);
     await owner.delete("Orphan");
     await gc.settle(30_000);
-    const whileUnlisted = owner.metadata;
+    const finalizers = owner.metadata?.finalizers;
     listed.resolve();
     await gc.settle(1000);
-    expect(whileUnlisted).toBeUndefined();
-    expect([child.metadata?.name, child.owners]).toEqual(["child", []]);
+    expect(finalizers).toEqual(["orphan"]);
+    expect([owner.metadata, child.owners]).toEqual([undefined, []]);
   });
 });
 

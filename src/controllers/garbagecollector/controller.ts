@@ -1,6 +1,5 @@
 // The garbage collector: watches every deletable resource, maintains the dependency graph, and
 // checks with the API server before it deletes anything.
-
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { apiVersion, type KubeObject, parseApiVersion } from "../../api/object.ts";
 import { isConflict, isNotFound, StatusError } from "../../api/status.ts";
@@ -8,7 +7,6 @@ import type { EventSink } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
 import type { Collection } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
-import { LruCache } from "../../platform/lru-cache.ts";
 import { backoffDelay } from "../../platform/time/backoff.ts";
 import type { Timer } from "../../platform/time/clock.ts";
 import type { Controller, ControllerContext } from "../framework/context.ts";
@@ -37,7 +35,6 @@ const CRDS = "apiextensions.k8s.io/customresourcedefinitions";
 const SYNC_TIMEOUT = 30_000;
 /** Milliseconds between checks that all informers have synced. */
 const SYNC_PERIOD = 1_000;
-const MAX_REMEMBERED_OWNERS = 10_000;
 
 export function garbageCollector(ctx: ControllerContext, workers: number): Controller {
   return new GarbageCollector(ctx, workers);
@@ -53,8 +50,6 @@ interface Monitor {
   informer: Informer<KubeObject>;
   /** No other controller uses the informer, so it can be stopped. */
   ownsInformer: boolean;
-  /** In the clock's elapsed time. */
-  startedAt: number;
   unsubscribe: () => void;
 }
 
@@ -74,11 +69,6 @@ class GarbageCollector implements Controller {
   #crdsChanged = false;
   /** The UIDs of objects whose deletion waits for a kind that is missing from discovery. */
   readonly #unresolved = new Set<string>();
-  /**
-   * The UIDs of owners that orphaned their dependents while a resource could not be listed. Its
-   * objects are orphaned too once they are seen.
-   */
-  readonly #orphanedEarly = new LruCache<true>(MAX_REMEMBERED_OWNERS);
   #stopped = false;
 
   constructor(ctx: ControllerContext, workers: number) {
@@ -207,8 +197,7 @@ class GarbageCollector implements Controller {
       delete: (o) =>
         this.#processGraphChange((effects) => this.#graph.remove(collection, o, effects)),
     });
-    const startedAt = this.#ctx.clock.elapsed();
-    this.#monitors.set(key, { collection, informer, ownsInformer, startedAt, unsubscribe });
+    this.#monitors.set(key, { collection, informer, ownsInformer, unsubscribe });
   }
 
   #processGraphChange(apply: (effects: Effects) => void): void {
@@ -267,11 +256,6 @@ class GarbageCollector implements Controller {
     // later.
     if (node.virtual) return { requeueAfter: DISCOVERY_PERIOD };
     if (node.deletingDependents) return this.#processDeletingDependentsItem(node);
-    const orphaning = live.metadata.ownerReferences?.find((o) => this.#orphanedEarly.get(o.uid));
-    if (orphaning) {
-      await this.#removeOwnerReference(identity, orphaning.uid);
-      return { requeueAfter: 0 };
-    }
     const owners: [metaV1.OwnerReference, OwnerState][] = [];
     for (const ref of live.metadata.ownerReferences ?? [])
       owners.push([ref, await this.#classifyReference(ownerIdentity(ref, identity.namespace))]);
@@ -338,15 +322,15 @@ class GarbageCollector implements Controller {
     const owner = this.#graph.get(uid);
     if (!owner) return;
     // A dependent that is not in the graph yet would later be collected instead of orphaned.
-    const unsynced = [...this.#monitors.values()].filter(({ informer }) => !informer.hasSynced);
-    const now = this.#ctx.clock.elapsed();
-    if (unsynced.some(({ startedAt }) => now - startedAt < SYNC_TIMEOUT))
-      return { requeueAfter: SYNC_PERIOD };
-    if (unsynced.length > 0) this.#orphanedEarly.set(uid, true);
+    if (!this.#isSynced) return { requeueAfter: SYNC_PERIOD };
     await Promise.all(
       [...owner.dependents].map((d) => this.#removeOwnerReference(d.identity, uid)),
     );
     await this.#removeFinalizer(owner.identity, ORPHAN_FINALIZER);
+  }
+
+  get #isSynced(): boolean {
+    return [...this.#monitors.values()].every((w) => w.informer.hasSynced);
   }
 
   #removeOwnerReference(dependent: Identity, owner: string): Promise<void> {
