@@ -12,6 +12,8 @@ import {
 import { unusedClientFlags, unusedCommonFlags } from "../model/upstream.ts";
 
 const NO_CADVISOR = "there is no cAdvisor";
+const NO_COLLECTION =
+  "there is no periodic collection; use --maximum-dead-containers-per-container";
 
 export const unusedKubeletFlags: UnusedFlags = {
   ...forFlags(
@@ -39,10 +41,8 @@ export const unusedKubeletFlags: UnusedFlags = {
     "hairpin-veth",
     "none",
   ),
-  ...forFlags(
-    "maximum-dead-containers minimum-container-ttl-duration",
-    ignoredFlag("there is no periodic collection; use --maximum-dead-containers-per-container"),
-  ),
+  "maximum-dead-containers": ignoredFlag(NO_COLLECTION, "-1"),
+  "minimum-container-ttl-duration": ignoredFlag(NO_COLLECTION, "0s"),
   "pod-infra-container-image": ignoredFlag("the container runtime chooses the sandbox image"),
   "read-only-port": ignoredFlag(
     "the port stays closed, because it would show all pods to anyone; use --port with credentials",

@@ -7,12 +7,23 @@ import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "
 import { createSign, generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { connect } from "node:tls";
+import { unusedApiserverFlags } from "../../../src/components/apiserver/upstream.ts";
 import { issueCertificate, type KeyPair } from "../../../src/platform/crypto/certificate.ts";
 import { startEtcd } from "../../../src/testing/etcd.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { freePort } from "../../../src/testing/ports.ts";
 import { DEADLINE, eventually } from "../../../src/testing/until.ts";
-import { codeOf, commandOf, needsOf, type Side, sides, Workspace } from "./programs.ts";
+import {
+  codeOf,
+  commandOf,
+  get,
+  IGNORED_FLAG,
+  needsOf,
+  type Side,
+  sides,
+  silentFlagsOf,
+  Workspace,
+} from "./programs.ts";
 
 setDefaultTimeout(3 * DEADLINE);
 
@@ -310,10 +321,11 @@ for (const side of sides)
     test("--audit-webhook-batch-throttle-enable=false lifts that limit", async () => {
       await using own = new AsyncDisposableStack();
       const unlimited = startAuditSink(own);
-      await startServer(side, own, (space) => [
+      const { call } = await startServer(side, own, (space) => [
         ...[...unlimited.flagsOf(space), "--audit-webhook-batch-throttle-enable=false"],
         ...["--authorization-mode=RBAC", "--service-cluster-ip-range=10.0.0.0/24"],
       ]);
+      for (let n = 0; n < 4; n++) await call("GET", PODS);
       await eventually(() => expect(unlimited.batches()).toBeGreaterThan(3));
     });
 
@@ -327,6 +339,20 @@ for (const side of sides)
           expect(renewals.add(items[0].spec.renewTime).size).toBe(2);
         });
       });
+
+    test("with the silent values, there are no profiles, machine logs or load reports", async () => {
+      await using own = new AsyncDisposableStack();
+      const silent = await silentFlagsOf(side, "kube-apiserver", unusedApiserverFlags);
+      const { url, server } = await startServer(side, own, () => [
+        ...silent,
+        ...["--authorization-mode=RBAC", "--service-cluster-ip-range=10.0.0.0/24"],
+      ]);
+      for (const path of ["/debug/pprof/", "/logs/"])
+        expect(await codeOf(url + path, { headers }), path).toBe(404);
+      const list = await get(url + PODS, { headers });
+      expect([list.status, list.headers.has("endpoint-load-metrics")]).toEqual([200, false]);
+      expect(server.log()).not.toMatch(IGNORED_FLAG);
+    });
 
     test("--disable-http2-serving offers only HTTP/1.1, over which kubun's components work", async () => {
       await using own = new AsyncDisposableStack();

@@ -4,13 +4,23 @@
 // @peers upstream
 // @reads src/components/controller-manager/ src/controllers/framework/settings.ts
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { unusedManagerFlags } from "../../../src/components/controller-manager/upstream.ts";
 import { issueCertificate } from "../../../src/platform/crypto/certificate.ts";
 import { startApiServer, type TestApiServer } from "../../../src/testing/api-server.ts";
 import { certificateRequest, testPki } from "../../../src/testing/certificates.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { freePort } from "../../../src/testing/ports.ts";
 import { DEADLINE, eventually } from "../../../src/testing/until.ts";
-import { commandOf, needsOf, type Side, sides, Workspace } from "./programs.ts";
+import {
+  codeOf,
+  commandOf,
+  IGNORED_FLAG,
+  needsOf,
+  type Side,
+  sides,
+  silentFlagsOf,
+  Workspace,
+} from "./programs.ts";
 
 setDefaultTimeout(3 * DEADLINE);
 
@@ -18,6 +28,13 @@ const CORE = "/api/v1/namespaces/default";
 const SLICES = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices";
 const CSRS = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
 const MERGE = "application/merge-patch+json";
+
+const managerOf = (side: Side, api: TestApiServer, port: number): string[] => [
+  ...commandOf(side, "kube-controller-manager"),
+  ...[`--kubeconfig=${api.kubeconfig}`, "--leader-elect=false"],
+  ...(side === "kubun" ? ["--kubernetes-version=1.34"] : []),
+  ...["--bind-address=127.0.0.1", `--secure-port=${port}`],
+];
 
 async function startManager(
   side: Side,
@@ -32,15 +49,7 @@ async function startManager(
   const port = freePort();
   await stack
     .use(new Workspace())
-    .start(
-      [
-        ...commandOf(side, "kube-controller-manager"),
-        ...[`--kubeconfig=${api.kubeconfig}`, "--leader-elect=false"],
-        ...(side === "kubun" ? ["--kubernetes-version=1.34"] : []),
-        ...["--bind-address=127.0.0.1", `--secure-port=${port}`, ...flags],
-      ],
-      `https://127.0.0.1:${port}/healthz`,
-    );
+    .start([...managerOf(side, api, port), ...flags], `https://127.0.0.1:${port}/healthz`);
   return api;
 }
 
@@ -229,6 +238,31 @@ for (const side of sides)
 
     test("--enable-garbage-collector=false has left the dependent of a missing owner", async () => {
       expect((await api.call("GET", `${CORE}/configmaps/orphan`)).code).toBe(200);
+    });
+
+    test("with the silent values, nodes get equal pod CIDRs, and there are no profiles", async () => {
+      await using own = new AsyncDisposableStack();
+      const cluster = own.use(await startApiServer({ kubernetesVersion: "1.34" }));
+      for (const name of ["a", "b"]) await addNode(cluster, name, "True");
+      const port = freePort();
+      const manager = await own
+        .use(new Workspace())
+        .start(
+          [
+            ...managerOf(side, cluster, port),
+            ...(await silentFlagsOf(side, "kube-controller-manager", unusedManagerFlags)),
+            ...["--controllers=nodeipam", "--allocate-node-cidrs", "--cluster-cidr=10.8.0.0/16"],
+            "--authorization-always-allow-paths=/*",
+          ],
+          `https://127.0.0.1:${port}/healthz`,
+        );
+      await eventually(async () => {
+        const { items } = (await cluster.call("GET", "/api/v1/nodes")).body;
+        const cidrs = items.map((node: { spec: { podCIDR: string } }) => node.spec.podCIDR);
+        expect(cidrs.sort()).toEqual(["10.8.0.0/24", "10.8.1.0/24"]);
+      });
+      expect(await codeOf(`https://127.0.0.1:${port}/debug/pprof/`)).toBe(404);
+      expect(manager.log()).not.toMatch(IGNORED_FLAG);
     });
 
     test("--resource-quota-sync-period releases the quota of a pod that is stuck terminating", async () => {

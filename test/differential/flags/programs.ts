@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { UnusedFlags } from "../../../src/components/model/unused-flags.ts";
 import type { KeyPair } from "../../../src/platform/crypto/certificate.ts";
+import { mustRun } from "../../../src/platform/process.ts";
 import { executable } from "../../../src/testing/executable.ts";
 import type { Need } from "../../../src/testing/needs.ts";
 import { answerOf, ComponentProcess } from "../../e2e/support/component-process.ts";
@@ -23,6 +24,21 @@ export const silentValuesOf = (table: UnusedFlags): string[] =>
   Object.entries(table).flatMap(([name, { acceptedValues }]) =>
     acceptedValues.filter(Boolean).map((value) => `${name}=${value}`),
   );
+
+/** Those values as arguments, less the flags that upstream's installed version does not have. */
+export async function silentFlagsOf(
+  side: Side,
+  program: string,
+  table: UnusedFlags,
+): Promise<string[]> {
+  const flags = silentValuesOf(table).map((each) => `--${each}`);
+  if (side === "kubun") return flags;
+  const help = await mustRun([upstream(program), "--help"]);
+  return flags.filter((flag) => new RegExp(`^ +${flag.split("=")[0]} `, "m").test(help));
+}
+
+/** What kubun logs about a flag without effect. */
+export const IGNORED_FLAG: RegExp = /--[\w-]+ is (ignored|not enforced)/;
 
 /** A test's files and processes. */
 export class Workspace implements AsyncDisposable {

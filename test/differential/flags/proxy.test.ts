@@ -6,12 +6,21 @@
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { cpus } from "node:os";
+import { unusedProxyFlags } from "../../../src/components/proxy/upstream.ts";
 import { run } from "../../../src/platform/process.ts";
 import { sh, TestNode } from "../../../src/proxy/testing.ts";
 import { startApiServer, type TestApiServer } from "../../../src/testing/api-server.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { DEADLINE, eventually } from "../../../src/testing/until.ts";
-import { commandOf, needsOf, type Side, sides, Workspace } from "./programs.ts";
+import {
+  commandOf,
+  IGNORED_FLAG,
+  needsOf,
+  type Side,
+  sides,
+  silentFlagsOf,
+  Workspace,
+} from "./programs.ts";
 
 setDefaultTimeout(2 * DEADLINE);
 
@@ -236,6 +245,19 @@ for (const side of sides)
       const flags = ["--init-only", `--conntrack-udp-timeout=${seconds}s`];
       expect((await run(proxyOf(side, flags))).code).toBe(0);
       expect(await conntrack("udp_timeout")).toBe(seconds);
+    });
+
+    test("with the silent values, Services work, and there are no profiles or ARP settings", async () => {
+      await using space = new Workspace();
+      const silent = await silentFlagsOf(side, "kube-proxy", unusedProxyFlags);
+      const arpIgnore = (): Promise<string> =>
+        node.in("node", "cat", "/proc/sys/net/ipv4/conf/all/arp_ignore");
+      const before = await arpIgnore();
+      const proxy = await start(side, space, ...silent);
+      const paths = ["127.0.0.1:10249/metrics", "127.0.0.1:10249/debug/pprof/"];
+      expect(await Promise.all(paths.map(isAnswering))).toEqual([true, false]);
+      expect(await arpIgnore()).toBe(before);
+      expect(proxy.log()).not.toMatch(IGNORED_FLAG);
     });
 
     testSyncPeriods(side, "iptables");
