@@ -33,17 +33,18 @@ test("durations, sizes and sets have the types of a KubeletConfiguration", () =>
 
 test("settings without a KubeletConfiguration field are omitted, and durations are strings", () => {
   const found = configuration({ nodeIP: "10.0.0.1", nodeLabels: { a: "b" } });
-  for (const name of [
+  const flagOnly = [
     "transport",
     "rootDir",
     "nodeIP",
     "nodeLabels",
     "memorySwapBehavior",
     "reservedSystemCPUs",
-  ])
-    expect(found).not.toHaveProperty(name);
+    "minimumContainerTtlDuration",
+  ];
+  for (const name of flagOnly) expect(found).not.toHaveProperty(name);
   const durations = Object.entries(kubeletOptions).filter(
-    ([, option]) => option.placeholder === "DURATION",
+    ([name, option]) => option.placeholder === "DURATION" && !flagOnly.includes(name),
   );
   expect(durations.length).toBeGreaterThan(3);
   const { webhook } = found.authorization as { webhook: Record<string, unknown> };

@@ -45,6 +45,7 @@ export function kubeletConfiguration(
     bootIdFile: _bootId,
     experimentalAllocatableIgnoreEviction: _eviction,
     maximumDeadContainersPerContainer: _dead,
+    minimumContainerTtlDuration: _ttl,
     ...rest
   } = settings;
   const {

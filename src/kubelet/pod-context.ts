@@ -254,6 +254,7 @@ export function podContext(
       cpuPeriod: Math.round(o.cpuCFSQuotaPeriod * 1000),
       cpuCFSQuota: o.cpuCFSQuota,
       runtimeCgroups: o.runtimeCgroups,
+      deadContainerTtl: o.minimumContainerTtlDuration,
       deadContainers: Math.max(1, o.maximumDeadContainersPerContainer),
       memoryThrottling:
         gates.enabled("MemoryQoS") && o.memoryThrottlingFactor !== undefined

@@ -132,6 +132,27 @@ test("--maximum-dead-containers-per-container keeps that many previous runs", as
   );
 });
 
+test("--minimum-container-ttl-duration keeps previous runs until they are that old", async () => {
+  await using own = await startMemoryNode({
+    minimumContainerTtlDuration: 30_000,
+    maxContainerRestartPeriod: 1000,
+  });
+  await own.node.run("a", "");
+  for (let runs = 1; runs <= 4; runs++) {
+    await own.node.until(
+      "a",
+      "runs",
+      (pod) => container(pod)?.state?.running && container(pod).restartCount === runs - 1,
+    );
+    if (runs < 4) own.runtime.exit("a/c", 1);
+  }
+  const kept = (): string[] => own.runtime.names.filter((name) => name === "a/c");
+  await wait(own.clock, 1000);
+  expect(kept()).toHaveLength(4);
+  await wait(own.clock, 30_000);
+  await eventually(() => expect(kept()).toHaveLength(2));
+});
+
 test("containerLogMonitorInterval decides when a log is checked", async () => {
   await using own = await startMemoryNode({
     containerLogMonitorInterval: 3_600_000,

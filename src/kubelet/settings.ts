@@ -393,6 +393,9 @@ export const kubeletOptions = {
       [-(2 ** 31), 2 ** 31 - 1],
     ),
   ),
+  minimumContainerTtlDuration: lenient(
+    duration(0, "minimum age of a previous run of a container before it is removed"),
+  ),
   idsPerPod: defaultIfZero(idsPerPod),
   enableSystemLogQuery: bool(
     false,

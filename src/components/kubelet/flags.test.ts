@@ -67,17 +67,15 @@ test("readOnlyPort stays closed, with a warning", async () => {
   ]);
 });
 
-test.each([
-  "maximum-dead-containers=5",
-  "minimum-container-ttl-duration=1m",
-  "system-cgroups=/system",
-  "cgroups-per-qos=false",
-])("--%s is ignored, with a warning", async (argument) => {
-  const [name] = argument.split("=");
-  expect((await configured({}, argument)).warnings).toEqual([
-    expect.stringContaining(`--${name} is ignored: `),
-  ]);
-});
+test.each(["maximum-dead-containers=5", "system-cgroups=/system", "cgroups-per-qos=false"])(
+  "--%s is ignored, with a warning",
+  async (argument) => {
+    const [name] = argument.split("=");
+    expect((await configured({}, argument)).warnings).toEqual([
+      expect.stringContaining(`--${name} is ignored: `),
+    ]);
+  },
+);
 
 test("--enforce-node-allocatable combines when it is repeated", async () => {
   const levels = ["pods", "kube-reserved"];

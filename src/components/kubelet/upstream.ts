@@ -12,8 +12,6 @@ import {
 import { unusedClientFlags, unusedCommonFlags } from "../model/upstream.ts";
 
 const NO_CADVISOR = "there is no cAdvisor";
-const NO_COLLECTION =
-  "there is no periodic collection; use --maximum-dead-containers-per-container";
 
 export const unusedKubeletFlags: UnusedFlags = {
   ...forFlags(
@@ -41,8 +39,10 @@ export const unusedKubeletFlags: UnusedFlags = {
     "hairpin-veth",
     "none",
   ),
-  "maximum-dead-containers": ignoredFlag(NO_COLLECTION, "-1"),
-  "minimum-container-ttl-duration": ignoredFlag(NO_COLLECTION, "0s"),
+  "maximum-dead-containers": ignoredFlag(
+    "there is no limit for the node; use --maximum-dead-containers-per-container",
+    "-1",
+  ),
   "pod-infra-container-image": ignoredFlag("the container runtime chooses the sandbox image"),
   "read-only-port": ignoredFlag(
     "the port stays closed, because it would show all pods to anyone; use --port with credentials",

@@ -5,10 +5,12 @@ import type { PodContext } from "./context.ts";
 /**
  * Selects the dead containers and sandboxes to garbage collect.
  * @param previous how many runs of each container are kept for their logs, beside the newest
+ * @param createdBy younger containers are kept too; milliseconds since the epoch
  */
 export function findGarbage(
   rt: RuntimePod,
   previous = 1,
+  createdBy: number = Number.POSITIVE_INFINITY,
 ): { containers: string[]; sandboxes: string[] } {
   const counts = new Map<string, number>();
   const needed = new Set<string>();
@@ -16,7 +18,7 @@ export function findGarbage(
   for (const c of rt.containers) {
     const count = counts.get(c.name) ?? 0;
     counts.set(c.name, count + 1);
-    if (count <= previous || isLive(c)) needed.add(c.sandboxId);
+    if (count <= previous || isLive(c) || c.createdAt > createdBy) needed.add(c.sandboxId);
     else containers.push(c.id);
   }
   const sandboxes = rt.sandboxes.slice(1).filter((s) => !s.ready && !needed.has(s.id));
@@ -25,8 +27,9 @@ export function findGarbage(
 
 /**
  * Removes a pod's dead containers and sandboxes in the background. The next sync retries failures.
+ * @returns the milliseconds until the next container is old enough, or Infinity
  */
-export function collectGarbage(ctx: PodContext, rt: RuntimePod): void {
+export function collectGarbage(ctx: PodContext, rt: RuntimePod): number {
   const { runtime } = ctx.cri;
   const remove = async (id: string, removal: () => Promise<unknown>) => {
     if (ctx.removalsInFlight.has(id)) return;
@@ -43,9 +46,13 @@ export function collectGarbage(ctx: PodContext, rt: RuntimePod): void {
       ctx.removalsInFlight.delete(id);
     }
   };
-  const { containers, sandboxes } = findGarbage(rt, ctx.node.deadContainers);
+  const { deadContainers, deadContainerTtl } = ctx.node;
+  const createdBy = deadContainerTtl ? ctx.clock.now() - deadContainerTtl : undefined;
+  const { containers, sandboxes } = findGarbage(rt, deadContainers, createdBy);
   for (const containerId of containers)
     void remove(containerId, () => runtime.removeContainer({ containerId }));
   for (const podSandboxId of sandboxes)
     void remove(podSandboxId, () => runtime.removePodSandbox({ podSandboxId }));
+  if (createdBy === undefined) return Number.POSITIVE_INFINITY;
+  return Math.min(...rt.containers.map((c) => c.createdAt - createdBy).filter((left) => left > 0));
 }

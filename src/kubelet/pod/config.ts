@@ -52,6 +52,8 @@ export interface NodeConfig extends NodeMemory, CgroupLayout, EnforcementSupport
   runtimeCgroups?: string;
   /** How many previous runs of each container are kept. */
   deadContainers?: number;
+  /** Further runs are kept until this many milliseconds after their creation. */
+  deadContainerTtl?: number;
   gates: FeatureGates;
   userNamespaces: Pick<UserNamespaceManager, "getOrCreateMappings">;
   /** Supplemental groups that the pod's PersistentVolumes ask for. */

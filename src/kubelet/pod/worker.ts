@@ -563,7 +563,7 @@ export class PodWorker {
       if (isResized) this.#publishStatus();
       await this.#volumes.refresh(pod);
       this.#scheduleVolumeRefresh();
-      collectGarbage(ctx, rt);
+      this.#scheduleSync(collectGarbage(ctx, rt));
       if (acted) this.#dirty = true;
       return;
     }
@@ -576,7 +576,7 @@ export class PodWorker {
     if (acted) this.#dirty = true;
     this.#publishStatus();
     if (isTerminalPhase(this.#phase)) this.#dirty = true;
-    collectGarbage(ctx, ctx.pleg.get(this.uid));
+    this.#scheduleSync(collectGarbage(ctx, ctx.pleg.get(this.uid)));
   }
 
   async #reset(pod: coreV1.Pod, containers: readonly RuntimeContainer[]): Promise<void> {

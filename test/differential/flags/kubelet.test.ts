@@ -38,7 +38,6 @@ const silentFlags: Readonly<Record<string, string>> = {
   "enable-controller-attach-detach": "true",
   "hairpin-mode": "promiscuous-bridge",
   "maximum-dead-containers": "-1",
-  "minimum-container-ttl-duration": "0s",
   "read-only-port": "0",
   runonce: "false",
 };
