@@ -6,9 +6,11 @@ import type * as apps from "../api/gen/apps/v1.ts";
 import { kindOf } from "../api/kinds/mod.ts";
 import { type KubeObject, parseApiVersion } from "../api/object.ts";
 import type { ProtobufSerializer } from "./storage/codec.ts";
+import { decodedTypeOf, toCurrentVersion } from "./stored-versions.ts";
 
 export const protobufSerializer: ProtobufSerializer = {
   decode: decodeStored,
+  convert: toCurrentVersion,
   encode(object) {
     const { apiVersion = "", kind = "" } = object;
     const known = kindOf({ ...parseApiVersion(apiVersion), kind });
@@ -16,10 +18,12 @@ export const protobufSerializer: ProtobufSerializer = {
   },
 };
 
+const storedSchema: typeof builtinSchema = (type) => builtinSchema(decodedTypeOf(type));
+
 function decodeStored(bytes: Uint8Array): KubeObject {
-  const value = decodeProtobuf(bytes, builtinSchema, true) as unknown as KubeObject;
+  const value = decodeProtobuf(bytes, storedSchema, true) as unknown as KubeObject;
   if (value.kind === "StatefulSet") restoreClaimKinds(value as apps.StatefulSet);
-  const schema = builtinSchema({ apiVersion: value.apiVersion ?? "", kind: value.kind ?? "" });
+  const schema = storedSchema({ apiVersion: value.apiVersion ?? "", kind: value.kind ?? "" });
   return (schema ? decodeJson(schema, value).object : value) as unknown as KubeObject;
 }
 

@@ -20,6 +20,8 @@ const encryptedMagic = Buffer.from("k8s:enc:");
 
 export interface ProtobufSerializer {
   decode(bytes: Uint8Array): KubeObject;
+  /** Converts a decoded object, of either format, from a version that only upstream stores. */
+  convert?(object: KubeObject): KubeObject;
   /**
    * Returns undefined for kinds without a protobuf message, such as custom resources, which are
    * stored as JSON.
@@ -91,9 +93,14 @@ export class Codec {
     const resourceVersion = String(kv.modRevision);
     const known = this.#written.get(value);
     this.#written.delete(value);
-    const object = known ? { ...known } : this.#parse(value);
+    const object = known ? { ...known } : this.#read(value);
     object.metadata = { ...object.metadata, resourceVersion };
     return deepFreezeSharing(object, similar, fallback);
+  }
+
+  #read(value: Uint8Array): KubeObject {
+    const object = this.#parse(value);
+    return this.#protobuf.convert?.(object) ?? object;
   }
 
   #parse(value: Uint8Array): KubeObject {

@@ -12,7 +12,7 @@ import type { ApiServerOptions } from "../../../src/apiserver/mod.ts";
 import type { Endpoint } from "../../../src/apiserver/testing/contract.ts";
 import { send } from "../../../src/apiserver/testing/raw-requests.ts";
 import { startApiServer, type TestApiServer } from "../../../src/testing/api-server.ts";
-import { startEtcd } from "../../../src/testing/etcd.ts";
+import { type RealEtcd, startEtcd } from "../../../src/testing/etcd.ts";
 import { freePorts } from "../../../src/testing/ports.ts";
 import { until } from "../../../src/testing/until.ts";
 import { gatesBeside, gatesFlag, upstream, type Versions, versionsOf } from "../setup.ts";
@@ -24,6 +24,7 @@ import type { WebhookServer } from "./webhook-server.ts";
 export interface Servers extends AsyncDisposable {
   both: readonly [ours: Client, upstream: Client];
   upstream: Endpoint;
+  upstreamEtcd: RealEtcd;
   ours: TestApiServer;
   versions: Versions;
 }
@@ -191,6 +192,7 @@ export async function startServers({
     both,
     ours,
     upstream: servers[1],
+    upstreamEtcd: etcd,
     versions,
     [Symbol.asyncDispose]: () => owned.disposeAsync(),
   };
