@@ -121,3 +121,19 @@ describe.skipIf(lacks("etcd"))("an apiserver on an older etcd", () => {
     expect(events).toEqual(["ADDED", "DELETED"]);
   });
 });
+
+describe.skipIf(lacks("etcd"))("an apiserver on an etcd with a low --max-txn-ops", () => {
+  test("creates its bootstrap objects, and a Service with its allocations", async () => {
+    await using etcd = await startEtcd(["--max-txn-ops=5"]);
+    await using server = await startApiServer({ store: etcd.client() });
+    const roles = "/apis/rbac.authorization.k8s.io/v1/clusterroles";
+    expect((await server.call("GET", `${roles}/system:kube-scheduler`)).code).toBe(200);
+    const created = await server.call("POST", "/api/v1/namespaces/default/services", {
+      apiVersion: "v1",
+      kind: "Service",
+      metadata: { name: "web" },
+      spec: { type: "NodePort", ports: [{ port: 80 }] },
+    });
+    expect(created.code).toBe(201);
+  });
+});

@@ -9,6 +9,7 @@ import {
 import { StoreError } from "../../client/etcd/store-client.ts";
 
 const TOO_LARGE = "etcdserver: request is too large";
+const TOO_MANY_OPS = "etcdserver: too many operations in txn request";
 
 /**
  * As upstream, only compaction has its own reason. Other etcd messages reach the client verbatim,
@@ -34,6 +35,8 @@ function statusOf(error: StoreError): StatusError {
     case "deadline":
       return timeout("request did not complete within the allotted timeout");
     default:
+      if (error.message === TOO_MANY_OPS)
+        return unknownError(`${error.message}: raise etcd's --max-txn-ops, 128 by default`);
       if (error.message !== TOO_LARGE) return unknownError(error.message);
       return new ClientMistakeError(
         `${error.message}: an object may not exceed the store's --max-request-bytes, 1.5 MiB by default`,
@@ -43,6 +46,9 @@ function statusOf(error: StoreError): StatusError {
 
 export const isTooLarge = (error: unknown): boolean =>
   error instanceof StatusError && (error.cause as Error | undefined)?.message === TOO_LARGE;
+
+export const hasTooManyOps = (error: unknown): boolean =>
+  error instanceof StatusError && (error.cause as Error | undefined)?.message === TOO_MANY_OPS;
 
 /** Errors which guarantee that nothing was applied. */
 const notAppliedReasons: ReadonlySet<string> = new Set<StoreError["reason"]>([

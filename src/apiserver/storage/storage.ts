@@ -23,7 +23,7 @@ import { Codec, type ProtobufSerializer, type StorageMediaType } from "./codec.t
 import { Collections } from "./collections.ts";
 import { ConsistentReader } from "./consistent-read.ts";
 import { Entry } from "./entry.ts";
-import { interpretStoreError, TxnPartConflict } from "./errors.ts";
+import { hasTooManyOps, interpretStoreError, TxnPartConflict } from "./errors.ts";
 import { checkStore } from "./health.ts";
 import type { IndexFunc } from "./indexes.ts";
 import { LeaseManager } from "./leases.ts";
@@ -507,6 +507,9 @@ export class Storage {
           await this.#waitForEvent(result.revision);
           continue;
         }
+      } catch (error) {
+        // With a lower limit, the objects are created one by one.
+        if (!hasTooManyOps(error)) throw error;
       } finally {
         for (const end of untrack) end();
       }
