@@ -8,8 +8,9 @@ import { type KubeObject, parseApiVersion } from "../api/object.ts";
 import type { ControllerRules } from "../api/rules/rbac.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { SYSTEM_CLUSTER_CRITICAL, SYSTEM_NODE_CRITICAL } from "../api/rules/well-known.ts";
+import { logger } from "../platform/log.ts";
 import { randomUUID } from "../platform/uuid.ts";
-import { builtinServices } from "./aggregation/registration.ts";
+import { builtinServices, isBuiltinService } from "./aggregation/registration.ts";
 import { bootstrapRbac, revokedRules } from "./auth/bootstrap-roles.ts";
 import { migrateToAggregatedRoles, reconcileRbacObject } from "./auth/reconcile.ts";
 import {
@@ -77,10 +78,11 @@ export async function bootstrap(
   gates: FeatureGates,
   controllers?: ControllerRules,
 ): Promise<void> {
+  const services = builtinServices(now, resources.disabled);
   const all = [
     ...systemObjects(timestamp(now), gates),
     ...startupObjects(gates, controllers),
-    ...builtinServices(now, resources.disabled),
+    ...services,
   ];
   const { watchCache: roles } = resources.mustFind(
     "rbac.authorization.k8s.io",
@@ -94,6 +96,29 @@ export async function bootstrap(
     revokedRules,
   );
   await ensureObjects(resources, all, now, gates);
+  await deleteUnservedServices(resources, services);
+}
+
+/** Deletes the APIServices of built-in versions that only an earlier API server served. */
+async function deleteUnservedServices(
+  resources: Resources,
+  served: readonly KubeObject[],
+): Promise<void> {
+  const { storage, watchCache } = resources.mustFind("apiregistration.k8s.io", "v1", "apiservices");
+  const servedNames = new Set(served.map(({ metadata }) => metadata.name));
+  const unserved = watchCache
+    .all()
+    .filter(({ key, object }) => isBuiltinService(object) && !servedNames.has(key))
+    .map(({ key }) => key);
+  if (unserved.length === 0) return;
+  for (const name of unserved)
+    await storage.update(watchCache, name, (current) =>
+      isBuiltinService(current?.object) ? { delete: true } : { keep: true },
+    );
+  logger("kube-apiserver").warn(
+    "Deleted the APIServices of versions that are disabled or not supported; their objects stay in etcd",
+    { apiServices: unserved.join() },
+  );
 }
 
 /** Ensures that the system namespaces and the flow control configuration exist. */

@@ -4,6 +4,7 @@ import type { Kind } from "../api/kinds/model/kind.ts";
 import { type Network, parseNetwork } from "../api/rules/ip.ts";
 import type { StoreClient } from "../client/etcd/store-client.ts";
 import type { Component } from "../platform/component.ts";
+import { logger } from "../platform/log.ts";
 import { realClock } from "../platform/time/clock.ts";
 import { timeSlicerOf } from "../platform/time/time-slicer.ts";
 import type { TlsClientOptions } from "../rpc/model/types.ts";
@@ -97,6 +98,11 @@ export function createServerComponents(
     rbac,
   );
   const { issuer, signingKeyPem, publicKeysPem, signer, apiAudiences } = options.serviceAccount;
+  const maxTokenSeconds = Math.floor(options.serviceAccountMaxTokenExpiration / 1000);
+  if (maxTokenSeconds > 0 && maxTokenSeconds < 3600)
+    logger("kube-apiserver").warn(
+      "--service-account-max-token-expiration is under 1h, which is not supported by upstream's kube-apiserver",
+    );
   const serviceAccounts = new ServiceAccountTokens({
     issuer,
     signingKeyPem,
@@ -104,7 +110,7 @@ export function createServerComponents(
     signer,
     otherIssuers: options.serviceAccount.otherIssuers,
     audiences: apiAudiences,
-    maxSeconds: Math.floor(options.serviceAccountMaxTokenExpiration / 1000),
+    maxSeconds: maxTokenSeconds,
     skipsLegacyLookup: !options.serviceAccountLookup,
     extendsPodTokens: options.serviceAccountExtendTokenExpiration,
     lookup: tokenLookup(resources),

@@ -51,6 +51,11 @@ export function builtinServices(now: number, disabledKinds: ReadonlySet<Kind>): 
   );
 }
 
+/** Whether an API server registered this APIService for one of its built-in group versions. */
+export const isBuiltinService = (object: KubeObject | undefined): boolean =>
+  object?.metadata.labels?.[AUTOMANAGED_LABEL] === "onstart" &&
+  !(object as apiregistration.APIService).spec?.service;
+
 /** The priorities of a local APIService, unless the server keeps them at those of CRDs. */
 export function localPriorityOf(object: KubeObject | undefined): Priority | undefined {
   const { spec } = (object as apiregistration.APIService | undefined) ?? {};
