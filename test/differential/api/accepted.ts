@@ -938,6 +938,47 @@ const apiDifferences: readonly Row<Pattern>[] = [
     reason: "Other errors have it in both.",
   },
   {
+    accepts: [
+      object(WITH_METADATA, /metadata\.deletionGracePeriodSeconds$/, ABSENT, "0", {
+        verb: "apply",
+      }),
+    ],
+    difference: "An apply that creates an object drops its `deletionGracePeriodSeconds: 0`.",
+    reason: "The object is not being deleted, and a POST drops the field in both.",
+  },
+  {
+    accepts: [
+      error(
+        /^(Cluster)?Role(Binding)?$/,
+        "",
+        /^403 .*cannot create/,
+        /^403 .*attempting to grant/,
+        {
+          verb: "update",
+        },
+      ),
+    ],
+    difference:
+      "A PUT that would create an RBAC object, by a user who may neither create it nor grant its permissions, is refused for the former.",
+    reason: "Both refuse it with 403. Upstream checks for escalation first.",
+  },
+  {
+    accepts: [
+      object(
+        "DaemonSet",
+        /annotations\.deprecated\.daemonset\.template\.generation$/,
+        '"1"',
+        ABSENT,
+        {
+          verb: "apply",
+        },
+      ),
+    ],
+    difference:
+      "The metadata-only response to an apply to a DaemonSet can have the annotation of its template's generation.",
+    reason: "The whole object has it in both.",
+  },
+  {
     difference: "The error that refuses a pod's update lists the changed fields by their paths.",
     reason: "Upstream prints a diff of its Go types.",
   },
