@@ -7,7 +7,7 @@ import { findMissingExpressions } from "../../network/nft-expressions.ts";
 import { NftTable } from "../../network/table.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Changes, Graph } from "./graph/graph.ts";
-import { type BaseOptions, dropIPv6Base } from "./rules/base.ts";
+import { type BaseOptions, dropIPv6Base, undoDnat } from "./rules/base.ts";
 import type { PodGuards } from "./rules/guards.ts";
 import type { Failsafe } from "./rules/hosts.ts";
 import { PolicyTable } from "./rules/policy-table.ts";
@@ -44,6 +44,7 @@ export class Dataplane {
    * check after the last change.
    */
   readonly #listings = new Map<NftTable, string | undefined>();
+  readonly #canRewrite: Promise<boolean>;
   /** Incremented by every change. */
   #generation = 0;
 
@@ -63,6 +64,9 @@ export class Dataplane {
     const missing = findMissingExpressions(this.#nft);
     this.copiesRoutes = missing.then((names) => names.includes("fib"));
     this.canMark = missing.then((names) => !names.includes("ct mark"));
+    this.#canRewrite = this.#nft.accepts(
+      `table ip kubun-probe {\n  chain probe { ${undoDnat("ip")}; }\n}\n`,
+    );
     const options = { name, podNetworks, bridge, dispatchesByInterface, ipv4Only, failsafe };
     // A kernel without IPv6 would reject the whole transaction.
     const supportedFamilies = existsSync("/proc/net/if_inet6")
@@ -88,7 +92,9 @@ export class Dataplane {
 
   /** Returns the number of changes. After a failure, the next call recreates the tables. */
   async apply(): Promise<number> {
-    if (!(await this.canMark)) for (const table of this.#policies) table.avoidMarks();
+    if (!(await this.canMark)) for (const table of this.#policies) table.avoid("lacksMarks");
+    if (!(await this.#canRewrite))
+      for (const table of this.#policies) table.avoid("lacksRewriting");
     if (await this.copiesRoutes) {
       const routes = await this.#ipRoute.routes();
       for (const table of this.#policies) table.setRoutes(routes);

@@ -189,6 +189,35 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Felix in the k
     await Promise.all([drop("deny"), drop("allow")]);
   });
 
+  test("a denied connection to a Service's pod on the same bridge is reset", async () => {
+    const agentIn = (i: number) => new TrafficAgent((command) => [...node.prefix(i), ...command]);
+    await using server = agentIn(2);
+    await using client = agentIn(1);
+    const services = [
+      { family: "ip", ip: "10.96.0.7", pod: node.podIP(2), to: node.podIP(2) },
+      { family: "ip6", ip: "fd96::7", pod: node.podIPv6(2), to: `[${node.podIPv6(2)}]` },
+    ];
+    for (const { family, ip, pod, to } of services) {
+      await server.call("serve", pod, 9001, "pod2");
+      const chain = `type nat hook prerouting priority dstnat; ${family} daddr ${ip} tcp dport 80 dnat to ${to}:9001;`;
+      await node.in("node", "nft", `table ${family} service { chain dnat-to-pod { ${chain} }; }`);
+    }
+    const ask = () =>
+      Promise.all(
+        services.map(({ ip }) =>
+          client.call("ask", ip, { protocol: "tcp", ip, port: 80 }, ANSWER_TIMEOUT),
+        ),
+      );
+    expect(await ask()).toEqual(["pod2", "pod2"]);
+    await policy("deny", { podSelector: { matchLabels: { app: "other" } } });
+    const entries = () => node.in("node", "sh", "-c", "conntrack -L -f ipv4; conntrack -L -f ipv6");
+    await until("the entries' end", async () => !(await entries()).includes("sport=9001"));
+    expect(await ask()).toEqual(["ECONNRESET", "ECONNRESET"]);
+    await drop("deny");
+    for (const { family } of services)
+      await node.in("node", "nft", "delete", "table", family, "service");
+  }, 60_000);
+
   test.skipIf(lacks("busybox"))("a running ping ends when a policy forbids it", async () => {
     const ping = (ip: string) =>
       Bun.spawn([...node.prefix(1), "busybox", "ping", "-i", "0.1", ip], { stdout: "ignore" });

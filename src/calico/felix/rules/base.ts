@@ -42,7 +42,13 @@ export interface BaseOptions {
   lacksFib?: boolean;
   /** True if the kernel lacks conntrack marks. */
   lacksMarks?: boolean;
+  /** True if rules may not change a packet's headers, as in a user namespace on newer kernels. */
+  lacksRewriting?: boolean;
 }
+
+/** Gives a TCP packet the destination that it had before DNAT. */
+export const undoDnat = (ip: string): string =>
+  `meta l4proto tcp ${ip} daddr set ct original ${ip} daddr tcp dport set ct original proto-dst`;
 
 /**
  * Drops link-local, multicast and broadcast traffic between pods, which would bypass their
@@ -96,6 +102,7 @@ export function policyBase(
     guards = {},
     lacksFib = false,
     lacksMarks = false,
+    lacksRewriting = false,
   }: BaseOptions,
   hasHostEndpoints: boolean,
 ): NftBase {
@@ -110,6 +117,20 @@ export function policyBase(
     `${dispatchesByInterface ? `${interfaceFields[addressField]} . ` : ""}${ip} ${addressField}`;
   const endpointMap = `{ type ${dispatchesByInterface ? "ifname . " : ""}${address} : verdict; }`;
   const link = bridge ? linkRules(family, bridge) : [];
+  const withoutEntry = (addressField: "saddr" | "daddr"): string =>
+    `${ip} ${addressField} @policed ct state invalid,new tcp flags & (fin | syn | rst | ack) != syn`;
+  // The reset of a bridged packet bypasses NAT, and a Service's client ignores one from the pod's
+  // address. Where that cannot be corrected, the policies decide, so that the connection does not
+  // hang once they allow it again.
+  const bridgedToService = (addressField: "saddr" | "daddr", map: string): string[] => {
+    if (!bridge || bridge.endsWith("*")) return [];
+    const action = lacksRewriting
+      ? `${endpointKey(addressField)} vmap @${map}`
+      : `${undoDnat(ip)} reject with tcp reset`;
+    return [
+      `ct status dnat iifname "${bridge}" oifname "${bridge}" ${withoutEntry(addressField)} ${action}`,
+    ];
+  };
   const dispatch = (addressField: "saddr" | "daddr", map: string, ndp = forwardedNdp(bridge)) => [
     ...(family === "IPv6" ? [...ndp, ...link] : []),
     // The connections of an address outlive its owner.
@@ -119,10 +140,11 @@ export function policyBase(
     ...(family === "IPv4" ? link : []),
     // A pod may always reach itself, for example through a Service.
     `${ip} saddr . ${ip} daddr @itself accept`,
+    ...bridgedToService(addressField, map),
     // Reset a TCP connection whose conntrack entry was deleted. Otherwise a reply packet would be
     // tracked as a new connection in the reverse direction, which the policies might allow.
     // Untracked packets have no entry to begin with, and the policies decide on each of them.
-    `${ip} ${addressField} @policed ct state invalid,new tcp flags & (fin | syn | rst | ack) != syn reject with tcp reset`,
+    `${withoutEntry(addressField)} reject with tcp reset`,
     `${ip} ${addressField} @policed ct state invalid drop`,
     `${endpointKey(addressField)} vmap @${map}`,
     ...dropUnknownPods(addressField),

@@ -75,10 +75,10 @@ export class PolicyTable {
     this.table.setBase(policyBase(this.family, this.#base, this.#hosts.size > 0));
   }
 
-  /** Adapts the rules to a kernel without conntrack marks. */
-  avoidMarks(): void {
-    if (this.#base.lacksMarks) return;
-    this.#base = { ...this.#base, lacksMarks: true };
+  /** Adapts the rules to what the kernel lacks. */
+  avoid(lack: "lacksMarks" | "lacksRewriting"): void {
+    if (this.#base[lack]) return;
+    this.#base = { ...this.#base, [lack]: true };
     this.table.setBase(policyBase(this.family, this.#base, this.#hosts.size > 0));
   }
 
