@@ -113,7 +113,7 @@ export class KubeProxy implements Component, ProxyStatus {
   #localNode: LocalNode;
   #podCidrs: readonly string[] = [];
   #isNodeTerminating = false;
-  #status: readonly HttpServer[] = [];
+  #status: readonly Pick<HttpServer, "stop">[] = [];
   readonly #dirty = new Set<string>();
   readonly #removeHandlers: (() => void)[] = [];
   #triggerTimes: number[] = [];

@@ -1,8 +1,14 @@
-import { expect, test } from "bun:test";
+import { expect, jest, spyOn, test } from "bun:test";
 import { componentInfo } from "../api/features/z-pages.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import { logger } from "../platform/log.ts";
 import { proxyOptions } from "./settings.ts";
-import { handleHealthRequest, handleStatusRequest, isNodeTerminating } from "./status.ts";
+import {
+  handleHealthRequest,
+  handleStatusRequest,
+  isNodeTerminating,
+  serveStatus,
+} from "./status.ts";
 
 const described = componentInfo("kube-proxy", proxyOptions, { kubernetesVersion: "1.36" }, []);
 const status = {
@@ -68,4 +74,27 @@ test("a node is ineligible once it is being deleted or has the autoscaler's tain
   expect(isNodeTerminating(node({}, [{ key: "other" }]))).toBe(false);
   expect(isNodeTerminating(node({ deletionTimestamp: "2026-01-01T00:00:00Z" }))).toBe(true);
   expect(isNodeTerminating(node({}, [{ key: "ToBeDeletedByClusterAutoscaler" }]))).toBe(true);
+});
+
+test("a requested address that is in use is logged, and served once it is free", async () => {
+  const host = "127.0.0.1";
+  using other = Bun.listen({ hostname: host, port: 0, socket: { data() {} } });
+  const { port } = other;
+  const log = logger("kube-proxy");
+  using error = spyOn(log, "error").mockImplementation(() => {});
+  const health = [{ host, port, flag: "healthz-bind-address" }];
+  await using cleanup = new AsyncDisposableStack();
+  jest.useFakeTimers();
+  try {
+    for (const server of serveStatus(status, { health, status: [{ host, port }] }, log))
+      cleanup.defer(() => server.stop());
+    other.stop(true);
+    jest.advanceTimersByTime(5000);
+  } finally {
+    jest.useRealTimers();
+  }
+  expect(error.mock.calls.map(([message, , fields]) => [message, fields])).toEqual([
+    ["Failed to listen on --healthz-bind-address; retrying", { address: `${host}:${port}` }],
+  ]);
+  expect((await fetch(`http://${host}:${port}/livez`)).status).toBe(200);
 });

@@ -5,6 +5,7 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { ProxyMode } from "../api/rules/proxy-mode.ts";
 import type { Logger } from "../platform/log.ts";
 import { type HttpServer, serveHttp } from "../platform/runtime/serve-http.ts";
+import { serveOnceFree } from "../platform/serve-once-free.ts";
 import type { HostPort } from "../platform/sockets.ts";
 import { type MetricSource, scrapeResponse } from "../rpc/prometheus/scrape.ts";
 import type { Metrics } from "./metrics.ts";
@@ -72,26 +73,37 @@ export function handleStatusRequest(
   return scrapeResponse(status.metrics, request.headers.get("accept"));
 }
 
-export interface StatusAddresses {
-  health: readonly HostPort[];
-  status: readonly HostPort[];
+export interface StatusAddress extends HostPort {
+  /** The flag by which the user has asked for this address. */
+  flag?: string;
 }
 
-/** Skips addresses that are in use, for example by another cluster's proxy. */
+export interface StatusAddresses {
+  health: readonly StatusAddress[];
+  status: readonly StatusAddress[];
+}
+
+/**
+ * Skips a default address that is in use, for example by another cluster's proxy. One that the user
+ * has asked for is served once it is free.
+ */
 export function serveStatus(
   proxy: ProxyStatus,
   addresses: StatusAddresses,
   log: Logger,
-): HttpServer[] {
-  const serve = (address: HostPort, answer: typeof handleStatusRequest) => {
+): Pick<HttpServer, "stop">[] {
+  const serve = ({ flag, host, port }: StatusAddress, answer: typeof handleStatusRequest) => {
+    const listen = () => serveHttp({ host, port }, (request) => answer(proxy, request));
     try {
-      return [serveHttp(address, (request) => answer(proxy, request))];
+      return [listen()];
     } catch (error) {
-      log.info(
-        "Failed to listen for healthz or metrics",
-        { address: `${address.host}:${address.port}`, err: (error as Error).message },
-        2,
-      );
+      const address = `${host}:${port}`;
+      if (flag) {
+        log.error(`Failed to listen on --${flag}; retrying`, error, { address });
+        return [serveOnceFree(listen)];
+      }
+      const err = (error as Error).message;
+      log.info("Failed to listen for healthz or metrics", { address, err }, 2);
       return [];
     }
   };

@@ -60,7 +60,10 @@ export const proxyCommand = (
         "OOM score adjustment of this process",
         [-1000, 1000],
       ),
-      "bind-address-hard-fail": bool(true, "exit if the port of /metrics or /healthz is in use"),
+      "bind-address-hard-fail": bool(
+        true,
+        "exit if the port of /metrics or /healthz is in use; a node of 'kubun up' logs an error and retries instead",
+      ),
       v: verbosity,
     },
     settings: proxyOptions,

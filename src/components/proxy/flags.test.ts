@@ -67,3 +67,20 @@ test.each([
   ]);
   expect(conntrackSysctls(settings, 8, 65_536)).toEqual(Object.fromEntries(expected));
 });
+
+test("--masquerade-pod-egress=false still masquerades the machine's other nodes", async () => {
+  const overrides = await configureProxy(["masquerade-pod-egress=false"], {}, () => {});
+  const masqueraded = (base: Partial<ProxyOptions>) =>
+    overrides({ podCidrs: ["10.244.0.0/16"], ...base } as ProxyOptions).masqueradeCidrs;
+  const hostCidrs = ["100.72.66.0/24"];
+  expect(masqueraded({})).toEqual([]);
+  expect(masqueraded({ hostCidrs })).toEqual(hostCidrs);
+  expect(masqueraded({ hostCidrs, masqueradeCidrs: hostCidrs })).toEqual(hostCidrs);
+  expect(masqueraded({ hostCidrs, masqueradeCidrs: [] })).toEqual([]);
+});
+
+test("a requested address names its flag", async () => {
+  expect((await optionsOf("healthz-bind-address=0.0.0.0:10998")).status?.health).toEqual([
+    { host: "0.0.0.0", port: 10998, flag: "healthz-bind-address" },
+  ]);
+});

@@ -10,6 +10,7 @@ import type { HostPort } from "../../platform/sockets.ts";
 import { localTrafficProblem } from "../../proxy/local-traffic.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
 import { proxyOptions } from "../../proxy/settings.ts";
+import type { StatusAddress } from "../../proxy/status.ts";
 import {
   type ComponentFlags,
   clusterManagedFlag,
@@ -106,7 +107,11 @@ export function proxyOverridesOf(
     ...settings,
     ...modeSettings(values, settings),
     usesLocalhost,
-    ...(!values["masquerade-pod-egress"] && { masqueradeCidrs: [] }),
+    // The addresses of this machine's other nodes, to which their pod network masquerades, mean
+    // nothing outside it.
+    ...(!values["masquerade-pod-egress"] && {
+      masqueradeCidrs: base.masqueradeCidrs ?? base.hostCidrs ?? [],
+    }),
   });
 }
 
@@ -127,10 +132,12 @@ export function configureProxy(
     const apply = proxyOverridesOf(values, settings);
     const notice = modeNotice(values["proxy-mode"], values["ipvs-scheduler"]);
     if (notice) onOtherMode(notice);
-    const addresses = (name: "metrics" | "healthz"): HostPort[] | undefined => {
+    const addresses = (name: "metrics" | "healthz"): StatusAddress[] | undefined => {
       const given = overrides[`${name}-bind-address`];
       if (given === undefined) return undefined;
-      return given === "" ? [] : [listenAddressOf(values, name)];
+      return given === ""
+        ? []
+        : [{ ...listenAddressOf(values, name), flag: `${name}-bind-address` }];
     };
     return (base) => ({
       ...apply(base),

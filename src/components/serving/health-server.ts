@@ -3,6 +3,7 @@
 import { healthEndpoints, type MonitoredComponent } from "../../platform/health-endpoints.ts";
 import { logger } from "../../platform/log.ts";
 import { serveHttp } from "../../platform/runtime/serve-http.ts";
+import { serveOnceFree } from "../../platform/serve-once-free.ts";
 import { scrapeResponse } from "../../rpc/prometheus/scrape.ts";
 import { type FlagAddress, handleListenError } from "./listen-error.ts";
 
@@ -13,27 +14,6 @@ export interface HealthOptions extends MonitoredComponent, FlagAddress {
   onListenError?(error: unknown): void;
   /** Logs a failure to listen instead, and keeps trying. */
   retries?: boolean;
-}
-
-/** Milliseconds, as in upstream's kube-proxy. */
-const RETRY_INTERVAL = 5000;
-
-function serveOnceFree(listen: () => { stop(): Promise<void> }): { stop(): Promise<void> } {
-  let server: { stop(): Promise<void> } | undefined;
-  const timer = setInterval(() => {
-    try {
-      server = listen();
-      clearInterval(timer);
-    } catch (error) {
-      logger("kubun").info("Failed to listen; retrying", { err: error }, 2);
-    }
-  }, RETRY_INTERVAL);
-  return {
-    async stop() {
-      clearInterval(timer);
-      await server?.stop();
-    },
-  };
 }
 
 /** Starts the health server. Throws a UsageError if it cannot listen. */
