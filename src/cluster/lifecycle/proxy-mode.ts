@@ -112,5 +112,9 @@ export async function recordProxyMode(
     process.stdout.write(
       `warning: ${NO_BRIDGE_NETFILTER}, so kube-proxy runs in userspace mode, and NetworkPolicies are not enforced\n`,
     );
+  else if (inputs.requested && (inputs.hasEnforcedPolicies || mayHavePolicies(cluster)))
+    process.stdout.write(
+      "warning: kube-proxy runs in userspace mode, so NetworkPolicies are not enforced\n",
+    );
   await warnWithoutEgress(spec, cluster);
 }
