@@ -1,7 +1,14 @@
 // The components of a local cluster's nodes.
 
+import { existsSync } from "node:fs";
 import { nodes } from "../../client/resources.ts";
-import { connectAs, connectAsAdmin, waitForApiServer } from "../../cluster/local/credentials.ts";
+import {
+  connectAs,
+  connectAsAdmin,
+  kubeconfigOf,
+  prepareCredentials,
+  waitForApiServer,
+} from "../../cluster/local/credentials.ts";
 import type { LocalPart } from "../../cluster/local/directory.ts";
 import { clusterDnsOf, DNS_PORT } from "../../cluster/local/flags.ts";
 import { chooseNetwork, configureFlannel } from "../../cluster/local/network.ts";
@@ -98,20 +105,44 @@ async function runProxy(local: LocalPart, host: Host, run: RunPart): Promise<num
   );
 }
 
-async function runDns(local: LocalPart, { address }: Host, run: RunPart): Promise<number | void> {
+async function publishLocalDns(local: LocalPart): Promise<void> {
   const { publishDns } = await import("../../cluster/addons/dns.ts");
   await publishDns(await connectAsAdmin(local), clusterDnsOf(local), {
-    host: address,
+    host: hostOf(local).address,
     port: DNS_PORT,
   });
+}
+
+function runDns(local: LocalPart, { address }: Host, run: RunPart): Promise<number | void> {
   announce(
     `The DNS server listens on ${address}:${DNS_PORT}. Pods reach it through kube-proxy, at ${clusterDnsOf(local)}.`,
   );
   return run();
 }
 
-export async function runNodePart(started: LocalPart, run: RunPart): Promise<number | void> {
+async function join(started: LocalPart): Promise<LocalPart> {
   const local = await waitForApiServer(started);
+  if (local.part === "dns") await publishLocalDns(local);
+  return local;
+}
+
+/** kube-proxy and the DNS server have work to do without the API server, once they have joined. */
+async function joinOrResume(local: LocalPart): Promise<LocalPart> {
+  const { part, cluster } = local;
+  const resumes = (part === "proxy" || part === "dns") && existsSync(kubeconfigOf(local, local));
+  if (!resumes) return join(local);
+  await prepareCredentials(local);
+  join(local).then(
+    ({ cluster: { server } }) => {
+      if (server !== cluster.server) say(`The API server has moved to ${server}: restart this.`);
+    },
+    (error: Error) => say(`Failed to join the cluster: ${error.message}. Restart this.`),
+  );
+  return local;
+}
+
+export async function runNodePart(started: LocalPart, run: RunPart): Promise<number | void> {
+  const local = await joinOrResume(started);
   const host = hostOf(local);
   if (
     (local.flags.get("cluster-domain") ?? local.cluster.clusterDomain) !==

@@ -53,6 +53,20 @@ test("the executable's components keep the pods through restarts, each as its ow
   ]);
 }, 600_000);
 
+test("kube-proxy and the DNS server restart while the API server is stopped", async () => {
+  await followTour([
+    step(`${start("bin/kubun")}\n${RUN_EXAMPLE}`),
+    step(`for name in apiserver proxy dns; do stop $name INT; done
+      terminal sudo bin/kubun proxy; terminal sudo bin/kubun dns
+      retry curl -sf 127.0.0.1:10256/livez
+      retry curl -sf 127.0.0.1:9153/healthz
+      start apiserver; started proxy; started dns
+      retry curl -sf 127.0.0.1:10256/readyz
+      retry curl -sf 127.0.0.1:9153/readyz
+      retry ${ANSWERS_BY_NAME}`),
+  ]);
+}, 300_000);
+
 test("the components run on Deno", async () => {
   const program = `env DENO_NO_UPDATE_CHECK=1 DENO_DIR=/tmp/deno-$1 ${deno()} run -A /run/checkout/dist/deno/main.js`;
   await followTour([step(`${start(program)}\n${RUN_EXAMPLE}`)]);
