@@ -6,14 +6,14 @@ import { readdirOrEmpty } from "../platform/files.ts";
 import { cgroupPids } from "../platform/linux/cgroup.ts";
 import { releaseCgroup } from "../platform/linux/cgroup-limits.ts";
 import { detachAllUnder } from "../platform/linux/mount.ts";
-import { isSamePath, realPath } from "../platform/real-path.ts";
+import { realPath } from "../platform/real-path.ts";
 import { removeDirIfEmpty, removeTree } from "../platform/remove-tree.ts";
-import { OWNER_ANNOTATION } from "../pod/labels.ts";
 import { CLAIMS_FILE } from "./claims/checkpoint.ts";
 import { removeDeadLinks } from "./container-log-links.ts";
-import { type Cri, dial, ignoreNotFound } from "./cri/client.ts";
+import { type Cri, dial, ignoreNotFound, podFromLabels } from "./cri/client.ts";
 import { IMAGE_MANAGER_DIR } from "./images/pull-records.ts";
 import { cgroupDrivers, podsCgroup, rootCgroup } from "./model/cgroup-names.ts";
+import { isOwnPod } from "./model/ownership.ts";
 import { stoppedPodEntries } from "./model/stopped-pod.ts";
 import { DEVICES_FILE } from "./plugins/device-checkpoint.ts";
 import { removeLogs } from "./pod/log-directories.ts";
@@ -40,10 +40,10 @@ async function removeSandboxes(cri: Cri, rootDir: string, keepsRecords: boolean)
   const { items } = await cri.runtime.listPodSandbox({});
   await Promise.all(
     items
-      .filter(
-        ({ annotations: { [OWNER_ANNOTATION]: owner } }) =>
-          owner !== undefined && isSamePath(owner, rootDir),
-      )
+      .filter(({ labels, annotations }) => {
+        const pod = podFromLabels(labels, annotations);
+        return pod !== undefined && isOwnPod(pod, rootDir);
+      })
       .map(async (s) => {
         await cri.runtime.stopPodSandbox({ podSandboxId: s.id }).catch(ignoreNotFound);
         if (!keepsRecords)

@@ -12,6 +12,7 @@ import { isLive, type RuntimePod, restoredPod } from "../pod/runtime-pod.ts";
 import { Signal } from "../rpc/gen/cri/runtime_pb.ts";
 import { type Cri, dial, formatRpcError, isRpcNotFound } from "./cri/client.ts";
 import { Pleg } from "./cri/pleg.ts";
+import { isOwnPod } from "./model/ownership.ts";
 import { GracePeriod } from "./pod/grace.ts";
 import { gracePeriod, killContainers } from "./pod/killer.ts";
 
@@ -75,7 +76,7 @@ export async function terminatePods(options: TerminatePodsOptions): Promise<void
     });
     await pleg.relist();
     const pods = [...pleg.pods.values()].filter(
-      (rt) => (rootDir === undefined || rt.owner === rootDir) && rt.containers.some(isLive),
+      (rt) => (rootDir === undefined || isOwnPod(rt, rootDir)) && rt.containers.some(isLive),
     );
     const context = {
       cri,

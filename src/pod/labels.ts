@@ -42,8 +42,11 @@ export const CONFIG_SOURCE_ANNOTATION = "kubernetes.io/config.source";
 const CONFIG_SEEN_ANNOTATION = "kubernetes.io/config.seen";
 export const CONFIG_HASH_ANNOTATION = "kubernetes.io/config.hash";
 
-export const isStaticPod = (pod: coreV1.Pod) =>
-  (pod.metadata.annotations?.[CONFIG_SOURCE_ANNOTATION] ?? "api") !== "api";
+/** Takes the annotations of a pod or of its sandbox. */
+export const hasStaticSource = (annotations: Record<string, string> | undefined): boolean =>
+  (annotations?.[CONFIG_SOURCE_ANNOTATION] ?? "api") !== "api";
+
+export const isStaticPod = (pod: coreV1.Pod) => hasStaticSource(pod.metadata.annotations);
 
 /** Whether a pod is node-critical or cluster-critical (upstream's IsCriticalPod). */
 export const isCritical = (pod: coreV1.Pod) =>

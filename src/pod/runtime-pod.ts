@@ -49,6 +49,8 @@ export interface RuntimePod {
   namespace: string;
   /** The root directory of the kubelet that created the sandbox. */
   owner?: string;
+  /** Whether the sandbox is that of a static pod. */
+  isStatic?: boolean;
   /** Newest first. */
   sandboxes: RuntimeSandbox[];
   /** The runs of each container, newest first, over all sandboxes. */
@@ -69,6 +71,10 @@ export const findContainer = (rt: RuntimePod, name: string): RuntimeContainer | 
 
 export const isLive = (c: RuntimeContainer): boolean =>
   c.state === "running" || c.state === "unknown";
+
+/** Whether any of the pod's sandboxes or containers may have processes. */
+export const isRunning = (rt: RuntimePod): boolean =>
+  rt.sandboxes.some((s) => s.ready) || rt.containers.some(isLive);
 
 /** Sorts by attempt, because the clock may have been set back between two (kubernetes#130551). */
 export const sortSandboxes = (sandboxes: readonly RuntimeSandbox[]): RuntimeSandbox[] =>

@@ -3,6 +3,7 @@
 import { labelText } from "../../platform/metrics.ts";
 import {
   containerInfo,
+  hasStaticSource,
   OWNER_ANNOTATION,
   POD_NAME_LABEL,
   POD_NAMESPACE_LABEL,
@@ -214,7 +215,7 @@ export function toSandbox(status: pb.PodSandboxStatus): RuntimeSandbox {
 export function podFromLabels(
   labels: Record<string, string>,
   annotations: Record<string, string> = {},
-): Pick<RuntimePod, "uid" | "name" | "namespace" | "owner"> | undefined {
+): Pick<RuntimePod, "uid" | "name" | "namespace" | "owner" | "isStatic"> | undefined {
   const uid = labels[POD_UID_LABEL];
   if (!uid) return undefined;
   return {
@@ -222,5 +223,6 @@ export function podFromLabels(
     name: labels[POD_NAME_LABEL] ?? "",
     namespace: labels[POD_NAMESPACE_LABEL] ?? "",
     owner: annotations[OWNER_ANNOTATION],
+    isStatic: hasStaticSource(annotations),
   };
 }

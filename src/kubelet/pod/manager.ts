@@ -3,7 +3,6 @@
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Logger } from "../../platform/log.ts";
-import { isSamePath } from "../../platform/real-path.ts";
 import { every, type Timer, UNREF } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
 import {
@@ -15,8 +14,9 @@ import { Allocations, resizeMessage } from "../../pod/allocations.ts";
 import { isStaticPod } from "../../pod/labels.ts";
 import type { TerminationCause } from "../../pod/lifecycle.ts";
 import { type AdmissionDecision, decideAdmission, preemption } from "../../pod/preemption.ts";
-import { type RuntimePod, restoredPod } from "../../pod/runtime-pod.ts";
+import { isRunning, type RuntimePod, restoredPod } from "../../pod/runtime-pod.ts";
 import { formatRpcError } from "../cri/client.ts";
+import { isOwnPod } from "../model/ownership.ts";
 import { type PodContext, recorder } from "./context.ts";
 import { GracePeriod } from "./grace.ts";
 import { gracePeriod, killPod, removePod } from "./killer.ts";
@@ -36,6 +36,8 @@ export interface PodManagerOptions {
 const HOUSEKEEPING_PERIOD = 60_000;
 /** Milliseconds beyond its grace period that a preempted pod may delay other pods. */
 const PREEMPTION_MARGIN = 10_000;
+/** Milliseconds between attempts to stop the old copy of a static pod. */
+const OLD_COPY_RETRY_PERIOD = 1000;
 
 export class PodManager {
   readonly #o: PodManagerOptions;
@@ -54,6 +56,8 @@ export class PodManager {
   #isCleaningUp = false;
   /** Pods that await admission. */
   #awaitingAdmission: PodWorker[] = [];
+  /** The static pods among them that wait for an old copy to stop. */
+  readonly #successors = new Set<PodWorker>();
   /** Set while preempted pods stop. As upstream, no pod is admitted meanwhile. */
   #preempting: Promise<unknown> | undefined;
   /** Their resources count as free, even if they fail to stop. */
@@ -134,7 +138,10 @@ export class PodManager {
       this.#o.context,
       allocation.pod,
       (id) => this.#forget(id),
-      () => this.#changed(),
+      () => {
+        this.#changed();
+        this.#advanceSuccessors();
+      },
     );
     if (allocation.pending) {
       this.#pendingResizes.set(uid, pod);
@@ -250,7 +257,38 @@ export class PodManager {
     });
   }
 
+  /**
+   * What still runs of a static pod under other UIDs: from before its manifest changed, or from
+   * upstream's kubelet, which computes UIDs differently. Such copies share host paths and ports.
+   */
+  #oldCopies({ pod, uid, isRemoved }: PodWorker): RuntimePod[] {
+    const { pleg } = this.#o.context;
+    if (!isStaticPod(pod) || isRemoved || isRunning(pleg.get(uid))) return [];
+    const { namespace, name } = pod.metadata;
+    return [...pleg.pods.values()]
+      .filter((rt) => rt.isStatic && rt.namespace === namespace && rt.name === name)
+      .filter((rt) => isRunning(rt) && isOwnPod(rt, this.#o.rootDir))
+      .filter((rt) => this.#workers.get(rt.uid)?.isRemoved ?? true);
+  }
+
+  /** It does not wait until all pods are synced, because the API server may need these pods. */
+  #advanceSuccessors(): void {
+    for (const worker of [...this.#successors]) {
+      const copies = this.#oldCopies(worker);
+      for (const rt of copies) void this.#removeOrphan(rt);
+      if (copies.length === 0) this.#resumeAdmission(worker);
+    }
+  }
+
   #admit(worker: PodWorker, node?: coreV1.Node): void {
+    if (this.#oldCopies(worker).length > 0) {
+      this.#deferAdmission(worker);
+      this.#successors.add(worker);
+      // A manifest that was read along with this one may still claim the copy.
+      queueMicrotask(() => this.#advanceSuccessors());
+      return;
+    }
+    this.#successors.delete(worker);
     if (this.#preempting && !this.#wasAdmitted(worker.pod)) {
       this.#deferAdmission(worker);
       void this.#preempting.then(() => this.#resumeAdmission(worker));
@@ -345,6 +383,7 @@ export class PodManager {
 
   runtimeChanged(uid: string): void {
     for (const fn of this.#listeners.get(uid) ?? []) fn();
+    this.#advanceSuccessors();
     const worker = this.#workers.get(uid);
     if (worker) {
       worker.runtimeChanged();
@@ -376,6 +415,7 @@ export class PodManager {
 
   async stop(): Promise<void> {
     this.#returned.clear();
+    this.#successors.clear();
     this.#timer?.cancel();
     this.#synced = false;
     await Promise.all([...this.#workers.values()].map((w) => w.stop()));
@@ -416,15 +456,18 @@ export class PodManager {
   readonly #removingOrphans = new Set<string>();
 
   async #removeOrphan(rt: RuntimePod): Promise<void> {
-    const ours = rt.owner !== undefined && isSamePath(rt.owner, this.#o.rootDir);
-    if (!ours || this.#removingOrphans.has(rt.uid) || this.#workers.has(rt.uid)) return;
+    if (this.#removingOrphans.has(rt.uid) || this.#workers.has(rt.uid)) return;
+    // A pod without records has only its directory left, which the housekeeping removes.
+    if (!this.#o.context.pleg.pods.has(rt.uid) || !isOwnPod(rt, this.#o.rootDir)) return;
     this.#removingOrphans.add(rt.uid);
     const { context, log } = this.#o;
     const pod = restoredPod(rt);
     try {
       log.info("Removing orphaned pod", { pod: `${rt.namespace}/${rt.name}`, uid: rt.uid });
       await killPod(context, pod, rt, new GracePeriod(gracePeriod(pod), context.clock));
-      await removePod(context, await context.pleg.refresh(rt.uid));
+      const stopped = await context.pleg.refresh(rt.uid);
+      this.#advanceSuccessors();
+      await removePod(context, stopped);
       await context.pleg.refresh(rt.uid);
       await context.claims.unprepare(rt.uid);
       await removeOrphaned(context, rt.uid);
@@ -432,6 +475,8 @@ export class PodManager {
       log.warn("Failed to remove orphaned pod", { uid: rt.uid, err: formatRpcError(error) });
     } finally {
       this.#removingOrphans.delete(rt.uid);
+      if (this.#successors.size > 0)
+        context.clock.after(OLD_COPY_RETRY_PERIOD, () => this.#advanceSuccessors(), UNREF);
     }
   }
 }

@@ -31,6 +31,7 @@ import {
 import {
   findContainer,
   isLive,
+  isRunning,
   type RuntimeContainer,
   type RuntimePod,
 } from "../../pod/runtime-pod.ts";
@@ -533,7 +534,7 @@ export class PodWorker {
             "SandboxChanged",
             "Pod sandbox changed, it will be killed and re-created.",
           );
-        acted = rt.sandboxes.some((s) => s.ready) || rt.containers.some(isLive);
+        acted = isRunning(rt);
         await this.#withGrace(gracePeriod(pod), (grace) => killPod(ctx, pod, rt, grace));
         rt = await ctx.pleg.refresh(this.uid);
       }

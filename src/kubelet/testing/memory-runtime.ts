@@ -7,6 +7,7 @@ import { dirname, join } from "node:path";
 import { create } from "@bufbuild/protobuf";
 import * as cgroup from "../../platform/linux/cgroup.ts";
 import type { Clock } from "../../platform/time/clock.ts";
+import { OWNER_ANNOTATION } from "../../pod/labels.ts";
 import * as cri from "../../rpc/gen/cri/runtime_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { createRpcServer, service } from "../../rpc/server.ts";
@@ -88,6 +89,15 @@ class MemoryRuntime {
   breakSandbox(name: string): void {
     for (const sandbox of this.#sandboxes.values())
       if (nameOf(sandbox) === name) sandbox.state = cri.PodSandboxState.SANDBOX_NOTREADY;
+  }
+
+  /** Changes the mark of the kubelet that created a sandbox. Upstream's kubelet sets none. */
+  setOwner(name: string, rootDir: string | undefined): void {
+    for (const sandbox of this.#sandboxes.values()) {
+      if (nameOf(sandbox) !== name) continue;
+      if (rootDir === undefined) delete sandbox.annotations[OWNER_ANNOTATION];
+      else sandbox.annotations[OWNER_ANNOTATION] = rootDir;
+    }
   }
 
   /** As in a restored cluster, or after a power cut that came before the disk had the records. */
