@@ -2,13 +2,13 @@ import { expect, test } from "bun:test";
 import { DEFAULT_VERSION } from "../api/version.ts";
 import { SimulatedClock } from "../platform/time/clock.ts";
 import { startApiServer } from "../testing/api-server.ts";
+import { CheckedManager } from "../testing/checked-manager.ts";
 import { eventually } from "../testing/until.ts";
-import { ControllerManager } from "./mod.ts";
 
 test("--controller-start-interval holds the second controller back", async () => {
   await using s = await startApiServer();
   const clock = new SimulatedClock();
-  const manager = new ControllerManager({
+  const manager = new CheckedManager({
     transport: s.api.transport({ name: "admin", groups: ["system:masters"] }),
     kubernetesVersion: DEFAULT_VERSION,
     controllers: ["serviceaccount", "root-ca-cert-publisher"],

@@ -59,7 +59,7 @@ async function answer(request: Incoming): Promise<Response> {
     return jsonReply(200, {
       paths: { [GROUP.slice(1)]: { serverRelativeURL: `/openapi/v3${GROUP}?hash=A1` } },
     });
-  if (target === "/openapi/v2") return jsonReply(404, {});
+  if (target === "/openapi/v2" || target === "/apis") return jsonReply(404, {});
   // Periodic discovery requests are not recorded.
   seen.push({ request, body: new TextDecoder().decode(await request.body(1000)) });
   if (target.endsWith("/away"))
