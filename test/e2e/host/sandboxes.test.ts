@@ -437,7 +437,9 @@ describe.skipIf(lacks(...containers, "curl", "findmnt"))("a node", () => {
     await shell.run(`rm ${marker}`);
     expect(await refusal()).toContain("has network policies, such as NetworkPolicy default/old");
 
-    await shell.run(`kubun up --detach --proxy-arg proxy-mode=userspace; ${BUILD_BOX}`);
+    expect(
+      await shell.run(`kubun up --detach --proxy-arg proxy-mode=userspace; ${BUILD_BOX}`),
+    ).toContain("warning: kube-proxy runs in userspace mode, so NetworkPolicies are not enforced");
     const notEnforced = "network policies are not enforced on node policies";
     await shell.answers("kubun status || true", notEnforced);
     expect(await shell.run("kubectl create -f - 2>&1", policy("new"))).toContain(
