@@ -31,6 +31,7 @@ test("--controller-start-interval holds the second controller back", async () =>
     await started;
     await eventually(async () => expect(await created()).toBe(2));
   } finally {
-    await manager.stop();
+    // The check restarts the controllers, and would wait for their interval again.
+    await manager.kill();
   }
 });

@@ -148,6 +148,10 @@ export class CheckedManager implements AsyncDisposable {
     this.#isRunning = true;
   }
 
+  notReady(): string | undefined {
+    return this.#run.manager.notReady();
+  }
+
   /**
    * Advances the clock until the controllers have stopped writing.
    * @returns the time since which they have not written
