@@ -19,10 +19,11 @@ import { allBootstrapTokens } from "../credentials/tokens/secrets.ts";
 import { caHashOf } from "../credentials/tokens/text.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { distributionOf } from "../model/distribution.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
 import { updateSecrets } from "../spec/encryption.ts";
-import { dryRunRotation } from "./dry-run.ts";
+import { dryRunRotation, usesServiceAccounts } from "./dry-run.ts";
 import { type ClusterKeys, generateKeys } from "./keys.ts";
 import type { MachineReport, RotationRequest } from "./messages.ts";
 import {
@@ -127,7 +128,7 @@ export class Rotation {
     );
     await this.#replaceKeys(machines).catch((error: Error) => {
       throw new Error(
-        `${error.message}\nThe rotation is unfinished, and old keys may still be valid: run ${remedy("rotate")} again.`,
+        `${error.message}\nThe rotation is unfinished, and old keys may still be valid: run ${this.#retryCommand()} again.`,
       );
     });
     return [
@@ -136,14 +137,26 @@ export class Rotation {
     ];
   }
 
+  #retryCommand(): string {
+    return remedy(this.#options.keepsExternal ? "rotate --keep-external" : "rotate");
+  }
+
   async #dryRun(): Promise<void> {
     const controlPlanes = await this.#call((api) => this.#controlPlaneNames(api));
     const nodeNames = (await this.#call(realNodes)).map(({ metadata }) => metadata.name!);
-    await dryRunRotation((work, impersonate) => this.#call(work, impersonate), {
+    // kubeadm's manifest sets --use-service-account-credentials.
+    const { readsManifests } = (await distributionOf(this.#cluster)).controlPlane(this.#dir);
+    const writes = {
       keys: this.#keys,
       rewritesSecrets: this.#cluster.encryptionKey !== undefined,
       workers: nodeNames.filter((name) => !controlPlanes.has(name)),
-    });
+      usesServiceAccounts: await usesServiceAccounts(this.#cluster, readsManifests),
+    };
+    await dryRunRotation(
+      (work, impersonate) => this.#call(work, impersonate),
+      writes,
+      this.#retryCommand(),
+    );
   }
 
   async #controlPlaneNames(api: ApiTransport): Promise<Set<string>> {

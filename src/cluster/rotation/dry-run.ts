@@ -1,4 +1,5 @@
 // Finds the writes of a rotation that admission would refuse, before any key changes.
+import type * as core from "../../api/gen/core/v1.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import {
   NODE_GROUP,
@@ -16,9 +17,10 @@ import {
   secrets,
 } from "../../client/resources.ts";
 import type { ApiTransport, Target } from "../../client/transport.ts";
+import { splitArgument } from "../../components/model/arguments.ts";
 import { generateCsr } from "../../platform/crypto/certificate-request.ts";
 import { createToken, listTokens } from "../credentials/tokens/secrets.ts";
-import { remedy } from "../model/remedy.ts";
+import type { SpecSettings } from "../model/spec.ts";
 import { updateSecrets } from "../spec/encryption.ts";
 import type { ClusterKeys } from "./keys.ts";
 import {
@@ -40,13 +42,35 @@ export interface RotationWrites {
   rewritesSecrets: boolean;
   /** The nodes that get their certificates through CertificateSigningRequests. */
   workers: readonly string[];
+  /** Whether each controller acts as its own service account. */
+  usesServiceAccounts: boolean;
+}
+
+const CONTROLLER_MANAGER = { user: "system:kube-controller-manager" };
+/** The API server adds the groups of an impersonated service account. */
+const ROOT_CA_PUBLISHER = { user: "system:serviceaccount:kube-system:root-ca-cert-publisher" };
+
+/** @param byDefault what the cluster's controller manager does without the flag */
+export async function usesServiceAccounts(
+  { controllerManagerArgs = [] }: SpecSettings,
+  byDefault: boolean,
+): Promise<boolean> {
+  const args = controllerManagerArgs.filter(
+    (argument) => splitArgument(argument)[0] === "use-service-account-credentials",
+  );
+  if (args.length === 0) return byDefault;
+  const { configureControllers } = await import("../../components/controller-manager/flags.ts");
+  const options = await configureControllers(args, {}, () => {});
+  return options.useServiceAccountCredentials ?? byDefault;
 }
 
 /** Runs requests as the administrator, or as another user. */
-export type ApiCaller = (
-  work: (api: ApiTransport) => Promise<unknown>,
+export type ApiCaller = <T>(
+  work: (api: ApiTransport) => Promise<T>,
   impersonate?: RestConfig["impersonate"],
-) => Promise<unknown>;
+) => Promise<T>;
+
+class RefusedWrite extends UsageError {}
 
 function explainRefusal(
   verb: string,
@@ -55,9 +79,8 @@ function explainRefusal(
   return (error) => {
     if (!(error instanceof StatusError) || transientCodes.includes(error.code)) throw error;
     const object = `${resource}${name ? `/${name}` : ""}${namespace ? ` in the namespace ${namespace}` : ""}`;
-    throw new UsageError(
-      `a rotation has to ${verb} ${object}, which the cluster refuses: ${error.message}\n` +
-        `No key was changed. Change the object, or the policy, webhook or quota that refuses it, and run ${remedy("rotate")} again.`,
+    throw new RefusedWrite(
+      `a rotation has to ${verb} ${object}, which the cluster refuses: ${error.message}`,
     );
   };
 }
@@ -96,15 +119,27 @@ async function adminWrites(
   await clearNodeReports(api, workers);
 }
 
-/** What the root CA publisher and the token controller write once the CA has changed. */
-async function controllerWrites(api: ApiTransport, ca: string): Promise<void> {
+async function rootCaConfigMaps(api: ApiTransport): Promise<readonly core.ConfigMap[]> {
   const { items } = await resource(api, configMaps).list({
     fieldSelector: "metadata.name=kube-root-ca.crt",
   });
-  for (const configMap of items) {
+  return items;
+}
+
+/** What the root CA publisher writes once the CA has changed. */
+async function publisherWrites(
+  api: ApiTransport,
+  published: readonly core.ConfigMap[],
+  ca: string,
+): Promise<void> {
+  for (const configMap of published) {
     const { namespace, name = "" } = configMap.metadata;
     await api.update({ ...configMaps, namespace, name }, { ...configMap, data: { "ca.crt": ca } });
   }
+}
+
+/** What the token controller writes. It has no service account of its own. */
+async function tokenControllerWrites(api: ApiTransport, ca: string): Promise<void> {
   for (const secret of (await legacyTokens(api)).filter(({ immutable }) => !immutable)) {
     const { namespace, name = "" } = secret.metadata;
     await api.update(
@@ -129,16 +164,38 @@ async function requestCertificate(api: ApiTransport, user: string): Promise<void
 /**
  * Sends each write of a rotation as a dry run. It acts as the user who will make the write, because
  * policies often exempt components.
- * @throws UsageError that names the first object whose write is refused
  */
-export async function dryRunRotation(call: ApiCaller, writes: RotationWrites): Promise<void> {
+async function sendWrites(call: ApiCaller, writes: RotationWrites): Promise<void> {
   await call((api) => adminWrites(dryRunTransport(api), writes));
-  await call((api) => controllerWrites(dryRunTransport(api), writes.keys.ca.cert), {
-    user: "system:kube-controller-manager",
-  });
+  const ca = writes.keys.ca.cert;
+  await call(
+    // The administrator lists, which the publisher may not. A retry after a conflict lists again.
+    async (api) => publisherWrites(dryRunTransport(api), await call(rootCaConfigMaps), ca),
+    writes.usesServiceAccounts ? ROOT_CA_PUBLISHER : CONTROLLER_MANAGER,
+  );
+  await call((api) => tokenControllerWrites(dryRunTransport(api), ca), CONTROLLER_MANAGER);
   for (const user of writes.workers.map((name) => NODE_PREFIX + name))
     await call((api) => requestCertificate(dryRunTransport(api), user), {
       user,
       groups: [NODE_GROUP],
     });
+}
+
+/**
+ * @param retryCommand what the user is told to run after a refusal, in quotes
+ * @throws UsageError that names the first object whose write is refused
+ */
+export async function dryRunRotation(
+  call: ApiCaller,
+  writes: RotationWrites,
+  retryCommand: string,
+): Promise<void> {
+  try {
+    await sendWrites(call, writes);
+  } catch (error) {
+    if (!(error instanceof RefusedWrite)) throw error;
+    throw new UsageError(
+      `${error.message}\nNo key was changed. Change the object, or the policy, webhook or quota that refuses it, and run ${retryCommand} again.`,
+    );
+  }
 }

@@ -9,7 +9,7 @@ import { startApiServer, type TestApiServer } from "../../testing/api-server.ts"
 import { eventually } from "../../testing/until.ts";
 import { publishClusterInfo } from "../credentials/tokens/published.ts";
 import { allBootstrapTokens, createToken } from "../credentials/tokens/secrets.ts";
-import { type ApiCaller, dryRunRotation } from "./dry-run.ts";
+import { type ApiCaller, dryRunRotation, usesServiceAccounts } from "./dry-run.ts";
 import { generateKeys } from "./keys.ts";
 import { remainingCredentials, revokeJoinTokens } from "./objects.ts";
 
@@ -46,7 +46,7 @@ beforeEach(async () => {
 });
 afterEach(() => server[Symbol.asyncDispose]());
 
-function dryRun(): Promise<void> {
+function dryRun(withServiceAccounts = false): Promise<void> {
   const pair = server.pki.leaf({
     name: "rotator",
     commonName: "admin",
@@ -54,11 +54,16 @@ function dryRun(): Promise<void> {
   });
   const call: ApiCaller = (work, impersonate) =>
     work(new HttpTransport({ server: server.server, ca: server.ca, ...pair, impersonate }));
-  return dryRunRotation(call, {
-    keys: generateKeys(server.pki),
-    rewritesSecrets: true,
-    workers: ["worker"],
-  });
+  return dryRunRotation(
+    call,
+    {
+      keys: generateKeys(server.pki),
+      rewritesSecrets: true,
+      workers: ["worker"],
+      usesServiceAccounts: withServiceAccounts,
+    },
+    "'kubun rotate --keep-external'",
+  );
 }
 
 const expectRefusal = (text: string): Promise<void> =>
@@ -116,6 +121,40 @@ test.each([
   ["update nodes/worker", "request.kind.kind == 'Node'"],
   ["create certificatesigningrequests", "request.userInfo.username == 'system:node:worker'"],
 ])("the dry run finds a ValidatingAdmissionPolicy that forbids to %s", async (write, isDenied) => {
+  await deny(isDenied);
+  await expectRefusal(`a rotation has to ${write}`);
+});
+
+test.each([true, false])(
+  "with use-service-account-credentials=%p, the dry run acts as the user who publishes the CA",
+  async (withServiceAccounts) => {
+    const user = withServiceAccounts
+      ? "system:serviceaccount:kube-system:root-ca-cert-publisher"
+      : "system:kube-controller-manager";
+    await deny(`request.name == 'kube-root-ca.crt' && request.userInfo.username == '${user}'`);
+    await eventually(async () =>
+      expect(await dryRun(withServiceAccounts).catch(String)).toMatch(
+        /update configmaps\/kube-root-ca.crt.*run 'kubun rotate --keep-external' again/s,
+      ),
+    );
+    await dryRun(!withServiceAccounts);
+  },
+);
+
+test.each([
+  [[], false, false],
+  [[], true, true],
+  [["use-service-account-credentials=true"], false, true],
+  [["use-service-account-credentials"], false, true],
+  [["use-service-account-credentials=false"], true, false],
+])(
+  "the arguments %j and the default %p use service accounts: %p",
+  async (args, byDefault, uses) => {
+    expect(await usesServiceAccounts({ controllerManagerArgs: args }, byDefault)).toBe(uses);
+  },
+);
+
+async function deny(isDenied: string): Promise<void> {
   await admin.create(builtin("admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy"), {
     metadata: { name: "deny" },
     spec: {
@@ -128,8 +167,7 @@ test.each([
     metadata: { name: "deny" },
     spec: { policyName: "deny", validationActions: ["Deny"] },
   });
-  await expectRefusal(`a rotation has to ${write}`);
-});
+}
 
 test("the dry run finds a webhook that is down", async () => {
   const clientConfig = { service: { namespace: "default", name: "absent" } };
