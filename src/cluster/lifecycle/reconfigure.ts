@@ -8,7 +8,7 @@ import { type ResolvedSpec, type SpecValues, specSettings } from "../model/spec.
 import { clusterTitle } from "../model/title.ts";
 import { isRoot } from "../model/user.ts";
 import { changedKeys, flagOf, RefusedChange } from "../spec/changes.ts";
-import { editedInputs } from "../spec/copies.ts";
+import { inputsToReread } from "../spec/copies.ts";
 import type { LaunchOptions } from "./launch-options.ts";
 
 /** The -v of a detached main process. */
@@ -49,7 +49,7 @@ export async function pendingChanges(
   const keys = changedKeys({ nodeName: desired.nodeName, ...stored }, desired);
   return [
     ...keys.map((key) => (specSettings[key].hidden ? specSettings[key].field : `--${flagOf(key)}`)),
-    ...(await editedInputs(request, dir.path)),
+    ...(await inputsToReread(request, dir.path, stored.ignoredEdits)),
     ...(verbosity !== undefined && verbosity !== (runningVerbosity(stored) ?? 0) ? ["-v"] : []),
   ];
 }

@@ -9,7 +9,14 @@ import { DataDir } from "../model/data-dir.ts";
 import { chooseDistributionsBy } from "../model/distribution.ts";
 import type { SpecSettings } from "../model/spec.ts";
 import { specFromValues } from "../model/spec-values.ts";
-import { copyInputs, editedInputs, editsToIgnore, type Occasion, rejectEdits } from "./copies.ts";
+import {
+  copyInputs,
+  editedInputs,
+  editsToIgnore,
+  inputsToReread,
+  type Occasion,
+  rejectEdits,
+} from "./copies.ts";
 
 let dir: string;
 let data: DataDir;
@@ -71,6 +78,29 @@ test.each(["request", "crash", "restore"] as const)(
     expect(inForce()).toBe("new");
   },
 );
+
+const toReread = (): Promise<string[]> => inputsToReread(spec, dir, data.read()?.ignoredEdits);
+
+test("a repaired file is read again if the cluster was started with its copy", async () => {
+  await startThenEdit("good", "bad");
+  await start("crash");
+  rejectEdits(data, [file]);
+  writeFileSync(file, "good");
+  expect(await toReread()).toEqual([file]);
+  await start("request", [file]);
+  expect(await toReread()).toEqual([]);
+});
+
+test("undoing a rejected edit needs a restart only after a start with the copy", async () => {
+  await startThenEdit("good", "bad");
+  rejectEdits(data, [file]);
+  writeFileSync(file, "good");
+  expect(await toReread()).toEqual([]);
+  writeFileSync(file, "bad");
+  await start("request");
+  writeFileSync(file, "good");
+  expect(await toReread()).toEqual([file]);
+});
 
 test("a renewed certificate is not deferred", async () => {
   await startThenEdit("old", "-----BEGIN CERTIFICATE-----\nrenewed");

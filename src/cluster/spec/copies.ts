@@ -47,6 +47,27 @@ export const isEdited = (path: string, dataDir: string): boolean =>
 export const editedInputs = async (spec: SpecSettings, dataDir: string): Promise<string[]> =>
   (await pathsOf(spec, "input")).filter((path) => isEdited(path, dataDir));
 
+function wasStartedWithCopy(recorded: IgnoredEdits | undefined, path: string): boolean {
+  const edit = recorded?.[copyNameOf(path)];
+  return edit !== undefined && !edit.isAfterStart;
+}
+
+/**
+ * The input files that running components need a restart to read: the edited ones, and those whose
+ * copy they were started with. A component that watches the copy never sees the original change.
+ */
+export async function inputsToReread(
+  spec: SpecSettings,
+  dataDir: string,
+  recorded: IgnoredEdits | undefined,
+): Promise<string[]> {
+  return (await pathsOf(spec, "input")).filter(
+    (path) =>
+      isEdited(path, dataDir) ||
+      (wasStartedWithCopy(recorded, path) && existsSync(originalOf(path, dataDir))),
+  );
+}
+
 /** A kubeconfig or an admission configuration names files beside the original, not the copy. */
 export const withAbsoluteReferences = (text: string, originalDir: string): string =>
   text.replace(FILE_FIELD, (field, named: string) => {
@@ -91,7 +112,8 @@ async function editToIgnore(
   occasion: Occasion,
 ): Promise<IgnoredEdit | undefined> {
   const earlier = isRejected(path, dataDir) ? ignoredEditOf(path, dataDir) : undefined;
-  if (earlier && (!earlier.isDeferred || occasion === "crash")) return earlier;
+  if (earlier && (!earlier.isDeferred || occasion === "crash"))
+    return { digest: earlier.digest, isDeferred: earlier.isDeferred };
   if (occasion === "request" || !differsFromCopy(path, dataDir)) return undefined;
   if (occasion === "fallback") return ignoreEdit(path, dataDir, false);
   if (await isReadInPlace(spec, resolve(dataDir, path))) return undefined;
@@ -121,9 +143,13 @@ export async function editsToIgnore(
 
 /** Makes the cluster use the copies of these files, until they change again or a request names them. */
 export function rejectEdits(dir: DataDir, paths: readonly string[]): void {
+  const recorded = dir.read()?.ignoredEdits;
   const entries = paths
     .filter((path) => differsFromCopy(path, dir.path))
-    .map((path) => [copyNameOf(path), ignoreEdit(path, dir.path, false)]);
+    .map((path) => [
+      copyNameOf(path),
+      { ...ignoreEdit(path, dir.path, false), isAfterStart: !wasStartedWithCopy(recorded, path) },
+    ]);
   if (entries.length > 0) recordIgnoredEdits(dir, Object.fromEntries(entries));
 }
 

@@ -81,6 +81,8 @@ export interface IgnoredEdit {
   digest: string;
   /** Whether it has not been tried yet, so that the user's next start applies it. */
   isDeferred: boolean;
+  /** Set if it was rejected after the start, so that the components still watch the original. */
+  isAfterStart?: boolean;
 }
 
 /** By the name of the copy. */
