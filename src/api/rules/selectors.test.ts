@@ -77,7 +77,7 @@ test("field selectors match, escape and print", () => {
   const s = parseFieldSelector("spec.nodeName=n1,status.phase!=Running,metadata.name==a\\,b");
   expect(s.requiresExact("spec.nodeName")).toBe("n1");
   expect(s.requiresExact("metadata.name")).toBe("a,b");
-  expect(s.toString()).toBe("spec.nodeName=n1,status.phase!=Running,metadata.name=a\\,b");
+  expect(s.toString()).toBe("metadata.name=a\\,b,spec.nodeName=n1,status.phase!=Running");
   expect(s.matches((f) => ({ "spec.nodeName": "n1", "metadata.name": "a,b" })[f] ?? "")).toBe(true);
   expect(() => parseFieldSelector("abc")).toThrow(
     "invalid selector: 'abc'; can't understand 'abc'",
