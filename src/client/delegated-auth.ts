@@ -14,6 +14,8 @@ import type { ApiTransport } from "./transport.ts";
 export interface User {
   name: string;
   groups: string[];
+  uid?: string | undefined;
+  extra?: Record<string, string[]> | undefined;
 }
 
 export type Access = Pick<
@@ -93,7 +95,8 @@ export class DelegatedAuth {
       },
     );
     const user = review.status?.authenticated ? review.status.user : undefined;
-    return user?.username ? { name: user.username, groups: user.groups ?? [] } : undefined;
+    if (!user?.username) return undefined;
+    return { name: user.username, groups: user.groups ?? [], uid: user.uid, extra: user.extra };
   }
 
   /**
@@ -131,7 +134,7 @@ export class DelegatedAuth {
         apiVersion: "authorization.k8s.io/v1",
         kind: "SubjectAccessReview",
         metadata: {},
-        spec: { user: user.name, groups: user.groups, ...access },
+        spec: { user: user.name, groups: user.groups, uid: user.uid, extra: user.extra, ...access },
       },
     );
     const allowed = review.status?.allowed ?? false;

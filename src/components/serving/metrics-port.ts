@@ -182,7 +182,10 @@ export class MetricsPort implements Component {
     const user = new FrontProxy(frontProxy, Date.now).authenticate(
       new Incoming(fields, true, peer),
     );
-    return user && { name: user.name, groups: [...user.groups] };
+    if (!user) return undefined;
+    const extra = Object.entries(user.extra ?? {}).map(([key, values]) => [key, [...values]]);
+    const { name, uid, groups } = user;
+    return { name, uid, groups: [...groups], extra: Object.fromEntries(extra) };
   }
 
   async #handle(fields: readonly string[], peer: Peer): Promise<Response> {

@@ -24,6 +24,7 @@ const rules = [
 export const auditFlags = ({ auditLog, webhooks }: Side): Flags => ({
   "audit-policy-file": configOf("Policy", { rules }),
   "audit-log-path": auditLog,
+  "audit-log-version": "audit.k8s.io/v1",
   "audit-log-truncate-enabled": true,
   "audit-log-truncate-max-event-size": 8000,
   "audit-webhook-config-file": webhooks.kubeconfig("audit"),

@@ -101,6 +101,36 @@ for (const side of sides)
       expect(await codeWith("x-remote-user", "x-team")).not.toBe(200);
     });
 
+    test("--requestheader-uid-headers and -extra-headers-prefix reach the authorizer", async () => {
+      await using space = new Workspace();
+      const reviews: unknown[] = [];
+      await using authorizer = Bun.serve({
+        hostname: "127.0.0.1",
+        port: 0,
+        async fetch(request) {
+          const review = await request.json();
+          reviews.push(review.spec);
+          return Response.json({ ...review, status: { allowed: true } });
+        },
+      });
+      const kubeconfig = {
+        clusters: [{ name: "a", cluster: { server: authorizer.url.origin } }],
+        contexts: [{ name: "a", context: { cluster: "a" } }],
+        "current-context": "a",
+      };
+      const own = testPki();
+      const { metrics } = await start(space, [
+        ...[`--authentication-kubeconfig=${api.kubeconfig}`, "--authentication-skip-lookup"],
+        `--authorization-kubeconfig=${space.file("authorizer", JSON.stringify(kubeconfig))}`,
+        `--requestheader-client-ca-file=${space.file("ca.crt", own.ca)}`,
+        "--requestheader-uid-headers=x-remote-uid,x-id",
+        "--requestheader-extra-headers-prefix=x-more-",
+      ]);
+      const headers = { "x-remote-user": "b", "x-id": "7", "x-more-team": "red" };
+      expect(await codeOf(metrics, { client: own.issue("a"), headers })).toBe(200);
+      expect(reviews.at(-1)).toMatchObject({ user: "b", uid: "7", extra: { team: ["red"] } });
+    });
+
     test("--leader-elect-resource-lock takes only leases, and holds one", async () => {
       await using space = new Workspace();
       const flags = ["--leader-elect", `--leader-elect-resource-name=${side}`];
