@@ -4,6 +4,7 @@ import { certificateSigningRequests, keyOf } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { parseCsr, signCsr } from "../../platform/crypto/certificate-request.ts";
+import { realClock } from "../../platform/time/clock.ts";
 import {
   type Controller,
   type ControllerContext,
@@ -49,9 +50,10 @@ export function certificateSigningController(
         };
         status.conditions = [...(status.conditions ?? []), failed];
       } else {
+        // Peers verify a certificate by the machine's time, even if a test advances `ctx.clock`.
         const certificate = signCsr(
           pem,
-          signingPolicy(request.spec, maxDuration, ctx.clock.now()),
+          signingPolicy(request.spec, maxDuration, realClock.now()),
           ca,
         );
         status.certificate = Buffer.from(certificate).toString("base64");
