@@ -304,6 +304,55 @@ describe("on a strict node", () => {
     await pod("far", "Ready");
   });
 
+  const mounting = (claimName: string) => ({
+    nodeName: "simulated-0",
+    volumes: [{ name: "v", persistentVolumeClaim: { claimName } }],
+    containers: [{ ...container, volumeMounts: [{ name: "v", mountPath: "/v" }] }],
+  });
+
+  test("pods with a nodeName use a ReadWriteOncePod volume one at a time", async () => {
+    const storage = { storage: "1Gi" };
+    const shared = { accessModes: ["ReadWriteOncePod"], storageClassName: "" };
+    const metadata = { name: "single" };
+    const csi = { driver: "example.com", volumeHandle: "single" };
+    await cluster.apply([
+      {
+        apiVersion: "v1",
+        kind: "PersistentVolume",
+        metadata,
+        spec: { ...shared, capacity: storage, csi },
+      },
+      {
+        apiVersion: "v1",
+        kind: "PersistentVolumeClaim",
+        metadata,
+        spec: { ...shared, volumeName: "single", resources: { requests: storage } },
+      },
+    ]);
+    await cluster.waitFor("v1/PersistentVolumeClaim", "single", (c) => c.status?.phase === "Bound");
+    await create("holder", mounting("single"));
+    await pod("holder", "Ready");
+    await create("waiter", mounting("single"));
+    expect((await eventOf("waiter", "FailedMount")).message).toBe(
+      'MountVolume.SetUp failed for volume "single" : volume uses the ReadWriteOncePod access mode and is already in use by another pod',
+    );
+    await pod("waiter", waitsFor("ContainerCreating"));
+    await cluster.in("v1/Pod").delete("holder");
+    await pod("waiter", "Ready");
+
+    await create("last", mounting("single"));
+    await eventOf("last", "FailedMount");
+    await patch("waiter", { status: { phase: "Failed" } }, "status");
+    await pod("last", "Ready");
+  });
+
+  test("a missing PVC is reported as not found", async () => {
+    await create("claimless", mounting("absent"));
+    expect((await eventOf("claimless", "FailedMount")).message).toEndWith(
+      'persistentvolumeclaims "absent" not found',
+    );
+  });
+
   test("a pod waits for a ConfigMap that it mounts, and then for a key of a Secret", async () => {
     const env = [{ name: "A", valueFrom: { secretKeyRef: { name: "keys", key: "a" } } }];
     const volumes = [{ name: "v", configMap: { name: "settings" } }];

@@ -23,6 +23,7 @@ import { admissionFailure } from "../../pod/admission.ts";
 import { preserveTerminatedStates, statusPatch } from "../../pod/status-patch.ts";
 import { admissionContextOf, withReportedResources } from "./admission.ts";
 import { isStrict } from "./behavior.ts";
+import { ExclusiveClaims } from "./exclusive-claims.ts";
 import {
   firstStartError,
   type ReferencedObjects,
@@ -96,6 +97,7 @@ export class SimulatedKubelet {
   readonly #blocked = new WaitingPods();
   /** By node, the pods whose resize does not fit yet. */
   readonly #deferred = new WaitingPods();
+  readonly #exclusiveClaims: ExclusiveClaims;
   /**
    * Resolves when the objects that pods refer to are cached. Only strict nodes and `onStartCheck`
    * need them.
@@ -109,6 +111,7 @@ export class SimulatedKubelet {
     this.#options = options;
     const { informers, workers, clock, log } = options;
     this.#pods = informers.for(pods);
+    this.#exclusiveClaims = new ExclusiveClaims((node) => options.podsOn(node));
     this.#queue = new WorkQueue("simulated pods", (key) => this.#sync(key), {
       workers,
       clock,
@@ -119,15 +122,21 @@ export class SimulatedKubelet {
 
   start(): void {
     const retryResizes = (pod: core.Pod) => this.#retry(this.#deferred.keysFor(pod.spec.nodeName));
+    const releaseClaims = (pod: core.Pod) => {
+      if (this.#exclusiveClaims.release(pod))
+        this.#retry(this.#blocked.keysFor(pod.metadata.namespace));
+    };
     const removeHandlers = this.#pods.on({
       add: (pod) => this.enqueue(pod),
       update: (before, pod) => {
         if (this.#needsSync(before, pod)) this.enqueue(pod);
+        if (isTerminal(pod) || pod.metadata.uid !== before.metadata.uid) releaseClaims(before);
         retryResizes(pod);
       },
       delete: (pod) => {
         this.#blocked.delete(pod.metadata.namespace!, keyOf(pod));
         this.#deferred.delete(pod.spec.nodeName ?? "", keyOf(pod));
+        releaseClaims(pod);
         retryResizes(pod);
       },
     });
@@ -308,6 +317,7 @@ export class SimulatedKubelet {
       secret: (name) => secretInformer.lister.get(`${namespace}/${name}`),
       claim: (name) => claimInformer.lister.get(`${namespace}/${name}`),
       volume: (name) => volumeInformer.lister.get(name),
+      reserve: (claim) => this.#exclusiveClaims.reserve(pod, claim),
     };
     const startErrors = await startErrorsOf(pod, objects, node, this.#options.clusterDomain);
     if (firstStartError(startErrors) === undefined) this.#blocked.delete(namespace, keyOf(pod));

@@ -22,6 +22,8 @@ export interface ReferencedObjects {
   secret(name: string): core.Secret | undefined;
   claim(name: string): core.PersistentVolumeClaim | undefined;
   volume(name: string): core.PersistentVolume | undefined;
+  /** Reserves a ReadWriteOncePod PVC for the pod. Returns false if another pod holds it. */
+  reserve(claim: string): boolean;
 }
 
 export interface StartErrors {
@@ -57,13 +59,14 @@ function mountError(
   const claim = pvcNameOf(pod, volume);
   if (claim !== undefined) {
     const found = objects.claim(claim);
+    if (!found) return `persistentvolumeclaims ${JSON.stringify(claim)} not found`;
     const description = `PVC ${pod.metadata.namespace}/${claim}`;
-    const isOwner = found?.metadata.ownerReferences?.some(
+    const isOwner = found.metadata.ownerReferences?.some(
       ({ controller, uid }) => controller && uid === pod.metadata.uid,
     );
-    if (found && volume.ephemeral && !isOwner)
+    if (volume.ephemeral && !isOwner)
       return `${description} was not created for pod ${pod.metadata.name} (pod is not owner)`;
-    if (found?.status?.phase !== "Bound") return `${description} is not bound`;
+    if (found.status?.phase !== "Bound") return `${description} is not bound`;
     return volumeModeError(pod, volume.name, found.spec.volumeMode);
   }
   if (volume.emptyDir) return emptyDirMediumError(pod, volume.emptyDir.medium);
@@ -93,6 +96,22 @@ function nodeAffinityError(
   if (!bound || volumeMatchesNode(bound, node)) return undefined;
   const operation = bound.spec.volumeMode === "Block" ? "MapVolume" : "MountVolume";
   return `${operation}.NodeAffinity check failed for volume ${JSON.stringify(name)} : no matching NodeSelectorTerms`;
+}
+
+/** Returns the Event of a pod that bypassed the scheduler for a volume that another pod holds. */
+function exclusiveUseError(
+  pod: core.Pod,
+  volume: core.Volume,
+  objects: ReferencedObjects,
+): string | undefined {
+  const claim = pvcNameOf(pod, volume);
+  const name = claim && objects.claim(claim)?.spec.volumeName;
+  const bound = name ? objects.volume(name) : undefined;
+  if (!claim || !bound?.spec.accessModes?.includes("ReadWriteOncePod")) return undefined;
+  if (objects.reserve(claim)) return undefined;
+  const operation =
+    bound.spec.volumeMode === "Block" ? "MapVolume.SetUpDevice" : "MountVolume.SetUp";
+  return `${operation} failed for volume ${JSON.stringify(name)} : volume uses the ReadWriteOncePod access mode and is already in use by another pod`;
 }
 
 async function configError(
@@ -182,7 +201,9 @@ export async function startErrorsOf(
     const error = mountError(pod, volume, objects);
     return error
       ? [`MountVolume.SetUp failed for volume ${JSON.stringify(volume.name)} : ${error}`]
-      : (nodeAffinityError(pod, volume, objects, node) ?? []);
+      : (nodeAffinityError(pod, volume, objects, node) ??
+          exclusiveUseError(pod, volume, objects) ??
+          []);
   });
   const containerErrors = new Map<string, WaitReason>();
   for (const container of allContainers(pod.spec)) {
