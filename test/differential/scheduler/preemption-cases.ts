@@ -12,6 +12,7 @@ export const preemptionCases: Readonly<Record<string, (stage: Stage) => Promise<
   async "a pod goes to its nominated node, although another has a better score"(stage) {
     await stage.node("small", "2");
     await stage.node("large", "64");
+    await stage.untilSeen();
     await stage.pod("web", { schedulingGates: [{ name: "example.com/wait" }] });
     const pods = stage.cluster.in("v1/Pod", stage.name);
     await pods.patch("web", { status: { nominatedNodeName: stage.global("small") } }, status);
@@ -55,9 +56,7 @@ export const preemptionCases: Readonly<Record<string, (stage: Stage) => Promise<
       metadata: { name: "db" },
       spec: { maxUnavailable: 0, selector: { matchLabels: { app: "db" } } },
     });
-    // Its failure shows that the scheduler has seen the pods.
-    await stage.pod("ordinary", { cpu: "2" });
-    await stage.outcomeOf("ordinary", "Unschedulable");
+    await stage.untilSeen();
     await stage.pod("urgent", high);
     expect(await stage.victims()).toEqual(["p17"]);
   },
@@ -77,6 +76,7 @@ export const preemptionCases: Readonly<Record<string, (stage: Stage) => Promise<
     await stage.node("a");
     await stage.pod("low", { node: "a" });
     stage.extender = () => ({ NodeNameToMetaVictims: { [stage.global("a")]: {} } });
+    await stage.untilSeen();
     await stage.pod("urgent", { ...high, isManaged: true });
     expect(await stage.outcomeOf("urgent", "Unschedulable")).toEndWith(
       "preemption: no candidate node for preemption",

@@ -63,6 +63,41 @@ export class Stage {
     } as core.Pod);
   }
 
+  /**
+   * Waits until the scheduler has seen the nodes, pods and storage objects that exist now. It has an
+   * informer for each kind, so it could otherwise try a later pod without them.
+   */
+  async untilSeen(): Promise<void> {
+    // The scheduler reserves this PV only once it knows the newest object of each kind.
+    const marker = new Stage(this.cluster, `marker-${this.name}`);
+    const { name } = marker;
+    const metadata = { name };
+    const spec = { storageClassName: name, accessModes: ["ReadWriteOnce"] };
+    const volumes = this.cluster.in("v1/PersistentVolume");
+    await this.cluster.in("v1/Namespace").create({ metadata, spec: {} });
+    await marker.node("node");
+    await this.cluster.in("storage.k8s.io/v1/StorageClass").create({
+      metadata,
+      provisioner: "kubernetes.io/no-provisioner",
+      volumeBindingMode: "WaitForFirstConsumer",
+    });
+    await volumes.create({
+      metadata,
+      spec: { ...spec, capacity: { storage: "1Gi" }, hostPath: { path: "/marker" } },
+    } as core.PersistentVolume);
+    await this.cluster.in("v1/PersistentVolumeClaim", name).create({
+      metadata,
+      spec: { ...spec, resources: { requests: { storage: "1Gi" } } },
+    } as core.PersistentVolumeClaim);
+    await marker.pod(name, { volumes: [{ name, persistentVolumeClaim: { claimName: name } }] });
+    let changes = 0;
+    await until("the scheduler to catch up", async () => {
+      // Upstream can retry the pod before its cache has the PV, and then needs another change.
+      const change = { status: { phase: "Available", message: String(changes++) } } as const;
+      return (await volumes.patch(name, change, status)).spec.claimRef !== undefined;
+    });
+  }
+
   get(name: string): Promise<core.Pod> {
     return this.cluster.in("v1/Pod", this.name).get(name);
   }

@@ -76,6 +76,7 @@ const untilReserved = (stage: Stage): Promise<string> =>
 export const volumeCases: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
   async "a pod is not bound if its volume was provisioned for another node"(stage) {
     await setUp(stage);
+    await stage.untilSeen();
     await stage.pod("db", { volumes, nodeSelector: { host: "a" } });
     await untilSelected(stage);
     await createVolume(stage, "b");
@@ -89,6 +90,7 @@ export const volumeCases: Readonly<Record<string, (stage: Stage) => Promise<void
     await setUp(stage);
     await createVolume(stage, "a");
     await createVolume(stage, "b");
+    await stage.untilSeen();
     const slow = { resources: ["persistentvolumes"], verbs: ["patch", "update"] } as const;
     const delay = await stage.cluster.faults.add({ type: "latency", delayMs: 300, ...slow });
     await Promise.all([stage.pod("one", { volumes }), stage.pod("two", { volumes })]);
@@ -102,6 +104,7 @@ export const volumeCases: Readonly<Record<string, (stage: Stage) => Promise<void
   async "a PVC with a selected node waits for its provisioner, and takes no free PV"(stage) {
     await setUp(stage, { [SELECTED_NODE]: stage.global("a") });
     await createVolume(stage, "a");
+    await stage.untilSeen();
     await stage.pod("db", { volumes, cpu: "2" });
     // This pod does not fit once the other is assumed.
     await stage.pod("later", { cpu: "2", nodeSelector: { host: "a" } });
@@ -111,6 +114,7 @@ export const volumeCases: Readonly<Record<string, (stage: Stage) => Promise<void
 
   async "a pod goes elsewhere if its node is deleted during provisioning"(stage) {
     await setUp(stage);
+    await stage.untilSeen();
     await stage.pod("db", { volumes });
     const node = await untilSelected(stage);
     await stage.cluster.in("v1/Node").delete(node);
@@ -122,6 +126,7 @@ export const volumeCases: Readonly<Record<string, (stage: Stage) => Promise<void
   async "a pod is tried again if its PV loses the claimRef"(stage) {
     await setUp(stage);
     await createVolume(stage, "a");
+    await stage.untilSeen();
     await stage.pod("db", { volumes, nodeSelector: { host: "a" } });
     await untilReserved(stage);
     await volumesOf(stage).patch(stage.global("a"), { spec: { claimRef: null } });
@@ -133,6 +138,7 @@ export const volumeCases: Readonly<Record<string, (stage: Stage) => Promise<void
   async "a pod is tried again if its PV is deleted"(stage) {
     await setUp(stage);
     await createVolume(stage, "a");
+    await stage.untilSeen();
     await stage.pod("db", { volumes, nodeSelector: { host: "a" } });
     await untilReserved(stage);
     await volumesOf(stage).patch(stage.global("a"), { metadata: { finalizers: null } });
@@ -142,6 +148,7 @@ export const volumeCases: Readonly<Record<string, (stage: Stage) => Promise<void
 
   async "a provisioner that gives up the node fails the attempt"(stage) {
     await setUp(stage, { kept: "yes" });
+    await stage.untilSeen();
     await stage.pod("db", { volumes });
     await untilSelected(stage);
     await claimsOf(stage).patch("data", { metadata: { annotations: { [SELECTED_NODE]: null } } });
