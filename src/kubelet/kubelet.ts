@@ -7,7 +7,6 @@ import { gatesOf } from "../api/features/gates.ts";
 import { componentInfo } from "../api/features/z-pages.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { withDefaults } from "../api/options/settings.ts";
-import { UsageError } from "../api/options/usage-error.ts";
 import { toBytes } from "../api/quantity.ts";
 import { declaredFeatures } from "../api/rules/declared-features.ts";
 import { isMirrorPod } from "../api/rules/pods.ts";
@@ -18,47 +17,39 @@ import { RestClientMetrics } from "../client/request-metrics.ts";
 import { pods, services } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component, ComponentFinding } from "../platform/component.ts";
-import { FailureLog } from "../platform/failure-log.ts";
-import { canLimit, cgroups } from "../platform/linux/cgroup.ts";
+import { cgroups } from "../platform/linux/cgroup.ts";
 import { makePrivateDirectory } from "../platform/linux/private-directory.ts";
 import { logger } from "../platform/log.ts";
 import type { Histogram } from "../platform/metrics.ts";
 import { realPath } from "../platform/real-path.ts";
 import { type Clock, realClock } from "../platform/time/clock.ts";
-import { retry } from "../platform/time/wait.ts";
-import { onClockStep } from "../platform/time/wall-clock.ts";
 import { SysctlAllowlist } from "../pod/sysctls.ts";
 import type { RpcListener } from "../rpc/server.ts";
-import { DeviceDrivers } from "./claims/drivers.ts";
+import { checkMachine } from "./check-machine.ts";
 import { ObjectCache } from "./config/objects.ts";
+import { connectToRuntime } from "./connect-runtime.ts";
 import { ContainerLogLinks, logDirectories, removeDeadLinks } from "./container-log-links.ts";
-import { type Cri, dial, formatRpcError } from "./cri/client.ts";
+import type { Cri } from "./cri/client.ts";
 import { Pleg } from "./cri/pleg.ts";
 import { cgroupDriverOf, runtimeSupportsSELinux } from "./cri/runtime-settings.ts";
-import { usesDevices } from "./device-health.ts";
-import { EvictionManager } from "./eviction/manager.ts";
-import { ImageCollector } from "./images/collector.ts";
-import { LogRotation } from "./log-rotation.ts";
+import { type Housekeeping, startHousekeeping } from "./housekeeping.ts";
 import { swapLimit } from "./model/memory.ts";
 import { histograms } from "./model/metrics.ts";
 import { NodePaths } from "./model/node-paths.ts";
-import { type Threshold, thresholdsOf, withAllocatable } from "./model/thresholds.ts";
+import { type Threshold, thresholdsOf } from "./model/thresholds.ts";
 import { defaultIP, givenIPs } from "./node/addresses.ts";
 import { NodeAgent } from "./node/agent.ts";
 import { type Machine, readMachineInfo } from "./node/machine.ts";
 import { limitReservedCgroups } from "./node/reserved-cgroups.ts";
 import { nodeResources } from "./node/resources.ts";
+import { NodePlugins } from "./node-plugins.ts";
 import type { KubeletOptions } from "./options.ts";
-import { CsiDrivers } from "./plugins/csi-drivers.ts";
-import { DeviceManager } from "./plugins/devices.ts";
-import { PluginRegistry } from "./plugins/registry.ts";
 import type { PodContext } from "./pod/context.ts";
 import { startFindings } from "./pod/findings.ts";
 import { PodManager } from "./pod/manager.ts";
 import { networkProcessOf } from "./pod/network-process.ts";
 import type { StatusManager } from "./pod/status-manager.ts";
 import { podContext } from "./pod-context.ts";
-import { servePodResources } from "./pod-resources.ts";
 import type { ProbeManager } from "./probes/manager.ts";
 import { type KubeletSettings, kubeletOptions } from "./settings.ts";
 import { type ShutdownGroup, shutdownGroups } from "./shutdown/groups.ts";
@@ -67,12 +58,6 @@ import type { StaticPodSource } from "./static-pod-source.ts";
 import type { TopologyManager } from "./topology/manager.ts";
 import { needsTopologyManager } from "./topology/settings.ts";
 import { volumesInUse } from "./volumes/csi-data.ts";
-import { VolumeReconciler } from "./volumes/reconciler.ts";
-
-/** Milliseconds between attempts to connect to a runtime that is starting. */
-const DIAL_PERIOD = 20;
-const DIAL_QUIET_PERIOD = 1000;
-const DIAL_TIMEOUT = 60_000;
 
 export class Kubelet implements Component {
   readonly name = "kubelet";
@@ -84,9 +69,7 @@ export class Kubelet implements Component {
   readonly #machine: Machine;
   readonly #eventTransport: ApiTransport;
   readonly #thresholds: readonly Threshold[];
-  readonly #drivers: CsiDrivers;
-  readonly #devices: DeviceManager;
-  readonly #deviceDrivers: DeviceDrivers;
+  readonly #plugins: NodePlugins;
   #cri: Cri | undefined;
   #pleg: Pleg | undefined;
   #node: NodeAgent | undefined;
@@ -99,9 +82,8 @@ export class Kubelet implements Component {
   #statuses: StatusManager | undefined;
   #events: EventRecorder | undefined;
   #server: { readonly port: number; readonly address: string; stop(): Promise<void> } | undefined;
-  #podResources: ReturnType<typeof servePodResources> | undefined;
   #podsApi: Promise<RpcListener | undefined> | undefined;
-  #eviction: EvictionManager | undefined;
+  #housekeeping: Housekeeping | undefined;
   readonly #shutdownGroups: readonly ShutdownGroup[];
   #shutdown: NodeShutdown | undefined;
   #runtimeError: string | undefined = "the container runtime has not responded yet";
@@ -123,55 +105,13 @@ export class Kubelet implements Component {
       this.#requests,
     );
     this.#machine = readMachineInfo(options.kubernetesVersion, settings);
-    if (this.#options.failSwapOn && this.#machine.info.swap)
-      throw new UsageError(
-        "running with swap on is not supported, please disable swap! or set --fail-swap-on flag to false",
-      );
-    if (this.#options.memorySwapBehavior === "LimitedSwap" && cgroups().version === 1)
-      this.#log.warn(
-        "LimitedSwap requires cgroup v2; containers get no swap beyond their memory limit",
-      );
-    if (
-      (this.#options.cpuManagerPolicy === "static" ||
-        this.#options.memoryManagerPolicy === "Static") &&
-      !canLimit("cpuset")
-    )
-      throw new UsageError(
-        "the static CPU and memory manager policies need the cpuset cgroup controller, which this machine lacks or does not let the kubelet use",
-      );
-    if (this.#options.podPidsLimit > 0 && !canLimit("pids"))
-      this.#log.warn(
-        "--pod-max-pids is not enforced: this machine has no usable pids cgroup controller",
-      );
-    if (
-      Object.keys(this.#options.defaultPodSysctls).length > 0 &&
-      !gatesOf(this.#options).enabled("DefaultPodSysctls")
-    )
-      this.#log.warn(
-        "--default-pod-sysctls is ignored: it needs Kubernetes 1.38, or the feature gate DefaultPodSysctls in 1.37",
-      );
-    if (this.#options.qosReserved.memory && !gatesOf(this.#options).enabled("QOSReserved"))
-      this.#log.warn("--qos-reserved is ignored: it needs the feature gate QOSReserved");
+    checkMachine(this.#options, this.#machine, this.#log);
     this.#thresholds = thresholdsOf(this.#options);
     this.#shutdownGroups = shutdownGroups(this.#options);
-    this.#drivers = new CsiDrivers(transport, options.nodeName, this.#clock);
-    this.#deviceDrivers = new DeviceDrivers({
-      transport,
-      nodeName: options.nodeName,
-      onHealthChange: gatesOf(this.#options).enabled("ResourceHealthStatus")
-        ? () => this.#deviceHealthChanged()
-        : undefined,
-      log: this.#log,
-      clock: this.#clock,
-    });
-    this.#devices = new DeviceManager({
-      rootDir: this.#options.rootDir,
-      // Until the pods are synced, any pod may be active.
-      isActive: (uid) => !this.#pods?.isSynced || this.#isActive(uid),
-      onDevicesChanged: () => {
-        void this.#node?.update();
-        this.#deviceHealthChanged();
-      },
+    this.#plugins = new NodePlugins({
+      kubelet: this.#options,
+      pods: () => this.#pods,
+      onCapacityChanged: () => void this.#node?.update(),
       log: this.#log,
       clock: this.#clock,
     });
@@ -190,7 +130,7 @@ export class Kubelet implements Component {
   }
 
   get findings(): ComponentFinding[] | undefined {
-    const detail = this.#eviction?.trialFailure;
+    const detail = this.#housekeeping?.eviction.trialFailure;
     if (detail) return [{ code: "NodeCannotStartPods", detail }];
     return (
       this.#context && startFindings(this.#context, this.#options.rootDir, this.#pods?.pods ?? [])
@@ -233,7 +173,12 @@ export class Kubelet implements Component {
       log: this.#log,
     });
     this.#events = events;
-    const [cri, version] = await this.#connect();
+    const [cri, version] = await connectToRuntime(o, {
+      log: this.#log,
+      clock: this.#clock,
+      signal: this.#stop.signal,
+      onError: (text) => this.#setRuntimeError(text),
+    });
     this.#cri = cri;
     const nodeIPs = givenIPs(o.nodeIP);
     const hostIPs = nodeIPs.length > 0 ? nodeIPs : [defaultIP(o.nodeIP)];
@@ -277,9 +222,9 @@ export class Kubelet implements Component {
       machine: this.#machine,
       log: this.#log,
       clock: this.#clock,
-      csiDrivers: this.#drivers,
-      deviceDrivers: this.#deviceDrivers,
-      devices: this.#devices,
+      csiDrivers: this.#plugins.csiDrivers,
+      deviceDrivers: this.#plugins.deviceDrivers,
+      devices: this.#plugins.devices,
       onProbeResultChanged: (uid) => this.#pods?.probeResultChanged(uid),
       fetchNode: () => this.#node!.fetchNode(),
       volumesChanged: async (added) => await this.#node?.reportVolumesInUse(added),
@@ -324,15 +269,15 @@ export class Kubelet implements Component {
       podCIDR: o.podCIDR,
       isPodCidrFree: o.isPodCidrFree,
       register: o.registerNode,
-      onRegistered: () => this.#drivers.forgetCsiNode(),
+      onRegistered: () => this.#plugins.csiDrivers.forgetCsiNode(),
       maxPods,
       rootDir: o.rootDir,
       port: () => this.#server?.port ?? 10250,
       runtimeVersion: `${version.runtimeName}://${version.runtimeVersion}`,
       declaredFeatures: declaredFeatures(gates, version.runtimeName === "kubun"),
       allocatable: nodeAllocatable,
-      pressureConditions: () => this.#eviction?.conditions ?? [],
-      devices: () => this.#devices.resources(),
+      pressureConditions: () => this.#housekeeping?.eviction.conditions ?? [],
+      devices: () => this.#plugins.devices.resources(),
       volumesInUse: () => volumesInUse(o.rootDir),
       notReadyReasons: () => [
         ...(this.#runtimeError ? [`PLEG is not healthy: ${this.#runtimeError}`] : []),
@@ -346,7 +291,7 @@ export class Kubelet implements Component {
       admission: {
         allocatable: { ...nodeAllocatable, ...context.allocatable(), pods: maxPods },
         sysctls,
-        hasDevicePlugin: (resource) => this.#devices.isDevicePluginResource(resource),
+        hasDevicePlugin: (resource) => this.#plugins.devices.isDevicePluginResource(resource),
         declaredFeatures: gates.enabled("NodeDeclaredFeatures")
           ? declaredFeatures(gates)
           : undefined,
@@ -358,7 +303,7 @@ export class Kubelet implements Component {
             : undefined,
         usesSwap: (pod, container) => swapLimit(pod, container, context.node) > 0,
         apparmor: this.#machine.apparmor,
-        pressureConditions: () => this.#eviction?.conditions ?? [],
+        pressureConditions: () => this.#housekeeping?.eviction.conditions ?? [],
         rejectAllReason: () => this.#shutdown?.admissionFailure,
       },
       node,
@@ -368,7 +313,9 @@ export class Kubelet implements Component {
 
     serviceInformer.start();
     await Promise.all([pleg.start(), this.#serve(context, manager)]);
-    this.#devices.restore([...pleg.pods.values()].filter(({ owner }) => owner === o.rootDir));
+    this.#plugins.devices.restore(
+      [...pleg.pods.values()].filter(({ owner }) => owner === o.rootDir),
+    );
     const staticPods = await this.#staticPods(manager, context, node);
     const mirrors = staticPods?.mirrors;
     const put = (pod: coreV1.Pod): void =>
@@ -386,104 +333,24 @@ export class Kubelet implements Component {
       staticPods?.markSynced();
       manager.markSynced();
     });
-    const rotation = new LogRotation({
-      cri,
-      pleg,
-      log: this.#log,
-      clock: this.#clock,
-      maxSize: o.containerLogMaxSize,
-      maxFiles: o.containerLogMaxFiles,
-      period: o.containerLogMonitorInterval,
-    });
-    const collector = new ImageCollector(cri, context.images, o, this.#log, this.#clock);
-    context.images.makeRoom = (isFull) => collector.makeRoom(manager.activePods, isFull);
-    const eviction = new EvictionManager({
+    this.#housekeeping = startHousekeeping(o, {
       context,
-      thresholds: resources.isEnforced ? withAllocatable(this.#thresholds) : this.#thresholds,
-      pressureTransitionPeriod: o.evictionPressureTransitionPeriod,
-      maxPodGracePeriodSeconds: o.evictionMaxPodGracePeriod,
-      enforceStorageLimits: o.localStorageCapacityIsolation,
-      watchesMemory: o.kernelMemcgNotification,
-      memoryForPods: resources.memoryForPods,
-      isOnTrial: o.isOnTrial,
-      activePods: () => manager.activePods,
-      killPod: (pod, why) => manager.terminate(pod, why),
-      reclaimDisk: () => collector.removeUnused(),
-      onConditionsChanged: () => void node.update(),
-      warn: (reason, message) => node.warn(reason, message),
-      log: this.#log,
+      manager,
+      node,
+      resources,
+      thresholds: this.#thresholds,
     });
-    this.#eviction = eviction;
-    const periodic = [
-      rotation,
-      collector,
-      eviction,
-      ...(context.topology ? [context.topology] : []),
-    ];
-    this.#background.push(...periodic);
-    for (const work of periodic) work.start();
-    const clockWatch = onClockStep(this.#clock, (step) => {
-      this.#log.info("The wall clock has jumped", { seconds: Math.round(step / 1000) });
-      // The pods' tokens and certificates may have expired, or not be valid yet.
-      for (const { metadata } of manager.activePods) manager.refreshVolumes(metadata.uid!);
-    });
-    this.#background.push({ stop: () => clockWatch.cancel() });
+    this.#background.push(this.#housekeeping);
     if (this.#shutdownGroups.length > 0) this.#shutdown = this.#watchShutdown(manager, node);
     await registered;
     node.recordEvent("NodeAllocatableEnforced", "Updated Node Allocatable limit across pods");
-    // Start the plugin registry only after the Node is registered, because registering a driver
-    // updates the Node.
-    const plugins = new PluginRegistry({
-      rootDir: o.rootDir,
-      paths,
-      handlers: {
-        CSIPlugin: this.#drivers,
-        DevicePlugin: this.#devices,
-        DRAPlugin: this.#deviceDrivers,
-      },
-      log: this.#log,
-      clock: this.#clock,
-    });
-    const volumeReconciler = new VolumeReconciler(
-      context.volumes,
-      this.#drivers,
-      this.#log,
-      this.#clock,
-    );
-    this.#background.push(plugins, volumeReconciler);
     if (this.#stop.signal.aborted) return;
-    volumeReconciler.start();
-    this.#drivers
-      .ensureCsiNode()
-      .catch((err: unknown) => this.#log.warn("Failed to create the CSINode; will retry", { err }));
-    this.#deviceDrivers.start();
-    const { claims, topology } = context;
-    const resourceManagers = {
-      devices: this.#devices,
-      claims,
-      topology,
-      activePods: () => manager.activePods,
-    };
-    this.#podResources = servePodResources({
-      ...resourceManagers,
-      rootDir: o.rootDir,
-      gates: context.node.gates,
-      log: this.#log,
-    });
+    const plugins = this.#plugins.start(context, paths);
     if (gates.enabled("PodsAPI"))
       this.#podsApi = import("./pods-api.ts").then(({ servePods }) =>
         servePods(o.rootDir, manager, this.#log),
       );
-    await Promise.all([plugins.start(), this.#devices.start(), this.#podResources, this.#podsApi]);
-  }
-
-  #deviceHealthChanged(): void {
-    for (const pod of this.#pods?.activePods ?? [])
-      if (usesDevices(pod)) this.#pods?.runtimeChanged(pod.metadata.uid!);
-  }
-
-  #isActive(uid: string): boolean {
-    return this.#pods?.isActive(uid) ?? false;
+    await Promise.all([plugins, this.#podsApi]);
   }
 
   async #topology(
@@ -503,8 +370,8 @@ export class Kubelet implements Component {
         (left, bytes) => left - bytes,
         memory - toBytes(nodeAllocatable.memory!),
       ),
-      devices: () => this.#devices.countsByNumaNode(),
-      isActive: (uid) => this.#isActive(uid),
+      devices: () => this.#plugins.devices.countsByNumaNode(),
+      isActive: (uid) => this.#pods?.isActive(uid) ?? false,
     });
   }
 
@@ -550,40 +417,6 @@ export class Kubelet implements Component {
     return source;
   }
 
-  /** Connects to the runtime, with retries, because it may still be starting. */
-  async #connect() {
-    const streamsLists = gatesOf(this.#options).enabled("CRIListStreaming");
-    const cri = await dial(this.#options.containerRuntimeEndpoint, {
-      ...this.#options,
-      streamsLists,
-    });
-    const failures = new FailureLog({
-      log: this.#log,
-      clock: this.#clock,
-      recovery: "Connected to the container runtime",
-      quietPeriod: DIAL_QUIET_PERIOD,
-    });
-    const version = () =>
-      cri.runtime.version({ version: "0.1.0" }, { timeout: 2000 }).catch((cause: unknown) => {
-        this.#runtimeError = formatRpcError(cause);
-        failures.failed("Failed to connect to the container runtime; will retry", cause);
-        throw new Error(
-          `the container runtime at ${this.#options.containerRuntimeEndpoint} is not responding: ${formatRpcError(cause)}`,
-          {
-            cause,
-          },
-        );
-      });
-    const answer = await retry(version, {
-      interval: DIAL_PERIOD,
-      timeout: DIAL_TIMEOUT,
-      clock: this.#clock,
-      isRetriable: () => !this.#stop.signal.aborted,
-    });
-    failures.succeeded();
-    return [cri, answer] as const;
-  }
-
   #setRuntimeError(text: string | undefined): void {
     const changed = (text === undefined) !== (this.#runtimeError === undefined);
     this.#runtimeError = text;
@@ -624,7 +457,7 @@ export class Kubelet implements Component {
       componentLogs: this.#options.componentLogs,
       listFlows: this.#options.listFlows,
       nodeMetrics: () => ({
-        evictions: this.#eviction?.evictions ?? new Map(),
+        evictions: this.#housekeeping?.eviction.evictions ?? new Map(),
         shutdown: this.#shutdown?.times ?? { start: 0, end: 0 },
       }),
       healthError: () => this.#runtimeError,
@@ -654,7 +487,7 @@ export class Kubelet implements Component {
     this.#stop.abort();
     await Promise.all([this.#podInformer?.stop(), this.#services?.stop(), this.#objects?.stop()]);
     for (const work of this.#background) work.stop();
-    this.#deviceDrivers.stop();
+    this.#plugins.stop();
     this.#probes?.stop();
     this.#pleg?.stop();
     await (await this.#podsApi)?.close();
@@ -665,11 +498,6 @@ export class Kubelet implements Component {
       this.#events?.stop(),
       this.#server?.stop(),
     ]);
-    await Promise.all([
-      this.#cri?.close(),
-      this.#drivers.close(),
-      this.#devices.stop(),
-      (await this.#podResources)?.close(),
-    ]);
+    await Promise.all([this.#cri?.close(), this.#plugins.close()]);
   }
 }

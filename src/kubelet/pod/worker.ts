@@ -8,15 +8,8 @@ import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { resizeEvaluationOf } from "../../api/rules/deferred-resize.ts";
 import { initAndRegularContainers, isSidecar, isTerminalPhase } from "../../api/rules/pods.ts";
-import { Backoff } from "../../platform/time/backoff.ts";
-import type { Timer } from "../../platform/time/clock.ts";
 import { waitAtMost } from "../../platform/time/wait.ts";
-import {
-  type ContainerToKill,
-  cannotResume,
-  computePodActions,
-  type PodActions,
-} from "../../pod/actions.ts";
+import { cannotResume, computePodActions, type PodActions } from "../../pod/actions.ts";
 import type { PendingResize } from "../../pod/allocations.ts";
 import { requestsRecursiveReadOnly } from "../../pod/container-status.ts";
 import {
@@ -49,30 +42,15 @@ import { AttachLimitError } from "../volumes/plugin.ts";
 import { StartAttempts } from "./attempts.ts";
 import { collectGarbage } from "./collect.ts";
 import { type PodContext, recorder } from "./context.ts";
-import { GracePeriod } from "./grace.ts";
-import {
-  allSettledOrThrow,
-  gracePeriod,
-  killContainer,
-  killPod,
-  resetContainers,
-} from "./killer.ts";
+import { gracePeriod } from "./killer.ts";
 import { cleanUp, deletePodFromApi, purgePod } from "./removal.ts";
 import { ResizeActuator } from "./resizes.ts";
 import { supportsRecursiveReadOnly } from "./starter.ts";
 import { PodStarter } from "./starts.ts";
+import { PodStopper } from "./stops.ts";
+import { retryBackoff, SyncLoop } from "./sync-loop.ts";
 import { PodVolumes, VolumesNotReady } from "./volumes.ts";
 
-/**
- * The retry backoff after a failed sync, in milliseconds. There is no periodic sync that would
- * retry it.
- */
-const retryBackoff = { initial: 500, max: 10_000 };
-/**
- * The minimum milliseconds between restarts of all containers, which have no backoff. Upstream's
- * relist period has the same effect.
- */
-const MIN_RESET_INTERVAL = 1000;
 /** Milliseconds between checks of wall-clock deadlines, like upstream's sync period. */
 const CLOCK_PERIOD = 60_000;
 
@@ -99,6 +77,8 @@ export class PodWorker {
   readonly #resizes: ResizeActuator;
   readonly #volumes: PodVolumes;
   readonly #starter: PodStarter;
+  readonly #stopper: PodStopper;
+  readonly #loop: SyncLoop;
   readonly #onRemoved: (uid: string) => void;
   readonly #onStatusPublished: (() => void) | undefined;
   readonly #cleaned = Promise.withResolvers<void>();
@@ -113,23 +93,13 @@ export class PodWorker {
   #removed = false;
   /** The pod's status when the kubelet learned of its deletion. */
   #statusAtDeletion: coreV1.PodStatus | undefined;
-  /** The grace periods of containers that are being stopped. */
-  readonly #gracePeriods = new Set<GracePeriod>();
   #abort = new AbortController();
-  #dirty = false;
-  #running: Promise<void> | undefined;
-  #timer: Timer | undefined;
-  #nextSyncAt = Number.POSITIVE_INFINITY;
-  readonly #retry = new Backoff(retryBackoff);
-  #stopped = false;
-  #isPaused = false;
   readonly #firstSeen: number;
   /** Why the next sync runs, for metrics. */
   #syncType: "create" | "update" | "sync" = "create";
   /** While a sync starts containers: whether all of them run. */
   #haveStarted: (() => boolean) | undefined;
   #supportsRecursiveReadOnly: boolean | undefined;
-  #lastReset = Number.NEGATIVE_INFINITY;
 
   /** Why a resize is pending. */
   pendingResize: PendingResize | undefined;
@@ -154,14 +124,21 @@ export class PodWorker {
     this.#attempts = new StartAttempts(ctx.clock);
     this.#resizes = new ResizeActuator(ctx.memoryVolumes);
     this.#volumes = new PodVolumes(ctx, () => this.requestSync());
+    this.#loop = new SyncLoop({
+      clock: ctx.clock,
+      sync: () => this.#sync(),
+      onError: (error) => this.#syncFailed(error),
+    });
+    this.#stopper = new PodStopper(ctx);
     this.#starter = new PodStarter({
       ctx,
       attempts: this.#attempts,
       volumes: this.#volumes,
       // Other nodes need the pod's IP for their network policies before its hooks can connect.
       onSandboxCreated: () => this.#publishStatus(),
-      withGrace: (work) => this.#withGrace(this.#stopped ? 0 : this.#graceSeconds(), work),
-      scheduleSync: (ms) => this.#scheduleSync(ms),
+      withGrace: (work) =>
+        this.#stopper.withGrace(this.#loop.isStopped ? 0 : this.#graceSeconds(), work),
+      scheduleSync: (ms) => this.#loop.schedule(ms),
       scheduleVolumeRefresh: () => this.#scheduleVolumeRefresh(),
     });
   }
@@ -192,7 +169,7 @@ export class PodWorker {
       this.#statusAtDeletion ??= pod.status;
       this.#abort.abort();
       // A later deletion may shorten the grace period.
-      for (const grace of this.#gracePeriods) grace.shorten(gracePeriod(pod));
+      this.#stopper.shortenGrace(gracePeriod(pod));
     }
     this.requestSync();
   }
@@ -210,7 +187,7 @@ export class PodWorker {
     if (!isTerminalPhase(this.#phase)) this.#termination ??= why;
     this.#abort.abort();
     const seconds = (this.#termination ?? why).grace;
-    if (seconds !== undefined) for (const grace of this.#gracePeriods) grace.shorten(seconds);
+    if (seconds !== undefined) this.#stopper.shortenGrace(seconds);
     this.requestSync();
   }
 
@@ -243,7 +220,7 @@ export class PodWorker {
   objectChanged(): void {
     this.#volumes.objectChanged();
     this.#attempts.resetConfigErrors();
-    this.#retry.reset();
+    this.#loop.resetBackoff();
     this.requestSync();
   }
 
@@ -254,29 +231,24 @@ export class PodWorker {
 
   /** Pauses the worker until `resume`. */
   pause(): void {
-    this.#isPaused = true;
+    this.#loop.pause();
   }
 
   resume(): void {
-    this.#isPaused = false;
-    this.requestSync();
+    this.#loop.resume();
   }
 
   /** Requests a sync, now or after the current one. */
   requestSync(): void {
-    if (this.#stopped || this.#isPaused) return;
-    this.#dirty = true;
-    this.#running ??= this.#run();
+    this.#loop.request();
   }
 
   /** Stops the worker without stopping the pod. */
   async stop(): Promise<void> {
-    this.#stopped = true;
-    this.#dirty = false;
-    this.#timer?.cancel();
+    const running = this.#loop.stop();
     this.#volumes.stop();
     this.#abort.abort();
-    await waitAtMost(this.#running, 200, this.#ctx.clock);
+    await waitAtMost(running, 200, this.#ctx.clock);
   }
 
   runtimeChanged(): void {
@@ -307,7 +279,7 @@ export class PodWorker {
 
   /** Computes the pod's status from the current runtime state, and queues it for the API server. */
   #publishStatus(): void {
-    if (this.#isFinal || this.#stopped) return;
+    if (this.#isFinal || this.#loop.isStopped) return;
     const { probes } = this.#ctx;
     const rt = this.#observe();
     const pod = this.#withStatus();
@@ -385,46 +357,20 @@ export class PodWorker {
     return { ...this.#pod, status };
   }
 
-  async #run(): Promise<void> {
-    // Yield once to coalesce updates that arrive together.
-    await Promise.resolve();
-    try {
-      while (this.#dirty && !this.#stopped) {
-        this.#dirty = false;
-        this.#nextSyncAt = Number.POSITIVE_INFINITY;
-        try {
-          await this.#sync();
-          this.#retry.reset();
-        } catch (error) {
-          if (this.#stopped) return;
-          if (error instanceof AttachLimitError)
-            this.terminate({ reason: "VolumeAttachmentLimitExceeded", message: error.message });
-          // This is normal while a pod's Secrets and ConfigMaps are still being created. The pod's
-          // events have the cause.
-          if (error instanceof VolumesNotReady)
-            this.#ctx.log.info("Waiting for the volumes of a pod", {
-              pod: formatPod(this.#pod),
-              err: error.message,
-            });
-          else if (!this.#abort.signal.aborted || this.#stage !== "running")
-            this.#ctx.log.error("Error syncing pod, skipping", formatRpcError(error), {
-              pod: formatPod(this.#pod),
-            });
-          this.#scheduleSync(this.#retry.next());
-        }
-      }
-    } finally {
-      this.#running = undefined;
-    }
-  }
-
-  #scheduleSync(ms: number): void {
-    // Use the monotonic clock.
-    const due = this.#ctx.clock.elapsed() + ms;
-    if (due >= this.#nextSyncAt) return;
-    this.#nextSyncAt = due;
-    this.#timer?.cancel();
-    this.#timer = this.#ctx.clock.after(ms, () => this.requestSync());
+  #syncFailed(error: unknown): void {
+    if (error instanceof AttachLimitError)
+      this.terminate({ reason: "VolumeAttachmentLimitExceeded", message: error.message });
+    // This is normal while a pod's Secrets and ConfigMaps are still being created. The pod's
+    // events have the cause.
+    if (error instanceof VolumesNotReady)
+      this.#ctx.log.info("Waiting for the volumes of a pod", {
+        pod: formatPod(this.#pod),
+        err: error.message,
+      });
+    else if (!this.#abort.signal.aborted || this.#stage !== "running")
+      this.#ctx.log.error("Error syncing pod, skipping", formatRpcError(error), {
+        pod: formatPod(this.#pod),
+      });
   }
 
   /**
@@ -432,7 +378,7 @@ export class PodWorker {
    * ignore suspends and clock changes.
    */
   #scheduleSyncForDeadline(left: number): void {
-    this.#scheduleSync(Math.min(left, CLOCK_PERIOD));
+    this.#loop.schedule(Math.min(left, CLOCK_PERIOD));
   }
 
   #next(): Step {
@@ -466,7 +412,7 @@ export class PodWorker {
       this.#stage = next;
       if (next === "cleaned") this.#cleaned.resolve();
       if (next === "finished") {
-        this.#timer?.cancel();
+        this.#loop.cancelTimer();
         this.#volumes.stop();
         this.#onRemoved(this.uid);
       }
@@ -525,7 +471,10 @@ export class PodWorker {
     const { signal } = this.#abort;
     let acted = false;
 
-    if (actions.containersToReset) return this.#reset(pod, actions.containersToReset);
+    if (actions.containersToReset) {
+      const wait = await this.#stopper.reset(pod, actions.containersToReset);
+      return wait > 0 ? this.#loop.schedule(wait) : this.#loop.request();
+    }
     if (actions.killPod) {
       if (rt.sandboxes.length > 0 || rt.containers.some(isLive)) {
         if (actions.createSandbox && actions.sandboxId)
@@ -535,58 +484,47 @@ export class PodWorker {
             "Pod sandbox changed, it will be killed and re-created.",
           );
         acted = isRunning(rt);
-        await this.#withGrace(gracePeriod(pod), (grace) => killPod(ctx, pod, rt, grace));
-        rt = await ctx.pleg.refresh(this.uid);
+        rt = await this.#stopper.killPod(pod, rt, gracePeriod(pod));
       }
       if (!actions.createSandbox) {
         this.#publishStatus();
         // A container that never got its turn would keep the pod Pending forever.
         if (cannotResume(pod, rt)) this.#stage = "terminating";
-        if (acted || this.#next().stage === "terminating") this.#dirty = true;
+        if (acted || this.#next().stage === "terminating") this.#loop.request();
         return;
       }
     } else if (actions.containersToKill.length > 0) {
-      await allSettledOrThrow(actions.containersToKill.map((k) => this.#killOne(pod, k)));
-      rt = await ctx.pleg.refresh(this.uid);
+      rt = await this.#stopper.killContainers(pod, actions.containersToKill);
       acted = true;
     }
 
     const isResized = !actions.killPod && (await this.#resizes.actuate(ctx, pod, rt));
-    if (this.#resizes.failure) this.#scheduleSync(retryBackoff.max);
+    if (this.#resizes.failure) this.#loop.schedule(retryBackoff.max);
     const toStart: coreV1.Container[] = [
       ...(actions.ephemeralContainers as coreV1.Container[]),
       ...actions.initContainers,
       ...actions.containers,
     ];
     const headStart = headStartLeft(pod, rt, actions, ctx.clock.now());
-    if (headStart > 0) this.#scheduleSync(headStart);
+    if (headStart > 0) this.#loop.schedule(headStart);
     if (headStart > 0 || (toStart.length === 0 && !actions.createSandbox)) {
       if (isResized) this.#publishStatus();
       await this.#volumes.refresh(pod);
       this.#scheduleVolumeRefresh();
-      this.#scheduleSync(collectGarbage(ctx, rt));
-      if (acted) this.#dirty = true;
+      this.#loop.schedule(collectGarbage(ctx, rt));
+      if (acted) this.#loop.request();
       return;
     }
     this.#haveStarted = () => haveStarted(toStart, rt, ctx.pleg.get(this.uid));
     acted = (await this.#starter.start(pod, toStart, actions, rt, signal)) || acted;
-    if (this.#stopped) return;
+    if (this.#loop.isStopped) return;
     await ctx.pleg.refresh(this.uid);
     if (expectsExit(pod, toStart)) ctx.pleg.pollForExit(this.uid);
     // Sync again to see containers that exited meanwhile.
-    if (acted) this.#dirty = true;
+    if (acted) this.#loop.request();
     this.#publishStatus();
-    if (isTerminalPhase(this.#phase)) this.#dirty = true;
-    this.#scheduleSync(collectGarbage(ctx, ctx.pleg.get(this.uid)));
-  }
-
-  async #reset(pod: coreV1.Pod, containers: readonly RuntimeContainer[]): Promise<void> {
-    const wait = this.#lastReset + MIN_RESET_INTERVAL - this.#ctx.clock.elapsed();
-    if (wait > 0) return this.#scheduleSync(wait);
-    this.#lastReset = this.#ctx.clock.elapsed();
-    await resetContainers(this.#ctx, pod, containers);
-    await this.#ctx.pleg.refresh(this.uid);
-    this.#dirty = true;
+    if (isTerminalPhase(this.#phase)) this.#loop.request();
+    this.#loop.schedule(collectGarbage(ctx, ctx.pleg.get(this.uid)));
   }
 
   #graceSeconds(): number {
@@ -595,33 +533,8 @@ export class PodWorker {
     return Math.min(gracePeriod(this.#pod), this.#termination?.grace ?? Number.POSITIVE_INFINITY);
   }
 
-  /** Tracks the grace period while `work` runs, so that a deletion can shorten it. */
-  async #withGrace<T>(seconds: number, work: (grace: GracePeriod) => Promise<T>): Promise<T> {
-    const grace = new GracePeriod(seconds, this.#ctx.clock);
-    this.#gracePeriods.add(grace);
-    try {
-      return await work(grace);
-    } finally {
-      this.#gracePeriods.delete(grace);
-    }
-  }
-
-  #killOne(pod: coreV1.Pod, k: ContainerToKill): Promise<void> {
-    const probe =
-      k.reason === "LivenessProbe"
-        ? k.spec?.livenessProbe
-        : k.reason === "StartupProbe"
-          ? k.spec?.startupProbe
-          : undefined;
-    const seconds = probe?.terminationGracePeriodSeconds ?? gracePeriod(pod);
-    const podIP = this.#ctx.pleg.get(this.uid).sandboxes[0]?.ips[0];
-    return this.#withGrace(seconds, (grace) =>
-      killContainer(this.#ctx, { pod, container: k.container, grace, message: k.message, podIP }),
-    );
-  }
-
   #scheduleVolumeRefresh(): void {
-    if (this.#volumes.isStale) this.#scheduleSync(retryBackoff.max);
+    if (this.#volumes.isStale) this.#loop.schedule(retryBackoff.max);
     const at = this.#ctx.volumes.nextRenewalTime(this.uid);
     if (at === undefined) return;
     const left = at - this.#ctx.clock.now();
@@ -632,20 +545,7 @@ export class PodWorker {
   async #stopContainers(): Promise<void> {
     const ctx = this.#ctx;
     const before = await ctx.pleg.refresh(this.uid);
-    const seconds = this.#graceSeconds();
-    await this.#withGrace(seconds, (grace) => killPod(ctx, this.#pod, before, grace)).catch(
-      (error: unknown) => {
-        recorder(ctx, this.#pod)(
-          "Warning",
-          "FailedKillPod",
-          `error killing pod: ${formatRpcError(error)}`,
-        );
-        throw error;
-      },
-    );
-    const after = await ctx.pleg.refresh(this.uid);
-    if (after.containers.some(isLive))
-      throw new Error("containers are still running after they were stopped");
+    await this.#stopper.terminate(this.#pod, before, this.#graceSeconds());
     // This must precede the terminal status, which frees the devices for other pods.
     await ctx.claims.unprepare(this.uid);
     this.#attempts.reasons.clear();

@@ -1,0 +1,31 @@
+import { gatesOf } from "../api/features/gates.ts";
+import { UsageError } from "../api/options/usage-error.ts";
+import { canLimit, cgroups } from "../platform/linux/cgroup.ts";
+import type { Logger } from "../platform/log.ts";
+import type { Machine } from "./node/machine.ts";
+import type { KubeletSettings } from "./settings.ts";
+
+/** Throws if the machine cannot support a setting, and logs the settings that have no effect. */
+export function checkMachine(o: KubeletSettings, machine: Machine, log: Logger): void {
+  if (o.failSwapOn && machine.info.swap)
+    throw new UsageError(
+      "running with swap on is not supported, please disable swap! or set --fail-swap-on flag to false",
+    );
+  if (o.memorySwapBehavior === "LimitedSwap" && cgroups().version === 1)
+    log.warn("LimitedSwap requires cgroup v2; containers get no swap beyond their memory limit");
+  if (
+    (o.cpuManagerPolicy === "static" || o.memoryManagerPolicy === "Static") &&
+    !canLimit("cpuset")
+  )
+    throw new UsageError(
+      "the static CPU and memory manager policies need the cpuset cgroup controller, which this machine lacks or does not let the kubelet use",
+    );
+  if (o.podPidsLimit > 0 && !canLimit("pids"))
+    log.warn("--pod-max-pids is not enforced: this machine has no usable pids cgroup controller");
+  if (Object.keys(o.defaultPodSysctls).length > 0 && !gatesOf(o).enabled("DefaultPodSysctls"))
+    log.warn(
+      "--default-pod-sysctls is ignored: it needs Kubernetes 1.38, or the feature gate DefaultPodSysctls in 1.37",
+    );
+  if (o.qosReserved.memory && !gatesOf(o).enabled("QOSReserved"))
+    log.warn("--qos-reserved is ignored: it needs the feature gate QOSReserved");
+}
