@@ -3,6 +3,7 @@
 
 import type { Socket } from "bun";
 import { putUint32 } from "../../src/platform/big-endian.ts";
+import { copyBytes } from "../../src/platform/bytes.ts";
 import {
   clientPreface,
   DEFAULT_FRAME_SIZE,
@@ -198,7 +199,7 @@ export class Connection {
     } else if (type === FrameType.SETTINGS && !(flags & Flag.ACK))
       this.#out.append(frame(FrameType.SETTINGS, Flag.ACK, new Uint8Array(0)));
     else if (type === FrameType.PING && !(flags & Flag.ACK))
-      this.#out.append(frame(FrameType.PING, Flag.ACK, bytes.slice(start, end)));
+      this.#out.append(frame(FrameType.PING, Flag.ACK, copyBytes(bytes, start, end)));
     else if (type === FrameType.RST_STREAM || type === FrameType.GOAWAY)
       throw new Error("the server ended a stream");
     if (flags & Flag.END_STREAM && type <= FrameType.HEADERS) this.#handler.end(stream);

@@ -1,6 +1,8 @@
 // Counts the events of many watches on one key: `bun watchers.ts HOST:PORT WATCHERS EVENTS` prints
 // "ready" when all are open, and then the result as JSON. It parses frames itself, so that it costs
 // less CPU than the server.
+
+import { copyBytes } from "../../src/platform/bytes.ts";
 import { watch } from "./frames.ts";
 
 const CONNECTIONS = 10;
@@ -132,7 +134,7 @@ class Reader {
       this.#frame(b, at, at + 9, at + 9 + length);
       at += 9 + length;
     }
-    this.#rest = b.slice(at);
+    this.#rest = copyBytes(b, at);
   }
 
   #frame(b: Uint8Array, head: number, start: number, end: number): void {
@@ -147,7 +149,8 @@ class Reader {
         this.#received = 0;
       }
     } else if (type === 4 && !(b[head + 4]! & 1)) this.#send(frame(4, 1, 0, new Uint8Array(0)));
-    else if (type === 6 && !(b[head + 4]! & 1)) this.#send(frame(6, 1, 0, b.slice(start, end)));
+    else if (type === 6 && !(b[head + 4]! & 1))
+      this.#send(frame(6, 1, 0, copyBytes(b, start, end)));
     else if (type === 3 || type === 7) throw new Error("the server ended a stream");
   }
 
@@ -168,7 +171,7 @@ class Reader {
       this.#counter.message(b, at + 5, at + 5 + length);
       at += 5 + length;
     }
-    if (at < end) this.#partial.set(id, b.slice(at, end));
+    if (at < end) this.#partial.set(id, copyBytes(b, at, end));
     else if (before) this.#partial.delete(id);
   }
 }

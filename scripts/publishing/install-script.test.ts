@@ -31,7 +31,9 @@ const sums = names.map((name) => `${Bun.SHA256.hash(contentOf(name), "hex")}  ${
 function compressedRelease(name: string, isCut: boolean): Response {
   if (name === "SHA256SUMS") return new Response(sums + sums.replaceAll("\n", ".gz\n"));
   if (!name.endsWith(".gz")) return new Response("", { status: 404 });
-  return new Response(Bun.gzipSync(contentOf(name.slice(0, -3))).slice(0, isCut ? -9 : undefined));
+  return new Response(
+    Bun.gzipSync(contentOf(name.slice(0, -3))).subarray(0, isCut ? -9 : undefined),
+  );
 }
 
 const server = Bun.serve({

@@ -1,4 +1,5 @@
 import { Buffer } from "../platform/buffer.ts";
+import { copyBytes } from "../platform/bytes.ts";
 
 /** Splits the newline-delimited JSON of a watch. */
 export class JsonLines {
@@ -23,7 +24,7 @@ export class JsonLines {
       start = end + 1;
     }
     // Copy the bytes, because the reader may reuse the chunk's memory.
-    if (start < chunk.length) this.#partialLine.push(chunk.slice(start));
+    if (start < chunk.length) this.#partialLine.push(copyBytes(chunk, start));
     return lines;
   }
 }

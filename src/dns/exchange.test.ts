@@ -1,12 +1,13 @@
 import { expect, test } from "bun:test";
+import { copyBytes } from "../platform/bytes.ts";
 import { exchange } from "./exchange.ts";
 import { encodeQuestion, Rcode, RecordType } from "./wire.ts";
 
 test.each<[what: string, change: (response: Uint8Array) => Uint8Array]>([
   ["another ID", (response) => response.with(1, response[1]! ^ 1)],
   ["another question", (response) => response.with(13, "x".charCodeAt(0))],
-  ["no question", (response) => response.slice(0, 12)],
-  ["half a header", (response) => response.slice(0, 6)],
+  ["no question", (response) => copyBytes(response, 0, 12)],
+  ["half a header", (response) => copyBytes(response, 0, 6)],
 ])("a response with %s is ignored", async (_, change) => {
   const upstream = await Bun.udpSocket({
     hostname: "127.0.0.1",

@@ -1,6 +1,7 @@
 // Decodes a response into records, so that their names can be rewritten (RFC 1035, 2782, 3403,
 // 6672).
 import { getUint32 } from "../platform/big-endian.ts";
+import { copyBytes } from "../platform/bytes.ts";
 import {
   type RecordData,
   RecordType,
@@ -40,20 +41,22 @@ function partsOf(
     for (let i = 0; i < 3; i++) at += 1 + (b[at] ?? 0);
     [before, names] = [at - rdataOffset, 1];
   }
-  const parts: (Uint8Array | string)[] = [b.slice(rdataOffset, rdataOffset + before)];
+  const parts: (Uint8Array | string)[] = [copyBytes(b, rdataOffset, rdataOffset + before)];
   let at = rdataOffset + before;
   for (; names > 0; names--) {
     parts.push(readName(b, at));
     at = skipName(b, at);
   }
   if (at > end) throw new WireError("a name runs past its record");
-  return [...parts, b.slice(at, end)].filter((part) => part.length > 0 || typeof part === "string");
+  return [...parts, copyBytes(b, at, end)].filter(
+    (part) => part.length > 0 || typeof part === "string",
+  );
 }
 
 function dataOf(b: Uint8Array, record: ScannedRecord): RecordData {
   const { type, rdataOffset, end } = record;
-  if (type === RecordType.A) return { type: "A", address: b.slice(rdataOffset, end) };
-  if (type === RecordType.AAAA) return { type: "AAAA", address: b.slice(rdataOffset, end) };
+  if (type === RecordType.A) return { type: "A", address: copyBytes(b, rdataOffset, end) };
+  if (type === RecordType.AAAA) return { type: "AAAA", address: copyBytes(b, rdataOffset, end) };
   return { type: "OTHER", code: type, parts: partsOf(b, record) };
 }
 

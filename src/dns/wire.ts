@@ -2,6 +2,7 @@
 // responses and relay upstream ones.
 
 import { getUint16 } from "../platform/big-endian.ts";
+import { copyBytes } from "../platform/bytes.ts";
 
 export const RecordType = {
   A: 1,
@@ -152,7 +153,7 @@ export function parseQuery(b: Uint8Array): Query {
     opcode,
     recursionDesired: (flags & RD) !== 0,
     checkingDisabled: (flags & CD) !== 0,
-    question: b.slice(12, end),
+    question: copyBytes(b, 12, end),
     edns,
   };
 }

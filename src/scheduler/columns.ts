@@ -3,6 +3,7 @@
 
 import * as L from "../../wasm/scheduler/layout.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import { copyBytes } from "../platform/bytes.ts";
 import { type Kernel, loadKernel } from "./kernel.ts";
 
 /** The maximum number of pods in one call of the kernel. */
@@ -199,7 +200,7 @@ export class Columns {
     const copy =
       oldCapacity === 0
         ? undefined
-        : this.u8.slice(columnsAt, columnsAt + oldCapacity * BYTES_PER_ROW);
+        : copyBytes(this.u8, columnsAt, columnsAt + oldCapacity * BYTES_PER_ROW);
     this.#capacity = capacity;
     this.#scratchAt = columnsAt + capacity * BYTES_PER_ROW;
     this.#scratch = this.#scratchAt;

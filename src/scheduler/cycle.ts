@@ -18,6 +18,7 @@ import {
   findUntoleratedTaint,
   toleratesUnschedulable,
 } from "../api/rules/taints.ts";
+import { copyBytes } from "../platform/bytes.ts";
 import type { Cache } from "./cache.ts";
 import { MAX_BATCH } from "./columns.ts";
 import { slotlessRequests, slotlessUsage } from "./diagnosis.ts";
@@ -306,7 +307,7 @@ export class Cycle {
     const affinity = found?.bytes;
     if (usesOnlyColumns(info) && !topology?.markRejectedRows && !pluginResults)
       return found ? this.#writeTable(`mask ${found.key}`, found.bytes) : 0;
-    const mask = affinity ? affinity.slice() : new Uint8Array(this.#cache.columns.rows);
+    const mask = affinity ? copyBytes(affinity) : new Uint8Array(this.#cache.columns.rows);
     if (!usesOnlyColumns(info))
       for (const at of this.#cache.nodes()) mask[at.row]! |= conflictMask(info, at);
     const podVolumes = info.hasPvcs

@@ -1,6 +1,7 @@
 // The protobuf wire format. Messages are written from their end to their beginning, so that the
 // length of a nested one is known when its tag is written.
 import { Buffer } from "../../platform/buffer.ts";
+import { copyBytes } from "../../platform/bytes.ts";
 
 export enum Wire {
   Varint = 0,
@@ -339,7 +340,7 @@ export class Reader {
     // A Buffer's own slice() returns a view.
     return Buffer.isBuffer(this.source)
       ? new Uint8Array(this.source.subarray(offset, this.#offset))
-      : this.source.slice(offset, this.#offset);
+      : copyBytes(this.source, offset, this.#offset);
   }
 
   base64(): string {

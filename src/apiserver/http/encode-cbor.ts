@@ -1,5 +1,6 @@
 // The CBOR encoder. Watch events embed objects that are already encoded.
 import { cborSerializer, encodeCbor } from "../../api/codec/cbor.ts";
+import { copyBytes } from "../../platform/bytes.ts";
 import { type Encoder, listOf } from "./encoder.ts";
 
 /** Every item starts with the self-described CBOR tag (RFC 8949, 3.4.6). */
@@ -14,7 +15,7 @@ const heads = new Map<string, Uint8Array>();
 function head(type: string): Uint8Array {
   let bytes = heads.get(type);
   if (!bytes) {
-    bytes = cborSerializer.encodeObject({ type, object: null }).slice(0, -1);
+    bytes = copyBytes(cborSerializer.encodeObject({ type, object: null }), 0, -1);
     heads.set(type, bytes);
   }
   return bytes;

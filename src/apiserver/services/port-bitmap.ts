@@ -3,6 +3,7 @@
 // (k8s.io/kubernetes/pkg/registry/core/service/allocator, AllocationBitmap).
 
 import { Buffer } from "../../platform/buffer.ts";
+import { copyBytes } from "../../platform/bytes.ts";
 import { AllocationError, type PortRange } from "./allocator.ts";
 
 export class PortBitmap {
@@ -64,7 +65,7 @@ export class PortBitmap {
   }
 
   copy(): PortBitmap {
-    return new PortBitmap(this.range, this.#bits.slice());
+    return new PortBitmap(this.range, copyBytes(this.#bits));
   }
 
   equals(other: PortBitmap): boolean {

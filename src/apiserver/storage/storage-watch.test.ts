@@ -1,6 +1,7 @@
 // How the storage loads its caches, and keeps them current through failures of its watch on etcd.
 import { afterEach, beforeEach, describe, expect, jest, spyOn, test } from "bun:test";
 import { type KeyValue, withValue } from "../../client/etcd/store-client.ts";
+import { copyBytes } from "../../platform/bytes.ts";
 import { realClock, wait } from "../../platform/time/clock.ts";
 import * as timers from "../../platform/time/timers.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
@@ -226,7 +227,9 @@ describe("a value that cannot be decrypted", () => {
 
     async decrypt(kvs: readonly KeyValue[]): Promise<KeyValue[]> {
       this.retries++;
-      return kvs.map((kv) => (this.hasKey ? withValue(kv, kv.value.slice(ENCRYPTED.length)) : kv));
+      return kvs.map((kv) =>
+        this.hasKey ? withValue(kv, copyBytes(kv.value, ENCRYPTED.length)) : kv,
+      );
     }
   }
 

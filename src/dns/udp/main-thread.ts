@@ -1,6 +1,7 @@
 // Serves UDP on the main thread, where no worker thread is available. Responses from the zone are
 // cached by the query's bytes, so a repeated query is not parsed.
 
+import { copyBytes } from "../../platform/bytes.ts";
 import type { Logger } from "../../platform/log.ts";
 import { bindUdp, type HostPort, type UdpSocket } from "../../platform/sockets.ts";
 import type { Answer } from "../model/answer.ts";
@@ -149,7 +150,7 @@ export class MainThreadUdp implements UdpServer {
   #send(socket: UdpSocket, data: Uint8Array, port: number, address: string): void {
     if (this.#socket !== socket) return;
     if (!this.#trySend(socket, data, port, address) && this.#unsent.length < MAX_UNSENT)
-      this.#unsent.push({ data: data.slice(), port, address });
+      this.#unsent.push({ data: copyBytes(data), port, address });
   }
 
   /**

@@ -4,6 +4,7 @@
 
 import { expect, test } from "bun:test";
 import { parseAddress } from "../../api/rules/ip.ts";
+import { copyBytes } from "../../platform/bytes.ts";
 import { logger } from "../../platform/log.ts";
 import { connectUdp } from "../../platform/sockets.ts";
 import { until } from "../../testing/until.ts";
@@ -48,7 +49,7 @@ for (const [name, open] of Object.entries(servers))
     const counts = newCounts(2);
     const queries: string[] = [];
     const answer = (data: Uint8Array, from: string): Answer | Promise<Answer> => {
-      const bytes = (text: string) => Buffer.concat([data.slice(0, 2), Buffer.from(text)]);
+      const bytes = (text: string) => Buffer.concat([copyBytes(data, 0, 2), Buffer.from(text)]);
       const question = Buffer.from(data).toString("latin1", 2);
       queries.push(`${question} from ${from}`);
       if (question.startsWith("elsewhere"))

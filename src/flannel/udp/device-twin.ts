@@ -1,6 +1,7 @@
 // The TypeScript reference for the WebAssembly kernel's writes to the TUN device: packets and ICMP
 // errors.
 import * as L from "../../../wasm/overlay/layout.ts";
+import { copyBytes } from "../../platform/bytes.ts";
 import { icmpTypes, maxQuotedBytes, maySendIcmp } from "./icmp-twin.ts";
 import type { PacketMemory } from "./packet-twin.ts";
 
@@ -67,8 +68,8 @@ export function deviceTwin({
   function queueIcmpError(area: number, at: number, length: number, reason: number): void {
     const v6 = isV6(at);
     const device = v6
-      ? u8.slice(L.DEVICE6, L.DEVICE6 + 16)
-      : u8.slice(L.DEVICE4, L.DEVICE4 + 4).reverse();
+      ? copyBytes(u8, L.DEVICE6, L.DEVICE6 + 16)
+      : copyBytes(u8, L.DEVICE4, L.DEVICE4 + 4).reverse();
     if (
       icmpErrorCount === L.ICMP_ERRORS_MAX ||
       device.every((b) => b === 0) ||

@@ -1,5 +1,6 @@
 // The TypeScript reference for the WebAssembly send path, from the TUN device to the socket.
 import * as layout from "../../../wasm/overlay/layout.ts";
+import { copyBytes } from "../../platform/bytes.ts";
 import type { DeviceTwin } from "./device-twin.ts";
 import type { Kernel } from "./kernel.ts";
 import { FIN_PSH, type PacketMemory, TCP, UDP } from "./packet-twin.ts";
@@ -245,7 +246,7 @@ export function sendPathTwin(
         at: packet + headerLength,
         end: packet + total,
         segmentedBytes: 0,
-        headers: u8.slice(packet, packet + headerLength),
+        headers: copyBytes(u8, packet, packet + headerLength),
         transport,
         size,
         hop,

@@ -1,4 +1,6 @@
 // The worker's side of the listening sockets: accepts TCP connections, and keeps UDP flows.
+
+import { copyBytes } from "../../platform/bytes.ts";
 import { Errno, errno, libc, ptr } from "../../platform/ffi.ts";
 import { EPOLLET, EPOLLIN, type Watcher } from "../../platform/linux/epoll.ts";
 import type { Balancer } from "./balancer.ts";
@@ -95,7 +97,7 @@ export class TcpListener implements Listener {
           context,
           this.#balancer,
           fd,
-          acceptedAddress.slice(),
+          copyBytes(acceptedAddress),
           this.#onUnreachable,
         ).start();
       else this.#refuse(fd);

@@ -1,5 +1,6 @@
 import { read } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
+import { copyBytes } from "../bytes.ts";
 
 const CHUNK = 256 * 1024;
 /** Milliseconds between reads of a non-blocking pipe that is empty. */
@@ -24,6 +25,6 @@ export async function* standardInput(): AsyncGenerator<Uint8Array> {
     const length = await readInto(buffer);
     if (length === 0) return;
     if (length === undefined) await delay(RETRY_DELAY_MS);
-    else yield buffer.slice(0, length);
+    else yield copyBytes(buffer, 0, length);
   }
 }

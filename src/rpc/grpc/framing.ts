@@ -1,5 +1,7 @@
 // Length-prefixed messages (grpc/grpc, doc/PROTOCOL-HTTP2.md): a compression flag byte, a four-byte
 // length, and the message.
+
+import { copyBytes } from "../../platform/bytes.ts";
 import { Code, RpcError } from "../model/types.ts";
 
 export const PREFIX_SIZE = 5;
@@ -103,7 +105,7 @@ export class Deframer {
 /** Copies small messages, because a view would keep the whole chunk alive. */
 function sliceMessage(chunk: Uint8Array, from: number, to: number): Uint8Array {
   return (to - from) * 2 < chunk.buffer.byteLength
-    ? chunk.slice(from, to)
+    ? copyBytes(chunk, from, to)
     : chunk.subarray(from, to);
 }
 

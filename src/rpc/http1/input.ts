@@ -1,3 +1,4 @@
+import { copyBytes } from "../../platform/bytes.ts";
 import { Http1Error } from "./error.ts";
 
 const CR = 13;
@@ -133,7 +134,7 @@ export class Input {
     const start = this.#start;
     this.#start += count;
     return this.#bytes.length <= MAX_COPIED
-      ? this.#bytes.slice(start, this.#start)
+      ? copyBytes(this.#bytes, start, this.#start)
       : this.#bytes.subarray(start, this.#start);
   }
 

@@ -1,6 +1,7 @@
 // @integration
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
+import { copyBytes } from "../../platform/bytes.ts";
 import { ErrorCode } from "../model/http2-errors.ts";
 import { Output } from "../model/output.ts";
 import type { Stream, StreamFailure, StreamListener } from "../model/stream.ts";
@@ -37,7 +38,7 @@ class Recorder implements StreamListener {
     this.#end(end);
   }
   data(data: Uint8Array, end: boolean) {
-    this.chunks.push(data.slice());
+    this.chunks.push(copyBytes(data));
     if (this.consume) this.stream?.consume(data.length);
     this.#end(end);
   }
@@ -90,7 +91,7 @@ function pair(options: { client?: ConnectionOptions; server?: ConnectionOptions 
         const count = Math.min(limit, from.output.length);
         if (count === 0) continue;
         moved = true;
-        const bytes = from.output.bytes.slice(from.output.start, from.output.start + count);
+        const bytes = copyBytes(from.output.bytes, from.output.start, from.output.start + count);
         from.markWritten(count);
         for (const piece of splitAtOffsets(bytes, cutPoints)) to.receive(piece);
       }
@@ -120,7 +121,7 @@ function raw(build: (out: Output) => void, preface = true): Uint8Array {
     settingsFrame(out, []);
   }
   build(out);
-  return out.bytes.slice(out.start, out.end);
+  return copyBytes(out.bytes, out.start, out.end);
 }
 
 function serverAfterReceiving(bytes: Uint8Array, options?: ConnectionOptions) {
@@ -443,7 +444,7 @@ describe("a peer that breaks the protocol", () => {
       }),
       { maxConcurrentStreams: 1, streamWindow: 65535 },
     );
-    reader.push(server.output.bytes.slice(server.output.start, server.output.end));
+    reader.push(copyBytes(server.output.bytes, server.output.start, server.output.end));
     expect(server.ended).toBe(false);
     expect(resets).toEqual([
       [1, ErrorCode.PROTOCOL_ERROR],

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
+import { copyBytes } from "../../platform/bytes.ts";
 import { Output } from "../model/output.ts";
 import { splitAtOffsets } from "../testing/cut.ts";
 import { clientPreface, FrameReader, frameHeader } from "./frame.ts";
@@ -28,10 +29,10 @@ test("frames come out whole, wherever the bytes are cut", () => {
         const reader = new FrameReader(
           16384,
           (type, flags, stream, b, start, end) =>
-            got.push({ type, flags, stream, payload: b.slice(start, end) }),
+            got.push({ type, flags, stream, payload: copyBytes(b, start, end) }),
           withPreface ? clientPreface : undefined,
         );
-        for (const piece of splitAtOffsets(out.bytes.slice(out.start, out.end), cutPoints))
+        for (const piece of splitAtOffsets(copyBytes(out.bytes, out.start, out.end), cutPoints))
           reader.push(piece);
         expect(got).toEqual(frames);
       },

@@ -1,6 +1,7 @@
 // Checks the syntax of frames (RFC 9113, section 6): sizes, padding and stream IDs. Also
 // reassembles header blocks.
 import { getUint32 } from "../../platform/big-endian.ts";
+import { copyBytes } from "../../platform/bytes.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import { clientPreface, Flag, FrameReader, FrameType, MAX_WINDOW } from "./frame.ts";
 import { HeaderBlock } from "./headerblock.ts";
@@ -138,13 +139,13 @@ export class FrameParser {
     checkSize(start <= end, "HEADERS");
     if (flags & Flag.END_HEADERS)
       this.#target.onHeaders(id, b, start, end, (flags & Flag.END_STREAM) !== 0);
-    else this.#block = new HeaderBlock(id, flags, b.slice(start, end), this.#maxBlock);
+    else this.#block = new HeaderBlock(id, flags, copyBytes(b, start, end), this.#maxBlock);
   }
 
   #continuation(flags: number, b: Uint8Array, start: number, end: number): void {
     const block = this.#block;
     if (!block) throw protocolError("CONTINUATION without a header block");
-    block.add(b.slice(start, end));
+    block.add(copyBytes(b, start, end));
     if (!(flags & Flag.END_HEADERS)) return;
     this.#block = undefined;
     const whole = block.bytes;

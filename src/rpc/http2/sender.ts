@@ -1,6 +1,7 @@
 // The sending half of a connection. It writes frames to `output`, subject to flow control and
 // socket backpressure.
 import { putUint32 } from "../../platform/big-endian.ts";
+import { copyBytes } from "../../platform/bytes.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import { Output } from "../model/output.ts";
 import type { Stream } from "../model/stream.ts";
@@ -71,7 +72,7 @@ export class Sender {
     if (length <= this.#frameSize)
       putHeader(out.bytes, at, length, FrameType.HEADERS, flags | Flag.END_HEADERS, stream.id);
     else {
-      const block = out.bytes.slice(at + HEADER_SIZE, out.end);
+      const block = copyBytes(out.bytes, at + HEADER_SIZE, out.end);
       out.end = at;
       this.#writeWithContinuations(stream.id, block, flags);
     }

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
+import { copyBytes } from "../../platform/bytes.ts";
 import { Output } from "./output.ts";
 
 test("appended data is read in order, whatever the sizes", () => {
@@ -29,7 +30,7 @@ test("appended data is read in order, whatever the sizes", () => {
               next = (next + 1) % 251;
             } else {
               let left = Math.floor(output.length * s.take);
-              const got = output.bytes.slice(output.start, output.start + left);
+              const got = copyBytes(output.bytes, output.start, output.start + left);
               let at = 0;
               while (left > 0) {
                 const [byte, size] = [Math.floor(waiting[0]! / 1_000_000), waiting[0]! % 1_000_000];

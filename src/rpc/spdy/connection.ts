@@ -3,6 +3,7 @@
 // reader blocks the whole connection.
 
 import { getUint32, putUint32 } from "../../platform/big-endian.ts";
+import { copyBytes } from "../../platform/bytes.ts";
 import type { ByteChannel, ByteStream } from "../model/bytes.ts";
 import { MessageQueue } from "../model/queue.ts";
 import { HeaderReader, HeaderWriter, type SpdyHeaders } from "./headers.ts";
@@ -270,7 +271,7 @@ export class SpdyConnection {
       at += step;
     }
     if (at < rest.length && !this.#closed) {
-      this.#partial = rest.slice(at);
+      this.#partial = copyBytes(rest, at);
       this.#partialLength = this.#partial.length;
     }
   }

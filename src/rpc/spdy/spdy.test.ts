@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { constants, createDeflate, deflateSync, inflateRawSync } from "node:zlib";
 import fc from "fast-check";
+import { copyBytes } from "../../platform/bytes.ts";
 import { rounds } from "../../testing/seed.ts";
 import { channelPair } from "../testing/channel.ts";
 import { RstStatus, SpdyConnection, type SpdyStream } from "./connection.ts";
@@ -32,7 +33,7 @@ async function deflated(pieces: Uint8Array[], options: object): Promise<Uint8Arr
 
 const collect = async (readable: AsyncIterable<Uint8Array>) => {
   const chunks: Uint8Array[] = [];
-  for await (const chunk of readable) chunks.push(chunk.slice());
+  for await (const chunk of readable) chunks.push(copyBytes(chunk));
   return new Uint8Array(Buffer.concat(chunks));
 };
 
@@ -120,10 +121,10 @@ describe("header blocks", () => {
   test("are a zlib stream against the dictionary, each with a sync flush at its end", () => {
     const writer = new HeaderWriter();
     const [first, second] = [writer.encode({ streamtype: "error" }), writer.encode({ port: "80" })];
-    expect([...first.slice(0, 6)]).toEqual([0x78, 0xbb, 0xe3, 0xc6, 0xa7, 0xc2]);
+    expect([...copyBytes(first, 0, 6)]).toEqual([0x78, 0xbb, 0xe3, 0xc6, 0xa7, 0xc2]);
     for (const block of [first, second])
-      expect([...block.slice(-5)]).toEqual([0, 0, 0, 0xff, 0xff]);
-    const plain = inflateRawSync(Buffer.concat([first.slice(6), second]), {
+      expect([...copyBytes(block, -5)]).toEqual([0, 0, 0, 0xff, 0xff]);
+    const plain = inflateRawSync(Buffer.concat([copyBytes(first, 6), second]), {
       finishFlush: constants.Z_SYNC_FLUSH,
     });
     expect(plain.toString("latin1")).toBe(

@@ -3,6 +3,7 @@
 
 import type { Socket } from "bun";
 import { getUint32 } from "../../platform/big-endian.ts";
+import { copyBytes } from "../../platform/bytes.ts";
 import { until } from "../../testing/until.ts";
 import {
   clientPreface,
@@ -55,7 +56,7 @@ export class Frames {
   block(fields: readonly string[]): Uint8Array {
     const block = new Output();
     this.encoder.encode(fields, block);
-    return block.bytes.slice(block.start, block.end);
+    return copyBytes(block.bytes, block.start, block.end);
   }
 
   headers(
@@ -80,7 +81,7 @@ export class Frames {
   }
 
   take(): Uint8Array {
-    const bytes = this.out.bytes.slice(this.out.start, this.out.end);
+    const bytes = copyBytes(this.out.bytes, this.out.start, this.out.end);
     this.out.markWritten(bytes.length);
     return bytes;
   }
@@ -211,9 +212,9 @@ export class RawPeer {
         return;
       case FrameType.HEADERS:
         this.#block = { head: `HEADERS ${id}${last}`, parts: [] };
-        return this.#part(flags, b.slice(start, end));
+        return this.#part(flags, copyBytes(b, start, end));
       case FrameType.CONTINUATION:
-        return this.#part(flags, b.slice(start, end));
+        return this.#part(flags, copyBytes(b, start, end));
       case FrameType.RST_STREAM:
         return void this.lines.push(`RST_STREAM ${id} ${ErrorCode[getUint32(b, start)]}`);
       case FrameType.GOAWAY: {

@@ -2,6 +2,7 @@
 // POSTs of protobuf or JSON, streams as enveloped messages.
 
 import { Buffer } from "../../platform/buffer.ts";
+import { copyBytes } from "../../platform/bytes.ts";
 import { decompress, listsGzip, unsupportedEncoding } from "../grpc/compression.ts";
 import { Deframer, prefix, tooLarge } from "../grpc/framing.ts";
 import { binaryCodec, type Codec } from "../model/call.ts";
@@ -111,7 +112,7 @@ export class ConnectUnaryCall extends WebCall {
     if (this.#size > this.options.maxReceiveSize)
       throw tooLarge(this.#size, this.options.maxReceiveSize);
     this.exchange.consume(chunk.length);
-    this.#parts.push(chunk.slice());
+    this.#parts.push(copyBytes(chunk));
   }
 
   protected bodyEnd(): void {

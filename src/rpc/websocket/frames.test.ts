@@ -2,6 +2,7 @@
 import { heapStats } from "bun:jsc";
 import { expect, test } from "bun:test";
 import fc from "fast-check";
+import { copyBytes } from "../../platform/bytes.ts";
 import { rounds } from "../../testing/seed.ts";
 import { splitAtOffsets } from "../testing/cut.ts";
 import { encodeFrame, FrameParser, Opcode } from "./frames.ts";
@@ -40,7 +41,7 @@ test("messages and pings come out whole, masked or not, wherever the bytes are c
       (messages, cutPoints, masked) => {
         const sent = messages.map(
           ([opcode, data, mask]) =>
-            [opcode, opcode === Opcode.PING ? data.slice(0, 125) : data, mask] as const,
+            [opcode, opcode === Opcode.PING ? copyBytes(data, 0, 125) : data, mask] as const,
         );
         const wire = Buffer.concat(
           sent.map(([opcode, data, mask]) => encodeFrame(opcode, data, masked ? mask : undefined)),

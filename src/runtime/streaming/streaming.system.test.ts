@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { copyBytes } from "../../platform/bytes.ts";
 import {
   dialExec,
   dialPortForward,
@@ -17,7 +18,7 @@ import { logOf, runPod, startContainer, waitForExit } from "../testing/pods.ts";
 const utf8 = new TextEncoder();
 async function all(stream: AsyncIterable<Uint8Array> | undefined): Promise<string> {
   const chunks: Uint8Array[] = [];
-  for await (const chunk of stream ?? []) chunks.push(chunk.slice());
+  for await (const chunk of stream ?? []) chunks.push(copyBytes(chunk));
   return Buffer.concat(chunks).toString();
 }
 const streams = (names: string, tty = false): ExecStreams => ({

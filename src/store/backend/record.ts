@@ -1,5 +1,7 @@
 // Encodes a version as etcd's backend does: the key is the revision, and the value an
 // mvccpb.KeyValue.
+
+import { copyBytes } from "../../platform/bytes.ts";
 import { keyTextAt, writeKey } from "../mvcc/key.ts";
 import { noBytes, Version } from "../mvcc/types.ts";
 import { viewOf } from "../wal/format.ts";
@@ -160,7 +162,7 @@ export function decodeKeyValue(revision: Revision, bytes: Uint8Array): Version {
     const length = Number(varint());
     if (length < 0 || at + length > bytes.length) throw new Error("a pair's value is cut short");
     if (field === 1) key = keyTextAt(bytes, at, at + length);
-    else if (field === 5) value = bytes.slice(at, at + length);
+    else if (field === 5) value = copyBytes(bytes, at, at + length);
     at += length;
   }
   if (key === undefined) throw new Error("a pair has no key");

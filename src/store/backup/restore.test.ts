@@ -10,6 +10,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { copyBytes } from "../../platform/bytes.ts";
 import { layOutBoltFile } from "../bolt/writer.ts";
 import { bucketsOf } from "./content.ts";
 import { restoreSnapshot } from "./restore.ts";
@@ -33,7 +34,7 @@ function emptyBackend(): Uint8Array {
   );
   for (;;) {
     const { done, value } = work.next();
-    if (done) return Buffer.concat(Array.from(value.chunks(), (chunk) => chunk.slice()));
+    if (done) return Buffer.concat(Array.from(value.chunks(), (chunk) => copyBytes(chunk)));
   }
 }
 

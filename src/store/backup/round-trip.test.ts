@@ -1,6 +1,7 @@
 // Exports a state machine to an etcd backend file, and loads it again.
 import { expect, test } from "bun:test";
 import fc from "fast-check";
+import { copyBytes } from "../../platform/bytes.ts";
 import { collectVersions } from "../backend/collect.ts";
 import {
   decodeKeyValue,
@@ -119,7 +120,7 @@ function contentOf(state: StateMachine, between?: () => void): BackendState {
 
 function reader(content: BackendState): BoltReader {
   const file = Buffer.concat(
-    Array.from(finish(layOutBoltFile(bucketsOf(content))).chunks(), (c) => c.slice()),
+    Array.from(finish(layOutBoltFile(bucketsOf(content))).chunks(), (c) => copyBytes(c)),
   );
   return new BoltReader({
     name: "db",

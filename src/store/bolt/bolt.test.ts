@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
+import { copyBytes } from "../../platform/bytes.ts";
 import { lacks } from "../../testing/needs.ts";
 import { rounds } from "../../testing/seed.ts";
 import { CorruptFile } from "../wal/format.ts";
@@ -35,7 +36,7 @@ function buildFile(buckets: readonly BucketSource[]): BoltFile {
 }
 
 const contentsOf = (file: BoltFile): Uint8Array =>
-  Buffer.concat(Array.from(file.chunks(), (chunk) => chunk.slice()));
+  Buffer.concat(Array.from(file.chunks(), (chunk) => copyBytes(chunk)));
 const write = (buckets: Record<string, Pair[]>): Uint8Array =>
   contentsOf(
     buildFile(

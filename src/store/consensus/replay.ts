@@ -1,6 +1,7 @@
 // Replays the WAL at startup. Committed entries are applied as they are read. Only uncommitted
 // entries, and recent ones that followers may need, stay in memory.
 
+import { copyBytes } from "../../platform/bytes.ts";
 import { decodeBaseRecord } from "../membership/members.ts";
 import { decodeCommand } from "../model/codec.ts";
 import { Refused } from "../mvcc/errors.ts";
@@ -63,7 +64,7 @@ export class Replay implements LogVisitor {
       };
       return;
     }
-    this.#uncommitted.push({ ...(entry as Entry), data: entry.data.slice() });
+    this.#uncommitted.push({ ...(entry as Entry), data: copyBytes(entry.data) });
     this.#applyCommitted();
   }
 

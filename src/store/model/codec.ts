@@ -3,6 +3,8 @@
 //   0x01  the binary format defined in this file, with varints and length-prefixed bytes
 //   0x02  an anonymous client's TxnRequest follows, unchanged
 //   0x0a  an anonymous client's PutRequest: 0x0a is the tag of its key
+
+import { copyBytes } from "../../platform/bytes.ts";
 import { type AuthChange, type AuthInfo, anonymous } from "../auth/types.ts";
 import { keyTextAt } from "../mvcc/key.ts";
 import {
@@ -53,7 +55,7 @@ class Writer {
 
   /** Returns a copy of the written bytes, and resets the writer. */
   finish(): Uint8Array {
-    const out = this.#bytes.slice(0, this.#at);
+    const out = copyBytes(this.#bytes, 0, this.#at);
     this.#at = 0;
     if (this.#bytes.length > 1 << 20) this.#bytes = new Uint8Array(4096);
     return out;
@@ -141,7 +143,7 @@ class Reader {
     const length = this.varint();
     if (this.#at + length > this.#bytes.length) throw new RangeError("a command ends early");
     this.#at += length;
-    return this.#bytes.slice(this.#at - length, this.#at);
+    return copyBytes(this.#bytes, this.#at - length, this.#at);
   }
 
   text(): string {
@@ -301,7 +303,7 @@ function encodeRawRequest(request: RawRequest, headroom: number): Uint8Array {
 
 function readRequest(bytes: Uint8Array, at: number, mayRetain: boolean): Command | undefined {
   // A view would keep the whole WAL segment in memory.
-  const source = mayRetain ? bytes : bytes.slice(at);
+  const source = mayRetain ? bytes : copyBytes(bytes, at);
   const from = mayRetain ? at : 0;
   if (source[from] === TXN_REQUEST) {
     const txn = readTxnRequest(source, from + 1);

@@ -2,6 +2,7 @@
 // with the keys "kubun/NAME#INDEX".
 
 import { Buffer } from "../../platform/buffer.ts";
+import { copyBytes } from "../../platform/bytes.ts";
 import { HEAD_RECORD } from "./records.ts";
 import { type ClusterStorage, StorageInUseError } from "./storage.ts";
 
@@ -58,7 +59,7 @@ async function writeRecord(
   let index = 0;
   // Each chunk is a copy, because the runtime would store the whole buffer of a subarray.
   for (let start = 0; start < value.length; start += CHUNK_BYTES)
-    await transaction.put(chunkKey(name, index++), value.slice(start, start + CHUNK_BYTES));
+    await transaction.put(chunkKey(name, index++), copyBytes(value, start, start + CHUNK_BYTES));
   // Delete the remaining chunks of the previous value.
   while (await transaction.delete(chunkKey(name, index))) index++;
 }

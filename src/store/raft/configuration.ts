@@ -1,5 +1,6 @@
 // Applies and encodes conf changes. A conf change takes effect when it is committed.
 
+import { copyBytes } from "../../platform/bytes.ts";
 import type { Configuration, SnapshotMeta } from "./entry.ts";
 import type { ConfChange, MemberChange, StoredState } from "./types.ts";
 
@@ -147,7 +148,7 @@ export function decodeConfChange(data: Uint8Array): ConfChange {
   return {
     changes,
     transition: nameOfCode(transitions, view.getUint8(1)),
-    context: data.slice(HEADER_SIZE + CHANGE_SIZE * count),
+    context: copyBytes(data, HEADER_SIZE + CHANGE_SIZE * count),
   };
 }
 

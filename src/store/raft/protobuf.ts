@@ -1,5 +1,6 @@
 // A minimal protobuf writer for Raft's messages. It creates no intermediate objects, because there
 // may be 100 000 entries per second.
+import { copyBytes } from "../../platform/bytes.ts";
 
 const VARINT = 0;
 const FIXED64 = 1;
@@ -19,7 +20,7 @@ export class Writer {
 
   /** Returns a copy of the written bytes, and resets the writer. */
   finish(): Uint8Array {
-    const out = this.#bytes.slice(0, this.#at);
+    const out = copyBytes(this.#bytes, 0, this.#at);
     this.#at = 0;
     if (this.#bytes.length > 4 << 20) this.#resize(4096);
     return out;

@@ -3,6 +3,8 @@
 //
 //   row   key bytes u32 | value bytes u32 | create revision f64 |
 //         mod revision f64 | version f64 | lease i64 | sub u32, little-endian
+
+import { copyBytes } from "../../platform/bytes.ts";
 import { keyTextAt, writeKey } from "../mvcc/key.ts";
 import { NO_LEASE, Version } from "../mvcc/types.ts";
 
@@ -89,7 +91,7 @@ export function unpack({ rows, bytes }: PackedVersions, visit: (version: Version
       new Version(
         keyTextAt(bytes, at, valueStart),
         // A view would keep the whole chunk in memory.
-        bytes.slice(valueStart, end),
+        copyBytes(bytes, valueStart, end),
         view.getFloat64(row + 8, true),
         view.getFloat64(row + 16, true),
         view.getFloat64(row + 24, true),

@@ -1,5 +1,7 @@
 // A value compressor for tests whose values are too few and too short for the default limits and
 // for zstd.
+
+import { copyBytes } from "../../platform/bytes.ts";
 import type { BlockCodec, ScheduleTask } from "../mvcc/block.ts";
 import { ValueCompressor } from "../mvcc/compressor.ts";
 
@@ -13,13 +15,13 @@ export class FakeCodec implements BlockCodec {
 
   compress(bytes: Uint8Array): Uint8Array {
     const handle = new Uint8Array(0);
-    this.#inputs.set(handle, bytes.slice());
+    this.#inputs.set(handle, copyBytes(bytes));
     return handle;
   }
 
   decompress(handle: Uint8Array): Uint8Array {
     this.decompressions++;
-    return this.#inputs.get(handle)!.slice();
+    return copyBytes(this.#inputs.get(handle)!);
   }
 }
 

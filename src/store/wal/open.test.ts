@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { copyBytes } from "../../platform/bytes.ts";
 import { TestDisk } from "../testing/disk.ts";
 import { crc32c } from "./crc32c.ts";
 import { EndMarkWriter, type LogEnd, readEndMark } from "./end-mark.ts";
@@ -45,7 +46,7 @@ function writeSegment(spec: SegmentSpec, ...frames: number[][]): string {
   header.writeUInt32LE(crc32c(header, 16, 64, crc32c(header, 8, 12)), 12);
   const encoded = frames.map((indexes, i) => {
     const entries = indexes.map((index) => entry(index));
-    return encodeFrame(firstFrame + i, entries).slice();
+    return copyBytes(encodeFrame(firstFrame + i, entries));
   });
   const { path } = segmentAt(dir, number, firstIndex);
   writeFileSync(path, Buffer.concat([header, ...encoded]));

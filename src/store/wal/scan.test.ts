@@ -1,11 +1,12 @@
 import { expect, test } from "bun:test";
+import { copyBytes } from "../../platform/bytes.ts";
 import { encodeFrame } from "./format.ts";
 import { findFrame, type ScanResult, scanSegment } from "./scan.ts";
 import { entry, filled } from "./testing.ts";
 
 /** The headers of a frame and its entry take 53 bytes, and this leaves 3 of padding. */
 const frame = (sequence: number, size: number): Uint8Array =>
-  encodeFrame(sequence, [entry(sequence, filled(size - 56))]).slice();
+  copyBytes(encodeFrame(sequence, [entry(sequence, filled(size - 56))]));
 
 const zeros = (length: number) => new Uint8Array(length);
 
@@ -59,7 +60,7 @@ test("a single byte anywhere in the zeros after an earlier segment is damage", (
 test("a frame that is cut short is torn in the last segment, and damage in an earlier one", () => {
   const bytes = segment(frame(5, 64), frame(6, 64));
   for (let length = 129; length < bytes.length; length++) {
-    const cut = bytes.slice(0, length);
+    const cut = copyBytes(bytes, 0, length);
     expect(scan(cut)).toEqual(tornAt(128));
     expect(() => scan(cut, false)).toThrow(
       corrupt(128, length < 160 ? "frame header" : "frame, which is cut short"),
@@ -128,7 +129,7 @@ test("a damaged header at the very end of the file is not torn", () => {
 test.each<[string, Uint8Array[], number | undefined]>([
   ["the frame after 8 bytes of damage", [filled(8), frame(7, 64)], 72],
   ["the first of two frames", [zeros(80), frame(9, 64), frame(10, 64)], 144],
-  ["a frame that is only a header", [zeros(8), encodeFrame(7, []).slice()], 72],
+  ["a frame that is only a header", [zeros(8), copyBytes(encodeFrame(7, []))], 72],
   ["nothing at the offset itself", [frame(7, 64)], undefined],
   ["no frame that is not later", [zeros(8), frame(5, 64), frame(6, 64)], undefined],
   ["no frame with a damaged header", [zeros(8), flipped(frame(7, 64), 20)], undefined],

@@ -1,6 +1,7 @@
 // Opens and fills logs for the WAL's tests.
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
+import { copyBytes } from "../../platform/bytes.ts";
 import { EntryType } from "../raft/entry.ts";
 import type { Entry, Identity } from "./format.ts";
 import { Wal, type WalOptions } from "./wal.ts";
@@ -35,7 +36,7 @@ export function open(
     visit: {
       entry: (e) => {
         truncate(e.index);
-        entries.push({ ...e, data: e.data.slice() });
+        entries.push({ ...e, data: copyBytes(e.data) });
       },
       hardState() {},
       truncate,

@@ -2,6 +2,7 @@
 // to protobuf-es (server/messages.ts), which defines their meaning and errors.
 
 import { leaveFastPath, type Reader, tryFastDecode } from "../../api/codec/wire.ts";
+import { copyBytes } from "../../platform/bytes.ts";
 import { keyTextAt } from "../mvcc/key.ts";
 import {
   type Compare,
@@ -66,7 +67,7 @@ function readPut(r: Reader): PutInPlace {
     prevKv || ignoreValue || ignoreLease ? { prevKv, ignoreValue, ignoreLease } : undefined;
   // Copy a small value, so that it does not retain a large request.
   if ((valueEnd - valueStart) * 2 < source.length && source.length > 256) {
-    const value = source.slice(valueStart, valueEnd);
+    const value = copyBytes(source, valueStart, valueEnd);
     return new PutInPlace(keyString, value, 0, value.length, lease, flags);
   }
   return new PutInPlace(keyString, source, valueStart, valueEnd, lease, flags);

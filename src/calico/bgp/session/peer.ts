@@ -1,4 +1,6 @@
 // The session with one peer. It has a second connection during a collision (RFC 4271 section 6.8).
+
+import { copyBytes } from "../../../platform/bytes.ts";
 import type { Family } from "../model/family.ts";
 import { BgpError, Cease, Code, describe, type Notification, Open } from "../model/notification.ts";
 import {
@@ -273,7 +275,7 @@ export class Peer {
     const { type, body } = message;
     const isHandshake = type === MessageType.open || type === MessageType.keepalive;
     if (bufferedMessages && isHandshake && bufferedMessages.length < MAX_BUFFERED_MESSAGES)
-      return void bufferedMessages.push({ type, body: body.slice() });
+      return void bufferedMessages.push({ type, body: copyBytes(body) });
     switch (type) {
       case MessageType.open:
         return this.#handleOpen(connection, message, now);
@@ -328,7 +330,7 @@ export class Peer {
       const competing = this.#otherConnection(connection);
       if (competing && !this.#survivesCollision(connection, competing, open, now)) {
         if (connection.bufferedMessages)
-          connection.bufferedMessages.push({ ...message, body: message.body.slice() });
+          connection.bufferedMessages.push({ ...message, body: copyBytes(message.body) });
         return;
       }
     }

@@ -1,4 +1,6 @@
 // Decodes path attributes, with the error handling of RFC 7606.
+
+import { copyBytes } from "../../../platform/bytes.ts";
 import {
   type AsSegment,
   type Attributes,
@@ -96,7 +98,6 @@ const aggregator = (value: Uint8Array, size: number) => {
   if (value.length !== size + 4) return undefined;
   return { as: size === 4 ? u32(value) : (value[0]! << 8) | value[1]!, address: u32(value, size) };
 };
-const copy = (value: Uint8Array) => value.slice();
 
 const attributeSpecs: Readonly<Record<number, AttributeSpec>> = {
   [AttributeType.origin]: {
@@ -115,7 +116,7 @@ const attributeSpecs: Readonly<Record<number, AttributeSpec>> = {
     name: "NEXT_HOP",
     flags: transitive,
     fault: "withdraw",
-    read: into("nextHop", (v) => (v.length === 4 ? copy(v) : undefined)),
+    read: into("nextHop", (v) => (v.length === 4 ? copyBytes(v) : undefined)),
   },
   [AttributeType.med]: {
     name: "MULTI_EXIT_DISC",
@@ -178,7 +179,7 @@ const attributeSpecs: Readonly<Record<number, AttributeSpec>> = {
     name: "EXTENDED_COMMUNITIES",
     flags: optionalTransitive,
     fault: "withdraw",
-    read: into("extendedCommunities", (v) => (isList(v, 8) ? copy(v) : undefined)),
+    read: into("extendedCommunities", (v) => (isList(v, 8) ? copyBytes(v) : undefined)),
   },
   [AttributeType.as4Path]: {
     name: "AS4_PATH",
@@ -242,9 +243,9 @@ export function decodeAttributes(bytes: Uint8Array, session: Session): DecodedAt
     const spec = attributeSpecs[type];
     if (!spec) {
       if (!(flags & Flag.optional))
-        throw new BgpError(Code.update, Update.unrecognizedWellKnown, whole.slice());
+        throw new BgpError(Code.update, Update.unrecognizedWellKnown, copyBytes(whole));
       if (flags & Flag.transitive)
-        others.push({ flags: categoryMask | Flag.partial, type, value: copy(value) });
+        others.push({ flags: categoryMask | Flag.partial, type, value: copyBytes(value) });
     } else if (spec.internal && !session.internal) continue;
     else if ((flags & categoryMask) !== spec.flags)
       recordFault(`${spec.name} has invalid flags`, spec.fault);

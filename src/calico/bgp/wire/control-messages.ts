@@ -1,4 +1,6 @@
 // NOTIFICATION and ROUTE-REFRESH (RFC 4271 section 4.5, RFC 2918).
+
+import { copyBytes } from "../../../platform/bytes.ts";
 import { afiOf, type Family, familyOf, UNICAST } from "../model/family.ts";
 import { BgpError, Code, type Notification } from "../model/notification.ts";
 import { frame, MessageType } from "./frame.ts";
@@ -6,7 +8,7 @@ import { frame, MessageType } from "./frame.ts";
 export const decodeNotification = (body: Uint8Array): Notification => ({
   code: body[0]!,
   subcode: body[1]!,
-  data: body.slice(2),
+  data: copyBytes(body, 2),
 });
 
 export const encodeNotification = ({ code, subcode, data }: Notification): Uint8Array =>

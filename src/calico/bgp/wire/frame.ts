@@ -1,4 +1,6 @@
 // Message framing (RFC 4271 section 4.1).
+
+import { copyBytes } from "../../../platform/bytes.ts";
 import { BgpError, Code, Header } from "../model/notification.ts";
 
 export const MessageType = {
@@ -67,7 +69,7 @@ function validateHeader(bytes: Uint8Array, at: number): number {
     length <= MAX_MESSAGE_LENGTH &&
     (type !== MessageType.keepalive || length === HEADER_LENGTH);
   if (!isValidLength)
-    throw new BgpError(Code.header, Header.badLength, bytes.slice(at + 16, at + 18));
+    throw new BgpError(Code.header, Header.badLength, copyBytes(bytes, at + 16, at + 18));
   if (minLength === undefined) throw new BgpError(Code.header, Header.badType, Uint8Array.of(type));
   return length;
 }

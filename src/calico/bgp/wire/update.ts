@@ -1,5 +1,6 @@
 // Decodes UPDATE messages (RFC 4271 section 4.3, RFC 4760).
 import { getUint16 } from "../../../platform/big-endian.ts";
+import { copyBytes } from "../../../platform/bytes.ts";
 import type { Attributes } from "../model/attributes.ts";
 import { type Family, familyOf, IPV4, IPV6 } from "../model/family.ts";
 import { BgpError, Code, Update } from "../model/notification.ts";
@@ -127,5 +128,5 @@ function decodeReach(
     { family, bytes: value.subarray(at), hasPathIds: session.addPathReceive.has(family) },
     Update.optionalAttribute,
   );
-  return { nlri, nextHop: value.slice(4, 4 + length) };
+  return { nlri, nextHop: copyBytes(value, 4, 4 + length) };
 }

@@ -1,6 +1,7 @@
 // HPACK encoding (RFC 7541). Characters over 0xff lose their high bits: fields
 // are Latin-1, and gRPC percent-encodes or base64-encodes the rest.
 
+import { copyBytes } from "../../../platform/bytes.ts";
 import { isInterned } from "../../model/interned.ts";
 import type { Output } from "../../model/output.ts";
 import { encodedLength, encode as huffmanEncode } from "./huffman.ts";
@@ -82,7 +83,7 @@ export class HpackEncoder {
     this.#encode(fields, out);
     if (this.#changed) this.#cache.clear();
     else if (this.#cache.size < MAX_CACHED_BLOCKS && isInterned(fields))
-      this.#cache.set(fields, out.bytes.slice(out.start + length, out.end));
+      this.#cache.set(fields, copyBytes(out.bytes, out.start + length, out.end));
   }
 
   #encode(fields: readonly string[], out: Output): void {

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
+import { copyBytes } from "../../../platform/bytes.ts";
 import { rounds } from "../../../testing/seed.ts";
 import { Output } from "../../model/output.ts";
 import { HpackDecoder } from "./decoder.ts";
@@ -15,7 +16,7 @@ const latin1 = fc.string({
 function encodeBlock(encoder: HpackEncoder, fields: string[]): Uint8Array {
   const out = new Output(16);
   encoder.encode(fields, out);
-  return out.bytes.slice(out.start, out.end);
+  return copyBytes(out.bytes, out.start, out.end);
 }
 
 describe("Huffman", () => {

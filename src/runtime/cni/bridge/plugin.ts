@@ -12,6 +12,7 @@ import {
 } from "../../../api/rules/ip.ts";
 import type { CniCall, CniConfig, CniResult, InProcessCniPlugin } from "../../../network/cni.ts";
 import { IpRoute } from "../../../network/iproute.ts";
+import { copyBytes } from "../../../platform/bytes.ts";
 import { Errno, SystemError } from "../../../platform/ffi.ts";
 import { Netlink, type Request } from "../../../platform/linux/netlink.ts";
 import { inNamespace } from "../../../platform/linux/netns.ts";
@@ -178,7 +179,7 @@ function ensureBridge(
 
 /** Derives the MAC from the IP, so that neighbor caches stay valid when the IP is reused. */
 const macOf = (address: Address): Uint8Array =>
-  Uint8Array.of(0x0a, 0x58, ...bytesOf(address).slice(-4));
+  Uint8Array.of(0x0a, 0x58, ...copyBytes(bytesOf(address), -4));
 
 async function add(
   settings: Settings,
