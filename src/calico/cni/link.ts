@@ -5,7 +5,7 @@ import { type Address, addressBits, formatAddress } from "../../api/rules/ip.ts"
 import { IpRoute } from "../../network/iproute.ts";
 import { inNamespace } from "../../platform/linux/netns.ts";
 import { ownSysctlRoot } from "../../platform/linux/proc-sys.ts";
-import { hostSysctls } from "../model/workload-sysctls.ts";
+import { forwardingSysctls, hostSysctls } from "../model/workload-sysctls.ts";
 import { type Limits, tbfCommand } from "./bandwidth.ts";
 
 /** The host side of every veth has this MAC address. */
@@ -28,6 +28,8 @@ export interface PodLink {
   /** The pod's MAC address. It is random by default. */
   mac?: string;
   limits?: Limits;
+  /** Whether the pod may forward packets. A new namespace would inherit that from the host. */
+  forwards?: boolean;
 }
 
 export const hostCidr = (address: Address) =>
@@ -84,12 +86,14 @@ export async function connect(link: PodLink): Promise<{ mac: string }> {
   ]);
   for (const [path, value] of hostSysctls(link))
     writeFileSync(`${ownSysctlRoot()}/net/${path}`, value);
-  if (addresses.some(({ family }) => family === "IPv6"))
-    inNamespace("net", netns, () => {
-      for (const which of ["all", "default"])
-        writeFileSync(`${ownSysctlRoot()}/net/ipv6/conf/${which}/disable_ipv6`, "0");
-    });
-  else disableIPv6(host);
+  const hasIPv6 = addresses.some(({ family }) => family === "IPv6");
+  if (!hasIPv6) disableIPv6(host);
+  inNamespace("net", netns, () => {
+    for (const which of hasIPv6 ? ["all", "default"] : [])
+      writeFileSync(`${ownSysctlRoot()}/net/ipv6/conf/${which}/disable_ipv6`, "0");
+    for (const { family } of addresses)
+      writeFileSync(`${ownSysctlRoot()}/${forwardingSysctls[family]}`, link.forwards ? "1" : "0");
+  });
   const podIpRoute = new IpRoute(enterNamespace(netns));
   await podIpRoute.applyOrThrow("ip", podSideCommands(link));
   if (limits.ingress) await ip.applyOrThrow("tc", [tbfCommand(host, limits.ingress)]);

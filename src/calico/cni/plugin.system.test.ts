@@ -50,6 +50,7 @@ test.skipIf(lacks("root", "ip", "unshare", "busybox"))(
       expect(found.whileConnected.result.msg).toBe("10.7.9.9 is already assigned");
       expect(found.afterReboot.result).toMatchObject({ ips: [{ address: "10.7.9.9/32" }] });
       expect(found.rates).toEqual(["10Mbit", "2Mbit"]);
+      expect(found.forwards, "without and with allow_ip_forwarding").toEqual(["0\n", "1\n"]);
       expect(found.reached).toEqual([true, true, true]);
       expect([found.checked, found.ended]).toEqual([{ code: 0 }, { code: 0 }]);
       expect(found.lacks).toMatchObject({

@@ -1,7 +1,7 @@
 // Calico's CNI plugins: `calico` connects a pod, and `calico-ipam` assigns its addresses. Both run
 // in the caller's process.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { type Address, formatAddress, parseAddress } from "../../api/rules/ip.ts";
+import { type Address, contains, formatAddress, parseAddress } from "../../api/rules/ip.ts";
 import { namespaces, pods, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type {
@@ -29,6 +29,10 @@ export interface CalicoCniOptions {
   endpointOf?: (call: CniCall) => ContainerEndpoint;
   /** Set for kubun's runtimes, which delete a pod's conntrack entries on any network. */
   runtimeForgetsFlows?: true;
+}
+
+interface ContainerSettings {
+  container_settings?: { allow_ip_forwarding?: boolean };
 }
 
 const MTU = 1500;
@@ -66,6 +70,10 @@ class Plugins {
       ...(namespace ? { namespace } : {}),
     };
     const { addresses, families, pools } = request;
+    if (addresses.length === 0 && families.length === 0)
+      throw new Error(
+        "no IP family is requested: check the annotation cni.projectcalico.org/ipFamilies, and assign_ipv4 and assign_ipv6",
+      );
     try {
       if (addresses.length === 0) {
         // One at a time, or an assignment could finish after the release that follows a failure.
@@ -208,6 +216,7 @@ class Plugins {
         addresses,
         mtu,
         limits,
+        forwards: (config as ContainerSettings).container_settings?.allow_ip_forwarding === true,
         ...(request.mac ? { mac: request.mac } : {}),
       });
       isConnected = true;
@@ -232,21 +241,31 @@ class Plugins {
     if (command === "DEL") await this.#release(call);
     if (command !== "ADD") return undefined;
     const request = podRequest({}, {}, config.ipam);
-    return resultOf(
-      await this.#assign(call, { ...request, addresses: requestedAddresses(call) }),
-      config.cniVersion,
-    );
+    const requested = requestedAddresses(call);
+    const addresses = await this.#assign(call, { ...request, addresses: requested });
+    // Other plugins, such as macvlan, take the subnet from the prefix length.
+    const blocks = requested.length > 0 ? [] : await this.#ipam.blocksOfHandle(handleOf(call));
+    const cidrs = addresses.map((address) => {
+      const block = blocks.find((one) => contains(one, address));
+      return block ? `${formatAddress(address)}/${block.prefix}` : hostCidr(address);
+    });
+    return resultOf(cidrs, config.cniVersion);
   };
 }
 
-/** Results before version 1.0.0 include each address's IP version. */
-const resultOf = (addresses: readonly Address[], cniVersion = "0.2.0"): CniResult => ({
-  cniVersion,
-  ips: addresses.map((a) => ({
-    ...(cniVersion.startsWith("0.") ? { version: a.family === "IPv4" ? "4" : "6" } : {}),
-    address: hostCidr(a),
-  })),
-});
+/** Results before 0.3.0 have a field for each IP family, and before 1.0.0 an IP version. */
+function resultOf(cidrs: readonly string[], cniVersion = "0.2.0"): CniResult {
+  const versionOf = (cidr: string): string => (cidr.includes(":") ? "6" : "4");
+  if (/^0\.[12]\./.test(cniVersion))
+    return { cniVersion, ...Object.fromEntries(cidrs.map((ip) => [`ip${versionOf(ip)}`, { ip }])) };
+  return {
+    cniVersion,
+    ips: cidrs.map((address) => ({
+      ...(cniVersion.startsWith("0.") ? { version: versionOf(address) } : {}),
+      address,
+    })),
+  };
+}
 
 function linkResult(
   { config, ifName, netns }: CniCall,
@@ -254,7 +273,8 @@ function linkResult(
   mac: string | undefined,
   addresses: readonly Address[],
 ): CniResult {
-  const { ips = [], ...result } = resultOf(addresses, config.cniVersion);
+  const { ips, ...result } = resultOf(addresses.map(hostCidr), config.cniVersion);
+  if (!ips) return result;
   const interfaces = [{ name: host }, { name: ifName, mac, sandbox: netns }];
   return { ...result, interfaces, ips: ips.map((ip) => ({ ...ip, interface: 1 })) };
 }

@@ -42,7 +42,17 @@ test.each([
   ["ipFamilies", '["IPv5"]', "neither IPv4 nor IPv6"],
   ["ipAddrs", '["a"]', "not an IP address"],
   ["ipAddrs", '["10.0.0.1", "10.0.0.2"]', "one address per IP family"],
+  ["ipAddrs", "[]", "specified but empty"],
   ["hwAddr", "02", "not a MAC address"],
 ])("the annotation %s: %s is rejected", (name, value, message) => {
   expect(() => podRequest(annotated(name, value), {}, undefined)).toThrow(message);
+});
+
+test("ipFamilies gives one address of each family, IPv4 first", () => {
+  const pod = annotated("ipFamilies", '["IPv6", "IPv4", "IPv6"]');
+  expect(podRequest(pod, {}, undefined).families).toEqual(["IPv4", "IPv6"]);
+});
+
+test.each(["02-00-00-00-00-0a", "0200.0000.000a"])("hwAddr may be written %s", (text) => {
+  expect(podRequest(annotated("hwAddr", text), {}, undefined).mac).toBe("02:00:00:00:00:0a");
 });

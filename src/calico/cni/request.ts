@@ -47,6 +47,13 @@ function parseListAnnotation(name: string, text: string): string[] {
   );
 }
 
+/** Returns a MAC address with colons. Go also reads it with hyphens, or as 0200.0000.0001. */
+function parseMac(text: string): string {
+  if (!/^([\da-f]{2}([:-])([\da-f]{2}\2){4}[\da-f]{2}|([\da-f]{4}\.){2}[\da-f]{4})$/i.test(text))
+    throw new Error(`annotation ${PREFIX}hwAddr: ${JSON.stringify(text)} is not a MAC address`);
+  return text.match(/[\da-f]{2}/gi)!.join(":");
+}
+
 /** Throws for an invalid or unsupported annotation. */
 export function podRequest(
   pod: Annotations,
@@ -80,18 +87,18 @@ export function podRequest(
   });
   if (new Set(addresses.map(({ family }) => family)).size < addresses.length)
     throw new Error(`annotation ${PREFIX}ipAddrs: at most one address per IP family is allowed`);
+  if (pod[`${PREFIX}ipAddrs`] && addresses.length === 0)
+    throw new Error(`annotation "${PREFIX}ipAddrs" specified but empty`);
   const mac = pod[`${PREFIX}hwAddr`];
-  if (mac && !/^([0-9a-f]{2}:){5}[0-9a-f]{2}$/i.test(mac))
-    throw new Error(`annotation ${PREFIX}hwAddr: ${JSON.stringify(mac)} is not a MAC address`);
   const limits = parseBandwidthLimits(pod);
   return {
     ...(limits.ingress || limits.egress ? { limits } : {}),
     addresses,
-    families: families as Family[],
+    families: (["IPv4", "IPv6"] as const).filter((family) => families.includes(family)),
     pools: {
       IPv4: listAnnotation("ipv4pools") ?? ipam.ipv4_pools ?? [],
       IPv6: listAnnotation("ipv6pools") ?? ipam.ipv6_pools ?? [],
     },
-    ...(mac ? { mac } : {}),
+    ...(mac ? { mac: parseMac(mac) } : {}),
   };
 }

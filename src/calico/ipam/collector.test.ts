@@ -53,3 +53,55 @@ test("addresses of deleted or readdressed pods and of deleted nodes are released
   expect(owners).toEqual(["n1"]);
   expect((await api.list(ipamBlocks)).items).toHaveLength(1);
 });
+
+async function nodeWithPod() {
+  const api = new MemoryApi();
+  await api.create(ipPools, { metadata: { name: "v4" }, spec: { cidr: "10.1.0.0/26" } });
+  await api.create(ipPools, { metadata: { name: "v6" }, spec: { cidr: "fd01::/122" } });
+  for (const name of ["n1", "n2"]) await api.create(nodes, { metadata: { name } });
+  const ipam = new Ipam(api);
+  const owner = { node: "n2", handle: "web", attributes: { namespace: "default", pod: "web" } };
+  for (const family of ["IPv4", "IPv6"] as const) await ipam.assign({ ...owner, family });
+  const pod = { ...pods, namespace: "default", name: "web" };
+  await api.create(
+    { ...pods, namespace: "default" },
+    {
+      metadata: { name: "web" },
+      spec: { nodeName: "n2" },
+      status: { podIPs: [{ ip: "10.1.0.0" }] },
+    },
+  );
+  const collectOn = async (node: string): Promise<number> => {
+    const collector = new IpamGarbageCollector(api, ipam, node);
+    await collector.collect(0);
+    return collector.collect(1);
+  };
+  return { api, pod, collectOn };
+}
+
+test("a pod that reports one of its two addresses keeps both, until it has finished", async () => {
+  const { api, pod, collectOn } = await nodeWithPod();
+  expect(await collectOn("n2")).toBe(0);
+  await api.patch({ ...pod, subresource: "status" }, "merge", { status: { phase: "Failed" } });
+  expect(await collectOn("n2")).toBe(2);
+});
+
+test("a deleted Node keeps its addresses and blocks for as long as its pods exist", async () => {
+  const { api, pod, collectOn } = await nodeWithPod();
+  await api.delete({ ...nodes, name: "n2" });
+  expect(await collectOn("n1")).toBe(0);
+  expect((await api.list(blockAffinities)).items).toHaveLength(2);
+  await api.delete(pod, { gracePeriodSeconds: 0 });
+  expect(await collectOn("n1")).toBe(2);
+  expect((await api.list(ipamBlocks)).items).toEqual([]);
+});
+
+test("nothing is released while datastoreReady is false", async () => {
+  const { api, pod, collectOn } = await nodeWithPod();
+  await api.delete(pod, { gracePeriodSeconds: 0 });
+  await api.create(
+    { ...ipPools, resource: "clusterinformations", kind: "ClusterInformation" },
+    { metadata: { name: "default" }, spec: { datastoreReady: false } },
+  );
+  expect(await collectOn("n2")).toBe(0);
+});

@@ -1,9 +1,10 @@
 // IPAM garbage collection. It releases the addresses that crashed machines and deleted nodes have
 // leaked.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { formatAddress, parseNetwork } from "../../api/rules/ip.ts";
+import { parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { nodes, pods, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { isDatastoreLocked } from "../model/datastore-lock.ts";
 import { type Allocation, allocationsOf } from "./block.ts";
 import type { Ipam } from "./ipam.ts";
 import { type BlockSpec, blockAffinities, ipamBlocks } from "./model/resources.ts";
@@ -13,7 +14,17 @@ export interface Leak {
   allocation: Allocation;
 }
 
-/** Returns the allocations whose pod is gone, on another node, or has other addresses. */
+const allocationsOn = (blocks: readonly BlockSpec[], node: string): Leak[] =>
+  blocks.flatMap((block) =>
+    allocationsOf(block)
+      .filter(({ attribute }) => attribute.secondary?.node === node)
+      .map((allocation) => ({ block: block.cidr, allocation })),
+  );
+
+/**
+ * Returns the allocations whose pod is gone, finished, on another node, or has other addresses. A
+ * handle's addresses leak together, because a pod's status may show only one of them.
+ */
 export function leaksOf(
   blocks: readonly BlockSpec[],
   node: string,
@@ -22,28 +33,27 @@ export function leaksOf(
   const podsByKey = new Map(
     nodePods.map((pod) => [`${pod.metadata.namespace}/${pod.metadata.name}`, pod]),
   );
-  const isLeaked = ({ address, attribute: { secondary = {} } }: Allocation) => {
-    if (secondary.node !== node || secondary.pod === undefined) return false;
+  const isLeaked = ({ address, attribute: { secondary = {} } }: Allocation): boolean => {
+    // Upstream's plugin keeps a KubeVirt machine's address beyond its pod.
+    if (secondary.pod === undefined || "vmi-name" in secondary) return false;
     const pod = podsByKey.get(`${secondary.namespace}/${secondary.pod}`);
-    const ips = pod?.status?.podIPs ?? [];
-    return !pod || (ips.length > 0 && !ips.some(({ ip }) => ip === formatAddress(address)));
+    if (!pod) return true;
+    const { podIPs = [], phase } = pod.status ?? {};
+    if (podIPs.length === 0) return false;
+    if (phase === "Succeeded" || phase === "Failed") return true;
+    return !podIPs.some(({ ip = "" }) => parseAddress(ip)?.value === address.value);
   };
-  return blocks.flatMap((block) =>
-    allocationsOf(block)
-      .filter(isLeaked)
-      .map((allocation) => ({ block: block.cidr, allocation })),
+  const byHandle = Map.groupBy(
+    allocationsOn(blocks, node),
+    ({ allocation }) => allocation.attribute.handle_id ?? allocation,
   );
+  return [...byHandle.values()]
+    .filter((group) => group.every(({ allocation }) => isLeaked(allocation)))
+    .flat();
 }
 
-const tunnelAddressesOf = (blocks: readonly BlockSpec[], node: string): Leak[] =>
-  blocks.flatMap((block) =>
-    allocationsOf(block)
-      .filter(
-        ({ attribute: { secondary } }) =>
-          secondary?.node === node && secondary.type?.endsWith("TunnelAddress"),
-      )
-      .map((allocation) => ({ block: block.cidr, allocation })),
-  );
+const isTunnelAddress = ({ allocation }: Leak): boolean =>
+  allocation.attribute.secondary?.type?.endsWith("TunnelAddress") ?? false;
 
 /** Returns the deleted nodes that still have allocations or affinities. */
 export function findDeletedNodes(
@@ -77,8 +87,8 @@ export class IpamGarbageCollector {
   constructor(transport: ApiTransport, ipam: Ipam, node: string, workloads?: ListWorkloads) {
     this.#workloads =
       workloads ??
-      (async () =>
-        (await resource(transport, pods).list({ fieldSelector: `spec.nodeName=${node}` })).items);
+      (async (name) =>
+        (await resource(transport, pods).list({ fieldSelector: `spec.nodeName=${name}` })).items);
     this.#transport = transport;
     this.#ipam = ipam;
     this.#node = node;
@@ -91,11 +101,15 @@ export class IpamGarbageCollector {
    * @param grace milliseconds
    */
   async collect(now: number, grace = 0): Promise<number> {
-    const [blocks, nodePods, allNodes, affinities] = await Promise.all([
+    if (await isDatastoreLocked(this.#transport)) return 0;
+    const [blocks, affinities] = await Promise.all([
       resource(this.#transport, ipamBlocks).list(),
+      resource(this.#transport, blockAffinities).list(),
+    ]);
+    // Read the owners last, or a new node's first block would seem to have none.
+    const [nodePods, allNodes] = await Promise.all([
       this.#workloads(this.#node),
       resource(this.#transport, nodes).list(),
-      resource(this.#transport, blockAffinities).list(),
     ]);
     const specs = blocks.items.map(({ spec }) => spec);
     const deletedNodes = findDeletedNodes(
@@ -103,11 +117,18 @@ export class IpamGarbageCollector {
       affinities.items.filter(({ spec }) => spec.type !== "virtual").map(({ spec }) => spec.node),
       new Set(allNodes.items.map(({ metadata }) => metadata.name ?? "")),
     );
-    const found = [
-      ...leaksOf(specs, this.#node, nodePods),
-      ...deletedNodes.flatMap((node) => leaksOf(specs, node, [])),
-      ...deletedNodes.flatMap((node) => tunnelAddressesOf(specs, node)),
-    ];
+    const found = deletedNodes.includes(this.#node) ? [] : leaksOf(specs, this.#node, nodePods);
+    // A deleted Node may register again, so it keeps its blocks for as long as it has workloads.
+    const unusedNodes: string[] = [];
+    for (const node of deletedNodes) {
+      const leaks = leaksOf(specs, node, await this.#workloads(node));
+      const held = allocationsOn(specs, node);
+      const tunnels = held.filter(isTunnelAddress);
+      found.push(...leaks);
+      if (leaks.length + tunnels.length < held.length) continue;
+      found.push(...tunnels);
+      unusedNodes.push(node);
+    }
     const confirmed = found.filter(
       (leak) => now - (this.#candidates.get(keyOf(leak)) ?? Number.POSITIVE_INFINITY) >= grace,
     );
@@ -119,7 +140,7 @@ export class IpamGarbageCollector {
         parseNetwork(block),
         leaks.map(({ allocation }) => allocation),
       );
-    for (const node of deletedNodes) await this.#ipam.releaseNode(node);
+    for (const node of unusedNodes) await this.#ipam.releaseNode(node);
     await this.#ipam.releaseBlocksOutsidePools();
     return confirmed.length;
   }

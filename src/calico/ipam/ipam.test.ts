@@ -23,6 +23,7 @@ import {
   ipPools,
   ipReservations,
 } from "./model/resources.ts";
+import { isAllocatable } from "./pools.ts";
 import { reorderingTransport } from "./testing.ts";
 
 async function cluster(pools: Record<string, IpPool["spec"]>, count = 3) {
@@ -239,4 +240,53 @@ test(`40 concurrent nodes with lost responses never get the same address (KUBUN_
   );
   for (const [address, handle] of owners)
     expect([address, recorded.get(address)]).toEqual([address, handle]);
+});
+
+test("a pool that is terminating, or that upstream marked as overlapping, gives no address", async () => {
+  const { api, assign } = await cluster({ z: { cidr: "10.3.0.0/26", allowedUses: [] } });
+  const deletionTimestamp = "2026-01-01T00:00:00Z";
+  const conditions = [{ type: "Allocatable", status: "False", reason: "CIDROverlap" }];
+  const spec = { cidr: "10.1.0.0/26" };
+  await api.create(ipPools, { metadata: { name: "a" }, spec, status: { conditions } });
+  expect(await assign("n1", "h")).toBe("10.3.0.0");
+  expect(isAllocatable({ metadata: { deletionTimestamp }, spec })).toBe(false);
+});
+
+test("requested pools may be spelled in any way, and only one has to allow the use", async () => {
+  const { assign } = await cluster({
+    tunnels: { cidr: "fd00:1::/122", allowedUses: ["Tunnel"] },
+    pods: { cidr: "fd00:a::/122" },
+  });
+  const pools = ["tunnels", "FD00:A:0::/122"];
+  expect(await assign("n1", "h", { family: "IPv6", pools })).toBe("fd00:a::");
+});
+
+test("without a namespace, a pool's namespaceSelector sees no labels", async () => {
+  const { assign } = await cluster({
+    a: { cidr: "10.1.0.0/26", namespaceSelector: "has(color)" },
+    b: { cidr: "10.2.0.0/26", namespaceSelector: "!has(color)" },
+  });
+  expect(await assign("n1", "h")).toBe("10.2.0.0");
+});
+
+test("a block is released with its last address if its pool no longer selects the node", async () => {
+  const { api, ipam, assign } = await cluster({
+    p: { cidr: "10.1.0.0/24", nodeSelector: "zone == 'a'" },
+  });
+  await assign("n1", "a");
+  await ipam.releaseHandle("a");
+  expect((await api.list(blockAffinities)).items).toHaveLength(1);
+  await assign("n1", "b");
+  await api.patch({ ...nodes, name: "n1" }, "merge", { metadata: { labels: { zone: "b" } } });
+  await ipam.releaseHandle("b");
+  expect((await api.list(blockAffinities)).items).toEqual([]);
+});
+
+test("a node takes back its block that has no BlockAffinity, also with strictAffinity", async () => {
+  const { api, assign, configure } = await cluster({ p: { cidr: "10.1.0.0/26" } });
+  await configure({ strictAffinity: true });
+  await assign("n1", "a");
+  await api.delete({ ...blockAffinities, name: "n1-10-1-0-0-26" });
+  expect(await assign("n1", "b")).toBe("10.1.0.1");
+  expect((await api.list(blockAffinities)).items).toHaveLength(1);
 });

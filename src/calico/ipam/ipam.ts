@@ -23,7 +23,7 @@ import {
 } from "./block.ts";
 import { Blocks } from "./blocks.ts";
 import { Datastore } from "./datastore.ts";
-import { blockName, handleName } from "./model/names.ts";
+import { affinityName, blockName, handleName } from "./model/names.ts";
 import {
   type AllocationAttribute,
   type AllowedUse,
@@ -38,9 +38,11 @@ import {
   ipReservations,
 } from "./model/resources.ts";
 import {
+  allows,
   blockOf,
   choosePools,
   findFreeBlock,
+  isAllocatable,
   isForLoadBalancers,
   type Pool,
   poolOf,
@@ -118,13 +120,17 @@ export class Ipam {
     return this.#serialized(() => this.#assignAddress(address, owner));
   }
 
+  /** Returns the blocks in which a handle has addresses. */
+  async blocksOfHandle(handle: string): Promise<Network[]> {
+    const found = await this.#store.find(ipamHandles, handleName(handle));
+    return Object.keys(found?.spec.block ?? {}).map(parseNetwork);
+  }
+
   /** Returns a handle's addresses, or only those of one node. */
   async addressesOf(handle: string, node?: string): Promise<Address[]> {
-    const found = await this.#store.find(ipamHandles, handleName(handle));
+    const networks = await this.blocksOfHandle(handle);
     const blocks = await Promise.all(
-      Object.keys(found?.spec.block ?? {}).map((cidr) =>
-        this.#store.find(ipamBlocks, blockName(parseNetwork(cidr))),
-      ),
+      networks.map((network) => this.#store.find(ipamBlocks, blockName(network))),
     );
     return blocks.flatMap((block) =>
       block
@@ -151,8 +157,7 @@ export class Ipam {
 
   /** Releases a handle's addresses, or only the given ones. Idempotent. */
   async releaseHandle(handle: string, only?: readonly Address[]): Promise<void> {
-    const found = await this.#store.find(ipamHandles, handleName(handle));
-    for (const block of Object.keys(found?.spec.block ?? {}).map(parseNetwork)) {
+    for (const block of await this.blocksOfHandle(handle)) {
       await this.#release(
         block,
         ({ handle_id }, address) =>
@@ -165,8 +170,7 @@ export class Ipam {
 
   /** Like `releaseHandle`, but keeps the addresses that other nodes have under the same handle. */
   async releaseHandleOn(node: string, handle: string): Promise<void> {
-    const found = await this.#store.find(ipamHandles, handleName(handle));
-    const blocks = Object.keys(found?.spec.block ?? {}).map(parseNetwork);
+    const blocks = await this.blocksOfHandle(handle);
     for (const block of blocks)
       await this.#release(
         block,
@@ -357,7 +361,18 @@ export class Ipam {
     for (let i = 0; i < MAX_CLAIM_ATTEMPTS; i++) {
       const existing = await this.#store.list(ipamBlocks);
       const taken = [...existing.map(({ spec }) => parseNetwork(spec.cidr)), ...failedClaims];
+      // A block of this node may have lost its BlockAffinity, or have one without labels.
+      const own = existing
+        .filter(({ spec }) => spec.affinity === blocks.affinityOf(request.node))
+        .filter(({ spec }) => freeAddresses(spec, cluster.reserved).length > 0)
+        .map(({ spec }) => parseNetwork(spec.cidr))
+        .find(
+          (found) =>
+            pools.some(({ network }) => overlaps(network, found)) &&
+            !failedClaims.some((failed) => overlaps(failed, found)),
+        );
       const block =
+        own ??
         pools
           .map((pool) =>
             findFreeBlock(pool, request.node, [
@@ -452,10 +467,10 @@ export class Ipam {
     const text = formatAddress(address);
     const cluster = await this.#loadClusterState(owner);
     const found = cluster.pools.find(
-      ({ spec }) => !spec.disabled && overlaps(parseNetwork(spec.cidr), asNetwork(address)),
+      (pool) => isAllocatable(pool) && contains(parseNetwork(pool.spec.cidr), address),
     );
     if (!found) throw new Error(`the provided IP address ${text} is not in a configured pool`);
-    if (!(found.spec.allowedUses ?? ["Workload", "Tunnel"]).includes(owner.use ?? "Workload"))
+    if (!allows(found, owner.use ?? "Workload"))
       throw new Error(
         `the pool ${found.metadata.name} of ${text} does not allow the use ${owner.use ?? "Workload"}`,
       );
@@ -498,9 +513,22 @@ export class Ipam {
     });
     for (const [handle, count] of releasedByHandle)
       if (handle) await this.#updateHandle(handle, block, -count);
-    // A block without an affinity is deleted once it is empty.
-    if (updated && updated.spec.affinity === undefined && isEmpty(updated.spec))
-      await this.#store.delete(ipamBlocks, updated);
+    if (!updated || !isEmpty(updated.spec)) return;
+    const [type, node] = updated.spec.affinity?.split(":") ?? [];
+    if (node === undefined) await this.#store.delete(ipamBlocks, updated);
+    else if (type === "host" && releasedByHandle.size > 0)
+      // The address is free either way, and the node's next assignment checks the block again.
+      await this.#releaseIfDeselected(block, node).catch(() => undefined);
+  }
+
+  /** Returns an empty block to its pool if the pool's nodeSelector no longer matches the node. */
+  async #releaseIfDeselected(block: Network, nodeName: string): Promise<void> {
+    const pools = await this.#store.list(ipPools);
+    const pool = pools.find(({ spec }) => overlaps(parseNetwork(spec.cidr), block));
+    const node = pool && (await this.#store.find(nodes, nodeName));
+    if (!pool || !node || selectsNode(pool, node.metadata.labels ?? {})) return;
+    const affinity = await this.#store.find(blockAffinities, affinityName(nodeName, block));
+    if (affinity) await this.#blocks.releaseAffinity(affinity, { onlyEmpty: true });
   }
 
   /** Adjusts a handle's address count for a block. */
@@ -526,12 +554,6 @@ export class Ipam {
     }
   }
 }
-
-const asNetwork = ({ family, value }: Address): Network => ({
-  family,
-  base: value,
-  prefix: family === "IPv4" ? 32 : 128,
-});
 
 /** Returns the reservations that cover whole blocks. */
 const blockReservations = (reserved: readonly Network[], { blockSize, network }: Pool): Network[] =>

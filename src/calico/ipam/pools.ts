@@ -52,9 +52,23 @@ export const selectsNode = ({ spec }: IpPool, labels: Readonly<Record<string, st
   selects(spec.nodeSelector, labels);
 
 export const allows = ({ spec }: IpPool, use: AllowedUse): boolean =>
-  (spec.allowedUses ?? ["Workload", "Tunnel"]).includes(use);
+  (spec.allowedUses?.length ? spec.allowedUses : ["Workload", "Tunnel"]).includes(use);
+
+/** Whether new addresses may come from a pool. */
+export const isAllocatable = ({ metadata, spec, status }: IpPool): boolean =>
+  !spec.disabled &&
+  !metadata.deletionTimestamp &&
+  // The condition's other reasons repeat the fields above, and may be out of date.
+  !status?.conditions?.some(({ reason }) => reason === "CIDROverlap");
+
 const enabledOf = (pools: readonly IpPool[], family: Family) =>
-  pools.filter(({ spec }) => !spec.disabled && parseNetwork(spec.cidr).family === family);
+  pools.filter((pool) => isAllocatable(pool) && parseNetwork(pool.spec.cidr).family === family);
+
+/** Whether an annotation's entry is the pool's name, or its CIDR in any spelling. */
+export function isNamedBy({ metadata, spec }: IpPool, text: string): boolean {
+  if (!text.includes("/")) return metadata.name === text;
+  return formatNetwork(parseNetwork(text)) === formatNetwork(parseNetwork(spec.cidr));
+}
 
 export const isForLoadBalancers = (pool: IpPool): boolean => allows(pool, "LoadBalancer");
 
@@ -69,8 +83,7 @@ export const automaticPools = (
         pool.spec.assignmentMode !== "Manual" &&
         allows(pool, use) &&
         selectsNode(pool, nodeLabels) &&
-        (!pool.spec.namespaceSelector ||
-          (namespaceLabels !== undefined && selects(pool.spec.namespaceSelector, namespaceLabels))),
+        selects(pool.spec.namespaceSelector, namespaceLabels ?? {}),
     )
     .map(poolOf);
 
@@ -80,16 +93,18 @@ export const automaticPools = (
  */
 export function choosePools(pools: readonly IpPool[], request: PoolRequest): Pool[] {
   const { family, requested = [], use } = request;
-  if (requested.length > 0)
-    return requested.map((wanted) => {
-      const found = enabledOf(pools, family).find(
-        ({ metadata, spec }) => metadata.name === wanted || spec.cidr === wanted,
-      );
-      if (!found) throw new Error(`the given pool (${wanted}) does not exist, or is not enabled`);
-      if (!allows(found, use))
-        throw new Error(`the given pool (${wanted}) does not allow the use ${use}`);
-      return poolOf(found);
-    });
+  if (requested.length > 0) {
+    const usable = requested
+      .map((wanted) => {
+        const found = enabledOf(pools, family).find((pool) => isNamedBy(pool, wanted));
+        if (!found) throw new Error(`the given pool (${wanted}) does not exist, or is not enabled`);
+        return found;
+      })
+      .filter((pool) => allows(pool, use));
+    if (usable.length === 0)
+      throw new Error(`the given pool (${requested.join(", ")}) does not allow the use ${use}`);
+    return usable.map(poolOf);
+  }
   const found = automaticPools(pools, request);
   if (found.length === 0)
     throw new Error(`no configured Calico pools of ${family} select the node and the namespace`);
@@ -139,4 +154,9 @@ export const blockOf = ({ network, blockSize }: Pool, value: bigint): Network =>
   networkOf({ family: network.family, value }, blockSize);
 
 export const reservedNetworks = (reservations: readonly IpReservation[]): Network[] =>
-  reservations.flatMap(({ spec }) => spec?.reservedCIDRs ?? []).map(parseAddressOrCidr);
+  reservations
+    .flatMap(({ spec }) => spec?.reservedCIDRs ?? [])
+    // Upstream's older CRDs store any text, and its IPAM allows for blanks.
+    .map((text) => text.trim())
+    .filter((text) => text !== "")
+    .map(parseAddressOrCidr);

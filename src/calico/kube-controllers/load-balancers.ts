@@ -11,7 +11,7 @@ import {
 } from "../../api/rules/ip.ts";
 import { allocationsOf } from "../ipam/block.ts";
 import type { BlockSpec, IpPool } from "../ipam/model/resources.ts";
-import { automaticPools, isForLoadBalancers } from "../ipam/pools.ts";
+import { automaticPools, isForLoadBalancers, isNamedBy } from "../ipam/pools.ts";
 import type { AssignIps } from "../resources/kube-controllers.ts";
 import { digestOf } from "./digest.ts";
 
@@ -160,9 +160,7 @@ function requestedPools(
   pools: readonly IpPool[],
 ): IpPool[] | undefined {
   return parseListAnnotation(service, poolAnnotations[family])?.map((wanted) => {
-    const found = pools.find(
-      ({ metadata, spec }) => metadata.name === wanted || spec.cidr === wanted,
-    );
+    const found = pools.find((pool) => isNamedBy(pool, wanted));
     if (!found || parseNetwork(found.spec.cidr).family !== family)
       throw new Error(
         `${poolAnnotations[family]}: ${wanted} is not an ${family} IPPool with allowedUses: [LoadBalancer]`,

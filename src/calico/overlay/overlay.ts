@@ -430,6 +430,7 @@ export class Overlay {
       node: nodeName,
       handle: `${names.handle}-${nodeName}`,
       type: family === "IPv4" ? "vxlanTunnelAddress" : "vxlanV6TunnelAddress",
+      nodeLabels: this.#informers.for(nodes).lister.get(nodeName)?.metadata.labels ?? {},
       pools: this.#informers.for(ipPools).lister.list().filter(usesVxlan),
       published: localHost.vtep?.address,
     });

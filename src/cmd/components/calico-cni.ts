@@ -4,10 +4,11 @@
 import { existsSync, readFileSync } from "node:fs";
 import { text } from "../../api/options/option.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
-import { ignoreNotFound, isForbidden } from "../../api/status.ts";
+import { ignoreNotFound } from "../../api/status.ts";
 import type { CalicoDatastore } from "../../calico/datastore/model/datastore.ts";
 import { datastoreSettings, usesEtcd } from "../../calico/datastore/settings.ts";
 import { ipPools } from "../../calico/ipam/model/resources.ts";
+import { isDatastoreLocked } from "../../calico/model/datastore-lock.ts";
 import { MTU_FILE, NODENAME_FILE, readPluginFile } from "../../calico/node/plugin-files.ts";
 import { nodes, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -17,7 +18,7 @@ import type { CniCall } from "../../network/cni.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import { command, UsageError } from "../model/flags.ts";
 
-const versions = ["0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0"];
+const versions = ["0.1.0", "0.2.0", "0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0"];
 
 /** The error codes of the CNI specification, section "Error". */
 const codes = { version: 1, input: 6, environment: 4, unavailable: 50, other: 999 } as const;
@@ -32,6 +33,8 @@ class CniError extends Error {
 
 type Config = CniCall["config"] & {
   nodename?: string;
+  /** The deprecated name of `nodename`. */
+  hostname?: string;
   nodename_file?: string;
   policy?: { type?: string };
   kubernetes?: { kubeconfig?: string };
@@ -115,7 +118,7 @@ async function openDatastore(config: Config): Promise<CalicoDatastore> {
 async function nodeNameFor(config: Config, api: ApiTransport): Promise<string> {
   const given = config.nodename || process.env.KUBERNETES_NODE_NAME;
   if (given) return given;
-  const hostName = nodeNameOf();
+  const hostName = config.hostname || nodeNameOf();
   const written = readPluginFile(config.nodename_file || NODENAME_FILE);
   if (!written || written === hostName) return hostName;
   if (config.nodename_file) return written;
@@ -123,17 +126,8 @@ async function nodeNameFor(config: Config, api: ApiTransport): Promise<string> {
   return (await resource(api, nodes).get(hostName).catch(ignoreNotFound)) ? hostName : written;
 }
 
-/** Upstream's `calicoctl datastore migrate lock` clears the flag, to keep new workloads out. */
 async function checkDatastoreIsReady(api: ApiTransport): Promise<void> {
-  const information = await api
-    .get<{ spec?: { datastoreReady?: boolean } }>({
-      group: "projectcalico.org",
-      version: "v3",
-      resource: "clusterinformations",
-      name: "default",
-    })
-    .catch((error: unknown) => (isForbidden(error) ? undefined : ignoreNotFound(error)));
-  if (information?.spec?.datastoreReady === false)
+  if (await isDatastoreLocked(api))
     throw new Error(
       "Calico is currently not ready to process requests: datastoreReady is false in the ClusterInformation",
     );

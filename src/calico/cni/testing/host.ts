@@ -84,6 +84,10 @@ const start = async (name: string, annotations: Record<string, string> = {}) => 
     { metadata: { name, annotations }, spec },
   );
   createNamespaces({ net: join(dir, name) }, () => linkUp("lo"));
+  // A namespace inherits this from the machine.
+  await run(["nsenter", `--net=${join(dir, name)}`, "tee", "/proc/sys/net/ipv4/ip_forward"], {
+    input: "1",
+  });
   return plugin("calico", "ADD", name);
 };
 
@@ -118,12 +122,18 @@ const reached = [
   await canPing(undefined, v6),
   await canPing("one", "10.7.9.9"),
 ];
+const forwardsIn = async (pod: string) =>
+  (await run(["nsenter", `--net=${join(dir, pod)}`, "cat", "/proc/sys/net/ipv4/ip_forward"]))
+    .stdout;
+const forwards = [await forwardsIn("two")];
 const checked = await plugin("calico", "CHECK", "one", { prevResult: one.result });
 const ended = await plugin("calico", "DEL", "one");
 const checkedAfterDelete = await plugin("calico", "CHECK", "one", { prevResult: one.result });
 const whileConnected = await plugin("calico", "ADD", "two", {}, "second");
 await run(["ip", "link", "delete", two.result.interfaces[0].name]);
-const afterReboot = await plugin("calico", "ADD", "two", {}, "third");
+const forwarding = { container_settings: { allow_ip_forwarding: true } };
+const afterReboot = await plugin("calico", "ADD", "two", forwarding, "third");
+forwards.push(await forwardsIn("two"));
 const blocks = await transport.list<{ spec: { allocations: (number | null)[] } }>({
   ...ipPools,
   resource: "ipamblocks",
@@ -141,6 +151,7 @@ process.stdout.write(
     whileConnected,
     afterReboot,
     rates,
+    forwards,
     reached,
     checked,
     ended,

@@ -20,6 +20,8 @@ export interface IpPool extends KubeObject {
     vxlanMode?: Encapsulation;
     natOutgoing?: boolean;
   };
+  /** Written by upstream's kube-controllers. */
+  status?: { conditions?: { type?: string; status?: string; reason?: string }[] };
 }
 
 export interface AllocationAttribute {
