@@ -9,8 +9,8 @@ import { BfdMonitor } from "./bfd-monitor.ts";
 import { Connections } from "./connections.ts";
 import type { ControlContext } from "./control/context.ts";
 import { Kernel } from "./kernel/kernel.ts";
-import { Origin } from "./model/attributes.ts";
-import { families } from "./model/family.ts";
+import { families, familyByName } from "./model/family.ts";
+import { ownAttributes } from "./model/priority.ts";
 import type { NextHop } from "./rib/hops.ts";
 import type { SpeakerConfig, Transport } from "./speaker/config.ts";
 import { Speaker } from "./speaker/speaker.ts";
@@ -162,7 +162,7 @@ export class Bgp implements Component {
     const { speaker } = this.#config;
     const podRoutes = pods.map((network) => ({
       network,
-      attributes: { origin: Origin.igp, asPath: [], nextHop: new Uint8Array(0) },
+      attributes: ownAttributes(speaker.priority[familyByName(network.family)]),
     }));
     this.speaker.configure({ ...speaker, routes: [...speaker.routes, ...podRoutes] });
     this.#schedule();

@@ -100,7 +100,7 @@ test("nothing is released while datastoreReady is false", async () => {
   const { api, pod, collectOn } = await nodeWithPod();
   await api.delete(pod, { gracePeriodSeconds: 0 });
   await api.create(
-    { ...ipPools, resource: "clusterinformations", kind: "ClusterInformation" },
+    { ...ipPools, resource: "clusterinformations" },
     { metadata: { name: "default" }, spec: { datastoreReady: false } },
   );
   expect(await collectOn("n2")).toBe(0);

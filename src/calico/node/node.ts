@@ -22,6 +22,8 @@ import { NodeStatusReporter } from "./reporter.ts";
 export interface CalicoNodeOptions {
   transport: ApiTransport;
   nodeName: string;
+  /** The node's name in Kubernetes, if it has another in Calico's etcd. */
+  kubernetesName?: string;
   /** The interface that leads to the other hosts. */
   uplink: string;
   /** One of the uplink's IPv4 addresses. The first by default. */
@@ -94,7 +96,8 @@ export class CalicoNode implements Component {
       node: nodeName,
       controlSocket,
       protocol,
-      podCidrs: false,
+      isStandalone: false,
+      kubernetesName: options.kubernetesName,
       // Listen only on the node's IPs, because several clusters with different node IPs may run BGP
       // on one machine.
       defaults: { bindMode: "NodeIP" },

@@ -147,11 +147,12 @@ export async function openCalicoNode(
   const routes = new CalicoNode({
     transport,
     nodeName,
+    kubernetesName,
     uplink,
     address: chosen?.address,
     workloads: datastore.workloads,
     register: () => register(datastore, nodeName, env),
-    secretNamespace: env.POD_NAMESPACE,
+    secretNamespace: env.POD_NAMESPACE || env.NAMESPACE,
     onChange: (state) => host?.update(state),
     controlSocket,
     withoutBgp: env.CALICO_NETWORKING_BACKEND?.toLowerCase() === "vxlan",

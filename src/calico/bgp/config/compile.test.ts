@@ -1,7 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import { formatNetwork, parseNetwork } from "../../../api/rules/ip.ts";
 import { addressText } from "../control/format.ts";
-import { compile } from "./compile.ts";
+import { ownAttributes, priorityOf } from "../model/priority.ts";
+import { type CompiledConfig, compile } from "./compile.ts";
 import { parseResources } from "./file.ts";
 import { parseEndpoint } from "./peers.ts";
 
@@ -59,7 +60,7 @@ describe("peers of a node", () => {
     const peers = (name: string) => peersOf(name, off, router, chosen, ...nodes);
     expect([peers("n1"), peers("n2"), peers("n3")]).toEqual([
       ["Node_10_0_0_2 65001 waits"],
-      ["Node_10_0_0_254_port_1179 65000", "Node_10_0_0_1 65001"],
+      ["Node_10_0_0_1 65001", "Node_10_0_0_254_port_1179 65000"],
       [],
     ]);
   });
@@ -85,6 +86,43 @@ describe("peers of a node", () => {
       "Node_10_0_0_1 64512",
       "Node_10_0_0_2 64512",
     ]);
+  });
+
+  describe("without a mesh", () => {
+    const off = calico("BGPConfiguration", "default", { nodeToNodeMeshEnabled: false });
+    const peer = (spec: object, name = "p") => calico("BGPPeer", name, spec);
+
+    test.each([
+      [{}, ["Node_10_0_0_2 64512 waits client", "Node_10_0_0_3 64512 waits client"]],
+      [{ node: "n2", localASNumber: 65_002 }, ["Node_10_0_0_2 65002 waits"]],
+      [{ reversePeering: "Manual" }, []],
+      [{ asNumber: 65_000 }, []],
+      [{ peerIP: "10.0.0.1:1179" }, []],
+    ])("include the nodes whose BGPPeer has its address as peerIP, with %j", (spec, expected) => {
+      const byAddress = peer({ peerIP: "10.0.0.1", asNumber: 64_512, ...spec });
+      expect(peersOf("n1", off, byAddress, reflector(1), node(2), node(3))).toEqual(expected);
+    });
+
+    test("have the settings of the node's own BGPPeer rather than of a reverse peering", () => {
+      const own = peer({ node: "n1", peerIP: "10.0.0.2", ttlSecurity: 1 }, "a");
+      const theirs = peer({ node: "n2", peerSelector: "all()" }, "b");
+      const { transports } = of("n1", off, own, theirs, node(1), node(2));
+      expect([...transports.values()]).toMatchObject([{ hops: 1 }]);
+    });
+
+    test("from a peerSelector follow sourceAddress, and agree on the AS numbers", () => {
+      const all = peer({ peerSelector: "all()", sourceAddress: "None", localASNumber: 65_002 });
+      expect(peersOf("n2", off, all, node(1), node(2))).toEqual(["Global_10_0_0_1 64512"]);
+      const { transports } = of("n2", off, all, node(1), node(2));
+      expect(transports.get("Global_10_0_0_1")).not.toHaveProperty("source");
+    });
+
+    test("are a reflector's clients if they are in the AS of localASNumber", () => {
+      const router = peer({ peerIP: "10.0.0.9", asNumber: 65_009, localASNumber: 65_009 });
+      expect(peersOf("n1", off, router, reflector(1))).toEqual([
+        "Global_10_0_0_9 65009 client as 65009",
+      ]);
+    });
   });
 
   test("with unsupported fields are reported", () => {
@@ -228,6 +266,41 @@ describe("routes of a node", () => {
     expect(routes("n2", ...all)).toEqual(["10.96.0.0/12", "192.0.2.0/24", "10.1.2.0/24"]);
   });
 
+  test("include Service ranges unless exclude-from-external-load-balancers is true", () => {
+    const configuration = calico("BGPConfiguration", "default", {
+      serviceClusterIPs: [{ cidr: "10.96.0.0/12" }],
+    });
+    const labeled = (value: string) =>
+      node(1, { labels: { "node.kubernetes.io/exclude-from-external-load-balancers": value } });
+    expect(routes("n1", configuration, labeled(""))).toContain("10.96.0.0/12");
+    expect(routes("n1", configuration, labeled("true"))).not.toContain("10.96.0.0/12");
+  });
+
+  test("without aggregation are the LoadBalancer IPs that have endpoints, on every node", () => {
+    const service = (name: string, ip: string) => ({
+      kind: "Service",
+      metadata: { namespace: "d", name },
+      spec: { externalTrafficPolicy: "Cluster" },
+      status: { loadBalancer: { ingress: [{ ip }] } },
+    });
+    const all = [
+      calico("BGPConfiguration", "default", {
+        serviceLoadBalancerIPs: [{ cidr: "192.0.2.0/24" }],
+        serviceLoadBalancerAggregation: "Disabled",
+      }),
+      // With the CRD's default.
+      calico("BGPConfiguration", "node.n1", { serviceLoadBalancerAggregation: "Enabled" }),
+      service("web", "192.0.2.1"),
+      service("idle", "192.0.2.2"),
+      {
+        kind: "EndpointSlice",
+        metadata: { namespace: "d", labels: { "kubernetes.io/service-name": "web" } },
+        endpoints: [{ addresses: ["10.1.2.2"], nodeName: "n2" }],
+      },
+    ];
+    expect(routes("n1", node(1), ...all)).toEqual(["192.0.2.1/32", "10.1.1.0/24"]);
+  });
+
   test("are LoadBalancer ranges, and a range of one address only while a Service can use it", () => {
     const cidrs = ["192.0.2.0/24", "198.51.100.1/32", "198.51.100.2/32", "198.51.100.3/32"];
     const configuration = calico("BGPConfiguration", "default", {
@@ -359,6 +432,66 @@ test("routes into pools that Felix programs are not installed", () => {
     left(),
     left(calico("BGPConfiguration", "default", { programClusterRoutes: "Disabled" })),
   ]).toEqual([["10.2.0.0/16"], ["10.1.0.0/16", "10.2.0.0/16"]]);
+});
+
+test("routes into Service ranges are not installed, unless a range overlaps the pods' pool", () => {
+  const { speaker } = of(
+    "n1",
+    node(1),
+    calico("IPPool", "pods", { cidr: "10.1.0.0/16" }),
+    calico("IPPool", "services", { cidr: "192.0.2.0/24", allowedUses: ["LoadBalancer"] }),
+    calico("BGPConfiguration", "default", {
+      serviceExternalIPs: [{ cidr: "10.0.0.0/8" }],
+      serviceLoadBalancerIPs: [{ cidr: "192.0.2.0/24" }, { cidr: "198.51.100.1/32" }],
+    }),
+  );
+  expect(speaker.fibExcludedCidrs.map(formatNetwork)).toEqual(["192.0.2.0/24"]);
+});
+
+describe("a route outside the node's blocks", () => {
+  const router = calico("BGPPeer", "router", { peerIP: "10.0.0.9", asNumber: 1 });
+  const exported = ({ speaker }: CompiledConfig) =>
+    speaker.neighbors[0]!.export[0].evaluate({
+      network: parseNetwork("10.1.9.9/32"),
+      attributes: ownAttributes(1024),
+      internal: false,
+      fromPeer: true,
+      links: [],
+      priority: 1024,
+    });
+
+  test("gets the communities of prefixAdvertisements, except those that are not defined", () => {
+    const configuration = calico("BGPConfiguration", "default", {
+      communities: [{ name: "pods", value: "1:2" }],
+      prefixAdvertisements: [{ cidr: "10.1.0.0/16", communities: ["pods", "typo", "1:2"] }],
+    });
+    const pool = calico("IPPool", "pods", { cidr: "10.1.0.0/16" });
+    const compiled = of("n1", node(1), router, pool, configuration);
+    expect(exported(compiled)?.communities).toEqual([0x1_0002]);
+    expect(compiled.speaker.routes[0]!.attributes.communities).toEqual([0x1_0002]);
+    expect(compiled.problems).toEqual([
+      'The community typo of 10.1.0.0/16 is ignored: invalid community "typo"',
+    ]);
+  });
+
+  test("is not passed on by a calico-node without pools", () => {
+    const resources = parseResources(JSON.stringify({ kind: "List", items: [node(1), router] }));
+    expect(exported(compile(resources, "n1", { isStandalone: false }))).toBeNull();
+    expect(exported(compile(resources, "n1"))).toBeUndefined();
+  });
+});
+
+test("a route's priority travels in LOCAL_PREF, and a filter finds a node's block by it", () => {
+  const filter = calico("BGPFilter", "f", {
+    exportV4: [{ action: "Accept", priority: 1024, operations: [{ setPriority: { value: 512 } }] }],
+  });
+  const router = calico("BGPPeer", "router", { peerIP: "10.0.0.9", filters: ["f"] });
+  const { routes, neighbors } = of("n1", node(1), filter, router).speaker;
+  expect(routes[0]!.attributes.localPref).toBe(2_147_482_623);
+  const route = { ...routes[0]!, internal: true, fromPeer: false, links: [], priority: 1024 };
+  const { priority: _, ...sent } = neighbors[0]!.export[0].evaluate(route)!;
+  expect(priorityOf(sent, 1024)).toBe(512);
+  expect(priorityOf({ ...sent, localPref: 100 }, 1024)).toBe(1024);
 });
 
 test("peers are written with and without a port", () => {

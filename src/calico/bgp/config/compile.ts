@@ -15,12 +15,19 @@ import { type Family, families } from "../model/family.ts";
 import { Filter, type Rule } from "../policy/filter.ts";
 import type { NeighborConfig, SpeakerConfig, Transport } from "../speaker/config.ts";
 import { bfdInterfaces } from "./bfd.ts";
-import { defaultExportRules, type ExportedRanges, rejectDefaultRoute, rulesOf } from "./filters.ts";
+import {
+  defaultExportRules,
+  type ExportedRanges,
+  type PrefixAdvertisement,
+  prefixAdvertisementsOf,
+  rejectDefaultRoute,
+  rulesOf,
+} from "./filters.ts";
 import { type BgpNode, bgpNode, parseAs, parseIdentifier, routerIdFromName } from "./node.ts";
 import { computePeerings, type Peering } from "./peers.ts";
 import { ConfigWarnings } from "./problems.ts";
 import type { BgpConfiguration, IpPool, Password, Resources } from "./resources.ts";
-import { exportedRanges, originatedRoutes } from "./routes.ts";
+import { exportedRanges, originatedRoutes, unroutedServiceRanges } from "./routes.ts";
 
 export interface CompiledConfig {
   speaker: SpeakerConfig;
@@ -40,8 +47,13 @@ export interface CompiledConfig {
 export interface CompileOptions {
   /** Default settings, which BGPConfiguration objects override. */
   defaults?: BgpConfiguration["spec"];
-  /** Whether to advertise the node's podCIDRs if there are no IPAM blocks. */
-  podCidrs?: boolean;
+  /**
+   * Whether the speaker runs without the rest of calico-node. It then advertises the node's podCIDRs
+   * if there are no IPAM blocks, and exports all routes if there are no pools.
+   */
+  isStandalone?: boolean;
+  /** The node's name in Kubernetes, if it has another in Calico's etcd. */
+  kubernetesName?: string | undefined;
   /** Addresses of this host, which are advertised while no pool contains them. */
   hostAddresses?: readonly string[] | undefined;
 }
@@ -66,6 +78,7 @@ const unsupported = {
   configuration: ["ignoredInterfaces", "localWorkloadPeeringIPV4", "localWorkloadPeeringIPV6"],
 } as const;
 
+const isOn = (mode: string | undefined) => mode === "Always" || mode === "CrossSubnet";
 const milliseconds = (text: string) => parseDuration(text) / 1e6;
 
 /** Merges the defaults, the global configuration and the node's own. */
@@ -76,14 +89,21 @@ function configurationFor(
 ): BgpConfiguration {
   const named = (name: string) =>
     configurations.find(({ metadata }) => metadata?.name === name)?.spec;
-  return { spec: { ...defaults, ...named("default"), ...named(`node.${node}`) } };
+  // The CRD gives this field a default in every object, which must not undo the global setting.
+  const { serviceLoadBalancerAggregation: _, ...own } = named(`node.${node}`) ?? {};
+  return { spec: { ...defaults, ...named("default"), ...own } };
 }
 
 /** Throws if the node does not exist, or if it or the global configuration is invalid. */
 export function compile(
   resources: Resources,
   nodeName: string,
-  { defaults = {}, podCidrs = true, hostAddresses = [] }: CompileOptions = {},
+  {
+    defaults = {},
+    isStandalone = true,
+    hostAddresses = [],
+    kubernetesName = nodeName,
+  }: CompileOptions = {},
 ): CompiledConfig {
   const problems = new ConfigWarnings();
   const configuration = configurationFor(resources.configurations, nodeName, defaults);
@@ -91,7 +111,7 @@ export function compile(
   const as = spec.asNumber ? parseAs(spec.asNumber) : DEFAULT_AS;
   const localNode = resources.nodes.find(({ metadata }) => metadata?.name === nodeName);
   if (!localNode) throw new RangeError(`node ${JSON.stringify(nodeName)} not found`);
-  const self = { ...bgpNode(localNode, as), ...(podCidrs ? {} : { podCidrs: [] }) };
+  const self = { ...bgpNode(localNode, as), ...(isStandalone ? {} : { podCidrs: [] }) };
   const others = resources.nodes.filter((node) => node !== localNode);
   const nodes = [
     self,
@@ -120,8 +140,22 @@ export function compile(
     .map((text) => parseAddress(text)!)
     .filter((address) => !pools.some((pool) => contains(pool, address)))
     .map((address) => networkOf(address, addressBits(address.family)));
-  const routes = originatedRoutes(resources, self, configuration, hosts);
-  const ranges = exportedRanges(self, configuration, hosts, routes);
+  const advertisements = prefixAdvertisementsOf(configuration, problems);
+  const priorities = [
+    spec.ipv4NormalRoutePriority ?? DEFAULT_PRIORITY,
+    spec.ipv6NormalRoutePriority ?? DEFAULT_PRIORITY,
+  ] as const;
+  const origination = { kubernetesName, hosts, advertisements, priorities };
+  const routes = originatedRoutes(resources, self, configuration, origination);
+  const ranges = {
+    ...exportedRanges(self, configuration, hosts, routes),
+    includesRest: isStandalone && pools.length === 0,
+  };
+  for (const { metadata, spec: pool } of isStandalone ? resources.pools : [])
+    if (isOn(pool?.ipipMode))
+      problems.add(
+        `IPPool ${metadata?.name}: ipipMode is not supported, packets to its pods are not encapsulated`,
+      );
   const bfd = bfdInterfaces(resources.bfdConfigurations, self, problems);
   const neighbors = computePeerings({
     self,
@@ -136,24 +170,27 @@ export function compile(
         ...transport(peering, resources),
         ...(peering.peer?.failureDetectionMode === "BFDIfDirectlyConnected" ? { bfd } : {}),
       },
-      config: { ...neighbor(peering, self, spec), ...policies(peering, resources, ranges) },
+      config: {
+        ...neighbor(peering, self, spec),
+        ...policies(peering, resources, ranges, advertisements),
+      },
     })),
   );
   const [ipv4, ipv6] = self.addresses;
   const identifier = ipv4 ? Number(ipv4.value) : routerIdFromName(self.name);
   return {
     speaker: {
-      fibExcludedCidrs: poolsRoutedByFelix(resources.pools, spec.programClusterRoutes, problems),
+      fibExcludedCidrs: [
+        ...poolsRoutedByFelix(resources.pools, spec.programClusterRoutes),
+        ...unroutedServiceRanges(configuration, resources.pools),
+      ],
       as: self.as,
       identifier,
       clusterId: self.clusterId ? parseIdentifier(self.clusterId) : identifier,
       neighbors: neighbors.map(({ config }) => config),
       routes,
       addresses: [ipv4 && bytesOf(ipv4), ipv6 && bytesOf(ipv6)],
-      priority: [
-        spec.ipv4NormalRoutePriority ?? DEFAULT_PRIORITY,
-        spec.ipv6NormalRoutePriority ?? DEFAULT_PRIORITY,
-      ],
+      priority: priorities,
       maxPaths: MAX_PATHS,
     },
     transports: new Map(neighbors.map(({ config, transport }) => [config.name, transport])),
@@ -190,6 +227,7 @@ function policies(
   { peer }: Peering,
   { filters, pools }: Resources,
   ranges: ExportedRanges,
+  advertisements: readonly PrefixAdvertisement[],
 ): Pick<NeighborConfig, "import" | "export"> {
   const named = (peer?.filters ?? []).map((name) => {
     const filter = filters.find(({ metadata }) => metadata?.name === name);
@@ -207,7 +245,7 @@ function policies(
     ) as unknown as readonly [Filter, Filter];
   return {
     import: policy("import", (family) => [rejectDefaultRoute(family)]),
-    export: policy("export", (family) => defaultExportRules(family, pools, ranges)),
+    export: policy("export", (family) => defaultExportRules(family, pools, ranges, advertisements)),
   };
 }
 
@@ -215,13 +253,14 @@ function neighbor(p: Peering, self: BgpNode, spec: NonNullable<BgpConfiguration[
   const { peer = {} } = p;
   const restart = p.peer ? peer.maxRestartTime : spec.nodeMeshMaxRestartTime;
   const nextHop = peer.nextHopMode ?? (peer.keepOriginalNextHop ? "Keep" : "Auto");
+  const localAs = p.localAs ?? self.as;
   return {
     name: p.name,
     address: p.address,
     remoteAs: p.as,
     families: p.families,
     passive: p.passive,
-    ...(peer.localASNumber ? { localAs: parseAs(peer.localASNumber) } : {}),
+    ...(p.localAs ? { localAs } : {}),
     holdTime: HOLD_TIME,
     connectRetryTime: 3 * SECOND,
     delayOpenTime: 0,
@@ -231,7 +270,7 @@ function neighbor(p: Peering, self: BgpNode, spec: NonNullable<BgpConfiguration[
     restartTime: restart ? Math.round(milliseconds(restart) / SECOND) : RESTART_TIME,
     // A reflector's clients are its iBGP peers, except for reflectors with the same cluster ID.
     isReflectorClient:
-      self.clusterId !== undefined && p.as === self.as && p.clusterId !== self.clusterId,
+      self.clusterId !== undefined && p.as === localAs && p.clusterId !== self.clusterId,
     nextHop: nextHop.toLowerCase() as "auto" | "self" | "keep",
     allowedLocalAs: peer.numAllowedLocalASNumbers ?? 0,
     addPaths: true,
@@ -245,15 +284,9 @@ function neighbor(p: Peering, self: BgpNode, spec: NonNullable<BgpConfiguration[
 function poolsRoutedByFelix(
   pools: readonly IpPool[],
   programClusterRoutes: string | undefined,
-  problems: ConfigWarnings,
 ): Network[] {
-  const isOn = (mode: string | undefined) => mode === "Always" || mode === "CrossSubnet";
-  return pools.flatMap(({ metadata, spec = {} }) => {
+  return pools.flatMap(({ spec = {} }) => {
     const isIpip = isOn(spec.ipipMode);
-    if (isIpip)
-      problems.add(
-        `IPPool ${metadata?.name}: ipipMode is not supported, packets to its pods are not encapsulated`,
-      );
     const isRoutedByFelix =
       isOn(spec.vxlanMode) ||
       programClusterRoutes === "Disabled" ||

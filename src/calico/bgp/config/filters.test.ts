@@ -4,7 +4,8 @@ import { Segment } from "../model/attributes.ts";
 import { IPV4 } from "../model/family.ts";
 import { Filter, type Route } from "../policy/filter.ts";
 import { ownRoute } from "../testing.ts";
-import { communitiesFor, parseCommunity, rulesOf } from "./filters.ts";
+import { communitiesFor, parseCommunity, prefixAdvertisementsOf, rulesOf } from "./filters.ts";
+import { ConfigWarnings } from "./problems.ts";
 import type { FilterRule } from "./resources.ts";
 
 const route: Route = {
@@ -72,6 +73,7 @@ test("operations change an accepted route, and add no community twice", () => {
     largeCommunities: [1, 2, 3, 4, 5, 6, 7, 8, 9],
     asPath: [{ ases: [9, 1, 2] }, {}],
     priority: 5,
+    localPref: 2_147_483_642,
   });
   expect(() => filterOf({ operations: [{}] })).toThrow("exactly one operation");
 });
@@ -89,7 +91,10 @@ test("a route gets the communities of the prefixes that contain it", () => {
     "::/0",
   ].map((cidr, i) => ({ cidr, communities: [`65535:${i}`] }));
   expect(
-    communitiesFor(parseNetwork("10.0.0.0/16"), { metadata: {}, spec: { prefixAdvertisements } }),
+    communitiesFor(
+      parseNetwork("10.0.0.0/16"),
+      prefixAdvertisementsOf({ spec: { prefixAdvertisements } }, new ConfigWarnings()),
+    ),
   ).toEqual([
     [65_535, 0],
     [65_535, 1],

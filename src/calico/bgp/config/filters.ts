@@ -1,13 +1,16 @@
 // Converts BGPFilters and the default policies to filter rules.
+
+import { network as parseAddressOrCidr } from "../../../api/rules/calico-values.ts";
 import { addressBits, type Network, parseNetwork } from "../../../api/rules/ip.ts";
 import { type Family, familyNames, IPV4 } from "../model/family.ts";
 import type { CommunityValue, Operation, Rule } from "../policy/filter.ts";
 import { parseAs } from "./node.ts";
+import type { ConfigWarnings } from "./problems.ts";
 import type { BgpConfiguration, BgpFilter, FilterRule, IpPool } from "./resources.ts";
 
 /** "65000:1" or "65000:1:2". Throws a RangeError. */
 export function parseCommunity(text: string): CommunityValue {
-  const parts = text.split(":").map(Number);
+  const parts = text.split(":").map((part) => (/^\d+$/.test(part) ? Number(part) : Number.NaN));
   const max = parts.length === 2 ? 0xffff : 0xffffffff;
   if (
     (parts.length !== 2 && parts.length !== 3) ||
@@ -59,7 +62,7 @@ export function rulesOf(
   return (lists[direction][family] ?? []).map(rule);
 }
 
-const rangeRule = (range: Network, accept: boolean): Rule => ({
+const rangeRule = (range: Network, accept?: boolean): Rule => ({
   accept,
   network: { range, operator: "In", lengths: [range.prefix, addressBits(range.family)] },
   operations: [],
@@ -79,13 +82,16 @@ export interface ExportedRanges {
   own: readonly Network[];
   /** Those in which it also passes on its peers' routes. */
   passedOn: readonly Network[];
+  /** Whether it exports all other routes too. */
+  includesRest: boolean;
 }
 
-/** By default, only pools and `ranges` are exported. Without IP pools, all other ranges are too. */
+/** By default, only pools and `ranges` are exported. */
 export function defaultExportRules(
   family: Family,
   pools: readonly IpPool[],
   ranges: ExportedRanges,
+  advertisements: readonly PrefixAdvertisement[],
 ): Rule[] {
   const familyPools = pools
     .flatMap(({ spec }) => (spec?.cidr ? [{ range: parseNetwork(spec.cidr), spec }] : []))
@@ -99,6 +105,12 @@ export function defaultExportRules(
   ];
   return [
     ...rejectRules,
+    ...advertisements
+      .filter(({ range }) => hasFamily(family)(range))
+      .map(({ range, communities }) => ({
+        ...rangeRule(range),
+        operations: communities.map((addCommunity) => ({ addCommunity })),
+      })),
     ...exportedRanges.map((range) => rangeRule(range, true)),
     ...ranges.own
       .filter(hasFamily(family))
@@ -106,26 +118,45 @@ export function defaultExportRules(
         { ...rangeRule(range, false), fromPeers: true },
         rangeRule(range, true),
       ]),
-    ...(pools.length > 0 ? [{ accept: false, operations: [] }] : []),
+    ...(ranges.includesRest ? [] : [{ accept: false, operations: [] }]),
   ];
 }
 
-/** Returns the communities that a BGPConfiguration's prefixAdvertisements attach to a network. */
+export interface PrefixAdvertisement {
+  range: Network;
+  communities: CommunityValue[];
+}
+
+/** Resolves the names of communities, and leaves out those that are undefined or invalid. */
+export function prefixAdvertisementsOf(
+  { spec = {} }: BgpConfiguration,
+  problems: ConfigWarnings,
+): PrefixAdvertisement[] {
+  const resolve = (text: string): string =>
+    spec.communities?.find(({ name }) => name === text)?.value ?? text;
+  return (spec.prefixAdvertisements ?? []).flatMap(({ cidr, communities = [] }) => {
+    if (!cidr) return [];
+    const values = communities.flatMap((text) =>
+      problems.skipOnError(`The community ${text} of ${cidr}`, () => parseCommunity(resolve(text))),
+    );
+    return [{ range: parseAddressOrCidr(cidr), communities: values }];
+  });
+}
+
+/** Returns the communities of the advertisements that contain a network, each once. */
 export function communitiesFor(
   network: Network,
-  { spec = {} }: BgpConfiguration,
+  advertisements: readonly PrefixAdvertisement[],
 ): CommunityValue[] {
-  const named = new Map((spec.communities ?? []).map(({ name = "", value = "" }) => [name, value]));
-  return (spec.prefixAdvertisements ?? [])
-    .filter(({ cidr }) => {
-      const range = parseNetwork(cidr ?? "");
-      return (
+  const all = advertisements
+    .filter(
+      ({ range }) =>
         range.family === network.family &&
         range.prefix <= network.prefix &&
-        sharesPrefix(range, network)
-      );
-    })
-    .flatMap(({ communities = [] }) => communities.map((c) => parseCommunity(named.get(c) ?? c)));
+        sharesPrefix(range, network),
+    )
+    .flatMap(({ communities }) => communities);
+  return [...new Map(all.map((value) => [value.join(), value])).values()];
 }
 
 const sharesPrefix = (outer: Network, inner: Network): boolean => {

@@ -97,6 +97,7 @@ export type BgpFilter = Resource<{
 type Encapsulation = "Never" | "Always" | "CrossSubnet" | "";
 
 export type IpPool = Resource<{
+  allowedUses?: string[];
   cidr?: string;
   disableBGPExport?: boolean;
   ipipMode?: Encapsulation;

@@ -1,17 +1,20 @@
 // Computes the routes that a node originates: its pod networks and Service addresses.
+import type * as discoveryV1 from "../../../api/gen/discovery/v1.ts";
 import {
   addressBits,
   contains,
   formatNetwork,
   type Network,
+  overlaps,
   parseAddress,
   parseNetwork,
 } from "../../../api/rules/ip.ts";
-import { Origin } from "../model/attributes.ts";
+import { familyByName } from "../model/family.ts";
+import { ownAttributes } from "../model/priority.ts";
 import type { OriginatedRoute } from "../speaker/config.ts";
-import { communitiesFor, type ExportedRanges } from "./filters.ts";
+import { communitiesFor, type ExportedRanges, type PrefixAdvertisement } from "./filters.ts";
 import type { BgpNode } from "./node.ts";
-import type { BgpConfiguration, Resources } from "./resources.ts";
+import type { BgpConfiguration, IpPool, Resources } from "./resources.ts";
 
 /**
  * The highest metric, so that any other route to the same network wins, such as that of a bridge.
@@ -58,16 +61,13 @@ const isSingleAddress = ({ family, prefix }: Network): boolean => prefix === add
 
 const keyOf = (namespace: string | undefined, name: string | undefined) => `${namespace}/${name}`;
 
-/** Returns the Services with a ready endpoint on the node. */
-const servicesWithLocalEndpoints = (
-  node: BgpNode,
+const servicesWith = (
   { endpointSlices }: Pick<Resources, "endpointSlices">,
+  isWanted: (endpoint: discoveryV1.Endpoint) => boolean,
 ): ReadonlySet<string> =>
   new Set(
     endpointSlices
-      .filter(({ endpoints }) =>
-        (endpoints ?? []).some((e) => e.nodeName === node.name && e.conditions?.ready !== false),
-      )
+      .filter(({ endpoints }) => endpoints?.some(isWanted))
       .map(({ metadata }) => keyOf(metadata?.namespace, metadata?.labels?.[SERVICE_NAME_LABEL])),
   );
 
@@ -77,14 +77,20 @@ const servicesWithLocalEndpoints = (
  */
 function serviceAddresses(
   resources: Resources,
-  node: BgpNode,
+  nodeName: string,
   ranges: ServiceNetworks,
   aggregates: boolean,
 ): string[] {
-  const localServices = servicesWithLocalEndpoints(node, resources);
+  const localServices = servicesWith(
+    resources,
+    (endpoint) => endpoint.nodeName === nodeName && endpoint.conditions?.ready !== false,
+  );
+  const unaggregated = servicesWith(resources, () => !aggregates);
   return resources.services.flatMap((service) => {
     const { spec = {}, status } = service;
     const isLocal = spec.externalTrafficPolicy === "Local";
+    const key = keyOf(service.metadata?.namespace, service.metadata?.name);
+    if (isLocal && !localServices.has(key)) return [];
     const found = [
       ...(isLocal ? [[ranges.cluster, spec.clusterIPs ?? [spec.clusterIP ?? ""]] as const] : []),
       [
@@ -92,45 +98,75 @@ function serviceAddresses(
         spec.externalIPs ?? [],
       ] as const,
       [
-        isLocal || !aggregates ? ranges.loadBalancer : ranges.loadBalancer.filter(isSingleAddress),
+        isLocal || unaggregated.has(key)
+          ? ranges.loadBalancer
+          : ranges.loadBalancer.filter(isSingleAddress),
         (status?.loadBalancer?.ingress ?? []).map(({ ip = "" }) => ip),
       ] as const,
     ];
-    const texts = found.flatMap(([within, ips]) =>
+    return found.flatMap(([within, ips]) =>
       ips.filter((ip) => {
         const address = parseAddress(ip);
         return address && within.some((network) => contains(network, address));
       }),
     );
-    return texts.length > 0 &&
-      (!isLocal || localServices.has(keyOf(service.metadata?.namespace, service.metadata?.name)))
-      ? texts
-      : [];
   });
+}
+
+const aggregatesLoadBalancers = ({ spec }: BgpConfiguration): boolean =>
+  spec?.serviceLoadBalancerAggregation !== "Disabled";
+
+/** The Service ranges that nodes advertise as a whole. */
+function serviceRanges(configuration: BgpConfiguration): Network[] {
+  const { cluster, external, loadBalancer } = serviceNetworks(configuration);
+  const others = [...external, ...(aggregatesLoadBalancers(configuration) ? loadBalancer : [])];
+  return [...cluster, ...others.filter((range) => !isSingleAddress(range))];
+}
+
+/**
+ * Returns the Service ranges whose routes stay out of the kernel, because kube-proxy handles their
+ * packets. A range that overlaps a pool of pods is not among them.
+ */
+export function unroutedServiceRanges(
+  configuration: BgpConfiguration,
+  pools: readonly IpPool[],
+): Network[] {
+  const podPools = networks(
+    pools.flatMap(({ spec }) => (!spec || spec.allowedUses?.includes("LoadBalancer") ? [] : spec)),
+  );
+  return serviceRanges(configuration).filter(
+    (range) => !podPools.some((pool) => overlaps(pool, range)),
+  );
+}
+
+export interface Origination {
+  /** The node's name in EndpointSlices. */
+  kubernetesName: string;
+  /** Addresses of this host. */
+  hosts: readonly Network[];
+  advertisements: readonly PrefixAdvertisement[];
+  /** The normal route priority, by family. */
+  priorities: readonly [number, number];
 }
 
 export function originatedRoutes(
   resources: Resources,
   node: BgpNode,
   configuration: BgpConfiguration,
-  hosts: readonly Network[],
+  { kubernetesName, hosts, advertisements, priorities }: Origination,
 ): OriginatedRoute[] {
   const ranges = serviceNetworks(configuration);
-  const aggregates = configuration.spec?.serviceLoadBalancerAggregation !== "Disabled";
-  const rangeRoutes = [
-    ...ranges.cluster,
-    ...[...ranges.external, ...(aggregates ? ranges.loadBalancer : [])].filter(
-      (range) => !isSingleAddress(range),
-    ),
-  ];
-  const hostRoutes = serviceAddresses(resources, node, ranges, aggregates).map((ip) => {
+  const aggregates = aggregatesLoadBalancers(configuration);
+  const hostRoutes = serviceAddresses(resources, kubernetesName, ranges, aggregates).map((ip) => {
     const address = parseAddress(ip)!;
     return { family: address.family, base: address.value, prefix: addressBits(address.family) };
   });
-  const services = EXCLUDE_FROM_LB_LABEL in node.labels ? [] : [...rangeRoutes, ...hostRoutes];
+  // Only this value counts, so kubeadm's control plane nodes advertise Services too.
+  const isExcluded = node.labels[EXCLUDE_FROM_LB_LABEL] === "true";
+  const services = isExcluded ? [] : [...serviceRanges(configuration), ...hostRoutes];
   const found = new Map<string, OriginatedRoute>();
   const add = (network: Network, priority?: number) => {
-    const communities = communitiesFor(network, configuration);
+    const communities = communitiesFor(network, advertisements);
     const standard = communities
       .filter((c) => c.length === 2)
       .map(([high = 0, low = 0]) => high * 65_536 + low);
@@ -138,9 +174,7 @@ export function originatedRoutes(
     found.set(formatNetwork(network), {
       network,
       attributes: {
-        origin: Origin.igp,
-        asPath: [],
-        nextHop: new Uint8Array(0),
+        ...ownAttributes(priorities[familyByName(network.family)]),
         ...(standard.length > 0 ? { communities: standard } : {}),
         ...(large.length > 0 ? { largeCommunities: large } : {}),
         ...(priority === undefined ? {} : { priority }),
@@ -164,7 +198,7 @@ export function exportedRanges(
   configuration: BgpConfiguration,
   hosts: readonly Network[],
   routes: readonly OriginatedRoute[],
-): ExportedRanges {
+): Omit<ExportedRanges, "includesRest"> {
   const { cluster, external, loadBalancer } = serviceNetworks(configuration);
   const own = [...cluster, ...external, ...loadBalancer, ...hosts];
   const originated = new Set(routes.map(({ network }) => formatNetwork(network)));

@@ -93,7 +93,7 @@ describe.skipIf(lacks("root", "ip", "nsenter", "bird", "birdc", "ping", "curl"))
       for (const line of [
         "BGP.community: (64512,9)",
         "BGP.large_community: (64512, 8, 7)",
-        "BGP.local_pref: 100",
+        "BGP.local_pref: 2147482623",
         "BGP.next_hop: fd09::1",
       ])
         expect(output).toContain(line);

@@ -1,7 +1,8 @@
-// Evaluates BGPFilter rules. The first matching rule decides.
+// Evaluates BGPFilter rules. The first matching rule that accepts or rejects decides.
 import { deepEqual } from "../../../api/equal.ts";
 import { contains, type Network } from "../../../api/rules/ip.ts";
 import { type Attributes, prependAsPath, Segment } from "../model/attributes.ts";
+import { localPrefOf, priorityOf } from "../model/priority.ts";
 
 /** A standard community (two 16-bit numbers) or a large one (three 32-bit numbers). */
 export type CommunityValue = readonly number[];
@@ -10,7 +11,8 @@ export type Operation =
   { addCommunity: CommunityValue } | { prependAsPath: readonly number[] } | { setPriority: number };
 
 export interface Rule {
-  accept: boolean;
+  /** Without a verdict, the rule's operations apply and the next rules decide. */
+  accept?: boolean;
   /**
    * Matches the route's prefix against a CIDR. For In and NotIn, `lengths` bounds the prefix
    * length.
@@ -96,7 +98,8 @@ function matches(rule: Rule, route: Route): boolean {
   if (rule.fromPeers && !route.fromPeer) return false;
   if (rule.internal !== undefined && rule.internal !== route.internal) return false;
   if (rule.community && !hasCommunity(a, rule.community)) return false;
-  if (rule.priority !== undefined && rule.priority !== (a.priority ?? route.priority)) return false;
+  const priority = route.fromPeer ? priorityOf(a, route.priority) : route.priority;
+  if (rule.priority !== undefined && rule.priority !== priority) return false;
   if (rule.asPathPrefix) {
     const first = firstAses(a, rule.asPathPrefix.length);
     if (
@@ -109,7 +112,8 @@ function matches(rule: Rule, route: Route): boolean {
 }
 
 function applyOperation(a: Attributes, operation: Operation): Attributes {
-  if ("setPriority" in operation) return { ...a, priority: operation.setPriority };
+  if ("setPriority" in operation)
+    return { ...a, priority: operation.setPriority, localPref: localPrefOf(operation.setPriority) };
   if ("prependAsPath" in operation)
     return { ...a, asPath: prependAsPath(a.asPath, operation.prependAsPath) };
   const value = operation.addCommunity;
@@ -143,13 +147,21 @@ export class Filter {
   }
 
   evaluate(route: Route): Verdict {
-    const rule = this.#rules.find((r) => matches(r, route));
-    if (!rule) return undefined;
-    if (!rule.accept) return null;
-    if (rule.operations.length === 0) return route.attributes;
+    let { attributes } = route;
+    for (const rule of this.#rules) {
+      if (!matches(rule, route)) continue;
+      if (rule.accept === false) return null;
+      attributes = this.#applyOperations(rule, attributes);
+      if (rule.accept) return attributes;
+    }
+    return attributes === route.attributes ? undefined : attributes;
+  }
+
+  #applyOperations(rule: Rule, attributes: Attributes): Attributes {
+    if (rule.operations.length === 0) return attributes;
     const results = this.#cache.getOrInsertComputed(rule, () => new WeakMap());
-    return results.getOrInsertComputed(route.attributes, () =>
-      rule.operations.reduce(applyOperation, route.attributes),
+    return results.getOrInsertComputed(attributes, () =>
+      rule.operations.reduce(applyOperation, attributes),
     );
   }
 }

@@ -1,6 +1,7 @@
 // Computes the changes that bring the kernel's routes in line with the Loc-RIB.
 import { deepEqual } from "../../../api/equal.ts";
 import { contains, type Network } from "../../../api/rules/ip.ts";
+import { priorityOf } from "../model/priority.ts";
 import { DirtySet } from "./dirty-set.ts";
 import type { Gateway } from "./hops.ts";
 import { nonZeroIndexes } from "./non-zero.ts";
@@ -136,13 +137,13 @@ export class Fib {
     for (const path of selected)
       for (const gateway of this.#attributes.nextHopOf(acceptedAttributes[path]!).gateways ?? [])
         if (gateways.size < this.#settings.maxPaths) gateways.set(gatewayKey(gateway), gateway);
-    const { priority } = this.#attributes.get(first);
+    const attributes = this.#attributes.get(first);
     // Local routes are only installed if they have a priority, and then as blackholes.
-    const isSkipped = gateways.size === 0 && priority === undefined;
+    const isSkipped = gateways.size === 0 && attributes.priority === undefined;
     const target = isSkipped
       ? 0
       : this.#targetId({
-          priority: priority ?? this.#settings.priority,
+          priority: priorityOf(attributes, this.#settings.priority),
           gateways: [...gateways.values()],
         });
     if (selected.length === 1) targetByAttributes.set(first, target);
