@@ -11,7 +11,7 @@ import type { HardState, StoredState } from "../raft/types.ts";
 import type { SnapshotTrigger } from "../snapshot/trigger.ts";
 import type { StateMachine } from "../state/machine.ts";
 import { BASE_RECORD, type Identity, type Entry as LogEntry } from "../wal/format.ts";
-import type { LogVisitor } from "../wal/wal.ts";
+import type { LogVisitor } from "../wal/read.ts";
 import { commandOffset } from "./envelope.ts";
 
 /** The default limits of the entries that are kept for slow followers. */
@@ -19,6 +19,8 @@ export const DEFAULT_CATCH_UP_ENTRIES = 5000;
 const CATCH_UP_BYTES = 32 * 1024 * 1024;
 
 export class Replay implements LogVisitor {
+  /** Whether compacted revisions are freed. */
+  prunes = true;
   readonly #state: StateMachine;
   readonly #snapshotTrigger: SnapshotTrigger;
   readonly #now: number;
@@ -175,7 +177,7 @@ export class Replay implements LogVisitor {
       const command = decodeCommand(data, commandOffset(data));
       state.apply(index, term, command, this.#now);
       // A start must not hold more history than the running member did.
-      if (command.type === "compact") state.mvcc.prune();
+      if (command.type === "compact" && this.prunes) state.mvcc.prune();
     } catch (error) {
       // The command failed the same way when it was first applied.
       if (!(error instanceof Refused)) throw error;

@@ -29,6 +29,7 @@ import { checkLossMark, clearLossMark, writeLossMark } from "../wal/loss-mark.ts
 import type { Wal, WalError } from "../wal/wal.ts";
 import { MembershipChanger } from "./changer.ts";
 import { newZstdCompressor } from "./compression.ts";
+import { MemberDisk } from "./disk.ts";
 import { DiskFault } from "./disk-fault.ts";
 import { IdleGc } from "./idle-gc.ts";
 import { LeaseKeeper, revokeExpired } from "./lease-keeper.ts";
@@ -91,7 +92,8 @@ export class Member implements ConsensusHost {
       churnBytes: () => this.#wal.bytesWritten + this.state.mvcc.counts.prunedBytes,
       clock: this.clock,
     });
-    this.state.mvcc.compressor = options.compressor ?? newZstdCompressor(this.clock);
+    const disk = new MemberDisk(this, options);
+    this.state.mvcc.compressor = options.compressor?.(disk) ?? newZstdCompressor(this.clock, disk);
     this.metrics = new MemberMetrics(options.slowApply);
     const { heartbeatInterval, electionTimeout } = options;
     // As in etcd, the minimum lease TTL is 1.5 election timeouts, rounded down to whole ticks and
@@ -488,6 +490,7 @@ export class Member implements ConsensusHost {
     this.watches.close(new Refused("unavailable"));
     await this.#transport.close();
     await this.snapshots.idle();
+    this.state.mvcc.compressor?.close();
     this.#wal.close();
     await this.#wal.idle();
     this.#lock.release();

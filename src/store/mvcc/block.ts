@@ -15,84 +15,137 @@ export type ScheduleTask = (task: () => void, delay: number) => void;
  */
 const CACHE_LIFETIME = 5000;
 
-/** Decompresses blocks, and keeps the most recently used results. */
+/** Keeps the most recently used blocks decompressed. An entry is valid until the next change. */
 export class BlockCache {
-  /** The maximum number of decompressed blocks. */
-  capacity = 1;
-  readonly #codec: BlockCodec;
+  /** In bytes. The newest entry is kept even if it is larger. */
+  capacity = 0;
   readonly #schedule: ScheduleTask;
-  /** Maps compressed to decompressed bytes. The least recently used entry comes first. */
-  readonly #entries = new Map<Uint8Array, Uint8Array>();
+  /** The least recently used entry comes first. */
+  readonly #entries = new Map<object, Uint8Array>();
+  #size = 0;
+  #isExpiring = false;
 
-  constructor(codec: BlockCodec, schedule: ScheduleTask) {
-    this.#codec = codec;
+  constructor(schedule: ScheduleTask) {
     this.#schedule = schedule;
   }
 
-  /** The result is only valid until the next call. */
-  decompress(compressed: Uint8Array): Uint8Array {
-    const entries = this.#entries;
-    if (entries.size === 0) this.#schedule(() => entries.clear(), CACHE_LIFETIME);
-    const bytes = entries.get(compressed) ?? this.#codec.decompress(compressed);
-    entries.delete(compressed);
-    entries.set(compressed, bytes);
-    if (entries.size > this.capacity) this.#evictOldest();
+  get(block: object): Uint8Array | undefined {
+    const bytes = this.#entries.get(block);
+    if (!bytes) return undefined;
+    this.#entries.delete(block);
+    this.#entries.set(block, bytes);
     return bytes;
   }
 
-  #evictOldest(): void {
-    const [compressed, bytes] = this.#entries.entries().next().value!;
-    this.#entries.delete(compressed);
+  add(block: object, bytes: Uint8Array): void {
+    if (!this.#isExpiring) this.#schedule(() => this.#expire(), CACHE_LIFETIME);
+    this.#isExpiring = true;
+    this.#size += bytes.length;
+    for (const oldest of this.#entries.keys()) {
+      if (this.#size <= this.capacity) break;
+      this.delete(oldest);
+    }
+    this.#entries.set(block, bytes);
+  }
+
+  delete(block: object): void {
+    const bytes = this.#entries.get(block);
+    if (!bytes) return;
+    this.#entries.delete(block);
+    this.#size -= bytes.length;
     // Detaching a buffer frees it at once. Otherwise, a scan would pile up decompressed blocks
     // until a full garbage collection.
     const isWholeBuffer = bytes.length === bytes.buffer.byteLength;
     if (isWholeBuffer) (bytes.buffer as ArrayBuffer).transfer(0);
   }
+
+  #expire(): void {
+    this.#isExpiring = false;
+    for (const block of this.#entries.keys()) this.delete(block);
+  }
 }
 
-/**
- * The values of several versions, concatenated and compressed. The bytes never change, so a reader
- * can still use a version after it was pruned.
- */
-export class Block<V extends { readonly valueLength: number }> {
-  /** The versions in this block that have not been pruned. */
-  readonly liveVersions: V[];
-  readonly #compressed: Uint8Array;
-  readonly #cache: BlockCache;
-  readonly #totalBytes: number;
-  #liveBytes: number;
+interface Sized {
+  readonly valueLength: number;
+}
 
-  constructor(versions: V[], compressed: Uint8Array, cache: BlockCache) {
-    this.liveVersions = versions;
-    this.#compressed = compressed;
-    this.#cache = cache;
-    this.#totalBytes = this.#liveBytes = totalValueLength(versions);
+/** Decompresses a block. See `Block.read`. */
+export type BlockReader<V extends Sized> = (block: Block<V>) => Uint8Array | undefined;
+
+/** The values of several versions, concatenated and compressed. The bytes never change. */
+export class Block<V extends Sized> {
+  /** The versions in this block that are the latest of their keys. */
+  readonly current: V[];
+  /** Those that were replaced or deleted since, and have not been pruned. */
+  readonly old: V[];
+  /** Undefined once the block has left the heap. */
+  compressed: Uint8Array | undefined;
+  readonly #read: BlockReader<V>;
+  readonly #totalBytes: number;
+  #currentBytes: number;
+  #oldBytes: number;
+
+  constructor(current: V[], old: V[], compressed: Uint8Array, read: BlockReader<V>) {
+    this.current = current;
+    this.old = old;
+    this.compressed = compressed;
+    this.#read = read;
+    this.#currentBytes = totalValueLength(current);
+    this.#oldBytes = totalValueLength(old);
+    this.#totalBytes = this.#currentBytes + this.#oldBytes;
   }
 
   /**
    * Returns the concatenated values. They must not be modified, and are only valid until another
-   * block is read.
+   * block is read. Undefined means that versions have just moved, so the caller must look again.
    */
-  read(): Uint8Array {
-    return this.#cache.decompress(this.#compressed);
+  read(): Uint8Array | undefined {
+    return this.#read(this);
+  }
+
+  get isEmpty(): boolean {
+    return this.current.length === 0 && this.old.length === 0;
   }
 
   /**
-   * Whether the live values are less than a quarter of the block, or would take less memory without
+   * Whether its versions are less than a quarter of the block, or would take less memory without
    * compression.
    */
   get isSparse(): boolean {
-    return this.#liveBytes < Math.max(this.#totalBytes / 4, this.#compressed.length);
+    const minimum = Math.max(this.#totalBytes / 4, this.compressed?.length ?? 0);
+    return this.#currentBytes + this.#oldBytes < minimum;
   }
 
-  /** Records that one of the live versions was pruned. */
+  /** Whether the current versions are less than a quarter of the block. */
+  get isMostlyOld(): boolean {
+    return this.#currentBytes < this.#totalBytes / 4;
+  }
+
+  /** Records that a current version has become old. */
+  supersede(version: V): void {
+    remove(this.current, version);
+    this.old.push(version);
+    this.#currentBytes -= version.valueLength;
+    this.#oldBytes += version.valueLength;
+  }
+
+  /** Records that an old version was pruned or has moved. */
   release(version: V): void {
-    const { liveVersions } = this;
-    liveVersions[liveVersions.indexOf(version)] = liveVersions.at(-1)!;
-    liveVersions.pop();
-    this.#liveBytes -= version.valueLength;
+    remove(this.old, version);
+    this.#oldBytes -= version.valueLength;
+  }
+
+  /** Removes the current versions, which the caller moves elsewhere. */
+  takeCurrent(): V[] {
+    this.#currentBytes = 0;
+    return this.current.splice(0);
   }
 }
 
-export const totalValueLength = (versions: readonly { readonly valueLength: number }[]): number =>
+function remove<V>(versions: V[], version: V): void {
+  versions[versions.indexOf(version)] = versions.at(-1)!;
+  versions.pop();
+}
+
+export const totalValueLength = (versions: readonly Sized[]): number =>
   versions.reduce((sum, version) => sum + version.valueLength, 0);

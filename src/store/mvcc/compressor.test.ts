@@ -74,7 +74,7 @@ class CompressedStore implements BlockCodec {
     this.mvcc.prune();
     const { id, chunks } = snapshotOf(this.state);
     const loaded = new StateMachine();
-    loaded.mvcc.compressor = this.mvcc.compressor;
+    loaded.mvcc.compressor = this.mvcc.compressor!.fork();
     const loader = new SnapshotLoader(loaded, id);
     for (const chunk of chunks) {
       loader.add(chunk, 0);
@@ -239,11 +239,14 @@ test("a small store is not compressed, however much is written to it over time",
   expect(store.compressions).toBe(0);
 });
 
-test("values larger than a block are not compressed", () => {
+test("values larger than a block are compressed only once they are old", () => {
   const store = new CompressedStore(smallLimits);
-  for (let i = 0; i < 100; i++) store.put(`key-${i}`, "x".repeat(1001));
+  for (let i = 0; i < 160; i++) store.put(`key-${i}`, "x".repeat(1001));
   store.tasks.runAll();
   expect(store.compressions).toBe(0);
+  for (let i = 0; i < 160; i++) store.put(`key-${i}`, "y".repeat(1001));
+  store.tasks.runAll();
+  expect([store.compressions, store.blockCount]).toEqual([160, 0]);
 });
 
 test("incompressible values are only sampled, and compression resumes when the values change", () => {

@@ -1,10 +1,6 @@
-// Moves values into compressed blocks in the background. This changes only how they are held in
-// memory.
-//
-// Consecutive writes form a batch, which is sorted by key and cut into blocks. A reader in revision
-// order (a watch or a snapshot) then needs the blocks of one batch at a time, and a reader in key
-// order needs one block of each batch. The cache has room for both, so that neither has to
-// decompress a block for every value.
+// Moves values into compressed blocks in the background, and blocks of old revisions on to the
+// scratch file. This changes only where values are held.
+import { type BatchLimits, BatchQueue } from "./batches.ts";
 import {
   Block,
   BlockCache,
@@ -12,23 +8,16 @@ import {
   type ScheduleTask,
   totalValueLength,
 } from "./block.ts";
-import { byKey, type Version } from "./types.ts";
+import { type Disk, SpilledBlocks } from "./spilled.ts";
+import type { Version } from "./types.ts";
 
-/** All sizes are in uncompressed bytes. */
-export interface CompressionLimits {
-  /** Values that are written while the store is smaller than this are not compressed. */
+/**
+ * A current value is compressed only from `minValueBytes` to `blockBytes`. Below, most of its memory
+ * is the overhead of the version; above, each read would take too long.
+ */
+export interface CompressionLimits extends BatchLimits {
+  /** Nothing is compressed while the store's uncompressed size is smaller than this. */
   readonly minStoreBytes: number;
-  /**
-   * Smaller values are not compressed, because most of their memory is the overhead of the version.
-   * At least 1.
-   */
-  readonly minValueBytes: number;
-  /**
-   * A block is full at this size. Larger values are not compressed, which bounds the time that one
-   * block takes.
-   */
-  readonly blockBytes: number;
-  readonly batchBytes: number;
 }
 
 const KIB = 1024;
@@ -44,80 +33,133 @@ const defaultLimits: CompressionLimits = {
  * millisecond.
  */
 const BLOCKS_PER_YIELD = 12;
-/** A block is discarded if it is larger than this fraction of its values. */
+/** A block for the heap is discarded if it is larger than this fraction of its values. */
 const MAX_COMPRESSED_FRACTION = 0.6;
 const MAX_BACKOFF_BATCHES = 32;
-/**
- * Beyond this many waiting batches, each write compresses a block itself. A start loads the whole
- * store without returning to the event loop, and would otherwise hold all of it uncompressed.
- */
-const MAX_QUEUED_BATCHES = 16;
+/** Beyond this many blocks that wait to be repacked, each write repacks one itself. */
+const MAX_STALE_BLOCKS = 1024;
 
 export class ValueCompressor {
   readonly #codec: BlockCodec;
   readonly #schedule: ScheduleTask;
   readonly #limits: CompressionLimits;
+  readonly #disk: Disk | undefined;
   readonly #cache: BlockCache;
-  /** The versions that wait for a batch, oldest first. */
-  readonly #queue = new Set<Version>();
-  #queuedBytes = 0;
-  /** The remaining versions of the current batch, in key order. */
-  #batch = new Set<Version>();
-  readonly #sparseBlocks = new Set<Block<Version>>();
+  readonly #current: BatchQueue;
+  readonly #old: BatchQueue;
+  /** Blocks in the heap that are sparse, or old enough for the scratch file. */
+  readonly #staleBlocks = new Set<Block<Version>>();
+  /** Undefined without a disk, and after a failed read. */
+  #spilled: SpilledBlocks | undefined;
   /** The input buffer of the codec, which is reused for every block. */
-  #scratch: Uint8Array | undefined;
+  #input: Uint8Array | undefined;
   /** The size of the values that failed to compress since a block last succeeded. */
   #incompressibleBytes = 0;
   /** The size of the next writes that are left uncompressed without an attempt. */
   #backoffBytes = 0;
   #isScheduled = false;
 
+  /** @param disk without it, all blocks stay in the heap */
   constructor(
     codec: BlockCodec,
     schedule: ScheduleTask,
     limits: CompressionLimits = defaultLimits,
+    disk?: Disk,
   ) {
     this.#codec = codec;
     this.#schedule = schedule;
     this.#limits = limits;
-    this.#cache = new BlockCache(codec, schedule);
+    this.#disk = disk;
+    this.#spilled = disk && new SpilledBlocks(disk);
+    this.#cache = new BlockCache(schedule);
+    this.#current = new BatchQueue(limits);
+    this.#old = new BatchQueue(limits);
+  }
+
+  /** Returns a compressor with the same settings, for another store. */
+  fork(): ValueCompressor {
+    return new ValueCompressor(this.#codec, this.#schedule, this.#limits, this.#disk);
+  }
+
+  /** Frees the scratch file. The old revisions in it cannot be read afterwards. */
+  close(): void {
+    this.#spilled?.close();
+    this.#spilled = undefined;
+    this.#current.clear();
+    this.#old.clear();
+    this.#staleBlocks.clear();
   }
 
   /** Called for each new version, with the uncompressed size of the store. */
   add(version: Version, storeBytes: number): void {
     const { minStoreBytes, minValueBytes, blockBytes, batchBytes } = this.#limits;
+    if (storeBytes < minStoreBytes) return;
+    // There is room for a batch of each queue and a block of every batch, so that no order of
+    // reading decompresses a block for every value.
+    this.#cache.capacity = 2 * (2 * batchBytes + blockBytes * Math.ceil(storeBytes / batchBytes));
     const { valueLength } = version;
-    if (storeBytes < minStoreBytes || valueLength < minValueBytes || valueLength > blockBytes)
-      return;
-    this.#cache.capacity = 2 * Math.ceil(batchBytes / blockBytes + storeBytes / batchBytes);
+    if (valueLength < minValueBytes || valueLength > blockBytes) return;
     if (this.#backoffBytes > 0) this.#backoffBytes -= valueLength;
-    else this.#enqueue(version);
-    if (this.#queuedBytes > MAX_QUEUED_BATCHES * batchBytes) this.#step();
+    else this.#current.add(version);
+    if (this.#current.isOverfull) this.#compressCurrent();
+    this.#scheduleWork();
+  }
+
+  /** Called once for each version whose key is written again or deleted. */
+  supersede(version: Version, storeBytes: number): void {
+    const { source, valueLength } = version;
+    if (source instanceof Block) {
+      source.supersede(version);
+      if (this.#spilled && source.isMostlyOld) this.#staleBlocks.add(source);
+      if (this.#staleBlocks.size > MAX_STALE_BLOCKS) this.#repackStaleBlock();
+    } else {
+      this.#current.delete(version);
+      const { minStoreBytes, minValueBytes } = this.#limits;
+      if (storeBytes < minStoreBytes || valueLength < (this.#spilled ? 1 : minValueBytes)) return;
+      if (this.#spilled || this.#backoffBytes <= 0) this.#old.add(version);
+    }
+    while (this.#old.isOverfull) this.#compressOld();
     this.#scheduleWork();
   }
 
   /** Called once for each pruned version. */
   release(version: Version): void {
     const { source } = version;
-    if (source instanceof Block) {
-      source.release(version);
-      if (source.liveVersions.length === 0) this.#sparseBlocks.delete(source);
-      else if (source.isSparse) this.#sparseBlocks.add(source);
+    if (!(source instanceof Block)) return this.#old.delete(version);
+    source.release(version);
+    if (source.isEmpty) {
+      this.#staleBlocks.delete(source);
+      this.#spilled?.delete(source);
+    } else if (source.compressed && source.isSparse && !this.#spilled?.has(source)) {
+      this.#staleBlocks.add(source);
       this.#scheduleWork();
-    } else if (this.#queue.delete(version)) this.#queuedBytes -= version.valueLength;
-    else this.#batch.delete(version);
+    }
   }
 
-  #enqueue(version: Version): void {
-    this.#queue.add(version);
-    this.#queuedBytes += version.valueLength;
+  /**
+   * Keeps an old version readable after it is pruned, when the scratch file may reuse its space.
+   * Returns false if that file fails to return the value.
+   */
+  retain(version: Version): boolean {
+    const { source } = version;
+    if (!(source instanceof Block) || (source.compressed && !this.#spilled)) return true;
+    try {
+      if (!this.#decompress(source)) return false;
+    } catch {
+      return false;
+    }
+    const value = version.valueBytes();
+    this.release(version);
+    version.moveValue(value, 0);
+    return true;
   }
 
   get #hasWork(): boolean {
     return (
-      this.#batch.size > 0 ||
-      this.#queuedBytes >= this.#limits.batchBytes ||
-      this.#sparseBlocks.size > 0
+      this.#current.hasBlock ||
+      this.#old.hasBlock ||
+      this.#staleBlocks.size > 0 ||
+      this.#spilled?.nextRetry !== undefined
     );
   }
 
@@ -129,78 +171,133 @@ export class ValueCompressor {
 
   #work(): void {
     this.#isScheduled = false;
-    for (let i = 0; i < BLOCKS_PER_YIELD && this.#hasWork; i++) this.#step();
+    for (let blocks = 0; blocks < BLOCKS_PER_YIELD && this.#hasWork; ) blocks += this.#step();
     this.#scheduleWork();
   }
 
-  #step(): void {
-    if (this.#batch.size > 0) this.#compressBlock();
-    else if (this.#queuedBytes >= this.#limits.batchBytes) this.#startBatch();
-    else this.#unpackSparseBlock();
+  /** Returns its cost in blocks. */
+  #step(): number {
+    if (this.#old.hasBlock) return Math.max(1, this.#compressOld() / this.#limits.blockBytes);
+    if (this.#current.hasBlock) this.#compressCurrent();
+    else if (this.#staleBlocks.size > 0) this.#repackStaleBlock();
+    else this.#spilled!.add(this.#spilled!.nextRetry!);
+    return 1;
   }
 
-  #startBatch(): void {
-    const versions = takeVersions(this.#queue, this.#limits.batchBytes);
-    this.#queuedBytes -= totalValueLength(versions);
-    this.#batch = new Set(versions.sort(byKey));
+  #compressCurrent(): void {
+    const versions = this.#current.takeBlock();
+    const compressed = this.#compressForHeap(versions);
+    if (compressed) moveInto(new Block(versions, [], compressed, this.#read), versions);
   }
 
-  #compressBlock(): void {
-    const versions = takeVersions(this.#batch, this.#limits.blockBytes);
-    this.#scratch ??= new Uint8Array(2 * this.#limits.blockBytes);
-    let length = 0;
-    for (const version of versions) length += version.copyValue(this.#scratch, length);
-    const compressed = this.#codec.compress(this.#scratch.subarray(0, length));
-    if (compressed.length > length * MAX_COMPRESSED_FRACTION)
-      return this.#recordIncompressible(length);
-
-    this.#incompressibleBytes = this.#backoffBytes = 0;
-    const block = new Block(versions, compressed, this.#cache);
-    let offset = 0;
-    for (const version of versions) {
-      version.moveValue(block, offset);
-      offset += version.valueLength;
+  /** Returns the size of the values. */
+  #compressOld(): number {
+    const versions = this.#old.takeBlock();
+    const compressed = this.#spilled ? this.#compress(versions) : this.#compressForHeap(versions);
+    if (compressed) {
+      const block = new Block([], versions, compressed, this.#read);
+      moveInto(block, versions);
+      this.#spilled?.add(block);
     }
+    return totalValueLength(versions);
+  }
+
+  #compress(versions: readonly Version[]): Uint8Array {
+    if (versions.length === 1) return this.#codec.compress(versions[0]!.value);
+    this.#input ??= new Uint8Array(2 * this.#limits.blockBytes);
+    let length = 0;
+    for (const version of versions) length += version.copyValue(this.#input, length);
+    return this.#codec.compress(this.#input.subarray(0, length));
   }
 
   /**
-   * Backs off exponentially once a whole batch has failed to compress, as it does if all values are
-   * encrypted.
+   * Returns undefined if compression saves too little. Backs off exponentially once that has
+   * happened to a whole batch, as it does if all values are encrypted.
    */
-  #recordIncompressible(bytes: number): void {
+  #compressForHeap(versions: readonly Version[]): Uint8Array | undefined {
+    const compressed = this.#compress(versions);
+    const length = totalValueLength(versions);
+    if (compressed.length <= length * MAX_COMPRESSED_FRACTION) {
+      this.#incompressibleBytes = this.#backoffBytes = 0;
+      return compressed;
+    }
     const { batchBytes } = this.#limits;
-    this.#incompressibleBytes += bytes;
+    this.#incompressibleBytes += length;
     const failedBatches = Math.floor(this.#incompressibleBytes / batchBytes);
     if (failedBatches > 0)
       this.#backoffBytes = Math.min(4 ** failedBatches, MAX_BACKOFF_BATCHES) * batchBytes;
+    return undefined;
   }
 
   /**
-   * Copies the live values out of a sparse block so that it can be freed, and queues them for a new
-   * block.
+   * Queues a block's current versions for a new one. The block then moves to the scratch file as it
+   * is; without that, its old versions are queued too.
    */
-  #unpackSparseBlock(): void {
-    const block = this.#sparseBlocks.values().next().value!;
-    this.#sparseBlocks.delete(block);
-    for (const version of block.liveVersions.splice(0)) {
+  #repackStaleBlock(): void {
+    const block = this.#staleBlocks.values().next().value!;
+    this.#staleBlocks.delete(block);
+    for (const version of block.takeCurrent()) {
       version.moveValue(version.valueBytes(), 0);
-      this.#enqueue(version);
+      this.#current.add(version);
     }
+    if (this.#spilled && !block.isEmpty) this.#spilled.add(block);
+    else for (const version of [...block.old]) this.#requeueOld(version, version.valueBytes());
+    this.#cache.delete(block);
+  }
+
+  #requeueOld(version: Version, value: Uint8Array): void {
+    (version.source as Block<Version>).release(version);
+    version.moveValue(value, 0);
+    this.#old.add(version);
+  }
+
+  readonly #read = (block: Block<Version>): Uint8Array | undefined => {
+    let bytes: Uint8Array | undefined;
+    try {
+      bytes = this.#decompress(block);
+    } catch (error) {
+      if (block.compressed) throw error;
+      this.#abandonScratchFile(error);
+      return undefined;
+    }
+    if (!bytes) throw new Error("etcdserver: an old revision can no longer be read");
+    return bytes;
+  };
+
+  /** Returns undefined if the block is gone. Throws if the scratch file fails. */
+  #decompress(block: Block<Version>): Uint8Array | undefined {
+    const cached = this.#cache.get(block);
+    if (cached) return cached;
+    const compressed = block.compressed ?? this.#spilled?.read(block);
+    if (!compressed) return undefined;
+    const bytes = this.#codec.decompress(compressed);
+    this.#cache.add(block, bytes);
+    return bytes;
+  }
+
+  /**
+   * Brings all old revisions back into the heap, for good. Reading the log again takes as long as a
+   * start, so a file that has failed gets no second chance to cause that.
+   */
+  #abandonScratchFile(error: unknown): void {
+    const spilled = this.#spilled!;
+    this.#spilled = undefined;
+    const lost = spilled.recall();
+    spilled.close();
+    const findValue = this.#disk!.reread(error);
+    for (const version of lost.flatMap((block) => block.old)) {
+      const value = findValue(version);
+      if (value) this.#requeueOld(version, value);
+      while (this.#old.isOverfull) this.#compressOld();
+    }
+    this.#scheduleWork();
   }
 }
 
-/**
- * Removes versions from the start of a set until their values add up to `bytes` or the set is
- * empty, and returns them.
- */
-function takeVersions(versions: Set<Version>, bytes: number): Version[] {
-  const taken: Version[] = [];
-  let takenBytes = 0;
+function moveInto(block: Block<Version>, versions: readonly Version[]): void {
+  let offset = 0;
   for (const version of versions) {
-    versions.delete(version);
-    taken.push(version);
-    takenBytes += version.valueLength;
-    if (takenBytes >= bytes) break;
+    version.moveValue(block, offset);
+    offset += version.valueLength;
   }
-  return taken;
 }

@@ -102,6 +102,16 @@ export class Mvcc {
     return latest && latest.version !== 0 ? latest : undefined;
   }
 
+  /** Returns this store's value for a version of another store with the same history. */
+  findValue({ keyString, modRevision, subRevision, valueLength }: Version): Uint8Array | undefined {
+    const found = this.keys.find(keyString)?.at(modRevision);
+    const isSame =
+      found?.modRevision === modRevision &&
+      found.subRevision === subRevision &&
+      found.valueLength === valueLength;
+    return isSame ? found.valueBytes() : undefined;
+  }
+
   /** Runs writes as one revision. If nothing is written, the revision does not increase. */
   write<T>(run: () => T): T {
     this.#begin();
@@ -207,8 +217,10 @@ export class Mvcc {
     this.#peak = this.allocated;
     const from = Math.max(this.#pruned + 1, this.log.firstRevision);
     const to = Math.min(this.#compacted, from + revisions - 1);
-    for (let r = from; r <= to; r++)
+    for (let r = from; r <= to; r++) {
+      if (r === this.#compacted) this.log.visit(r, (event) => this.#retainPrevious(event));
       this.log.visit(r, (event) => this.#pruneKey(event.kv.keyString, r));
+    }
     this.#pruned = to;
     // The compacted revision itself can still be watched from.
     this.log.trim(this.#pruned);
@@ -264,6 +276,8 @@ export class Mvcc {
 
   /** Replaces this state with that of `other`, which must not be used afterwards. */
   replaceWith(other: Mvcc): void {
+    this.compressor?.close();
+    this.compressor = other.compressor;
     this.keys = other.keys;
     this.log = other.log;
     this.#revision = other.#revision;
@@ -294,6 +308,7 @@ export class Mvcc {
     if (record && (before === undefined) === (version.version === 0)) record.push(version);
     else this.keys.set(keyString, version);
     this.#size += sizeOf(version);
+    if (before) this.compressor?.supersede(before, this.#size);
     this.compressor?.add(version, this.#size);
     const lease = before?.lease ?? NO_LEASE;
     if (lease !== version.lease) this.#leaseChanged(keyString, lease, version.lease);
@@ -302,6 +317,12 @@ export class Mvcc {
       kv: version,
       prevKv: before,
     });
+  }
+
+  /** A watch from the compacted revision gets its previous values, although they are pruned. */
+  #retainPrevious(event: Event): void {
+    // As etcd always does, leave out one that cannot be read.
+    if (event.prevKv && this.compressor?.retain(event.prevKv) === false) event.prevKv = undefined;
   }
 
   #pruneKey(key: string, revision: number): void {

@@ -229,19 +229,14 @@ export class Version implements KeyValue {
 
   /** Copies the value into `target` at `offset`, and returns its length. */
   copyValue(target: Uint8Array, offset: number): number {
-    return copy.call(
-      bytesOf(this.source),
-      target,
-      offset,
-      this.#valueStart,
-      this.#valueStart + this.valueLength,
-    );
+    const bytes = this.#sourceBytes();
+    return copy.call(bytes, target, offset, this.#valueStart, this.#valueStart + this.valueLength);
   }
 
   /** Compares the value with bytes as memcmp does: negative, zero or positive. */
   compareValue(bytes: Uint8Array): number {
     return compare.call(
-      bytesOf(this.source),
+      this.#sourceBytes(),
       bytes,
       0,
       bytes.length,
@@ -256,10 +251,13 @@ export class Version implements KeyValue {
     this.#valueStart = offset;
     this.#key = undefined;
   }
-}
 
-const bytesOf = (source: Uint8Array | Block<Version>): Uint8Array =>
-  source instanceof Block ? source.read() : source;
+  /** May move the value, so read `#valueStart` afterwards. */
+  #sourceBytes(): Uint8Array {
+    const { source } = this;
+    return source instanceof Block ? (source.read() ?? this.#sourceBytes()) : source;
+  }
+}
 
 export const byKey = (a: Version, b: Version): number =>
   a.keyString < b.keyString ? -1 : a.keyString > b.keyString ? 1 : 0;
@@ -273,5 +271,6 @@ export const tombstone = (previous: Version, revision: number, subRevision: numb
 export interface Event {
   readonly type: "put" | "delete";
   readonly kv: Version;
-  readonly prevKv?: Version;
+  /** May be dropped once it is compacted. */
+  prevKv?: Version;
 }

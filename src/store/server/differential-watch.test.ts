@@ -118,7 +118,9 @@ describe.skipIf(lacks("etcd"))("watch responses match Debian's etcd,", () => {
   for (const seed of seedsOf(1, 2)) {
     test(`seed ${seed}`, async () => {
       const codec = new FakeCodec();
-      await using sides = await StorePair.start([], { compressor: newEagerCompressor(codec) });
+      await using sides = await StorePair.start([], {
+        compressor: (disk) => newEagerCompressor(codec, undefined, disk),
+      });
       const streams = await sides.runOnBoth((channel) => WatchStream.open(channel));
       using _theirs = streams[0];
       using _ours = streams[1];

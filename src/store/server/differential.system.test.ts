@@ -159,7 +159,7 @@ describe.skipIf(lacks("etcd"))("responses match Debian's etcd,", () => {
   beforeAll(async () => {
     [etcd, served] = await Promise.all([
       startEtcd(),
-      TestServer.start({ compressor: newEagerCompressor(codec) }),
+      TestServer.start({ compressor: (disk) => newEagerCompressor(codec, undefined, disk) }),
     ]);
     theirs = connect({ host: "127.0.0.1", port: Number(etcd.endpoint.split(":")[1]) });
     // etcd accepts one compaction at revision 0, if nothing was compacted before.

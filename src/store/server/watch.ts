@@ -242,8 +242,13 @@ class WatchStream implements RawListener {
     const active = this.#watches.get(id);
     if (!active) return;
     active.isIdle = false;
-    for (const message of this.#writer.messages(events, revision, active.format))
-      this.#send(message);
+    try {
+      for (const message of this.#writer.messages(events, revision, active.format))
+        this.#send(message);
+    } catch (error) {
+      // A broken disk may have lost the value of an old revision.
+      return this.#end(rpcError(error));
+    }
     this.#maybeSendProgress();
   }
 

@@ -79,8 +79,14 @@ export async function removeOlderSnapshots(dir: string, id: SnapshotId): Promise
   }
 }
 
+let cbor: typeof import("../../platform/cbor.ts") | undefined;
+
 export async function chunkCodec() {
-  const { Encoder } = await import("../../platform/cbor.ts");
+  cbor = await import("../../platform/cbor.ts");
+  return newChunkCodec(cbor);
+}
+
+function newChunkCodec({ Encoder }: NonNullable<typeof cbor>) {
   // Plain maps and byte strings: readable by any CBOR decoder.
   return new Encoder({
     useRecords: false,
@@ -166,7 +172,18 @@ export async function readSnapshot(
   path: string,
   visit: (chunk: unknown) => Promise<void> | undefined,
 ): Promise<void> {
-  const { decode } = bindCodec(await chunkCodec());
+  for (const chunk of readChunks(path, await chunkCodec())) {
+    const pending = visit(chunk);
+    if (pending) await pending;
+  }
+}
+
+/** Like `readSnapshot`, but synchronous. This process must have read or written a snapshot. */
+export const rereadSnapshot = (path: string): Iterable<unknown> =>
+  readChunks(path, newChunkCodec(cbor!));
+
+function* readChunks(path: string, codec: ReturnType<typeof newChunkCodec>): Generator<unknown> {
+  const { decode } = bindCodec(codec);
   const fd = openSync(path, "r");
   try {
     const size = fstatSync(fd).size;
@@ -188,8 +205,7 @@ export async function readSnapshot(
           throw new CorruptFile(path, at, "the end mark is not where it should be");
         return;
       }
-      const pending = visit(chunk);
-      if (pending) await pending;
+      yield chunk;
     }
   } finally {
     closeSync(fd);

@@ -7,6 +7,7 @@ import { SimulatedClock } from "../../platform/time/clock.ts";
 import { nextTurn } from "../../platform/time/timers.ts";
 import { noMembers } from "../membership/members.ts";
 import { MemberMetrics } from "../model/metrics.ts";
+import { ValueCompressor } from "../mvcc/compressor.ts";
 import type { SnapshotMeta } from "../raft/entry.ts";
 import { StateMachine } from "../state/machine.ts";
 import { FakeCodec, newEagerCompressor } from "../testing/compression.ts";
@@ -186,9 +187,12 @@ test("a damaged snapshot replaces neither the state nor the older snapshot, and 
 
 test("the values of an installed snapshot are compressed like the member's own", async () => {
   state.mvcc.compressor = newEagerCompressor(new FakeCodec(), () => {});
-  using add = spyOn(state.mvcc.compressor, "add");
+  using add = spyOn(ValueCompressor.prototype, "add");
+  using close = spyOn(state.mvcc.compressor, "close");
   await snapshots.install(await receive(9));
   expect(add).toHaveBeenCalledTimes(9);
+  // The scratch file of the replaced state is freed.
+  expect(close).toHaveBeenCalledTimes(1);
 });
 
 test.each([

@@ -14,6 +14,7 @@ import {
   readSnapshot,
   receivedPath,
   removeOlderSnapshots,
+  rereadSnapshot,
   type SnapshotId,
   snapshotPath,
   verifySnapshot,
@@ -80,6 +81,15 @@ export class Snapshots {
     await this.#read(found.path, found, this.#state);
   }
 
+  /** Loads the newest snapshot, if there is one, into another state, without yielding. */
+  loadCopy(into: StateMachine): void {
+    if (!this.#newest) return;
+    const { path, meta } = this.#newest;
+    const loader = new SnapshotLoader(into, meta);
+    for (const chunk of rereadSnapshot(path)) loader.add(chunk, 0);
+    loader.finish();
+  }
+
   /** Writes a snapshot, or waits for the one in progress. */
   save(): Promise<SavedSnapshot> {
     this.#saving ??= this.#save().finally(() => {
@@ -111,8 +121,11 @@ export class Snapshots {
       syncDirectory(this.dir);
     }
     const next = new StateMachine();
-    next.mvcc.compressor = this.#state.mvcc.compressor;
-    await this.#read(path, meta, next, nextTurn);
+    next.mvcc.compressor = this.#state.mvcc.compressor?.fork();
+    await this.#read(path, meta, next, nextTurn).catch((error: unknown) => {
+      next.mvcc.compressor?.close();
+      throw error;
+    });
     this.#state.replaceWith(next);
     await removeOlderSnapshots(this.dir, meta);
   }

@@ -4,24 +4,25 @@
 import { copyBytes } from "../../platform/bytes.ts";
 import type { BlockCodec, ScheduleTask } from "../mvcc/block.ts";
 import { ValueCompressor } from "../mvcc/compressor.ts";
+import type { Disk } from "../mvcc/spilled.ts";
 
 /**
- * A codec for which every block is worth keeping: it returns an empty array, and remembers the
- * input by that array's identity.
+ * A codec for which nearly every block is worth keeping: it remembers the input, and returns its
+ * number.
  */
 export class FakeCodec implements BlockCodec {
   decompressions = 0;
-  readonly #inputs = new WeakMap<Uint8Array, Uint8Array>();
+  readonly #inputs: Uint8Array[] = [];
 
   compress(bytes: Uint8Array): Uint8Array {
-    const handle = new Uint8Array(0);
-    this.#inputs.set(handle, copyBytes(bytes));
-    return handle;
+    const digits: number[] = [];
+    for (let n = this.#inputs.push(copyBytes(bytes)); n > 0; n >>= 8) digits.push(n & 255);
+    return Uint8Array.from(digits);
   }
 
-  decompress(handle: Uint8Array): Uint8Array {
+  decompress(digits: Uint8Array): Uint8Array {
     this.decompressions++;
-    return copyBytes(this.#inputs.get(handle)!);
+    return copyBytes(this.#inputs[digits.reduceRight((n, digit) => (n << 8) | digit, 0) - 1]!);
   }
 }
 
@@ -29,13 +30,19 @@ export class FakeCodec implements BlockCodec {
 export const newEagerCompressor = (
   codec: BlockCodec,
   schedule: ScheduleTask = (task) => setImmediate(task),
+  disk?: Disk,
 ): ValueCompressor =>
-  new ValueCompressor(codec, schedule, {
-    minStoreBytes: 0,
-    minValueBytes: 1,
-    blockBytes: 128,
-    batchBytes: 12,
-  });
+  new ValueCompressor(
+    codec,
+    schedule,
+    {
+      minStoreBytes: 0,
+      minValueBytes: 1,
+      blockBytes: 128,
+      batchBytes: 12,
+    },
+    disk,
+  );
 
 /** Holds scheduled tasks until the test runs them. */
 export class ManualTasks {

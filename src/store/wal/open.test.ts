@@ -13,9 +13,10 @@ import {
   encodeSegmentHeader,
   IncompleteLog,
 } from "./format.ts";
+import type { LogVisitor } from "./read.ts";
 import { listSegments, segmentAt } from "./segments.ts";
 import { entry, filled, identity, open, storedIndexes } from "./testing.ts";
-import { type LogVisitor, Wal } from "./wal.ts";
+import { Wal } from "./wal.ts";
 
 let disk: TestDisk;
 let dir: string;

@@ -15,10 +15,8 @@ import { join } from "node:path";
 import { fsyncSync } from "../../platform/durable.ts";
 import { syncDirectory } from "../../platform/files.ts";
 import { describeLostEnd, EndMarkWriter, readEndMark } from "./end-mark.ts";
-import { isNoSpace, preallocate, readEntireFile } from "./files.ts";
+import { isNoSpace, preallocate } from "./files.ts";
 import {
-  CorruptFile,
-  decodeSegmentHeader,
   type Entry,
   encodeFrame,
   encodeSegmentHeader,
@@ -29,7 +27,7 @@ import {
   IncompleteLog,
   SEGMENT_HEADER_SIZE,
 } from "./format.ts";
-import { scanSegment } from "./scan.ts";
+import { type LogVisitor, readLog } from "./read.ts";
 import { listSegments, type Segment, saveTail, segmentAt, syncAndDropCache } from "./segments.ts";
 import { SpareSegment } from "./spare.ts";
 import { DataSync } from "./sync.ts";
@@ -50,17 +48,6 @@ export interface WalOptions {
   unsafeNoFsync?: boolean;
   /** Called with the duration of each fdatasync. */
   onSync?: (milliseconds: number) => void;
-}
-
-/** Receives a log's records in the order in which they were written. */
-export interface LogVisitor {
-  /** Called first. */
-  identity?(identity: Identity): void;
-  /** The entry replaces all earlier ones from its index on. `data` is a view of the read buffer. */
-  entry(entry: Entry): void;
-  hardState(state: HardState): void;
-  /** Discards the entries from this index on. */
-  truncate(from: number): void;
 }
 
 /** A write failed. Unless `isFatal` is set, none of it survives a restart. */
@@ -131,74 +118,19 @@ export class Wal {
       if (base) this.#lastIndex = base.index;
       return;
     }
-    let identity: Identity | undefined;
-    let frame: number | undefined;
-    let end = 0;
-    let torn = false;
-    let lastIndex = 0;
-    let visitedPastSnapshot = false;
-    let version = FORMAT_VERSION;
     syncAndDropCache(segmentFiles.at(-1)!.path);
-    for (const [i, { number, path }] of segmentFiles.entries()) {
-      const bytes = readEntireFile(path);
-      const header = decodeSegmentHeader(path, bytes);
-      if (header.segment !== number)
-        throw new CorruptFile(path, 16, `says it is segment ${header.segment}`);
-      const previous = segmentFiles[i - 1];
-      if (previous && number !== previous.number + 1)
-        throw new IncompleteLog(`${path}: segment ${previous.number + 1} before it is missing`);
-      if (frame !== undefined && header.firstFrame !== frame) {
-        throw new CorruptFile(
-          previous!.path,
-          end,
-          `ends before frame ${header.firstFrame}, with which the next segment starts`,
-        );
-      }
-      const lastKnown = Math.max(lastIndex, options.snapshotIndex);
-      if (header.firstIndex > lastKnown + 1) {
-        throw new IncompleteLog(
-          `${dir}: entries ${lastKnown + 1} to ${header.firstIndex - 1} are missing; the newest snapshot is at ${options.snapshotIndex}`,
-        );
-      }
-      version = header.version;
-      if (i === 0) this.version = version;
-      if (!identity) {
-        identity = { clusterId: header.clusterId, memberId: header.memberId };
-        options.visit.identity?.(identity);
-      }
-      if (previous && header.firstIndex <= lastIndex) options.visit.truncate(header.firstIndex);
-      lastIndex = header.firstIndex - 1;
-      const scan = scanSegment(path, bytes, header.firstFrame, i === segmentFiles.length - 1, {
-        entry: (entry) => {
-          if (entry.index > lastIndex + 1)
-            throw new CorruptFile(path, 0, `entry ${entry.index} follows entry ${lastIndex}`);
-          lastIndex = entry.index;
-          if (entry.index > options.snapshotIndex) {
-            options.visit.entry(entry);
-            visitedPastSnapshot = true;
-          } else if (visitedPastSnapshot) {
-            // The snapshot covers this entry, but the entry still invalidates the higher-index
-            // entries that were already visited.
-            options.visit.truncate(options.snapshotIndex + 1);
-            visitedPastSnapshot = false;
-          }
-        },
-        hardState: (state) => {
-          this.#hardState = state;
-          options.visit.hardState(state);
-        },
-      });
-      this.#segments.push({ path, number, firstIndex: header.firstIndex });
-      frame = scan.nextFrame;
-      end = scan.end;
-      torn = scan.torn;
-    }
-    this.identity = identity!;
+    const log = readLog(dir, options.snapshotIndex, options.visit);
+    const { lastIndex, end, torn, version } = log;
+    this.identity = log.identity;
+    this.version = log.oldestVersion;
+    this.#hardState = log.hardState;
+    this.#segments = log.segments;
     this.#lastIndex = Math.max(lastIndex, options.snapshotIndex);
-    this.#nextFrame = frame!;
+    this.#nextFrame = log.nextFrame;
     const current = this.#segments.at(-1)!;
     const mark = options.endMark ? readEndMark(options.endMark) : undefined;
-    const loss = describeLostEnd(mark, { ...this.identity, frame: frame! - 1, index: lastIndex });
+    const reached = { ...this.identity, frame: log.nextFrame - 1, index: lastIndex };
+    const loss = describeLostEnd(mark, reached);
     if (loss) throw new IncompleteLog(`${current.path}: ${loss}`);
     if (torn)
       this.truncated = { file: current.path, offset: end, copy: saveTail(current.path, end) };

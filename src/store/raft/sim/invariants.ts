@@ -136,6 +136,16 @@ export class Observer {
       );
   }
 
+  /** Checks that a member still has the value of every revision that it has not compacted. */
+  checkOldRevisions(id: bigint, { mvcc }: StateMachine): void {
+    for (const { key, value, revision } of this.history) {
+      if (value === null || revision < mvcc.compactRevision || revision > mvcc.revision) continue;
+      const found = mvcc.keys.find(key)?.at(revision);
+      if (!found || text(found.value) !== value)
+        throw new Violation(`${id} has lost the value of ${key} at revision ${revision}`);
+    }
+  }
+
   /** Records new revisions before they are compacted. */
   recordRevisions({ mvcc }: StateMachine): void {
     while (this.#revision < mvcc.revision) {

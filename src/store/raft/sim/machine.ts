@@ -12,7 +12,9 @@ import type { ConfChange, Ready, Status, StoredState } from "../types.ts";
 import { type Frame, type SavedState, SimDisk } from "./disk.ts";
 import { Violation } from "./invariants.ts";
 import type { Packet } from "./network.ts";
+import { Random } from "./random.ts";
 import { type RequestResult, Requests, TAG_SIZE, tagOf } from "./requests.ts";
+import { SimScratch } from "./scratch.ts";
 import { loadSnapshot, saveSnapshot } from "./snapshots.ts";
 import type { World } from "./world.ts";
 
@@ -30,6 +32,9 @@ export class Machine {
   #state = new StateMachine();
   /** The background work of the value compressor. One task runs before each entry is applied. */
   readonly #compressionTasks = new ManualTasks();
+  #scratch: SimScratch | undefined;
+  /** The faults of the scratch file change nothing else, so they have their own generator. */
+  readonly #scratchRandom: Random;
   #epoch = 0;
   #pausedUntil = 0;
   /** Inputs that arrived while the process was paused. */
@@ -62,6 +67,7 @@ export class Machine {
     );
     this.#rate = world.nextClockRate();
     this.#offset = world.random.between(0, 1e6);
+    this.#scratchRandom = new Random(Math.floor(this.#offset));
     this.#configuration = stored.base.configuration;
   }
 
@@ -211,7 +217,7 @@ export class Machine {
   /** Takes a snapshot and compacts the log. */
   snapshot(): void {
     this.#input((raft) => {
-      const saved = saveSnapshot(this.#state, raft);
+      const saved = this.#saveSnapshot(raft);
       if (!saved) return;
       this.#world.trace(() => `${this.id} takes a snapshot at ${saved.meta.index}`);
       this.disk.save(saved);
@@ -375,7 +381,7 @@ export class Machine {
       }
       return;
     }
-    const state = saveSnapshot(this.#state, raft);
+    const state = this.#saveSnapshot(raft);
     const deliveryDelay =
       state && network.send({ message: { ...message, meta: state.meta }, state });
     // The transport may report the result before or after the follower's response.
@@ -401,6 +407,7 @@ export class Machine {
     let answer: RequestResult;
     try {
       const command = decodeCommand(entry.data.subarray(TAG_SIZE));
+      this.#scratch!.applied.push(command);
       answer = { ok: this.#state.apply(entry.index, entry.term, command, this.#clock()) };
       observer.recordRevisions(this.#state);
       if (command.type === "compact") this.#state.mvcc.prune();
@@ -419,11 +426,17 @@ export class Machine {
   }
 
   #load(saved: SavedState | undefined): void {
+    this.#scratch = new SimScratch(saved, this.#scratchRandom);
     this.#state = loadSnapshot(
       saved,
       this.#clock(),
-      newEagerCompressor(new FakeCodec(), this.#compressionTasks.schedule),
+      newEagerCompressor(new FakeCodec(), this.#compressionTasks.schedule, this.#scratch),
     );
+  }
+
+  #saveSnapshot(raft: Raft): SavedState | undefined {
+    this.#world.observer.checkOldRevisions(this.id, this.#state);
+    return saveSnapshot(this.#state, raft);
   }
 
   /** Whether the member has applied its own removal. */

@@ -15,7 +15,7 @@ export function saveSnapshot(state: StateMachine, raft: Raft): SavedState | unde
 export function loadSnapshot(
   saved: SavedState | undefined,
   now: number,
-  compressor: ValueCompressor,
+  compressor: ValueCompressor | undefined,
 ): StateMachine {
   const state = new StateMachine();
   state.mvcc.compressor = compressor;
