@@ -34,7 +34,7 @@ test.skipIf(lacks("root", "ip", "nft", "unshare", ...(programs ? ["ipset"] : [])
       };
       const verdicts = tables.join("");
       process.stdout.write(
-        `${cases} policy sets, ${verdicts.length} connections, ${verdicts.replaceAll("0", "").length} allowed\n`,
+        `${tables.length} policy sets, ${verdicts.length} connections, ${verdicts.replaceAll("0", "").length} allowed\n`,
       );
       expect(
         differences,

@@ -9,12 +9,12 @@ export interface ParseOptions {
   /** A prefix for each label, such as "pcns." in a namespace selector. */
   prefix?: string;
   /** The meaning of all() and global(). If this is absent, global() is rejected. */
-  all?: Selector;
+  all?: Selector | undefined;
   global?: Selector;
 }
 
 const TOKEN =
-  /\s*(?:(&&|\|\||==|!=|[!(){},])|'([^']*)'|"([^"]*)"|(has|all|global)\s*\(\s*([\w./-]*)\s*\)|(not\s+in|in|contains|starts\s+with|ends\s+with)(?![\w./-])|([\w./-]+))/y;
+  /\s*(?:(&&|\|\||==|!=|[!(){},])|'([^']*)'|"([^"]*)"|(has|all|global)\s*\(\s*([\w./-]*)\s*\)|(not\s*in|in|contains|starts\s*with|ends\s*with)(?![\w./-])|([\w./-]+))/y;
 
 interface Token {
   kind: "sign" | "text" | "call" | "operator" | "label" | "end";
@@ -39,7 +39,7 @@ function tokens(source: string): Token[] {
     else if (call !== undefined) found.push({ kind: "call", text: call, argument: argument ?? "" });
     // A word is only an operator after a label, so labels may have the same names.
     else if (operator !== undefined && found.at(-1)?.kind === "label")
-      found.push({ kind: "operator", text: operator.replace(/\s+/g, " ") });
+      found.push({ kind: "operator", text: operator.replace(/^(not|starts|ends)\s*/, "$1 ") });
     else found.push({ kind: "label", text: (label ?? operator)! });
   }
   return found;

@@ -126,7 +126,7 @@ export function policyGraph(objects: PolicyObjects): PolicyGraph {
   for (const policy of [
     ...objects.networkPolicies.map(networkPolicy),
     ...(objects.policies ?? []).map(calicoPolicy),
-    ...(objects.clusterPolicies ?? []).map(clusterNetworkPolicy),
+    ...(objects.clusterPolicies ?? []).map((policy) => clusterNetworkPolicy(policy)),
   ])
     graph.setPolicy(policy.name, withHostBackends(policy, objects.hostBackends ?? []));
   return { graph, addPod };

@@ -77,10 +77,17 @@ export class PolicySources {
   }
 
   /** An invalid policy that passed validation is logged, and its last valid version stays. */
-  #put(name: string, read: () => Policy): void {
+  #put(name: string, read: (onInvalidRule: (reason: string) => void) => Policy): void {
+    this.invalidObjects.delete(name);
     try {
-      this.#sink.setPolicy(name, read());
-      this.invalidObjects.delete(name);
+      const policy = read((err) => {
+        this.#log.warn("Network policy has an invalid rule, which fails closed", {
+          policy: name,
+          err,
+        });
+        this.invalidObjects.set(name, err);
+      });
+      this.#sink.setPolicy(name, policy);
     } catch (error) {
       this.#log.error("Ignoring invalid network policy", error, { policy: name });
       this.invalidObjects.set(name, (error as Error).message);
@@ -164,7 +171,9 @@ export class PolicySources {
     if (resource.kind === "ClusterNetworkPolicy")
       return {
         put: (o) =>
-          this.#put(clusterPolicyName(o), () => clusterNetworkPolicy(o as ClusterNetworkPolicy)),
+          this.#put(clusterPolicyName(o), (onInvalidRule) =>
+            clusterNetworkPolicy(o as ClusterNetworkPolicy, onInvalidRule),
+          ),
         remove: (o) => this.#remove(clusterPolicyName(o)),
       };
     return {

@@ -1,7 +1,7 @@
 // Converts pods to WorkloadEndpoints, and namespaces and ServiceAccounts to Profiles.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
-import { longRunningContainers } from "../../api/rules/pods.ts";
+import { labelsToApply, namedPortsOf } from "../felix/convert/kubernetes.ts";
 import {
   KUBERNETES,
   NAMESPACE,
@@ -22,26 +22,21 @@ import {
 
 const MAX_LABEL_LENGTH = 63;
 
-function labelsToApply(
-  prefix: string,
-  { labels, name }: KubeObject["metadata"],
-): Record<string, string> {
-  const all = Object.entries({ ...labels, "projectcalico.org/name": name! });
-  return Object.fromEntries(all.map(([key, value]) => [prefix + key, value]));
-}
-
 export const namespaceProfile = ({ metadata }: KubeObject): Profile => ({
   apiVersion: API_VERSION,
   kind: "Profile",
   metadata: { name: NAMESPACE_PROFILE_PREFIX + metadata.name },
-  spec: { ...allowAll, labelsToApply: labelsToApply(NAMESPACE_PREFIX, metadata) },
+  spec: {
+    ...allowAll,
+    labelsToApply: labelsToApply(NAMESPACE_PREFIX, metadata.name!, metadata.labels),
+  },
 });
 
 export const serviceAccountProfile = ({ metadata }: KubeObject): Profile => ({
   apiVersion: API_VERSION,
   kind: "Profile",
   metadata: { name: `${ACCOUNT_PROFILE_PREFIX}${metadata.namespace}.${metadata.name}` },
-  spec: { labelsToApply: labelsToApply(SERVICE_ACCOUNT_PREFIX, metadata) },
+  spec: { labelsToApply: labelsToApply(SERVICE_ACCOUNT_PREFIX, metadata.name!, metadata.labels) },
 });
 
 const accountOf = (pod: coreV1.Pod): string => pod.spec.serviceAccountName || "default";
@@ -58,11 +53,7 @@ export type Attachment = Omit<WorkloadEndpoint["spec"], "orchestrator">;
 
 export function podEndpoint(pod: coreV1.Pod, attachment: Attachment): WorkloadEndpoint {
   const { name, namespace } = pod.metadata;
-  const ports = longRunningContainers(pod.spec)
-    .flatMap((container) => container.ports ?? [])
-    .flatMap(({ name, protocol = "TCP", containerPort }) =>
-      name ? [{ name, protocol, port: containerPort }] : [],
-    );
+  const ports = namedPortsOf(pod);
   const spec = {
     ...attachment,
     orchestrator: KUBERNETES,

@@ -21,7 +21,7 @@ const list = (items: Schema, maxItems?: number, type = "atomic"): Schema => ({
 // The selector pattern does not check that parentheses are balanced.
 const LABEL = "[-A-Za-z0-9_./]+";
 const VALUE = `("[^"]*"|'[^']*')`;
-const TERM = `(all\\(\\s*\\)|global\\(\\s*\\)|has\\(\\s*${LABEL}\\s*\\)|${LABEL}\\s*(==|!=|contains|starts\\s+with|ends\\s+with)\\s*${VALUE}|${LABEL}\\s+(not\\s+)?in\\s*\\{\\s*(${VALUE}\\s*,?\\s*)*\\})`;
+const TERM = `(all\\(\\s*\\)|global\\(\\s*\\)|has\\(\\s*${LABEL}\\s*\\)|${LABEL}\\s*(==|!=|contains|starts\\s*with|ends\\s*with)\\s*${VALUE}|${LABEL}\\s+(not\\s*)?in\\s*\\{\\s*(${VALUE}\\s*,?\\s*)*\\})`;
 const selector = text({
   maxLength: 1024,
   pattern: `^\\s*([!(\\s]*${TERM}[)\\s]*((&&|\\|\\|)[!(\\s]*${TERM}[)\\s]*)*)?$`,
@@ -59,30 +59,32 @@ const withoutServices = (fields: readonly string[], what: string) =>
     "FieldValueForbidden",
   );
 
-const entity = object(
-  {
-    nets: list(net, 256, "set"),
-    notNets: list(net, 256, "set"),
-    selector,
-    notSelector: selector,
-    namespaceSelector: selector,
-    serviceAccounts: object({ names: list(text(), undefined, "set"), selector }),
-    services: object(
-      { name: text({ minLength: 1, maxLength: 253 }), namespace: text({ maxLength: 253 }) },
-      { required: ["name"] },
+/** @param limits the rules for only one side */
+const entity = (...limits: Schema[]): Schema =>
+  object(
+    {
+      nets: list(net, 256, "set"),
+      notNets: list(net, 256, "set"),
+      selector,
+      notSelector: selector,
+      namespaceSelector: selector,
+      serviceAccounts: object({ names: list(text(), undefined, "set"), selector }),
+      services: object(
+        { name: text({ minLength: 1, maxLength: 253 }), namespace: text({ maxLength: 253 }) },
+        { required: ["name"] },
+      ),
+      ports,
+      notPorts: ports,
+    },
+    celValidations(
+      notGlobal("selector"),
+      withoutServices(["namespaceSelector"], "NamespaceSelector"),
+      withoutServices(["serviceAccounts"], "ServiceAccounts"),
+      withoutServices(["selector", "notSelector"], "Selector/NotSelector"),
+      withoutServices(["nets", "notNets"], "Nets/NotNets"),
+      ...limits,
     ),
-    ports,
-    notPorts: ports,
-  },
-  celValidations(
-    notGlobal("selector"),
-    withoutServices(["namespaceSelector"], "NamespaceSelector"),
-    withoutServices(["serviceAccounts"], "ServiceAccounts"),
-    withoutServices(["selector", "notSelector"], "Selector/NotSelector"),
-    withoutServices(["nets", "notNets"], "Nets/NotNets"),
-    withoutServices(["ports", "notPorts"], "Ports/NotPorts"),
-  ),
-);
+  );
 
 /**
  * Compares the protocol, which is a name or a number. A mixed list or a conversion would exceed the
@@ -103,8 +105,8 @@ export const rules: Schema = list(
       notProtocol: protocol,
       icmp,
       notICMP: icmp,
-      source: entity,
-      destination: entity,
+      source: entity(),
+      destination: entity(withoutServices(["ports", "notPorts"], "Ports/NotPorts")),
       http: unsupported(
         "HTTP rules",
         object({ methods: list(text()), paths: list(object({ exact: text(), prefix: text() })) }),

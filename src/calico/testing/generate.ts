@@ -45,6 +45,27 @@ const kubernetesPolicy = arbitraryPolicy({
   ports: [{ port: 80 }, { port: "http" }, { port: 80, endPort: 81, protocol: "UDP" }],
 });
 
+/** Every pod has these labels, which imitate those of a namespace and a ServiceAccount. */
+export const imitatedLabels = { "pcns.trusted": "yes", "pcsa.trusted": "yes" };
+
+const unusualSources: readonly object[] = [
+  { namespaceSelector: "trusted == 'yes'" },
+  { serviceAccounts: { selector: "has(trusted)" } },
+  { serviceAccounts: { selector: "projectcalico.org/name == 'web'" } },
+  { serviceAccounts: {} },
+  { notNets: ["fd00::/8"] },
+];
+
+/** Policy sets that chance does not generate. Each allows one kind of source. */
+export const unusualPolicySets: readonly GeneratedObject[][] = unusualSources.map((source) => [
+  {
+    apiVersion: CRD_V1,
+    kind: "NetworkPolicy",
+    metadata: { name: "unusual", namespace: "red" },
+    spec: { types: ["Ingress"], ingress: [{ action: "Allow", source }] },
+  },
+]);
+
 export function generatePolicyObjects(seed: number): GeneratedObject[] {
   const random = seeded(seed);
   const pick = <T>(all: readonly T[]): T => all[Math.floor(random() * all.length)]!;

@@ -20,7 +20,9 @@ import {
   EXTERNAL_IP,
   type GeneratedObject,
   generatePolicyObjects,
+  imitatedLabels,
   teams,
+  unusualPolicySets,
   workloads,
 } from "./generate.ts";
 import type { Target } from "./probe.ts";
@@ -117,6 +119,8 @@ async function buildHost(enter: readonly string[]) {
 const kubernetesNetns = await startProbe();
 const etcdNetns = await startProbe();
 await sh([], "ip link set lo up");
+// Upstream's Felix writes /var/lib/calico/mtu.
+if (programs) await sh([], "mount -t tmpfs lib /var/lib");
 const hosts = [
   ...(programs ? [{ name: "upstream", ...(await buildHost([])) }] : []),
   { name: "kubernetes", ...(await buildHost(kubernetesNetns.enter)) },
@@ -144,7 +148,7 @@ for (const { namespace, name, address: ip, http } of workloads) {
   const spec = { nodeName: "n1", serviceAccountName: name, containers };
   const pod = await transport.create<coreV1.Pod>(
     { ...pods, namespace },
-    { metadata: { name, labels: { app: name } }, spec },
+    { metadata: { name, labels: { app: name, ...imitatedLabels } }, spec },
   );
   const interfaceName = endpoints.find(({ address }) => address === ip)!.link;
   await etcd.create(
@@ -258,9 +262,12 @@ const cells = endpoints.flatMap(({ name, address }) =>
 const result = { differences: [] as object[], tables: [] as string[] };
 try {
   for (const component of components) await component.start();
-  for (let i = 0; i < Number(cases); i++) {
+  const generated = Array.from({ length: Number(cases) }, (_, i) =>
+    generatePolicyObjects(Number(seed) + i),
+  );
+  for (const [i, set] of [...generated, ...unusualPolicySets].entries()) {
     const marker = markers[i % markers.length]!;
-    const objects = [...generatePolicyObjects(Number(seed) + i), markerPolicy(marker)];
+    const objects = [...set, markerPolicy(marker)];
     for (const object of objects) await create(object);
     await Promise.all(
       hosts.map((host) =>

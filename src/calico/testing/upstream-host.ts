@@ -21,6 +21,8 @@ const [programs, dir] = process.argv.slice(2) as [string, string];
 const READY = "http://127.0.0.1:9099/readiness";
 
 await run(["ip", "link", "set", "lo", "up"]);
+// Upstream's Felix writes /var/lib/calico/mtu.
+await run(["mount", "-t", "tmpfs", "lib", "/var/lib"]);
 writeFileSync("/proc/sys/net/ipv4/ip_forward", "1");
 mkdirSync(join(dir, "bin"));
 for (const name of ["calico", "calico-ipam"])
@@ -86,6 +88,7 @@ const felix = Bun.spawn([join(programs, "calico-felix")], {
     FELIX_DATASTORETYPE: "kubernetes",
     FELIX_FELIXHOSTNAME: "n1",
     FELIX_HEALTHENABLED: "true",
+    FELIX_ENDPOINTSTATUSPATHPREFIX: dir,
     FELIX_NFTABLESMODE: "Enabled",
     FELIX_IPV6SUPPORT: "false",
     FELIX_USAGEREPORTINGENABLED: "false",

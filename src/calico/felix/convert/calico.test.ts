@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { format } from "../../../api/rules/calico-selector.ts";
+import { format, matches } from "../../../api/rules/calico-selector.ts";
 import { parseNetwork } from "../../../api/rules/ip.ts";
 import type { EntityMatch, Policy } from "../model/types.ts";
 import {
@@ -12,6 +12,7 @@ import {
   networkSetMember,
   tierOf,
 } from "./calico.ts";
+import { namespaceLabels, serviceAccountLabelsOf } from "./kubernetes.ts";
 
 type Spec = CalicoPolicy["spec"];
 type CalicoRule = NonNullable<Spec["ingress"]>[number];
@@ -84,6 +85,7 @@ test.each<[Spec, string[]]>([
   [{ ingress: [] }, ["ingress"]],
   [{ egress: [] }, ["egress"]],
   [{ ingress: [], egress: [] }, ["ingress", "egress"]],
+  [{ types: [], egress: [] }, ["egress"]],
   [{ types: ["Egress"], ingress: [] }, ["egress"]],
   [{ types: ["Ingress"], egress: [] }, ["ingress"]],
 ])("%j isolates %j", (spec, directions) => {
@@ -97,6 +99,45 @@ test("a policy applies to the endpoints that match all of its selectors", () => 
     serviceAccountSelector: "has(c)",
   });
   expect(format(selector)).toBe("(has(pcns.b) && has(pcsa.c) && has(a))");
+});
+
+test.each<[Spec, boolean]>([
+  [{ selector: "all()" }, true],
+  [{ serviceAccountSelector: "all()" }, false],
+  [{ selector: "all()", serviceAccountSelector: "!has(a)" }, false],
+  [{ selector: "all()", namespaceSelector: "team != 'red'" }, false],
+  [{ namespaceSelector: "team != 'red'" }, true],
+])("the global policy %j selects pods, and host endpoints: %p", (spec, selectsHosts) => {
+  const { selector } = convert(spec);
+  const pod = [namespaceLabels("x"), serviceAccountLabelsOf("default")];
+  expect([matches(selector, pod), matches(selector, [{}])]).toEqual([true, selectsHosts]);
+});
+
+test.each(["a notin {'b'}", "a startswith 'b'", "a endswith 'b'"])(
+  "the operator in %s needs no space between its words",
+  (selector) => {
+    expect(format(convert({ selector }).selector)).toMatch(/^a (!=|starts with|ends with) 'b'$/);
+  },
+);
+
+test("notNets limits a rule to the IP families that it names", () => {
+  const notNets = ["10.0.0.0/8"];
+  expect(sourceOf({ notNets }).nets).toEqual([parseNetwork("0.0.0.0/0")]);
+  expect(sourceOf({ nets: ["::/0"], notNets }).nets).toEqual([]);
+  expect(sourceOf({ notNets: [...notNets, "fd00::/8"] }).nets).toHaveLength(2);
+});
+
+test("serviceAccounts without names or a selector does not limit a rule", () => {
+  expect(sourceOf({ serviceAccounts: { names: [] } }, "x")).toStrictEqual({});
+});
+
+test("the other fields of a peer still apply beside a Service", () => {
+  const services = { name: "db", namespace: "" };
+  expect(sourceOf({ services, ports: [53], nets: ["10.0.0.0/8"] }, "x")).toStrictEqual({
+    selector: { op: "in", key: "kubun.dev/service", values: ["x/db"] },
+    ports: [{ first: 53, last: 53 }],
+    nets: [parseNetwork("10.0.0.0/8")],
+  });
 });
 
 test("a rule matches by the fields that it has, and by no others", () => {

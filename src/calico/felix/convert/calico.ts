@@ -4,7 +4,7 @@ import type { KubeObject } from "../../../api/object.ts";
 import { and, type Labels, type Selector } from "../../../api/rules/calico-selector.ts";
 import { parseSelector } from "../../../api/rules/calico-selector-text.ts";
 import { MAX_PORT, network, portMatch, protocolOf } from "../../../api/rules/calico-values.ts";
-import { formatAddress, parseAddress } from "../../../api/rules/ip.ts";
+import { formatAddress, type Network, parseAddress } from "../../../api/rules/ip.ts";
 import { Buffer } from "../../../platform/buffer.ts";
 import {
   type Action,
@@ -99,8 +99,24 @@ const parseNamespaceSelector = (text: string): Selector =>
     global: { op: "not", term: hasNamespace },
   });
 
-const parseAccountSelector = (text: string): Selector =>
-  parseSelector(text, { prefix: SERVICE_ACCOUNT_PREFIX });
+const parseAccountSelector = (text: string, all?: Selector): Selector =>
+  parseSelector(text, { prefix: SERVICE_ACCOUNT_PREFIX, all });
+
+/**
+ * Selects the endpoints of a policy. Beside a selector for namespaces or ServiceAccounts, all()
+ * means all that have one, which leaves out host endpoints.
+ */
+function subjectOf({ metadata: { namespace }, spec = {} }: CalicoPolicy): Selector {
+  const { selector = "", namespaceSelector, serviceAccountSelector } = spec;
+  const withAccount: Selector | undefined =
+    serviceAccountSelector && !namespace ? { op: "has", key: SERVICE_ACCOUNT } : undefined;
+  return and(
+    namespace ? { op: "in", key: NAMESPACE, values: [namespace] } : undefined,
+    namespaceSelector ? parseNamespaceSelector(namespaceSelector) : undefined,
+    serviceAccountSelector ? parseAccountSelector(serviceAccountSelector, withAccount) : undefined,
+    parseSelector(selector, { all: namespaceSelector ? hasNamespace : withAccount }),
+  );
+}
 
 /**
  * A namespaced policy's selectors are limited to its namespace, unless the rule has a
@@ -108,8 +124,9 @@ const parseAccountSelector = (text: string): Selector =>
  */
 function entitySelector(e: CalicoEntity, namespace: string | undefined): Selector | undefined {
   const { selector, notSelector, namespaceSelector, serviceAccounts } = e;
+  const selectsAccounts = serviceAccounts?.selector || serviceAccounts?.names?.length;
   // In a global policy, notSelector alone also matches addresses that belong to no endpoint.
-  if (!selector && !(notSelector && namespace) && !namespaceSelector && !serviceAccounts)
+  if (!selector && !(notSelector && namespace) && !namespaceSelector && !selectsAccounts)
     return undefined;
   const sameNamespace: Selector | undefined = namespace
     ? { op: "in", key: NAMESPACE, values: [namespace] }
@@ -127,27 +144,40 @@ function entitySelector(e: CalicoEntity, namespace: string | undefined): Selecto
   );
 }
 
+/** As upstream, `notNets` limits a rule to the IP families that it names. */
+function netsOf(e: CalicoEntity): Pick<EntityMatch, "nets" | "notNets"> {
+  const nets = e.nets?.length ? e.nets.map(network) : undefined;
+  if (!e.notNets?.length) return nets ? { nets } : {};
+  const notNets = e.notNets.map(network);
+  const families = [...new Set(notNets.map(({ family }) => family))];
+  return {
+    nets:
+      nets?.filter(({ family }) => families.includes(family)) ??
+      families.map((family): Network => ({ family, base: 0n, prefix: 0 })),
+    notNets,
+  };
+}
+
 function entity(
   e: CalicoEntity | undefined,
   namespace: string | undefined,
   isDestination: boolean,
 ): EntityMatch | undefined {
   if (!e) return undefined;
-  if (e.services?.name) {
-    const service = `${e.services.namespace ?? namespace ?? "default"}/${e.services.name}`;
-    const selector: Selector = { op: "in", key: SERVICE, values: [service] };
-    // A destination Service also restricts the ports, but a source Service does not.
-    return isDestination ? { selector, ports: [servicePort(service)] } : { selector };
-  }
-  const selector = entitySelector(e, namespace);
-  return {
-    ...(e.nets?.length ? { nets: e.nets.map(network) } : {}),
-    ...(e.notNets?.length ? { notNets: e.notNets.map(network) } : {}),
-    ...(selector ? { selector } : {}),
-    ...(e.notSelector && !selector ? { notSelector: parseSelector(e.notSelector) } : {}),
+  const match: EntityMatch = {
+    ...netsOf(e),
     ...(e.ports?.length ? { ports: e.ports.map(portMatch) } : {}),
     ...(e.notPorts?.length ? { notPorts: e.notPorts.map(portMatch) } : {}),
   };
+  if (e.services?.name) {
+    const service = `${e.services.namespace || namespace || "default"}/${e.services.name}`;
+    const selector: Selector = { op: "in", key: SERVICE, values: [service] };
+    // A destination Service also restricts the ports, but a source Service does not.
+    return { ...match, selector, ...(isDestination ? { ports: [servicePort(service)] } : {}) };
+  }
+  const selector = entitySelector(e, namespace);
+  if (selector) return { ...match, selector };
+  return e.notSelector ? { ...match, notSelector: parseSelector(e.notSelector) } : match;
 }
 
 function ruleOf(r: CalicoRule, namespace: string | undefined, path: string): Rule {
@@ -176,10 +206,9 @@ export function calicoPolicy(policy: CalicoPolicy): Policy {
   // Upstream's CRDs do not require a spec.
   const { spec = {}, metadata } = policy;
   const { namespace } = metadata;
-  const types = spec.types ?? [
-    ...(spec.ingress || !spec.egress ? ["Ingress"] : []),
-    ...(spec.egress ? ["Egress"] : []),
-  ];
+  const types = spec.types?.length
+    ? spec.types
+    : [...(spec.ingress || !spec.egress ? ["Ingress"] : []), ...(spec.egress ? ["Egress"] : [])];
   const rules = (direction: "ingress" | "egress") =>
     (spec[direction] ?? []).flatMap((r, i) =>
       r.http ? [] : [ruleOf(r, namespace, `spec.${direction}[${i}]`)],
@@ -191,12 +220,7 @@ export function calicoPolicy(policy: CalicoPolicy): Policy {
     ...(spec.order === undefined ? {} : { order: spec.order }),
     ...(spec.doNotTrack ? { stage: "untracked" } : spec.preDNAT ? { stage: "preDnat" } : {}),
     ...(spec.applyOnForward ? { applyOnForward: true } : {}),
-    selector: and(
-      namespace ? { op: "in", key: NAMESPACE, values: [namespace] } : undefined,
-      spec.namespaceSelector ? parseNamespaceSelector(spec.namespaceSelector) : undefined,
-      spec.serviceAccountSelector ? parseAccountSelector(spec.serviceAccountSelector) : undefined,
-      parseSelector(spec.selector ?? ""),
-    ),
+    selector: subjectOf(policy),
     ...(types.includes("Ingress") ? { ingress: rules("ingress") } : {}),
     ...(types.includes("Egress") ? { egress: rules("egress") } : {}),
   };

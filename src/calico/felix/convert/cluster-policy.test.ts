@@ -88,17 +88,35 @@ test("rules match ports by number, range or name, and egress peers by CIDR", () 
   expect(allows(undefined, otherTeam)).toBe(false);
 });
 
-test("an unknown kind of peer is an error, and does not match everything", () => {
-  const peers = [{ domainNames: ["example.com"] }] as never;
-  expect(() =>
-    clusterNetworkPolicy(policy("Admin", 1, { egress: [{ action: "Accept", to: peers }] })),
-  ).toThrow('peers by "domainNames" are not supported');
+test("a rule with an unknown kind of peer fails closed, and the other rules still apply", () => {
+  const to = [{ domainNames: ["example.com"] }] as never;
+  const egress = (["Accept", "Pass", "Deny"] as const).map((action) => ({ action, to }));
+  const reasons: string[] = [];
+  const converted = clusterNetworkPolicy(
+    policy("Admin", 1, { egress, ingress: [{ action: "Deny", from: fromY, protocols: [] }] }),
+    (reason) => reasons.push(reason),
+  );
+  expect(converted.egress).toEqual([
+    { action: "deny", path: "spec.egress[1]" },
+    { action: "deny", path: "spec.egress[2]" },
+  ]);
+  expect(converted.ingress).toHaveLength(1);
+  expect(reasons[0]).toBe('spec.egress[0]: peers by "domainNames" are not supported');
+});
+
+test("policies of one priority are in upstream's order, where web-1 comes before web", () => {
+  const named = (name: string, action: "Accept" | "Deny"): ClusterNetworkPolicy => ({
+    ...policy("Admin", 1, { ingress: [{ action, from: fromY }] }),
+    metadata: { name },
+  });
+  expect(allows(undefined, named("web", "Accept"), named("web-1", "Deny"))).toBe(false);
 });
 
 test("a policy has no effect in a direction without rules", () => {
   const converted = clusterNetworkPolicy(policy("Baseline", 7, { ingress: [], egress: [] }));
   expect(converted).toStrictEqual({
     name: "ClusterNetworkPolicy baseline-7",
+    sortKey: "baseline-7//KubernetesClusterNetworkPolicy",
     tier: "kube-baseline",
     order: 7,
     selector: expect.anything(),

@@ -2,8 +2,9 @@
 // after them.
 import type { KubeObject } from "../../../api/object.ts";
 import { and, fromLabelSelector } from "../../../api/rules/calico-selector.ts";
-import { type PortMatch, protocols } from "../../../api/rules/calico-values.ts";
+import { type PortMatch, portMatch, protocols } from "../../../api/rules/calico-values.ts";
 import { parseNetwork } from "../../../api/rules/ip.ts";
+import { SelectorError } from "../../../api/rules/selectors.ts";
 import type {
   ClusterNetworkPolicy,
   ClusterPolicyPeer,
@@ -34,7 +35,7 @@ const actions: Readonly<Record<ClusterPolicyRule["action"], Action>> = {
  * meaning.
  */
 function peerMatch(peer: ClusterPolicyPeer): EntityMatch {
-  if (peer.networks) return { nets: peer.networks.map(parseNetwork) };
+  if (peer.networks?.length) return { nets: peer.networks.map(parseNetwork) };
   const [kind] = Object.keys(peer);
   if (!peer.namespaces && !peer.pods)
     throw new RangeError(`peers by ${JSON.stringify(kind ?? "nothing")} are not supported`);
@@ -48,8 +49,11 @@ function peerMatch(peer: ClusterPolicyPeer): EntityMatch {
   };
 }
 
-const portMatch = ({ number, range }: DestinationPort): PortMatch =>
-  range ? { first: range.start, last: range.end } : { first: number!, last: number! };
+/** Returns nothing if all ports match. */
+function portMatches({ number, range }: DestinationPort = {}): { ports?: PortMatch[] } {
+  if (number) return { ports: [portMatch(number)] };
+  return range ? { ports: [portMatch(`${range.start}:${range.end}`)] } : {};
+}
 
 function portsOf({
   destinationNamedPort: name,
@@ -59,11 +63,11 @@ function portsOf({
   if (name)
     return ["tcp", "udp", "sctp"].map((protocol) => ({
       protocol: protocols[protocol]!,
-      ports: [name],
+      ports: [portMatch(name)],
     }));
   return Object.entries(byProtocol).map(([protocol, match]) => ({
     protocol: protocols[protocol]!,
-    ...(match.destinationPort ? { ports: [portMatch(match.destinationPort)] } : {}),
+    ...portMatches(match.destinationPort),
   }));
 }
 
@@ -73,7 +77,7 @@ function rulesOf(
   direction: Direction,
   path: string,
 ): Rule[] {
-  const byProtocol = rule.protocols ? rule.protocols.flatMap(portsOf) : [undefined];
+  const byProtocol = rule.protocols?.length ? rule.protocols.flatMap(portsOf) : [undefined];
   return peers.map(peerMatch).flatMap((peer) =>
     byProtocol.map((entry): Rule => {
       const destinationPorts: EntityMatch | undefined = entry?.ports && { ports: entry.ports };
@@ -94,18 +98,36 @@ function rulesOf(
 export const clusterPolicyName = ({ metadata }: KubeObject): string =>
   `ClusterNetworkPolicy ${metadata.name}`;
 
-export function clusterNetworkPolicy(policy: ClusterNetworkPolicy): Policy {
-  const { tier, priority, subject, ingress = [], egress = [] } = policy.spec;
+/**
+ * A rule that cannot be converted fails closed, as the API requires: it allows nothing, or denies
+ * everything. Throws for an invalid subject.
+ * @param onInvalidRule gets the path of each such rule, and the reason
+ */
+export function clusterNetworkPolicy(
+  policy: ClusterNetworkPolicy,
+  onInvalidRule?: (reason: string) => void,
+): Policy {
+  const { tier, priority, subject } = policy.spec;
+  const rulesFor = (direction: Direction): Rule[] =>
+    (policy.spec[direction] ?? []).flatMap((rule, i): Rule[] => {
+      const path = `spec.${direction}[${i}]`;
+      try {
+        return rulesOf(rule, ("from" in rule ? rule.from : rule.to) ?? [], direction, path);
+      } catch (error) {
+        if (!(error instanceof RangeError || error instanceof SelectorError)) throw error;
+        onInvalidRule?.(`${path}: ${error.message}`);
+        return rule.action === "Accept" ? [] : [{ action: "deny", path }];
+      }
+    });
+  const ingress = rulesFor("ingress");
+  const egress = rulesFor("egress");
   return {
     name: clusterPolicyName(policy),
+    sortKey: `${policy.metadata.name}//KubernetesClusterNetworkPolicy`,
     tier: tier === "Admin" ? ADMIN_TIER : BASELINE_TIER,
     order: priority,
     selector: peerMatch(subject).selector!,
-    ...(ingress.length > 0
-      ? { ingress: ingress.flatMap((r, i) => rulesOf(r, r.from, "ingress", `spec.ingress[${i}]`)) }
-      : {}),
-    ...(egress.length > 0
-      ? { egress: egress.flatMap((r, i) => rulesOf(r, r.to, "egress", `spec.egress[${i}]`)) }
-      : {}),
+    ...(ingress.length > 0 ? { ingress } : {}),
+    ...(egress.length > 0 ? { egress } : {}),
   };
 }

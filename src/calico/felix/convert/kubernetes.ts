@@ -18,7 +18,7 @@ import {
   parseAddress,
   parseNetwork,
 } from "../../../api/rules/ip.ts";
-import { isTerminal, longRunningContainers } from "../../../api/rules/pods.ts";
+import { isTerminal } from "../../../api/rules/pods.ts";
 import { SelectorError } from "../../../api/rules/selectors.ts";
 import { unknownClient } from "../../../api/rules/unknown-client.ts";
 import {
@@ -46,21 +46,35 @@ const inNamespace = (namespace: string): Selector => ({
 /** Kubernetes selectors only match pods, never network sets. */
 export const allPods: Selector = { op: "in", key: ORCHESTRATOR, values: [KUBERNETES] };
 
-const withPrefix = (prefix: string, labels: Readonly<Record<string, string>> = {}) =>
-  Object.fromEntries(Object.entries(labels).map(([key, value]) => [prefix + key, value]));
+type LabelMap = Readonly<Record<string, string>>;
+
+/** The labels and the name of a namespace or ServiceAccount, as its profile passes them on. */
+export function labelsToApply(
+  prefix: string,
+  name: string,
+  labels?: LabelMap,
+): Record<string, string> {
+  const all = Object.entries({ ...labels, "projectcalico.org/name": name });
+  return Object.fromEntries(all.map(([key, value]) => [prefix + key, value]));
+}
+
+/** A pod must not pass for one of another namespace or ServiceAccount by its own labels. */
+export const ownLabels = (labels: LabelMap = {}): LabelMap =>
+  Object.fromEntries(
+    Object.entries(labels).filter(
+      ([key]) => !key.startsWith(NAMESPACE_PREFIX) && !key.startsWith(SERVICE_ACCOUNT_PREFIX),
+    ),
+  );
 
 /** Returns the labels that endpoints inherit from their namespace. */
-export const namespaceLabels = (name: string, labels?: Readonly<Record<string, string>>) => ({
-  ...withPrefix(NAMESPACE_PREFIX, { ...labels, "projectcalico.org/name": name }),
+export const namespaceLabels = (name: string, labels?: LabelMap) => ({
+  ...labelsToApply(NAMESPACE_PREFIX, name, labels),
   [NAMESPACE]: name,
 });
 
 /** Returns the labels that pods inherit from their service account. */
-export const serviceAccountLabelsOf = (
-  name: string,
-  labels?: Readonly<Record<string, string>>,
-) => ({
-  ...withPrefix(SERVICE_ACCOUNT_PREFIX, labels),
+export const serviceAccountLabelsOf = (name: string, labels?: LabelMap) => ({
+  ...labelsToApply(SERVICE_ACCOUNT_PREFIX, name, labels),
   [SERVICE_ACCOUNT]: name,
 });
 
@@ -74,6 +88,15 @@ export function podAddresses(pod: coreV1.Pod): string[] {
   });
 }
 
+export const namedPortsOf = ({
+  spec,
+}: coreV1.Pod): { name: string; protocol: string; port: number }[] =>
+  [...(spec.containers ?? []), ...(spec.initContainers ?? [])]
+    .flatMap((container) => container.ports ?? [])
+    .flatMap(({ name, protocol = "TCP", containerPort }) =>
+      name ? [{ name, protocol, port: containerPort }] : [],
+    );
+
 /** Returns undefined for a pod without an address of its own. */
 export function memberOfPod(
   pod: coreV1.Pod,
@@ -81,12 +104,11 @@ export function memberOfPod(
   addresses: readonly string[] = podAddresses(pod),
 ): Member | undefined {
   if (addresses.length === 0) return undefined;
-  const ports = longRunningContainers(pod.spec).flatMap((c) =>
-    (c.ports ?? []).flatMap(({ name, protocol = "TCP", containerPort }) =>
-      name ? [{ name, protocol: protocols[protocol.toLowerCase()]!, port: containerPort }] : [],
-    ),
-  );
-  const podLabels = { ...pod.metadata.labels, [ORCHESTRATOR]: KUBERNETES };
+  const ports = namedPortsOf(pod).map((named) => ({
+    ...named,
+    protocol: protocols[named.protocol.toLowerCase()]!,
+  }));
+  const podLabels = { ...ownLabels(pod.metadata.labels), [ORCHESTRATOR]: KUBERNETES };
   return { labels: [...inherited, podLabels], addresses, ...(ports.length > 0 ? { ports } : {}) };
 }
 

@@ -6,22 +6,16 @@ import type { Profile, WorkloadEndpoint } from "../../resources/workloads.ts";
 import {
   type Member,
   NAMESPACE,
-  NAMESPACE_PREFIX,
   ORCHESTRATOR,
   type Policy,
   profileTier,
-  type Rule,
   SERVICE_ACCOUNT,
-  SERVICE_ACCOUNT_PREFIX,
 } from "../model/types.ts";
 import { type CalicoPolicy, calicoPolicy } from "./calico.ts";
+import { ownLabels } from "./kubernetes.ts";
 
 /** Also the label by which the policy selects its endpoints. No real label has a space. */
 export const profilePolicyName = (profile: string): string => `Profile ${profile}`;
-
-/** There is no tier after the profiles to pass to. */
-const withoutPass = (rule: Rule): Rule =>
-  rule.action === "pass" ? { ...rule, action: "deny" } : rule;
 
 /** Throws like calicoPolicy(). */
 export function profilePolicy({ metadata, spec }: Profile): Policy {
@@ -34,8 +28,8 @@ export function profilePolicy({ metadata, spec }: Profile): Policy {
     name,
     tier: profileTier.name,
     selector: { op: "in", key: name, values: [""] },
-    ingress: ingress.map(withoutPass),
-    egress: egress.map(withoutPass),
+    ingress,
+    egress,
   };
 }
 
@@ -64,12 +58,8 @@ export const endpointAddresses = ({ spec }: WorkloadEndpoint): string[] =>
 /** Throws a RangeError for an invalid protocol. */
 export function workloadMember(endpoint: WorkloadEndpoint): Member {
   const { metadata, spec } = endpoint;
-  // A pod must not pass for one of another namespace or ServiceAccount by its own labels.
-  const own = Object.entries(metadata.labels ?? {}).filter(
-    ([key]) => !key.startsWith(NAMESPACE_PREFIX) && !key.startsWith(SERVICE_ACCOUNT_PREFIX),
-  );
   const labels = {
-    ...Object.fromEntries(own),
+    ...ownLabels(metadata.labels),
     [NAMESPACE]: metadata.namespace!,
     [ORCHESTRATOR]: spec.orchestrator,
     ...(spec.serviceAccountName ? { [SERVICE_ACCOUNT]: spec.serviceAccountName } : {}),

@@ -99,6 +99,16 @@ function compare<T extends { order?: number; name: string; sortKey?: string }>(a
 
 const hasPassRule = (policy: Policy): boolean => rulesOf(policy).some((r) => r.action === "pass");
 
+/** A Pass in a profile continues with the next profile, which therefore starts a new tier. */
+function profileTiers(profiles: readonly Policy[]): TierPolicies[] {
+  const end = profiles.findIndex(hasPassRule) + 1;
+  if (end === 0) return [{ tier: profileTier, policies: profiles }];
+  return [
+    { tier: { ...profileTier, defaultAction: "pass" }, policies: profiles.slice(0, end) },
+    ...profileTiers(profiles.slice(end)),
+  ];
+}
+
 /**
  * Whether replacing a policy leaves its endpoints' chains unchanged. A policy with a Pass rule is
  * inlined, so it always changes them.
@@ -358,12 +368,11 @@ export class Graph {
       egress: this.#tiersOf(policies, "egress"),
     };
     if (member.profiles && stage === "local") {
-      const last = {
-        tier: profileTier,
-        policies: member.profiles.flatMap((name) => this.#policies.get(name)?.policy ?? []),
-      };
-      applied.ingress.push(last);
-      applied.egress.push(last);
+      const last = profileTiers(
+        member.profiles.flatMap((name) => this.#policies.get(name)?.policy ?? []),
+      );
+      applied.ingress.push(...last);
+      applied.egress.push(...last);
     }
     this.#endpointCache.set(`${stage} ${key}`, applied);
     return applied;

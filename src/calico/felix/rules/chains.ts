@@ -6,8 +6,8 @@ import type { Direction, Policy, Rule } from "../model/types.ts";
 import { matchLines } from "./match.ts";
 import { hashOf, policyChain } from "./names.ts";
 
-/** Calico's log prefix, which tools search for. */
-const LOG = 'log prefix "calico-packet: "';
+/** Calico's log prefix, which tools search for, and the level of its iptables rules. */
+const LOG = 'log prefix "calico-packet: " level notice';
 
 /**
  * Carries an untracked or pre-DNAT Allow to the later stages of host policy. It is the bit that
