@@ -173,6 +173,12 @@ export class Dataplane {
     return undefined;
   }
 
+  /** Lists the tables as they are in the kernel, also those of an earlier run. */
+  async list(): Promise<string> {
+    const listings = await Promise.all(this.#policies.map(({ table }) => this.#nft.list(table.id)));
+    return listings.join("\n");
+  }
+
   /** Deletes the tables until the next apply(). */
   async clear(): Promise<void> {
     this.#generation++;

@@ -23,7 +23,7 @@ import {
   type Interfaces,
 } from "./convert/calico.ts";
 import { type HostBackend, withHostBackends } from "./convert/host-backends.ts";
-import { memberOfSlice, referencesServices } from "./convert/services.ts";
+import { memberOfSlice, servicesOf } from "./convert/services.ts";
 import { Dataplane, type DataplaneOptions } from "./dataplane.ts";
 import { Endpoints } from "./endpoints.ts";
 import { FlowScanner } from "./flow-scanner.ts";
@@ -32,6 +32,7 @@ import type { Metrics } from "./metrics.ts";
 import type { Member, Policy, Tier } from "./model/types.ts";
 import type { PodGuards } from "./rules/guards.ts";
 import type { Failsafe } from "./rules/hosts.ts";
+import { listedEndpoints } from "./rules/listed-endpoints.ts";
 import { StoredEndpoints } from "./stored-endpoints.ts";
 import { WorkloadRoutes } from "./workload-routes.ts";
 
@@ -86,6 +87,7 @@ export class Enforcement {
   #failures = 0;
   #syncError: string | undefined = "waiting for the pod cache to sync";
   #slices: Informer<discoveryV1.EndpointSlice> | undefined;
+  #servicesKnown: Promise<void> | undefined;
   #resync: Resync | undefined;
   #unwatchNetwork: (() => Promise<void>) | undefined;
   readonly #failureLog: FailureLog;
@@ -225,6 +227,7 @@ export class Enforcement {
   /** Stops, and deletes the tables. */
   async stopAndDeleteTables(): Promise<void> {
     await this.stop();
+    this.#o.metrics.recordIdle();
     try {
       await this.#dataplane.clear();
     } catch (error) {
@@ -237,7 +240,7 @@ export class Enforcement {
   setPolicy(name: string, policy: Policy | undefined): void {
     if (policy) this.#policies.set(name, policy);
     else this.#policies.delete(name);
-    if (policy && referencesServices(policy)) this.#watchEndpointSlices();
+    if (policy && servicesOf(policy).length > 0) this.#watchEndpointSlices();
     this.#graph.setPolicy(name, policy && withHostBackends(policy, this.#hostBackends));
     this.#requestSync();
   }
@@ -256,6 +259,26 @@ export class Enforcement {
       delete: (s) => set(s, undefined),
     });
     this.#slices = informer;
+  }
+
+  /**
+   * On etcd, policies must change while the API server is down. Services then have the endpoints
+   * that the previous run left in the kernel.
+   */
+  async #learnServices(slices: Informer<discoveryV1.EndpointSlice>): Promise<void> {
+    await (this.#stored ? waitForServices(slices.synced, this.#o.clock) : slices.synced);
+    if (slices.hasSynced || this.#abort.signal.aborted) return;
+    const services = new Set([...this.#policies.values()].flatMap(servicesOf));
+    const listing = await this.#dataplane.list().catch((error: unknown) => {
+      this.#o.log.error("Failed to read the last known endpoints of Services", error);
+      return "";
+    });
+    const members = [...services].flatMap((service) => listedEndpoints(listing, service));
+    for (const [i, member] of members.entries()) this.#graph.setMember(`listed ${i}`, member);
+    void slices.synced.then(() => {
+      for (const i of members.keys()) this.#graph.setMember(`listed ${i}`, undefined);
+      this.#requestSync();
+    });
   }
 
   setGuards(guards: PodGuards): void {
@@ -331,8 +354,10 @@ export class Enforcement {
       await wait(this.#o.clock, backoff, this.#abort.signal);
       // Until its Service's endpoints are known, a Deny rule would let traffic through, and an
       // Allow rule would end connections.
-      if (this.#slices?.hasSynced === false)
-        await Promise.race([this.#slices.synced, this.#whenAborted()]);
+      if (this.#slices?.hasSynced === false) {
+        this.#servicesKnown ??= this.#learnServices(this.#slices);
+        await Promise.race([this.#servicesKnown, this.#whenAborted()]);
+      }
       this.#nextSync = undefined;
       if (this.#abort.signal.aborted) return;
       this.#currentSync = this.#syncOnce();

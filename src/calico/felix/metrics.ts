@@ -1,6 +1,6 @@
 // Felix's metrics, under upstream's names.
 import { exponentialBuckets, MetricSet } from "../../platform/metrics.ts";
-import type { Graph } from "./graph/graph.ts";
+import { Graph } from "./graph/graph.ts";
 
 export class Metrics {
   readonly #set = new MetricSet();
@@ -52,13 +52,20 @@ export class Metrics {
   );
 
   /** @param seconds the duration of the graph update */
-  recordGraphUpdate(seconds: number, { counts }: Graph): void {
+  recordGraphUpdate(seconds: number, graph: Graph): void {
     this.#graphUpdateTime.observe(seconds);
+    this.#setCounts(graph);
+  }
+  /** Without anything to enforce, Felix has no graph. */
+  recordIdle(): void {
+    this.#setCounts(new Graph());
+  }
+  #setCounts({ counts }: Graph): void {
     this.#endpoints.set(counts.endpoints);
     this.#policies.set(counts.activePolicies);
     this.#selectors.set(counts.selectors);
     this.#allPolicies.set(counts.policies);
-    this.#allEndpoints.set(counts.members);
+    this.#allEndpoints.set(counts.workloads);
     this.#tiers.set(counts.tiers);
   }
   recordApply(seconds: number): void {

@@ -10,7 +10,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import { type IpPool, ipPools } from "../ipam/model/resources.ts";
-import { addressAnnotation } from "../model/annotations.ts";
+import { tunnelHostAddress } from "../model/annotations.ts";
 import { watchCalicoObjects } from "../model/either-group.ts";
 import type { FelixSpec } from "../resources/felix.ts";
 import type { Tunnels } from "./rules/hosts.ts";
@@ -20,7 +20,7 @@ export const VXLAN_PORT = 4789;
 /** The hosts whose VXLAN and IP-in-IP packets are accepted. */
 export function tunnelSources(allNodes: readonly coreV1.Node[], felix: FelixSpec): Network[] {
   const addresses = allNodes.flatMap((node) =>
-    ["IPv4Address", "IPv6Address"].flatMap((name) => addressAnnotation(node, name) ?? []),
+    (["IPv4", "IPv6"] as const).flatMap((family) => tunnelHostAddress(node, family) ?? []),
   );
   return [...addresses.map(formatAddress), ...(felix.externalNodesList ?? [])].map(network);
 }
@@ -57,7 +57,10 @@ export class TunnelWatch {
     this.#informers = new InformerFactory(transport, options);
     const handler = { add: changed, update: changed, delete: changed };
     this.#informers
-      .for(nodes, { keep: ({ metadata }) => ({ metadata }) as coreV1.Node })
+      .for(nodes, {
+        keep: ({ metadata, status }) =>
+          ({ metadata, status: { addresses: status?.addresses } }) as coreV1.Node,
+      })
       .on(handler);
     void watchCalicoObjects(this.#informers, [ipPools], () => ({
       put: (pool) => {

@@ -1,10 +1,11 @@
 // Calico's Node annotations, which upstream's components read and write too.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { type Family, parseAddress } from "../../api/rules/ip.ts";
+import { type Address, type Family, parseAddress } from "../../api/rules/ip.ts";
 import { nodes, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import type { ListedAddresses } from "../../network/kernel/addresses.ts";
+import type { ListedLink } from "../../network/kernel/links.ts";
 
 const PREFIX = "projectcalico.org/";
 
@@ -32,23 +33,25 @@ export async function addressesOf(
 
 /** Interfaces of container runtimes and pod networks, which upstream leaves out too. */
 const EXCLUDED_INTERFACES =
-  /^(docker|cbr|dummy|podman|virbr|lxcbr|veth|lo|br-|cali|tunl|flannel|kube-ipvs|cni|vxlan(-v6)?\.calico|wireguard\.cali|wg-v6\.cali|nodelocaldns|c[viw]6?-[0-9a-f]{8}$)/;
+  /^(docker|cbr|dummy|podman|virbr|lxcbr|veth|lo|br-|cali|tunl|flannel|kube-ipvs|cni|vxlan(-v6)?\.calico|wireguard\.cali|wg-v6\.cali|nodelocaldns)/;
 
-/**
- * Lists this host's interfaces that have an address, as JSON for the `Interfaces` annotation.
- * HostEndpoint templates read it.
- */
-export async function listInterfaces(): Promise<string> {
-  const [listed] = await new IpRoute().list<ListedAddresses & { ifname: string }>("ip", [
-    "address show",
-  ]);
-  const interfaces = listed!.rows
-    .map(({ ifname, addr_info }) => ({
-      name: ifname,
-      addresses: addr_info.filter(({ scope }) => scope === "global").map((a) => a.local),
-    }))
-    .filter(({ name, addresses }) => addresses.length > 0 && !EXCLUDED_INTERFACES.test(name));
+/** The interfaces of pods and tunnels in the clusters of `kubun up`. */
+const CLUSTER_INTERFACES = /^c([viw]6?-[0-9a-f]{8}|[0-9a-f]{8}[0-9a-z]{6})$/;
+
+/** The value of the `Interfaces` annotation, which HostEndpoint templates read. */
+export function interfacesAnnotation(links: Iterable<ListedLink>): string {
+  const interfaces = [...links]
+    .filter(({ ifname }) => !EXCLUDED_INTERFACES.test(ifname) && !CLUSTER_INTERFACES.test(ifname))
+    .map(({ ifname, addr_info }) => {
+      const addresses = addr_info.filter(({ scope }) => scope === "global").map((a) => a.local);
+      return { name: ifname, ...(addresses.length > 0 ? { addresses } : {}) };
+    });
   return JSON.stringify(interfaces.sort((a, b) => (a.name < b.name ? -1 : 1)));
+}
+
+export async function listInterfaces(): Promise<string> {
+  const [listed] = await new IpRoute().list<ListedLink>("ip", ["address show"]);
+  return interfacesAnnotation(listed!.rows);
 }
 
 /**
@@ -86,4 +89,17 @@ export function addressAnnotation(
 ): ReturnType<typeof parseAddress> {
   const text = node.metadata.annotations?.[PREFIX + name];
   return text === undefined ? undefined : parseAddress(text.split("/")[0]!);
+}
+
+/**
+ * Returns where a node sends and receives tunnel packets. Upstream's node with VXLAN needs no
+ * address for BGP, and then has that of Kubernetes.
+ */
+export function tunnelHostAddress(node: coreV1.Node, family: Family): Address | undefined {
+  const published = addressAnnotation(node, `${family}Address`);
+  if (published || !addressAnnotation(node, `${family}VXLANTunnelAddr`)) return published;
+  return ["InternalIP", "ExternalIP"]
+    .flatMap((wanted) => node.status?.addresses?.filter(({ type }) => type === wanted) ?? [])
+    .map(({ address }) => parseAddress(address))
+    .find((address) => address?.family === family);
 }

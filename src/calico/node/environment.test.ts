@@ -54,3 +54,20 @@ test("one message names each variable that is not supported, and the ignored one
   const env = { CALICO_ROUTER_ID: "hash", IP6_AUTODETECTION_METHOD: "first-found", IP6: "" };
   expect(checkEnvironment(env)).toEqual(["CALICO_ROUTER_ID"]);
 });
+
+test("Felix's variables have upstream's names and spellings", () => {
+  const env = {
+    FELIX_ExternalNodesCIDRList: "10.1.0.0/16, 10.2.0.1",
+    FELIX_WIREGUARDPERSISTENTKEEPALIVE: "25",
+    FELIX_NATOUTGOINGEXCLUSIONS: "ippoolsandhostips",
+    FELIX_FAILSAFEOUTBOUNDHOSTPORTS: "tcp:[fd00::/64]:22,",
+    FELIX_VXLANVNI: "0x1001",
+  };
+  expect(felixEnvironment(env).spec).toEqual({
+    externalNodesList: ["10.1.0.0/16", "10.2.0.1"],
+    wireguardKeepAlive: "25s",
+    natOutgoingExclusions: "IPPoolsAndHostIPs",
+    failsafeOutboundHostPorts: [{ protocol: "tcp", net: "fd00::/64", port: 22 }],
+    vxlanVNI: 4097,
+  });
+});

@@ -2,6 +2,7 @@
 import { contains, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { datastoreSettings, felixVariable, usesEtcd, variables } from "../datastore/settings.ts";
 import { type FelixSpec, withoutInvalidFields } from "../resources/felix.ts";
+import { parseBoolean, parseParameter } from "../resources/felix-parameters.ts";
 import { felixFields } from "../resources/felix-schema.ts";
 import { isIgnored, isUnsupported } from "../resources/schema.ts";
 
@@ -62,35 +63,11 @@ export const healthAddressOf = (env: Environment): { host: string; port: number 
 });
 
 export const servesHealth = (env: Environment): boolean =>
-  parseValue("healthEnabled", "boolean", env.FELIX_HEALTHENABLED ?? "") === true;
+  parseBoolean(env.FELIX_HEALTHENABLED ?? "") === true;
 
-const fieldNames = new Map([
-  ...Object.keys(felixFields).map((name) => [name.toUpperCase(), name] as const),
-  ["IPINIPMTU", "ipipMTU"],
-  ["IPINIPENABLED", "ipipEnabled"],
-]);
+const fieldNames = new Map(Object.keys(felixFields).map((name) => [name.toUpperCase(), name]));
 
 const datastoreVariables = Object.keys(variables).map(felixVariable);
-
-function failsafePort(text: string): object {
-  const [, protocol = "tcp", net, port] =
-    /^(?:(tcp|udp):)?(?:\[?([^[\]]+)\]?:)?(\d+)$/i.exec(text.trim()) ?? [];
-  return { protocol, port: Number(port), ...(net ? { net } : {}) };
-}
-
-function parseValue(field: string, type: unknown, text: string): unknown {
-  if (field === "externalNodesList") return text.match(/[^,\s]+/g) ?? [];
-  if (type === "boolean")
-    return /^(true|1|yes|y|t)$/i.test(text)
-      ? true
-      : /^(false|0|no|n|f)$/i.test(text)
-        ? false
-        : undefined;
-  if (type === "integer") return /^\d+$/.test(text) ? Number(text) : undefined;
-  if (type === "array")
-    return text.toLowerCase() === "none" ? [] : text.split(",").map(failsafePort);
-  return text;
-}
 
 /**
  * Converts FELIX_* environment variables to FelixConfiguration fields. `ignored` lists the
@@ -114,15 +91,17 @@ function readFelixVariables(env: Environment): {
     if (!text || !name.toUpperCase().startsWith("FELIX_") || datastoreVariables.includes(name))
       continue;
     if (HEALTH_VARIABLE.test(name)) continue;
-    const field = fieldNames.get(name.slice("FELIX_".length).toUpperCase());
+    const parameter = name.slice("FELIX_".length).toUpperCase();
+    const parsed = parseParameter(parameter, text);
+    const field = parsed?.field ?? fieldNames.get(parameter);
     const schema = felixFields[field ?? ""];
     if (!field || !schema || isIgnored(schema)) {
       ignored.push(name);
       continue;
     }
-    const value = parseValue(field, schema.type, text);
+    const { value } = parsed ?? { value: schema.type === "boolean" ? parseBoolean(text) : text };
     if (value === 0 && field.includes("MTU")) continue;
-    if (value === undefined || !(field in withoutInvalidFields({ [field]: value }))) {
+    if (!(field in withoutInvalidFields({ [field]: value }))) {
       problems.push(`${name}=${text} is not valid`);
       continue;
     }

@@ -5,11 +5,16 @@ import { Informer } from "../../client/informer.ts";
 import { nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { Resync } from "../../network/resync.ts";
-import { watchAddresses } from "../../network/watcher.ts";
+import { watchAddresses, watchNetwork } from "../../network/watcher.ts";
 import { FailureLog } from "../../platform/failure-log.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Clock } from "../../platform/time/clock.ts";
-import { addressesOf, annotate, listInterfaces } from "../model/annotations.ts";
+import {
+  addressesOf,
+  annotate,
+  interfacesAnnotation,
+  listInterfaces,
+} from "../model/annotations.ts";
 
 export interface NodeAddressPublisherOptions {
   transport: ApiTransport;
@@ -39,7 +44,9 @@ export class NodeAddressPublisher {
   readonly #abort = new AbortController();
   readonly #published = Promise.withResolvers<void>();
   #resync: Resync | undefined;
-  #unwatch: (() => Promise<void>) | undefined;
+  #unwatch: (() => Promise<void>)[] = [];
+  /** The interfaces at the last sync. */
+  #interfaces = "";
   #uid: string | undefined;
   #problem: string | undefined;
   #hasPublished = false;
@@ -82,7 +89,12 @@ export class NodeAddressPublisher {
     };
     const resync = new Resync(options, () => this.#sync(), this.#abort.signal);
     this.#resync = resync;
-    this.#unwatch = watchAddresses(() => resync.requestSync());
+    this.#unwatch = [
+      watchAddresses(() => resync.requestSync()),
+      watchNetwork(({ links }) => {
+        if (interfacesAnnotation(links.values()) !== this.#interfaces) resync.requestSync();
+      }),
+    ];
     this.#informer.on({
       add: () => resync.requestSync(),
       update: (before, node) => {
@@ -101,7 +113,11 @@ export class NodeAddressPublisher {
   async stop(): Promise<void> {
     this.#abort.abort();
     this.#published.resolve();
-    await Promise.all([this.#informer.stop(), this.#unwatch?.(), this.#resync?.stopped]);
+    await Promise.all([
+      this.#informer.stop(),
+      ...this.#unwatch.map((unwatch) => unwatch()),
+      this.#resync?.stopped,
+    ]);
   }
 
   /** Throws if the address that this process replaced at its start has been put back. */
@@ -130,6 +146,7 @@ export class NodeAddressPublisher {
         addressesOf(uplink, [...addressesOn(node), address, ...this.#requested]),
         listInterfaces(),
       ]);
+      this.#interfaces = interfaces;
       this.#checkSoleOwner(node, IPv4);
       if (node.metadata.uid !== this.#uid) await onNodeRegistered();
       this.#uid = node.metadata.uid;

@@ -35,10 +35,11 @@ export function natBase({
   ];
   const outgoing = `${ip} saddr ${setOf(translated)} ${ip} daddr != @inside`;
   const ports = portRange?.replace(":", "-");
+  // With random ports, two pods that connect at the same moment do not race for the same one.
   const natAction = (range = "") =>
     address
-      ? `snat to ${family === "IPv6" ? `[${address}]` : address}${range}`
-      : `masquerade${range ? ` to ${range}` : ""}`;
+      ? `snat to ${family === "IPv6" ? `[${address}]` : address}${range} fully-random`
+      : `masquerade${range ? ` to ${range}` : ""} fully-random`;
   return {
     sets: {
       inside: `{ type ${family === "IPv4" ? "ipv4_addr" : "ipv6_addr"}; flags interval; auto-merge; elements = ${setOf(exemptDestinations)}; }`,

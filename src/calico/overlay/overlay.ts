@@ -2,6 +2,7 @@
 // nothing for pools that use none of them.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { network } from "../../api/rules/calico-values.ts";
 import {
   type Address,
   addressBits,
@@ -15,7 +16,7 @@ import { nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { runCommands } from "../../network/host.ts";
 import { IpRoute } from "../../network/iproute.ts";
-import { parseMac, vtepMac } from "../../network/kernel/mac.ts";
+import { vtepMac } from "../../network/kernel/mac.ts";
 import {
   forwardingChanges,
   type ListedForwarding,
@@ -34,8 +35,14 @@ import { allocationsOf } from "../ipam/block.ts";
 import type { Ipam } from "../ipam/mod.ts";
 import { type IpamBlock, type IpPool, ipamBlocks, ipPools } from "../ipam/model/resources.ts";
 import { isForLoadBalancers } from "../ipam/pools.ts";
-import { addressAnnotation, annotate } from "../model/annotations.ts";
-import { type FelixSpec, felixConfigurations, felixSpecFor } from "../resources/felix.ts";
+import { annotate } from "../model/annotations.ts";
+import {
+  type FelixSpec,
+  felixConfigurations,
+  felixSpecFor,
+  isNetwork,
+} from "../resources/felix.ts";
+import { annotationsOf, overlayHostOf } from "./hosts.ts";
 import { type Protections, serviceRangesOf } from "./protections.ts";
 import {
   encapsulatedPools,
@@ -60,7 +67,8 @@ export interface OverlayOptions {
   nodeName: string;
   /** The interface that leads to the other hosts. */
   uplink: string;
-  uplinkMtu: number;
+  /** By default, the overlay follows the interface's. */
+  uplinkMtu?: number;
   /** The names of the tunnel devices. */
   links: Readonly<Record<Family | "ipip", string>>;
   /** The name of the tables with outgoing NAT and the fixed protections. */
@@ -92,22 +100,6 @@ const RESYNC_PERIOD = 90_000;
 /** The encapsulation overhead in bytes. */
 const overhead = { IPv4: 50, IPv6: 70, ipip: 20 } as const;
 
-/** Upstream's annotation and handle names for a node's VTEP. */
-const annotationsOf = {
-  IPv4: {
-    address: "IPv4VXLANTunnelAddr",
-    mac: "VXLANTunnelMACAddr",
-    host: "IPv4Address",
-    handle: "vxlan-tunnel-addr",
-  },
-  IPv6: {
-    address: "IPv6VXLANTunnelAddr",
-    mac: "VXLANTunnelMACAddrV6",
-    host: "IPv6Address",
-    handle: "vxlan-v6-tunnel-addr",
-  },
-} as const;
-
 const hostNetwork = ({ family, value }: Address): Network => ({
   family,
   base: value,
@@ -137,6 +129,7 @@ export class Overlay {
   #resync: Resync | undefined;
   /** Families with no overlay state. They are skipped, because every new pod triggers a resync. */
   readonly #unusedFamilies = new Set<Family>();
+  #uplinkMtu: number;
   #pools: OverlayPool[] = [];
   /** The pools from which pods get addresses. */
   #podPools: Network[] = [];
@@ -144,6 +137,7 @@ export class Overlay {
 
   constructor(options: OverlayOptions) {
     this.#o = options;
+    this.#uplinkMtu = options.uplinkMtu ?? 1500;
     this.#tables = new OverlayTables(options.tableName);
     const { transport, ipam, nodeName } = options;
     const wireguard = (family: Family) =>
@@ -192,7 +186,7 @@ export class Overlay {
       this.#mtuOf(isEncapsulationEnabled(vxlan) ? network.family : "ipip"),
     );
     return Math.min(
-      this.#o.uplinkMtu,
+      this.#uplinkMtu,
       ...tunnelMtus,
       ...families.flatMap((family) => this.#encryptionOf(family)?.mtu ?? []),
     );
@@ -220,7 +214,7 @@ export class Overlay {
 
   #encryptionOf(family: Family): WireGuardSettings | undefined {
     return this.#podPools.some((pool) => pool.family === family)
-      ? wireguardSettings(this.#felix, family, this.#o.uplinkMtu)
+      ? wireguardSettings(this.#felix, family, this.#uplinkMtu)
       : undefined;
   }
 
@@ -247,8 +241,25 @@ export class Overlay {
     const { vxlanMTU, vxlanMTUV6, ipipMTU } = this.#felix;
     return (
       { IPv4: vxlanMTU, IPv6: vxlanMTUV6, ipip: ipipMTU }[encapsulation] ??
-      this.#o.uplinkMtu - overhead[encapsulation]
+      this.#uplinkMtu - overhead[encapsulation]
     );
+  }
+
+  /** Upstream's CRDs accept any CIDR, and one bad pool must not stop the routes of the others. */
+  #validPools(problems: string[] = []): IpPool[] {
+    return this.#informers
+      .for(ipPools)
+      .lister.list()
+      .filter(({ metadata, spec }) => {
+        if (spec?.cidr?.includes("/") && isNetwork(spec.cidr)) return true;
+        problems.push(`IPPool ${metadata.name} has no valid CIDR`);
+        return false;
+      });
+  }
+
+  async #readUplinkMtu(): Promise<void> {
+    const [found] = await this.#ip.list<{ mtu: number }>("ip", [`link show dev ${this.#o.uplink}`]);
+    this.#uplinkMtu = found!.rows[0]?.mtu ?? this.#uplinkMtu;
   }
 
   async #sync(): Promise<void> {
@@ -256,7 +267,8 @@ export class Overlay {
     const problems: string[] = [];
     const changes: string[] = [];
     try {
-      const pools = this.#informers.for(ipPools).lister.list();
+      if (this.#o.uplinkMtu === undefined) await this.#readUplinkMtu();
+      const pools = this.#validPools(problems);
       this.#pools = pools.map(({ spec }) => ({
         network: parseNetwork(spec.cidr),
         vxlan: spec.vxlanMode ?? "Never",
@@ -307,29 +319,11 @@ export class Overlay {
   }
 
   #hosts(family: Family): { self: Network | undefined; hosts: OverlayHost[] } {
-    const names = annotationsOf[family];
-    let self: Network | undefined;
-    const hosts = this.#informers
-      .for(nodes)
-      .lister.list()
-      .flatMap((node): OverlayHost[] => {
-        const name = node.metadata.name!;
-        const address = addressAnnotation(node, names.host);
-        if (!address) return [];
-        if (name === this.#o.nodeName)
-          self = parseNetwork(node.metadata.annotations![`projectcalico.org/${names.host}`]!);
-        const [tunnelAddress, mac] = [
-          addressAnnotation(node, names.address),
-          parseMac(node.metadata.annotations?.[`projectcalico.org/${names.mac}`]),
-        ];
-        return [
-          {
-            name,
-            address,
-            ...(tunnelAddress && mac ? { vtep: { address: tunnelAddress, mac } } : {}),
-          },
-        ];
-      });
+    const { lister } = this.#informers.for(nodes);
+    const { annotations } = lister.get(this.#o.nodeName)?.metadata ?? {};
+    const own = annotations?.[`projectcalico.org/${annotationsOf[family].host}`];
+    const self = own && isNetwork(own) ? network(own) : undefined;
+    const hosts = lister.list().flatMap((node) => overlayHostOf(node, family) ?? []);
     return { self, hosts };
   }
 
@@ -431,7 +425,7 @@ export class Overlay {
       handle: `${names.handle}-${nodeName}`,
       type: family === "IPv4" ? "vxlanTunnelAddress" : "vxlanV6TunnelAddress",
       nodeLabels: this.#informers.for(nodes).lister.get(nodeName)?.metadata.labels ?? {},
-      pools: this.#informers.for(ipPools).lister.list().filter(usesVxlan),
+      pools: this.#validPools().filter(usesVxlan),
       published: localHost.vtep?.address,
     });
     const [found] = await this.#ip.list<ListedDevice>("ip", [`address show dev ${links[family]}`]);
@@ -469,10 +463,13 @@ export class Overlay {
   ): Promise<string | undefined> {
     const name = this.#o.links.ipip;
     if (!localHost) return undefined;
-    const [found] = await this.#ip.list<{ mtu: number }>("ip", [`link show dev ${name}`]);
-    if (found!.failed === undefined) {
-      if (found!.rows[0]?.mtu !== this.#mtuOf("ipip"))
-        await this.#ip.applyOrThrow("ip", [`link set ${name} mtu ${this.#mtuOf("ipip")}`]);
+    const [found] = await this.#ip.list<{ mtu: number; flags: string[] }>("ip", [
+      `link show dev ${name}`,
+    ]);
+    const [link] = found!.rows;
+    if (link) {
+      if (link.mtu !== this.#mtuOf("ipip") || !link.flags.includes("UP"))
+        await this.#ip.applyOrThrow("ip", [`link set ${name} mtu ${this.#mtuOf("ipip")} up`]);
       return name;
     }
     const [created] = await this.#ip.apply("ip", [
@@ -525,7 +522,7 @@ export class Overlay {
       nat: {
         pools,
         ...(excludesHosts
-          ? { excluded: this.#hosts(family).hosts.map((host) => hostNetwork(host.address)) }
+          ? { excluded: tunnelSources(this.#informers.for(nodes).lister.list(), this.#felix) }
           : {}),
         ...(portRange ? { portRange } : {}),
         ...(address && family === "IPv4" ? { address } : {}),

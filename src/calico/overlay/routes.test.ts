@@ -96,12 +96,12 @@ test("natOutgoing masquerades external traffic, but not traffic between pods", (
   const base = natBase({ family: "IPv4", pools });
   expect(base?.sets?.inside).toContain("elements = { 10.1.0.0/16, 10.2.0.0/16 }");
   expect(base?.chains[0]?.rules).toEqual([
-    "ip saddr { 10.1.0.0/16 } ip daddr != @inside masquerade",
+    "ip saddr { 10.1.0.0/16 } ip daddr != @inside masquerade fully-random",
   ]);
   expect(natBase({ family: "IPv6", pools })).toBeUndefined();
   const ranged = natBase({ family: "IPv4", pools, portRange: "32768:65535", address: "192.0.2.9" });
   expect(ranged?.chains[0]?.rules.map((rule) => rule.split("@inside ")[1])).toEqual([
-    "meta l4proto { tcp, udp } snat to 192.0.2.9:32768-65535",
-    "snat to 192.0.2.9",
+    "meta l4proto { tcp, udp } snat to 192.0.2.9:32768-65535 fully-random",
+    "snat to 192.0.2.9 fully-random",
   ]);
 });

@@ -2,6 +2,7 @@
 import type { KubeObject } from "../../api/object.ts";
 import { parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { type Collection, collection } from "../../client/resources.ts";
+import { parseParameter } from "./felix-parameters.ts";
 
 interface ProtoPort {
   protocol?: string;
@@ -66,6 +67,11 @@ export function isNetwork(text: string): boolean {
   }
 }
 
+function isPortRange(text: string): boolean {
+  const [, first, last = first] = /^(\d+)(?::(\d+))?$/.exec(text) ?? [];
+  return isPort(Number(first)) && isPort(Number(last)) && Number(first) <= Number(last);
+}
+
 const arePorts = (ports: readonly ProtoPort[]): boolean =>
   ports.every(
     ({ protocol = "TCP", port, net }) =>
@@ -86,7 +92,7 @@ const validators: {
   serviceLoopPrevention: (action) => /^(drop|reject|disabled)$/i.test(action),
   interfacePrefix: (text) => /^([\w.-]{1,14}(,|$))*$/.test(text),
   natOutgoingAddress: (text) => parseAddress(text)?.family === "IPv4",
-  natPortRange: (range) => /^\d+(:\d+)?$/.test(range) && range.split(":").map(Number).every(isPort),
+  natPortRange: isPortRange,
   vxlanPort: isPort,
   vxlanVNI: isWithin(1, 0xffffff),
   vxlanMTU: isMtu,
@@ -102,7 +108,7 @@ const validators: {
   wireguardKeepAlive: (text) => /^(\d+(\.\d+)?(ms|s|m|h))+$/.test(text),
 };
 
-/** Returns the spec without its invalid fields, so that their defaults apply. */
+/** Returns the spec without its invalid or empty fields, so that their defaults apply. */
 export function withoutInvalidFields(spec: FelixSpec = {}): FelixSpec {
   const all = {
     ...spec,
@@ -110,16 +116,30 @@ export function withoutInvalidFields(spec: FelixSpec = {}): FelixSpec {
   };
   return Object.fromEntries(
     Object.entries(all).filter(
-      ([name, value]) => validators[name as keyof FelixSpec]?.(value as never) ?? true,
+      ([name, value]) =>
+        value !== undefined &&
+        value !== "" &&
+        (validators[name as keyof FelixSpec]?.(value as never) ?? true),
     ),
   );
 }
 
+const OVERRIDE_PREFIX = "config.projectcalico.org/";
+
+/** An annotation such as config.projectcalico.org/VXLANPort takes precedence over its field. */
+function effectiveSpec({ metadata, spec }: FelixConfiguration): FelixSpec {
+  const overrides = Object.entries(metadata.annotations ?? {})
+    .filter(([key]) => key.startsWith(OVERRIDE_PREFIX))
+    .flatMap(
+      ([key, text]) => (text && parseParameter(key.slice(OVERRIDE_PREFIX.length), text)) || [],
+    )
+    .map(({ field, value }) => [field, value]);
+  return { ...withoutInvalidFields(spec), ...withoutInvalidFields(Object.fromEntries(overrides)) };
+}
+
 /** Merges the default configuration with the node's own. */
 export function felixSpecFor(all: Iterable<FelixConfiguration>, node: string): FelixSpec {
-  const specs = new Map([...all].map(({ metadata, spec }) => [metadata.name, spec]));
-  return {
-    ...withoutInvalidFields(specs.get("default")),
-    ...withoutInvalidFields(specs.get(`node.${node}`)),
-  };
+  const byName = new Map([...all].map((each) => [each.metadata.name, each]));
+  const applying = ["default", `node.${node}`].flatMap((name) => byName.get(name) ?? []);
+  return Object.assign({}, ...applying.map(effectiveSpec));
 }

@@ -130,7 +130,6 @@ export async function openCalicoNode(
   const detection = datastore.storesEndpoints ? { ...env, IP: env.IP || "autodetect" } : env;
   const chosen = o.interface ? undefined : await selectNodeAddress(detection, node);
   const uplink = o.interface || chosen?.link || (await uplinkOf(node));
-  const [link] = await new IpRoute().list<{ mtu: number }>("ip", [`link show dev ${uplink}`]);
   const { protocol, controlSocket, linkPrefix, overlay }: CalicoNames = local?.names ?? {
     protocol: PROTOCOL,
     controlSocket: bgpOptions.controlSocket.fallback,
@@ -157,7 +156,7 @@ export async function openCalicoNode(
     controlSocket,
     withoutBgp: env.CALICO_NETWORKING_BACKEND?.toLowerCase() === "vxlan",
     protocol,
-    overlay: { ...overlay, uplinkMtu: link!.rows[0]?.mtu ?? 1500, overrides },
+    overlay: { ...overlay, overrides },
   });
   const felix = new Felix({
     transport,

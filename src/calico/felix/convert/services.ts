@@ -25,10 +25,10 @@ export function memberOfSlice(slice: discoveryV1.EndpointSlice): Member | undefi
   };
 }
 
-/** Whether any of a policy's rules refers to a Service. */
-export const referencesServices = (policy: Policy): boolean =>
-  [...(policy.ingress ?? []), ...(policy.egress ?? [])].some((rule) =>
-    [rule.source, rule.destination].some(
-      (e) => e?.selector?.op === "in" && e.selector.key === SERVICE,
-    ),
-  );
+/** The Services that a policy's rules name, as "namespace/name". */
+export const servicesOf = (policy: Policy): string[] =>
+  [...(policy.ingress ?? []), ...(policy.egress ?? [])]
+    .flatMap(({ source, destination }) => [source?.selector, destination?.selector])
+    .flatMap((selector) =>
+      selector?.op === "in" && selector.key === SERVICE ? selector.values : [],
+    );

@@ -132,6 +132,9 @@ export class Graph {
   readonly #active = new Map<string, ActivePolicy>();
   readonly #members = new Map<string, Member>();
   readonly #local = new Map<string, Member>();
+  readonly #workloads = new Set<string>();
+  /** The names of the policies that stand for profiles. */
+  readonly #profiles = new Set<string>();
   /** Keys of members by address. */
   readonly #byAddress = new Map<string, string[]>();
   /** Keys of members that have networks. */
@@ -161,6 +164,8 @@ export class Graph {
   setWorkload(key: string, member: Member | undefined, local = false): void {
     for (const address of this.#members.get(key)?.addresses ?? [])
       if (!member?.addresses.includes(address)) this.onAddressReleased?.(address);
+    if (member) this.#workloads.add(key);
+    else this.#workloads.delete(key);
     this.setMember(key, member, local);
   }
 
@@ -231,6 +236,8 @@ export class Graph {
     this.#endpointCache.clear();
     const before = this.#policies.get(name);
     if (before === undefined && policy === undefined) return;
+    if (policy?.tier === profileTier.name) this.#profiles.add(name);
+    else this.#profiles.delete(name);
     // Add the new selector first, so that an unchanged one is not recomputed.
     if (policy) {
       const selection = this.#policyIndex.addSelector(policy.selector);
@@ -399,10 +406,10 @@ export class Graph {
 
   get counts() {
     return {
-      members: this.#members.size,
+      workloads: this.#workloads.size,
       endpoints: this.#local.size,
-      policies: this.#policies.size,
-      activePolicies: this.#active.size,
+      policies: this.#policies.size - this.#profiles.size,
+      activePolicies: [...this.#active.keys()].filter((name) => !this.#profiles.has(name)).length,
       selectors: this.#ipSetIndex.size,
       tiers: this.#tiers.size,
     };

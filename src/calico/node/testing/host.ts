@@ -49,7 +49,6 @@ for (const n of [1, 2]) {
   const annotations = {
     "projectcalico.org/IPv4Address": `192.0.2.${n}/24`,
     "projectcalico.org/IPv4VXLANTunnelAddr": "10.8.200.0",
-    "projectcalico.org/VXLANTunnelMACAddr": "66:00:00:00:00:02",
   };
   await api.create(nodes, { metadata: { name: `n${n}`, ...(n === 2 ? { annotations } : {}) } });
 }
@@ -115,6 +114,13 @@ const probes = [
 ];
 const listensForBgp = (await run(["ss", "-Hltn", "sport", "179"])).stdout !== "";
 const { metadata } = await resource(api, nodes).get("n1");
+await ip("link add later0 type bridge");
+await untilTrue(async () => {
+  const { annotations = {} } = (await resource(api, nodes).get("n1")).metadata;
+  return Boolean(annotations["projectcalico.org/Interfaces"]?.includes('{"name":"later0"}'));
+});
+await ip("link set up0 mtu 1400");
+await untilTrue(async () => (await ip("link show vxlan.calico")).includes("mtu 1350"));
 // Without a VXLAN pool, the device is removed and its address is released.
 await resource(api, ipPools).patch("default-ipv4-ippool", "merge", {
   spec: { vxlanMode: "Never" },
