@@ -5,6 +5,7 @@ import { type Address, addressBits, formatAddress } from "../../api/rules/ip.ts"
 import { IpRoute } from "../../network/iproute.ts";
 import { inNamespace } from "../../platform/linux/netns.ts";
 import { ownSysctlRoot } from "../../platform/linux/proc-sys.ts";
+import { aliasCommand, routeCommands } from "../model/pod-routes.ts";
 import { forwardingSysctls, hostSysctls } from "../model/workload-sysctls.ts";
 import { type Limits, tbfCommand } from "./bandwidth.ts";
 
@@ -30,6 +31,13 @@ export interface PodLink {
   limits?: Limits;
   /** Whether the pod may forward packets. A new namespace would inherit that from the host. */
   forwards?: boolean;
+  /** Whether the node restores the routes from the link's alias, and not from a stored endpoint. */
+  recordsRoutes?: boolean;
+  /**
+   * Whether the host's end gets no link-local address even for IPv6. The pod then cannot change its
+   * MAC address, because the host has a static neighbor entry for it.
+   */
+  withoutLinkLocal?: boolean | undefined;
 }
 
 export const hostCidr = (address: Address) =>
@@ -68,7 +76,7 @@ export const linkExists = (link: string): boolean => existsSync(`/proc/sys/net/i
 const enterNamespace = (netns: string) => ["nsenter", `--net=${netns}`, "--"];
 
 /**
- * Keeps a link from getting a link-local address, which only a pod with IPv6 needs, as its gateway.
+ * Keeps a link from getting a link-local address, which a pod without IPv6 does not need.
  * Chromium aborts its requests whenever the machine gains or loses an address.
  */
 function disableIPv6(link: string): void {
@@ -78,15 +86,16 @@ function disableIPv6(link: string): void {
 
 export async function connect(link: PodLink): Promise<{ mac: string }> {
   const { host, ifName, netns, mtu, addresses, limits = {} } = link;
+  const hasIPv6 = addresses.some(({ family }) => family === "IPv6");
   const ip = new IpRoute();
   await ip.applyOrThrow("ip", [
     // The pod's previous sandbox may still be terminating.
     ...(linkExists(host) ? [`link del ${host}`] : []),
     `link add ${host} address ${HOST_MAC} mtu ${mtu} type veth peer name ${ifName} mtu ${mtu} netns "${netns}"`,
+    ...(link.withoutLinkLocal && hasIPv6 ? [`link set ${host} addrgenmode none`] : []),
   ]);
   for (const [path, value] of hostSysctls(link))
     writeFileSync(`${ownSysctlRoot()}/net/${path}`, value);
-  const hasIPv6 = addresses.some(({ family }) => family === "IPv6");
   if (!hasIPv6) disableIPv6(host);
   inNamespace("net", netns, () => {
     for (const which of hasIPv6 ? ["all", "default"] : [])
@@ -98,12 +107,19 @@ export async function connect(link: PodLink): Promise<{ mac: string }> {
   await podIpRoute.applyOrThrow("ip", podSideCommands(link));
   if (limits.ingress) await ip.applyOrThrow("tc", [tbfCommand(host, limits.ingress)]);
   if (limits.egress) await podIpRoute.applyOrThrow("tc", [tbfCommand(ifName, limits.egress)]);
+  const [listing] = await podIpRoute.list<{ address: string }>("ip", [`link show dev ${ifName}`]);
+  const mac = listing!.rows[0]!.address;
+  const routes = {
+    link: host,
+    addresses: addresses.map(formatAddress),
+    mac: link.withoutLinkLocal ? mac : undefined,
+  };
   await ip.applyOrThrow("ip", [
     `link set ${host} up`,
-    ...addresses.map((a) => `route replace ${hostCidr(a)} dev ${host} scope link`),
+    ...routeCommands("replace", routes),
+    ...(link.recordsRoutes ? [aliasCommand(routes)] : []),
   ]);
-  const [listing] = await podIpRoute.list<{ address: string }>("ip", [`link show dev ${ifName}`]);
-  return { mac: listing!.rows[0]!.address };
+  return { mac };
 }
 
 /** NSFS_MAGIC and PROC_SUPER_MAGIC of statfs(2). */

@@ -29,6 +29,8 @@ export interface CalicoCniOptions {
   endpointOf?: (call: CniCall) => ContainerEndpoint;
   /** Set for kubun's runtimes, which delete a pod's conntrack entries on any network. */
   runtimeForgetsFlows?: true;
+  /** Set where the host may be the user's machine: see `PodLink`. */
+  withoutLinkLocal?: true;
 }
 
 interface ContainerSettings {
@@ -216,6 +218,8 @@ class Plugins {
         addresses,
         mtu,
         limits,
+        recordsRoutes: !endpoint,
+        withoutLinkLocal: this.#o.withoutLinkLocal,
         forwards: (config as ContainerSettings).container_settings?.allow_ip_forwarding === true,
         ...(request.mac ? { mac: request.mac } : {}),
       });

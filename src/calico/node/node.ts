@@ -13,6 +13,7 @@ import { type Clock, realClock, wait } from "../../platform/time/clock.ts";
 import { BgpNode, ClusterSource } from "../bgp/mod.ts";
 import type { ListWorkloads } from "../ipam/collector.ts";
 import { Ipam, IpamGarbageCollector } from "../ipam/mod.ts";
+import { keepPodRoutes } from "../model/pod-routes.ts";
 import { Overlay, type OverlayOptions, type OverlayState } from "../overlay/overlay.ts";
 import { kubeControllersConfigurations, leakGracePeriod } from "../resources/kube-controllers.ts";
 import type { NodeReport, ReportClass } from "../resources/node-status.ts";
@@ -72,6 +73,7 @@ export class CalicoNode implements Component {
   #gcLoop: Promise<void> = Promise.resolve();
   #poolLoop: Promise<void> = Promise.resolve();
   #poolCidrs = "";
+  #unwatchRoutes: (() => Promise<void>) | undefined;
   #notReadyReason: string | undefined = "waiting for the node to be registered";
 
   constructor(options: CalicoNodeOptions) {
@@ -126,6 +128,7 @@ export class CalicoNode implements Component {
   async start(): Promise<void> {
     await this.#publisher.start();
     if (this.#abort.signal.aborted) return;
+    this.#unwatchRoutes = keepPodRoutes(this.#log);
     await Promise.all([this.#bgp.start(), this.#overlay.start()]);
     this.#notReadyReason = undefined;
     this.#reporter.start();
@@ -165,6 +168,7 @@ export class CalicoNode implements Component {
       this.#overlay.stop(),
       this.#reporter.stop(),
       this.#publisher.stop(),
+      this.#unwatchRoutes?.(),
     ]);
     await Promise.all([this.#gcLoop, this.#poolLoop]);
   }

@@ -210,6 +210,7 @@ export const calicoNetwork: PodNetwork = {
         linkPrefix,
         mtu: () => current?.mtu ?? node.mtu,
         runtimeForgetsFlows: true,
+        withoutLinkLocal: true,
       }),
       masquerades: true,
       podLinks: podLinksOf(node.clusterId),

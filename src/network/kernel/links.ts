@@ -7,6 +7,7 @@ import type { ListedRoute } from "./routes.ts";
 /** A row of `ip -json address show`. */
 export interface ListedLink extends ListedAddresses {
   ifname: string;
+  ifalias?: string;
   flags: string[];
   master?: string;
 }
