@@ -3,3 +3,5 @@
  * encoded.
  */
 export const MAX_HISTORY_BYTES: number = 4 * 2 ** 20;
+
+export const MAX_ENCODING_BYTES: number = 8 * 2 ** 20;

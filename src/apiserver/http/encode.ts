@@ -25,6 +25,7 @@ import type { Entry } from "../storage/entry.ts";
 import { bookmark } from "../verbs/direct.ts";
 import { type Encoder, itemsHaveKind, listOf } from "./encoder.ts";
 import type { Incoming } from "./incoming.ts";
+import { ListItems } from "./list-items.ts";
 import type { SplitList } from "./reply.ts";
 
 const utf8 = (s: string): Buffer => Buffer.from(s);
@@ -327,37 +328,38 @@ function rowEncoderOf(
     form.encoder.object(row(printer, entry, bare, listed)).subarray(0, -"null}".length);
 }
 
-/**
- * Fills the entries' encoding caches in time slices, so that `encodeList` only concatenates.
- * Returns a table's rows, which depend on the time and are not cached.
- */
+/** Differs between two forms if `sharedBytesOf` does. */
+const encodingName = ({ negotiated: n, include }: ResponseFormat): string =>
+  `${n.format} ${n.pretty} ${n.as?.kind} ${n.as?.version} ${include}`;
+
+/** Encodes a list's items in time slices, so that `encodeList` only concatenates. */
 export async function encodeItems(
   info: Kind,
   { entries }: ListResult,
   form: ResponseFormat,
   markActive?: () => void,
-): Promise<Uint8Array[] | undefined> {
+): Promise<ListItems | undefined> {
   const shared = sharedBytesOf(info, form);
   if (!shared) return undefined;
   const encodeRow = isTable(form.negotiated) ? rowEncoderOf(info, entries, form) : undefined;
-  const rows: Uint8Array[] = [];
+  const encoded = new ListItems(encodingName(form), entries, shared);
   const encode = (entry: Entry): void => {
-    shared(entry);
-    if (encodeRow) rows.push(encodeRow(entry));
+    encoded.add(entry);
+    if (encodeRow) encoded.rows.push(encodeRow(entry));
   };
   await forEachInSlices(entries, encode, markActive);
-  return encodeRow && rows;
+  return encoded;
 }
 
 /**
  * Encodes a list from its entries' cached encodings.
- * @param tableRows the result of `encodeItems`
+ * @param prepared the result of `encodeItems`, which is ignored if it is of another form
  */
 export function encodeList(
   info: Kind,
   list: ListResult,
   form: ResponseFormat,
-  tableRows?: readonly Uint8Array[],
+  prepared?: ListItems,
 ): Uint8Array[] {
   const { negotiated: n, encoder } = form;
   if (n.as?.kind === "PartialObjectMetadata")
@@ -374,19 +376,21 @@ export function encodeList(
   };
   const { entries } = list;
   const shared = sharedBytesOf(info, form);
+  const encoded = prepared?.encoding === encodingName(form) ? prepared : undefined;
+  const parts = shared && (encoded?.items ?? entries.map(shared));
   if (isTable(n)) {
-    if (!shared) return [encoder.object(table(info, form, metadata, entries))];
-    const heads = tableRows ?? entries.map(rowEncoderOf(info, entries, form));
-    const rows = heads.map((head, i) => [head, shared(entries[i]!), closeBrace]);
+    if (!parts) return [encoder.object(table(info, form, metadata, entries))];
+    const heads = encoded?.rows ?? entries.map(rowEncoderOf(info, entries, form));
+    const rows = heads.map((head, i) => [head, parts[i]!, closeBrace]);
     return withElements(table(info, form, metadata, []), rows);
   }
   if (isPartial(n)) {
     const type = { kind: "PartialObjectMetadataList", apiVersion: metaVersion(form) };
-    if (shared) return encoder.partial!.list(type, metadata, entries.map(shared));
+    if (parts) return encoder.partial!.list(type, metadata, parts);
     const items = entries.map((e) => toPartialMetadata(form, e.object));
     return [encoder.object({ ...type, metadata, items })];
   }
-  if (shared) return encoder.list!(info, metadata, entries.map(shared));
+  if (parts) return encoder.list!(info, metadata, parts);
   return [
     encoder.object(
       listOf(
@@ -399,7 +403,12 @@ export function encodeList(
 }
 
 /** Like `encodeList`, with the items apart. Only for compact JSON and protobuf, and not a table. */
-export function splitList(info: Kind, list: ListResult, form: ResponseFormat): SplitList {
+export function splitList(
+  info: Kind,
+  list: ListResult,
+  form: ResponseFormat,
+  encoded: ListItems,
+): SplitList {
   const { as, format } = form.negotiated;
   const prefix = typeMetaPrefixOf(info);
   const stripsTypeMeta = format === "json" && !as && !itemsHaveKind(info);
@@ -412,7 +421,8 @@ export function splitList(info: Kind, list: ListResult, form: ResponseFormat): S
     itemKind: as
       ? { apiVersion: metaVersion(form), kind: "PartialObjectMetadata" }
       : { apiVersion: apiVersion(info), kind: info.kind },
-    items: list.entries.map(sharedBytesOf(info, form)!).map(partsOf),
+    items: encoded.items.map(partsOf),
+    source: encoded,
   };
 }
 

@@ -52,6 +52,8 @@ export interface SplitList {
   readonly itemKind: { apiVersion: string; kind: string };
   /** The parts of each item. */
   readonly items: readonly (readonly Uint8Array[])[];
+  /** Lets other lists share the items while these are being sent. */
+  readonly source: object;
 }
 
 export const lengthOf = (parts: readonly Uint8Array[]): number =>

@@ -79,6 +79,8 @@ export class RequestState {
   error: StatusError | undefined;
   /** Reports to the stall monitor that the thread is now working on this request. */
   markActive: (() => void) | undefined;
+  /** Lets other lists share the items of this one while it is being sent. */
+  listItems: object | undefined;
   /** An error response has them too. */
   readonly warnings = new Warnings();
 

@@ -132,9 +132,11 @@ async function respondWithList(
   form: ResponseFormat,
 ): Promise<Reply> {
   const itemForm = form.negotiated.format === "yaml" ? asCompactJson(form) : form;
-  const rows = await encodeItems(info, list, itemForm, request.incoming.state.markActive);
-  const reply = await respond(request, 200, form, (f) => encodeList(info, list, f, rows));
-  reply.splitList = () => splitList(info, list, form);
+  const { state } = request.incoming;
+  const items = await encodeItems(info, list, itemForm, state.markActive);
+  state.listItems = items;
+  const reply = await respond(request, 200, form, (f) => encodeList(info, list, f, items));
+  if (items) reply.splitList = () => splitList(info, list, form, items);
   return reply;
 }
 

@@ -9,6 +9,7 @@ import {
 import { Buffer } from "../../platform/buffer.ts";
 import { logger } from "../../platform/log.ts";
 import { type Codec, decryptionErrorOf } from "./codec.ts";
+import { EncodingBudget } from "./encoding-budget.ts";
 import { Entry } from "./entry.ts";
 import type { IndexFunc } from "./indexes.ts";
 import { SnapshotEventBuffer } from "./joining.ts";
@@ -39,6 +40,7 @@ export class Collections {
   /** The storage prefix with its trailing slash, such as "/registry/". */
   readonly #prefix: string;
   readonly #codec: Codec;
+  readonly #encodings = new EncodingBudget();
   readonly #watchCaches = new Map<string, WatchCache>();
   /**
    * Collections added after the initial load, such as for a new CRD. Each stays here until the
@@ -62,7 +64,7 @@ export class Collections {
   add(prefix: string, indexes?: Record<string, IndexFunc>): WatchCache {
     let watchCache = this.#watchCaches.get(prefix);
     if (!watchCache) {
-      watchCache = new WatchCache(prefix, indexes);
+      watchCache = new WatchCache(prefix, indexes, undefined, this.#encodings);
       this.#watchCaches.set(prefix, watchCache);
       if (this.#loaded) this.#loadAddedCollection(watchCache);
     }
@@ -279,6 +281,7 @@ export class Collections {
     const now = performance.now();
     if (now - this.#lastEviction < EVICTION_INTERVAL) return;
     this.#lastEviction = now;
+    this.#encodings.sweep(now);
     for (const watchCache of this.#watchCaches.values()) {
       watchCache.expire(now);
       watchCache.dropCaches(now);

@@ -2,12 +2,13 @@ import { responseJson } from "../../api/codec/key-order.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { MessageSchema } from "../../api/schema.ts";
 import { Buffer } from "../../platform/buffer.ts";
+import type { Encoded, EncodingPool } from "./encoding-budget.ts";
 
 /**
  * One revision of an object: parsed once, frozen and shared by all readers. It caches an encoding
  * per media type.
  */
-export class Entry<T extends KubeObject = KubeObject> {
+export class Entry<T extends KubeObject = KubeObject> implements Encoded {
   /** "ns/name", or "name" where the resource is cluster-scoped. */
   readonly key: string;
   readonly revision: number;
@@ -17,7 +18,9 @@ export class Entry<T extends KubeObject = KubeObject> {
   #json: Uint8Array | undefined;
   #encoded: Map<string, Uint8Array> | undefined;
   #converted: { by: object; entry: Entry } | undefined;
-  #wasRead = false;
+  /** Undefined outside a watch cache, where the encodings end with the request. */
+  #pool: EncodingPool | undefined;
+  wasRead = false;
 
   constructor(key: string, revision: number, object: T, stored?: Entry) {
     this.key = key;
@@ -28,9 +31,14 @@ export class Entry<T extends KubeObject = KubeObject> {
 
   /** The object as compact JSON in UTF-8, resourceVersion included. */
   json(schema: MessageSchema): Uint8Array {
-    this.#wasRead = true;
-    this.#json ??= Buffer.from(responseJson(schema, this.object));
-    return this.#json;
+    if (this.#json) {
+      this.wasRead = true;
+      return this.#json;
+    }
+    const bytes = Buffer.from(responseJson(schema, this.object));
+    this.#json = bytes;
+    this.#pool?.add(this, bytes.length);
+    return bytes;
   }
 
   /**
@@ -38,13 +46,15 @@ export class Entry<T extends KubeObject = KubeObject> {
    * cached.
    */
   encoded(format: string, encode: (object: T) => Uint8Array): Uint8Array {
-    this.#wasRead = true;
-    this.#encoded ??= new Map();
-    let bytes = this.#encoded.get(format);
-    if (!bytes) {
-      bytes = encode(this.object);
-      this.#encoded.set(format, bytes);
+    const cached = this.#encoded?.get(format);
+    if (cached) {
+      this.wasRead = true;
+      return cached;
     }
+    const bytes = encode(this.object);
+    this.#encoded ??= new Map();
+    this.#encoded.set(format, bytes);
+    this.#pool?.add(this, bytes.length);
     return bytes;
   }
 
@@ -64,22 +74,34 @@ export class Entry<T extends KubeObject = KubeObject> {
   converted(by: { fromStored(object: T): object }): Entry {
     if (this.#converted?.by !== by) {
       const object = Object.freeze(by.fromStored(this.object)) as KubeObject;
-      this.#converted = { by, entry: new Entry(this.key, this.revision, object, this) };
+      const entry = new Entry(this.key, this.revision, object, this);
+      entry.#pool = this.#pool;
+      this.#converted?.entry.dropEncodings();
+      this.#converted = { by, entry };
     }
     return this.#converted.entry;
   }
 
-  /** Drops the cached encodings unless they were read since the last call. */
-  dropUnreadEncodings(): void {
-    if (!this.#wasRead) this.#json = this.#encoded = undefined;
-    this.#wasRead = false;
-    this.#converted?.entry.dropUnreadEncodings();
+  /** Makes the encodings count against a pool's limit from now on. */
+  cacheIn(pool: EncodingPool): void {
+    const bytes = this.#json || this.#encoded ? this.#pool?.remove(this) : undefined;
+    this.#pool = pool;
+    this.wasRead = false;
+    if (bytes) pool.add(this, bytes);
+    this.#converted?.entry.cacheIn(pool);
+  }
+
+  dropEncodings(): void {
+    if (!this.#json && !this.#encoded) return;
+    this.#json = undefined;
+    this.#encoded = undefined;
+    this.#pool?.remove(this);
   }
 
   /** Drops the cached encodings and conversion. */
   dropCaches(): void {
-    this.#json = undefined;
-    this.#encoded = undefined;
+    this.dropEncodings();
+    this.#converted?.entry.dropEncodings();
     this.#converted = undefined;
   }
 }

@@ -364,26 +364,6 @@ test("a deleted object and its last state drop their encodings after 75 s", () =
   expect(kept()).toEqual([false, false]);
 });
 
-test("a current state keeps its encoded forms only while they are read", () => {
-  const b = watchCache();
-  b.reset([], 0);
-  const [read, unread] = ["x", "y"].map(
-    (name, i) => b.apply(`a/${name}`, i + 1, pod("a", name, "n", 1), 0)!.entry,
-  ) as [Entry, Entry];
-  const formsOf = (entry: Entry) => [
-    entry.json(schema),
-    entry.encoded("other", () => new Uint8Array(1)),
-  ];
-  const [kept, dropped] = [formsOf(read), formsOf(unread)];
-  for (const now of [120_000, 240_000]) {
-    b.dropCaches(now);
-    b.dropCaches(now + 60_000);
-    formsOf(read).forEach((form, i) => expect(form).toBe(kept[i]!));
-  }
-  expect(formsOf(unread)).toEqual(dropped);
-  formsOf(unread).forEach((form, i) => expect(form).not.toBe(dropped[i]!));
-});
-
 test("every retained revision can be listed, from any key and by index", () => {
   const step = fc.record({
     ns: fc.constantFrom("a", "a-b", "b"),

@@ -7,6 +7,7 @@ import type { KeyValue } from "../../client/etcd/store-client.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { MAX_HISTORY_BYTES } from "../../platform/history-limit.ts";
 import { decryptionErrorOf } from "./codec.ts";
+import { EncodingBudget } from "./encoding-budget.ts";
 import { Entry, type WatchCacheEvent } from "./entry.ts";
 import { Indexer, type IndexFunc, type IndexTerm } from "./indexes.ts";
 import { type ChangeFilter, type Listener, Listeners } from "./listeners.ts";
@@ -16,11 +17,6 @@ import { type HistoryEvent, type KeySpan, Row, SortedRows } from "./rows.ts";
 const HISTORY_RETENTION_MS = 75_000;
 const MIN_HISTORY = 100;
 const MAX_HISTORY = 50_000;
-/**
- * The interval between sweeps that drop cached encodings not read since the last sweep. They are
- * several times an object's size.
- */
-const ENCODING_SWEEP_INTERVAL_MS = 120_000;
 
 /** A placeholder for evicted slots of the ring. */
 const evictedSlot: HistoryEvent = {
@@ -72,14 +68,16 @@ export class WatchCache {
   #generation = 0;
   #scanned = 0;
   #now = 0;
-  #lastEncodingSweep = 0;
+  readonly #encodings: EncodingBudget;
 
   /** @param indexes the permanent indexes */
   constructor(
     prefix: string,
     indexes: Record<string, IndexFunc> = {},
     maxHistoryBytes: number = MAX_HISTORY_BYTES,
+    encodings: EncodingBudget = new EncodingBudget(),
   ) {
+    this.#encodings = encodings;
     this.prefix = prefix;
     this.#maxHistoryBytes = maxHistoryBytes;
     this.#indexer = new Indexer(indexes);
@@ -239,6 +237,8 @@ export class WatchCache {
         older: undefined,
         newer: undefined,
       };
+      before.cacheIn(this.#encodings.old);
+      entry.cacheIn(this.#encodings.old);
       row.entry = undefined;
       this.#size--;
       this.#deleted.add(row);
@@ -279,6 +279,8 @@ export class WatchCache {
     this.#generation++;
     let row = this.#rows.get(entry.key);
     const before = row?.entry;
+    before?.cacheIn(this.#encodings.old);
+    entry.cacheIn(this.#encodings.current);
     if (!before) this.#size++;
     if (row) {
       if (!before) this.#deleted.delete(row.key);
@@ -350,7 +352,7 @@ export class WatchCache {
     this.#deleted.delete(row.key);
   }
 
-  /** Frees unused encodings and indexes, which can be rebuilt. */
+  /** Frees unused indexes, and the encodings of old revisions, which can be rebuilt. */
   dropCaches(now: number): void {
     this.#indexer.expire(now);
     for (let i = this.#head; i < this.#ring.length; i++) {
@@ -359,8 +361,5 @@ export class WatchCache {
       if (this.get(entry.key) !== entry) entry.dropCaches();
       before?.dropCaches();
     }
-    if (now - this.#lastEncodingSweep < ENCODING_SWEEP_INTERVAL_MS) return;
-    this.#lastEncodingSweep = now;
-    for (const { entry } of this.#rows.values()) entry?.dropUnreadEncodings();
   }
 }
