@@ -8,6 +8,7 @@ import { pipeline } from "node:stream/promises";
 import type { TLSSocket } from "node:tls";
 import type { Component } from "../platform/component.ts";
 import { logger, stackOf } from "../platform/log.ts";
+import { runtime } from "../platform/runtime/runtime.ts";
 import { presentedChain } from "../platform/tls/handshake.ts";
 import { verifyClient } from "../platform/tls/verify.ts";
 import { type Api, registryApi } from "./api.ts";
@@ -174,6 +175,7 @@ export class Registry implements Component {
         requestCert: true,
         rejectUnauthorized: true,
       });
+      runtime.orderHandshakes(remote);
       remote.on("request", (request: IncomingMessage, response: ServerResponse) => {
         void serve(api, (incoming) => checkNode(incoming, nodes), request, response);
       });

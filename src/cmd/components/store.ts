@@ -114,10 +114,10 @@ export const storeCommand = (local?: LocalMember): AnyCommand =>
         // A member with a full disk still serves reads.
         log.error("Failed to mark the data directory as kubun's", error);
       }
-      const servers: { stop(): Promise<void> }[] = [];
+      const servers: { close(): Promise<void> }[] = [];
       try {
         for (const { address, secure } of httpListenUrls)
-          servers.push(serveHealth(store, address, secure ? tls.server : undefined));
+          servers.push(await serveHealth(store, address, secure ? tls.server : undefined));
       } catch (error) {
         host?.stop();
         await store.stop();
@@ -147,7 +147,7 @@ export const storeCommand = (local?: LocalMember): AnyCommand =>
       clearTimeout(leaderWarningTimer);
       const fatalError = await ended;
       host?.stop();
-      await Promise.all(servers.map((s) => s.stop()));
+      await Promise.all(servers.map((s) => s.close()));
       await store.stop();
       if (fatalError) throw fatalError;
       if (isRemoved) await local?.onRemoved?.();

@@ -86,8 +86,8 @@ export async function serveEtcdPorts(
       group.adopt(backgroundComponent("etcd client port", () => listener.close(100)));
   }
   for (const { host, port, isSecure } of metricsUrls) {
-    const server = serveHealth(store, { host, port }, isSecure ? tls : undefined);
-    group.adopt(backgroundComponent("etcd metrics port", () => server.stop()));
+    const server = await serveHealth(store, { host, port }, isSecure ? tls : undefined);
+    group.adopt(backgroundComponent("etcd metrics port", () => server.close()));
   }
   if (servesClients) await publishMember(store.member, name, advertiseClientUrls);
   log.info("Ready to serve client requests", { urls: advertiseClientUrls.join() });

@@ -1,10 +1,14 @@
 import { expect, setSystemTime, test } from "bun:test";
 import { once } from "node:events";
+import { createSecureServer } from "node:http2";
+import type { AddressInfo } from "node:net";
 import { connect } from "node:tls";
+import { runtime } from "../../platform/runtime/runtime.ts";
 import { testPki } from "../../testing/certificates.ts";
 import { httpVersions, openConnection } from "../../testing/open-connection.ts";
 import type { Exchange } from "../model/exchange.ts";
 import { selfSigned } from "../testing/certificate.ts";
+import { worstHandshakeDelay } from "../testing/handshake-order.ts";
 import { listen } from "./server.ts";
 
 const [first, second] = [selfSigned("first"), selfSigned("second")];
@@ -70,3 +74,43 @@ test.each([...httpVersions])(
     }
   },
 );
+
+test("TLS handshakes are served in their order, and an open connection is served meanwhile", async () => {
+  const answer = (exchange: Exchange) => {
+    exchange.sendHeaders([":status", "204"], true);
+    return { headers() {}, data() {}, failed() {} };
+  };
+  const listener = await listen(
+    { host: "127.0.0.1", port: 0 },
+    { tls: first, request: answer, request1: answer },
+  );
+  const { port } = listener.address as AddressInfo;
+  const open = connect({ host: "127.0.0.1", port, ca: [first.cert] });
+  const request = (): Promise<unknown> => {
+    open.write("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    return once(open, "data");
+  };
+  try {
+    await request();
+    let isOver = false;
+    const delay = worstHandshakeDelay(port, 200).finally(() => (isOver = true));
+    let answered = 0;
+    for (; !isOver; answered++) await request();
+    expect(await delay).toBeLessThan(50);
+    expect(answered).toBeGreaterThan(10);
+  } finally {
+    open.destroy();
+    await listener.close();
+  }
+});
+
+test("a server of node:http2 can serve its TLS handshakes in their order too", async () => {
+  const server = createSecureServer(first);
+  runtime.orderHandshakes(server);
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  try {
+    expect(await worstHandshakeDelay((server.address() as AddressInfo).port, 200)).toBeLessThan(50);
+  } finally {
+    server.close();
+  }
+});

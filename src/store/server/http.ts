@@ -1,7 +1,8 @@
 // The plain HTTP endpoints, served on the client port and on --listen-metrics-urls.
-import { type HttpServer, serveHttp } from "../../platform/runtime/serve-http.ts";
+import { serveFetch } from "../../rpc/fetch.ts";
+import type { Exchange } from "../../rpc/model/exchange.ts";
 import type { Address, TlsServerOptions } from "../../rpc/model/types.ts";
-import { serverTls } from "../../rpc/transport/tls.ts";
+import { type Http2Listener, listen } from "../../rpc/transport/server.ts";
 import { VERSION } from "../model/version.ts";
 import { health, probe } from "./health.ts";
 import { type MetricsSource, metricsText } from "./metrics.ts";
@@ -40,10 +41,16 @@ export async function handleHttp(scrape: MetricsSource, request: Request): Promi
   return (await probe(scrape.member, pathname, searchParams)) ?? notFound();
 }
 
+/** Milliseconds after which a scraper's unused connection is closed. */
+const MAX_IDLE = 90_000;
+
 /** Starts a separate HTTP or HTTPS server for these endpoints. */
-export const serveHealth = (
+export function serveHealth(
   scrape: MetricsSource,
   address: Address,
   tls?: TlsServerOptions,
-): HttpServer =>
-  serveHttp(address, (request) => handleHttp(scrape, request), tls && serverTls(tls));
+): Promise<Http2Listener> {
+  const serve = (exchange: Exchange, fields: readonly string[]) =>
+    serveFetch(exchange, fields, (request) => handleHttp(scrape, request));
+  return listen(address, { tls, limits: { maxIdle: MAX_IDLE }, request: serve, request1: serve });
+}

@@ -513,9 +513,9 @@ test("TLS asks clients for their certificate", async () => {
 });
 
 test("health, version and metrics are served under etcd's names", async () => {
-  const health = serveHealth(store, local);
-  const get = async (path: string) =>
-    (await fetch(`http://127.0.0.1:${health.port}${path}`)).text();
+  const health = await serveHealth(store, local);
+  const { port } = health.address as { port: number };
+  const get = async (path: string) => (await fetch(`http://127.0.0.1:${port}${path}`)).text();
   try {
     expect(JSON.parse(await get("/health"))).toEqual({ health: "true", reason: "" });
     expect(JSON.parse(await get("/version"))).toEqual({
@@ -525,6 +525,6 @@ test("health, version and metrics are served under etcd's names", async () => {
     });
     expect(await get("/metrics")).toMatch(/^etcd_server_has_leader 1$/m);
   } finally {
-    await health.stop();
+    await health.close();
   }
 });

@@ -1,4 +1,5 @@
 // Callback-based TCP, TLS, Unix and UDP sockets.
+import type { Server } from "node:net";
 import type { SecureContext } from "node:tls";
 
 export interface HostPort {
@@ -155,6 +156,8 @@ export interface HttpServer {
  */
 export interface Sockets {
   listen<T>(address: SocketAddress, handler: SocketHandler<T>, options?: ListenOptions): Listener;
+  /** Makes a server of node:tls or node:http2 serve handshakes in their order, as `listen` does. */
+  orderHandshakes(server: Server): void;
   /** `{ fd }` takes over a connected socket. A failed handshake rejects or calls `handshake`. */
   connect<T>(
     address: SocketAddress | { fd: number },

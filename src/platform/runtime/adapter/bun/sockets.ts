@@ -9,6 +9,7 @@ import type {
   TlsOptions,
   UdpHandler,
 } from "../../model/sockets.ts";
+import { queueHandshake } from "./handshake-queue.ts";
 import { ffi } from "./native.ts";
 
 // Bun's types lack the descriptors, which its own node:net and node:dgram use.
@@ -51,6 +52,14 @@ const bunHandler = <T>(handler: SocketHandler<T>): Bun.SocketHandler<T> => ({
   binaryType: "uint8array" as "buffer",
 });
 
+const withOrderedHandshakes = <T>(handler: SocketHandler<T>): SocketHandler<T> => ({
+  ...handler,
+  open(socket) {
+    queueHandshake(socket);
+    handler.open?.(socket);
+  },
+});
+
 let dup: ((fd: number) => number) | undefined;
 
 function duplicate(fd: number): number {
@@ -68,7 +77,7 @@ function listen<T>(
   { tls, certificateFor, ipv6Only, reusePort }: ListenOptions = {},
 ): Listener {
   const socket = {
-    ...bunHandler(handler),
+    ...bunHandler(tls ? withOrderedHandshakes(handler) : handler),
     // Bun's types lack this handler, which its node:tls uses to implement SNICallback.
     ...(certificateFor && {
       serverName: (_: unknown, name: string) => certificateFor(name)?.context,
@@ -108,6 +117,14 @@ const errorFirst = <S>(handler: UdpHandler<S>) => ({
 
 export const bunSockets: Sockets = {
   listen,
+
+  orderHandshakes(server) {
+    // Pausing the stream would not stop Bun's socket, which does the handshake.
+    server.on("connection", (socket) => {
+      const { _handle: handle } = socket as { _handle?: Bun.Socket };
+      if (handle) queueHandshake(handle);
+    });
+  },
 
   connect: async <T>(address: Endpoint, handler: SocketHandler<T>, tls?: TlsOptions) =>
     Bun.connect<T>({

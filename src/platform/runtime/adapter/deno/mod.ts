@@ -34,6 +34,8 @@ export function denoRuntime(): Runtime {
     // V8's thresholds are fixed once it runs.
     scaleJitThresholds: () => undefined,
     listen,
+    // Deno has no queue of its own for handshakes.
+    orderHandshakes: () => undefined,
     connect,
     bindUdp,
     connectUdp,
