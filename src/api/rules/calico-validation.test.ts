@@ -23,3 +23,11 @@ test("an update may keep an invalid value, but not add one", () => {
     "spec.nets[0]",
   ]);
 });
+
+test("a rule without a protocol may have named ports, but no numbers", () => {
+  const ingress = [["web"], ["web", "80:81"]].map((ports) => ({
+    action: "Allow",
+    destination: { ports },
+  }));
+  expect(fields("NetworkPolicy", { ingress })).toEqual(["spec.ingress[1].destination.ports"]);
+});

@@ -44,10 +44,36 @@ const invalidValue = (field: string, value: unknown, detail: string): FieldError
   message: `Invalid value: ${JSON.stringify(value)}: ${detail}`,
 });
 
+type Entity = Partial<Record<"nets" | "ports" | "notPorts", unknown>>;
+
 interface Rule {
   ipVersion?: unknown;
-  source?: { nets?: unknown };
-  destination?: { nets?: unknown };
+  protocol?: unknown;
+  source?: Entity;
+  destination?: Entity;
+}
+
+function* numericPortErrors(rule: Rule, path: string): Iterable<FieldError> {
+  for (const side of ["source", "destination"] as const)
+    for (const field of ["ports", "notPorts"] as const) {
+      const ports = rule[side]?.[field];
+      if (Array.isArray(ports) && ports.some((port) => /^[\d:]+$/.test(String(port))))
+        yield invalidValue(
+          `${path}.${side}.${field}`,
+          ports,
+          "rules with numeric port or port range must set protocol to TCP or UDP or SCTP",
+        );
+    }
+}
+
+/** Only a named port has a protocol of its own. Checking each port would exceed CEL's cost limit. */
+export function* missingProtocolErrors(object: KubeObject): Iterable<FieldError> {
+  for (const direction of ["ingress", "egress"]) {
+    const rules = (object as { spec?: Record<string, unknown> }).spec?.[direction];
+    if (!Array.isArray(rules)) continue;
+    for (const [i, rule] of (rules as (Rule | null)[]).entries())
+      if (rule && !rule.protocol) yield* numericPortErrors(rule, `spec.${direction}[${i}]`);
+  }
 }
 
 /** Unlike upstream, a rule may list networks of both families, as long as one can match. */
@@ -96,7 +122,10 @@ export function calicoValueErrors(
   old?: KubeObject,
 ): FieldError[] {
   if (!CHECKED_KINDS.test(kind)) return [];
-  const errors = [...errorsIn((object as { spec?: unknown }).spec, "spec")];
+  const errors = [
+    ...errorsIn((object as { spec?: unknown }).spec, "spec"),
+    ...missingProtocolErrors(object),
+  ];
   if (!old || errors.length === 0) return errors;
   const known = new Set(calicoValueErrors(kind, old).map(({ message }) => message));
   return errors.filter(({ message }) => !known.has(message));

@@ -121,7 +121,7 @@ export const rules: Schema = list(
           "ICMP fields require protocol to be ICMP or ICMPv6",
         ),
         celRule(
-          `!(${havePorts}) || (has(self.protocol) && ${isOneOf("TCP", "UDP", "SCTP", "UDPLite", 6, 17, 132, 136)})`,
+          `!(${havePorts}) || !has(self.protocol) || ${isOneOf("TCP", "UDP", "SCTP", "UDPLite", 6, 17, 132, 136)}`,
           "rules that specify ports must set protocol to TCP, UDP, SCTP or UDPLite",
         ),
         celRule(

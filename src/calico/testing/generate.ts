@@ -54,15 +54,20 @@ const unusualSources: readonly object[] = [
   { serviceAccounts: { selector: "projectcalico.org/name == 'web'" } },
   { serviceAccounts: {} },
   { notNets: ["fd00::/8"] },
+  { selector: "app notin {'db'} && app startswith 'w'" },
+];
+const unusualRules: readonly object[] = [
+  ...unusualSources.map((source) => ({ source })),
+  { destination: { ports: ["http"] } },
 ];
 
-/** Policy sets that chance does not generate. Each allows one kind of source. */
-export const unusualPolicySets: readonly GeneratedObject[][] = unusualSources.map((source) => [
+/** Policy sets that chance does not generate. Each has one rule. */
+export const unusualPolicySets: readonly GeneratedObject[][] = unusualRules.map((rule) => [
   {
     apiVersion: CRD_V1,
     kind: "NetworkPolicy",
     metadata: { name: "unusual", namespace: "red" },
-    spec: { types: ["Ingress"], ingress: [{ action: "Allow", source }] },
+    spec: { types: ["Ingress"], ingress: [{ action: "Allow", ...rule }] },
   },
 ]);
 

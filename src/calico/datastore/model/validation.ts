@@ -1,9 +1,11 @@
 // Defaults and validates objects that no API server checks: by the schemas of the CRDs, and by the
 // rules of upstream's client (libcalico-go's clientv3).
+
 import { shapeMismatches } from "../../../api/config/shape.ts";
 import { copy } from "../../../api/equal.ts";
 import { dns1123Subdomain } from "../../../api/names.ts";
 import type { KubeObject } from "../../../api/object.ts";
+import { missingProtocolErrors } from "../../../api/rules/calico-validation.ts";
 import { network } from "../../../api/rules/calico-values.ts";
 import { addressBits } from "../../../api/rules/ip.ts";
 import { badRequest, type FieldError, invalid } from "../../../api/status.ts";
@@ -184,7 +186,7 @@ export class Validator {
         /(selector|nets\[\d+\])$/i.test(field) && message.includes("should match"),
     );
     const found = isReadable ? conversionErrors(kind.kind, object) : [];
-    const errors = found.length > 0 ? found : schemaErrors;
+    const errors = found.length > 0 ? found : [...schemaErrors, ...missingProtocolErrors(object)];
     if (errors.length > 0) throw invalid(kind, object.metadata.name ?? "", errors);
   }
 
