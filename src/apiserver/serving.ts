@@ -285,6 +285,7 @@ export class SecureServing {
     await Promise.all(this.#listeners.splice(0).map((listener) => listener.close(timeout)));
     await (await this.#fetchHandler)?.close();
     this.#components.registry.resources.tunnels.close();
+    this.#components.registry.resources.webhookClient.close();
     await this.#audit?.close();
     this.#recorder?.stop();
     this.#stalls.stop();

@@ -1,67 +1,131 @@
-// Chooses the connection for each request, watch and upgrade of a transport.
-import { portableFetch } from "../platform/runtime/direct-fetch.ts";
-import type { FetchOptions } from "../platform/runtime/model/fetch.ts";
-import type { DialTarget } from "../rpc/remotecommand/dial.ts";
+// The HTTP client for one API server. It goes direct once the environment's proxy has failed: that
+// is often meant for the internet, and cannot reach a private cluster.
+import type { Socket } from "node:net";
+import { HttpClient } from "../platform/http/client.ts";
+import type { ProxyServer } from "../platform/http/dial.ts";
+import { causeOfRequestError } from "../platform/http/request-error.ts";
+import { unlessAborted } from "../platform/time/wait.ts";
+import type { TlsClientOptions } from "../rpc/model/types.ts";
+import { warnOnce } from "./check-arguments.ts";
 import type { Fetch, ProxySetting } from "./dial-options.ts";
-import type { ProxyRoute } from "./proxy-route.ts";
 
-let pools = 0;
+/** A proxy may try an unreachable address for minutes, and the request needs time to go direct. */
+const FALLBACK_TIMEOUT = 10_000;
 
-export class Dialer {
+export class Dialer implements Disposable {
   readonly #server: string;
-  readonly #proxy: ProxySetting | undefined;
-  readonly #closed: AbortSignal;
-  readonly #customFetch: Fetch | undefined;
-  #route: ProxyRoute | undefined;
-  /** Undefined for the connections that the whole process shares. */
-  #pool: number | undefined;
+  readonly #setting: ProxySetting | undefined;
+  readonly #http: HttpClient;
+  /** Undefined for direct connections. */
+  #proxy: ProxyServer | undefined;
+  #forwardingChecked: Promise<void> | undefined;
 
-  /** @param customFetch sends the requests in place of the dialer's own connections */
+  /** @param environmentProxy applies without a `proxyUrl` */
   constructor(
-    server: string,
-    proxy: ProxySetting | undefined,
-    closed: AbortSignal,
-    customFetch?: Fetch,
+    { server, proxyUrl }: { server: string; proxyUrl?: string | undefined },
+    {
+      environmentProxy,
+      http1,
+    }: { environmentProxy?: ProxySetting | undefined; http1?: boolean } = {},
   ) {
     this.#server = server;
-    this.#proxy = proxy;
-    this.#closed = closed;
-    this.#customFetch = customFetch;
+    this.#setting = proxyUrl ? { url: proxyUrl } : environmentProxy;
+    this.#proxy = this.#setting && {
+      url: this.#setting.url,
+      timeout: this.#setting.variable ? FALLBACK_TIMEOUT : undefined,
+      onFailure: (error, connectDirectly) =>
+        this.#isForwarded
+          ? Promise.reject(this.#failure(error))
+          : this.#bypass(error, connectDirectly),
+    };
+    this.#http = new HttpClient({ http2: !http1, proxy: () => this.#proxy });
   }
 
   /** Identifies the connections that new requests use. */
-  get pool(): number | undefined {
-    return this.#pool;
+  get pool(): number {
+    return this.#http.generation;
   }
 
   /**
    * Makes new requests open new connections, unless that has happened since `pool` was current. No
-   * runtime's `fetch` can ping a connection, and Bun's would use a silent one forever.
+   * engine can ping a connection, and Bun's would use a silent one forever.
    */
-  abandon(pool: number | undefined): void {
-    if (pool === this.#pool) this.#pool = ++pools;
+  abandon(pool: number): void {
+    if (pool === this.pool) this.#http.close();
   }
 
-  /** Sets the route in `init`, and sends the request. */
-  fetch(url: string, init: FetchOptions): Promise<Response> {
-    init.proxy = false;
-    if (this.#pool) init.pool = this.#pool;
-    const proxy = this.#proxy;
-    if (!proxy || this.#route?.isBypassed) return (this.#customFetch ?? portableFetch)(url, init);
-    if (this.#customFetch)
-      return this.#customFetch(url, Object.assign(init, { proxy: proxy.url, protocol: undefined }));
-    return this.#routeThrough(proxy).then((route) => route.fetch(url, init));
+  readonly fetch: Fetch = (url, init) => {
+    if (!this.#setting?.variable || !this.#isForwarded) return this.#http.fetch(url, init);
+    return unlessAborted(this.#checkForwarding(), init.signal)
+      .then(() => this.#http.fetch(url, init))
+      .catch((error: unknown) => {
+        if (!init.signal?.aborted) this.#forwardingChecked = undefined;
+        throw error;
+      });
+  };
+
+  /** Resolves with a verified socket to the server, for an upgrade request or for gRPC. */
+  connect(
+    options: TlsClientOptions = {},
+    signal?: AbortSignal,
+    protocols?: string[],
+  ): Promise<Socket> {
+    const tls = { ...options, rejectUnauthorized: !options.insecureSkipVerify };
+    return this.#http.connect(new URL(this.#server), tls, signal, protocols);
   }
 
-  /** Opens the socket of an upgrade request. Undefined if that needs no proxy. */
-  get connect(): DialTarget["connect"] {
-    const proxy = this.#proxy;
-    return proxy && (async (tls) => (await this.#routeThrough(proxy)).connect(tls));
+  [Symbol.dispose](): void {
+    this.#http.close();
   }
 
-  async #routeThrough(proxy: ProxySetting): Promise<ProxyRoute> {
-    const { ProxyRoute } = await import("./proxy-route.ts");
-    this.#route ??= new ProxyRoute(this.#server, proxy, this.#closed);
-    return this.#route;
+  /** Whether the proxy gets the requests themselves, and not a tunnel. */
+  get #isForwarded(): boolean {
+    return /^http:/i.test(this.#server) && /^http/i.test(this.#proxy?.url ?? "");
+  }
+
+  /** A forwarded write that fails may have arrived, so it cannot be what finds the route. */
+  #checkForwarding(): Promise<void> {
+    const check = async (): Promise<void> => {
+      const signal = AbortSignal.timeout(FALLBACK_TIMEOUT);
+      const url = new URL("/version", this.#server);
+      const { body, headers, status } = await this.#http.fetch(url, { signal });
+      await body?.cancel();
+      const isFromProxy = !headers.get("content-type")?.includes("json");
+      if (isFromProxy && [403, 407, 500, 502, 503, 504].includes(status))
+        throw new Error(`the proxy responded with ${status}`);
+    };
+    const connectDirectly = () => new HttpClient().connect(new URL(this.#server), undefined);
+    this.#forwardingChecked ??= check().catch((error: Error) =>
+      this.#bypass(error, connectDirectly).then(
+        (socket) => void socket.destroy(),
+        () => {
+          // The request goes to the proxy, and reports its own failure.
+          this.#forwardingChecked = undefined;
+        },
+      ),
+    );
+    return this.#forwardingChecked;
+  }
+
+  async #bypass(cause: Error, connectDirectly: () => Promise<Socket>): Promise<Socket> {
+    const failure = this.#failure(cause);
+    if (!this.#setting?.variable) throw failure;
+    const socket = await connectDirectly().catch((error: Error) => {
+      throw new Error(`${failure.message}; without the proxy: ${error.message}`, { cause });
+    });
+    const { host, hostname } = new URL(this.#server);
+    if (this.#proxy)
+      warnOnce(`connecting to ${host} directly; add ${hostname} to NO_PROXY (${failure.message})`);
+    this.#proxy = undefined;
+    return socket;
+  }
+
+  #failure(cause: Error): Error {
+    const { url, variable = "proxy-url" } = this.#setting!;
+    const prefix = `through ${variable} ${url.replace(/\/\/.*@/s, "//")}: `;
+    const reason = /wrong.version.number/i.test(cause.message)
+      ? "tls: first record does not look like a TLS handshake"
+      : causeOfRequestError(cause).replace(prefix, "");
+    return new Error(prefix + reason, { cause });
   }
 }

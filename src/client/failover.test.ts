@@ -34,8 +34,11 @@ function clientOf(states: Record<string, State>) {
     if (searchParams.has("watch")) return new Response(new ReadableStream({ pull: aborted }));
     return state === "ready" ? Response.json({ from: hostname }) : aborted();
   };
-  const pool = new ServerPool({ servers: Object.keys(states).map(urlOf), clock, fetch });
-  const api = new HttpTransport({ server: pool.current }, { fetch: pool.fetch });
+  const pool = new ServerPool({ servers: Object.keys(states).map(urlOf), clock });
+  const api = new HttpTransport(
+    { server: pool.current },
+    { fetch: (url, init) => pool.fetch(url, init, fetch) },
+  );
   const advance = async (seconds: number) => {
     for (let i = 0; i < seconds; i++) {
       await turn();
@@ -135,9 +138,11 @@ test("a server of a generation that is not accepted gets only health checks, and
     servers: ["a", "b"].map(urlOf),
     acceptsGeneration: (generation) => generation >= 5,
     clock: new SimulatedClock(),
-    fetch,
   });
-  const api = new HttpTransport({ server: pool.current }, { fetch: pool.fetch });
+  const api = new HttpTransport(
+    { server: pool.current },
+    { fetch: (url, init) => pool.fetch(url, init, fetch) },
+  );
   await expect(api.get(target)).rejects.toThrow("another generation");
   await expect(api.create(target, {})).rejects.toThrow("another generation");
   expect(writes).toEqual([]);

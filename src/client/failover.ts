@@ -1,10 +1,10 @@
 // Client-side failover between the API servers of one cluster, in place of a load balancer.
 
 import { clusterGenerationOf } from "../api/rules/generation.ts";
+import type { FetchOptions } from "../platform/http/request.ts";
 import { logger } from "../platform/log.ts";
-import { portableFetch } from "../platform/runtime/direct-fetch.ts";
 import { type Clock, realClock, type Timer } from "../platform/time/clock.ts";
-import type { Fetch } from "./dial-options.ts";
+import type { Fetch, Interceptor } from "./dial-options.ts";
 
 const log = logger("failover");
 
@@ -31,7 +31,6 @@ export interface ServerPoolOptions {
    */
   acceptsGeneration?: (generation: number, server: string) => boolean;
   clock?: Clock;
-  fetch?: Fetch;
 }
 
 /**
@@ -65,26 +64,19 @@ const newSession = (server: string): Session => ({
  */
 export class ServerPool implements Disposable {
   readonly #clock: Clock;
-  readonly #fetch: Fetch;
   readonly #acceptsGeneration: NonNullable<ServerPoolOptions["acceptsGeneration"]>;
   readonly #listeners = new Set<() => void>();
   #servers: readonly string[];
   #session: Session;
   /** Health checks use the credentials and the connection of the latest request. */
-  #latestRequest: RequestInit | undefined;
+  #latestRequest: { init: FetchOptions; send: Fetch } | undefined;
   #checking: Promise<void> | undefined;
   #timer: Timer | undefined;
   #closed = false;
 
-  constructor({
-    servers,
-    acceptsGeneration = () => true,
-    clock = realClock,
-    fetch = portableFetch,
-  }: ServerPoolOptions) {
+  constructor({ servers, acceptsGeneration = () => true, clock = realClock }: ServerPoolOptions) {
     if (servers[0] === undefined) throw new RangeError("a pool needs at least one server");
     this.#clock = clock;
-    this.#fetch = fetch;
     this.#acceptsGeneration = acceptsGeneration;
     this.#servers = [...new Set(servers)];
     this.#session = newSession(servers[0]);
@@ -118,17 +110,17 @@ export class ServerPool implements Disposable {
   }
 
   /** Sends a request to the server in use, whichever server `url` names. */
-  readonly fetch: Fetch = async (url, init) => {
+  readonly fetch: Interceptor = async (url, init, send) => {
     const path = url.slice(url.indexOf("/", "https://".length));
     const isRead = init.method === "GET";
-    this.#latestRequest = init;
+    this.#latestRequest = { init, send };
     this.#schedule();
     for (let attempt = 1; ; attempt++) {
       const session = this.#session;
       const failoverSignal = (isRead ? session.reads : session.writes).signal;
       try {
         if (session.isGenerationRejected) await this.#probe(session.server);
-        return await this.#send(session.server, path, {
+        return await this.#send(send, session.server, path, {
           ...init,
           signal: init.signal ? AbortSignal.any([init.signal, failoverSignal]) : failoverSignal,
         });
@@ -146,8 +138,8 @@ export class ServerPool implements Disposable {
     this.#timer?.cancel();
   }
 
-  async #send(server: string, path: string, init: RequestInit): Promise<Response> {
-    const response = await this.#fetch(server + path, init);
+  async #send(send: Fetch, server: string, path: string, init: FetchOptions): Promise<Response> {
+    const response = await send(server + path, init);
     const isAccepted = this.#acceptsGeneration(clusterGenerationOf(response), server);
     if (server === this.current) this.#session.isGenerationRejected = !isAccepted;
     if (isAccepted) return response;
@@ -207,15 +199,14 @@ export class ServerPool implements Disposable {
       timeout.abort(new Error(`no response within ${CHECK_TIMEOUT / 1000} s`)),
     );
     try {
-      // The latest request may have been a watch, which has no timeout.
-      const init = {
-        ...this.#latestRequest,
+      const { init, send } = this.#latestRequest!;
+      const response = await this.#send(send, server, "/readyz", {
+        ...init,
         method: "GET",
         body: undefined,
-        timeout: true,
+        duration: "short",
         signal: timeout.signal,
-      };
-      const response = await this.#send(server, "/readyz", init);
+      });
       await response.arrayBuffer();
       // Only a 5xx counts as unhealthy. A 401 or 403 is a credentials problem, which a failover
       // would not fix.

@@ -6,10 +6,9 @@ import { jsonSerializer } from "../api/codec/serializer.ts";
 import { deepFreeze } from "../api/equal.ts";
 import { apiVersion, type KubeList, type KubeObject } from "../api/object.ts";
 import { badRequest, type Status, StatusError } from "../api/status.ts";
-import { FETCH_BUDGET } from "../platform/runtime/fetch-budget.ts";
-import type { FetchOptions } from "../platform/runtime/model/fetch.ts";
+import { FETCH_BUDGET, type FetchOptions } from "../platform/http/request.ts";
+import { requestError } from "../platform/http/request-error.ts";
 import { isBun } from "../platform/runtime/name.ts";
-import { requestError } from "../platform/runtime/request-error.ts";
 import { streamChunks } from "../platform/stream-chunks.ts";
 import { type Clock, MAX_TIMER_DELAY, realClock, wait } from "../platform/time/clock.ts";
 import { unlessAborted } from "../platform/time/wait.ts";
@@ -22,7 +21,7 @@ import {
   type Identity,
   impersonationHeaders,
 } from "./credentials.ts";
-import type { Fetch, ProxySetting } from "./dial-options.ts";
+import type { Interceptor, ProxySetting } from "./dial-options.ts";
 import { Dialer } from "./dialer.ts";
 import { acceptMetadata } from "./metadata-only.ts";
 import { type HttpRequest, MAX_RETRIES, REQUEST_TIMEOUT, statusErrorOf } from "./model/requests.ts";
@@ -81,8 +80,13 @@ export interface HttpTransportOptions {
    * `patch` turn back into the stored integer. For that, they first get the object.
    */
   bigInts?: boolean;
-  /** A function to send requests with, in place of the transport's own connections. */
-  fetch?: Fetch;
+  /** Takes the requests, to send them elsewhere or to answer them. */
+  fetch?: Interceptor;
+  /**
+   * Connections that several transports to one server share. Their owner closes them.
+   * @internal
+   */
+  dialer?: Dialer;
   /** Applies without a `proxyUrl`. The transport itself reads no environment variable. */
   environmentProxy?: ProxySetting | undefined;
   /** Gets the text of each Warning header. By default, they are not read. */
@@ -108,10 +112,10 @@ export class HttpTransport implements ApiTransport {
   readonly #stripManagedFields: boolean;
   readonly #bigInts: boolean;
   readonly #dialer: Dialer;
+  readonly #intercept: Interceptor;
   readonly #clock: Clock;
   readonly #onWarning: OnWarning | undefined;
   readonly #inFlightLimiter = new InFlightLimiter(FETCH_BUDGET);
-  #protocol: "http2" | undefined;
   readonly #closed = new AbortController();
   #responses = 0;
 
@@ -123,8 +127,10 @@ export class HttpTransport implements ApiTransport {
     this.#bigInts = options.bigInts ?? false;
     this.#clock = options.clock ?? realClock;
     this.#onWarning = options.onWarning;
-    const proxy = config.proxyUrl ? { url: config.proxyUrl } : options.environmentProxy;
-    this.#dialer = new Dialer(this.#base, proxy, this.#closed.signal, options.fetch);
+    this.#dialer = options.dialer ?? new Dialer(config, options);
+    if (!options.dialer)
+      this.#closed.signal.addEventListener("abort", () => this.#dialer[Symbol.dispose]());
+    this.#intercept = options.fetch ?? ((url, init, send) => send(url, init));
     this.#headers = {
       accept: "application/json",
       "user-agent": options.userAgent ?? `kubun/v${VERSION}`,
@@ -132,7 +138,6 @@ export class HttpTransport implements ApiTransport {
     };
     this.#credentials = credentialsOf(config);
     if (this.#base.startsWith("https:")) {
-      if (!options.http1) this.#protocol = "http2";
       this.#tls = {
         ...tlsTrustOptions(config.ca, config.insecureSkipTlsVerify),
         ...(config.cert ? { cert: config.cert } : {}),
@@ -328,7 +333,7 @@ export class HttpTransport implements ApiTransport {
       },
       headers: { ...this.#headers, ...(authorization && { authorization }) },
       signal,
-      connect: this.#dialer.connect,
+      connect: (tls, limit) => this.#dialer.connect(tls, limit),
     };
   }
 
@@ -402,35 +407,29 @@ export class HttpTransport implements ApiTransport {
     timeout: boolean,
     accept?: string,
   ): Promise<Response> {
-    let protocol = this.#protocol;
     for (let attempt = 0; ; attempt++) {
-      const headers = new Headers(this.#headers);
-      if (accept) headers.set("accept", accept);
+      const headers = { ...this.#headers };
+      if (accept) headers.accept = accept;
       const credential =
         this.#credentials.current ?? (await unlessAborted(this.#credentials.get(), signal));
       const { authorization, keyPair } = credential;
-      if (authorization) headers.set("authorization", authorization);
-      if (body !== undefined && contentType) headers.set("content-type", contentType);
-      const options: FetchOptions = { method, headers, signal, timeout };
-      if (body !== undefined) options.body = body;
+      if (authorization) headers.authorization = authorization;
+      if (body !== undefined && contentType) headers["content-type"] = contentType;
+      const options: FetchOptions = { method, headers, body, signal };
+      options.duration = timeout ? "short" : "long";
       if (this.#tls) options.tls = keyPair ? { ...this.#tls, ...keyPair } : this.#tls;
-      if (protocol) options.protocol = protocol;
       const { pool } = this.#dialer;
       const responses = this.#responses;
       const sentAt = this.#clock.elapsed();
       let response: Response;
       try {
-        const send = (): Promise<Response> => this.#dialer.fetch(this.#base + path, options);
+        const send = (): Promise<Response> =>
+          this.#intercept(this.#base + path, options, this.#dialer.fetch);
         response = await (timeout ? this.#inFlightLimiter.run(send) : send());
       } catch (error) {
         const isUnanswered = signal.aborted && this.#clock.elapsed() - sentAt >= MIN_UNANSWERED;
         if (isUnanswered && responses === this.#responses) this.#dialer.abandon(pool);
         const code = (error as { code?: string }).code;
-        // Bun offers only HTTP/2, and a server without it may fail the TLS handshake over that.
-        if (protocol && (code === "HTTP2Unsupported" || code === "EPROTO")) {
-          protocol = undefined;
-          continue;
-        }
         if (
           method === "GET" &&
           !signal.aborted &&
@@ -440,7 +439,6 @@ export class HttpTransport implements ApiTransport {
           continue;
         throw error;
       }
-      if (!protocol) this.#protocol = undefined;
       this.#responses++;
       if (this.#onWarning) reportWarnings(response, this.#onWarning);
       if (response.ok) return response;

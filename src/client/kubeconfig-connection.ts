@@ -1,5 +1,5 @@
 // The connection of `Client.connect`. The web build leaves this module out, and REST with it.
-import { environmentProxy } from "../platform/outside-fetch.ts";
+import { environmentProxy } from "../platform/http/external.ts";
 import { GrpcWebTransport } from "./grpc-web.ts";
 import { HttpTransport } from "./http.ts";
 import { findConfig, type KubeconfigOptions, kubeconfigPaths } from "./kubeconfig.ts";
@@ -36,9 +36,14 @@ interface Connection {
   close(): void;
 }
 
-function proxyOfEnvironment(server: string): ReturnType<typeof environmentProxy> {
+export function proxyOfEnvironment({
+  config,
+  isInCluster,
+}: Awaited<ReturnType<typeof findConfig>>): ReturnType<typeof environmentProxy> {
+  // A proxy that a pod was given for the internet cannot reach the cluster's own Service.
+  if (isInCluster) return undefined;
   try {
-    return environmentProxy(new URL(server));
+    return environmentProxy(new URL(config.server));
   } catch {
     // Deno may not let the program read the variables. The first request reports an invalid URL.
     return undefined;
@@ -55,15 +60,15 @@ export async function openConnection(
       `Client.connect: protocol must be "rest" or "grpc-web": got ${JSON.stringify(protocol)}`,
     );
   const kubeconfig = options.kubeconfig || kubeconfigPaths().join(":");
-  const { config, context, isInCluster } = await findConfig(options.kubeconfig, options);
+  const found = await findConfig(options.kubeconfig, options);
+  const { config, context } = found;
   const { server } = config;
   const namespace = options.namespace || config.namespace;
   const http = new HttpTransport(config, {
     userAgent,
     bigInts,
     onWarning: options.onWarning ?? printWarning,
-    // A proxy that a pod was given for the internet cannot reach the cluster's own Service.
-    environmentProxy: isInCluster ? undefined : proxyOfEnvironment(server),
+    environmentProxy: proxyOfEnvironment(found),
   });
   const podAccess: PodAccess = {
     run: async (...request) => (await import("./pod-upgrades.ts")).run(http, ...request),

@@ -5,6 +5,7 @@ import type * as authentication from "../api/gen/authentication/v1.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import { isAlreadyExists, isNotFound } from "../api/status.ts";
 import { type KubernetesVersion, userAgentOf } from "../api/version.ts";
+import { Dialer } from "./dialer.ts";
 import { HttpTransport, type RestConfig } from "./http.ts";
 import { serviceAccounts } from "./resources.ts";
 import type { ApiTransport } from "./transport.ts";
@@ -59,6 +60,7 @@ export class ServiceAccountTransports {
   readonly #transport: ApiTransport;
   readonly #userAgent: string;
   readonly #namespace: string;
+  readonly #dialer: Dialer;
   readonly #transports = new Map<string, HttpTransport>();
 
   constructor(
@@ -71,23 +73,24 @@ export class ServiceAccountTransports {
     this.#config = config;
     this.#transport = transport;
     this.#namespace = namespace;
+    this.#dialer = new Dialer(config);
   }
 
   forServiceAccount(name: string): ApiTransport {
     let transport = this.#transports.get(name);
     if (!transport) {
-      const { server, ca, insecureSkipTlsVerify, tlsServerName, proxyUrl } = this.#config;
+      const { server, ca, insecureSkipTlsVerify, tlsServerName } = this.#config;
       transport = new HttpTransport(
         {
           server,
           ca,
           insecureSkipTlsVerify,
           tlsServerName,
-          proxyUrl,
           fetchToken: () => requestServiceAccountToken(this.#transport, this.#namespace, name),
         },
         {
           userAgent: `${this.#userAgent} system:serviceaccount:${this.#namespace}:${name}`,
+          dialer: this.#dialer,
         },
       );
       this.#transports.set(name, transport);
@@ -97,5 +100,6 @@ export class ServiceAccountTransports {
 
   close(): void {
     for (const transport of this.#transports.values()) transport.close();
+    this.#dialer[Symbol.dispose]();
   }
 }

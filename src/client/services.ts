@@ -13,9 +13,11 @@ import type { Client } from "../rpc/model/types.ts";
 import { checkOptions } from "./check-arguments.ts";
 import { connectRules } from "./client.ts";
 import { authorizationOf, type Credential, impersonationHeaders } from "./credentials.ts";
+import type { ProxySetting } from "./dial-options.ts";
+import { Dialer } from "./dialer.ts";
 import type { RestConfig } from "./http.ts";
-import { defaultConfig } from "./kubeconfig.ts";
-import type { ConnectOptions } from "./kubeconfig-connection.ts";
+import { findConfig } from "./kubeconfig.ts";
+import { type ConnectOptions, proxyOfEnvironment } from "./kubeconfig-connection.ts";
 import { limitIn, writeLimits } from "./limits.ts";
 import { PluginChannels } from "./plugin-channels.ts";
 
@@ -52,20 +54,17 @@ const MAX_RESPONSE_SIZE = 256 * 1024 * 1024;
  * using cluster = await connectServices();
  * const { items } = await cluster.objects.list({ apiVersion: "v1", kind: "Pod" });
  * ```
- * @throws Error if the configuration is missing, or has a proxy or path prefix
+ * @throws Error if the configuration is missing, or has a path prefix
  */
 export async function connectServices(options: ConnectOptions = {}): Promise<Services> {
   checkOptions("connectServices", options, connectRules);
-  return servicesOf(await defaultConfig(options.kubeconfig, options));
+  const found = await findConfig(options.kubeconfig, options);
+  return servicesOf(found.config, proxyOfEnvironment(found));
 }
 
 /** Like connectServices, for a configuration that is already loaded. */
-export function servicesOf(config: RestConfig): Services {
+export function servicesOf(config: RestConfig, environmentProxy?: ProxySetting): Services {
   const { hostname, protocol, pathname, host } = new URL(config.server);
-  if (config.proxyUrl)
-    throw new Error(
-      `${config.server} is behind the proxy ${config.proxyUrl}, which gRPC calls cannot use`,
-    );
   if (protocol !== "https:" || pathname !== "/")
     throw new Error(`gRPC needs a server like https://HOST:PORT, not ${config.server}`);
   const {
@@ -76,16 +75,22 @@ export function servicesOf(config: RestConfig): Services {
     insecureSkipTlsVerify: insecureSkipVerify,
   } = config;
   const headers = metadataOf(config);
-  const open = (keyPair?: Credential["keyPair"]): Channel =>
-    connect(
+  const dialer =
+    config.proxyUrl || environmentProxy ? new Dialer(config, { environmentProxy }) : undefined;
+  const closed = new AbortController();
+  const open = (keyPair?: Credential["keyPair"]): Channel => {
+    const tls = { ca, cert, key, serverName, insecureSkipVerify, ...keyPair };
+    return connect(
       { host: hostname.replace(/^\[|\]$/g, ""), port: urlPort(config.server) },
       {
-        tls: { ca, cert, key, serverName, insecureSkipVerify, ...keyPair },
+        tls,
+        connect: dialer && (() => dialer.connect(tls, closed.signal, ["h2"])),
         authority: host,
         headers,
         maxReceiveSize: MAX_RESPONSE_SIZE,
       },
     );
+  };
   const channel = config.plugin ? new PluginChannels(config.plugin, open) : open();
   const clientOf = <S extends DescService>(service: S): Client<S> =>
     channel instanceof PluginChannels ? channel.client(service) : createClient(service, channel);
@@ -97,7 +102,10 @@ export function servicesOf(config: RestConfig): Services {
     flows: clientOf(FlowLogs),
     clock: clientOf(Clock),
     faults: clientOf(Faults),
-    [Symbol.dispose]: () => channel[Symbol.dispose](),
+    [Symbol.dispose]() {
+      channel[Symbol.dispose]();
+      closed.abort();
+    },
   };
 }
 

@@ -1,6 +1,6 @@
 // The steps of `up`, in order: machine, control plane, nodes and add-ons.
 
-import { startFetchThread } from "../platform/runtime/start-fetch.ts";
+import { startFetchThread } from "../platform/http/start-fetch.ts";
 import { explainSlowStart } from "./health/conflicts.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";

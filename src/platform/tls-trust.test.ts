@@ -7,8 +7,8 @@ import { rootCertificates } from "node:tls";
 import { HttpTransport } from "../client/http.ts";
 import { startApiServer } from "../testing/api-server.ts";
 import { issueCertificate } from "./crypto/certificate.ts";
-import { externalFetch } from "./outside-fetch.ts";
-import { directFetch } from "./runtime/direct-fetch.ts";
+import { directFetch } from "./http/direct-fetch.ts";
+import { externalFetch, withSystemCAs } from "./http/external.ts";
 import { connectTls } from "./sockets.ts";
 import { systemCAs, tlsTrustOptions } from "./tls-trust.ts";
 
@@ -150,7 +150,7 @@ describe("the machine's CAs", () => {
     await using ofB = serve(b);
     await using ofC = serve(c);
     const status = async (url: URL) =>
-      (await externalFetch(url, { optionsForUrl: () => ({ tls: { ca: [b.cert] } }) })).status;
+      (await externalFetch(url, { tls: withSystemCAs({ ca: [b.cert] }) })).status;
     expect([await status(ofA.url), await status(ofB.url)]).toEqual([200, 200]);
     await expect(status(ofC.url)).rejects.toThrow("unknown authority");
     renameSync(at("later"), at("installed"));

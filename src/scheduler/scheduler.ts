@@ -142,6 +142,8 @@ export class Scheduler implements Component {
     };
     this.#profiles = profilesOf(configuration, { plugins, handle, gates });
     const extenders = (configuration.extenders ?? []).map((e) => new Extender(e));
+    for (const extender of extenders)
+      this.#stopController.signal.addEventListener("abort", () => extender.close());
     this.#ownsInformers = options.informers === undefined;
     this.#informers =
       options.informers ?? new InformerFactory(transport, { clock: this.#clock, log: this.#log });

@@ -2,11 +2,12 @@
 // for a linearizability check. All run in one process, so a counter is an exact clock.
 import type { KubeObject } from "../../src/api/object.ts";
 import { StatusError } from "../../src/api/status.ts";
+import type { Fetch } from "../../src/client/dial-options.ts";
 import type { StoreClient } from "../../src/client/etcd/store-client.ts";
 import type { RestConfig } from "../../src/client/http.ts";
 import { HttpTransport } from "../../src/client/http.ts";
 import type { Target } from "../../src/client/transport.ts";
-import { portableFetch } from "../../src/platform/runtime/direct-fetch.ts";
+import type { FetchOptions } from "../../src/platform/http/request.ts";
 import {
   assertLinearizable,
   type Operation,
@@ -67,8 +68,8 @@ const show = (values: ReadonlyMap<string, string>) =>
  * Fetches without Retry-After, so that the client does not retry and hide the outcome of the first
  * attempt.
  */
-async function fetchWithoutRetry(url: string, init: RequestInit): Promise<Response> {
-  const response = await portableFetch(url, init);
+async function fetchWithoutRetry(url: string, init: FetchOptions, send: Fetch): Promise<Response> {
+  const response = await send(url, init);
   if (!response.headers.has("retry-after")) return response;
   const headers = new Headers(response.headers);
   headers.delete("retry-after");

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { connect } from "node:tls";
 import { issueCertificate, type KeyPair } from "../../platform/crypto/certificate.ts";
 import { subjectOf } from "../../platform/crypto/x509/subject.ts";
-import { directFetch } from "../../platform/runtime/direct-fetch.ts";
+import { directFetch } from "../../platform/http/direct-fetch.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { lacks } from "../../testing/needs.ts";
 import { eventually } from "../../testing/until.ts";

@@ -100,7 +100,7 @@ export function flowLogsService(
           resourceVersion: "0",
         });
         const waiting = entries.map((entry) => entry.object as core.Node).values();
-        const kubelets = new KubeletClient({ tls, tunnels: resources.tunnels });
+        using kubelets = new KubeletClient({ tls, tunnels: resources.tunnels });
         const responses: ListFlowsResponse[] = [];
         const work = async () => {
           for (const node of waiting)

@@ -1,10 +1,10 @@
 // The API server's HTTPS client for kubelets.
 
 import { errorFromText, internalError, serviceUnavailable } from "../../api/status.ts";
+import { HttpClient } from "../../platform/http/client.ts";
+import type { FetchOptions } from "../../platform/http/request.ts";
+import { causeOfRequestError } from "../../platform/http/request-error.ts";
 import { LruCache } from "../../platform/lru-cache.ts";
-import { directFetch } from "../../platform/runtime/direct-fetch.ts";
-import type { FetchOptions } from "../../platform/runtime/model/fetch.ts";
-import { causeOfRequestError } from "../../platform/runtime/request-error.ts";
 import { tlsTrustOptions } from "../../platform/tls-trust.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import type { Upgrade } from "../../rpc/remotecommand/mod.ts";
@@ -20,8 +20,10 @@ const MAX_KUBELETS = 10_000;
 /** Milliseconds for which it is remembered what name a kubelet's certificate has. */
 const NAME_TTL = 60_000;
 
-export class KubeletClient {
+export class KubeletClient implements Disposable {
   readonly #options: KubeletClientOptions;
+  /** A redirect would let a node choose where the API server's credentials go. */
+  readonly #http = new HttpClient({ follows: () => false });
   /** Whether a kubelet's certificate has only its node's name, by node and origin. */
   readonly #needsNodeName = new LruCache<Promise<boolean>>(MAX_KUBELETS);
 
@@ -71,7 +73,7 @@ export class KubeletClient {
    * StatusError.
    */
   async get(location: KubeletLocation, signal?: AbortSignal): Promise<Response> {
-    const response = await this.#fetch(location, { signal, timeout: false });
+    const response = await this.#fetch(location, { signal, duration: "long" });
     if (response.ok) return response;
     throw errorFromText(response.status, await response.text());
   }
@@ -93,14 +95,17 @@ export class KubeletClient {
     return proxyExec(upgrade, target, execStreams(queryOf(upgrade)));
   }
 
+  [Symbol.dispose](): void {
+    this.#http.close();
+  }
+
   async #fetch(location: KubeletLocation, init: FetchOptions): Promise<Response> {
     const { origin, path, insecure } = location;
     try {
       const { url, tls } = await this.connectionInfo(location);
       const { ca, cert, key, serverName, insecureSkipVerify } = tls;
-      return await directFetch(url, {
+      return await this.#http.fetch(url, {
         ...init,
-        redirect: "manual",
         tls: {
           ...tlsTrustOptions(ca, insecureSkipVerify || insecure),
           cert,

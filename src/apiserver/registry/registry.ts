@@ -6,6 +6,7 @@ import type { Kind } from "../../api/kinds/model/kind.ts";
 import type { GroupVersionKind, KubeObject } from "../../api/object.ts";
 import type { FieldError } from "../../api/status.ts";
 import type { PatchType, Target } from "../../client/transport.ts";
+import type { HttpClient } from "../../platform/http/client.ts";
 import type { TimeSlicer } from "../../platform/time/time-slicer.ts";
 import type { ControllerMetrics } from "../model/controller-metrics.ts";
 import type { ApiObject, GuardedWrite, MutableObject, Stored } from "../model/object.ts";
@@ -44,6 +45,8 @@ export interface Registry {
 export interface Resources {
   /** The tunnels to nodes. */
   readonly tunnels: NodeTunnels;
+  /** The connections to admission and conversion webhooks. */
+  readonly webhookClient: HttpClient;
   /** Undefined means the defaults. */
   readonly settings?: RequestSettings | undefined;
   /** Whether webhooks and aggregated API servers must not be called. */

@@ -5,6 +5,7 @@ import type { Node } from "../../api/gen/core/v1.ts";
 import { resourceKinds } from "../../api/kinds/mod.ts";
 import { type Kind, kindForVersion, storageVersionOf } from "../../api/kinds/model/kind.ts";
 import { nameOfKind } from "../../api/object.ts";
+import { HttpClient } from "../../platform/http/client.ts";
 import { logger } from "../../platform/log.ts";
 import {
   isAvailable,
@@ -41,6 +42,7 @@ export class ResourceTable implements Resources {
   readonly tunnels: NodeTunnels = new NodeTunnels(
     (name) => this.mustFind("", "v1", "nodes").watchCache.get(name)?.object as Node | undefined,
   );
+  readonly webhookClient: HttpClient = new HttpClient({ checksExtraCertificates: true });
   isOffline = false;
   settings: RequestSettings | undefined;
   readonly #storages: Storages;

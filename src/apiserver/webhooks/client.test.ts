@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { KubeObject } from "../../api/object.ts";
 import { issueCertificate } from "../../platform/crypto/certificate.ts";
+import { HttpClient } from "../../platform/http/client.ts";
 import { WatchCache } from "../storage/watch-cache.ts";
 import { callWebhook, resolveServiceEndpoint } from "./client.ts";
 
@@ -63,6 +64,7 @@ function collections(ready = true) {
     }),
   };
   return {
+    webhookClient: new HttpClient(),
     mustFind: (_: string, __: string, plural: string) => ({ watchCache: watchCaches[plural]! }),
   };
 }

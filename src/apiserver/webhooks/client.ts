@@ -6,8 +6,8 @@ import { serviceKeyOf } from "../../api/rules/endpoint-slices.ts";
 import { joinHostPort } from "../../api/rules/ip.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
-import { directFetch } from "../../platform/runtime/direct-fetch.ts";
-import { causeOfRequestError } from "../../platform/runtime/request-error.ts";
+import type { HttpClient } from "../../platform/http/client.ts";
+import { causeOfRequestError } from "../../platform/http/request-error.ts";
 import { unlessAborted } from "../../platform/time/wait.ts";
 import { tlsTrustOptions } from "../../platform/tls-trust.ts";
 import type { RequestSettings } from "../model/settings.ts";
@@ -48,7 +48,7 @@ export interface Endpoint {
  * @throws {Error} with upstream's message if the call fails
  */
 export async function callWebhook(
-  resources: ServiceResolverSource,
+  resources: ServiceResolverSource & { readonly webhookClient: HttpClient },
   address: WebhookAddress,
   body: object,
   seconds: number,
@@ -63,27 +63,24 @@ export async function callWebhook(
   const requestUrl = new URL(webhookUrl);
   requestUrl.searchParams.set("timeout", `${seconds}s`);
   const endpoint = service && (await resolveServiceEndpoint(resources, service));
-  const target = endpoint ? endpoint.origin + requestUrl.pathname + requestUrl.search : requestUrl;
   const tls = { ...tlsTrustOptions(ca), ...(endpoint ? { serverName: endpoint.serverName } : {}) };
   let response: Response;
   try {
     const signal = AbortSignal.timeout(seconds * 1000);
     const identity = credentials?.(requestUrl);
     const credential = identity && (await unlessAborted(identity.credentials.get(), signal));
-    response = await directFetch(target, {
+    response = await resources.webhookClient.fetch(requestUrl, {
       method: "POST",
       headers: {
         "content-type": "application/json",
         accept: "application/json",
         ...identity?.headers,
         ...(credential?.authorization && { authorization: credential.authorization }),
-        ...(endpoint ? { host: endpoint.serverName } : {}),
       },
       body: stringifyJson(body),
-      redirect: "manual",
       signal,
       tls: { ...tls, ...(identity?.keyPair ?? credential?.keyPair) },
-      checksExtraCertificates: true,
+      forUrl: ({ origin }) => (origin === requestUrl.origin ? { origin: endpoint?.origin } : {}),
     });
     if (credential && response.status === 401) identity.credentials.reject(credential);
   } catch (error) {

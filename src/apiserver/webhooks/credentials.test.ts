@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Pki } from "../../cluster/credentials/pki.ts";
+import { HttpClient } from "../../platform/http/client.ts";
 import { callWebhook, type ServiceResolverSource } from "./client.ts";
 import { readWebhookCredentials, userNamesFor } from "./credentials.ts";
 
@@ -32,7 +33,7 @@ test("a webhook gets the client certificate of its user in kubeConfigFile", asyn
   writeFileSync(file, JSON.stringify({ users: [{ name: `127.0.0.1:${server.port}`, user }] }));
   const credentials = await readWebhookCredentials(file);
   const address = { url: `https://127.0.0.1:${server.port}`, caBundle: btoa(pki.ca.cert) };
-  const noServices = {} as ServiceResolverSource;
+  const noServices = { ...({} as ServiceResolverSource), webhookClient: new HttpClient() };
   expect(await callWebhook(noServices, address, {}, 30, credentials)).toBe("admitted");
   await expect(callWebhook(noServices, address, {}, 30)).rejects.toThrow("Post");
   expect(credentials(new URL("https://127.0.0.1"))).toBeUndefined();

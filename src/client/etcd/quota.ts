@@ -1,7 +1,7 @@
 // Finds the space quota of an etcd before 3.6, whose Status does not have it.
 import { joinHostPort } from "../../api/rules/ip.ts";
+import { directFetch } from "../../platform/http/direct-fetch.ts";
 import { logger } from "../../platform/log.ts";
-import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import { tlsTrustOptions } from "../../platform/tls-trust.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import { DEFAULT_QUOTA } from "./compaction.ts";

@@ -1,7 +1,7 @@
 // Makes gRPC-Web calls (grpc/grpc, doc/PROTOCOL-WEB.md), and reports their errors as REST does.
 import { entityTooLarge, isNotFound, type Status, StatusError } from "../../api/status.ts";
 import { Buffer } from "../../platform/buffer.ts";
-import { requestError } from "../../platform/runtime/request-error.ts";
+import { requestError } from "../../platform/http/request-error.ts";
 import { streamChunks } from "../../platform/stream-chunks.ts";
 import { Deframer, prefix } from "../../rpc/grpc/framing.ts";
 import { errorOfTrailers } from "../../rpc/grpc/protocol.ts";

@@ -6,7 +6,7 @@ import { MACHINE_LABEL, POD_NETWORK_BROKEN } from "../../api/rules/node-join.ts"
 import { StatusError } from "../../api/status.ts";
 import type { HttpTransport } from "../../client/http.ts";
 import { networkPolicies, nodes } from "../../client/resources.ts";
-import { causeOfRequestError } from "../../platform/runtime/request-error.ts";
+import { causeOfRequestError } from "../../platform/http/request-error.ts";
 import { waitAtMost, withTimeout } from "../../platform/time/wait.ts";
 import { faultsFile } from "../machine/hosts/faults.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";

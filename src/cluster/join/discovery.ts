@@ -10,7 +10,7 @@ import { HttpTransport } from "../../client/http.ts";
 import { builtin } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { versionOf } from "../../components/model/features.ts";
-import { directFetch } from "../../platform/runtime/direct-fetch.ts";
+import { HttpClient } from "../../platform/http/client.ts";
 import { fetchGeneration } from "../control-plane/machines/fence.ts";
 import { clusterInfo, fetchSettings, readClusterInfo } from "../credentials/tokens/published.ts";
 import { bearerOf, caHashOf, type JoinToken } from "../credentials/tokens/text.ts";
@@ -53,10 +53,10 @@ export async function fetchUnverifiedCa(server: string): Promise<{ ca: string; n
   const url = `${server}/api/v1/namespaces/${clusterInfo.namespace}/configmaps/${clusterInfo.name}`;
   const init = {
     tls: { rejectUnauthorized: false },
-    redirect: "manual",
     signal: AbortSignal.timeout(TIMEOUT),
   } as const;
-  const response = await directFetch(url, init).catch((error: Error) => {
+  using http = new HttpClient({ follows: () => false });
+  const response = await http.fetch(url, init).catch((error: Error) => {
     throw new Error(connectionProblem(server, error), { cause: error });
   });
   if (response.status === 401)

@@ -1,6 +1,6 @@
 // Messages that explain why a machine cannot join a cluster.
 import { minorOf, nearestVersion, releaseOf } from "../../api/version.ts";
-import { causeOfRequestError } from "../../platform/runtime/request-error.ts";
+import { causeOfRequestError } from "../../platform/http/request-error.ts";
 import { urlPort } from "../../platform/url-port.ts";
 
 /**

@@ -1,6 +1,6 @@
 // The sockets on which `down` reaches a kubelet, and `systemctl` that of a node with its own root.
 import { join } from "node:path";
-import { directFetch } from "../../platform/runtime/direct-fetch.ts";
+import { directFetch } from "../../platform/http/direct-fetch.ts";
 
 /** release/node/etc/systemd/system/kubelet.service has this path too. */
 export const KUBELET_SOCKET = "/run/kubun-kubelet.sock";
@@ -27,7 +27,6 @@ export async function callKubeletService(
     method: "POST",
     unix: socket,
     signal,
-    keepalive: false,
   });
   const text = (await response.text()).trim();
   if (!response.ok) throw new Error(text);

@@ -9,7 +9,7 @@ import {
   type Component,
   type ComponentStatus,
 } from "../../platform/component.ts";
-import { directFetch } from "../../platform/runtime/direct-fetch.ts";
+import { directFetch } from "../../platform/http/direct-fetch.ts";
 import { proportionalSetSize } from "../../platform/runtime/memory.ts";
 import { serveHttp } from "../../platform/runtime/serve-http.ts";
 import { VERSION } from "../../platform/version.ts";
@@ -155,7 +155,6 @@ async function getFromSocket(runDir: string, timeout: number, path = "status"): 
   const response = await directFetch(`http://kubun/${path}`, {
     unix: statusSocketPath(runDir),
     signal: AbortSignal.timeout(timeout),
-    keepalive: false,
   });
   if (!response.ok) throw new Error(`status: HTTP ${response.status}`);
   return response.json();

@@ -4,7 +4,7 @@ import { chmodSync, existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type RangeResult, type StoreClient, StoreError } from "../../client/etcd/store-client.ts";
 import type { Component } from "../../platform/component.ts";
-import { directFetch } from "../../platform/runtime/direct-fetch.ts";
+import { directFetch } from "../../platform/http/direct-fetch.ts";
 import { serveHttp } from "../../platform/runtime/serve-http.ts";
 import { tryReadDir } from "../model/state-dir.ts";
 import { unlistedComponent } from "./status-socket.ts";

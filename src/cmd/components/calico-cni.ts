@@ -15,7 +15,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { openEtcd, openKubernetes } from "../../components/calico/datastore.ts";
 import { clusterTransport } from "../../components/model/server-config.ts";
 import type { CniCall } from "../../network/cni.ts";
-import { directFetch } from "../../platform/runtime/direct-fetch.ts";
+import { directFetch } from "../../platform/http/direct-fetch.ts";
 import { command, UsageError } from "../model/flags.ts";
 
 const versions = ["0.1.0", "0.2.0", "0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0"];

@@ -3,9 +3,9 @@
 import { type HealthOptions, serveHealth } from "../../components/serving/health-server.ts";
 import type { FlagAddress } from "../../components/serving/listen-error.ts";
 import type { Component } from "../../platform/component.ts";
+import { startFetchThread } from "../../platform/http/start-fetch.ts";
 import { sdNotify } from "../../platform/linux/systemd.ts";
 import { restoreJitAfter } from "../../platform/runtime/jit.ts";
-import { startFetchThread } from "../../platform/runtime/start-fetch.ts";
 
 /** Resolves at SIGINT or SIGTERM. */
 export function waitForShutdownSignal(): Promise<void> {

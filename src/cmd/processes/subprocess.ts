@@ -12,10 +12,10 @@ import {
 import { DetachedProgress } from "../../cluster/processes/progress.ts";
 import { serveStatusSocket } from "../../cluster/processes/status-socket.ts";
 import { armWatchdog } from "../../cluster/processes/watchdog.ts";
+import { startFetchThread } from "../../platform/http/start-fetch.ts";
 import { logInSystemTimeZone } from "../../platform/linux/time-zone.ts";
 import { onWarningOrError, setVerbosity } from "../../platform/log.ts";
 import { deferJitUntilReady, markChildReady } from "../../platform/runtime/jit.ts";
-import { startFetchThread } from "../../platform/runtime/start-fetch.ts";
 import { command, integer, UsageError, verbosity } from "../model/flags.ts";
 import { dataDir } from "../model/shared-flags.ts";
 

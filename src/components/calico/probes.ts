@@ -4,7 +4,7 @@ import type { Settings } from "../../api/options/settings.ts";
 import { joinHostPort } from "../../api/rules/ip.ts";
 import { type Environment, healthAddressOf } from "../../calico/node/environment.ts";
 import type { NodeReport } from "../../calico/resources/node-status.ts";
-import { directFetch } from "../../platform/runtime/direct-fetch.ts";
+import { directFetch } from "../../platform/http/direct-fetch.ts";
 
 const probe = (what: string) =>
   bool(false, `exit with 0 if the running node's ${what}, and otherwise with 1`);

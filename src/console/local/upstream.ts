@@ -1,6 +1,8 @@
 // Requests to the API server with the credentials of a kubeconfig.
+
 import { type IncomingMessage, validateHeaderValue } from "node:http";
 import { credentialsOf, impersonationFields } from "../../client/credentials.ts";
+import { Dialer } from "../../client/dialer.ts";
 import type { RestConfig } from "../../client/http.ts";
 import type { RelayRequest } from "../../rpc/proxy/relay.ts";
 
@@ -28,12 +30,8 @@ export type UpstreamRequestBuilder = (
   overrides?: Record<string, string>,
 ) => Promise<UpstreamRequest>;
 
-/** Throws for a kubeconfig with a proxy-url. */
 export function upstreamRequestBuilder(config: RestConfig): UpstreamRequestBuilder {
-  if (config.proxyUrl)
-    throw new Error(
-      "the kubeconfig has a proxy-url, which the console does not support; use 'kubectl proxy'",
-    );
+  const dialer = config.proxyUrl ? new Dialer(config) : undefined;
   const { origin, pathname } = new URL(config.server);
   const { ca, cert, key } = config;
   const credentials = credentialsOf(config);
@@ -57,9 +55,11 @@ export function upstreamRequestBuilder(config: RestConfig): UpstreamRequestBuild
       [values || []].flat().map((value) => [name, value] as const),
     );
     for (const [name, value] of headers) validateHeaderValue(name, value);
+    const identity = { ...tls, ...credential.keyPair };
     return {
       origin,
-      tls: { ...tls, ...credential.keyPair },
+      tls: identity,
+      connect: dialer && (() => dialer.connect(identity)),
       method,
       path: pathname.replace(/\/+$/, "") + url,
       headers,

@@ -1,9 +1,11 @@
 // A port of the gateway between real clients and servers, with a routing table from the planner.
+
 import { once } from "node:events";
 import http2 from "node:http2";
 import net from "node:net";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
-import { directFetch } from "../../platform/runtime/direct-fetch.ts";
+import { HttpClient } from "../../platform/http/client.ts";
+import type { FetchOptions } from "../../platform/http/request.ts";
 import { buildPlan } from "../core/plan.ts";
 import type { HttpMatch, RouteRule } from "../model/api.ts";
 import { gateway, ingress, type Objects, route, service, slice, snapshot } from "../testing.ts";
@@ -90,8 +92,8 @@ export async function open(
   await port.listen(["127.0.0.1"], 0);
   cleanups.push(() => port.close(0));
   const url = `http://127.0.0.1:${port.number}`;
-  const get = (target = "/", init: RequestInit = {}) =>
-    directFetch(url + target, { redirect: "manual", ...init });
+  const http = new HttpClient({ follows: () => false });
+  const get = (target = "/", init?: FetchOptions) => http.fetch(url + target, init);
   const connect = () => {
     const socket = net.connect(port.number, "127.0.0.1").on("error", () => {});
     cleanups.push(() => socket.destroy());
@@ -105,7 +107,7 @@ export async function open(
     connect,
     number: port.number,
     update: (given: Objects) => port.update(routerOf(given)),
-    echoed: async (target?: string, init?: RequestInit) =>
+    echoed: async (target?: string, init?: FetchOptions) =>
       (await (await get(target, init)).json()) as Echo,
     /** Sends the text and reads until the gateway closes the connection. */
     async raw(text: string): Promise<string> {

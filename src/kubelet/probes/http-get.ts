@@ -1,15 +1,17 @@
 // Sends httpGet requests (upstream's pkg/probe/http) on a new connection with only upstream's
 // headers. Proxies are not used: they cannot reach pods.
 
+import type { TLSSocket } from "node:tls";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
-import { urlPort } from "../../platform/url-port.ts";
-import { http1Get, type ProbeResponse } from "./http1.ts";
+import { HttpClient, type HttpClientOptions } from "../../platform/http/client.ts";
+import { type Field, fieldOf } from "../../platform/http/request.ts";
+import { causeOfRequestError } from "../../platform/http/request-error.ts";
+import { Connection } from "../../platform/http/socket-engine.ts";
+import { hostOf, urlPort } from "../../platform/url-port.ts";
 
 /** The maximum bytes read from a body. */
 const MAX_BODY = 10_240;
-const MAX_REDIRECTS = 10;
-const redirects = new Set([301, 302, 303, 307, 308]);
 /** Framing headers, which a pod spec cannot set. */
 const reserved = new Set(["content-length", "transfer-encoding", "trailer"]);
 
@@ -44,85 +46,81 @@ export const isConnectionRefused = (error: unknown): boolean => codeOf(error) ==
 export const hostPort = (host: string, port: number): string =>
   host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 
-/** Canonicalizes a header name as Go does, such as X-Api-Key. */
-const canonical = (name: string) =>
-  name.toLowerCase().replace(/(^|-)[a-z]/g, (start) => start.toUpperCase());
-
-export function requestHeaders(
-  action: coreV1.HTTPGetAction,
-  purpose: "probe" | "lifecycle",
-  version: KubernetesVersion,
-): Record<string, string | string[]> {
-  const headers = new Map<string, string[]>();
-  for (const { name, value } of action.httpHeaders ?? []) {
-    if (reserved.has(name.toLowerCase())) continue;
-    headers.set(canonical(name), [...(headers.get(canonical(name)) ?? []), value]);
-  }
-  if (!headers.has("User-Agent")) headers.set("User-Agent", [`kube-${purpose}/${version}`]);
-  if (!headers.has("Accept")) headers.set("Accept", ["*/*"]);
-  // An empty value removes these headers.
-  for (const name of ["Accept", "User-Agent", "Host"])
-    if (headers.get(name)?.[0] === "") headers.delete(name);
-  return Object.fromEntries(
-    [...headers].map(([name, values]) => [name, values.length === 1 ? values[0]! : values]),
+function requestHeaders({ action, purpose, version }: HttpGet, authority: string): Field[] {
+  const given = (action.httpHeaders ?? [])
+    .map(({ name, value = "" }): Field => [name.toLowerCase(), value])
+    .filter(([name]) => !reserved.has(name));
+  // An empty Accept or User-Agent removes that header.
+  const accept = fieldOf(given, "accept");
+  const fields = given.filter(
+    ([name]) => name !== "host" && name !== "user-agent" && (name !== "accept" || accept !== ""),
   );
+  fields.unshift(
+    ["host", fieldOf(given, "host") || authority],
+    ["user-agent", fieldOf(given, "user-agent") ?? `kube-${purpose}/${version}`],
+  );
+  return accept === undefined ? [...fields, ["accept", "*/*"]] : fields;
 }
 
-/** Returns the request target. Nothing is normalized, and only invalid characters are escaped. */
-function target(path: string): string {
-  const [withoutFragment = ""] = path.split("#");
-  const at = withoutFragment.indexOf("?");
-  const [before, query] =
-    at < 0 ? [withoutFragment, ""] : [withoutFragment.slice(0, at), withoutFragment.slice(at)];
-  const escaped =
-    before.replace(/[^\w\-.~$&+,/:;=@!'()*[\]%]/gu, encodeURIComponent) +
-    query.replace(/[^\x21-\x7e]/gu, encodeURIComponent);
-  return escaped.startsWith("/") ? escaped : `/${escaped}`;
+/** The parts of a URL reference (RFC 3986, appendix B). */
+const REFERENCE = /^(?:([a-z][a-z\d+.-]*):)?(?:\/\/([^/?#]*))?([^?#]*)(\?[^#]*)?(#.*)?$/is;
+const AUTHORITY = /^(?:([\w\-.:~!$&'()*+,;=%@]*)@)?(?:\[[^\]]*\]|[^\s\\^`{|}:]*)(?::\d*)?$/;
+const BAD_ESCAPE = /%(?![\da-f]{2})/i;
+/** The characters that Go escapes in a path, and those that make it escape the path anew. */
+const ESCAPED = /[^\w\-.~$&+,/:;=@]/gu;
+const INVALID = /[^\w\-.~$&+,/:;=@!'()*[\]%]/u;
+
+const percentEncoded = (bytes: Buffer): string =>
+  bytes.toString("hex").toUpperCase().replace(/../g, "%$&");
+const escapePath = (path: string): string =>
+  path.replace(ESCAPED, (character) => percentEncoded(Buffer.from(character)));
+
+/** Decodes each escape of a character that needs none, and escapes the others. */
+const escapeAnew = (path: string): string =>
+  path.replace(/%([\da-f]{2})|[^%]+/gi, (text, hex?: string) => {
+    if (!hex) return escapePath(text);
+    return hex < "8" ? escapePath(decodeURIComponent(text)) : text.toUpperCase();
+  });
+
+/**
+ * Parses `path` as Go's url.Parse does, without its scheme and host, which upstream replaces. A text
+ * that is no URL is all path. Nothing is normalized.
+ */
+function parsePath(text: string): { target: string; login?: string | undefined; isOpaque?: true } {
+  const [, scheme, authority, path = "", query = "", fragment = ""] = REFERENCE.exec(text)!;
+  if (scheme && authority === undefined && /^[^/]/.test(path))
+    return { target: path + query, isOpaque: true };
+  const withSlash = (target: string): string => (target.startsWith("/") ? target : `/${target}`);
+  // Without a scheme, three slashes begin a path.
+  const whole = !scheme && authority === "" && path ? `//${path}` : path;
+  const isUrl =
+    !/\p{Cc}/u.test(text.replace(/#.*/s, "")) &&
+    !BAD_ESCAPE.test((authority ?? "") + path + fragment) &&
+    AUTHORITY.test(authority ?? "") &&
+    (scheme || !/^[^/]*:/.test(path));
+  if (!isUrl) return { target: withSlash(escapePath(text)) };
+  const escaped = INVALID.test(whole) ? escapeAnew(whole) : whole;
+  return {
+    target: withSlash(escaped + query.replace(/[^\x21-\x7e]/gu, encodeURIComponent)),
+    login: AUTHORITY.exec(authority ?? "")![1],
+  };
 }
 
-interface Address {
-  tls: boolean;
-  host: string;
-  port: number;
-  path: string;
-}
-
-const urlOf = ({ tls, host, port, path }: Address) =>
-  `${tls ? "https" : "http"}://${hostPort(host, port)}${path}`;
-
-function reason(error: unknown, { host, port }: Address): string {
-  const { name, code, message } = error as Error & { code?: string };
-  if (isConnectionRefused(error))
-    return `dial tcp ${hostPort(host, port)}: connect: connection refused`;
+function reason(error: unknown, url: URL): string {
+  const { name, code } = error as Error & { code?: string };
+  const address = hostPort(hostOf(url), urlPort(url));
+  if (isConnectionRefused(error)) return `dial tcp ${address}: connect: connection refused`;
   if (name === "AbortError" || name === "TimeoutError" || code === "ETIMEDOUT")
     return "context deadline exceeded (Client.Timeout exceeded while awaiting headers)";
-  if (code === "EHOSTUNREACH") return `dial tcp ${hostPort(host, port)}: connect: no route to host`;
   if (code === NOT_TLS) return "http: server gave HTTP response to HTTPS client";
-  return code === "ECONNRESET" ? "EOF" : message;
+  return code === "ECONNRESET" ? "EOF" : causeOfRequestError(error as Error);
 }
 
-async function send(
-  address: Address,
-  headers: Record<string, string | string[]>,
-  { signal, h2c }: HttpGet,
-): Promise<ProbeResponse> {
-  const { tls, host, port, path } = address;
-  const request = { tls, host, port, path, headers, signal, authority: hostPort(host, port) };
-  try {
-    return await (h2c && !tls ? (await import("./h2c.ts")).h2cGet(request) : http1Get(request));
-  } catch (error) {
-    throw new HttpRequestError(
-      `Get ${JSON.stringify(urlOf(address))}: ${reason(error, address)}`,
-      error,
-    );
-  }
-}
-
-async function read(response: ProbeResponse, signal: AbortSignal | undefined): Promise<string> {
-  const chunks: Buffer[] = [];
+async function read({ body }: Response, signal: AbortSignal | undefined): Promise<string> {
+  const chunks: Uint8Array[] = [];
   let size = 0;
   try {
-    for await (const chunk of response.body) {
+    for await (const chunk of body ?? []) {
       chunks.push(chunk);
       size += chunk.length;
       if (size >= MAX_BODY) break;
@@ -137,21 +135,18 @@ async function read(response: ProbeResponse, signal: AbortSignal | undefined): P
   return Buffer.concat(chunks).subarray(0, MAX_BODY).toString("utf8");
 }
 
-/** Returns the target of a redirect, or undefined if it is on another host. */
-function follow(location: string, from: Address): Address | undefined {
-  let next: URL;
-  try {
-    next = new URL(location, urlOf(from));
-  } catch (error) {
-    throw new HttpRequestError(
-      `Get ${JSON.stringify(urlOf(from))}: failed to parse Location header ${JSON.stringify(location)}`,
-      error,
-    );
-  }
-  if (next.hostname.replace(/^\[|\]$/g, "") !== from.host.toLowerCase()) return undefined;
-  const tls = next.protocol === "https:";
-  return { tls, host: from.host, port: urlPort(next), path: next.pathname + next.search };
-}
+/** Bun's `fetch` would add headers, and normalize the path. */
+const clientOptions = (h2c: boolean | undefined): HttpClientOptions => ({
+  encodings: [],
+  follows: (to, first) => to.hostname === first.hostname,
+  async send(hop, connect) {
+    const socket = await connect(["h2", "http/1.1"]);
+    const isHttp2 =
+      hop.url.protocol === "http:" ? h2c : (socket as TLSSocket).alpnProtocol === "h2";
+    if (!isHttp2) return await new Connection(socket).send(hop);
+    return await (await import("./http2.ts")).sendInHttp2(hop, socket);
+  },
+});
 
 export interface HttpGet {
   action: coreV1.HTTPGetAction;
@@ -171,23 +166,33 @@ export interface HttpGet {
  * HttpBodyReadError.
  */
 export async function httpGet(request: HttpGet): Promise<HttpResult> {
-  const { action, host, port, purpose, version, signal } = request;
-  const headers = requestHeaders(action, purpose, version);
-  let address: Address = {
-    tls: action.scheme === "HTTPS",
-    host,
-    port,
-    path: target(action.path ?? ""),
-  };
-  for (let i = 1; ; i++) {
-    using response = await send(address, headers, request);
-    const { status } = response;
-    const location = redirects.has(status) ? response.location : undefined;
-    const next = location ? follow(location, address) : undefined;
-    if (next === undefined) return { status, body: await read(response, signal) };
-    if (i >= MAX_REDIRECTS)
-      throw new HttpRequestError(`Get ${JSON.stringify(urlOf(next))}: stopped after 10 redirects`);
-    headers.Referer = urlOf(address);
-    address = next;
-  }
+  const { action, host, port, h2c, signal } = request;
+  const { target, login, isOpaque } = parsePath(action.path ?? "");
+  const authority = hostPort(host, port);
+  const scheme = action.scheme === "HTTPS" ? "https" : "http";
+  if (isOpaque)
+    throw new HttpRequestError(`Get "${scheme}:${target}": http: no Host in request URL`);
+  const origin = `${scheme}://${login === undefined ? "" : `${login}@`}${authority}`;
+  // The URL of the latest request, and how an error names it.
+  let url: URL | undefined;
+  let shown = `${scheme}://${authority}${target}`;
+  using http = new HttpClient(clientOptions(h2c));
+  const response = await http
+    .fetch(origin + target, {
+      target,
+      headers: requestHeaders(request, authority),
+      tls: { rejectUnauthorized: false },
+      signal,
+      forUrl(next) {
+        if (url) shown = next.href;
+        url = next;
+        return {};
+      },
+    })
+    .catch((error: Error) => {
+      const cause = signal?.aborted ? new DOMException("", "TimeoutError") : error;
+      const why = url ? reason(cause, url) : `invalid host ${JSON.stringify(host)}`;
+      throw new HttpRequestError(`Get ${JSON.stringify(shown)}: ${why}`, error);
+    });
+  return { status: response.status, body: await read(response, signal) };
 }

@@ -16,8 +16,8 @@ const files = {
 };
 
 const prelude = `
-import { directFetch } from "${import.meta.dir}/direct-fetch.ts";
-import { externalFetch } from "${import.meta.dir}/../outside-fetch.ts";
+import { directFetch } from "${import.meta.dir}/../http/direct-fetch.ts";
+import { externalFetch } from "${import.meta.dir}/../http/external.ts";
 import { httpGet } from "${import.meta.dir}/../../kubelet/probes/http-get.ts";
 import { dial } from "${import.meta.dir}/../../rpc/transport/client.ts";
 import { dialHttp1 } from "${import.meta.dir}/../../rpc/transport/http1-client.ts";

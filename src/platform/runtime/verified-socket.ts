@@ -1,6 +1,9 @@
 // TLS connections on callback-based sockets, whose servers tls/verify.ts judges.
+import type { Socket as NodeSocket } from "node:net";
+import { serverNameOf } from "../tls/connect.ts";
 import { explainHandshakeError, presentedChain } from "../tls/handshake.ts";
 import { usableCAs, verifyServer } from "../tls/verify.ts";
+import { Connection } from "./adapter/deno/connection.ts";
 import type { ClientTlsOptions, HostPort, Socket, SocketHandler } from "./model/sockets.ts";
 import { runtime } from "./runtime.ts";
 
@@ -19,10 +22,11 @@ export async function connectSocket<T>(
 ): Promise<Socket<T>> {
   if (!tls) return await runtime.connect(address, handler);
   const verifies = tls.rejectUnauthorized !== false;
+  const serverName = serverNameOf(tls, address.host);
   let isAccepted = false;
   const refusalOf = (socket: Socket<T>): Error | undefined => {
     try {
-      if (verifies) verifyServer(presentedChain(socket), tls.serverName || address.host, tls.ca);
+      if (verifies) verifyServer(presentedChain(socket), serverName, tls.ca);
       return undefined;
     } catch (error) {
       return error as Error;
@@ -46,5 +50,18 @@ export async function connectSocket<T>(
   };
   // The runtime's verdict is not used. It gets the CAs so that it does not load its own.
   const ca = verifies ? usableCAs(tls.ca) : undefined;
-  return await runtime.connect(address, verifying, { ...tls, ca, rejectUnauthorized: false });
+  return await runtime.connect(address, verifying, {
+    ...tls,
+    serverName: tls.serverName && serverName,
+    ca,
+    rejectUnauthorized: false,
+  });
+}
+
+/** Like `connectSocket`, for a connection of node:net that is open, and verified if it has TLS. */
+export function adoptSocket<T>(opened: NodeSocket, handler: SocketHandler<T>): Socket<T> {
+  const socket = new Connection(opened, handler);
+  handler.open?.(socket);
+  opened.resume();
+  return socket;
 }

@@ -30,6 +30,10 @@ export interface TlsSettings {
   readonly rejectUnauthorized?: boolean | undefined;
 }
 
+/** The name that is sent by SNI and verified. It has no final dot. */
+export const serverNameOf = ({ serverName }: TlsSettings, host: string): string =>
+  (serverName || host).replace(/\.$/, "");
+
 /**
  * Connects, and resolves once the server is verified, so the caller cannot write before that.
  * Rejects with a CertificateError, the socket's error, or the signal's reason.
@@ -39,7 +43,7 @@ export async function connectVerified(
   { ca, cert, key, serverName, protocols, rejectUnauthorized }: TlsSettings,
 ): Promise<TLSSocket> {
   signal?.throwIfAborted();
-  const name = serverName || host;
+  const name = serverNameOf({ serverName }, host);
   const socket = process.getBuiltinModule("node:tls").connect({
     host,
     port,
@@ -47,8 +51,8 @@ export async function connectVerified(
     ...(transport && { socket: transport }),
     ...(cert && { cert, key }),
     ...(protocols && { ALPNProtocols: [...protocols] }),
-    // SNI carries no IP address, and no final dot.
-    ...(!bytesOfIp(name) && { servername: name.replace(/\.$/, "") }),
+    // SNI carries no IP address.
+    ...(!bytesOfIp(name) && { servername: name }),
     rejectUnauthorized: false,
   });
   const { promise, resolve, reject } = Promise.withResolvers<void>();

@@ -4,11 +4,13 @@ import type { HeaderCasing } from "../http1/names.ts";
 import type { Exchange } from "../model/exchange.ts";
 import type { StreamListener } from "../model/stream.ts";
 import type { TlsClientOptions } from "../model/types.ts";
-import { dial, type Http2Client } from "../transport/client.ts";
+import { type Connect, dial, type Http2Client } from "../transport/client.ts";
 import { dialHttp1 } from "../transport/http1-client.ts";
 
 export interface OriginOptions {
   readonly tls?: TlsClientOptions | undefined;
+  /** For HTTP/1.1. */
+  readonly connect?: Connect | undefined;
   /** Milliseconds. Default 30 000. */
   readonly connectTimeout?: number;
   /** The maximum number of idle HTTP/1.1 connections. Default 0. */
@@ -87,6 +89,7 @@ export class Origin {
     this.#connect((host) =>
       dialHttp1(host, this.port, {
         tls,
+        connect: this.#options.connect,
         connectTimeout,
         onIdle: this.#release,
         onClosed: this.#removeIdle,

@@ -1,5 +1,6 @@
 // The reverse proxy with a promise and stream interface, for the API server's handlers. Each
 // request uses a new connection.
+
 import type { Duplex } from "node:stream";
 import { urlPort } from "../../platform/url-port.ts";
 import type { Exchange } from "../model/exchange.ts";
@@ -7,6 +8,7 @@ import { withoutFields } from "../model/fields.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import type { StreamListener } from "../model/stream.ts";
 import type { TlsClientOptions } from "../model/types.ts";
+import type { Connect } from "../transport/client.ts";
 import { type Destination, type ForwardPolicy, forward } from "./forward.ts";
 import { Origin } from "./origin.ts";
 import { UpgradeExchange } from "./upgrade.ts";
@@ -16,6 +18,7 @@ export interface RelayRequest {
   readonly origin: string;
   /** For an origin with https. */
   readonly tls?: TlsClientOptions | undefined;
+  readonly connect?: Connect | undefined;
   /** The Host header; defaults to the host and port of `origin`. */
   readonly authority?: string;
   readonly method: string;
@@ -41,6 +44,7 @@ const emptyBytes = new Uint8Array(0);
 function destinationOf({
   origin,
   tls,
+  connect,
   authority,
   method,
   path,
@@ -50,6 +54,7 @@ function destinationOf({
   const secure = protocol === "https:";
   const server = new Origin(hostname.replace(/^\[|\]$/g, ""), urlPort(origin), {
     tls: secure ? (tls ?? {}) : undefined,
+    connect,
   });
   const request = { method, path, authority: authority ?? host, headers: headers.flat() };
   return {

@@ -1,8 +1,10 @@
 // Sends an HTTP/1.1 upgrade request, with or without TLS.
 import type { Duplex } from "node:stream";
-import type { ClientTlsOptions } from "../../platform/runtime/model/sockets.ts";
-import { unlessAborted } from "../../platform/time/wait.ts";
-import { tlsTrustOptions } from "../../platform/tls-trust.ts";
+import { Buffer } from "../../platform/buffer.ts";
+import { HttpClient } from "../../platform/http/client.ts";
+import type { Field } from "../../platform/http/request.ts";
+import { canonicalName, formatHead } from "../../platform/http/request-writer.ts";
+import { type ResponseHead, ResponseReader } from "../../platform/http/response-reader.ts";
 import type { TlsClientOptions } from "../model/types.ts";
 import { NodeChannel } from "./node.ts";
 
@@ -16,7 +18,7 @@ export interface DialTarget {
   /** The response timeout in milliseconds. Default 30,000. */
   timeout?: number;
   /** Opens the socket by another route, such as a proxy. It limits its own time. */
-  connect?: ((tls: ClientTlsOptions | undefined) => Promise<Duplex>) | undefined;
+  connect?(tls: TlsClientOptions, signal?: AbortSignal): Promise<Duplex>;
   /**
    * Sends the request and returns its connection. By default, a new socket to the URL's host is
    * used.
@@ -28,7 +30,7 @@ export interface UpgradeResponseHead {
   status: number;
   /** Names are lower-case. Repeated fields are joined by ", ". */
   headers: Record<string, string>;
-  /** The head as received, including the empty line. */
+  /** The whole head, including the empty line. */
   raw: Uint8Array;
 }
 
@@ -48,7 +50,6 @@ export class UpgradeRefused extends Error {
   }
 }
 
-const MAX_HEAD = 64 * 1024;
 const MAX_BODY = 1024 * 1024;
 
 /** Returns the upgraded connection. Throws UpgradeRefused or the socket's error. */
@@ -58,6 +59,7 @@ export async function dialUpgrade(
 ): Promise<{ head: UpgradeResponseHead; channel: NodeChannel }> {
   const url = new URL(target.url);
   const socket = target.request ? target.request(headers) : await open(url, target);
+  const reader = new ResponseReader(socket);
   const abort = () =>
     socket.destroy(
       target.signal?.reason instanceof Error ? target.signal.reason : new Error("aborted"),
@@ -69,9 +71,11 @@ export async function dialUpgrade(
   );
   try {
     if (!target.request) writeRequest(socket, url, target, headers);
-    const { head, rest } = await readHead(socket);
-    if (head.status === 101) return { head, channel: new NodeChannel(socket, rest) };
-    const body = await readBody(socket, head, rest);
+    if (await reader.isAtEnd()) throw new Error("the server closed the connection");
+    const received = await reader.head();
+    const head = summaryOf(received);
+    if (head.status === 101) return { head, channel: new NodeChannel(socket, reader.release()) };
+    const body = await readBody(reader, received);
     socket.destroy();
     throw new UpgradeRefused(head, body);
   } catch (error) {
@@ -89,134 +93,42 @@ function writeRequest(
   target: DialTarget,
   headers: readonly (readonly [string, string])[],
 ): void {
-  const lines = [
-    `${target.method ?? "POST"} ${url.pathname}${url.search} HTTP/1.1`,
-    `Host: ${url.host}`,
-    "Connection: Upgrade",
-  ];
-  for (const [name, value] of [...headers, ...Object.entries(target.headers ?? {})]) {
-    if (/[\r\n]/.test(name + value))
-      throw new TypeError(`a line break in the header ${JSON.stringify(name)}`);
-    lines.push(`${name}: ${value}`);
-  }
-  if (target.method !== "GET") lines.push("Content-Length: 0");
-  socket.write(`${lines.join("\r\n")}\r\n\r\n`);
-}
-
-async function open(
-  url: URL,
-  { tls: options = {}, signal, timeout = 30_000, connect }: DialTarget,
-): Promise<Duplex> {
-  signal?.throwIfAborted();
-  const { ca, cert, key, serverName, insecureSkipVerify } = options;
-  const tls =
-    url.protocol === "https:"
-      ? { ...tlsTrustOptions(ca, insecureSkipVerify), cert, key, serverName }
-      : undefined;
-  if (connect) {
-    const opening = connect(tls);
-    return await unlessAborted(opening, signal).catch((error: unknown) => {
-      opening.then((socket) => socket.destroy()).catch(() => undefined);
-      throw error;
-    });
-  }
-  const { connectUrl } = await import("../../platform/connect-url.ts");
-  const expired = new AbortController();
-  const timer = setTimeout(() => expired.abort(new Error(`no connection to ${url.host}`)), timeout);
-  try {
-    return await connectUrl(
-      url,
-      tls,
-      AbortSignal.any([expired.signal, ...(signal ? [signal] : [])]),
-    );
-  } finally {
-    clearTimeout(timer);
-  }
-}
-
-/** Reads until `enough` returns true, and returns all bytes read. */
-function read(
-  socket: Duplex,
-  before: Uint8Array,
-  enough: (bytes: Buffer) => boolean,
-): Promise<Buffer> {
-  const { promise, resolve, reject } = Promise.withResolvers<Buffer>();
-  let bytes = Buffer.from(before);
-  if (enough(bytes)) return Promise.resolve(bytes);
-  const data = (chunk: Uint8Array) => {
-    bytes = Buffer.concat([bytes, chunk]);
-    try {
-      if (!enough(bytes)) return;
-      // Pause at once: a chunk that is emitted before the listener is removed would be lost.
-      socket.pause();
-      resolve(bytes);
-    } catch (error) {
-      reject(error);
-    }
-  };
-  const ended = () =>
-    reject(Object.assign(new Error("the server closed the connection"), { bytes }));
-  // A new listener does not resume a socket that the previous read paused.
-  socket.on("data", data).on("error", reject).on("end", ended).on("close", ended).resume();
-  return promise.finally(() =>
-    socket.off("data", data).off("error", reject).off("end", ended).off("close", ended),
+  const { method = "POST" } = target;
+  const fields = [...headers, ...Object.entries(target.headers ?? {})].map(
+    ([name, value]): Field => [name, value],
   );
+  fields.unshift(["host", url.host], ["connection", "Upgrade"]);
+  if (method !== "GET") fields.push(["content-length", "0"]);
+  socket.write(formatHead(method, url.pathname + url.search, fields));
 }
 
-async function readHead(socket: Duplex): Promise<{ head: UpgradeResponseHead; rest: Uint8Array }> {
-  const bytes = await read(socket, new Uint8Array(0), (all) => {
-    // The first output can arrive together with the header.
-    if (all.subarray(0, MAX_HEAD).includes("\r\n\r\n")) return true;
-    if (all.length > MAX_HEAD) throw new Error("the response header is too long");
-    return false;
-  });
-  const end = bytes.indexOf("\r\n\r\n") + 4;
-  const [first = "", ...lines] = bytes.toString("latin1", 0, end - 4).split("\r\n");
-  const status = /^HTTP\/1\.[01] (\d{3})/.exec(first)?.[1];
-  if (!status) throw new Error(`not an HTTP/1.1 response: ${JSON.stringify(first.slice(0, 100))}`);
+function open(url: URL, { tls = {}, signal, connect }: DialTarget): Promise<Duplex> {
+  if (connect) return connect(tls, signal);
+  const rejectUnauthorized = !tls.insecureSkipVerify;
+  return new HttpClient().connect(url, { ...tls, rejectUnauthorized }, signal);
+}
+
+function summaryOf({ version, status, statusText, fields }: ResponseHead): UpgradeResponseHead {
   const headers: Record<string, string> = {};
-  for (const line of lines) {
-    const colon = line.indexOf(":");
-    const name = line.slice(0, colon).trim().toLowerCase();
-    const value = line.slice(colon + 1).trim();
+  for (const [name, value] of fields)
     headers[name] = headers[name] === undefined ? value : `${headers[name]}, ${value}`;
-  }
-  return {
-    head: { status: Number(status), headers, raw: bytes.subarray(0, end) },
-    rest: bytes.subarray(end),
-  };
+  const lines = fields.map(([name, value]) => `${canonicalName(name)}: ${value}\r\n`);
+  const raw = Buffer.from(`${version} ${status} ${statusText}\r\n${lines.join("")}\r\n`, "latin1");
+  return { status, headers, raw };
 }
 
 /** Reads the body of an error response, even if it is truncated. */
-async function readBody(
-  socket: Duplex,
-  head: UpgradeResponseHead,
-  rest: Uint8Array,
-): Promise<Uint8Array> {
-  const chunked = head.headers["transfer-encoding"]?.includes("chunked");
-  const length = Math.min(MAX_BODY, Number(head.headers["content-length"] ?? MAX_BODY));
-  let body: Buffer;
+async function readBody(reader: ResponseReader, { length }: ResponseHead): Promise<Uint8Array> {
+  const parts: Uint8Array[] = [];
+  let size = 0;
   try {
-    body = await read(socket, rest, (all) =>
-      chunked
-        ? all.includes("\r\n0\r\n\r\n") || all.indexOf("0\r\n\r\n") === 0
-        : all.length >= length,
-    );
-  } catch (error) {
-    // Without a length the end of the connection is the end of the body.
-    body = (error as { bytes?: Buffer }).bytes ?? Buffer.alloc(0);
-  }
-  return chunked ? dechunk(body) : body.subarray(0, length);
-}
-
-function dechunk(bytes: Buffer): Uint8Array {
-  const parts: Buffer[] = [];
-  for (let at = 0; at < bytes.length; ) {
-    const line = bytes.indexOf("\r\n", at);
-    const size = line < 0 ? Number.NaN : Number.parseInt(bytes.toString("latin1", at, line), 16);
-    if (!(size > 0)) break;
-    parts.push(bytes.subarray(line + 2, line + 2 + size));
-    at = line + 2 + size + 2;
+    for await (const part of reader.body(length)) {
+      parts.push(part);
+      size += part.length;
+      if (size >= MAX_BODY) break;
+    }
+  } catch {
+    // The status says more than the error.
   }
   return Buffer.concat(parts);
 }

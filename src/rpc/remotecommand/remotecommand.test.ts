@@ -338,7 +338,7 @@ describe("our client", () => {
     await new Promise((resolve) => other.once("listening", resolve));
     const { port } = other.address() as AddressInfo;
     await expect(dialExec({ url: `http://127.0.0.1:${port}/` }, streams)).rejects.toThrow(
-      "not an HTTP/1.1 response",
+      "malformed HTTP status code",
     );
     other.close();
   });

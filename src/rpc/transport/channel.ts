@@ -7,7 +7,7 @@ import type { ConnectionOptions } from "../http2/options.ts";
 import { TooManyPings } from "../http2/pings.ts";
 import type { Stream, StreamListener } from "../model/stream.ts";
 import { type Address, Code, RpcError, type TlsClientOptions } from "../model/types.ts";
-import { dial, type Http2Client } from "./client.ts";
+import { type Connect, dial, type Http2Client } from "./client.ts";
 import type { Keepalive } from "./session.ts";
 
 export interface ChannelOptions {
@@ -23,6 +23,7 @@ export interface ChannelOptions {
    * often (the minimum interval is 5 minutes by default, and 5 s in etcd).
    */
   keepalive?: Keepalive;
+  connect?: Connect | undefined;
   /** Milliseconds until an attempt to connect fails. Default 20 000. */
   connectTimeout?: number;
   /** The delay between connection attempts, in milliseconds. Default: from 100 to 5,000. */
@@ -156,6 +157,7 @@ export class Channel {
     dial(this.address, {
       ...this.options.http2,
       tls: this.options.tls,
+      connect: this.options.connect,
       clock: this.clock,
       signal: this.#closing.signal,
       connectTimeout: this.options.connectTimeout,

@@ -1,9 +1,10 @@
 // HTTP/2 clients over TCP, TLS and unix sockets.
 
+import type { Socket as NodeSocket } from "node:net";
 import { withResolvedAddress } from "../../platform/runtime/lookup.ts";
 import type { Socket, SocketHandler } from "../../platform/runtime/model/sockets.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
-import { connectSocket } from "../../platform/runtime/verified-socket.ts";
+import { adoptSocket, connectSocket } from "../../platform/runtime/verified-socket.ts";
 import { type Clock, realClock } from "../../platform/time/clock.ts";
 import { Connection } from "../http2/connection.ts";
 import type { ConnectionEvents, ConnectionOptions } from "../http2/options.ts";
@@ -11,8 +12,12 @@ import type { Address, TlsClientOptions } from "../model/types.ts";
 import { type Keepalive, Session } from "./session.ts";
 import { clientTls } from "./tls.ts";
 
+/** Opens and verifies a connection by another route, such as a proxy. `tls` is then not used. */
+export type Connect = () => Promise<NodeSocket>;
+
 export interface DialOptions extends ConnectionOptions {
   tls?: TlsClientOptions;
+  connect?: Connect | undefined;
   keepalive?: Keepalive;
   /** Milliseconds until the attempt fails. Default 20 000. */
   connectTimeout?: number;
@@ -79,7 +84,7 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
   const handler: SocketHandler<undefined> = {
     open(socket) {
       if (!("unix" in address)) socket.setNoDelay(true);
-      if (!options.tls) start(socket);
+      if (!options.tls || options.connect) start(socket);
     },
     handshake(socket, success, error) {
       if (success) start(socket);
@@ -112,8 +117,9 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
     giveUp(new Error(`no HTTP/2 connection within ${connectTimeout} ms`)),
   );
   try {
-    const connecting =
-      "unix" in address
+    const connecting = options.connect
+      ? options.connect().then((socket) => adoptSocket(socket, handler))
+      : "unix" in address
         ? runtime.connect(address, handler)
         : withResolvedAddress(address.host, address.port, (host) =>
             connectSocket(

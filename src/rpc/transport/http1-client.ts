@@ -2,15 +2,17 @@
 
 import { withResolvedAddress } from "../../platform/runtime/lookup.ts";
 import type { Socket, SocketHandler } from "../../platform/runtime/model/sockets.ts";
-import { connectSocket } from "../../platform/runtime/verified-socket.ts";
+import { adoptSocket, connectSocket } from "../../platform/runtime/verified-socket.ts";
 import { Http1Client } from "../http1/client.ts";
 import type { TlsClientOptions } from "../model/types.ts";
+import type { Connect } from "./client.ts";
 import { flushIfLarge } from "./flush.ts";
 import { Session } from "./session.ts";
 import { clientTls } from "./tls.ts";
 
 export interface Http1DialOptions {
   tls?: TlsClientOptions | undefined;
+  connect?: Connect | undefined;
   /** Milliseconds until the attempt fails. */
   connectTimeout: number;
   /** The connection can take another request. */
@@ -65,7 +67,7 @@ export function dialHttp1(
       opened = socket;
       if (failed) return socket.terminate();
       socket.setNoDelay(true);
-      if (!tls) start(socket);
+      if (!tls || options.connect) start(socket);
     },
     handshake(socket, success, error) {
       if (failed) return;
@@ -85,9 +87,11 @@ export function dialHttp1(
     error: (_, error) => fail(error),
   };
   const connect = async () =>
-    withResolvedAddress(host, port, (ip) =>
-      connectSocket({ host: ip, port }, handler, tls && clientTls(tls, host, "http/1.1")),
-    );
+    options.connect
+      ? adoptSocket(await options.connect(), handler)
+      : withResolvedAddress(host, port, (ip) =>
+          connectSocket({ host: ip, port }, handler, tls && clientTls(tls, host, "http/1.1")),
+        );
   connect().catch(fail);
   return promise;
 }

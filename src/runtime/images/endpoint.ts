@@ -1,6 +1,8 @@
 // Authenticated requests for one repository to one host: a registry or a mirror of it.
 import { connect } from "node:net";
-import { isLoopback, type PerUrlOptions, proxyFor } from "../../platform/outside-fetch.ts";
+import type { HttpClient } from "../../platform/http/client.ts";
+import { environmentProxy, isLoopback, withSystemCAs } from "../../platform/http/external.ts";
+import type { UrlOptions } from "../../platform/http/request.ts";
 import { lookup } from "../../platform/runtime/lookup.ts";
 import type { Clock } from "../../platform/time/clock.ts";
 import { urlPort } from "../../platform/url-port.ts";
@@ -41,8 +43,10 @@ async function dial(url: URL, milliseconds: number): Promise<void> {
 
 export class Endpoint {
   readonly host: RegistryHost;
+  readonly #trust: UrlOptions["tls"];
   readonly #repository: string;
   readonly #authorizer: Authorizer;
+  readonly #http: HttpClient;
   readonly #clock: Clock;
   /**
    * The API's base URL, with the scheme (HTTP or HTTPS) that worked. Undefined until the host has
@@ -54,11 +58,14 @@ export class Endpoint {
     host: RegistryHost,
     repository: string,
     credentials: Credentials | undefined,
+    http: HttpClient,
     clock: Clock,
   ) {
     this.host = host;
+    this.#trust = withSystemCAs(host.tls);
     this.#repository = repository;
     this.#authorizer = new Authorizer(repository, credentials, clock);
+    this.#http = http;
     this.#clock = clock;
   }
 
@@ -105,11 +112,11 @@ export class Endpoint {
     const sendTo = async (api: URL): Promise<T> => {
       const url = new URL(`${api.href.replace(/\/$/, "")}/${this.#repository}/${request.path}`);
       if (this.host.mirrorOf !== undefined) url.searchParams.set("ns", this.host.mirrorOf);
-      if (this.#api === undefined && this.host.dialTimeout !== undefined && !proxyFor(url))
+      if (this.#api === undefined && this.host.dialTimeout !== undefined && !environmentProxy(url))
         await dial(url, this.host.dialTimeout).catch((error: unknown) =>
           Promise.reject(new ConnectionError(request.method, url, error)),
         );
-      const optionsFor = (at: URL): PerUrlOptions => {
+      const optionsFor = (at: URL): UrlOptions => {
         const authorization = this.#authorizer.authorization(at, at.origin === api.origin);
         sent.set(at.origin, authorization);
         return { authorization, tls: this.#tls(at, api) };
@@ -120,6 +127,7 @@ export class Endpoint {
       };
       try {
         return await roundTrip(
+          this.#http,
           { ...request, url, headers: { ...this.host.headers, ...request.headers } },
           optionsFor,
           onReply,
@@ -167,15 +175,16 @@ export class Endpoint {
    * Skips certificate verification for a loopback registry that is configured as http://, but not
    * for its redirects or token server.
    */
-  #tls(url: URL, api: URL): PerUrlOptions["tls"] {
+  #tls(url: URL, api: URL): UrlOptions["tls"] {
     const isExempt =
       url.origin === api.origin && isLoopback(url) && this.host.api.startsWith("http:");
-    return isExempt ? { ...this.host.tls, rejectUnauthorized: false } : this.host.tls;
+    return isExempt ? { ...this.#trust, rejectUnauthorized: false } : this.#trust;
   }
 
   #tokenSender(signal: AbortSignal | undefined): SendTokenRequest {
     return (request) =>
       roundTrip(
+        this.#http,
         { ...request, headers: { ...this.host.headers, ...request.headers }, signal },
         (url) => ({ tls: this.#tls(url, this.#api ?? new URL(this.host.api)) }),
         (reply) => readAll(reply, "token response", MAX_TOKEN_RESPONSE),

@@ -7,7 +7,7 @@ import {
   causeOfRequestError,
   connectionFailure,
   NOT_VERIFIED,
-} from "../../platform/runtime/request-error.ts";
+} from "../../platform/http/request-error.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { errorMessage } from "../model/errors.ts";
 

@@ -1,8 +1,9 @@
 // One HTTP request of a pull and its response, with timeouts.
 
-import { externalFetch, type PerUrlOptions } from "../../platform/outside-fetch.ts";
+import type { HttpClient } from "../../platform/http/client.ts";
+import { externalClient } from "../../platform/http/external.ts";
+import type { UrlOptions } from "../../platform/http/request.ts";
 import type { Clock } from "../../platform/time/clock.ts";
-import { VERSION } from "../../platform/version.ts";
 import { ConnectionError, UnexpectedStatus } from "./errors.ts";
 
 /** Milliseconds until the response headers, as in containerd. */
@@ -11,6 +12,10 @@ export const HEADER_TIMEOUT = 30_000;
 const BODY_TIMEOUT = 60_000;
 /** Bytes of an error response that are read. */
 const MAX_ERROR_BODY = 64_000;
+
+/** As in containerd, each pull has its own connections, and decodes what a CDN has compressed. */
+export const pullClient = (): HttpClient =>
+  externalClient({ encodings: ["gzip", "deflate", "zstd"] });
 
 export interface HttpRequest {
   readonly url: URL;
@@ -53,8 +58,9 @@ export async function readAll(
  * @throws UnexpectedStatus, ConnectionError
  */
 export async function roundTrip<T>(
+  http: HttpClient,
   request: HttpRequest,
-  optionsFor: (url: URL) => PerUrlOptions,
+  optionsFor: (url: URL) => UrlOptions,
   read: ReadReply<T>,
   clock: Clock,
 ): Promise<T> {
@@ -62,9 +68,11 @@ export async function roundTrip<T>(
   let url = request.url;
   const abort = new AbortController();
   const timeout = (ms: number) =>
-    clock.after(ms, () =>
-      abort.abort(Object.assign(new Error("i/o timeout"), { code: "ETIMEDOUT" })),
-    );
+    clock.after(ms, () => {
+      abort.abort(Object.assign(new Error("i/o timeout"), { code: "ETIMEDOUT" }));
+      // The network may have changed, which silences the idle connections too.
+      http.close();
+    });
   let timer = timeout(HEADER_TIMEOUT);
   const failure = (error: unknown): unknown =>
     signal?.aborted ? signal.reason : new ConnectionError(method, url, error);
@@ -82,16 +90,18 @@ export async function roundTrip<T>(
   }
 
   try {
-    const response = await externalFetch(url, {
-      method,
-      headers: { "user-agent": `kubun/${VERSION}`, ...request.headers },
-      body: request.body,
-      signal: signal ? AbortSignal.any([signal, abort.signal]) : abort.signal,
-      optionsForUrl(next) {
-        url = next;
-        return optionsFor(next);
-      },
-    }).catch((error: unknown) => Promise.reject(failure(error)));
+    const response = await http
+      .fetch(url, {
+        method,
+        headers: request.headers,
+        body: request.body,
+        signal: signal ? AbortSignal.any([signal, abort.signal]) : abort.signal,
+        forUrl(next) {
+          url = next;
+          return optionsFor(next);
+        },
+      })
+      .catch((error: unknown) => Promise.reject(failure(error)));
     const reply = {
       url,
       status: response.status,

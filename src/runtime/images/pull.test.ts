@@ -459,7 +459,7 @@ describe("a failed request", () => {
 
   test("does not follow a redirect to a file", async () => {
     registry.intercept = () => status(307, { location: `file://${dir}/images.json` });
-    await expect(pull()).rejects.toThrow('unsupported protocol scheme "file:"');
+    await expect(pull()).rejects.toThrow('unsupported protocol scheme "file"');
   });
 });
 

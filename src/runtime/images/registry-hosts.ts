@@ -3,7 +3,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseDuration } from "../../api/codec/time.ts";
-import type { ExternalTlsOptions } from "../../platform/outside-fetch.ts";
+import type { ExternalTlsOptions } from "../../platform/http/external.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { parseToml } from "../../platform/toml.ts";
 

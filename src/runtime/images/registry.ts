@@ -103,10 +103,12 @@ export class Puller {
   async pull(name: string, credentials?: Credentials, isByUser = false): Promise<ImageRecord> {
     const reference = parseReference(name);
     const fullName = formatReference(reference);
+    using resources = new DisposableStack();
     let session: Session;
     let resolved: ResolvedReference;
     try {
       session = new Session(reference, this.#hosts(reference.domain), credentials, this.#clock);
+      resources.use(session);
       resolved = await session.resolve(reference.digest ?? reference.tag!, fullName);
     } catch (error) {
       throw resolveError(fullName, error);

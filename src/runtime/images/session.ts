@@ -9,7 +9,7 @@ import { errorMessage } from "../model/errors.ts";
 import type { Credentials } from "./authorizer.ts";
 import { Endpoint } from "./endpoint.ts";
 import { ImageNotFound, UnexpectedStatus } from "./errors.ts";
-import { type ReadReply, readAll, roundTrip } from "./exchange.ts";
+import { pullClient, type ReadReply, readAll, roundTrip } from "./exchange.ts";
 import { algorithmOf, isSha256, MAX_MANIFEST, verifyDigest } from "./oci.ts";
 import type { RegistryHost } from "./registry-hosts.ts";
 import { isTransientStatus, type RetryOptions, withRetries } from "./retry.ts";
@@ -59,13 +59,14 @@ function mostRelevant(failures: readonly unknown[], what: string): unknown {
 const identifiesClient = ({ api, headers, tls }: RegistryHost): boolean =>
   Object.keys(headers).length > 0 || tls?.cert !== undefined || Boolean(URL.parse(api)?.username);
 
-export class Session {
+export class Session implements Disposable {
   /**
    * Whether the requests carry no credentials: no login, and no header or client certificate from
    * hosts.toml.
    */
   readonly isAnonymous: boolean;
   readonly #endpoints: readonly Endpoint[];
+  readonly #http = pullClient();
   readonly #clock: Clock;
 
   /** @param hosts in the order in which they are asked */
@@ -75,11 +76,17 @@ export class Session {
     credentials: Credentials | undefined,
     clock: Clock,
   ) {
-    this.#endpoints = hosts.map((host) => new Endpoint(host, reference.path, credentials, clock));
+    this.#endpoints = hosts.map(
+      (host) => new Endpoint(host, reference.path, credentials, this.#http, clock),
+    );
     this.#clock = clock;
     const { username, password, auth, identityToken, registryToken } = credentials ?? {};
     const hasLogin = [username, password, auth, identityToken, registryToken].some(Boolean);
     this.isAnonymous = !hasLogin && !hosts.some(identifiesClient);
+  }
+
+  [Symbol.dispose](): void {
+    this.#http.close();
   }
 
   /**
@@ -163,7 +170,8 @@ export class Session {
     );
     for (const url of (Array.isArray(urls) ? urls : []).map((text) => URL.parse(text))) {
       if (url === null || !/^https?:$/.test(url.protocol)) continue;
-      const attempt = () => roundTrip({ ...request(), url }, () => ({}), read, this.#clock);
+      const attempt = () =>
+        roundTrip(this.#http, { ...request(), url }, () => ({}), read, this.#clock);
       result = result.catch(() =>
         withRetries(attempt, { ...retry, clock: this.#clock, isLastHost: true }),
       );

@@ -8,7 +8,7 @@ import { initAndRegularContainers } from "../../api/rules/pods.ts";
 import { stringifyJson } from "../../platform/bigint-json.ts";
 import { Buffer } from "../../platform/buffer.ts";
 import { readFileSync } from "../../platform/file-system.ts";
-import { directFetch } from "../../platform/runtime/direct-fetch.ts";
+import { HttpClient } from "../../platform/http/client.ts";
 import { tlsTrustOptions } from "../../platform/tls-trust.ts";
 import type { ExtenderConfig } from "../config/types.ts";
 import {
@@ -61,6 +61,7 @@ function tlsOf({ enableHTTPS, tlsConfig: t = {} }: ExtenderConfig) {
 
 export class Extender {
   readonly #config: ExtenderConfig;
+  readonly #http = new HttpClient();
   readonly #timeout: number;
   readonly #tls: ReturnType<typeof tlsOf>;
   readonly #managed: ReadonlySet<string>;
@@ -70,6 +71,10 @@ export class Extender {
     this.#timeout = parseDuration(config.httpTimeout || "5s") / 1e6 || 5000;
     this.#tls = tlsOf(config);
     this.#managed = new Set((config.managedResources ?? []).map((r) => r.name));
+  }
+
+  close(): void {
+    this.#http.close();
   }
 
   get name(): string {
@@ -177,15 +182,16 @@ export class Extender {
 
   async #send<T>(verb: string, body: object, resultType: GoType): Promise<T> {
     const url = `${this.#config.urlPrefix.replace(/\/+$/, "")}/${verb}`;
-    const response = await directFetch(url, {
+    const response = await this.#http.fetch(url, {
       method: "POST",
       headers: { "content-type": "application/json" },
       body: stringifyJson(body),
       signal: AbortSignal.timeout(this.#timeout),
       tls: this.#tls,
     });
+    const text = await response.text();
     if (!response.ok)
       throw new Error(`failed ${verb} with extender at URL ${url}, code ${response.status}`);
-    return decodeReply(await response.text(), resultType);
+    return decodeReply(text, resultType);
   }
 }

@@ -3,7 +3,7 @@
 //
 // @long
 // @peers upstream
-// @reads src/platform/tls/ src/platform/runtime/
+// @reads src/platform/tls/ src/platform/runtime/ src/platform/http/
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";

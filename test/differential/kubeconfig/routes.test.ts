@@ -3,21 +3,19 @@
 //
 // @long
 // @peers kubectl-1.35 deno
-// @reads src/client/ src/rpc/remotecommand/ src/platform/proxy-tunnel.ts test/differential/kubeconfig/
+// @reads src/client/ src/rpc/remotecommand/ src/platform/http/ test/differential/kubeconfig/
+
 import { expect, test } from "bun:test";
 import { mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { mustRun } from "../../../src/platform/process.ts";
 import { lacks } from "../../../src/testing/needs.ts";
+import { bundleForNode } from "../../e2e/support/node-bundle.ts";
 import { deno, kubectl135 } from "../../e2e/support/tools.ts";
 import type { Outcomes } from "./routes.ts";
 
 const ISOLATE = 'ip link set lo up && ip address add 192.0.2.1/32 dev lo && exec "$@"';
-
-/** For Node.js 20. */
-const WITH_RESOLVERS =
-  "Promise.withResolvers ??= () => { const r = {}; r.promise = new Promise((a, b) => { r.resolve = a; r.reject = b; }); return r; };";
 
 /** Where the client differs from kubectl on purpose. */
 const accepted: Record<string, string> = {
@@ -29,13 +27,7 @@ test.skipIf(lacks("root", "unshare", "ip", "node"))(
   "the client takes the routes that kubectl takes, on Bun, Deno and Node.js",
   async () => {
     using home = mkdtempDisposableSync(join(tmpdir(), "kubun-routes-"));
-    await Bun.build({
-      entrypoints: [join(import.meta.dir, "route-client.ts")],
-      outdir: home.path,
-      target: "node",
-      naming: "client.mjs",
-      banner: WITH_RESOLVERS,
-    });
+    await bundleForNode(join(import.meta.dir, "route-client.ts"), home.path);
     const clients = {
       bun: [process.execPath, "client.mjs"],
       deno: [deno(), "run", "--allow-all", "client.mjs"],

@@ -19,7 +19,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import type { Subprocess } from "bun";
 import { generateEcKeys, privatePem } from "../../../src/platform/crypto/certificate.ts";
-import { directFetch } from "../../../src/platform/runtime/direct-fetch.ts";
+import { directFetch } from "../../../src/platform/http/direct-fetch.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { freePort } from "../../../src/testing/ports.ts";
 import { program, until } from "../support/cluster.ts";
@@ -115,7 +115,6 @@ const request = (path: string, body?: object, port = apiPort): Promise<Response>
     body: body && JSON.stringify(body),
     headers: { authorization: "Bearer secret", "content-type": "application/json" },
     tls: { rejectUnauthorized: false },
-    keepalive: false,
   });
 
 const untilReady = (port = apiPort) =>

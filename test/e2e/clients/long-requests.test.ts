@@ -5,7 +5,7 @@ import type * as core from "../../../src/api/gen/core/v1.ts";
 import { HttpTransport, type RestConfig } from "../../../src/client/http.ts";
 import { loadKubeconfig } from "../../../src/client/kubeconfig.ts";
 import { configMaps, pods } from "../../../src/client/resources.ts";
-import { directFetch } from "../../../src/platform/runtime/direct-fetch.ts";
+import { directFetch } from "../../../src/platform/http/direct-fetch.ts";
 import { dialExec, dialPortForward, UpgradeRefused } from "../../../src/rpc/remotecommand/mod.ts";
 import { MAX_EXECS } from "../../../src/runtime/streaming/server.ts";
 import { testPki } from "../../../src/testing/certificates.ts";
@@ -89,7 +89,7 @@ describe.skipIf(lacks(exhaustive))(`${COUNT} at once`, () => {
     const { url, tls } = target(path);
     const { signal } = open.adopt(new AbortController(), (abort) => abort.abort());
     expect(
-      await firstChunk((await directFetch(url, { tls, signal, timeout: false })).body!),
+      await firstChunk((await directFetch(url, { tls, signal, duration: "long" })).body!),
     ).toContain(expected);
   }
 

@@ -1,7 +1,7 @@
 // Gives each component a wrong port, CA or credential, and reads its log at the default verbosity.
 //
 // @long
-// @reads src/client/leaderelection.ts src/client/informer.ts src/client/etcd/ src/platform/failure-log.ts src/platform/runtime/request-error.ts
+// @reads src/client/leaderelection.ts src/client/informer.ts src/client/etcd/ src/platform/failure-log.ts src/platform/http/request-error.ts
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

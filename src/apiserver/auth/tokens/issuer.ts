@@ -6,8 +6,8 @@ import { decodeProtectedHeader } from "jose/decode/protected_header";
 import { compactVerify } from "jose/jws/compact/verify";
 import { struct } from "../../../api/codec/go-types.ts";
 import { decodeReply } from "../../../api/codec/reply.ts";
+import { externalFetch } from "../../../platform/http/external.ts";
 import { logger } from "../../../platform/log.ts";
-import { externalFetch } from "../../../platform/outside-fetch.ts";
 import { type Clock, withDeadline } from "../../../platform/time/clock.ts";
 import { waitAtMost } from "../../../platform/time/wait.ts";
 import type { Issuer } from "./config.ts";
@@ -163,7 +163,7 @@ export class IssuerClient {
       const response = await externalFetch(url, {
         signal,
         headers: accessToken ? { authorization: `Bearer ${accessToken}` } : {},
-        optionsForUrl: () => ({ tls: { roots: this.#issuer.certificateAuthority } }),
+        tls: { ca: this.#issuer.certificateAuthority },
       });
       const text = await response.text();
       if (!response.ok)

@@ -7,8 +7,7 @@ import type { MessageSchema } from "../../../api/schema.ts";
 import { authorizationOf } from "../../../client/credentials.ts";
 import type { RestConfig } from "../../../client/http.ts";
 import { loadWebhookKubeconfig } from "../../../client/kubeconfig.ts";
-import { directFetch } from "../../../platform/runtime/direct-fetch.ts";
-import type { FetchOptions } from "../../../platform/runtime/model/fetch.ts";
+import { HttpClient } from "../../../platform/http/client.ts";
 import { unlessAborted } from "../../../platform/time/wait.ts";
 import { tlsTrustOptions } from "../../../platform/tls-trust.ts";
 
@@ -43,6 +42,7 @@ export interface ReviewClientOptions {
 
 export class ReviewClient {
   readonly #options: ReviewClientOptions;
+  readonly #http = new HttpClient();
   #config: RestConfig;
   #path: string | undefined;
   #rereadAt = 0;
@@ -113,7 +113,7 @@ export class ReviewClient {
     const signal = AbortSignal.timeout(this.#options.timeout ?? TIMEOUT);
     const credential = plugin && (await unlessAborted(plugin.get(), signal));
     const authorization = credential?.authorization ?? authorizationOf(config);
-    const response = await directFetch(server, {
+    const response = await this.#http.fetch(server, {
       method: "POST",
       headers: {
         "content-type": "application/json",
@@ -127,7 +127,7 @@ export class ReviewClient {
         ...(cert ? { cert, key } : credential?.keyPair),
         ...(tlsServerName ? { serverName: tlsServerName } : {}),
       },
-    } as FetchOptions);
+    });
     if (credential && response.status === 401) plugin.reject(credential);
     return response;
   }

@@ -6,8 +6,8 @@ import { UsageError } from "../../../api/options/usage-error.ts";
 import { clusterGenerationOf } from "../../../api/rules/generation.ts";
 import type { Component } from "../../../platform/component.ts";
 import { readText } from "../../../platform/files.ts";
+import { HttpClient } from "../../../platform/http/client.ts";
 import { logger } from "../../../platform/log.ts";
-import { directFetch } from "../../../platform/runtime/direct-fetch.ts";
 import { pollUntil } from "../../../platform/time/wait.ts";
 import { tlsTrustOptions } from "../../../platform/tls-trust.ts";
 import type { ClusterFile } from "../../model/cluster-file.ts";
@@ -34,9 +34,10 @@ export async function fetchGeneration(
   server: string,
   ca: string,
   timeout = PROBE_TIMEOUT,
+  http = new HttpClient({ keepAlive: false }),
 ): Promise<number> {
   const tls = { ...tlsTrustOptions(ca), serverName: "kubernetes.default.svc" };
-  const response = await directFetch(`${server}/version`, {
+  const response = await http.fetch(`${server}/version`, {
     tls,
     signal: AbortSignal.timeout(timeout),
   });
@@ -51,6 +52,7 @@ export async function fetchGeneration(
 export async function findSuccessor(
   dir: DataDir,
   cluster: ClusterFile,
+  http?: HttpClient,
 ): Promise<string | undefined> {
   const { supersededBy } = readMembership(dir) ?? {};
   const peers = Object.values(storedPeers(dir));
@@ -58,7 +60,7 @@ export async function findSuccessor(
   const ca = readText(dir.file("pki/ca.crt"));
   if (!ca) return undefined;
   const generations = await Promise.all(
-    peers.map((server) => fetchGeneration(server, ca, INTERVAL).catch(() => 0)),
+    peers.map((server) => fetchGeneration(server, ca, INTERVAL, http).catch(() => 0)),
   );
   const newer = peers.filter((_, i) => generations[i]! > (cluster.generation ?? 0));
   if (newer.length === 0) return undefined;
@@ -72,10 +74,14 @@ export async function findSuccessor(
 }
 
 /** Records the successor, so that this machine stays fenced while the successor is down. */
-async function recordSuccessor(dir: DataDir, cluster: ClusterFile): Promise<string | undefined> {
+async function recordSuccessor(
+  dir: DataDir,
+  cluster: ClusterFile,
+  http?: HttpClient,
+): Promise<string | undefined> {
   let supersededBy: string | undefined;
   try {
-    supersededBy = await findSuccessor(dir, cluster);
+    supersededBy = await findSuccessor(dir, cluster, http);
     if (supersededBy) writeMembership(dir, { ...readMembership(dir)!, supersededBy });
   } catch (error) {
     log.warn("Failed to check or record the cluster's generation", { err: error });
@@ -96,7 +102,8 @@ async function stopOnceSuperseded(
   cluster: ClusterFile,
   signal: AbortSignal,
 ): Promise<void> {
-  const server = await pollUntil(() => recordSuccessor(dir, cluster), {
+  using http = new HttpClient();
+  const server = await pollUntil(() => recordSuccessor(dir, cluster, http), {
     interval: INTERVAL,
     signal,
   });

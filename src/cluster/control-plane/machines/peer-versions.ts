@@ -1,8 +1,8 @@
 // The Kubernetes versions that the control plane machines of a cluster run now.
 
+import { startFetchThread } from "../../../platform/http/start-fetch.ts";
 import { logger } from "../../../platform/log.ts";
 import { canConnect } from "../../../platform/runtime/can-connect.ts";
-import { startFetchThread } from "../../../platform/runtime/start-fetch.ts";
 import { urlPort } from "../../../platform/url-port.ts";
 import type { ClusterFile } from "../../model/cluster-file.ts";
 import type { DataDir } from "../../model/data-dir.ts";

@@ -1,8 +1,8 @@
 // The process that gives the replicas of the API server one address.
 
 import { readFileSync } from "node:fs";
+import { HttpClient } from "../../../platform/http/client.ts";
 import { isBusy } from "../../../platform/process.ts";
-import { directFetch } from "../../../platform/runtime/direct-fetch.ts";
 import { lowerOomScore, oomScores } from "../../../platform/runtime/oom-score.ts";
 import { tlsTrustOptions } from "../../../platform/tls-trust.ts";
 import { Balancer } from "../../control-plane/balancer.ts";
@@ -23,6 +23,7 @@ export default async function start(context: SubprocessContext): Promise<Running
   ) as BalancerFile;
   const readPki = (name: string): string => readFileSync(dir.file("pki", name), "utf8");
   const ca = readPki("ca.crt");
+  const http = new HttpClient();
   const balancer = new Balancer({
     listen,
     otherHosts,
@@ -33,7 +34,7 @@ export default async function start(context: SubprocessContext): Promise<Running
       ),
     async probe({ host, port }, signal) {
       const get = (client: object = {}): Promise<Response> =>
-        directFetch(`https://${host}:${port}/readyz`, {
+        http.fetch(`https://${host}:${port}/readyz`, {
           signal,
           tls: { ...tlsTrustOptions(ca), ...client },
         });

@@ -8,7 +8,7 @@ import { decodeReply } from "../../../api/codec/reply.ts";
 import { chownInUsersDirectory, makeDirectories } from "../../../cluster/model/owner.ts";
 import { writeDurableStream } from "../../../platform/files.ts";
 import { homeDirectory } from "../../../platform/home-directory.ts";
-import { externalFetch } from "../../../platform/outside-fetch.ts";
+import { externalFetch } from "../../../platform/http/external.ts";
 import { run } from "../../../platform/process.ts";
 import { checkAccess } from "../../../platform/runtime/access.ts";
 

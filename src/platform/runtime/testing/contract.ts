@@ -16,7 +16,7 @@ import { join } from "node:path";
 import { createSecureContext } from "node:tls";
 import { issueCertificate } from "../../crypto/certificate.ts";
 import { cstring, errno, libc, ptr } from "../../ffi.ts";
-import { directFetch } from "../direct-fetch.ts";
+import { directFetch } from "../../http/direct-fetch.ts";
 import type {
   ClientTlsOptions,
   Listener,
@@ -201,26 +201,6 @@ const sockets = {
     await new Promise((done) => setImmediate(done));
     await assert.rejects(directFetch(`${url}/hang`, { signal: controller.signal }), /enough/);
     void server.stop();
-  },
-
-  async "a POST whose connection fails is not sent again"() {
-    let posts = 0;
-    using server = listen(
-      { host, port: 0 },
-      {
-        data(socket, chunk) {
-          if (text(chunk).startsWith("GET")) socket.write(Buffer.from("HTTP/1.1 204 None\r\n\r\n"));
-          if (!text(chunk).startsWith("POST")) return;
-          posts++;
-          socket.close();
-        },
-      },
-    );
-    const url = `http://${host}:${server.port}`;
-    await directFetch(url);
-    await new Promise((done) => setImmediate(done));
-    await assert.rejects(directFetch(url, { method: "POST", body: "a" }));
-    assert.equal(posts, 1);
   },
 
   async "HTTP answers with a handler's response, and limits bodies"() {

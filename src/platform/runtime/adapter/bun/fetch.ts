@@ -1,43 +1,53 @@
-// Bun's `fetch`, with a check of the server's certificate before the request is sent.
-import { obtain } from "../../../tls/recent.ts";
-import type { FetchOptions } from "../../model/fetch.ts";
+// Bun's `fetch` with a connection pool of its own, and with everything that it would decide turned
+// off: proxies, redirects, decoding, and the end of any request after five idle minutes.
+import type { ClientTlsOptions } from "../../model/sockets.ts";
 
-type Tls = NonNullable<FetchOptions["tls"]>;
+type Tls = Omit<ClientTlsOptions, "protocols">;
 
-/**
- * Throws to refuse a server. Bun calls it once for each connection, after BoringSSL has accepted the
- * chain, and shows it only the leaf.
- */
-export type LeafCheck = (leaf: Uint8Array, name: string) => void;
+const undecided = { proxy: false, redirect: "manual", decompress: false, timeout: false } as const;
 
-export type Fetch = (input: string | URL, init: FetchOptions) => Promise<Response>;
+export class FetchSession {
+  readonly #session: Bun.FetchSession;
 
-const sessions = new Map<string, Bun.FetchSession>();
+  /**
+   * @param check throws to refuse a server. Bun calls it once for each HTTP/1.1 connection, after
+   *   BoringSSL has accepted the chain and before the request is sent, and shows it only the leaf.
+   * @param idleTimeout milliseconds, or 0 to close each connection after its response
+   */
+  constructor(
+    tls: Tls | undefined,
+    check: (leaf: Uint8Array) => void,
+    idleTimeout: number,
+    unix?: string,
+  ) {
+    const checkServerIdentity = (_: string, { raw }: { raw: Uint8Array }): Error | undefined => {
+      try {
+        check(raw);
+        return undefined;
+      } catch (error) {
+        return error as Error;
+      }
+    };
+    const checks = { allowPartialTrustChain: true, checkServerIdentity };
+    this.#session = new Bun.FetchSession({
+      tls: tls?.rejectUnauthorized === false ? tls : tls && { ...tls, ...checks },
+      keepAlive: idleTimeout > 0 && { idleTimeout: idleTimeout / 1000 },
+      unix,
+    });
+  }
 
-const sessionOf = ({ pool }: FetchOptions): Bun.FetchSession | undefined =>
-  pool === undefined ? undefined : obtain(sessions, `${pool}`, () => new Bun.FetchSession());
+  fetch(url: string | URL, init: RequestInit): Promise<Response> {
+    return this.#session.fetch(url, { ...init, ...undecided });
+  }
 
-/** Callers set their own deadlines. Bun's would end any request after five idle minutes. */
-export const bunFetch: Fetch = (input, init) =>
-  // biome-ignore lint/style/noRestrictedGlobals: the options say which proxy, or none
-  fetch(input, { session: sessionOf(init), ...init, timeout: false } as RequestInit);
+  /** Only BoringSSL judges the server, by `tls`. */
+  fetchInHttp2(url: URL, init: RequestInit, tls: Tls): Promise<Response> {
+    const http2 = { protocol: "http2", tls: { ...tls, allowPartialTrustChain: true } } as const;
+    return this.#session.fetch(url, { ...init, ...undecided, ...http2 });
+  }
 
-/** Returns a `fetch` with a connection pool of its own. Bun uses only HTTP/1.1 for it. */
-export function checkingFetch(tls: Tls, check: LeafCheck): Fetch {
-  const session = new Bun.FetchSession({
-    tls: {
-      ...tls,
-      rejectUnauthorized: true,
-      checkServerIdentity(host, { raw }) {
-        try {
-          check(raw, tls.serverName || host);
-          return undefined;
-        } catch (error) {
-          return error as Error;
-        }
-      },
-    },
-  });
-  return (input, { tls: _tls, protocol: _protocol, ...init }) =>
-    bunFetch(input, { ...init, session } as FetchOptions);
+  /** Closes the idle connections. */
+  close(): void {
+    this.#session.close();
+  }
 }

@@ -40,19 +40,17 @@ export const causeOfRequestError = (error: Error): string => causes.get(error) ?
 /** How a request reaches its URL, if not directly. */
 interface Route {
   unix?: string | undefined;
-  proxy?: string | false | undefined;
   tls?: { serverName?: string | undefined } | undefined;
 }
 
-function describe(error: Error, url: URL, { unix, proxy, tls }: Route): string {
+function describe(error: Error, url: URL, { unix, tls }: Route): string {
   if (error.name === "TimeoutError") return "the request timed out";
   // The verifier's message says more than its code.
   if (error.message.startsWith("tls: ")) return error.message;
   const code = String((error as { code?: unknown }).code);
   if (unix) return `dial unix ${unix}: ${code === "ENOENT" ? "no such file or directory" : code}`;
-  const peer = proxy ? new URL(proxy) : url;
-  const host = `${peer.hostname}:${peer.port || (peer.protocol === "https:" ? 443 : 80)}`;
-  const hostname = code.startsWith("ERR_TLS") ? (tls?.serverName ?? url.hostname) : peer.hostname;
+  const host = `${url.hostname}:${url.port || (url.protocol === "https:" ? 443 : 80)}`;
+  const hostname = (code.startsWith("ERR_TLS") && tls?.serverName) || url.hostname;
   return connectionFailure(code, { host, hostname }) ?? error.message;
 }
 

@@ -1,16 +1,17 @@
 import { afterEach, expect, test } from "bun:test";
-import { externalFetch, proxyFor } from "./outside-fetch.ts";
+import { environmentProxy, externalFetch } from "./external.ts";
 
 const PROXY = "http://proxy.example.test:3128";
-const proxyOf = (url: string, env: Record<string, string>) => proxyFor(new URL(url), env);
+const proxyOf = (url: string, env: Record<string, string>) =>
+  environmentProxy(new URL(url), env)?.url;
 
 test("a scheme's own variable names its proxy, in either case, with or without a scheme", () => {
   expect(proxyOf("https://a.test/", { HTTPS_PROXY: PROXY })).toBe(PROXY);
   expect(proxyOf("https://a.test/", { HTTP_PROXY: PROXY, ALL_PROXY: PROXY })).toBeUndefined();
   expect(proxyOf("http://a.test/", { http_proxy: "10.0.0.1:3128" })).toBe("http://10.0.0.1:3128");
   expect(proxyOf("http://a.test/", { HTTP_PROXY: "", http_proxy: PROXY })).toBe(PROXY);
-  expect(() => proxyOf("https://a.test/", { https_proxy: "socks5://10.0.0.1" })).toThrow(
-    "SOCKS is not supported",
+  expect(proxyOf("https://a.test/", { https_proxy: "socks5://10.0.0.1" })).toBe(
+    "socks5://10.0.0.1",
   );
 });
 

@@ -1,29 +1,30 @@
 // Each way to open a TLS connection has the verifier's verdict, not the runtime's.
+
 import { describe, expect, test } from "bun:test";
 import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
 import { createSecureServer } from "node:http2";
 import { type AddressInfo, connect, type Socket } from "node:net";
+import { promisify } from "node:util";
+import { until } from "../../testing/until.ts";
 import { connectTls } from "../sockets.ts";
 import { type BuiltChain, build } from "../tls/testing/chains.ts";
 import { invalidShapes, planWith, serverChain } from "../tls/testing/shapes.ts";
-import { tlsTrustOptions } from "../tls-trust.ts";
-import { portableFetch } from "./direct-fetch.ts";
-import type { FetchOptions } from "./model/fetch.ts";
-import { nodeFetch } from "./node-fetch.ts";
+import { HttpClient, type HttpClientOptions } from "./client.ts";
+import type { TlsOptions } from "./request.ts";
+import { Connection } from "./socket-engine.ts";
 
 const host = "127.0.0.1";
 
 /** Responds with the HTTP version. Its proxy tunnels to it. */
 async function serve({ cert, key }: BuiltChain, allowHTTP1 = true) {
   const sockets = new Set<Socket>();
-  const seen = { requests: 0, tunnels: 0 };
+  const seen = { requests: 0 };
   const server = createSecureServer({ cert, key, allowHTTP1 }, (request, response) => {
     seen.requests++;
     response.end(request.httpVersion);
   });
   const proxy = createHttpServer().on("connect", (_, client: Socket) => {
-    seen.tunnels++;
     const target = connect(port, host, () => {
       client.write("HTTP/1.1 200 OK\r\n\r\n");
       client.pipe(target).pipe(client);
@@ -43,6 +44,7 @@ async function serve({ cert, key }: BuiltChain, allowHTTP1 = true) {
     port,
     proxy: `http://${host}:${(proxy.address() as AddressInfo).port}`,
     seen,
+    connections: promisify(server.getConnections.bind(server)),
     use(pair: BuiltChain) {
       server.setSecureContext({ cert: pair.cert, key: pair.key });
       disconnect();
@@ -56,23 +58,27 @@ async function serve({ cert, key }: BuiltChain, allowHTTP1 = true) {
 }
 
 type Server = Awaited<ReturnType<typeof serve>>;
-type Call = (server: Server, chain: BuiltChain) => Promise<string>;
+type Call = (server: Server, chain: BuiltChain, more?: TlsOptions) => Promise<string>;
 
-const calling =
-  (send: typeof portableFetch, more: (server: Server) => FetchOptions = () => ({})): Call =>
-  async (server, { ca, host: serverName }) => {
-    const tls = { ...tlsTrustOptions(ca), serverName };
-    const init = { method: "POST", body: "secret", proxy: false, tls, ...more(server) } as const;
-    return await (await send(`https://${host}:${server.port}/`, init)).text();
+/** The calls to one server share a client. */
+function calling(optionsFor: (server: Server) => HttpClientOptions = () => ({})): Call {
+  const clients = new WeakMap<Server, HttpClient>();
+  return async (server, { ca, host: serverName }, more) => {
+    if (!clients.has(server)) clients.set(server, new HttpClient(optionsFor(server)));
+    const init = { method: "POST", body: "secret", tls: { ca, serverName, ...more } };
+    return await (await clients.get(server)!.fetch(`https://${host}:${server.port}/`, init)).text();
   };
+}
 
-const overHttp2 = calling(portableFetch, () => ({ protocol: "http2" }));
+const overHttp2 = calling(() => ({ http2: true }));
 
 const ways: Readonly<Record<string, Call>> = {
-  fetch: calling(portableFetch),
+  fetch: calling(),
   "fetch with HTTP/2": overHttp2,
-  "fetch through a proxy": calling(portableFetch, ({ proxy }) => ({ proxy })),
-  "node:http": calling(nodeFetch),
+  "a proxy": calling(({ proxy }) => ({ proxy: () => ({ url: proxy }) })),
+  "the socket engine": calling(() => ({
+    send: async (hop, connect) => new Connection(await connect(["http/1.1"])).send(hop),
+  })),
   "a socket": ({ port }, { ca, host: serverName }) =>
     new Promise((resolve, reject) => {
       connectTls(
@@ -120,7 +126,7 @@ describe.each(Object.entries(ways))("%s", (_, call) => {
   });
 });
 
-test.each(["fetch", "fetch with HTTP/2", "node:http", "a socket"])(
+test.each(["fetch", "fetch with HTTP/2", "the socket engine", "a socket"])(
   "%s names the keyUsage that BoringSSL refuses, and the remedy",
   async (way) => {
     const chain = serverChain("a keyUsage without digitalSignature");
@@ -158,19 +164,28 @@ test("a server with an intermediate gets HTTP/2 once that is known", async () =>
   expect(await overHttp2(server, chain)).toBe("2.0");
 });
 
-test("a request that falls back to node:http keeps its proxy", async () => {
-  const chain = serverChain("empty subjects, as Pepr makes them");
-  using server = await serve(chain);
-  await ways["fetch through a proxy"]!(server, chain);
-  expect(server.seen).toEqual({ requests: 1, tunnels: 2 });
-});
+test.each(["fetch", "fetch with HTTP/2", "a proxy"])(
+  "%s does not reuse a connection that was not verified for a request that must be",
+  async (way) => {
+    const chain = serverChain("another CA");
+    using server = await serve(chain);
+    await ways[way]!(server, chain, { rejectUnauthorized: false });
+    await expect(ways[way]!(server, chain)).rejects.toThrow("unknown authority");
+    expect(server.seen.requests).toBe(1);
+  },
+);
 
-test("a connection that was not verified is not reused for a request that must be", async () => {
-  const chain = serverChain("another CA");
-  using server = await serve(chain);
-  for (const send of [portableFetch, nodeFetch]) {
-    const tls = { ca: chain.ca, serverName: chain.host, rejectUnauthorized: false };
-    await calling(send, () => ({ tls }))(server, chain);
-    await expect(calling(send)(server, chain)).rejects.toThrow("unknown authority");
-  }
-});
+test.each(["fetch", "fetch with HTTP/2", "a proxy"])(
+  "%s leaves no connection open after close",
+  async (way) => {
+    const chain = serverChain("a plain leaf");
+    using server = await serve(chain);
+    const proxy = way === "a proxy" ? () => ({ url: server.proxy }) : undefined;
+    const client = new HttpClient({ http2: way.includes("HTTP/2"), proxy });
+    const tls = { ca: chain.ca, serverName: chain.host };
+    await (await client.fetch(`https://${host}:${server.port}/`, { tls })).text();
+    expect(await server.connections()).toBeGreaterThan(0);
+    client.close();
+    await until("the connections to close", async () => (await server.connections()) === 0);
+  },
+);

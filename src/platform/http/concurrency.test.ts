@@ -5,13 +5,13 @@ import { type AddressInfo, createServer as createTcpServer, type Socket } from "
 import { DEFAULT_VERSION } from "../../api/version.ts";
 import { HttpTransport } from "../../client/http.ts";
 import { httpGet } from "../../kubelet/probes/http-get.ts";
-import { readAll, roundTrip } from "../../runtime/images/exchange.ts";
+import { pullClient, readAll, roundTrip } from "../../runtime/images/exchange.ts";
 import { isExhaustive } from "../../testing/needs.ts";
 import { until } from "../../testing/until.ts";
 import { SimulatedClock } from "../time/clock.ts";
 import { MAX_DIALING } from "./dial-queue.ts";
 import { directFetch } from "./direct-fetch.ts";
-import { nodeFetch } from "./node-fetch.ts";
+import { SocketEngine } from "./socket-engine.ts";
 
 /** More than Bun's fetch runs at a time. */
 const count = isExhaustive ? 2000 : 270;
@@ -22,6 +22,7 @@ const kinds: Record<string, (server: string, api: HttpTransport) => Promise<unkn
     (await directFetch(`${server}/hang`, { method: "POST", body: "{}" })).text(),
   "image downloads": (server) =>
     roundTrip(
+      pullClient(),
       { url: new URL(`${server}/hang-in-body`), method: "GET", headers: {} },
       () => ({}),
       async (reply) => String(await readAll(reply, "layer", 100)),
@@ -70,9 +71,12 @@ test("a server gets only so many TLS handshakes at a time", async () => {
   );
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const abort = new AbortController();
-  const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const url = new URL(`https://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  const engine = new SocketEngine({ url }, true);
   const all = Promise.allSettled(
-    Array.from({ length: 2 * MAX_DIALING }, () => nodeFetch(url, { signal: abort.signal })),
+    Array.from({ length: 2 * MAX_DIALING }, () =>
+      engine.send({ method: "GET", url, fields: [], signal: abort.signal }),
+    ),
   );
   await until("the first connections", () => sockets.length >= MAX_DIALING);
   sockets[0]!.destroy();

@@ -1,0 +1,24 @@
+// Writes the head of a request in HTTP/1.1, as Go's net/http does.
+import type { Field } from "./request.ts";
+
+export const FIELD_NAME = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
+export const CONTROL_CHARACTER = /[^\t\x20-\x7e\x80-\uffff]/;
+
+export const trim = (text: string): string => text.replace(/^[ \t]+|(?<![ \t])[ \t]+$/g, "");
+
+/** Such as X-Api-Key. */
+export const canonicalName = (name: string): string =>
+  name.replace(/(^|-)[a-z]/g, (start) => start.toUpperCase());
+
+/** An empty User-Agent is left out. @throws Error for a name or value that HTTP does not allow */
+export function formatHead(method: string, target: string, fields: readonly Field[]): string {
+  let head = `${method} ${target} HTTP/1.1\r\n`;
+  for (const [name, value] of fields) {
+    if (!FIELD_NAME.test(name))
+      throw new Error(`net/http: invalid header field name ${JSON.stringify(name)}`);
+    if (CONTROL_CHARACTER.test(value))
+      throw new Error(`net/http: invalid header field value for "${canonicalName(name)}"`);
+    if (value !== "" || name !== "user-agent") head += `${canonicalName(name)}: ${trim(value)}\r\n`;
+  }
+  return `${head}\r\n`;
+}

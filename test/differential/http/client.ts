@@ -1,0 +1,52 @@
+// `client.js FILE [PORT]` does the jobs in FILE, and prints their results. With PORT, it first uses
+// up its share of Bun's `fetch` on a server that never responds.
+import { readFileSync } from "node:fs";
+import { DEFAULT_VERSION } from "../../../src/api/version.ts";
+import { httpGet } from "../../../src/kubelet/probes/http-get.ts";
+import { HttpClient } from "../../../src/platform/http/client.ts";
+import { FETCH_BUDGET } from "../../../src/platform/http/request.ts";
+import { addHostAliases } from "../../../src/platform/runtime/lookup.ts";
+import { hostNames, type Job, type Results } from "./cases.ts";
+
+const TIMEOUT = 20_000;
+
+async function probe({ id, probe }: Job): Promise<string> {
+  const { port, path, scheme } = probe!;
+  const { status, body } = await httpGet({
+    action: { port, path, scheme, httpHeaders: [{ name: "User-Agent", value: id }] },
+    host: "127.0.0.1",
+    port,
+    purpose: "probe",
+    version: DEFAULT_VERSION,
+    signal: AbortSignal.timeout(TIMEOUT),
+  });
+  return `${status} ${body}`;
+}
+
+async function perform(job: Job): Promise<string[]> {
+  const { id, ca, http2, proxy, requests } = job;
+  if (!requests) return [await probe(job).catch(() => "error")];
+  const client = new HttpClient({ http2, proxy: () => (proxy ? { url: proxy } : undefined) });
+  const results: string[] = [];
+  for (const { url, headers, ...request } of requests) {
+    const signal = AbortSignal.timeout(TIMEOUT);
+    const result = client
+      .fetch(url, { ...request, headers: { ...headers, "user-agent": id }, tls: { ca }, signal })
+      .then(async (response) => `${response.status} ${await response.text()}`);
+    results.push(await result.catch(() => "error"));
+  }
+  client.close();
+  return results;
+}
+
+const [file = "", silentPort] = process.argv.slice(2);
+const finished = new AbortController();
+const { signal } = finished;
+for (let i = 0; silentPort && i < FETCH_BUDGET; i++)
+  new HttpClient().fetch(`http://127.0.0.1:${silentPort}`, { signal }).catch(() => undefined);
+addHostAliases([{ ip: "127.0.0.1", hostnames: hostNames }]);
+const results: Results = {};
+for (const job of JSON.parse(readFileSync(file, "utf8")) as Job[])
+  results[job.id] = await perform(job);
+finished.abort();
+console.log(JSON.stringify(results));
