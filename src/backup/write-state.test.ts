@@ -1,6 +1,6 @@
 // @needs linux
 import { afterEach, beforeEach, describe, expect, mock, spyOn, test } from "bun:test";
-import { existsSync, mkdirSync, rmdirSync, statSync } from "node:fs";
+import { existsSync, mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import * as catalog from "../cluster/catalog/catalog.ts";
 import { isEtcdScalingUp } from "../cluster/control-plane/store-growth.ts";
@@ -11,8 +11,8 @@ import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { DataDir, ownProcess } from "../cluster/model/data-dir.ts";
 import { RESTORE_MARKER } from "../cluster/model/layout.ts";
 import { RUNTIME_FS } from "../cluster/model/node-layout.ts";
+import * as stopping from "../cluster/take-down.ts";
 import * as ffi from "../platform/ffi.ts";
-import * as locks from "../platform/file-lock.ts";
 import * as acl from "../platform/linux/acl.ts";
 import * as removal from "../platform/remove-tree.ts";
 import { REVISION_BUMP } from "../store/backup/create.ts";
@@ -181,32 +181,6 @@ describe("the directory of a copy", () => {
     expect(tree(dir.path)).toEqual(["pki", "pki/mine"]);
   });
 
-  test("is refused if another command finishes a cluster there just before the lock", async () => {
-    const { tryLockDirectory } = locks;
-    using _ = spyOn(locks, "tryLockDirectory").mockImplementation((path) => {
-      dir.initialize({ ...settings, id: "0000000b" });
-      return tryLockDirectory(path);
-    });
-    await expect(create()).rejects.toThrow("already holds a cluster");
-    expect(dir.read()!.id).toBe("0000000b");
-  });
-
-  test("is refused if another command begins to delete a cluster there", async () => {
-    const operation = { kind: "delete", process: ownProcess(), keepsVolumes: false } as const;
-    const created = create();
-    mkdirSync(dir.path);
-    dir.initialize({ ...settings, operation });
-    await expect(created).rejects.toThrow("another command is deleting the cluster");
-  });
-
-  test("is refused while another copy is written to it", async () => {
-    leaveKilledRestore();
-    using _ = locks.tryLockDirectory(dir.path);
-    await expect(create()).rejects.toThrow("is writing to");
-    await expect(purgeUnfinished(dir)).rejects.toThrow("is writing to");
-    expect(tree(dir.file("pki"))).toEqual(["stale.key"]);
-  });
-
   test("loses what a killed restore has left, unless the user has added files", async () => {
     leaveKilledRestore();
     await create();
@@ -217,12 +191,18 @@ describe("the directory of a copy", () => {
     await expect(create()).rejects.toThrow("is not empty (notes)");
   });
 
-  test("loses the rest of a cluster whose deletion was interrupted", async () => {
+  test("loses the rest of a cluster whose deletion was interrupted, after its stop", async () => {
     write(dir.file("pki/stale.key"));
     const operation = { kind: "delete", process: ownProcess(), keepsVolumes: false } as const;
     dir.initialize({ ...settings, id: "0000000b", operation });
     using _ = spyOn(process.stdout, "write").mockReturnValue(true);
+    const hadKey: boolean[] = [];
+    using _stop = spyOn(stopping, "takeDown").mockImplementation(async () => {
+      hadKey.push(existsSync(dir.file("pki/stale.key")));
+      return true;
+    });
     await create();
+    expect(hadKey).toEqual([true]);
     expect([dir.read()!.id, existsSync(dir.file("pki"))]).toEqual([settings.id, false]);
   });
 
@@ -290,17 +270,6 @@ describe("the purge of a killed restore", () => {
     });
     await purgeUnfinished(dir);
     expect(hadMarker).toEqual([true, true, true]);
-  });
-
-  test("deletes nothing if the marker is gone once it has the lock", async () => {
-    leaveKilledRestore();
-    const { tryLockDirectory } = locks;
-    using _ = spyOn(locks, "tryLockDirectory").mockImplementation((path) => {
-      rmdirSync(dir.file(RESTORE_MARKER));
-      return tryLockDirectory(path);
-    });
-    await purgeUnfinished(dir);
-    expect(tree(dir.file("pki"))).toEqual(["stale.key"]);
   });
 });
 

@@ -1,6 +1,6 @@
 // Creates a stopped cluster in an empty directory, from the stream of parts that state.ts defines.
 
-import { existsSync, mkdirSync, readdirSync, rmdirSync } from "node:fs";
+import { closeSync, existsSync, mkdirSync, openSync, rmdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { UsageError } from "../api/options/usage-error.ts";
 import { replicaDir } from "../cluster/control-plane/high-availability.ts";
@@ -8,7 +8,6 @@ import { markEtcdScalingUp } from "../cluster/control-plane/store-growth.ts";
 import { settle } from "../cluster/lifecycle/settle.ts";
 import { type ClusterAllocation, lockNetworkAllocation } from "../cluster/machine/neighbours.ts";
 import { unmountRuntimeFs } from "../cluster/machine/runtime-fs.ts";
-import { stepFor } from "../cluster/model/change.ts";
 import { type ClusterFile, roleOf } from "../cluster/model/cluster-file.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { cidrsOf, nodeSubnetV6 } from "../cluster/model/dual-stack.ts";
@@ -19,9 +18,8 @@ import { makeDirectories } from "../cluster/model/owner.ts";
 import { type StoredObject, storePrefixOf } from "../cluster/model/stored-object.ts";
 import { stateOfObjects } from "../cluster/processes/store-pages.ts";
 import { checkSyscall, libc } from "../platform/ffi.ts";
-import { tryLockDirectory } from "../platform/file-lock.ts";
 import { removeDefaultAcl } from "../platform/linux/acl.ts";
-import { removeTree } from "../platform/remove-tree.ts";
+import { removeDirIfEmpty, removeTree } from "../platform/remove-tree.ts";
 import { isLinux } from "../platform/system.ts";
 import { createStore, singleMemberCluster } from "../store/backup/create.ts";
 import { cidrsForCopy, hostCidrForCopy } from "./adapt.ts";
@@ -46,13 +44,8 @@ export interface WriteOptions {
   note(line: string): void;
 }
 
-function checkEmpty(dir: DataDir): void {
-  // This throws if a cluster is there.
-  if (stepFor(dir, { kind: "copy-into" }).action !== "proceed")
-    throw new UsageError(`another command is deleting the cluster in ${dir.path}: try again`);
-  const others = existsSync(dir.file(RESTORE_MARKER))
-    ? dir.contents().filter((name) => !isClusterFile(name))
-    : dir.contents();
+function checkEmpty(dir: DataDir, hasLeftovers: boolean): void {
+  const others = dir.contents().filter((name) => !hasLeftovers || !isClusterFile(name));
   if (others.length > 0)
     throw new UsageError(
       `${dir.path} is not empty (${others.slice(0, 3).join(", ")}): choose another directory`,
@@ -144,25 +137,23 @@ async function removeUnfinished(dir: DataDir): Promise<void> {
   for (const name of [...leftovers, RESTORE_MARKER]) await removeTree(dir.file(name));
 }
 
-function lockForWriting(dir: DataDir): Disposable & { fd: number } {
-  const lock = tryLockDirectory(dir.path);
-  if (lock) return lock;
-  throw new UsageError(`another 'kubun restore' or 'kubun clone' is writing to ${dir.path}`);
-}
-
 /** Deletes what a killed restore or clone left. Returns whether there was anything. */
 export async function purgeUnfinished(dir: DataDir): Promise<boolean> {
-  if (!existsSync(dir.file(RESTORE_MARKER))) return false;
-  using _ = lockForWriting(dir);
-  if (dir.read()) return false;
+  if (!(await settle(dir, { kind: "delete" }))) return false;
   await removeUnfinished(dir);
-  if (readdirSync(dir.path).length === 0) rmdirSync(dir.path);
+  removeDirIfEmpty(dir.path);
   return true;
 }
 
+function syncFileSystem(path: string): void {
+  const fd = openSync(path, "r");
+  using _ = { [Symbol.dispose]: () => closeSync(fd) };
+  checkSyscall(libc().syncfs(fd), `syncfs ${path}`);
+}
+
 /**
- * Creates a cluster in `dir`. A failure leaves the directory as it was. If the process is killed,
- * the next attempt removes the leftovers.
+ * Creates a cluster in `dir`, whose lock the command has. A failure leaves the directory as it was.
+ * If the process is killed, the next attempt removes the leftovers.
  *
  * @param prepare writes the cluster's files into the directory
  * @throws UsageError if the directory holds anything
@@ -171,24 +162,22 @@ export async function createCluster(
   dir: DataDir,
   prepare: () => Promise<PreparedCluster>,
 ): Promise<ClusterFile> {
-  await settle(dir, { kind: "copy-into" });
-  checkEmpty(dir);
+  const unfinished = await settle(dir, { kind: "copy-into" });
+  checkEmpty(dir, unfinished !== undefined);
   makeDirectories(dirname(dir.path));
   const isNew = mkdirSync(dir.path, { recursive: true, mode: 0o700 }) !== undefined;
-  using lock = lockForWriting(dir);
-  checkEmpty(dir);
   await removeUnfinished(dir);
   if (isLinux) removeDefaultAcl(dir.path);
   mkdirSync(dir.file(RESTORE_MARKER));
   try {
     const draft = await prepare();
-    if (draft.hasUnsyncedFiles) checkSyscall(libc().syncfs(lock.fd), `syncfs ${dir.path}`);
+    if (draft.hasUnsyncedFiles) syncFileSystem(dir.path);
     const cluster = await commitCluster(dir, draft);
     rmdirSync(dir.file(RESTORE_MARKER));
     return cluster;
   } catch (error) {
     await removeUnfinished(dir);
-    if (isNew && readdirSync(dir.path).length === 0) rmdirSync(dir.path);
+    if (isNew) removeDirIfEmpty(dir.path);
     throw explainFullDisk(error, dir.path);
   }
 }

@@ -23,6 +23,7 @@ import { type Change, handOverDir, UnhealthyChange } from "./model/change.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import { ConcurrentStartError, type DataDir, isRunning } from "./model/data-dir.ts";
 import { explainFullDisk } from "./model/full-disk.ts";
+import { envWithinLock, heldLocks } from "./model/held-locks.ts";
 import { nodeName } from "./model/node-layout.ts";
 import { remedy } from "./model/remedy.ts";
 import { service } from "./model/service-start.ts";
@@ -32,6 +33,7 @@ import {
   DetachedProgress,
   type Failure,
   type Progress,
+  type StepEvent,
 } from "./processes/progress.ts";
 import { restartRequested } from "./processes/restart.ts";
 import { fetchStatus } from "./processes/status-socket.ts";
@@ -291,7 +293,8 @@ function replaceProcess({ command, dir, plan }: MainProcess, isDetached: boolean
     ? detachedCommand(command, dir, plan.verbosity)
     : selfCommand(...process.argv.slice(2));
   return runtime.execve(argv[0]!, argv, {
-    ...process.env,
+    // A rotation that has the lock may be waiting for this restart.
+    ...envWithinLock(dir.path),
     ...service.start?.environment,
     ...(isDetached && { [PLAN_VARIABLE]: JSON.stringify(plan) }),
   });
@@ -388,7 +391,19 @@ export function runInForeground(main: MainProcess): Promise<number> {
     append(log, line);
     if (main.plan.verbosity > 0) process.stderr.write(line);
   });
-  return runUntilSignal(main, new Checklist());
+  const unlock = (): void => heldLocks.get(main.dir.path)?.release();
+  // A start that waits may need another command, such as `machines recover`.
+  const checklist = new (class extends Checklist {
+    override step(event: StepEvent): void {
+      if (event.state === "waiting" || event.state === "blocked") unlock();
+      super.step(event);
+    }
+  })();
+  const onReady = (): Promise<void> => {
+    unlock();
+    return main.onReady();
+  };
+  return runUntilSignal({ ...main, onReady }, checklist);
 }
 
 /**

@@ -1,12 +1,27 @@
-// Deletes the data of a stopped cluster. The record says so first, so that what is left after an
-// interruption never starts.
+// Deletes a cluster. The record says so first, so that what is left after an interruption never
+// starts.
 
+import { removeFromKubeconfigs } from "./credentials/kubeconfig/kubeconfig.ts";
 import { purgeWithLayers } from "./images/layer-cache.ts";
 import { removeAsMappedRoot } from "./machine/namespaces/id-map.ts";
 import type { DataDir } from "./model/data-dir.ts";
 import { nodeHomes } from "./model/node-layout.ts";
+import { type TakeDownOptions, takeDown } from "./take-down.ts";
 
-/** Returns the names of the files that do not belong to the cluster, and stay. */
+/** Stops and deletes it as one operation. Returns the same as `deleteData`. */
+export async function deleteCluster(
+  dir: DataDir,
+  options: TakeDownOptions = {},
+  keepsVolumes = false,
+): Promise<string[]> {
+  await dir.beginDeletion(keepsVolumes);
+  await takeDown(dir, { ...options, purges: true });
+  for (const problem of await removeFromKubeconfigs(dir))
+    process.stderr.write(`failed to remove the cluster from a kubeconfig: ${problem}\n`);
+  return deleteData(dir, keepsVolumes);
+}
+
+/** For a stopped cluster. Returns the names of the files that do not belong to the cluster, and stay. */
 export async function deleteData(dir: DataDir, keepsVolumes = false): Promise<string[]> {
   const cluster = await dir.beginDeletion(keepsVolumes);
   if (!cluster) return [];

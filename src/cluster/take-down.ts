@@ -3,6 +3,7 @@
 // or had only half started; a second call finds nothing to do.
 
 import { existsSync } from "node:fs";
+import { UsageError } from "../api/options/usage-error.ts";
 import { logger } from "../platform/log.ts";
 import { finishStop } from "./machine/finish-stop.ts";
 import { clearFaults } from "./machine/hosts/hosts.ts";
@@ -10,6 +11,7 @@ import { changingProcessOf } from "./model/change.ts";
 import { type ClusterFile, hasOutdatedNamespaces } from "./model/cluster-file.ts";
 import { type DataDir, isRunning, ownProcess } from "./model/data-dir.ts";
 import { nodeHomes } from "./model/node-layout.ts";
+import { withOperation, withoutOperation } from "./model/transitions.ts";
 import { isRoot } from "./model/user.ts";
 import { callKubeletService, kubeletSocketIn } from "./node/kubelet-socket.ts";
 import { hasPods, type PodStopOptions } from "./node/stop-pods.ts";
@@ -30,7 +32,7 @@ const isSettled = (cluster: ClusterFile): boolean =>
   isRunning(cluster) &&
   !cluster.attempted &&
   !changingProcessOf(cluster) &&
-  [undefined, "clone", "stop"].includes(cluster.operation?.kind);
+  [undefined, "clone", "stop", "delete"].includes(cluster.operation?.kind);
 
 /**
  * Stops the kubelets and then the pods, while DNS, the Ingress and the API still serve them.
@@ -49,7 +51,6 @@ async function stopPodsFirst(
     .filter((path) => existsSync(path));
   if (sockets.length === 0) return false;
   try {
-    dir.set({ operation: { kind: "stop", process: ownProcess() } });
     const timeout = AbortSignal.timeout(KUBELET_TIMEOUT);
     await Promise.all(sockets.map((socket) => callKubeletService("stop", socket, timeout)));
   } catch (error) {
@@ -62,13 +63,26 @@ async function stopPodsFirst(
   return stopped.length === homes.length;
 }
 
+/** Makes a later start finish a stop that is killed, and wait for one whose command is. */
+function beginStop(dir: DataDir, cluster: ClusterFile): void {
+  const stop = { kind: "stop", process: ownProcess() } as const;
+  const replaced = isSettled(cluster) ? "clone" : "stop";
+  try {
+    dir.update((record) => withOperation(withoutOperation(record, replaced), stop));
+  } catch (error) {
+    // A cluster must stop on a full disk too.
+    if (!(error instanceof UsageError)) throw error;
+  }
+}
+
 /**
  * Stops the cluster and removes its resources from the machine. Returns false if `dir` has no
  * cluster.
  */
 export async function takeDown(dir: DataDir, options: TakeDownOptions = {}): Promise<boolean> {
-  const cluster = dir.readActive();
+  let cluster = dir.readActive();
   if (!cluster) return false;
+  if (cluster.pid !== undefined) beginStop(dir, cluster);
   if (cluster.hasSeparateComponents)
     await (await import("./local/processes.ts")).stopParts({ dir, cluster });
   const provider = providerOf(cluster);
@@ -76,6 +90,9 @@ export async function takeDown(dir: DataDir, options: TakeDownOptions = {}): Pro
   const hasStoppedPods = await stopPodsFirst(dir, cluster, options);
   await options.stopMainProcess?.();
   await terminateMainProcess(dir, cluster);
+  // The main process of a killed command may have begun its start meanwhile.
+  const after = dir.readActive();
+  if (after?.pid !== undefined && after.pid !== cluster.pid) cluster = after;
   await Promise.all([
     terminateGroup(dir, "addon"),
     terminateGroup(dir, "balancer"),

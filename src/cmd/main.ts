@@ -14,6 +14,7 @@ import { deferJitWhileIdle, restoreJitAfter } from "../platform/runtime/jit.ts";
 import { shrinkWhenIdle } from "../platform/runtime/memory.ts";
 import { extendPath } from "../platform/runtime/which.ts";
 import { installCrashHandlers } from "./crash-handler.ts";
+import { currentCommand } from "./model/current-command.ts";
 import { describeFailure } from "./model/failure.ts";
 import { mergeConfigFile, withConfigFlag } from "./model/flag-file.ts";
 import { helpText, shortHelpText, terminalWidth } from "./model/help.ts";
@@ -119,6 +120,8 @@ async function run(invocation: Invocation, service?: ServiceSettings): Promise<n
     return 0;
   }
   checkCommandSupportsOs(row.name);
+  currentCommand.row = row;
+  currentCommand.find = commandOf;
   restoreJitAfter();
   if (row.releasesMemoryWhenIdle) {
     shrinkWhenIdle();

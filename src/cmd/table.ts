@@ -24,6 +24,8 @@ export const commandGroups: readonly Group[] = [
       ...services.filter(isUp),
       {
         name: "down",
+        lock: "alone",
+        work: "stop",
         summary: "Stops a cluster and undoes its changes to the machine",
         load: async () => (await import("./cluster/down.ts")).default,
       },
@@ -64,21 +66,25 @@ export const commandGroups: readonly Group[] = [
       },
       {
         name: "image build",
+        lock: "shared",
         summary: "Builds an image and imports it into every node",
         load: async () => (await import("./image/build.ts")).default,
       },
       {
         name: "image import",
+        lock: "shared",
         summary: "Imports the images of an archive into every node",
         load: async () => (await import("./image/import.ts")).default,
       },
       {
         name: "image load",
+        lock: "shared",
         summary: "Copies images from Docker or Podman into every node",
         load: async () => (await import("./image/load.ts")).default,
       },
       {
         name: "image pull",
+        lock: "shared",
         summary: "Pulls images on every node that does not have them",
         load: async () => (await import("./image/pull.ts")).default,
       },
@@ -90,37 +96,45 @@ export const commandGroups: readonly Group[] = [
       },
       {
         name: "image rm",
+        lock: "shared",
         summary: "Removes images from every node",
         load: async () => (await import("./image/rm.ts")).default,
       },
       {
         name: "image prune",
+        lock: "shared",
         summary: "Removes untagged images that no container uses from every node",
         load: async () => (await import("./image/prune.ts")).default,
       },
       {
         name: "image sync",
+        lock: "shared",
         summary: "Copies the first node's imported images to the nodes that lack them",
         load: async () => (await import("./image/sync.ts")).default,
       },
       {
         name: "backup",
+        lock: "shared",
         summary: "Saves a running or stopped cluster's objects, keys and settings in one file",
         load: async () => (await import("./cluster/backup.ts")).default,
       },
       {
         name: "restore",
+        lock: "alone",
         summary: "Creates a cluster from a backup, on this machine or another",
         load: async () => (await import("./cluster/restore.ts")).default,
       },
       {
         name: "rotate",
+        lock: "alone",
         summary:
           "Replaces a cluster's CAs, service account key and encryption key on all its machines",
         load: async () => (await import("./cluster/rotate.ts")).default,
       },
       {
         name: "clone",
+        lock: "alone",
+        work: "start",
         summary: "Starts an independent copy of a cluster, with its volumes",
         load: async () => (await import("./cluster/clone.ts")).default,
       },
@@ -141,11 +155,14 @@ export const commandGroups: readonly Group[] = [
       },
       {
         name: "install",
+        lock: "alone",
         summary: "Installs or upgrades a cluster or a component as a service that starts at boot",
         load: async () => (await import("./service/install.ts")).default,
       },
       {
         name: "uninstall",
+        lock: "alone",
+        work: "stop",
         summary: "Stops and removes what 'kubun install' installed, with its data",
         load: async () => (await import("./service/uninstall.ts")).default,
       },
@@ -175,6 +192,8 @@ export const commandGroups: readonly Group[] = [
       ...services.filter(isJoin),
       {
         name: "leave",
+        lock: "alone",
+        work: "stop",
         summary:
           "Takes this machine out of the cluster that it joined, and deletes its node's data",
         load: async () => (await import("./cluster/leave.ts")).default,
@@ -187,12 +206,14 @@ export const commandGroups: readonly Group[] = [
       },
       {
         name: "machines remove",
+        lock: "shared",
         aliases: ["rm"],
         summary: "Removes a machine that can no longer run 'kubun leave' from the cluster",
         load: async () => (await import("./cluster/machines/remove.ts")).default,
       },
       {
         name: "machines recover",
+        lock: "alone",
         summary:
           "Makes this machine the only control plane machine, after etcd has lost its quorum for good",
         load: async () => (await import("./cluster/machines/recover.ts")).default,
@@ -260,26 +281,32 @@ export const commandGroups: readonly Group[] = [
       },
       {
         name: "hosts partition",
+        lock: "shared",
         summary: "Partitions the network between hosts",
         load: async () => (await import("./cluster/hosts/partition.ts")).default,
       },
       {
         name: "hosts netem",
+        lock: "shared",
         summary: "Adds latency, packet loss or a rate limit to hosts",
         load: async () => (await import("./cluster/hosts/netem.ts")).default,
       },
       {
         name: "hosts stop",
+        lock: "shared",
         summary: "Shuts isolated nodes down, as 'docker stop' does with kind's",
         load: async () => (await import("./cluster/hosts/power.ts")).stop,
       },
       {
         name: "hosts start",
+        lock: "shared",
         summary: "Boots isolated nodes that were stopped",
         load: async () => (await import("./cluster/hosts/power.ts")).start,
       },
       {
         name: "hosts heal",
+        // A start may be waiting for it.
+        lock: "none",
         summary: "Removes all partitions and injected network faults",
         load: async () => (await import("./cluster/hosts/heal.ts")).default,
       },
@@ -381,6 +408,7 @@ export const commandGroups: readonly Group[] = [
       },
       {
         name: "store repair",
+        lock: "alone",
         summary:
           "Keeps what is readable of a damaged etcd log or snapshot, beside a copy of the original",
         load: async () => (await import("./tools/snapshot/repair.ts")).default,

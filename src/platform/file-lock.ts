@@ -28,8 +28,10 @@ function lockOrClose(fd: number, lock: (fd: number) => boolean = tryLock): FileL
 }
 
 /** Locks an existing directory without waiting. Returns undefined if it is already locked. */
-export const tryLockDirectory = (path: string): FileLock | undefined =>
-  lockOrClose(openSync(path, "r"));
+export const tryLockDirectory = (
+  path: string,
+  mode: "shared" | "exclusive" = "exclusive",
+): FileLock | undefined => lockOrClose(openSync(path, "r"), (fd) => tryLock(fd, mode));
 
 /**
  * Creates a lock file if needed, and locks it without waiting. Returns undefined if it is already

@@ -13,6 +13,7 @@ import { BACKUP_RECORD, type BackupRecord, readBackupRecord } from "../health/ba
 import { backupSettings } from "../model/backup-settings.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { envWithinLock } from "../model/held-locks.ts";
 import { StateSubdir, stateDir } from "../model/state-dir.ts";
 
 const log = logger("kubun");
@@ -103,11 +104,16 @@ export class BackupSchedule implements Component {
   }
 }
 
-async function runBackup(args: readonly string[], signal: AbortSignal): Promise<void> {
+async function runBackup(
+  dir: DataDir,
+  args: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
   const { code, stdout, stderr } = await run(selfCommand("backup", ...args), {
     signal,
     timeout: TIMEOUT,
     cwd: "/",
+    env: envWithinLock(dir.path),
   });
   if (code !== 0)
     throw new Error(/^kubun: (.*)/m.exec(stderr)?.[1] ?? `the process exited with code ${code}`);
@@ -145,7 +151,7 @@ export function backupScheduleOf(dir: DataDir, cluster: ClusterFile): BackupSche
         : savedRecord.error
           ? { ...savedRecord, since: 0 }
           : savedRecord,
-    takeBackup: (signal) => runBackup(args, signal),
+    takeBackup: (signal) => runBackup(dir, args, signal),
     saveRecord: (record) => writeAtomic(dir.file(BACKUP_RECORD), JSON.stringify(record)),
   });
 }

@@ -1,7 +1,7 @@
 // Stops a cluster whose data directory was deleted while it ran.
-import { existsSync, mkdirSync, mkdtempSync, rmdirSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { DataDir, processStartTime } from "../model/data-dir.ts";
 import { nodeHome } from "../model/node-layout.ts";
@@ -43,32 +43,16 @@ export function hasData(dir: DataDir): boolean {
  * Recreates the parts of a data directory that `takeDown` reads. Processes and mounts are found by
  * the directory's path, so it is recreated there. If that path now holds another cluster, a
  * temporary directory is used instead.
- *
- * Disposing of the result removes the parent directories that had to be created, if they are empty.
  */
-export async function recreateDataDir(
-  path: string,
-  orphan: ClusterFile,
-): Promise<{ dir: DataDir } & Disposable> {
+export async function recreateDataDir(path: string, orphan: ClusterFile): Promise<DataDir> {
   const dir = new DataDir(
     existsSync(join(path, "cluster.json")) ? mkdtempSync(join(tmpdir(), "kubun-")) : path,
   );
   const cluster = await withProcess(orphan);
-  const created = mkdirSync(dir.path, { recursive: true, mode: 0o700 });
+  mkdirSync(dir.path, { recursive: true, mode: 0o700 });
   const nodes = cluster.runtime === "none" ? 0 : (cluster.nodes ?? 1);
   for (let index = 0; index < nodes; index++)
     mkdirSync(nodeHome(dir, cluster, index).dir, { recursive: true, mode: 0o700 });
   dir.initialize(cluster);
-  return {
-    dir,
-    [Symbol.dispose]() {
-      if (created === undefined || existsSync(dir.path)) return;
-      for (
-        let parent = dirname(dir.path);
-        parent.startsWith(created) && tryReadDir(parent).length === 0;
-        parent = dirname(parent)
-      )
-        rmdirSync(parent);
-    },
-  };
+  return dir;
 }

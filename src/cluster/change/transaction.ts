@@ -196,7 +196,7 @@ export async function undoAbandonedChange(dir: DataDir): Promise<boolean> {
   const isAbandoned = (): boolean => stepFor(dir, { kind: "restart" }).action === "undo";
   const { runDir } = dir.read()!;
   // A start holds the lock of the run directory before it records its PID.
-  const tryLock = () => tryLockDirectory(existsSync(runDir) ? runDir : dir.path);
+  const tryLock = () => (existsSync(runDir) ? tryLockDirectory(runDir) : new DisposableStack());
   using lock = await pollUntil(() => (isAbandoned() ? tryLock() : null), {
     interval: 20,
     timeout: UNDO_TIMEOUT,

@@ -8,14 +8,12 @@ import { retry } from "../../platform/time/wait.ts";
 import type { Store } from "../../store/mod.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { HISTORY_DIR } from "../model/history-settings.ts";
+import { GROWTH_MARKER } from "../model/layout.ts";
 
 const log = logger("etcd");
 /** Milliseconds. */
 const RETRY_INTERVAL = 100;
 const MEMBER_TIMEOUT = 120_000;
-
-/** This file exists while members remain to be added. */
-const markerFile = (dir: DataDir) => dir.file("growing");
 
 /**
  * Call this before saving the new member count, so that scaling resumes after a crash. Does nothing
@@ -27,9 +25,9 @@ export function markEtcdScalingUp(dir: DataDir, firstReplicaDir: string): void {
       existsSync(join(store, "wal")),
     )
   )
-    writeDurable(markerFile(dir), "");
+    writeDurable(dir.file(GROWTH_MARKER), "");
 }
-export const isEtcdScalingUp = (dir: DataDir): boolean => existsSync(markerFile(dir));
+export const isEtcdScalingUp = (dir: DataDir): boolean => existsSync(dir.file(GROWTH_MARKER));
 
 /** Moves the data of a single control plane to the first replica's directory. Idempotent. */
 export function moveEtcdDataToFirstReplica(dir: DataDir, firstReplicaDir: string): void {
@@ -66,7 +64,7 @@ export async function addEtcdMembers(
     await promoteEtcdMember(store, url, signal);
     log.info("Added an etcd member", { url });
   }
-  rmSync(markerFile(dir), { force: true });
+  rmSync(dir.file(GROWTH_MARKER), { force: true });
 }
 
 /** Makes the learner at this peer URL a voting member, once it has caught up. Idempotent. */

@@ -1,5 +1,6 @@
 // Copies the imported images to each node that becomes Ready, because the node may be new or may
 // have been down during an import.
+
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { Informer } from "../../client/informer.ts";
@@ -11,6 +12,7 @@ import { logger } from "../../platform/log.ts";
 import { mustRun } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { Backoff } from "../../platform/time/backoff.ts";
+import { envWithinLock } from "../model/held-locks.ts";
 import { REAL_NODES_SELECTOR } from "./real-nodes.ts";
 
 /** The backoff between attempts, in milliseconds. */
@@ -82,6 +84,7 @@ export class ImageSync implements Component {
         // This runs in a separate process, because it packs and reads whole images.
         const stdout = await mustRun(selfCommand("image", "sync", `--data-dir=${this.#dataDir}`), {
           signal,
+          env: envWithinLock(this.#dataDir),
         });
         for (const line of stdout.split("\n").filter(Boolean))
           log.info("Copied an image", { copy: line });

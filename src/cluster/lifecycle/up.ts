@@ -194,6 +194,7 @@ const pendingUp = (
   dir,
   spec,
   request,
+  detach: options.detach,
   kubeconfig: options.kubeconfig,
   checkPortChange: (stored) => checkPortChange(dir, stored, spec, request),
   reserve: (desired) =>

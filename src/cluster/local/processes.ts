@@ -1,6 +1,6 @@
 // Which components of a local cluster run. Each records its process in a file.
 
-import { existsSync, mkdirSync, openSync, readlinkSync } from "node:fs";
+import { mkdirSync, openSync, readlinkSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { Component } from "../../platform/component.ts";
@@ -21,7 +21,6 @@ import type { DataDir } from "../model/data-dir.ts";
 import { nodeName, proxyTable } from "../model/node-layout.ts";
 import { remedy } from "../model/remedy.ts";
 import { ignoreSystemError, tryReadDir, tryReadJson } from "../model/state-dir.ts";
-import { needsRoot } from "../model/sudo.ts";
 import { otherClusterTitle } from "../model/title.ts";
 import { isRoot } from "../model/user.ts";
 import { findProcesses, terminateProcesses } from "../processes/find.ts";
@@ -206,7 +205,6 @@ function otherStoreNote(): string {
 /** Stops the components that still run, clients before their servers. */
 export async function stopParts(local: LocalCluster): Promise<void> {
   const { dir, cluster } = local;
-  if (!isRoot() && existsSync(dir.file("node"))) throw needsRoot("this cluster's node ran as root");
   for (const part of partNames.toReversed()) {
     const recorded = runningInstances(dir)
       .filter((instance) => instance.part === part)

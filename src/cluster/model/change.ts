@@ -1,11 +1,13 @@
 // What commands and the processes of a cluster share about unfinished work. See ../change/.
 
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { IgnoredEdits } from "../../components/model/paths.ts";
 import { isProcessAlive, type ProcessId } from "../../platform/process.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 import { type DataDir, isRunning } from "./data-dir.ts";
+import { GROWTH_MARKER, RESTORE_MARKER } from "./layout.ts";
 import { type Intent, nextStep, type Refusal, type Step } from "./next-step.ts";
 import type { Problem } from "./problems.ts";
 import { remedy, startRemedy, storedCluster } from "./remedy.ts";
@@ -65,6 +67,8 @@ const refusals: Readonly<Record<Refusal, (dir: DataDir) => string>> = {
   exists: (dir) =>
     `${dir.path} already holds a cluster: choose another name or directory, or delete that one first with ${remedy("down --purge", dir)}; ${startRemedy(dir)} starts it`,
   "half-deleted": halfDeletedMessage,
+  "half-restored": (dir) =>
+    `a restore or clone into ${dir.path} has not finished: run it again, or delete its files with ${remedy("down --purge", dir)}`,
   "half-removed-nodes": (dir) =>
     `the removal of a node from ${clusterTitle(dir)} has not finished: before you add nodes, run ${remedy("up --detach", dir)}`,
 };
@@ -78,6 +82,8 @@ export function stepFor(dir: DataDir, intent: Intent): Exclude<Step, { action: "
   const { operation } = record ?? {};
   const situation = {
     record,
+    isRestoring: !record && existsSync(dir.file(RESTORE_MARKER)),
+    isGrowing: !record?.etcd && existsSync(dir.file(GROWTH_MARKER)),
     hasMainProcess: isRunning(record) || Boolean(record && changingProcessOf(record)),
     isOperationActive: Boolean(
       operation && "process" in operation && isOtherProcess(operation.process),

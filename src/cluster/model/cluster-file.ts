@@ -139,7 +139,8 @@ export type Operation =
   /** The copy is complete, and its command has not ended. `command` identifies a repeat. */
   | { kind: "clone"; process: ProcessId; command: string }
   | { kind: "remove-nodes"; indexes: readonly number[] }
-  /** The kubelets have stopped while the other components run. */
+  /** Between the built-in etcd and an external one. `etcd` says which store counts. */
+  | { kind: "move-store"; process: ProcessId }
   | { kind: "stop"; process: ProcessId }
   | { kind: "delete"; process: ProcessId; keepsVolumes: boolean };
 

@@ -244,9 +244,8 @@ describe("creating a cluster", () => {
     expect(dir.read()!.id).toBe(id);
   });
 
-  test("is refused in an unfinished restore, and in place of a file", () => {
+  test("is refused in place of a file", () => {
     write(dir.file(RESTORE_MARKER));
-    expect(() => dir.create(wanted)).toThrow(/^a restore or clone into .* has not finished/);
     expect(() => new DataDir(dir.file(RESTORE_MARKER)).create(wanted)).toThrow(
       "can't be used: EEXIST",
     );

@@ -12,7 +12,6 @@ import {
   openSync,
   readdirSync,
   readFileSync,
-  rmdirSync,
   rmSync,
   statSync,
 } from "node:fs";
@@ -27,13 +26,14 @@ import { openWithoutLinks } from "../../platform/linux/secure-join.ts";
 import { machineRoot } from "../../platform/machine-root.ts";
 import { identifyProcess, type ProcessId } from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
-import { removeTree } from "../../platform/remove-tree.ts";
+import { removeDirIfEmpty, removeTree } from "../../platform/remove-tree.ts";
 import { checkAccess } from "../../platform/runtime/access.ts";
 import { isLinux } from "../../platform/system.ts";
 import { type ClusterFile, type RunState, roleOf } from "./cluster-file.ts";
 import { convertRecord, removeConvertedFiles } from "./earlier-releases.ts";
 import { FORMAT, formatOf } from "./format.ts";
-import { isClusterFile, isNodeDir, RESTORE_MARKER } from "./layout.ts";
+import { heldLocks } from "./held-locks.ts";
+import { isClusterFile, isNodeDir } from "./layout.ts";
 import {
   Access,
   grantAccess,
@@ -44,7 +44,7 @@ import {
 } from "./owner.ts";
 import { remedy } from "./remedy.ts";
 import { StateSubdir, SYSTEM_STATE_DIR, tryReadDir } from "./state-dir.ts";
-import { addToIndex, removeFromIndex } from "./state-index.ts";
+import { addToIndex, removeEmptyStateDirs, removeFromIndex } from "./state-index.ts";
 import { clusterTitle } from "./title.ts";
 import { asAttempted, isStarting, recordDeletion } from "./transitions.ts";
 import { checkSupported } from "./upgrade.ts";
@@ -189,10 +189,6 @@ export class DataDir {
         .filter((name) => !this.#onlyLinksKubeletDir(name))
         .filter((name) => roleOf(config) === "first" || !this.#hasOnlyVolumes(name));
       if (others.includes("cluster.json")) throw alreadyStartingError(this);
-      if (others.includes(RESTORE_MARKER))
-        throw new UsageError(
-          `a restore or clone into ${this.path} has not finished: run it again, or delete its files with ${remedy("down --purge", this)}`,
-        );
       if (others.length > 0)
         throw new UsageError(
           `--data-dir ${this.path} is not empty and holds no cluster (${others.slice(0, 3).join(", ")}): choose another directory`,
@@ -359,19 +355,14 @@ export class DataDir {
   /**
    * Records that the cluster is being deleted, after which it never starts. Returns the record, or
    * undefined if there is none.
-   *
-   * @throws UsageError if it has been started again
    */
   async beginDeletion(keepsVolumes: boolean): Promise<ClusterFile | undefined> {
-    const mark = (record: ClusterFile): ClusterFile => {
-      if (isRunning(record) && record.pid !== process.pid) throw alreadyStartingError(this);
-      return recordDeletion(record, ownProcess(), keepsVolumes);
-    };
+    const mark = (record: ClusterFile) => recordDeletion(record, ownProcess(), keepsVolumes);
     const tryToMark = (): ClusterFile | undefined => {
       try {
         return this.update(mark);
       } catch (error) {
-        if (error instanceof ConcurrentStartError || !(error instanceof UsageError)) throw error;
+        if (!(error instanceof UsageError)) throw error;
         return undefined;
       }
     };
@@ -383,8 +374,10 @@ export class DataDir {
     return tryToMark() ?? mark(record);
   }
 
-  /** Deletes the cluster. Keeps unrelated files and returns their names. */
+  /** Deletes a cluster that does not run. Keeps unrelated files and returns their names. */
   async purge({ keepsVolumes = false } = {}): Promise<string[]> {
+    const before = this.read();
+    if (isRunning(before) && before.pid !== process.pid) throw alreadyStartingError(this);
     const cluster = await this.beginDeletion(keepsVolumes);
     if (!cluster) return [];
     const keeps = cluster.operation?.kind === "delete" && cluster.operation.keepsVolumes;
@@ -394,14 +387,11 @@ export class DataDir {
       for (const path of keeps ? this.#withoutVolumes(name) : [name])
         await removeTree(this.file(path));
     this.#removeRecord();
-    try {
-      rmdirSync(this.path);
-    } catch (e) {
-      // The directory may be a mount point, or another command has removed it.
-      const { code = "" } = e as NodeJS.ErrnoException;
-      if (!["ENOTEMPTY", "EBUSY", "ENOENT"].includes(code)) throw e;
-    }
+    // The lock goes with the directory, and the next command must not find the cluster missing.
     removeFromIndex(cluster.id);
+    removeDirIfEmpty(this.path);
+    removeEmptyStateDirs();
+    await heldLocks.get(this.path)?.renew();
     return names.filter((name) => !clusterFiles.includes(name)).sort();
   }
 

@@ -10,7 +10,7 @@ import { WORKING_FILES_DIR } from "./layout.ts";
 import type { ClusterSpec } from "./spec.ts";
 import { specToValues } from "./spec-values.ts";
 import { tryReadDir, tryReadJson } from "./state-dir.ts";
-import { addonsToCleanUp, beginTrial, withoutOperation } from "./transitions.ts";
+import { addonsToCleanUp, beginTrial, withOperation, withoutOperation } from "./transitions.ts";
 
 /** The record of a change in 0.6.0 and 0.7.0. */
 interface Journal {
@@ -41,7 +41,7 @@ function convertFirstRequest(stored: ClusterFile & { firstRequest?: string }): C
   const { firstRequest: request, ...record } = stored;
   // An earlier release that finishes the creation keeps the operation, which it does not know.
   if (record.server !== undefined) return withoutOperation(record, "create");
-  return request === undefined ? record : { ...record, operation: { kind: "create", request } };
+  return request === undefined ? record : withOperation(record, { kind: "create", request });
 }
 
 function convertJournal(record: ClusterFile, dataDir: string): ClusterFile {

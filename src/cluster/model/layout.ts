@@ -15,6 +15,8 @@ export const CONTROL_PLANE_DIR = "control-plane\\d+";
  * files are left from a failed attempt.
  */
 export const RESTORE_MARKER = ".kubun-restoring";
+/** Exists while members remain to be added to etcd. */
+export const GROWTH_MARKER = "growing";
 /** Has the files of the working settings while others are on trial. */
 export const WORKING_FILES_DIR = "earlier-settings";
 
@@ -28,7 +30,7 @@ const layout: Readonly<Record<string, Entry>> = {
   "servers\\.json": {},
   "backup-status\\.json": {},
   "admin\\.kubeconfig(\\.lock)?": {},
-  growing: {},
+  [GROWTH_MARKER]: {},
   "\\.kubun-restoring": {},
   "\\.kubun-processes": {},
   log: {},

@@ -4,7 +4,13 @@
 import { expect, test } from "bun:test";
 import { seed, seeded } from "../../testing/seed.ts";
 import type { ClusterFile } from "./cluster-file.ts";
-import { type Intent, nextStep, type Refusal, type Situation } from "./next-step.ts";
+import {
+  type AnyOperation,
+  type Intent,
+  nextStep,
+  type Refusal,
+  type Situation,
+} from "./next-step.ts";
 import type { SpecValues } from "./spec.ts";
 import { decodeValues, encodeValues, specFromValues, specToValues } from "./spec-values.ts";
 import {
@@ -72,8 +78,9 @@ function* stop(machine: Machine): Command {
   yield* update(machine, recordStop);
 }
 
-function* deleteData(machine: Machine): Command {
+function* deleteCluster(machine: Machine): Command {
   yield* update(machine, (record) => recordDeletion(record, self, false));
+  yield* stop(machine);
   machine.file = undefined;
   yield;
   for (const index of Object.keys(machine.nodes)) yield* removeNode(machine, Number(index));
@@ -91,14 +98,14 @@ function* undo(machine: Machine): Command {
 
 const specOf = (record: ClusterFile) => specFromValues(specToValues(record));
 
-function* settle(machine: Machine, intent: Intent): Generator<void, ClusterFile["operation"]> {
+function* settle(machine: Machine, intent: Intent): Generator<void, AnyOperation | undefined> {
   for (;;) {
     const situation = { record: machine.record, hasMainProcess: machine.isRunning };
     const step = nextStep({ ...situation, isOperationActive: false }, intent);
     if (step.action === "proceed") return undefined;
     if (step.action === "refuse") throw new Refused(step.refusal);
     if (step.action === "undo") yield* undo(machine);
-    else if (step.operation.kind === "delete") yield* deleteData(machine);
+    else if (step.operation.kind === "delete") yield* deleteCluster(machine);
     else if (step.operation.kind === "stop") yield* stop(machine);
     else return step.operation;
   }
@@ -146,9 +153,7 @@ function* up(machine: Machine, request?: SpecValues, fails = false): Command {
 }
 
 function* purge(machine: Machine): Command {
-  yield* settle(machine, { kind: "delete" });
-  yield* stop(machine);
-  if (machine.record) yield* deleteData(machine);
+  if (machine.record) yield* deleteCluster(machine);
 }
 
 function* clone(machine: Machine, values: SpecValues): Command {
@@ -301,6 +306,8 @@ test("a repeated deletion keeps volumes only if the first did too", () => {
 const stopping = { ...recordOf({}), operation: { kind: "stop", process: self } as const };
 const creating = { ...recordOf({}), operation: { kind: "create", request: "[]" } as const };
 const onTrial = beginTrial(recordOf({}), recordOf({}), specFromValues({}), self.pid);
+const moving = { ...recordOf({}), operation: { kind: "move-store", process: self } as const };
+const started = { ...recordOf({}), server: "https://a" };
 const [isOperationActive, hasMainProcess] = [true, true];
 
 test.each<[string, Partial<Situation>, Intent, string]>([
@@ -310,6 +317,34 @@ test.each<[string, Partial<Situation>, Intent, string]>([
     { record: stopping, isOperationActive },
     { kind: "start" },
     "wait",
+  ],
+  ["a start refuses a half-restored directory", { isRestoring: true }, { kind: "start" }, "refuse"],
+  ["a restore discards an interrupted one", { isRestoring: true }, { kind: "copy-into" }, "finish"],
+  ["so does a deletion", { isRestoring: true }, { kind: "delete" }, "finish"],
+  [
+    "a backup first cleans up after an etcd move",
+    { record: moving },
+    { kind: "copy-from" },
+    "finish",
+  ],
+  [
+    "a start waits for an etcd move",
+    { record: moving, isOperationActive },
+    { kind: "start" },
+    "wait",
+  ],
+  [
+    "a start finishes etcd's growth",
+    { record: started, isGrowing: true },
+    { kind: "start" },
+    "finish",
+  ],
+  ["a rotation resumes", { record: { ...started, rotating: true } }, { kind: "rotate" }, "finish"],
+  [
+    "a start leaves it open",
+    { record: { ...started, rotating: true } },
+    { kind: "start" },
+    "proceed",
   ],
   ["a start finishes an interrupted stop", { record: stopping }, { kind: "start" }, "finish"],
   ["a backup does not finish a stop", { record: stopping }, { kind: "copy-from" }, "proceed"],

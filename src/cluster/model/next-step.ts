@@ -12,31 +12,49 @@ export type Intent =
   | { kind: "copy-into"; command?: string }
   /** `backup`, or `clone` from the directory. */
   | { kind: "copy-from" }
+  | { kind: "rotate" }
   | { kind: "delete" }
   | { kind: "use" };
 
+/**
+ * A restore has no record yet. A rotation and etcd's growth outlast stops and other operations, so
+ * they cannot take the record's one place for those.
+ */
+export type AnyOperation = Operation | { kind: "restore" | "rotate" | "grow-store" };
+
 export interface Situation {
   record: ClusterFile | undefined;
+  /** Whether the directory has the marker of a restore or clone, and that of etcd's growth. */
+  isRestoring?: boolean;
+  isGrowing?: boolean;
   /** Whether a main process runs, or is taking over from another. */
   hasMainProcess: boolean;
   /** Whether another process is still carrying out the record's operation. */
   isOperationActive: boolean;
 }
 
-export type Refusal = "exists" | "half-deleted" | "half-removed-nodes";
+export type Refusal = "exists" | "half-deleted" | "half-removed-nodes" | "half-restored";
 
 export type Step =
   | { action: "proceed" }
   | { action: "wait"; operation: Operation }
-  | { action: "finish"; operation: Operation }
+  | { action: "finish"; operation: AnyOperation }
   /** Restores the working settings and files. */
   | { action: "undo" }
   | { action: "refuse"; refusal: Refusal };
 
-/** The command asks again after a wait, an undo, or a finished stop or deletion. */
+function afterRestore({ kind }: Intent): Step {
+  if (kind === "start") return { action: "refuse", refusal: "half-restored" };
+  const discardsFiles = kind === "copy-into" || kind === "delete";
+  return discardsFiles
+    ? { action: "finish", operation: { kind: "restore" } }
+    : { action: "proceed" };
+}
+
+/** The command asks again after a wait, an undo, or a finished stop, move or deletion. */
 export function nextStep(situation: Situation, intent: Intent): Step {
   const { record, hasMainProcess, isOperationActive } = situation;
-  if (!record) return { action: "proceed" };
+  if (!record) return situation.isRestoring ? afterRestore(intent) : { action: "proceed" };
   const { operation } = record;
   if (operation?.kind === "delete") {
     const needsEmptyDirectory = ["start", "copy-into", "delete"].includes(intent.kind);
@@ -49,7 +67,9 @@ export function nextStep(situation: Situation, intent: Intent): Step {
     if (isRepeat && !isOperationActive) return { action: "finish", operation };
     return { action: "refuse", refusal: "exists" };
   }
-  if (intent.kind === "start" && operation?.kind === "stop")
+  if (intent.kind === "rotate")
+    return record.rotating ? { action: "finish", operation: intent } : { action: "proceed" };
+  if (operation?.kind === "move-store" || (intent.kind === "start" && operation?.kind === "stop"))
     return { action: isOperationActive ? "wait" : "finish", operation };
   if (record.working && !hasMainProcess) return { action: "undo" };
   if (intent.kind !== "start") return { action: "proceed" };
@@ -58,5 +78,8 @@ export function nextStep(situation: Situation, intent: Intent): Step {
   const { nodes = 0 } = intent;
   if (operation?.kind === "remove-nodes" && operation.indexes.some((index) => index < nodes))
     return { action: "refuse", refusal: "half-removed-nodes" };
+  // A restored cluster grows at its first start, which nothing has interrupted.
+  if (situation.isGrowing && record.server !== undefined && !hasMainProcess)
+    return { action: "finish", operation: { kind: "grow-store" } };
   return { action: "proceed" };
 }

@@ -55,20 +55,24 @@ export function addToIndex({ id, path, runDir, name, mountPoint }: IndexEntry): 
   }
 }
 
+function tryRemove(path: string, remove: (path: string) => void): void {
+  try {
+    remove(path);
+  } catch (error) {
+    ignoreSystemError(error);
+  }
+}
+
+export function removeEmptyStateDirs(): void {
+  for (const state of stateDirs()) {
+    for (const name of [StateSubdir.index, StateSubdir.named])
+      tryRemove(join(state, name), rmdirSync);
+    if (!process.env.KUBUN_HOME) tryRemove(state, rmdirSync);
+  }
+}
+
 /** Removes a cluster from the index, and removes the state directories if they become empty. */
 export function removeFromIndex(id: string): void {
-  for (const state of stateDirs()) {
-    const steps = [
-      () => rmSync(entryFile(id, state)),
-      ...[StateSubdir.index, StateSubdir.named].map((name) => () => rmdirSync(join(state, name))),
-      ...(process.env.KUBUN_HOME ? [] : [() => rmdirSync(state)]),
-    ];
-    for (const step of steps) {
-      try {
-        step();
-      } catch (error) {
-        ignoreSystemError(error);
-      }
-    }
-  }
+  for (const state of stateDirs()) tryRemove(entryFile(id, state), rmSync);
+  removeEmptyStateDirs();
 }

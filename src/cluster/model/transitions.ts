@@ -25,6 +25,10 @@ export const isStarting = ({ attempted, pid }: ClusterFile): boolean =>
 export const withoutOperation = (record: ClusterFile, kind: Operation["kind"]): ClusterFile =>
   record.operation?.kind === kind ? { ...record, operation: undefined } : record;
 
+/** An operation that is already recorded matters more, and stays. */
+export const withOperation = (record: ClusterFile, operation: Operation): ClusterFile =>
+  record.operation && record.operation.kind !== operation.kind ? record : { ...record, operation };
+
 /** Puts `spec` on trial. Until `commitTrial`, a failure goes back to `earlier`. */
 export function beginTrial(
   record: ClusterFile,
@@ -66,7 +70,10 @@ export const commitTrial = (record: ClusterFile, surplus: readonly number[]): Cl
   ...record,
   working: undefined,
   undoneAddons: undefined,
-  operation: surplus.length > 0 ? { kind: "remove-nodes", indexes: surplus } : record.operation,
+  operation:
+    surplus.length > 0 && record.operation?.kind !== "delete"
+      ? { kind: "remove-nodes", indexes: surplus }
+      : record.operation,
 });
 
 /** The add-ons of a spec that remove their objects only if the previous start had them. */

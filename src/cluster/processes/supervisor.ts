@@ -9,8 +9,7 @@ import { join } from "node:path";
 import { readText } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { identifyProcess, type ProcessId, signalProcess } from "../../platform/process.ts";
-import { allPids, parentPidOf } from "../../platform/process-table.ts";
-import { changingProcessOf } from "../model/change.ts";
+import { allPids, ownPidOf, parentPidOf } from "../../platform/process-table.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { type Problem, problem } from "../model/problems.ts";
@@ -148,6 +147,14 @@ export function supervise(options: SuperviseOptions): SupervisorHandle {
 const childrenOf = (parent: ProcessId): ProcessId[] =>
   allPids().flatMap((pid) => (parentPidOf(pid) === parent.pid && identifyProcess(pid)) || []);
 
+/** Leaves out this process, one that it has preloaded, and those of containers. */
+const detachedProcessesOf = ({ path }: DataDir): ProcessId[] =>
+  findProcesses((args) =>
+    args.includes("--detached-child") && args.includes(`--data-dir=${path}`) ? {} : undefined,
+  )
+    .map((found) => found.process)
+    .filter(({ pid }) => ![pid, parentPidOf(pid)].includes(process.pid) && ownPidOf(pid) === pid);
+
 /** Kills the supervisors together with what they are starting. Returns whether there were any. */
 async function killSupervisors(cluster: Cluster): Promise<boolean> {
   const supervisors = supervisorsOf(cluster);
@@ -187,9 +194,9 @@ export async function terminateMainProcess(dir: DataDir, cluster: Cluster): Prom
     const current = dir.read();
     const main =
       isRunning(current) && current.pid !== process.pid ? identifyProcess(current.pid) : undefined;
-    // A process that changes the settings may not have recorded itself as the main process yet.
-    const processes = [changingProcessOf(cluster), main].filter((each) => each !== undefined);
-    await terminateProcesses(processes, GRACE);
+    // A detached process records itself only once it has taken over, or moved the objects.
+    const others = detachedProcessesOf(dir).filter(({ pid }) => pid !== main?.pid);
+    await terminateProcesses(main ? [main, ...others] : others, GRACE);
     again ||= supervisorsOf(cluster).length > 0;
   }
   rmSync(restartsFile(cluster), { force: true });

@@ -73,6 +73,7 @@ export interface ClusterAccess {
 
 /** An `up` whose spec has passed the checks, and which has changed nothing yet. */
 export interface PendingUp {
+  detach: boolean;
   readonly dir: DataDir;
   readonly spec: ResolvedSpec;
   readonly request: SpecValues;

@@ -2,7 +2,6 @@
 // continues in them.
 import { existsSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { tryLockDirectory } from "../../platform/file-lock.ts";
 import { userKubeconfigs } from "../credentials/kubeconfig/user-config.ts";
 import { renderChecks } from "../doctor/finding.ts";
 import { checkNamespaces, checkSudoHelps, installNodePackages } from "../doctor/no-containers.ts";
@@ -23,7 +22,8 @@ import { ensureSysctl } from "../machine/sysctls.ts";
 import { stopAtShutdown } from "../machine/systemd.ts";
 import { BIND_LOCAL, boundAddress } from "../model/bind-address.ts";
 import { type ClusterFile, hasOutdatedNamespaces } from "../model/cluster-file.ts";
-import { alreadyStartingError, type DataDir } from "../model/data-dir.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { heldLocks } from "../model/held-locks.ts";
 import { nodeHomes } from "../model/node-layout.ts";
 import type { ResolvedSpec } from "../model/spec.ts";
 import { needsRoot } from "../model/sudo.ts";
@@ -116,17 +116,6 @@ async function userPaths(
 }
 
 /**
- * Locks the creation of the namespaces. Throws UsageError if another `up` is creating them, or has
- * just done so.
- */
-function lockCreation(dir: DataDir): Disposable {
-  const lock = tryLockDirectory(dir.path);
-  if (lock && !canUseNamespaces(dir.read()!)) return lock;
-  lock?.[Symbol.dispose]();
-  throw alreadyStartingError(dir);
-}
-
-/**
  * Cleans up after a start that failed before it had a node, so that `sudo kubun up` can still use
  * the directory.
  */
@@ -155,18 +144,16 @@ export async function upInNamespaces(up: PendingUp): Promise<number> {
   // Inside the namespaces, a busy port of the machine would show only after the control plane has
   // started, and perhaps upgraded.
   if (!needsNewNamespaces) up.checkPortChange(stored);
-  using locks = new DisposableStack();
-  if (needsNewNamespaces && stored) locks.use(lockCreation(dir));
   const innerRequest = needsNewNamespaces
     ? { ...request, port: await prepare(up, stored) }
     : request;
-  if (!stored) locks.use(lockCreation(dir));
   let code: number | undefined;
   try {
     if (needsNewNamespaces && spec.isolateNodes) allocateNodeAddresses(dir);
-    if (needsNewNamespaces)
-      await createNamespaces(dir, await userPaths(up, stored)).finally(() => locks.dispose());
+    if (needsNewNamespaces) await createNamespaces(dir, await userPaths(up, stored));
     if (isRoot()) await prepareAsRoot(dir);
+    // In the foreground, the command inside takes the lock, because only it sees the start end.
+    if (!up.detach) heldLocks.get(dir.path)?.release();
     code = await runInNamespaces(dir.read()!, up.commandFor(innerRequest));
     return code;
   } catch (error) {
@@ -174,6 +161,8 @@ export async function upInNamespaces(up: PendingUp): Promise<number> {
     if (isRoot()) await checkNamespaces();
     throw error;
   } finally {
+    if (existsSync(dir.path) && dir.read()?.pid === undefined)
+      await heldLocks.get(dir.path)?.renew();
     const cluster = dir.read();
     // After a usage error, keep the namespaces if a different `up` command created them.
     if (cluster && cluster.pid === undefined && (needsNewNamespaces || code !== USAGE_EXIT_CODE)) {

@@ -16,11 +16,12 @@ import { startGeneration } from "../control-plane/machines/recover.ts";
 import { isControlPlaneKey } from "../control-plane/own-keys.ts";
 import { markEtcdScalingUp } from "../control-plane/store-growth.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import type { DataDir } from "../model/data-dir.ts";
+import { type DataDir, ownProcess } from "../model/data-dir.ts";
 import { memberDirs } from "../model/members.ts";
 import { remedy } from "../model/remedy.ts";
 import type { ClusterSpec, EtcdSettings } from "../model/spec.ts";
 import { relativeKeyOf, type StoredObject, storePrefixOf } from "../model/stored-object.ts";
+import { withOperation, withoutOperation } from "../model/transitions.ts";
 import { describeEtcd } from "../processes/external-store.ts";
 import { terminateGroup } from "../processes/process-group.ts";
 import type { Progress } from "../processes/progress.ts";
@@ -143,6 +144,12 @@ function retireBuiltInStore(dir: DataDir): void {
   }
 }
 
+/** Leaves only the store that the record names, whether the move was committed or not. */
+export function finishMove(dir: DataDir): void {
+  if (dir.read()!.etcd) retireBuiltInStore(dir);
+  dir.update((record) => withoutOperation(record, "move-store"));
+}
+
 /**
  * Brings the objects into the store that `spec` names, and returns the cluster's new record. The
  * caller holds the start lock.
@@ -156,12 +163,13 @@ export async function moveStore(
   if (!etcd !== !stored.etcd) {
     // Replicas outlive the main process.
     await terminateGroup(dir, "control-plane");
+    dir.update((record) => withOperation(record, { kind: "move-store", process: ownProcess() }));
+    using _ = { [Symbol.dispose]: () => finishMove(dir) };
     if (hasObjects(dir, stored))
       await (etcd
         ? copyToExternal(dir, stored, etcd, progress)
         : copyToBuiltIn(dir, stored, progress));
     dir.set({ etcd, storePrefix });
-    if (etcd) retireBuiltInStore(dir);
   } else if (etcd && stored.server && etcd.servers.join() !== stored.etcd?.servers.join()) {
     await using other = new ExternalPrefix(etcd, stored.id);
     await other.checkHasObjects();

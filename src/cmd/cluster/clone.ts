@@ -9,9 +9,10 @@ import { checkKubeconfig } from "../../cluster/credentials/kubeconfig/kubeconfig
 import { settle } from "../../cluster/lifecycle/settle.ts";
 import { up } from "../../cluster/lifecycle/up.ts";
 import { preloadDetached } from "../../cluster/main-process.ts";
-import { type ClusterFile, needsRootToRun } from "../../cluster/model/cluster-file.ts";
+import { needsRootToRun } from "../../cluster/model/cluster-file.ts";
 import { parseClusterName } from "../../cluster/model/cluster-name.ts";
 import { type DataDir, ownProcess } from "../../cluster/model/data-dir.ts";
+import { heldLocks } from "../../cluster/model/held-locks.ts";
 import { isRoot, isRootless } from "../../cluster/model/owner.ts";
 import {
   remedy,
@@ -27,8 +28,8 @@ import { isLinux } from "../../platform/system.ts";
 import {
   type ClusterSelector,
   clusterNames,
-  clusterToStart,
   findCluster,
+  lockClusterToStart,
 } from "../model/find-cluster.ts";
 import { bool, command, optionalText, UsageError } from "../model/flags.ts";
 import { runAsMappedRoot } from "../model/mapped-root.ts";
@@ -47,19 +48,24 @@ function choiceOf(word: string): ClusterSelector {
   }
 }
 
-/** @param source a cluster's name or data directory */
+/**
+ * Takes no lock yet, or two clones between the same clusters would wait for each other.
+ * @param source a cluster's name or data directory
+ */
 function findSource(source: string): ReturnType<typeof findCluster> {
   const isDirectory =
     existsSync(join(source, "cluster.json")) && !findByName(knownClusters(), source);
-  return findCluster(isDirectory ? { "data-dir": source } : choiceOf(source));
+  return findCluster(isDirectory ? { "data-dir": source } : choiceOf(source), { lock: "none" });
 }
 
 /** Creates a stopped clone. Returns lines for the user. */
 async function cloneInto(
-  { dir, cluster }: { dir: DataDir; cluster: ClusterFile },
+  source: DataDir,
   target: DataDir,
   options: Pick<CloneOptions, "name" | "at" | "operation">,
 ): Promise<string[]> {
+  const { dir, cluster } = await findCluster({ "data-dir": source.path }, { lock: "shared" });
+  using _ = { [Symbol.dispose]: () => heldLocks.get(dir.path)?.release() };
   if (!isRoot() && cluster.owner) throw needsRoot("only root can read this cluster's data");
   checkMayChange(cluster);
   await settle(dir, { kind: "copy-from" });
@@ -127,7 +133,7 @@ export default command({
     if (kubeconfig !== undefined && !start)
       throw new UsageError("--kubeconfig can't be used with --start=false: pass it to 'kubun up'");
     if (kubeconfig !== undefined) await checkKubeconfig(kubeconfig);
-    const { dir, name } = clusterToStart(choiceOf(target));
+    const { dir, name } = await lockClusterToStart(choiceOf(target));
     // Spawn the clone's main process now, so that it loads its modules while this process copies
     // the data.
     using preloaded = start && isLinux ? preloadDetached(dir, 0) : undefined;
@@ -135,9 +141,11 @@ export default command({
     // A time such as 10m is a different one at each repeat, so only the same words repeat it.
     const line = [original.cluster.id, ...(at === undefined ? [] : originalArgs())].join(" ");
     const operation = { kind: "clone", process: ownProcess(), command: line } as const;
-    const lines = (await settle(dir, { kind: "copy-into", command: line }))
-      ? [`Finishing the interrupted clone in ${dir.path}`]
-      : await cloneInto(original, dir, { name, at, operation });
+    const unfinished = await settle(dir, { kind: "copy-into", command: line });
+    const lines =
+      unfinished?.kind === "clone"
+        ? [`Finishing the interrupted clone in ${dir.path}`]
+        : await cloneInto(original.dir, dir, { name, at, operation });
     for (const each of lines) process.stdout.write(`${each}\n`);
     // Finding the source made it the cluster that suggested commands name.
     setTargetCluster(dir);

@@ -1,8 +1,8 @@
 // `kubun down`: undoes all that `up` did to the machine.
 
+import { existsSync } from "node:fs";
 import { isUnmounted, missingClusterAt, missingDirMessage } from "../../cluster/catalog/missing.ts";
 import { hasData, recreateDataDir } from "../../cluster/catalog/orphan.ts";
-import { removeFromKubeconfigs } from "../../cluster/credentials/kubeconfig/kubeconfig.ts";
 import {
   checkDeletion,
   deletionImpactOf,
@@ -10,30 +10,47 @@ import {
   leaveAdvice,
   removeMachineAdvice,
 } from "../../cluster/deletion.ts";
-import { settle, takeTurn } from "../../cluster/lifecycle/settle.ts";
-import { stepFor } from "../../cluster/model/change.ts";
+import { checkNotHalfDeleted } from "../../cluster/model/change.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
-import { remedy } from "../../cluster/model/remedy.ts";
-import { type IndexEntry, readIndex } from "../../cluster/model/state-dir.ts";
-import { addToIndex, removeFromIndex } from "../../cluster/model/state-index.ts";
+import { heldLocks } from "../../cluster/model/held-locks.ts";
+import { remedy, storedCluster } from "../../cluster/model/remedy.ts";
+import { type IndexEntry, namedClusterDir, readIndex } from "../../cluster/model/state-dir.ts";
+import {
+  addToIndex,
+  removeEmptyStateDirs,
+  removeFromIndex,
+} from "../../cluster/model/state-index.ts";
 import { checkMayChange, needsRoot } from "../../cluster/model/sudo.ts";
 import { clusterTitle } from "../../cluster/model/title.ts";
+import { isInClusterNamespaces, isRoot } from "../../cluster/model/user.ts";
 import { interactiveStopOptions } from "../../cluster/node/stop-pods.ts";
-import { deleteData } from "../../cluster/purge.ts";
+import { deleteCluster } from "../../cluster/purge.ts";
 import { takeDown } from "../../cluster/take-down.ts";
-import { clusterFlags, locateCluster, missingClusterMessage } from "../model/find-cluster.ts";
+import { isSamePath } from "../../platform/real-path.ts";
+import { removeDirIfEmpty } from "../../platform/remove-tree.ts";
+import { lockCluster, readInTurn } from "../model/cluster-lock.ts";
+import {
+  clusterFlags,
+  type LocatedCluster,
+  locateCluster,
+  missingClusterMessage,
+} from "../model/find-cluster.ts";
 import { bool, command, integer, UsageError } from "../model/flags.ts";
 import { stopService } from "./install/stop-service.ts";
 
-/**
- * Deletes the cluster's data and kubeconfig entries. Returns the text to append to the "stopped"
- * message.
- */
-async function purge(dir: DataDir): Promise<string> {
-  for (const problem of await removeFromKubeconfigs(dir))
-    process.stderr.write(`failed to remove the cluster from a kubeconfig: ${problem}\n`);
-  const others = await deleteData(dir);
-  return `, data deleted${others.length > 0 ? ` except for files that do not belong to the cluster: ${others.join(", ")} in ${dir.path}` : ""}`;
+/** The text to append to the "stopped" message. */
+const describeDeletion = (dir: DataDir, others: readonly string[]): string =>
+  `, data deleted${others.length > 0 ? ` except for files that do not belong to the cluster: ${others.join(", ")} in ${dir.path}` : ""}`;
+
+/** Deletes what a killed command has left before it wrote a record. Returns a message about it. */
+async function purgeWithoutRecord({ dir, name }: LocatedCluster): Promise<string | undefined> {
+  if (heldLocks.get(dir.path)?.isHeld === false) return undefined;
+  const { purgeUnfinished } = await import("../../backup/write-state.ts");
+  if (await purgeUnfinished(dir)) return `deleted the interrupted restore or clone in ${dir.path}`;
+  if (!name || !isSamePath(dir.path, namedClusterDir(name))) return undefined;
+  removeDirIfEmpty(dir.path);
+  removeEmptyStateDirs();
+  return undefined;
 }
 
 /** Drops a cluster whose data directory is absent from the index. Deletes no data. */
@@ -75,46 +92,47 @@ export default command({
     const { orphan, missing, inferredSelector } = located;
     if (missing && values.purge && !inferredSelector) return forget(located.dir, missing);
     const seconds = values["grace-period"];
-    using _ = await takeTurn(located.dir, seconds < 0 ? undefined : seconds);
-    const cluster = orphan ?? located.dir.read();
-    if (!cluster && values.purge) {
-      const { purgeUnfinished } = await import("../../backup/write-state.ts");
-      if (await purgeUnfinished(located.dir))
-        return void process.stdout.write(
-          `deleted the interrupted restore or clone in ${located.dir.path}\n`,
-        );
+    const gracePeriod = seconds < 0 ? undefined : seconds;
+    // An orphan's directory may have another cluster by now.
+    if (orphan && !storedCluster(located.dir))
+      await lockCluster(located.dir, { gracePeriod, creates: true });
+    const cluster = orphan ?? (await readInTurn(located.dir, { gracePeriod }));
+    if (!cluster) {
+      const deleted = values.purge ? await purgeWithoutRecord(located) : undefined;
+      return void process.stdout.write(
+        `${deleted ?? missingClusterMessage(located, values.purge)}\n`,
+      );
     }
-    if (!cluster)
-      return void process.stdout.write(`${missingClusterMessage(located, values.purge)}\n`);
     if (values.purge && inferredSelector)
       throw new UsageError(
         `--purge deletes only a cluster that you name; to delete ${clusterTitle(located.dir)}, add ${inferredSelector}`,
       );
     checkMayChange(cluster);
-    if (
-      !orphan &&
-      stepFor(located.dir, { kind: values.purge ? "delete" : "use" }).action !== "proceed"
-    ) {
-      await settle(located.dir, { kind: "delete" });
-      return void process.stdout.write("stopped, data deleted\n");
-    }
-    if (values.purge && !orphan)
+    if (cluster.hasSeparateComponents && !isRoot() && existsSync(located.dir.file("node")))
+      throw needsRoot("this cluster's node ran as root");
+    const isDeleting = cluster.operation?.kind === "delete";
+    if (values.purge && !orphan && !isDeleting)
       checkDeletion(await deletionImpactOf(located.dir, cluster), {
         peers: leaveAdvice(located.dir),
       });
-    process.stdout.write(`stopping ${describeTarget(located.dir, cluster)}\n`);
+    process.stdout.write(
+      values.purge && isDeleting
+        ? `finishing the interrupted deletion of ${clusterTitle(located.dir)}\n`
+        : `stopping ${describeTarget(located.dir, cluster)}\n`,
+    );
     const unmounted = orphan && readIndex().find((e) => e.id === orphan.id && isUnmounted(e));
-    using recreatedDir = orphan && (await recreateDataDir(located.dir.path, orphan));
-    const { dir } = recreatedDir ?? located;
-    await takeDown(dir, {
+    const dir = orphan ? await recreateDataDir(located.dir.path, orphan) : located.dir;
+    const options = {
       ...interactiveStopOptions(),
-      ...(seconds < 0 ? {} : { gracePeriod: seconds }),
-      purges: values.purge || (orphan !== undefined && !hasData(dir)),
+      ...(gracePeriod === undefined ? {} : { gracePeriod }),
       stopMainProcess: () => stopService(located.dir),
-    });
+    };
     let outcome = `; the data stays in ${dir.path}`;
-    if (values.purge) outcome = await purge(dir);
-    else if (orphan && !hasData(dir)) {
+    if (values.purge) outcome = describeDeletion(dir, await deleteCluster(dir, options));
+    else await takeDown(dir, { ...options, purges: orphan !== undefined && !hasData(dir) });
+    // Inside the namespaces, this command is the first step of that deletion.
+    if (!values.purge && !orphan && !isInClusterNamespaces()) checkNotHalfDeleted(dir);
+    if (!values.purge && orphan && !hasData(dir)) {
       await dir.purge();
       outcome = `; its data directory ${located.dir.path} had been deleted or moved`;
       if (unmounted) {

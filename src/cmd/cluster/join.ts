@@ -1,6 +1,7 @@
 // `kubun join`: adds this machine to another machine's cluster, as a worker node or a control
 // plane.
 
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { checkNotMissing } from "../../cluster/catalog/missing.ts";
 import { parseToken } from "../../cluster/credentials/tokens/text.ts";
@@ -21,6 +22,7 @@ import { setTargetCluster } from "../../cluster/model/remedy.ts";
 import { stateDir } from "../../cluster/model/state-dir.ts";
 import { needsRoot } from "../../cluster/model/sudo.ts";
 import { setLogWriter, setVerbosity } from "../../platform/log.ts";
+import { isServiceComingBack, lockCluster } from "../model/cluster-lock.ts";
 import {
   bool,
   choice,
@@ -101,6 +103,8 @@ export default command({
     const token = text === undefined ? undefined : parseToken(text);
     if (!isRoot()) throw needsRoot("a node needs root for containers and their networks");
     await waitForMachine(dir.path);
+    if (!existsSync(dir.path)) checkNotMissing(dir.path);
+    if (!isServiceComingBack(dir.path)) await lockCluster(dir, { creates: true });
     checkNotMissing(dir.path);
     await settle(dir, { kind: "start" });
     if (values.v === 0) setLogWriter(() => {});

@@ -13,7 +13,7 @@ import {
 import { leaveCluster } from "../../cluster/lifecycle/leave.ts";
 import { initSystems } from "../../cluster/lifecycle/service/init.ts";
 import { findInstalledServices, workingDirOf } from "../../cluster/lifecycle/service/service.ts";
-import { settle, takeTurn } from "../../cluster/lifecycle/settle.ts";
+import { settle } from "../../cluster/lifecycle/settle.ts";
 import { roleOf } from "../../cluster/model/cluster-file.ts";
 import { DataDir } from "../../cluster/model/data-dir.ts";
 import { remedy, setTargetCluster } from "../../cluster/model/remedy.ts";
@@ -21,6 +21,7 @@ import { stateDir } from "../../cluster/model/state-dir.ts";
 import { checkMayChange } from "../../cluster/model/sudo.ts";
 import { deleteData } from "../../cluster/purge.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
+import { readInTurn } from "../model/cluster-lock.ts";
 import { clusterNameFlag, selectedCluster } from "../model/find-cluster.ts";
 import { bool, command, optionalText, UsageError } from "../model/flags.ts";
 
@@ -81,9 +82,9 @@ export default command({
         ? defaultDir()
         : selectedCluster(values).dir;
     setTargetCluster(dir);
-    using _ = await takeTurn(dir);
-    await settle(dir, { kind: "delete" });
-    const cluster = dir.read();
+    const found = await readInTurn(dir);
+    if (found) await settle(dir, { kind: "delete" });
+    const cluster = found && dir.read();
     if (!cluster)
       return void process.stdout.write(
         `no node in ${dir.path}: this machine has not joined a cluster\n`,

@@ -15,7 +15,7 @@ import { startRemedy, storedCluster } from "../../cluster/model/remedy.ts";
 import { needsRoot } from "../../cluster/model/sudo.ts";
 import { kubernetesVersionLabel } from "../../cluster/model/title.ts";
 import { standardInput } from "../../platform/runtime/stdin.ts";
-import { clusterNameFlag, clusterToStart } from "../model/find-cluster.ts";
+import { clusterNameFlag, lockClusterToStart } from "../model/find-cluster.ts";
 import { command, type Flag, optionalText, UsageError } from "../model/flags.ts";
 import { interruptible } from "../model/interruptible.ts";
 
@@ -94,7 +94,7 @@ export default command({
   async run(values, [source]) {
     if (!source)
       throw new UsageError("restore needs a backup to read: kubun restore FILE --name NAME");
-    const { dir, name } = clusterToStart(values);
+    const { dir, name } = await lockClusterToStart(values);
     const notes: string[] = [];
     const note = (line: string) => void notes.push(line);
     const summary = new Summary();

@@ -1,5 +1,7 @@
 // `kubun rotate`
+
 import { duration } from "../../api/options/option.ts";
+import { settle } from "../../cluster/lifecycle/settle.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { checkMayChange } from "../../cluster/model/sudo.ts";
 import { Rotation } from "../../cluster/rotation/coordinator.ts";
@@ -38,10 +40,11 @@ export default command({
   },
   async run(values) {
     if (values["grace-period"] < 0) throw new UsageError("--grace-period must not be negative");
-    const { cluster: stored } = await findCluster(values, { writes: true });
+    const { dir, cluster: stored } = await findCluster(values, { writes: true });
     checkMayChange(stored);
+    await settle(dir, { kind: "rotate" });
     const timeout = stored.pid === undefined || stored.worker ? 0 : START_TIMEOUT;
-    const { dir, cluster, status } = await retry(() => runningControlPlane(values), {
+    const { cluster, status } = await retry(() => runningControlPlane(values), {
       interval: 500,
       timeout,
     });

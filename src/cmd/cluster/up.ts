@@ -6,7 +6,8 @@ import { service } from "../../cluster/model/service-start.ts";
 import { specSettings } from "../../cluster/model/spec.ts";
 import { isInClusterNamespaces } from "../../cluster/model/user.ts";
 import { setVerbosity } from "../../platform/log.ts";
-import { clusterToStart, newClusterNotice } from "../model/find-cluster.ts";
+import { isServiceComingBack } from "../model/cluster-lock.ts";
+import { clusterToStart, lockClusterToStart, newClusterNotice } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
 import { flags } from "./up/flags.ts";
 import { withEnvironmentVersion, withName, withSpecValues } from "./up/request.ts";
@@ -93,7 +94,9 @@ export default command({
         name: request.name,
         "data-dir": given.has("data-dir") ? values["data-dir"] : undefined,
       };
-      const { dir, name } = clusterToStart(selector);
+      const { dir, name } = isServiceComingBack(values["data-dir"])
+        ? clusterToStart(selector)
+        : await lockClusterToStart(selector);
       // A killed `kubun run` may still hold node ports and host ports.
       if (!isScratchCluster(dir.path) && !isInClusterNamespaces())
         await ScratchDir.removeAbandoned();

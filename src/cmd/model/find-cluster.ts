@@ -47,7 +47,9 @@ import { isUsersCluster } from "../../cluster/model/sudo.ts";
 import { clusterTitle } from "../../cluster/model/title.ts";
 import { isSamePath, realPath } from "../../platform/real-path.ts";
 import { shellQuote } from "../../platform/shell-word.ts";
+import { lockCluster, readInTurn } from "./cluster-lock.ts";
 import { type Flag, optionalText, UsageError } from "./flags.ts";
+import type { LockMode } from "./row.ts";
 import { dataDir } from "./shared-flags.ts";
 
 export const clusterNameFlag = (help: string): Flag<string | undefined> => ({
@@ -199,6 +201,8 @@ export interface LocateOptions {
   writes?: boolean;
   /** The command also works on components that were started one by one. */
   allowsLocal?: boolean;
+  /** In place of that in the command table, for the second cluster of a command. */
+  lock?: LockMode;
 }
 
 /** Whether anything of the cluster runs. A local cluster's pods outlast its components. */
@@ -314,13 +318,18 @@ export function missingClusterMessage(
   return `the data directory ${dir.path} was deleted or moved while its cluster was running: stop the cluster with ${down}`;
 }
 
-/** The cluster that a command works on, running or not. Throws UsageError if there is none. */
+/**
+ * The cluster that a command works on, running or not, once it is that command's turn. Throws
+ * UsageError if there is none.
+ */
 export async function findCluster(
   selector: ClusterSelector,
   options: LocateOptions = {},
 ): Promise<Pick<LocatedCluster, "dir" | "inferredSelector"> & { cluster: ClusterFile }> {
   const located = await locateCluster(selector, options);
-  const cluster = located.orphan ? undefined : located.dir.read();
+  const cluster = located.orphan
+    ? undefined
+    : await readInTurn(located.dir, { mode: options.lock });
   if (!cluster) throw new UsageError(missingClusterMessage(located));
   checkNotHalfDeleted(located.dir);
   const alternative = await runningAlternative(selector, located.dir);
@@ -335,14 +344,30 @@ export async function findCluster(
   return { dir: located.dir, cluster, inferredSelector: located.inferredSelector };
 }
 
-/** Where `up` creates or finds its cluster. Throws UsageError if it must not start there. */
-export function clusterToStart(selector: ClusterSelector): LocatedCluster {
+function selectedToStart(selector: ClusterSelector): LocatedCluster {
   const requested = withEnvironment(selector);
   if (requested["data-dir"] !== undefined) {
     const missing = knownClusters().flatMap((known) => known.missing ?? []);
     forgetReplaced(missing, new DataDir(requested["data-dir"]).path, requested.name);
   }
-  const located = checkManaged(selectedCluster(selector), false);
+  return checkManaged(selectedCluster(selector), false);
+}
+
+/** Where `up` creates or finds its cluster. Throws UsageError if it must not start there. */
+export const clusterToStart = (selector: ClusterSelector): LocatedCluster =>
+  checkMayStart(selectedToStart(selector));
+
+/** Like `clusterToStart`, for a command that then has the directory to itself. */
+export async function lockClusterToStart(selector: ClusterSelector): Promise<LocatedCluster> {
+  const located = selectedToStart(selector);
+  const { dir } = located;
+  // No directory may be created in place of one that is only absent.
+  if (!existsSync(dir.path)) checkMayStart(located);
+  const hasWaited = await lockCluster(dir, { creates: true });
+  return hasWaited ? lockClusterToStart(selector) : checkMayStart(located);
+}
+
+function checkMayStart(located: LocatedCluster): LocatedCluster {
   if (isRunning(located.orphan)) throw new UsageError(missingClusterMessage(located));
   const { dir, name } = located;
   checkNotMissing(dir.path);

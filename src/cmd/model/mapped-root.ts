@@ -1,4 +1,5 @@
 import { openUserNamespace } from "../../cluster/machine/namespaces/id-map.ts";
+import { envWithinLock } from "../../cluster/model/held-locks.ts";
 import { ROOTLESS_VARIABLE } from "../../cluster/model/user.ts";
 import { runForwardingSignals } from "../../cluster/processes/foreground.ts";
 import { selfCommand } from "../../platform/program.ts";
@@ -11,7 +12,7 @@ export async function runAsMappedRoot(argv: readonly string[]): Promise<number> 
   using namespace = await openUserNamespace();
   const [program = "", ...args] = [...namespace.enter, ...selfCommand(...argv)];
   return await runForwardingSignals(program, program, args, {
-    ...process.env,
+    ...envWithinLock(),
     [ROOTLESS_VARIABLE]: "1",
   });
 }

@@ -48,6 +48,7 @@ import { readTextFile } from "../../platform/text-file.ts";
 import { installedDataDir, parseRawFlags, settingsText } from "../cluster/install/settings-file.ts";
 import { adoptedCluster, checkService } from "../cluster/up/service.ts";
 import { copySelf } from "../executable/compile.ts";
+import { lockCluster } from "../model/cluster-lock.ts";
 import { type FlagSource, readFlags, withConfigFlag } from "../model/flag-file.ts";
 import { bool, command, UsageError } from "../model/flags.ts";
 import type { Service } from "../model/row.ts";
@@ -182,6 +183,7 @@ export async function planUnit(
   const flags = await parseSettings(root, service, settings);
   const dataDir = dataDirOf(name, flags);
   const dir = new DataDir(underRoot(root, dataDir));
+  if (shouldStart) await lockCluster(dir);
   if (shouldStart) checkNotMissing(dir.path);
   if (shouldStart && settings) await checkSameDirectory(name, dir);
   if (name === "up") await checkService(flags, dir, shouldStart);

@@ -5,6 +5,8 @@ import type { Service } from "../model/row.ts";
 export const services: readonly Service[] = [
   {
     name: "up",
+    lock: "alone",
+    work: "start",
     releasesMemoryWhenIdle: true,
     service: "Kubernetes cluster",
     summary: "Starts a cluster on this machine",
@@ -12,6 +14,8 @@ export const services: readonly Service[] = [
   },
   {
     name: "join",
+    lock: "alone",
+    work: "start",
     releasesMemoryWhenIdle: true,
     service: "Kubernetes node",
     summary: "Adds this machine to a cluster as a worker or a control plane, or starts it again",

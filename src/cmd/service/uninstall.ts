@@ -36,6 +36,7 @@ import { takeDown } from "../../cluster/take-down.ts";
 import { displayName, shortName } from "../../components/model/component-names.ts";
 import { removeDirIfEmpty, removeTree } from "../../platform/remove-tree.ts";
 import { installedDataDir } from "../cluster/install/settings-file.ts";
+import { lockCluster } from "../model/cluster-lock.ts";
 import { mergeConfigFile, withConfigFlag } from "../model/flag-file.ts";
 import { bool, command, parseFlags, UsageError } from "../model/flags.ts";
 import type { Service } from "../model/row.ts";
@@ -145,10 +146,11 @@ export default command({
       throw new UsageError(
         `${args.join(" ")} is not installed; ${installedNames.length > 0 ? `installed: ${installedNames.map(displayName).join(", ")}` : "nothing is"}`,
       );
-    if (root === "" && !o["keep-data"])
-      for (const name of names)
-        if (commandsWithDataDir.includes(name))
-          await checkDataCanBeDeleted(new DataDir(await installedDataDir(root, name)));
+    for (const name of names.filter((each) => root === "" && commandsWithDataDir.includes(each))) {
+      const dir = new DataDir(await installedDataDir(root, name));
+      await lockCluster(dir);
+      if (!o["keep-data"]) await checkDataCanBeDeleted(dir);
+    }
     const progress = new Checklist();
     const leftovers: string[] = [];
     for (const name of names)

@@ -26,10 +26,14 @@ export const findKindCluster = (name: string): KindCluster | undefined =>
  * Says how to start a cluster that is stopped. Users of kind do not expect that state, because
  * Docker starts its nodes after a reboot.
  */
-export const stoppedNotice = ({ name, dir, cluster }: KindCluster): string | undefined =>
-  isRunning(cluster)
+export function stoppedNotice({ name, dir, cluster }: KindCluster): string | undefined {
+  // `up` would finish the deletion, and create a cluster that is not kind's.
+  if (cluster.operation?.kind === "delete")
+    return `cluster "${name}" is partly deleted: 'kind delete cluster --name ${name}' deletes the rest`;
+  return isRunning(cluster)
     ? undefined
     : `cluster "${name}" is stopped: start it with ${startRemedy(dir)}`;
+}
 
 export const nodeNames = ({ cluster }: KindCluster): string[] =>
   Array.from({ length: cluster.nodes ?? 1 }, (_, i) => nodeName(cluster, i));

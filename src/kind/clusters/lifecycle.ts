@@ -15,7 +15,7 @@ import type { SpecValues } from "../../cluster/model/spec.ts";
 import { namedClusterDir, SYSTEM_STATE_DIR } from "../../cluster/model/state-dir.ts";
 import { isRoot } from "../../cluster/model/user.ts";
 import { findProcesses } from "../../cluster/processes/find.ts";
-import { isProcessAlive, type RunResult, run } from "../../platform/process.ts";
+import { isProcessAlive, type RunOptions, type RunResult, run } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { withSudo } from "../../platform/sudo.mjs";
 import { pollUntil } from "../../platform/time/wait.ts";
@@ -27,6 +27,8 @@ import { canSudo, checkSudo, whyNotRootless } from "./privileges.ts";
 
 /** Milliseconds that a deletion waits for a creation. One that is stuck can be stopped by then. */
 const CREATION_TIMEOUT = 20_000;
+
+const LOCK_MESSAGES = /^(waiting for|ending) .*\n/gm;
 
 export interface CreationPlan extends Translation {
   name: string;
@@ -43,9 +45,9 @@ export interface StartOptions {
 async function runStep(
   command: readonly string[],
   usesSudo: boolean,
-  env: NodeJS.ProcessEnv = process.env,
+  { env = process.env, onStderr }: Pick<RunOptions, "env" | "onStderr"> = {},
 ): Promise<RunResult> {
-  const result = await run(usesSudo ? withSudo(command, env) : command, { env });
+  const result = await run(usesSudo ? withSudo(command, env) : command, { env, onStderr });
   if (result.code !== 0)
     throw new Error(result.stderr.replace(/^kubun: /gm, "").trim() || `exit code ${result.code}`);
   return result;
@@ -109,8 +111,7 @@ export async function startCluster(
   const denied = createHostPaths(request);
   if (denied.length > 0 && plan.usesSudo) await runStep(["mkdir", "-p", "--", ...denied], true);
   return runStep(upCommand(plan.dataDir, request, { detach: true, verbosity }), plan.usesSudo, {
-    ...process.env,
-    KUBECONFIG: kubeconfig,
+    env: { ...process.env, KUBECONFIG: kubeconfig },
   });
 }
 
@@ -144,9 +145,21 @@ export async function exportLogsWithSudo(
   return true;
 }
 
-/** Kills the pods, as kind does, and deletes all data. */
-export async function deleteCluster({ dir, cluster }: KindCluster): Promise<RunResult> {
+/**
+ * Kills the pods, as kind does, and deletes all data.
+ * @param log receives what `down` says about another command that it waits for, and its warnings
+ */
+export async function deleteCluster(
+  { dir, cluster }: KindCluster,
+  log: (text: string) => void,
+): Promise<void> {
   const usesSudo = runsAsRoot(cluster) && !isRoot();
   if (usesSudo) await checkSudo("The cluster runs as root.");
-  return runStep(downCommand(dir.path, "--purge"), usesSudo);
+  const onStderr = (chunk: Uint8Array | string): void =>
+    Buffer.from(chunk)
+      .toString()
+      .match(LOCK_MESSAGES)
+      ?.forEach((line) => log(line));
+  const { stderr } = await runStep(downCommand(dir.path, "--purge"), usesSudo, { onStderr });
+  log(stderr.replace(LOCK_MESSAGES, ""));
 }

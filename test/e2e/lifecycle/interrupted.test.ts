@@ -154,7 +154,7 @@ const onOneMachine: Scenario[] = [
     line: "kubun restore dev.backup --name copy",
     killWhen: `test -e ${COPY}/node/volumes/big`,
     check: `cmp ${DEV}/node/volumes/big/data ${COPY}/node/volumes/big/data; kubun list | grep copy`,
-    refusal: /already holds a cluster|another 'kubun restore' or 'kubun clone' is writing/,
+    refusal: /already holds a cluster/,
   },
   {
     command: "clone",
@@ -163,7 +163,7 @@ const onOneMachine: Scenario[] = [
     killWhen: `test -e ${COPY}/log/kubun.log`,
     check: `kubectl --kubeconfig copy.conf get configmap kept; ${fails("kubun clone dev copy")}
       ${ABSENT_COPY}`,
-    refusal: /already holds a cluster|another 'kubun restore' or 'kubun clone' is writing/,
+    refusal: /already holds a cluster/,
   },
   { ...HALF_DELETED, title: "--purge" },
   {
@@ -210,7 +210,6 @@ const onOneMachine: Scenario[] = [
     prepare: `cp ${DEV}/pki/ca.crt earlier.crt`,
     line: "kubun rotate --name dev --grace-period 0",
     check: `${IS_WHOLE}; ${fails(`cmp earlier.crt ${DEV}/pki/ca.crt`)}`,
-    refusal: /another.* rotat/,
   },
   {
     command: "store repair",
@@ -287,7 +286,6 @@ const joinLine = (flags = ""): string =>
 const JOIN = "$(cat $SHARED/join) --detach";
 const LEAVE = `${on("two")}kubun leave --force`;
 const HAS_NODE = "kubectl get node two";
-const ANOTHER_JOIN = /another 'kubun up' is starting/;
 
 const onTwoMachines: (Scenario & { machine: string })[] = [
   {
@@ -312,7 +310,6 @@ const onTwoMachines: (Scenario & { machine: string })[] = [
     prepare: `${LEAVE}${joinLine()}`,
     line: JOIN,
     check: `kubun status${on("one")}${HAS_NODE}`,
-    refusal: ANOTHER_JOIN,
   },
   {
     command: "leave",

@@ -26,7 +26,8 @@ export interface Scenario {
 }
 
 /** A system call's error, or an exception that no user was meant to read. */
-const RAW_ERROR = /\bE(NOENT|EXIST|NOTEMPTY|BUSY|PIPE)\b|TypeError|is not an object|\n\s+at /;
+export const RAW_ERROR =
+  /\bE(NOENT|EXIST|NOTEMPTY|BUSY|PIPE)\b|TypeError|is not an object|\n\s+at /;
 
 /** What a killed command leaves, and the next has to collect. */
 const LEFTOVERS = "find $TMPDIR . -maxdepth 1 -name 'kubun-*-*' -o -name '*.partial'";

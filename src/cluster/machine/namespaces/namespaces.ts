@@ -26,6 +26,7 @@ import {
   rootOfNamespaces,
 } from "../../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../../model/data-dir.ts";
+import { envWithinLock } from "../../model/held-locks.ts";
 import { ISOLATED_VARIABLE, isRoot, ROOTLESS_VARIABLE } from "../../model/user.ts";
 import { runForwardingSignals } from "../../processes/foreground.ts";
 import { finishStop } from "../finish-stop.ts";
@@ -324,7 +325,7 @@ export function runInNamespaces(cluster: ClusterFile, command: readonly string[]
     command,
     existsSync(rootOfNamespaces(cluster) + cwd) ? cwd : machinePath(cwd),
   );
-  return runForwardingSignals(argv[0]!, argv[0]!, argv.slice(1), { ...process.env, ...env });
+  return runForwardingSignals(argv[0]!, argv[0]!, argv.slice(1), { ...envWithinLock(), ...env });
 }
 
 /**
@@ -353,7 +354,7 @@ export async function stopNamespacedCluster(
       `--grace-period=${gracePeriod ?? -1}`,
     );
     const { argv, env } = inNamespaces(cluster, down);
-    const { code, stderr } = await run(argv, { env: { ...process.env, ...env } });
+    const { code, stderr } = await run(argv, { env: { ...envWithinLock(dir.path), ...env } });
     if (code !== 0)
       process.stderr.write(
         `kubun: failed to stop the pods in order; killing them: ${stderr.replace(/^kubun: /, "")}`,

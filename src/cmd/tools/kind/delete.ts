@@ -20,7 +20,7 @@ export async function deleteIfExists(name: string, kubeconfig: string | undefine
   // A cluster that never started has no credentials, and is in no kubeconfig.
   const access = await readAdminAccess(found.dir, found.cluster).catch(() => undefined);
   try {
-    log((await deleteCluster(found)).stderr);
+    await deleteCluster(found, log);
   } catch (cause) {
     throw new Error(`failed to delete cluster "${name}": ${(cause as Error).message}`, { cause });
   }

@@ -1,4 +1,5 @@
 // Runs a kind command line, with kind's exit codes: 0 or 1.
+import { currentCommand } from "../../model/current-command.ts";
 import { parseFlags, UsageError } from "../../model/flags.ts";
 import { helpText, terminalWidth } from "../../model/help.ts";
 import { log, printLines, setQuiet } from "./log.ts";
@@ -60,6 +61,7 @@ async function run(line: readonly string[]): Promise<void> {
   const command = { ...(await row.load()), name: `kind ${row.name}`, summary: row.summary };
   const { values, args, given, help } = parseFlags(command, rest);
   setQuiet(values.quiet === true);
+  currentCommand.row = row;
   if (help) process.stdout.write(helpText(command, terminalWidth()));
   else await command.run(values, args, given);
 }

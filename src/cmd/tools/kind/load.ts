@@ -1,9 +1,11 @@
 // `kind load docker-image` and `kind load image-archive`
+
 import { engines } from "../../../cluster/images/builders/engines.ts";
 import { importArchive } from "../../image/import.ts";
 import { loadImages } from "../../image/load.ts";
 import type { ImportDestination } from "../../image/progress.ts";
 import { openAllNodes, openNamedNodes } from "../../image/targets.ts";
+import { findCluster } from "../../model/find-cluster.ts";
 import { type FlagValues, list, UsageError } from "../../model/flags.ts";
 import { existingCluster, nameFlag, subcommand } from "./flags.ts";
 import { log } from "./log.ts";
@@ -14,12 +16,13 @@ const flags = {
 };
 
 function destination({ name, nodes }: FlagValues<typeof flags>): ImportDestination {
-  const { dir, cluster } = existingCluster(name);
+  const selector = { "data-dir": existingCluster(name).dir.path };
   return {
-    open: () =>
-      nodes.length > 0
-        ? openNamedNodes(dir, cluster, nodes)
-        : openAllNodes({ "data-dir": dir.path }),
+    async open() {
+      if (nodes.length === 0) return openAllNodes(selector);
+      const { dir, cluster } = await findCluster(selector);
+      return openNamedNodes(dir, cluster, nodes);
+    },
     onImported: (image) => log(`Image: "${image}" loaded`),
   };
 }

@@ -1,8 +1,9 @@
 // kind's commands. Each is loaded when it is called.
+import type { NamedRule } from "../../model/row.ts";
 import type { Subcommand } from "./flags.ts";
 
-interface SubcommandRow {
-  readonly name: string;
+/** Creations and deletions take no lock themselves, because they run `up` and `down`. */
+interface SubcommandRow extends NamedRule {
   readonly summary: string;
   load(): Promise<Subcommand>;
 }
@@ -50,11 +51,13 @@ export const subcommands: readonly SubcommandRow[] = [
   },
   {
     name: "load docker-image",
+    lock: "shared",
     summary: "Copies images from Docker or Podman",
     load: async () => (await import("./load.ts")).images,
   },
   {
     name: "load image-archive",
+    lock: "shared",
     summary: "Imports the images of archives",
     load: async () => (await import("./load.ts")).archives,
   },

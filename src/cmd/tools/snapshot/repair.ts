@@ -7,6 +7,7 @@ import { chownTree, isRealRoot } from "../../../cluster/model/owner.ts";
 import { remedy } from "../../../cluster/model/remedy.ts";
 import { checkMayChange } from "../../../cluster/model/sudo.ts";
 import { DirectoryLocked } from "../../../store/wal/lock.ts";
+import { lockCluster } from "../../model/cluster-lock.ts";
 import {
   clusterNameFlag,
   missingClusterMessage,
@@ -38,6 +39,8 @@ export default command({
   },
   async run(values) {
     const located = selectedCluster(values);
+    const owner = clusterAt(located.dir.path);
+    if (owner) await lockCluster(owner);
     const cluster = located.dir.read();
     if (!cluster && values["data-dir"] === undefined)
       throw new UsageError(missingClusterMessage(located));
@@ -46,8 +49,7 @@ export default command({
     const repaired = await repairStore(located.dir.path, options).catch((error: unknown) => {
       if (!(error instanceof DirectoryLocked)) throw error;
       // --data-dir may name a member's directory, where `down` finds no cluster.
-      const dir = clusterAt(located.dir.path);
-      const steps = dir ? ` with ${remedy("down", dir)}, and repeat this command` : "";
+      const steps = owner ? ` with ${remedy("down", owner)}, and repeat this command` : "";
       throw new UsageError(`${error.message}: stop it first${steps}`);
     });
     if (!repaired)
